@@ -2,12 +2,14 @@
 /* Implements the libcheck test runner and small helpers for all unit tests. */
 #include "test/lib/unit.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "test/lib/clock.h"
 
+static struct unit_test *tests;
 static bool forks; /* Set once, before the first test. */
 
 void __real__mark_point(const char *file, int line);
@@ -22,11 +24,68 @@ void __wrap__mark_point(const char *file, int line)
                 __real__mark_point(file, line);
 }
 
-int unit_main(Suite *s)
+void unit_register(struct unit_test *test)
 {
-        SRunner *sr = srunner_create(s);
+        struct unit_test **place = &tests;
+
+        while (*place && (*place)->check->line <= test->check->line)
+                place = &(*place)->next;
+        test->rows = MAX(test->rows, 1);
+        test->next = *place;
+        *place = test;
+}
+
+static int list_rows(void)
+{
+        for (const struct unit_test *t = tests; t; t = t->next)
+                for (int row = t->first_row; row < t->rows; row++)
+                        printf("case %s:%d\n", t->check->name, row);
+        return 0;
+}
+
+/* Keeps only the test and the row that @wanted names. Returns false if there is no such test or row. */
+static bool select_case(const char *wanted)
+{
+        size_t len = strcspn(wanted, ":");
+        char *end;
+        long row;
+
+        while (tests && (strlen(tests->check->name) != len || strncmp(tests->check->name, wanted, len) != 0))
+                tests = tests->next;
+        if (!tests)
+                return false;
+        tests->next = NULL;
+        if (wanted[len] == '\0')
+                return true;
+        row = strtol(wanted + len + 1, &end, 10);
+        if (*end != '\0' || row < tests->first_row || row >= tests->rows)
+                return false;
+        tests->first_row = (int)row;
+        tests->rows = (int)row + 1;
+        return true;
+}
+
+static TCase *tcase_of(const struct unit_test *t, const struct unit_options *options)
+{
+        TCase *tc = tcase_create(program_invocation_short_name);
+        double timeout_s = t->timeout_s > 0 ? t->timeout_s : options->timeout_s;
+
+        if (timeout_s > 0)
+                tcase_set_timeout(tc, timeout_s);
+        tcase_add_checked_fixture(tc, t->setup ?: options->setup, t->teardown ?: options->teardown);
+        tcase_add_loop_test(tc, t->check, t->first_row, t->rows);
+        return tc;
+}
+
+static int run_tests(const struct unit_options *options)
+{
+        Suite *s = suite_create(program_invocation_short_name);
+        SRunner *sr;
         int failed;
 
+        for (const struct unit_test *t = tests; t; t = t->next)
+                suite_add_tcase(s, tcase_of(t, options));
+        sr = srunner_create(s);
         forks = srunner_fork_status(sr) == CK_FORK;
         srunner_run_all(sr, CK_ENV);
         failed = srunner_ntests_failed(sr);
@@ -34,10 +93,20 @@ int unit_main(Suite *s)
         return failed == 0 ? 0 : 1;
 }
 
-int unit_main_virtual(Suite *s)
+int unit_main(struct unit_options options)
 {
-        clock_enable_virtual();
-        return unit_main(s);
+        const char *wanted = getenv("CASE") ?: "";
+
+        if (strcmp(wanted, "list") == 0)
+                return list_rows();
+        if (wanted[0] != '\0' && !select_case(wanted)) {
+                (void)fprintf(stderr, "%s has no test \"%s\". CASE=list prints the names.\n",
+                        program_invocation_short_name, wanted);
+                return 2;
+        }
+        if (options.virtual_clock)
+                clock_enable_virtual();
+        return run_tests(&options);
 }
 
 unsigned unit_count_log_lines(FILE *log, const char *text)

@@ -108,5 +108,5 @@ def make_arguments(names: list[str]) -> list[str]:
 def cases_of(program: str) -> list[Case]:
     if program == "sim":
         return [Case(program, (flag, str(seed))) for flag, n in SIM_SEEDS.items() for seed in range(n)]
-    listing = subprocess.run([OUT / program], env=ENV, capture_output=True, text=True, check=True).stdout
+    listing = subprocess.run([OUT / program], env={**ENV, "CASE": "list"}, capture_output=True, text=True, check=True).stdout
     return [Case(program, test=name) for name in re.findall(r"^case (\S+)$", listing, re.M)]

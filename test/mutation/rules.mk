@@ -7,9 +7,9 @@ MUTATED := $(patsubst %.c,%.o,$(wildcard $(M)/src/speaker/layer2/failover/*.c)) 
 $(M)/src/%.o: $(M)/src/%.c $(O)/flags
 	$(Q)$(CCACHE) $(CC) -iquote $(M)/src $(CCALL) -O1 -g0 -w -include test/mutation/mutant.h -MMD -MP -c -o $@ $<
 # Without keys.o a test does not load OpenSSL, which takes longer than most cases.
-$(M)/check_%: $$(call unit_object,check_$$*) $(MUTATED) $(O)/test/mutation/one_case.o $(filter-out %/keys.o,$(HOOKS)) \
+$(M)/check_%: $$(call unit_object,check_$$*) $(MUTATED) $(filter-out %/keys.o,$(HOOKS)) \
 		$(O)/test.a $(O)/speaker.a $(O)/common.a
-	$(Q)$(CC) $(LDALL) -s $(WRAP) -Wl,--wrap=_tcase_add_test -o $@ $^ $(TLIBS) $(LIBS)
+	$(Q)$(CC) $(LDALL) -s $(WRAP) -o $@ $^ $(TLIBS) $(LIBS)
 $(M)/sim: $(SIMOBJ) $(MUTATED) $(O)/speaker.a $(O)/common.a
 	$(Q)$(CC) $(LDALL) -s $(SIMWRAP:%=-Wl$(comma)--wrap=%) -o $@ $^ $(LIBS)
 

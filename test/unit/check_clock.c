@@ -29,7 +29,7 @@ static void on_timer(uv_timer_t *t)
         *(bool *)t->data = true;
 }
 
-START_TEST(long_timer_fires_without_real_delay)
+TEST(long_timer_fires_without_real_delay)
 {
         int64_t mono = read_ms(CLOCK_MONOTONIC), wall = read_ms(CLOCK_REALTIME),
                 cpu = read_ms(CLOCK_PROCESS_CPUTIME_ID);
@@ -55,9 +55,8 @@ START_TEST(long_timer_fires_without_real_delay)
         ck_assert_int_le(time(NULL) - tv.tv_sec, 1);
         ck_assert_int_lt(read_ms(CLOCK_PROCESS_CPUTIME_ID) - cpu, LONG_MS);
 }
-END_TEST
 
-START_TEST(unknown_clock_returns_einval)
+TEST(unknown_clock_returns_einval)
 {
         struct timespec t;
 
@@ -65,7 +64,6 @@ START_TEST(unknown_clock_returns_einval)
         ck_assert_int_eq(clock_gettime(99, &t), -1);
         ck_assert_int_eq(errno, EINVAL);
 }
-END_TEST
 
 struct readers {
         _Atomic bool stop;
@@ -95,7 +93,7 @@ static void *reader_thread(void *arg)
 }
 
 /* Uses more reader threads than CPUs, so that some threads are preempted while reading the clock. */
-START_TEST(monotonic_clock_never_goes_backwards)
+TEST(monotonic_clock_never_goes_backwards)
 {
         struct readers r = { .stop = false };
         pthread_t threads[8];
@@ -110,7 +108,6 @@ START_TEST(monotonic_clock_never_goes_backwards)
                 ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
         ck_assert_uint_eq(atomic_load(&r.n_backwards), 0);
 }
-END_TEST
 
 /* A predicate during which time passes. The timer becomes due meanwhile, so the loop makes the predicate true
  * just before the loop would go to sleep. */
@@ -122,7 +119,7 @@ static bool slow_predicate(void *ctx)
         return fired;
 }
 
-START_TEST(run_until_does_not_sleep_once_predicate_is_true)
+TEST(run_until_does_not_sleep_once_predicate_is_true)
 {
         int64_t start_ms = read_ms(CLOCK_MONOTONIC);
         bool fired = false;
@@ -137,18 +134,9 @@ START_TEST(run_until_does_not_sleep_once_predicate_is_true)
         uv_close((uv_handle_t *)&timer, NULL);
         fake_finish_loop(&loop);
 }
-END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("clock");
-        TCase *tc = tcase_create("clock");
-
         clock_enable_virtual();
-        tcase_add_test(tc, long_timer_fires_without_real_delay);
-        tcase_add_test(tc, unknown_clock_returns_einval);
-        tcase_add_test(tc, monotonic_clock_never_goes_backwards);
-        tcase_add_test(tc, run_until_does_not_sleep_once_predicate_is_true);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
+        return unit_main((struct unit_options){ 0 });
 }

@@ -29,9 +29,7 @@ struct script {
 void script_check(const struct script *s);
 
 #define SCRIPTS(table) \
-        START_TEST(table##_scripts) \
+        TEST(table##_scripts, .rows = ARRAY_LEN(table)) \
         { \
                 script_check(&table[_i]); \
-        } \
-        END_TEST
-#define ADD_SCRIPTS(tc, table) tcase_add_loop_test(tc, table##_scripts, 0, (int)ARRAY_LEN(table))
+        }

@@ -4,8 +4,8 @@
  * dictates. failover_fixture.h runs the real code on all nodes, so it cannot make a peer state something unusual, or
  * hold a state that lasts only a moment. Every reply takes one millisecond.
  *
- * A test adjusts `t`, calls one of the start functions, and reads what n1 has done from `t.seen`. A file registers
- * setup() and teardown() with tcase_add_checked_fixture(). */
+ * A test adjusts `t`, calls one of the start functions, and reads what n1 has done from `t.seen`. A file passes
+ * setup() and teardown() to UNIT_MAIN(). */
 #include <stdlib.h>
 
 #include "speaker/layer2/failover/internal.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* failover_test - the fixture of a failover test file, and its teardown. A test initializes `w` itself, and the
- * file registers teardown() with tcase_add_checked_fixture(). */
+ * file passes teardown() to UNIT_MAIN(). */
 #include "test/lib/speaker/failover_fixture.h"
 #include "test/lib/unit.h"
 

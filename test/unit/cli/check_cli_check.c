@@ -240,7 +240,7 @@ static const struct {
                 CLI_EXIT_OK },
 };
 
-START_TEST(check_reports_probe_results)
+TEST(check_reports_probe_results, .rows = ARRAY_LEN(probe_cases))
 {
         struct cli_check_probes probes = { .dry_run_status = probe_cases[_i].dry_run_status };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -272,14 +272,13 @@ START_TEST(check_reports_probe_results)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
 #define NO_POOL_ROW \
         "ok        ranges              no IPAddressPool in metallb-system. Create one outside the Pod and Service networks: " \
         "10.244.0.0/16, 10.96.0.0/12\n"
 
 /* Before MetalLB is installed, `check` reports what would get in the way of an installation. */
-START_TEST(check_runs_before_installation)
+TEST(check_runs_before_installation)
 {
         static const char *const rows[] = {
                 "ok        installation        not installed yet; checking the prerequisites\n",
@@ -318,9 +317,8 @@ START_TEST(check_runs_before_installation)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
-START_TEST(check_prints_expected_row)
+TEST(check_prints_expected_row, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
@@ -340,21 +338,5 @@ START_TEST(check_prints_expected_row)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_check");
-        TCase *tc = tcase_create("cli_check");
-
-        tcase_add_loop_test(tc, check_reports_probe_results, 0, (int)ARRAY_LEN(probe_cases));
-        tcase_add_test(tc, check_runs_before_installation);
-        tcase_add_loop_test(tc, check_prints_expected_row, 0, (int)ARRAY_LEN(cases));
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

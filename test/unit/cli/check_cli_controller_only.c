@@ -56,7 +56,7 @@ static void assert_if_disabled(int i, const char *part)
         ck_assert_msg((strstr(buf_str(&text), part) != NULL) == cases[i].is_disabled, "%s", buf_str(&text));
 }
 
-START_TEST(check_passes)
+TEST(check_passes, .rows = ARRAY_LEN(cases))
 {
         struct cli_check_probes probes = { .dry_run_status = -1 };
 
@@ -71,9 +71,8 @@ START_TEST(check_passes)
         ck_assert_msg(!cases[_i].is_disabled || !strstr(buf_str(&text), "warning"), "%s", buf_str(&text));
         ck_assert_msg(!cases[_i].is_disabled || !strstr(buf_str(&text), "subnets"), "%s", buf_str(&text));
 }
-END_TEST
 
-START_TEST(status_has_no_problems)
+TEST(status_has_no_problems, .rows = ARRAY_LEN(cases))
 {
         start(_i);
         ck_assert_int_eq(cli_cmd_status(&out, &model, CLI_FORMAT_TEXT, NULL), 0);
@@ -81,9 +80,8 @@ START_TEST(status_has_no_problems)
         assert_if_disabled(_i, "SERVICES   1 of type LoadBalancer\n");
         assert_if_disabled(_i, "SPEAKERS\nthe speakers are disabled (--speakers=false)");
 }
-END_TEST
 
-START_TEST(why_reports_only_the_assignment)
+TEST(why_reports_only_the_assignment, .rows = ARRAY_LEN(cases))
 {
         start(_i);
         ck_assert_int_eq(cli_cmd_why(&out, &model, "shop", "web", NULL), 0);
@@ -91,9 +89,8 @@ START_TEST(why_reports_only_the_assignment)
                 _i, "shop/web: 192.168.1.240 is assigned; the speakers are disabled (--speakers=false)");
         ck_assert((strstr(buf_str(&text), "RANK") == NULL) == cases[_i].is_disabled);
 }
-END_TEST
 
-START_TEST(plan_needs_no_advertisement)
+TEST(plan_needs_no_advertisement, .rows = ARRAY_LEN(cases))
 {
         struct snapshot files = SNAPSHOT_INIT;
 
@@ -104,18 +101,5 @@ START_TEST(plan_needs_no_advertisement)
                 buf_str(&text));
         snapshot_fini(&files);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("cli_controller_only");
-        TCase *tc = tcase_create("cli_controller_only");
-
-        tcase_add_checked_fixture(tc, NULL, stop);
-        tcase_add_loop_test(tc, check_passes, 0, ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, status_has_no_problems, 0, ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, why_reports_only_the_assignment, 0, ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, plan_needs_no_advertisement, 0, ARRAY_LEN(cases));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.teardown = stop);

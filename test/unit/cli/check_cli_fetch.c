@@ -178,7 +178,7 @@ static void fetch_snapshot(
         ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
 }
 
-START_TEST(login_page_is_not_an_api_server)
+TEST(login_page_is_not_an_api_server)
 {
         struct snapshot s = SNAPSHOT_INIT;
         char url[URL_MAX], want[URL_MAX + 128];
@@ -195,7 +195,6 @@ START_TEST(login_page_is_not_an_api_server)
         ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
         snapshot_fini(&s);
 }
-END_TEST
 
 #define SERVICES_WEB \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: svc}\nspec: {type: ClusterIP}\n"
@@ -203,7 +202,7 @@ END_TEST
         "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: a, namespace: default}\n" \
         "spec: {addresses: [10.0.0.0/24]}\n"
 
-START_TEST(pools_in_other_namespaces_are_ignored)
+TEST(pools_in_other_namespaces_are_ignored)
 {
         struct fetch_conf conf = { .kube = NULL };
         struct snapshot s;
@@ -217,10 +216,9 @@ START_TEST(pools_in_other_namespaces_are_ignored)
         ck_assert_uint_eq(s.misplaced[0].n, 1);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* "why svc/web" selects the Service in the namespace "svc" if that Service exists. */
-START_TEST(namespace_named_svc_is_preferred)
+TEST(namespace_named_svc_is_preferred, .rows = 2)
 {
         struct fetch_conf conf = {
                 .service_ns = "shop", .service_name = "web", .service_preferred_ns = "svc"
@@ -232,7 +230,6 @@ START_TEST(namespace_named_svc_is_preferred)
         ck_assert_int_eq(snapshot_find(&s, SNAP_SERVICE, "shop", "web") != NULL, !_i);
         snapshot_fini(&s);
 }
-END_TEST
 
 #define RUNS_AS(account) "serviceAccountName: " account ", containers: [{image: x/metallb}]"
 #define LABELLED(name, component) \
@@ -247,7 +244,7 @@ enum { INSTALLED, NOT_INSTALLED, NO_COMPONENTS, N_CASES };
 
 /* `check` sends its probes only if MetalLB is installed. The speaker has a DaemonSet but no Pod yet, so its
  * ServiceAccount must come from the DaemonSet. */
-START_TEST(check_sends_rbac_and_admission_probes)
+TEST(check_sends_rbac_and_admission_probes, .rows = N_CASES)
 {
         struct cli_check_probes probes;
         struct fetch_conf conf = { .probes = &probes };
@@ -269,7 +266,6 @@ START_TEST(check_sends_rbac_and_admission_probes)
         }
         snapshot_fini(&s);
 }
-END_TEST
 
 static const struct {
         /* manager is NULL if the field manager is not fetched or cannot be read. */
@@ -282,7 +278,7 @@ static const struct {
         { SERVICE_WRITTEN_BY("kube-vip", "ip: 192.168.1.240"), "/services/web", NULL, NULL },
 };
 
-START_TEST(status_manager_is_fetched_only_when_needed)
+TEST(status_manager_is_fetched_only_when_needed, .rows = ARRAY_LEN(manager_cases))
 {
         const char *ip = manager_cases[_i].address;
         struct fetch_conf conf = {
@@ -298,7 +294,6 @@ START_TEST(status_manager_is_fetched_only_when_needed)
                 ck_assert_str_eq(snapshot_summary_of(o)->text, manager_cases[_i].manager);
         snapshot_fini(&s);
 }
-END_TEST
 
 #define CONDITION(type, status, message) \
         "{type: metallb.io/" type ", status: '" status "', reason: R, message: '" message "'}"
@@ -330,7 +325,7 @@ static const struct {
                 "not of type LoadBalancer, so it gets no external IP. Set spec.type to LoadBalancer\n" },
 };
 
-START_TEST(restricted_user_sees_service_conditions)
+TEST(restricted_user_sees_service_conditions, .rows = ARRAY_LEN(tenant_cases))
 {
         struct fetch_conf conf = { .service_ns = "shop", .service_name = "web" };
         CLEANUP(buf_fini) struct buf out = BUF_INIT, all = BUF_INIT;
@@ -352,11 +347,10 @@ START_TEST(restricted_user_sees_service_conditions)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* A pending Service is normally compared with all other Services. If those may not be listed, the fetch
  * continues with a partial list. */
-START_TEST(forbidden_service_list_gives_partial_snapshot)
+TEST(forbidden_service_list_gives_partial_snapshot)
 {
         struct fetch_conf conf = { .service_ns = "shop", .service_name = "web" };
         struct snapshot s;
@@ -366,7 +360,6 @@ START_TEST(forbidden_service_list_gives_partial_snapshot)
         ck_assert_uint_eq(s.lists[SNAP_SERVICE].n, 1);
         snapshot_fini(&s);
 }
-END_TEST
 
 #define SERVICE_OF_CLASS(annotations) \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: {" annotations \
@@ -374,7 +367,7 @@ END_TEST
 
 /* `why` may receive its Service twice, and the Service may lose its IP in between. The earlier version is
  * freed, so the loadBalancerClass must not be taken from it. */
-START_TEST(class_is_not_taken_from_a_replaced_service)
+TEST(class_is_not_taken_from_a_replaced_service)
 {
         struct fetch_conf conf = { .service_ns = "shop", .service_name = "web" };
         struct snapshot s;
@@ -385,7 +378,6 @@ START_TEST(class_is_not_taken_from_a_replaced_service)
         ck_assert(s.class_unknown);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* ---- Bug reports ---- */
 
@@ -455,7 +447,7 @@ static bool contains(const struct buf *archive, const char *text)
         return memmem(buf_str(archive), archive->len, text, strlen(text)) != NULL;
 }
 
-START_TEST(bug_report_has_everything_but_secrets)
+TEST(bug_report_has_everything_but_secrets)
 {
         static const char *const wanted[] = { "v1.99.0", "\"--lb-class\",\"a/b\",\"--log-level=debug\"",
                 "--key=REDACTED", "\"value\":\"7946\"", "HTTPS_PROXY", "{\\\"mode\\\":\\\"ipvs\\\"}",
@@ -477,9 +469,8 @@ START_TEST(bug_report_has_everything_but_secrets)
                 s.lists[SNAP_WORKLOAD].n == 1 && s.lists[SNAP_ENDPOINTSLICE].n == 1);
         snapshot_fini(&s);
 }
-END_TEST
 
-START_TEST(bug_report_names_denied_parts)
+TEST(bug_report_names_denied_parts, .rows = 2)
 {
         CLEANUP(buf_fini) struct buf archive = BUF_INIT, summary = BUF_INIT;
         struct snapshot s = SNAPSHOT_INIT;
@@ -493,7 +484,6 @@ START_TEST(bug_report_names_denied_parts)
         ck_assert_uint_eq(s.lists[SNAP_POOL].n, 1);
         snapshot_fini(&s);
 }
-END_TEST
 
 static const struct {
         const char *name, *content;
@@ -509,7 +499,7 @@ static const struct {
         { "other", "", TAR_ENTRIES_MAX + 1, 0, 0, "more than 20000 entries" },
 };
 
-START_TEST(bad_archives_are_rejected)
+TEST(bad_archives_are_rejected, .rows = ARRAY_LEN(bad_archives))
 {
         CLEANUP(buf_fini) struct buf archive = BUF_INIT;
         struct snapshot s = SNAPSHOT_INIT;
@@ -525,29 +515,5 @@ START_TEST(bad_archives_are_rejected)
         ck_assert_msg(strstr(e.text, bad_archives[_i].message), "%s", e.text);
         snapshot_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_fetch");
-        TCase *tc = tcase_create("cli_fetch");
-
-        tcase_add_test(tc, login_page_is_not_an_api_server);
-        tcase_add_test(tc, pools_in_other_namespaces_are_ignored);
-        tcase_add_loop_test(tc, namespace_named_svc_is_preferred, 0, 2);
-        tcase_add_loop_test(tc, restricted_user_sees_service_conditions, 0, (int)ARRAY_LEN(tenant_cases));
-        tcase_add_test(tc, forbidden_service_list_gives_partial_snapshot);
-        tcase_add_loop_test(tc, check_sends_rbac_and_admission_probes, 0, N_CASES);
-        tcase_add_loop_test(tc, status_manager_is_fetched_only_when_needed, 0, (int)ARRAY_LEN(manager_cases));
-        tcase_add_test(tc, class_is_not_taken_from_a_replaced_service);
-        tcase_add_test(tc, bug_report_has_everything_but_secrets);
-        tcase_add_loop_test(tc, bug_report_names_denied_parts, 0, 2);
-        tcase_add_loop_test(tc, bad_archives_are_rejected, 0, (int)ARRAY_LEN(bad_archives));
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

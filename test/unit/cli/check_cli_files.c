@@ -54,7 +54,7 @@ static const struct {
         { "a: 1\nb: {{ .Values.b }}\n", "line 2: this is a template: render it first (helm template)" },
 };
 
-START_TEST(parse_errors_are_explained)
+TEST(parse_errors_are_explained, .rows = ARRAY_LEN(malformed_cases))
 {
         struct snapshot s = SNAPSHOT_INIT;
         const char *text = malformed_cases[_i].text;
@@ -64,7 +64,6 @@ START_TEST(parse_errors_are_explained)
         ck_assert_str_eq(e.text, malformed_cases[_i].message);
         snapshot_fini(&s);
 }
-END_TEST
 
 #define NBSP      "\xc2\xa0"
 #define POOL_HEAD "apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata:\n  name: a\n"
@@ -119,7 +118,7 @@ static const struct {
                 "" },
 };
 
-START_TEST(files_to_apply_name_the_cause)
+TEST(files_to_apply_name_the_cause, .rows = ARRAY_LEN(pasted_cases))
 {
         struct snapshot s = SNAPSHOT_INIT;
         const char *text = pasted_cases[_i].text, *message = pasted_cases[_i].message;
@@ -129,10 +128,9 @@ START_TEST(files_to_apply_name_the_cause)
         ck_assert_str_eq(e.text, message);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* Running `kubectl get -o json` once per kind produces concatenated JSON documents. */
-START_TEST(concatenated_json_is_accepted)
+TEST(concatenated_json_is_accepted)
 {
         static const char text[] =
                 "{\"kind\": \"List\", \"apiVersion\": \"v1\", \"items\": ["
@@ -145,10 +143,9 @@ START_TEST(concatenated_json_is_accepted)
         ck_assert_uint_eq(s.lists[SNAP_NODE].n, 2);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* NUL bytes occur in UTF-16 without a byte order mark, and in corrupted files. */
-START_TEST(nul_byte_is_rejected)
+TEST(nul_byte_is_rejected)
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct err e = { "" };
@@ -157,9 +154,8 @@ START_TEST(nul_byte_is_rejected)
         ck_assert_str_eq(e.text, "line 1: the byte 0x00 is not UTF-8 text");
         snapshot_fini(&s);
 }
-END_TEST
 
-START_TEST(oversized_yaml_suggests_json)
+TEST(oversized_yaml_suggests_json)
 {
         size_t len = FETCH_FILE_MAX / 10 + 1;
         CLEANUP(freep) char *text = malloc(len);
@@ -172,7 +168,6 @@ START_TEST(oversized_yaml_suggests_json)
         ck_assert_str_eq(e.text, "too large for YAML: save it with -o json");
         snapshot_fini(&s);
 }
-END_TEST
 
 /* ---- Files that parse but are incomplete ---- */
 
@@ -181,7 +176,7 @@ static const char *const truncated_files[] = {
         "apiVersion: v1\nitems:\n- apiVersion: v1\n  kind: Node\n  metadata: {name: a}\n- apiVersion: v1\n",
 };
 
-START_TEST(truncated_file_is_rejected)
+TEST(truncated_file_is_rejected, .rows = ARRAY_LEN(truncated_files))
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct err e = { "" };
@@ -190,7 +185,6 @@ START_TEST(truncated_file_is_rejected)
         ck_assert_str_eq(e.text, "the file is truncated");
         snapshot_fini(&s);
 }
-END_TEST
 
 static const struct {
         const char *text, *file, *message; /* message is NULL if the file is complete enough. */
@@ -205,7 +199,7 @@ static const struct {
         { SERVICE("web", "", "") NODE(META("n1")), "now.yaml", NULL },
 };
 
-START_TEST(dump_requires_services_and_nodes)
+TEST(dump_requires_services_and_nodes, .rows = ARRAY_LEN(incomplete_cases))
 {
         struct snapshot s = SNAPSHOT_INIT;
         const char *message = incomplete_cases[_i].message;
@@ -220,10 +214,9 @@ START_TEST(dump_requires_services_and_nodes)
         ck_assert(!message || e.text[strlen(e.text) - 1] == '`'); /* The message was not truncated. */
         snapshot_fini(&s);
 }
-END_TEST
 
 /* A dump without pools is valid, unless a Service has an IP that was allocated from a pool. */
-START_TEST(dump_requires_pools_only_if_referenced)
+TEST(dump_requires_pools_only_if_referenced)
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct err e = { "" };
@@ -239,7 +232,6 @@ START_TEST(dump_requires_pools_only_if_referenced)
                 "l2advertisements`");
         snapshot_fini(&s);
 }
-END_TEST
 
 static const struct {
         const char *objects, *summary;
@@ -252,7 +244,7 @@ static const struct {
                 "192.168.1.240 is not announced: the files contain no L2Advertisement" },
 };
 
-START_TEST(missing_kinds_are_attributed_to_the_files)
+TEST(missing_kinds_are_attributed_to_the_files, .rows = ARRAY_LEN(missing_kind_cases))
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct diagnose_result v;
@@ -267,9 +259,8 @@ START_TEST(missing_kinds_are_attributed_to_the_files)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
-START_TEST(missing_l2status_is_noted_only_when_relevant)
+TEST(missing_l2status_is_noted_only_when_relevant)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct snapshot s = SNAPSHOT_INIT;
@@ -285,29 +276,5 @@ START_TEST(missing_l2status_is_noted_only_when_relevant)
                 "the files contain no ServiceL2Status: either no node announces a Service, or these objects were not saved");
         snapshot_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_files");
-        TCase *tc = tcase_create("cli_files");
-
-        tcase_add_loop_test(tc, parse_errors_are_explained, 0, (int)ARRAY_LEN(malformed_cases));
-        tcase_add_loop_test(tc, files_to_apply_name_the_cause, 0, ARRAY_LEN(pasted_cases));
-        tcase_add_test(tc, concatenated_json_is_accepted);
-        tcase_add_test(tc, nul_byte_is_rejected);
-        tcase_add_test(tc, oversized_yaml_suggests_json);
-        tcase_add_loop_test(tc, truncated_file_is_rejected, 0, (int)ARRAY_LEN(truncated_files));
-        tcase_add_loop_test(tc, dump_requires_services_and_nodes, 0, (int)ARRAY_LEN(incomplete_cases));
-        tcase_add_test(tc, dump_requires_pools_only_if_referenced);
-        tcase_add_loop_test(
-                tc, missing_kinds_are_attributed_to_the_files, 0, (int)ARRAY_LEN(missing_kind_cases));
-        tcase_add_test(tc, missing_l2status_is_noted_only_when_relevant);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

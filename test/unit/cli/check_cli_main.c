@@ -114,7 +114,7 @@ static const struct {
                 "it: typo: L2Advertisement ad would be rejected: unknown field spec.interface (interfaces?)\n" },
 };
 
-START_TEST(commands_give_expected_output_and_exit_code)
+TEST(commands_give_expected_output_and_exit_code, .rows = ARRAY_LEN(cases))
 {
         char dir[] = "/tmp/check_explain_main.XXXXXX", out[OUT_MAX];
         CLEANUP(buf_fini) struct buf now = BUF_INIT;
@@ -146,9 +146,8 @@ START_TEST(commands_give_expected_output_and_exit_code)
                 ck_assert_int_eq(remove(*f), 0);
         ck_assert(fchdir(back) == 0 && close(back) == 0 && rmdir(dir) == 0);
 }
-END_TEST
 
-START_TEST(write_error_is_reported)
+TEST(write_error_is_reported)
 {
         char *argv[] = { (char[]){ "it" }, (char[]){ "version" } }, out[64] = "";
         int saved[2] = { dup(1), dup(2) }, full = open("/dev/full", O_WRONLY | O_CLOEXEC),
@@ -163,14 +162,13 @@ START_TEST(write_error_is_reported)
         ck_assert_str_eq(out, "it: cannot write the output: No space left on device\n");
         ck_assert(close(fd) == 0 && close(full) == 0 && close(saved[0]) == 0 && close(saved[1]) == 0);
 }
-END_TEST
 
 #define PROMPT "$ kubectl metallb "
 
 /* Runs every command in test/unit/golden/answers.txt on the recorded cluster and compares the output. On a
  * mismatch the new output is written to /tmp/answers.txt. After an intended change, review the diff and
  * replace the golden file. */
-START_TEST(output_matches_golden_file)
+TEST(output_matches_golden_file)
 {
         static char want[OUT_MAX], out[OUT_MAX];
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
@@ -198,21 +196,5 @@ START_TEST(output_matches_golden_file)
         ck_assert_msg(strcmp(buf_str(&got), want) == 0, "diff test/unit/golden/answers.txt /tmp/answers.txt");
         ck_assert_uint_ge(n, 10);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_main");
-        TCase *tc = tcase_create("cli_main");
-
-        tcase_add_loop_test(tc, commands_give_expected_output_and_exit_code, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, write_error_is_reported);
-        tcase_add_test(tc, output_matches_golden_file);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

@@ -34,7 +34,7 @@ static const struct {
         { "a pod of others", IN("IPAddressPool", "lb", "a") INGRESS, "lb" },
 };
 
-START_TEST(install_namespace_is_detected)
+TEST(install_namespace_is_detected, .rows = ARRAY_LEN(namespace_cases))
 {
         struct snapshot s = SNAPSHOT_INIT;
 
@@ -49,7 +49,6 @@ START_TEST(install_namespace_is_detected)
         ck_assert_str_eq(o->ns, namespace_cases[_i].ns);
         snapshot_fini(&s);
 }
-END_TEST
 
 static const struct {
         const char *objects, *summary;
@@ -65,7 +64,7 @@ static const struct {
 
 /* A misplaced object is reported as the cause even for a snapshot from files, because the files do contain an
  * object of that kind. */
-START_TEST(misplaced_object_is_reported_as_cause)
+TEST(misplaced_object_is_reported_as_cause, .rows = ARRAY_LEN(misplaced_cases))
 {
         struct snapshot s = SNAPSHOT_INIT;
         struct diagnose_result v;
@@ -82,11 +81,10 @@ START_TEST(misplaced_object_is_reported_as_cause)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* If the only pool is in another namespace, the output names it, because the user expects to see that
  * pool. */
-START_TEST(pools_command_names_misplaced_pool)
+TEST(pools_command_names_misplaced_pool)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s = SNAPSHOT_INIT;
@@ -105,10 +103,9 @@ START_TEST(pools_command_names_misplaced_pool)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* A list with only unrelated Pods does not show whether the controller and the speakers are running. */
-START_TEST(unrelated_pods_leave_pod_list_unknown)
+TEST(unrelated_pods_leave_pod_list_unknown)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
@@ -118,7 +115,6 @@ START_TEST(unrelated_pods_leave_pod_list_unknown)
         ck_assert(!snapshot_knows(&s, SNAP_POD));
         snapshot_fini(&s);
 }
-END_TEST
 
 static const struct {
         const char *pod;
@@ -138,7 +134,7 @@ static const struct {
 
 /* The component label alone identifies a speaker. No other application uses that label, and chart values can
  * change all other labels and the image. */
-START_TEST(speaker_is_recognised_by_component_label)
+TEST(speaker_is_recognised_by_component_label)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
@@ -147,9 +143,8 @@ START_TEST(speaker_is_recognised_by_component_label)
         ck_assert(pods_is_speaker(pod_of(s.lists[SNAP_POD].v[0])));
         snapshot_fini(&s);
 }
-END_TEST
 
-START_TEST(other_controllers_are_not_recognised)
+TEST(other_controllers_are_not_recognised, .rows = ARRAY_LEN(pods))
 {
         struct snapshot s = SNAPSHOT_INIT;
 
@@ -158,7 +153,6 @@ START_TEST(other_controllers_are_not_recognised)
         ck_assert_int_eq(pods_is_controller(pod_of(s.lists[SNAP_POD].v[0])), pods[_i].controller);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* ---- Detecting the loadBalancerClass ---- */
 
@@ -187,7 +181,7 @@ static const struct {
         { "by two that differ", SVC("a", FROM_POOL, CLASS_X) SVC("b", FROM_POOL, ""), NULL, NULL },
 };
 
-START_TEST(lb_class_is_detected)
+TEST(lb_class_is_detected, .rows = ARRAY_LEN(classes))
 {
         struct snapshot s = SNAPSHOT_INIT;
 
@@ -197,25 +191,5 @@ START_TEST(lb_class_is_detected)
         ck_assert_str_eq(s.lb_class, classes[_i].class ? classes[_i].class : "");
         snapshot_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_namespace");
-        TCase *tc = tcase_create("cli_namespace");
-
-        tcase_add_loop_test(tc, install_namespace_is_detected, 0, (int)ARRAY_LEN(namespace_cases));
-        tcase_add_loop_test(tc, misplaced_object_is_reported_as_cause, 0, (int)ARRAY_LEN(misplaced_cases));
-        tcase_add_test(tc, pools_command_names_misplaced_pool);
-        tcase_add_test(tc, unrelated_pods_leave_pod_list_unknown);
-        tcase_add_test(tc, speaker_is_recognised_by_component_label);
-        tcase_add_loop_test(tc, other_controllers_are_not_recognised, 0, (int)ARRAY_LEN(pods));
-        tcase_add_loop_test(tc, lb_class_is_detected, 0, (int)ARRAY_LEN(classes));
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

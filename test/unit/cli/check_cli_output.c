@@ -69,7 +69,7 @@ static const struct {
         { "-w", "--watch requires a command: see --help" },
 };
 
-START_TEST(command_lines_are_validated)
+TEST(command_lines_are_validated, .rows = ARRAY_LEN(command_lines))
 {
         char line[128], *args[ARGS_MAX];
         struct err e = { "" };
@@ -83,9 +83,8 @@ START_TEST(command_lines_are_validated)
                 ck_assert_msg(strncmp(e.text, command_lines[_i].error, strlen(command_lines[_i].error)) == 0,
                         "%s", e.text);
 }
-END_TEST
 
-START_TEST(flags_are_stored_in_options)
+TEST(flags_are_stored_in_options)
 {
         char line[] =
                 "plan -f a --from=b -f c -o yaml --prune --timeout 7 --lb-class x/y --metallb-namespace m";
@@ -98,9 +97,8 @@ START_TEST(flags_are_stored_in_options)
         ck_assert_str_eq(o.files[1], "c");
         ck_assert_str_eq(o.from[0], "b");
 }
-END_TEST
 
-START_TEST(impersonation_flags_become_headers)
+TEST(impersonation_flags_become_headers)
 {
         char line[] = "pools --as-group a --as u --as-group=b --as-uid 1", *args[ARGS_MAX];
         CLEANUP(buf_fini) struct buf headers = BUF_INIT;
@@ -111,9 +109,8 @@ START_TEST(impersonation_flags_become_headers)
         ck_assert_str_eq(buf_str(&headers),
                 "Impersonate-User: u\nImpersonate-Uid: 1\nImpersonate-Group: a\nImpersonate-Group: b");
 }
-END_TEST
 
-START_TEST(empty_flag_value_means_unset)
+TEST(empty_flag_value_means_unset)
 {
         char line[] = "why web -n= --context= --metallb-namespace= --lb-class=";
         char *args[ARGS_MAX];
@@ -124,9 +121,8 @@ START_TEST(empty_flag_value_means_unset)
         /* An empty class is kept: it means Services without a loadBalancerClass. */
         ck_assert_str_eq(o.lb_class, "");
 }
-END_TEST
 
-START_TEST(every_command_has_help_and_examples)
+TEST(every_command_has_help_and_examples)
 {
         CLEANUP(buf_fini) struct buf all = BUF_INIT;
 
@@ -141,7 +137,6 @@ START_TEST(every_command_has_help_and_examples)
         }
         ck_assert(strstr(buf_str(&all), "why"));
 }
-END_TEST
 
 static const struct {
         const char *line, *want; /* want is the expected start of the completion output. */
@@ -156,7 +151,7 @@ static const struct {
         { "pools --prune", ":4" },
 };
 
-START_TEST(arguments_are_completed)
+TEST(arguments_are_completed, .rows = ARRAY_LEN(completions))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         char line[64], *args[ARGS_MAX];
@@ -170,9 +165,8 @@ START_TEST(arguments_are_completed)
         ck_assert_msg(strncmp(buf_str(&out), want, strlen(want)) == 0, "%s", buf_str(&out));
         ck_assert_int_eq(buf_str(&out)[out.len - 1], '\n');
 }
-END_TEST
 
-START_TEST(completion_scripts_are_generated)
+TEST(completion_scripts_are_generated, .rows = 3)
 {
         static const char *const shells[] = { "bash", "zsh", "fish" };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -182,7 +176,6 @@ START_TEST(completion_scripts_are_generated)
         ck_assert(strstr(buf_str(&out), "kubectl-metallb __complete"));
         ck_assert_int_eq(cli_options_completion_script(&out, "csh", "prog", &e), -EINVAL);
 }
-END_TEST
 
 /* ---- Loading documents ---- */
 
@@ -194,7 +187,7 @@ static void add_yaml(struct snapshot *s, const char *text)
         ck_assert_int_eq(snapshot_add_json(s, tree), 0);
 }
 
-START_TEST(lists_and_documents_are_loaded_by_kind)
+TEST(lists_and_documents_are_loaded_by_kind)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
@@ -216,11 +209,10 @@ START_TEST(lists_and_documents_are_loaded_by_kind)
         ck_assert_uint_eq(s.n_undecodable, 1);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* ---- Output formatting ---- */
 
-START_TEST(table_aligns_columns_and_sanitizes_text)
+TEST(table_aligns_columns_and_sanitizes_text, .rows = 2)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -237,7 +229,6 @@ START_TEST(table_aligns_columns_and_sanitizes_text)
                 _i ? " \033[31ma?[2Jz??\033[0m   0\n \033[31mb\xc3\xa4\033[0m         1\n"
                    : " a?[2Jz??   0\n b\xc3\xa4         1\n");
 }
-END_TEST
 
 static const struct {
         int64_t s;
@@ -252,7 +243,7 @@ static const struct {
         { INT64_MAX, "" },
 };
 
-START_TEST(ages_are_formatted_like_kubectl)
+TEST(ages_are_formatted_like_kubectl, .rows = ARRAY_LEN(ages))
 {
         char text[CLI_AGE_MAX];
 
@@ -260,7 +251,6 @@ START_TEST(ages_are_formatted_like_kubectl)
         if (ages[_i].text[0] != '\0')
                 ck_assert_str_eq(text, ages[_i].text);
 }
-END_TEST
 
 static int make_doc(struct buf *out, enum cli_format f)
 {
@@ -282,7 +272,7 @@ static int make_doc(struct buf *out, enum cli_format f)
         return encode_finish(&d, out, f);
 }
 
-START_TEST(encoded_documents_round_trip)
+TEST(encoded_documents_round_trip, .rows = 2)
 {
         static const enum cli_format formats[] = { CLI_FORMAT_JSON, CLI_FORMAT_YAML };
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -295,31 +285,5 @@ START_TEST(encoded_documents_round_trip)
         ck_assert_str_eq(
                 again, "{\"a\":\"x: \\\"y\\\"\",\"empty\":[],\"list\":[{\"n\":-3,\"b\":true},\"yes\"]}");
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_output");
-        TCase *tc = tcase_create("options");
-
-        tcase_add_loop_test(tc, command_lines_are_validated, 0, (int)ARRAY_LEN(command_lines));
-        tcase_add_test(tc, flags_are_stored_in_options);
-        tcase_add_test(tc, impersonation_flags_become_headers);
-        tcase_add_test(tc, empty_flag_value_means_unset);
-        tcase_add_test(tc, every_command_has_help_and_examples);
-        tcase_add_loop_test(tc, arguments_are_completed, 0, (int)ARRAY_LEN(completions));
-        tcase_add_loop_test(tc, completion_scripts_are_generated, 0, 3);
-        suite_add_tcase(s, tc);
-        tc = tcase_create("format");
-        tcase_add_test(tc, lists_and_documents_are_loaded_by_kind);
-        tcase_add_loop_test(tc, table_aligns_columns_and_sanitizes_text, 0, 2);
-        tcase_add_loop_test(tc, ages_are_formatted_like_kubectl, 0, (int)ARRAY_LEN(ages));
-        tcase_add_loop_test(tc, encoded_documents_round_trip, 0, 2);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

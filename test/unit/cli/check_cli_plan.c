@@ -179,7 +179,7 @@ static int run_plan(
         return run_plan_as(out, current, files, prune, CLI_FORMAT_TEXT, e);
 }
 
-START_TEST(plan_reports_changes)
+TEST(plan_reports_changes, .rows = ARRAY_LEN(plans))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
@@ -197,14 +197,13 @@ START_TEST(plan_reports_changes)
                         strcmp(buf_str(&out), plans[_i].text) == 0, "%s:\n%s", plans[_i].name, buf_str(&out));
         snapshot_fini(&s);
 }
-END_TEST
 
 static int run_one(struct buf *out, const struct snapshot *current, int i)
 {
         return run_plan(out, current, plans[i].files, plans[i].prune, NULL);
 }
 
-START_TEST(plan_handles_allocation_failure)
+TEST(plan_handles_allocation_failure, .rows = ARRAY_LEN(plans))
 {
         struct snapshot s;
 
@@ -212,11 +211,10 @@ START_TEST(plan_handles_allocation_failure)
         fixture_fail_each_allocation(run_one, &s, _i, plans[_i].code);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* If a pool already exists in another namespace, files that contain the same pool are accepted with a
  * note. */
-START_TEST(existing_misplaced_pool_is_accepted)
+TEST(existing_misplaced_pool_is_accepted)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
@@ -229,10 +227,9 @@ START_TEST(existing_misplaced_pool_is_accepted)
                 "IPAddressPool x is in namespace other, where it is ignored\nno Service would change\n");
         snapshot_fini(&s);
 }
-END_TEST
 
 /* If required data is unknown, `plan` must fail and not wrongly print "no Service would change". */
-START_TEST(plan_fails_without_required_data)
+TEST(plan_fails_without_required_data, .rows = 3)
 {
         static const char by_label[] = POOL("shop",
                 "addresses: [10.0.0.0/24], serviceAllocation: {namespaceSelectors: [{matchLabels: {a: b}}]}");
@@ -251,9 +248,8 @@ START_TEST(plan_fails_without_required_data)
                 "%s", e.text);
         snapshot_fini(&s);
 }
-END_TEST
 
-START_TEST(plan_notes_unreadable_lists)
+TEST(plan_notes_unreadable_lists, .rows = 2)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s;
@@ -266,9 +262,8 @@ START_TEST(plan_notes_unreadable_lists)
         ck_assert_msg(strstr(buf_str(&out), "not allowed to read namespaces"), "%s", buf_str(&out));
         snapshot_fini(&s);
 }
-END_TEST
 
-START_TEST(json_output_includes_notes)
+TEST(json_output_includes_notes)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s;
@@ -281,7 +276,6 @@ START_TEST(json_output_includes_notes)
                 "%s", buf_str(&out));
         snapshot_fini(&s);
 }
-END_TEST
 
 #define SERVICE_FORMAT \
         "---\napiVersion: v1\nkind: Service\nmetadata: {namespace: %s, name: %s}\nspec: {type: LoadBalancer}\n" \
@@ -289,7 +283,7 @@ END_TEST
 
 /* A hand-edited file can contain names that the API server would reject: two Services with the same
  * "namespace/name" key, or a very long name. Such Services are left out and counted. */
-START_TEST(services_with_impossible_names_are_left_out)
+TEST(services_with_impossible_names_are_left_out, .rows = 2)
 {
         CLEANUP(buf_fini) struct buf objects = BUF_INIT, out = BUF_INIT;
         char long_name[2000] = "";
@@ -312,7 +306,6 @@ START_TEST(services_with_impossible_names_are_left_out)
                 buf_str(&out), "no Service would change\n(2 objects could not be decoded and are ignored)\n");
         snapshot_fini(&s);
 }
-END_TEST
 
 /* Plans @n new pools. Stores the CPU time in @ret_cpu. */
 static int plan_many_pools(unsigned n, clock_t *ret_cpu, struct err *e)
@@ -339,7 +332,7 @@ static int plan_many_pools(unsigned n, clock_t *ret_cpu, struct err *e)
 }
 
 /* Twenty times the pools take about 25 times the CPU time. A quadratic plan would take 400 times as long. */
-START_TEST(plan_is_linear_up_to_its_limit)
+TEST(plan_is_linear_up_to_its_limit, .timeout_s = 120)
 {
         struct err e = { "" };
         clock_t few, many;
@@ -350,29 +343,5 @@ START_TEST(plan_is_linear_up_to_its_limit)
         ck_assert_int_eq(plan_many_pools(PLAN_APPLY_POOLS_MAX + 1, &many, &e), -EINVAL);
         ck_assert_msg(strstr(e.text, "at most 10000"), "%s", e.text);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_plan");
-        TCase *tc = tcase_create("cli_plan");
-
-        tcase_add_loop_test(tc, plan_reports_changes, 0, (int)ARRAY_LEN(plans));
-        tcase_add_loop_test(tc, plan_handles_allocation_failure, 0, (int)ARRAY_LEN(plans));
-        tcase_add_test(tc, existing_misplaced_pool_is_accepted);
-        tcase_add_loop_test(tc, plan_fails_without_required_data, 0, 3);
-        tcase_add_loop_test(tc, plan_notes_unreadable_lists, 0, 2);
-        tcase_add_test(tc, json_output_includes_notes);
-        tcase_add_loop_test(tc, services_with_impossible_names_are_left_out, 0, 2);
-        suite_add_tcase(s, tc);
-        tc = tcase_create("scale");
-        tcase_set_timeout(tc, 120);
-        tcase_add_test(tc, plan_is_linear_up_to_its_limit);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

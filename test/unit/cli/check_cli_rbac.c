@@ -69,7 +69,7 @@ static size_t count_rule_permissions(struct granted *g, const cJSON *rule)
         return n;
 }
 
-START_TEST(rules_match_manifest_permissions)
+TEST(rules_match_manifest_permissions)
 {
         CLEANUP(json_deletep) cJSON *docs = NULL;
         const cJSON *doc, *rule;
@@ -92,19 +92,5 @@ START_TEST(rules_match_manifest_permissions)
                         checked++;
         ck_assert_uint_eq(checked, granted);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_rbac");
-        TCase *tc = tcase_create("cli_rbac");
-
-        tcase_add_test(tc, rules_match_manifest_permissions);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

@@ -66,7 +66,7 @@ static int check(const char *text, struct err *e)
         return schema_check(tree, e);
 }
 
-START_TEST(schema_violations_are_reported)
+TEST(schema_violations_are_reported, .rows = ARRAY_LEN(cases))
 {
         struct err e = { "" };
         const char *message = cases[_i].message, *actual;
@@ -78,9 +78,8 @@ START_TEST(schema_violations_are_reported)
         if (message)
                 ck_assert_str_eq(actual + strlen(" a would be rejected: "), message);
 }
-END_TEST
 
-START_TEST(kind_and_string_name_are_required)
+TEST(kind_and_string_name_are_required)
 {
         struct err e = { "" };
 
@@ -91,7 +90,6 @@ START_TEST(kind_and_string_name_are_required)
                 -EINVAL);
         ck_assert_msg(strstr(e.text, "metadata.name must be a string: put it in quotes"), "%s", e.text);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -110,7 +108,7 @@ static const struct {
 };
 
 /* The CRDs do not restrict names; the API server applies its own rule. */
-START_TEST(name_must_be_rfc1123_subdomain)
+TEST(name_must_be_rfc1123_subdomain, .rows = ARRAY_LEN(names))
 {
         char text[128];
         struct err e = { "" };
@@ -124,7 +122,6 @@ START_TEST(name_must_be_rfc1123_subdomain)
         ck_assert_msg(
                 names[_i].is_valid || strstr(e.text, "metadata.name must consist of a-z, 0-9"), "%s", e.text);
 }
-END_TEST
 
 /* ---- Agreement with the CRDs ---- */
 
@@ -151,7 +148,7 @@ static cJSON *sample(const cJSON *schema)
         return o;
 }
 
-START_TEST(every_crd_field_is_accepted)
+TEST(every_crd_field_is_accepted)
 {
         CLEANUP(json_deletep) cJSON *docs = NULL;
         const cJSON *doc, *version;
@@ -181,22 +178,5 @@ START_TEST(every_crd_field_is_accepted)
         }
         ck_assert_uint_eq(n, 10);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_schema");
-        TCase *tc = tcase_create("cli_schema");
-
-        tcase_add_loop_test(tc, schema_violations_are_reported, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, kind_and_string_name_are_required);
-        tcase_add_loop_test(tc, name_must_be_rfc1123_subdomain, 0, (int)ARRAY_LEN(names));
-        tcase_add_test(tc, every_crd_field_is_accepted);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

@@ -26,7 +26,7 @@ static const struct {
                 "\nn1 reports d as dead\nn2 reports a as dead\n... and 2 more\n" },
 };
 
-START_TEST(speakers_table_shows_membership)
+TEST(speakers_table_shows_membership, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
@@ -41,7 +41,6 @@ START_TEST(speakers_table_shows_membership)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
 #define POD_WITH(args) COMPONENT_POD("s1", "speaker", "n1", "True", args)
 static const struct {
@@ -59,7 +58,7 @@ static const struct {
         { POD_WITH("--ignore-exclude-lb, 'false'"), true },
 };
 
-START_TEST(boolean_flag_is_read_as_the_speaker_reads_it)
+TEST(boolean_flag_is_read_as_the_speaker_reads_it, .rows = ARRAY_LEN(flag_cases))
 {
         struct snapshot s;
 
@@ -67,10 +66,9 @@ START_TEST(boolean_flag_is_read_as_the_speaker_reads_it)
         ck_assert_int_eq(pods_ignores_exclude_label(pod_of(s.lists[SNAP_POD].v[0])), flag_cases[_i].value);
         snapshot_fini(&s);
 }
-END_TEST
 
 /* With --watch, the same snapshot is filled again for each refresh. */
-START_TEST(refresh_does_not_count_skipped_objects_again)
+TEST(refresh_does_not_count_skipped_objects_again)
 {
         struct snapshot s = SNAPSHOT_INIT;
 
@@ -81,21 +79,5 @@ START_TEST(refresh_does_not_count_skipped_objects_again)
                 snapshot_fini(&s);
         }
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_speakers");
-        TCase *tc = tcase_create("cli_speakers");
-
-        tcase_add_loop_test(tc, speakers_table_shows_membership, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, boolean_flag_is_read_as_the_speaker_reads_it, 0, (int)ARRAY_LEN(flag_cases));
-        tcase_add_test(tc, refresh_does_not_count_skipped_objects_again);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

@@ -77,7 +77,7 @@ static int run_why(struct buf *out, const struct snapshot *s, int i)
         return r >= 0 && !buf_ok(out) ? -ENOMEM : r;
 }
 
-START_TEST(why_explains_the_group)
+TEST(why_explains_the_group, .rows = ARRAY_LEN(whys))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s;
@@ -89,7 +89,6 @@ START_TEST(why_explains_the_group)
                 fixture_fail_each_allocation(run_why, &s, _i, 0);
         snapshot_fini(&s);
 }
-END_TEST
 
 #define MOVED(from, to) "shop/web   moved   192.168.1.240: " from " -> " to "\n1 moved\n"
 
@@ -114,7 +113,7 @@ static const struct {
                 "warning: " N2_IS_OLD "\n" COMPARED "no Service would change\n" },
 };
 
-START_TEST(plan_shows_the_moves)
+TEST(plan_shows_the_moves, .rows = ARRAY_LEN(plans))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s, files = SNAPSHOT_INIT;
@@ -129,7 +128,6 @@ START_TEST(plan_shows_the_moves)
         snapshot_fini(&files);
         snapshot_fini(&s);
 }
-END_TEST
 
 static struct announced_list borrow(const struct snapshot *s, enum snapshot_kind kind)
 {
@@ -137,7 +135,7 @@ static struct announced_list borrow(const struct snapshot *s, enum snapshot_kind
 }
 
 /* The controller passes only the unannounced Service, and its own index of the groups. */
-START_TEST(condition_names_the_same_node)
+TEST(condition_names_the_same_node)
 {
         struct announced_context *context;
         struct announced_result result;
@@ -163,16 +161,5 @@ START_TEST(condition_names_the_same_node)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("cli_spread");
-        TCase *tc = tcase_create("cli_spread");
-
-        tcase_add_loop_test(tc, why_explains_the_group, 0, ARRAY_LEN(whys));
-        tcase_add_loop_test(tc, plan_shows_the_moves, 0, ARRAY_LEN(plans));
-        tcase_add_test(tc, condition_names_the_same_node);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -124,7 +124,7 @@ static int run_status(struct buf *out, const struct snapshot *s, enum cli_format
         return r >= 0 && !buf_ok(out) ? -ENOMEM : r;
 }
 
-START_TEST(status_prints_expected_text)
+TEST(status_prints_expected_text, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s;
@@ -138,10 +138,9 @@ START_TEST(status_prints_expected_text)
                 buf_str(&out));
         snapshot_fini(&s);
 }
-END_TEST
 
 /* "elected" ignores faults, and "candidates" does not. The second move is older than the Service. */
-START_TEST(document_has_fitness_and_moves)
+TEST(document_has_fitness_and_moves)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s;
@@ -162,14 +161,13 @@ START_TEST(document_has_fitness_and_moves)
                 "%s", buf_str(&out));
         snapshot_fini(&s);
 }
-END_TEST
 
 static int run_status_in_format(struct buf *out, const struct snapshot *s, int i)
 {
         return run_status(out, s, i == 0 ? CLI_FORMAT_WIDE : CLI_FORMAT_JSON);
 }
 
-START_TEST(status_handles_allocation_failure)
+TEST(status_handles_allocation_failure, .rows = 2)
 {
         struct snapshot s;
 
@@ -177,21 +175,5 @@ START_TEST(status_handles_allocation_failure)
         fixture_fail_each_allocation(run_status_in_format, &s, _i, 0);
         snapshot_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_status");
-        TCase *tc = tcase_create("cli_status");
-
-        tcase_add_loop_test(tc, status_prints_expected_text, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, document_has_fitness_and_moves);
-        tcase_add_loop_test(tc, status_handles_allocation_failure, 0, 2);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

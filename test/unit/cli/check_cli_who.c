@@ -63,7 +63,7 @@ static const struct {
                 "shop/web: fd00::1 is announced by n1; " OFF_SUBNET_NOTE "\n\nRANK" },
 };
 
-START_TEST(who_describes_the_given_ip)
+TEST(who_describes_the_given_ip, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
@@ -79,19 +79,5 @@ START_TEST(who_describes_the_given_ip)
         model_fini(&m);
         snapshot_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_who");
-        TCase *tc = tcase_create("cli_who");
-
-        tcase_add_loop_test(tc, who_describes_the_given_ip, 0, (int)ARRAY_LEN(cases));
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

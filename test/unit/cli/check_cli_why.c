@@ -459,7 +459,7 @@ static int run_why(struct buf *out, const struct snapshot *s)
         return r;
 }
 
-START_TEST(why_names_the_cause)
+TEST(why_names_the_cause, .rows = ARRAY_LEN(causes))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
         struct snapshot s;
@@ -471,7 +471,6 @@ START_TEST(why_names_the_cause)
                 buf_str(&out));
         snapshot_fini(&s);
 }
-END_TEST
 
 /* Cases without ServiceL2Statuses: the user may not read them, or the cluster runs a version that predates
  * them. */
@@ -537,7 +536,7 @@ static const struct {
         { "a BGP event", N1_DOWN ASSIGNED_EVENT("a", "n2", "bgp", "09"), MAYBE_N2 },
 };
 
-START_TEST(why_works_without_l2status)
+TEST(why_works_without_l2status, .rows = ARRAY_LEN(no_l2status_cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
         CLEANUP(buf_fini) struct buf objects = BUF_INIT;
@@ -552,7 +551,6 @@ START_TEST(why_works_without_l2status)
                 no_l2status_cases[_i].name, buf_str(&out));
         snapshot_fini(&s);
 }
-END_TEST
 
 #define CANDIDATES   "RANK   NODE   FITNESS"
 #define N2_IS_SILENT REPORT_WITH("1", "\"watched\":[{\"n\":\"n2\",\"silent\":true}],")
@@ -604,7 +602,7 @@ static const struct {
                 "100s   192.168.1.240   -      n1   later\n" },
 };
 
-START_TEST(why_prints_fitness_and_moves)
+TEST(why_prints_fitness_and_moves, .rows = ARRAY_LEN(table_cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s;
@@ -615,10 +613,9 @@ START_TEST(why_prints_fitness_and_moves)
                 strstr(buf_str(&out), table_cases[_i].table), "%s:\n%s", table_cases[_i].name, buf_str(&out));
         snapshot_fini(&s);
 }
-END_TEST
 
 /* Each cause that a speaker can report is put into words, and only the newest moves are printed. */
-START_TEST(why_explains_every_cause_of_a_move)
+TEST(why_explains_every_cause_of_a_move, .first_row = FAILOVER_MOVE_NONE + 1, .rows = FAILOVER_N_MOVES)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, moves = BUF_INIT, objects = BUF_INIT;
         const char *cause = failover_move_name((enum failover_move)_i);
@@ -635,7 +632,6 @@ START_TEST(why_explains_every_cause_of_a_move)
                 "%s:\n%s", cause, buf_str(&out));
         snapshot_fini(&s);
 }
-END_TEST
 
 static int run_why_case(struct buf *out, const struct snapshot *s, int i)
 {
@@ -643,7 +639,7 @@ static int run_why_case(struct buf *out, const struct snapshot *s, int i)
         return run_why(out, s);
 }
 
-START_TEST(why_handles_allocation_failure)
+TEST(why_handles_allocation_failure, .rows = 3)
 {
         struct snapshot s;
 
@@ -651,23 +647,5 @@ START_TEST(why_handles_allocation_failure)
         fixture_fail_each_allocation(run_why_case, &s, _i, 0);
         snapshot_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cli_why");
-        TCase *tc = tcase_create("cli_why");
-
-        tcase_add_loop_test(tc, why_names_the_cause, 0, (int)ARRAY_LEN(causes));
-        tcase_add_loop_test(tc, why_works_without_l2status, 0, (int)ARRAY_LEN(no_l2status_cases));
-        tcase_add_loop_test(tc, why_prints_fitness_and_moves, 0, (int)ARRAY_LEN(table_cases));
-        tcase_add_loop_test(tc, why_explains_every_cause_of_a_move, FAILOVER_MOVE_NONE + 1, FAILOVER_N_MOVES);
-        tcase_add_loop_test(tc, why_handles_allocation_failure, 0, 3);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

@@ -90,7 +90,7 @@ static const struct {
         { "a: [", "login", ERR_MALFORMED, "kuberc: " },
 };
 
-START_TEST(policy_is_applied)
+TEST(policy_is_applied, .rows = ARRAY_LEN(policies))
 {
         struct err e = { "" };
 
@@ -98,9 +98,8 @@ START_TEST(policy_is_applied)
         ck_assert_int_eq(check_command(policies[_i].command, &e), policies[_i].code);
         ck_assert_msg(strstr(e.text, policies[_i].message), "%s", e.text);
 }
-END_TEST
 
-START_TEST(environment_selects_the_file)
+TEST(environment_selects_the_file)
 {
         struct err e = { "" };
 
@@ -117,16 +116,5 @@ START_TEST(environment_selects_the_file)
         ck_assert_int_eq(setenv("KUBECTL_KUBERC", "false", 1), 0);
         ck_assert_int_eq(check_command("login", &e), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("plugin_policy");
-        TCase *tc = tcase_create("files");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, policy_is_applied, 0, (int)ARRAY_LEN(policies));
-        tcase_add_test(tc, environment_selects_the_file);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -37,7 +37,7 @@ static int parse(struct controller_options *o, struct flags_result *found, char 
         return controller_options_parse(o, found, literal_args(argv, store), argv, env, e);
 }
 
-START_TEST(defaults_match_metallb)
+TEST(defaults_match_metallb)
 {
         struct controller_options o;
         struct flags_result found;
@@ -64,9 +64,8 @@ START_TEST(defaults_match_metallb)
         ck_assert_int_eq(o.webhook_port, 9443);
         ck_assert_uint_eq(o.cert_life_ms, 365ULL * 24 * 3600 * 1000);
 }
-END_TEST
 
-START_TEST(validates_certificate_lifetime)
+TEST(validates_certificate_lifetime)
 {
         static const struct {
                 const char *line;
@@ -85,9 +84,8 @@ START_TEST(validates_certificate_lifetime)
                 ck_assert_int_eq(strncmp(e.text, "--cert-life", 11) == 0, rows[i].want < 0);
         }
 }
-END_TEST
 
-START_TEST(reads_the_environment)
+TEST(reads_the_environment)
 {
         struct controller_options o;
         struct flags_result found;
@@ -100,7 +98,6 @@ START_TEST(reads_the_environment)
         ck_assert_str_eq(o.deployment, "x");
         ck_assert_str_eq(o.pod_name, "pod-7");
 }
-END_TEST
 
 static const struct {
         const char *line;
@@ -140,7 +137,7 @@ static const struct {
         { "c --webhook-http2=maybe", -EINVAL, 0, "" },
 };
 
-START_TEST(parses_command_lines)
+TEST(parses_command_lines, .rows = ARRAY_LEN(command_line_cases))
 {
         struct controller_options o;
         struct flags_result found = { .help = false };
@@ -159,7 +156,6 @@ START_TEST(parses_command_lines)
                 r == command_line_cases[_i].want_check, "%s: %d %s", command_line_cases[_i].line, r, e.text);
         ck_assert((r < 0) == (e.text[0] != '\0'));
 }
-END_TEST
 
 static const struct {
         const char *line;
@@ -178,7 +174,7 @@ static const struct {
         { "c --port=7473", 7473, false },
 };
 
-START_TEST(plain_metrics_flag_and_port_imply_each_other)
+TEST(plain_metrics_flag_and_port_imply_each_other, .rows = ARRAY_LEN(port_cases))
 {
         struct controller_options o;
         struct flags_result found;
@@ -188,7 +184,6 @@ START_TEST(plain_metrics_flag_and_port_imply_each_other)
         ck_assert_int_eq(o.port, port_cases[_i].port);
         ck_assert_int_eq(o.metrics_plain, port_cases[_i].plain);
 }
-END_TEST
 
 static const struct {
         const char *text;
@@ -218,7 +213,7 @@ static const struct {
         { "1s ", -EINVAL, 0 },
 };
 
-START_TEST(parses_durations)
+TEST(parses_durations, .rows = ARRAY_LEN(duration_cases))
 {
         struct err e = { "" };
         uint64_t ms = 77;
@@ -228,24 +223,5 @@ START_TEST(parses_durations)
         ck_assert_uint_eq(ms, r < 0 ? 77 : duration_cases[_i].ms);
         ck_assert((r < 0) == (e.text[0] != '\0'));
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("controller_options");
-        TCase *tc = tcase_create("controller_options");
-
-        tcase_add_test(tc, defaults_match_metallb);
-        tcase_add_test(tc, validates_certificate_lifetime);
-        tcase_add_test(tc, reads_the_environment);
-        tcase_add_loop_test(tc, parses_command_lines, 0, (int)ARRAY_LEN(command_line_cases));
-        tcase_add_loop_test(tc, plain_metrics_flag_and_port_imply_each_other, 0, (int)ARRAY_LEN(port_cases));
-        tcase_add_loop_test(tc, parses_durations, 0, (int)ARRAY_LEN(duration_cases));
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

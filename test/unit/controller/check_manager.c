@@ -65,7 +65,7 @@ static void assert_metric(const struct controller_fixture *s, const char *line)
         ck_assert_msg(strstr(buf_str(&text), line) != NULL, "no %s", line);
 }
 
-START_TEST(writes_each_service_once)
+TEST(writes_each_service_once)
 {
         struct controller_fixture s;
         unsigned pool_writes;
@@ -112,9 +112,8 @@ START_TEST(writes_each_service_once)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "ipaddresspools/status"), pool_writes);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(no_writes_before_caches_sync)
+TEST(no_writes_before_caches_sync, .rows = 4)
 {
         static const char *const resources[] = { "services", "ipaddresspools", "namespaces", "nodes" };
         struct controller_fixture s;
@@ -132,9 +131,8 @@ START_TEST(no_writes_before_caches_sync)
         wait_for_assigned(&s, 1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(claims_existing_ips_before_allocating)
+TEST(claims_existing_ips_before_allocating)
 {
         struct controller_fixture s;
 
@@ -164,9 +162,8 @@ START_TEST(claims_existing_ips_before_allocating)
         ck_assert_str_eq(service_ip(&s, "s2"), "10.0.0.10");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(follows_type_and_pool_changes)
+TEST(follows_type_and_pool_changes)
 {
         struct controller_fixture s;
 
@@ -194,7 +191,6 @@ START_TEST(follows_type_and_pool_changes)
                 (void)uv_run(&s.loop, UV_RUN_ONCE);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void put_requesting_ip(
         struct controller_fixture *s, const char *name, const char *requested_ip, const char *status_ip)
@@ -221,7 +217,7 @@ static bool has_moved(void *ctx)
 
 /* s0 moves to another address, and s1 requests the old one. s1 must not be written before s0, however long
  * that takes. */
-START_TEST(released_ip_is_reused_only_after_status_update)
+TEST(released_ip_is_reused_only_after_status_update, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -248,7 +244,6 @@ START_TEST(released_ip_is_reused_only_after_status_update)
         ck_assert_int_eq(s.faults_left, 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void put_sharer(
         struct controller_fixture *s, const char *name, const char *key, int port, const char *status_ip)
@@ -275,7 +270,7 @@ static bool has_joined(void *ctx)
 
 /* s2 shared the address of s0 until its sharing key was changed while no controller was running. s1, which is
  * older, has the key to share the address. */
-START_TEST(ip_lost_before_startup_is_reused_only_after_status_update)
+TEST(ip_lost_before_startup_is_reused_only_after_status_update, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -294,7 +289,6 @@ START_TEST(ip_lost_before_startup_is_reused_only_after_status_update)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static bool all_faults_injected(void *ctx)
 {
@@ -310,7 +304,7 @@ static bool allocation_failed(void *ctx)
                        "False") == 0;
 }
 
-START_TEST(service_with_write_in_flight_keeps_queue_position)
+TEST(service_with_write_in_flight_keeps_queue_position)
 {
         struct controller_fixture s;
 
@@ -338,7 +332,6 @@ START_TEST(service_with_write_in_flight_keeps_queue_position)
         ck_assert_str_eq(service_ip(&s, "s2"), "");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 #define Q_FOR_S1 \
         "{\"metadata\":{\"name\":\"q\",\"namespace\":\"lb\",\"generation\":1},\"spec\":{\"addresses\":[\"10.0.0.10/32\"]," \
@@ -358,7 +351,7 @@ static bool ip_moved_to_s1(void *ctx)
 }
 
 /* While the address is being written to the status of s0, its pool is deleted and recreated for s1 only. */
-START_TEST(ip_lost_during_write_is_reused_only_after_status_update)
+TEST(ip_lost_during_write_is_reused_only_after_status_update, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -380,7 +373,6 @@ START_TEST(ip_lost_during_write_is_reused_only_after_status_update)
         ck_assert(fake_run_until(&s.loop, ip_moved_to_s1, &s));
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* ---- changes that unblock a pending Service ---- */
 
@@ -406,7 +398,7 @@ static const struct {
                 "namespaces", "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"y\"}}}" },
 };
 
-START_TEST(config_change_unblocks_pending_service)
+TEST(config_change_unblocks_pending_service, .rows = ARRAY_LEN(unblock_cases))
 {
         struct controller_fixture s;
 
@@ -421,9 +413,8 @@ START_TEST(config_change_unblocks_pending_service)
         ck_assert_msg(fake_run_until(&s.loop, controller_fixture_has_ip, &s), "%s", unblock_cases[_i].name);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(released_ip_waits_for_reuse_delay)
+TEST(released_ip_waits_for_reuse_delay)
 {
         struct controller_fixture s;
         uint64_t freed_ms;
@@ -443,7 +434,6 @@ START_TEST(released_ip_waits_for_reuse_delay)
         ck_assert_uint_ge(uv_now(&s.loop) - freed_ms, 700);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* ---- API failures; those for Nodes are in check_manager_nodes.c ---- */
 
@@ -481,7 +471,7 @@ static bool do_pools_count_40(void *ctx)
         return n == 40;
 }
 
-START_TEST(converges_despite_api_failures)
+TEST(converges_despite_api_failures, .rows = ARRAY_LEN(api_failure_cases))
 {
         struct controller_fixture s;
         unsigned writes;
@@ -508,9 +498,8 @@ START_TEST(converges_despite_api_failures)
                 writes);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(converges_despite_interrupted_watches)
+TEST(converges_despite_interrupted_watches)
 {
         struct controller_fixture s;
         char name[32];
@@ -531,7 +520,6 @@ START_TEST(converges_despite_interrupted_watches)
         ck_assert_uint_le(fake_cluster_requests(s.api, "PATCH", "services/status"), 120);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Simulates a client that clears the status after every write. */
 static void wipe(void *ctx, const char *resource, cJSON *object)
@@ -552,7 +540,7 @@ static bool was_reverted_often(void *ctx)
         return ((struct controller_fixture *)ctx)->reverts >= 4;
 }
 
-START_TEST(backs_off_when_status_is_reverted)
+TEST(backs_off_when_status_is_reverted)
 {
         struct controller_fixture s;
 
@@ -569,7 +557,6 @@ START_TEST(backs_off_when_status_is_reverted)
         ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static bool has_two_events(void *ctx)
 {
@@ -578,7 +565,7 @@ static bool has_two_events(void *ctx)
 
 /* The write that replaces the address hits a conflict. The event about the disallowed old address must still
  * be recorded. */
-START_TEST(clear_assignment_event_survives_conflict)
+TEST(clear_assignment_event_survives_conflict)
 {
         struct controller_fixture s;
 
@@ -595,7 +582,6 @@ START_TEST(clear_assignment_event_survives_conflict)
         ck_assert_int_eq(s.faults_left, 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Simulates a client that updates the Service just before each of the controller's writes. */
 static int write_concurrently(void *ctx, const struct fake_cluster_request *q)
@@ -611,7 +597,7 @@ static int write_concurrently(void *ctx, const struct fake_cluster_request *q)
         return FAKE_CLUSTER_NONE;
 }
 
-START_TEST(conflicts_back_off_then_succeed)
+TEST(conflicts_back_off_then_succeed)
 {
         struct controller_fixture s;
 
@@ -627,7 +613,6 @@ START_TEST(conflicts_back_off_then_succeed)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* ---- pools ---- */
 
@@ -657,7 +642,7 @@ static bool is_fresh(void *ctx)
         return !is_stale(ctx);
 }
 
-START_TEST(invalid_pool_does_not_affect_others)
+TEST(invalid_pool_does_not_affect_others)
 {
         struct controller_fixture s;
 
@@ -687,11 +672,10 @@ START_TEST(invalid_pool_does_not_affect_others)
         ck_assert(fake_run_until(&s.loop, is_fresh, &s));
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The API server rejects every write to one Service. The other Services still get addresses, and the retries
  * are limited. */
-START_TEST(rejected_service_does_not_affect_others)
+TEST(rejected_service_does_not_affect_others, .rows = ARRAY_LEN(bad_service_faults))
 {
         struct controller_fixture s;
 
@@ -713,7 +697,6 @@ START_TEST(rejected_service_does_not_affect_others)
         ck_assert(fake_run_until(&s.loop, controller_fixture_has_ip, &s));
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Simulates MetalLB's own CRD, for which the API server prunes the unknown status fields. */
 static void prune(void *ctx, const char *resource, cJSON *object)
@@ -739,7 +722,7 @@ static bool has_counters(void *ctx)
         return n && n->valueint == 1;
 }
 
-START_TEST(legacy_crd_causes_no_write_loop)
+TEST(legacy_crd_causes_no_write_loop, .rows = ARRAY_LEN(old_crd_faults))
 {
         struct controller_fixture s;
         unsigned writes;
@@ -758,11 +741,10 @@ START_TEST(legacy_crd_causes_no_write_loop)
         ck_assert_msg(writes <= 2, "%u writes", writes);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* ---- closing ---- */
 
-START_TEST(closes_at_every_step)
+TEST(closes_at_every_step, .rows = 4)
 {
         static const int faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE,
                 FAKE_CLUSTER_LOSE_RESPONSE, 403 };
@@ -785,14 +767,13 @@ START_TEST(closes_at_every_step)
                 controller_fixture_fini(&s);
         }
 }
-END_TEST
 
 static bool is_idle(void *ctx)
 {
         return manager_is_idle(((struct controller_fixture *)ctx)->r);
 }
 
-START_TEST(stop_completes_writes_in_flight)
+TEST(stop_completes_writes_in_flight)
 {
         struct controller_fixture s;
 
@@ -806,40 +787,5 @@ START_TEST(stop_completes_writes_in_flight)
         ck_assert_uint_lt(n_assigned(&s), 100);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("manager");
-        TCase *tc = tcase_create("manager");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, writes_each_service_once);
-        tcase_add_loop_test(tc, no_writes_before_caches_sync, 0, 4);
-        tcase_add_test(tc, claims_existing_ips_before_allocating);
-        tcase_add_test(tc, follows_type_and_pool_changes);
-        tcase_add_loop_test(tc, released_ip_is_reused_only_after_status_update, 0, 2);
-        tcase_add_loop_test(tc, ip_lost_before_startup_is_reused_only_after_status_update, 0, 2);
-        tcase_add_test(tc, service_with_write_in_flight_keeps_queue_position);
-        tcase_add_loop_test(tc, ip_lost_during_write_is_reused_only_after_status_update, 0, 2);
-        tcase_add_loop_test(tc, config_change_unblocks_pending_service, 0, (int)ARRAY_LEN(unblock_cases));
-        tcase_add_test(tc, released_ip_waits_for_reuse_delay);
-        tcase_add_loop_test(tc, converges_despite_api_failures, 0, (int)ARRAY_LEN(api_failure_cases));
-        tcase_add_test(tc, converges_despite_interrupted_watches);
-        tcase_add_test(tc, backs_off_when_status_is_reverted);
-        tcase_add_test(tc, clear_assignment_event_survives_conflict);
-        tcase_add_test(tc, conflicts_back_off_then_succeed);
-        tcase_add_test(tc, invalid_pool_does_not_affect_others);
-        tcase_add_loop_test(
-                tc, rejected_service_does_not_affect_others, 0, (int)ARRAY_LEN(bad_service_faults));
-        tcase_add_loop_test(tc, legacy_crd_causes_no_write_loop, 0, (int)ARRAY_LEN(old_crd_faults));
-        tcase_add_loop_test(tc, closes_at_every_step, 0, 4);
-        tcase_add_test(tc, stop_completes_writes_in_flight);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

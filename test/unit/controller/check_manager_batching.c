@@ -51,7 +51,7 @@ static const char *put_numbered(struct controller_fixture *s, unsigned i)
 
 /* The Service is read first. The same read also has a pool that takes precedence (case 0), or a node that has
  * the pool's first address (case 1). */
-START_TEST(pools_and_nodes_are_applied_before_services)
+TEST(pools_and_nodes_are_applied_before_services, .rows = 2)
 {
         struct write_stats w;
         struct controller_fixture s;
@@ -68,9 +68,8 @@ START_TEST(pools_and_nodes_are_applied_before_services)
         ck_assert_uint_eq(w.n, 1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(high_event_rate_is_batched)
+TEST(high_event_rate_is_batched)
 {
         struct write_stats w;
         struct controller_fixture s;
@@ -94,9 +93,8 @@ START_TEST(high_event_rate_is_batched)
         }
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(backlog_is_processed_without_pauses)
+TEST(backlog_is_processed_without_pauses)
 {
         struct write_stats w;
         struct controller_fixture s;
@@ -111,17 +109,5 @@ START_TEST(backlog_is_processed_without_pauses)
         ck_assert_uint_lt(w.longest_ms, 30);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("manager_batching");
-        TCase *tc = tcase_create("manager_batching");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, pools_and_nodes_are_applied_before_services, 0, 2);
-        tcase_add_test(tc, high_event_rate_is_batched);
-        tcase_add_test(tc, backlog_is_processed_without_pauses);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -12,7 +12,7 @@
 /* 10.0.0.1 belongs to a node, and a temporary denial (case 0) must not cause it to be allocated. If the
  * permission is missing permanently, everything except that protection works (case 1), even if the API server
  * failed at first (case 2). */
-START_TEST(denied_node_list_delays_startup)
+TEST(denied_node_list_delays_startup, .rows = 3)
 {
         struct controller_fixture s;
 
@@ -43,11 +43,10 @@ START_TEST(denied_node_list_delays_startup)
         }
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The RBAC roles are created so late that the denials were already considered permanent. Then everything is
  * granted (case 0), or everything except Nodes (case 1). */
-START_TEST(recovers_when_rbac_is_granted_late)
+TEST(recovers_when_rbac_is_granted_late, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -65,7 +64,6 @@ START_TEST(recovers_when_rbac_is_granted_late)
         ck_assert_str_eq(service_ip(&s, "a"), _i == 0 ? "10.0.0.2" : "10.0.0.1");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static const struct {
         const char *resource;
@@ -81,7 +79,7 @@ static const struct {
         { "pods", false, 100000, 1 },
 };
 
-START_TEST(only_permanent_denial_is_logged)
+TEST(only_permanent_denial_is_logged, .rows = ARRAY_LEN(denial_cases))
 {
         FILE *log = tmpfile();
         char line[1024];
@@ -117,11 +115,10 @@ START_TEST(only_permanent_denial_is_logged)
         ck_assert_int_eq(fclose(log), 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The watch is denied temporarily (case 0), permanently (case 1), or permanently after an outage of the API
  * server (case 2). */
-START_TEST(denied_node_watch_falls_back_to_listing)
+TEST(denied_node_watch_falls_back_to_listing, .rows = 3)
 {
         FILE *log = tmpfile();
         struct controller_fixture s;
@@ -153,18 +150,5 @@ START_TEST(denied_node_watch_falls_back_to_listing)
         ck_assert_int_eq(fclose(log), 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("manager_nodes");
-        TCase *tc = tcase_create("manager_nodes");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, denied_node_list_delays_startup, 0, 3);
-        tcase_add_loop_test(tc, denied_node_watch_falls_back_to_listing, 0, 3);
-        tcase_add_loop_test(tc, recovers_when_rbac_is_granted_late, 0, 2);
-        tcase_add_loop_test(tc, only_permanent_denial_is_logged, 0, (int)ARRAY_LEN(denial_cases));
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -91,7 +91,7 @@ static const struct {
 
 /* Each case runs twice: with all requests changed at once, and changed one after another, as if by different
  * users. */
-START_TEST(swap_never_duplicates_an_ip)
+TEST(swap_never_duplicates_an_ip, .rows = 2 * ARRAY_LEN(cases))
 {
         const bool slowly = _i >= (int)ARRAY_LEN(cases);
         const size_t c = (size_t)_i % ARRAY_LEN(cases);
@@ -127,15 +127,5 @@ START_TEST(swap_never_duplicates_an_ip)
         ck_assert_uint_lt(uv_now(&r.s.loop) - start_ms, cases[c].fault ? 8000 : 1000);
         controller_fixture_fini(&r.s);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("manager_swap");
-        TCase *tc = tcase_create("manager_swap");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, swap_never_duplicates_an_ip, 0, 2 * (int)ARRAY_LEN(cases));
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

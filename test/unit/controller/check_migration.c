@@ -94,7 +94,7 @@ static const char *annotation_of(const struct controller_fixture *s, const char 
         return v ? v : "";
 }
 
-START_TEST(services_keep_ips_after_migration)
+TEST(services_keep_ips_after_migration, .rows = ARRAY_LEN(metallb_versions))
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         CLEANUP(freep) char *first = NULL;
@@ -140,14 +140,5 @@ START_TEST(services_keep_ips_after_migration)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), writes);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("migration");
-        TCase *tc = tcase_create("migration");
-
-        tcase_add_loop_test(tc, services_keep_ips_after_migration, 0, (int)ARRAY_LEN(metallb_versions));
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true);

@@ -86,7 +86,7 @@ static void fixture_fini(struct fixture *f)
         ck_assert(unlink(f->path) == 0 && rmdir(f->dir) == 0);
 }
 
-START_TEST(new_key_is_accepted_first_and_encrypts_later)
+TEST(new_key_is_accepted_first_and_encrypts_later)
 {
         struct fixture f;
 
@@ -103,9 +103,8 @@ START_TEST(new_key_is_accepted_first_and_encrypts_later)
         ck_assert(!uv_is_active((uv_handle_t *)&f.rotation.rekey_timer));
         fixture_fini(&f);
 }
-END_TEST
 
-START_TEST(reverted_secret_cancels_the_rotation)
+TEST(reverted_secret_cancels_the_rotation)
 {
         struct fixture f;
 
@@ -121,9 +120,8 @@ START_TEST(reverted_secret_cancels_the_rotation)
         ck_assert_uint_eq(f.keys.n, 1);
         fixture_fini(&f);
 }
-END_TEST
 
-START_TEST(closes_during_a_rotation)
+TEST(closes_during_a_rotation)
 {
         struct fixture f;
 
@@ -133,16 +131,5 @@ START_TEST(closes_during_a_rotation)
         ck_assert(has_key(&f, 0, "first"));
         ck_assert_uint_eq(f.rotation.pending_key.n, 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("key_rotation");
-        TCase *tc = tcase_create("key_rotation");
-
-        tcase_add_test(tc, new_key_is_accepted_first_and_encrypts_later);
-        tcase_add_test(tc, reverted_secret_cancels_the_rotation);
-        tcase_add_test(tc, closes_during_a_rotation);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -260,7 +260,7 @@ static bool first_answer(void *ctx)
         return p.answered[0] > 0;
 }
 
-START_TEST(every_arp_request_is_answered_during_relist)
+TEST(every_arp_request_is_answered_during_relist)
 {
         unsigned want, missing = 0;
         char ip[16];
@@ -300,15 +300,5 @@ START_TEST(every_arp_request_is_answered_during_relist)
         ck_assert_msg(missing == 0, "%u of %u without an answer", missing, (unsigned)p.n_sent);
         fixture_close();
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("relist");
-        TCase *tc = tcase_create("relist");
-
-        tcase_set_timeout(tc, 120);
-        tcase_add_test(tc, every_arp_request_is_answered_during_relist);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 120);

@@ -40,7 +40,7 @@ static int parse(struct speaker_options *o, struct flags_result *found, char *st
         return speaker_options_parse(o, found, literal_args(argv, store), argv, env, e);
 }
 
-START_TEST(defaults_match_metallb)
+TEST(defaults_match_metallb)
 {
         struct speaker_options o;
         struct flags_result found;
@@ -59,9 +59,8 @@ START_TEST(defaults_match_metallb)
         ck_assert_str_eq(o.bgp_type, "");
         ck_assert_str_eq(found.ignored, "");
 }
-END_TEST
 
-START_TEST(environment_supplies_flag_values)
+TEST(environment_supplies_flag_values)
 {
         struct speaker_options o;
         struct flags_result found;
@@ -80,7 +79,6 @@ START_TEST(environment_supplies_flag_values)
         ck_assert_str_eq(o.host, "192.0.2.7");
         ck_assert_int_eq(speaker_options_check(&o, &e), 0);
 }
-END_TEST
 
 static const struct {
         const char *line;
@@ -148,7 +146,7 @@ static const struct {
         { "speaker --gratuitous-arp-interval=-1", -EINVAL, 0 },
 };
 
-START_TEST(refresh_interval_accepts_both_flag_names)
+TEST(refresh_interval_accepts_both_flag_names, .rows = ARRAY_LEN(refresh_cases))
 {
         struct speaker_options o;
         struct flags_result found;
@@ -159,7 +157,6 @@ START_TEST(refresh_interval_accepts_both_flag_names)
         if (refresh_cases[_i].r == 0)
                 ck_assert_int_eq(o.refresh_s, refresh_cases[_i].refresh_s);
 }
-END_TEST
 
 static const struct {
         const char *line, *error;
@@ -180,7 +177,7 @@ static const struct {
                 "invalid value \"x\" for flag -failback-delay: not an integer", 0 },
 };
 
-START_TEST(failback_delay_is_a_number_or_never)
+TEST(failback_delay_is_a_number_or_never, .rows = ARRAY_LEN(failback_cases))
 {
         struct speaker_options o;
         struct flags_result found;
@@ -193,9 +190,8 @@ START_TEST(failback_delay_is_a_number_or_never)
         if (r == 0)
                 ck_assert_uint_eq(speaker_options_failback_ms(&o), failback_cases[_i].ms);
 }
-END_TEST
 
-START_TEST(failover_flags_have_defaults)
+TEST(failover_flags_have_defaults, .rows = 3)
 {
         static const char *const lines[] = { [FAILOVER_FORWARDING_ACT] = "speaker",
                 [FAILOVER_FORWARDING_WARN] = "speaker --forwarding-check=warn",
@@ -211,9 +207,8 @@ START_TEST(failover_flags_have_defaults)
         ck_assert_int_eq(o.failover_ms, FAILOVER_TIME_MS);
         ck_assert_int_eq(o.restart_grace_s, 60);
 }
-END_TEST
 
-START_TEST(command_lines_are_parsed_and_validated)
+TEST(command_lines_are_parsed_and_validated, .rows = ARRAY_LEN(command_lines))
 {
         struct speaker_options o;
         struct flags_result found;
@@ -232,7 +227,6 @@ START_TEST(command_lines_are_parsed_and_validated)
                 command_lines[_i].line, e.text);
         ck_assert_msg((e.text[0] != '\0') == (command_lines[_i].checked < 0), "%s", command_lines[_i].line);
 }
-END_TEST
 
 static const struct {
         /* The last two are NULL if the settings must be rejected. */
@@ -248,7 +242,7 @@ static const struct {
         { "eth0", "192.0.2.9", NULL, NULL },
 };
 
-START_TEST(memberlist_bind_and_advertise_addresses)
+TEST(memberlist_bind_and_advertise_addresses, .rows = ARRAY_LEN(memberlist_cases))
 {
         const struct speaker_options o = { .ml_bind_addr = memberlist_cases[_i].bind,
                 .host = memberlist_cases[_i].host };
@@ -264,9 +258,8 @@ START_TEST(memberlist_bind_and_advertise_addresses)
         ck_assert_str_eq(ip_format(&bind, text), listens);
         ck_assert_str_eq(ip_format(&at, text), memberlist_cases[_i].advertised);
 }
-END_TEST
 
-START_TEST(usage_names_every_flag)
+TEST(usage_names_every_flag)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct speaker_options o;
@@ -282,21 +275,5 @@ START_TEST(usage_names_every_flag)
                 ck_assert_msg(strstr(buf_str(&out), speaker_flags.defs[i].name) != NULL, "%s",
                         speaker_flags.defs[i].name);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("speaker_options");
-        TCase *tc = tcase_create("speaker_options");
-
-        tcase_add_test(tc, defaults_match_metallb);
-        tcase_add_test(tc, environment_supplies_flag_values);
-        tcase_add_loop_test(tc, command_lines_are_parsed_and_validated, 0, (int)ARRAY_LEN(command_lines));
-        tcase_add_loop_test(tc, refresh_interval_accepts_both_flag_names, 0, (int)ARRAY_LEN(refresh_cases));
-        tcase_add_loop_test(tc, memberlist_bind_and_advertise_addresses, 0, (int)ARRAY_LEN(memberlist_cases));
-        tcase_add_loop_test(tc, failback_delay_is_a_number_or_never, 0, (int)ARRAY_LEN(failback_cases));
-        tcase_add_loop_test(tc, failover_flags_have_defaults, 0, 3);
-        tcase_add_test(tc, usage_names_every_flag);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

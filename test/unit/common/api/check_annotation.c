@@ -32,13 +32,12 @@ static const struct {
         { ANNOTATION_OF_POOL, "reservedAddress", "reserved-addresses" },
 };
 
-START_TEST(suggests_the_name)
+TEST(suggests_the_name, .rows = ARRAY_LEN(names))
 {
         const char *meant = annotation_suggest(names[_i].kind, names[_i].written);
 
         ck_assert_str_eq(meant ? meant : "", names[_i].meant);
 }
-END_TEST
 
 static const struct {
         const char *meta, *message; /* message is "" if nothing is reported. */
@@ -49,7 +48,7 @@ static const struct {
         { "'annotations':{'example.com/spreadgroup':'g'}", "" },
 };
 
-START_TEST(reports_a_typo_that_takes_no_effect)
+TEST(reports_a_typo_that_takes_no_effect, .rows = ARRAY_LEN(objects))
 {
         struct object *o = object_make(
                 metadata_decode, &(struct object_text){ "d", "s", 1, objects[_i].meta, NULL, NULL });
@@ -59,15 +58,5 @@ START_TEST(reports_a_typo_that_takes_no_effect)
         ck_assert_str_eq(text, objects[_i].message);
         object_free(o);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("annotation");
-        TCase *tc = tcase_create("annotation");
-
-        tcase_add_loop_test(tc, suggests_the_name, 0, ARRAY_LEN(names));
-        tcase_add_loop_test(tc, reports_a_typo_that_takes_no_effect, 0, ARRAY_LEN(objects));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -123,7 +123,7 @@ static struct object *decode_json(object_decode_fn decode, const char *text)
         return o;
 }
 
-START_TEST(decodes_metadata)
+TEST(decodes_metadata)
 {
         CLEANUP(object_freep) struct object *o = decode_json(metadata_decode, service_json);
 
@@ -140,9 +140,8 @@ START_TEST(decodes_metadata)
         ck_assert_str_eq(kv_get(&o->annotations, "metallb.io/address-pool"), "gold");
         ck_assert_str_eq(kv_get(&o->annotations, "metallb.universe.tf/allow-shared-ip"), "k");
 }
-END_TEST
 
-START_TEST(metadata_defaults)
+TEST(metadata_defaults)
 {
         CLEANUP(object_freep)
         struct object
@@ -162,7 +161,6 @@ START_TEST(metadata_defaults)
         ck_assert_int_eq(deleting->generation, 0); /* An out-of-range generation is read as 0. */
         ck_assert_ptr_null(object_free(NULL));
 }
-END_TEST
 
 static const char *const nameless[] = {
         "{}",
@@ -178,7 +176,7 @@ static const char *const nameless[] = {
         "{\"metadata\":{\"name\":5}}",
 };
 
-START_TEST(object_without_name_is_malformed)
+TEST(object_without_name_is_malformed, .rows = ARRAY_LEN(nameless))
 {
         CLEANUP(json_deletep) cJSON *json = parse_json(nameless[_i]);
         struct object *o = NULL;
@@ -187,9 +185,8 @@ START_TEST(object_without_name_is_malformed)
                 ck_assert_msg(kinds[i].decode(&o, json) == ERR_MALFORMED, "%s", kinds[i].name);
         ck_assert_ptr_null(o);
 }
-END_TEST
 
-START_TEST(decodes_service)
+TEST(decodes_service)
 {
         CLEANUP(object_freep) struct object *o = decode_json(service_decode, service_json);
         const struct service *s = service_of(o);
@@ -225,9 +222,8 @@ START_TEST(decodes_service)
         ck_assert_str_eq(condition_get(&s->conditions, "B")->message, "");
         ck_assert_ptr_null(condition_get(&s->conditions, "C"));
 }
-END_TEST
 
-START_TEST(service_defaults)
+TEST(service_defaults)
 {
         CLEANUP(object_freep) struct object *o = decode_json(service_decode, "{" META("") "}");
         const struct service *s = service_of(o);
@@ -239,7 +235,6 @@ START_TEST(service_defaults)
         ck_assert_int_eq(s->ip_policy, SERVICE_SINGLE_STACK);
         ck_assert_uint_eq(s->n_ports + s->n_ingress + s->conditions.n + s->selector.n, 0);
 }
-END_TEST
 
 static const struct {
         const char *text;
@@ -253,7 +248,7 @@ static const struct {
         { "5", SERVICE_SINGLE_STACK },
 };
 
-START_TEST(decodes_ip_family_policy)
+TEST(decodes_ip_family_policy, .rows = ARRAY_LEN(policies))
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[128];
@@ -263,9 +258,8 @@ START_TEST(decodes_ip_family_policy)
         o = decode_json(service_decode, text);
         ck_assert_int_eq(service_of(o)->ip_policy, policies[_i].want);
 }
-END_TEST
 
-START_TEST(service_brief_has_no_conditions)
+TEST(service_brief_has_no_conditions)
 {
         CLEANUP(object_freep) struct object *o = decode_json(service_decode_brief, service_json);
         const struct service *s = service_of(o);
@@ -274,9 +268,8 @@ START_TEST(service_brief_has_no_conditions)
         ck_assert_uint_eq(s->n_ingress, 2);
         ck_assert_uint_eq(s->n_ports, 2);
 }
-END_TEST
 
-START_TEST(service_announced_keeps_the_lowest_tcp_port)
+TEST(service_announced_keeps_the_lowest_tcp_port)
 {
         CLEANUP(object_freep)
         struct object *o = decode_json(service_decode_announced,
@@ -287,9 +280,8 @@ START_TEST(service_announced_keeps_the_lowest_tcp_port)
         ck_assert_uint_eq(service_of(o)->tcp_port, 80);
         ck_assert_ptr_null(service_of(o)->ports);
 }
-END_TEST
 
-START_TEST(service_announced_keeps_only_needed_fields)
+TEST(service_announced_keeps_only_needed_fields)
 {
         CLEANUP(object_freep) struct object *o = decode_json(service_decode_announced, service_json);
         CLEANUP(object_freep) struct object *none = decode_json(service_decode_announced, "{" META("") "}");
@@ -305,7 +297,6 @@ START_TEST(service_announced_keeps_only_needed_fields)
         ck_assert_uint_eq(service_of(none)->n_ingress, 0);
         ck_assert(!service_of(none)->is_load_balancer && !service_of(none)->lb_class);
 }
-END_TEST
 
 static const struct {
         const char *spec;
@@ -321,7 +312,7 @@ static const struct {
         { "\"clusterIPs\":[\"a\",5,\"b\",\"c\"]", "a b c" },
 };
 
-START_TEST(decodes_cluster_ips)
+TEST(decodes_cluster_ips, .rows = ARRAY_LEN(cluster_ips))
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[256], joined[256] = "";
@@ -335,7 +326,6 @@ START_TEST(decodes_cluster_ips)
                         i > 0 ? " " : "", s->cluster_ips.v[i]);
         ck_assert_str_eq(joined, cluster_ips[_i].ips);
 }
-END_TEST
 
 static const struct {
         const char *port;
@@ -356,7 +346,7 @@ static const struct {
         { "5", "TCP", 0 },
 };
 
-START_TEST(decodes_service_ports)
+TEST(decodes_service_ports, .rows = ARRAY_LEN(ports))
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[256];
@@ -367,7 +357,6 @@ START_TEST(decodes_service_ports)
         ck_assert_str_eq(service_of(o)->ports[0].protocol, ports[_i].protocol);
         ck_assert_uint_eq(service_of(o)->ports[0].port, ports[_i].number);
 }
-END_TEST
 
 static const struct {
         const char *class, *flag;
@@ -382,13 +371,12 @@ static const struct {
         { "", "", false },
 };
 
-START_TEST(matches_load_balancer_class)
+TEST(matches_load_balancer_class, .rows = ARRAY_LEN(classes))
 {
         struct service s = { .lb_class = classes[_i].class };
 
         ck_assert_int_eq(service_class_matches(&s, classes[_i].flag), classes[_i].want);
 }
-END_TEST
 
 static const struct {
         const char *annotations;
@@ -404,7 +392,7 @@ static const struct {
         { "\"metallb.io/\":\"x\"", NULL },
 };
 
-START_TEST(annotation_precedence)
+TEST(annotation_precedence, .rows = ARRAY_LEN(annotations))
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[256];
@@ -419,9 +407,8 @@ START_TEST(annotation_precedence)
         else
                 ck_assert_ptr_null(got);
 }
-END_TEST
 
-START_TEST(decodes_endpointslice)
+TEST(decodes_endpointslice)
 {
         CLEANUP(object_freep) struct object *o = decode_json(endpointslice_decode, endpointslice_json);
         static const struct endpointslice_node want[] = { { "", 1, 1 }, { "n1", 1, 0 }, { "n2", 2, 1 },
@@ -440,7 +427,6 @@ START_TEST(decodes_endpointslice)
                 ck_assert_uint_eq(s->nodes[i].not_usable, want[i].not_usable);
         }
 }
-END_TEST
 
 static const struct {
         const char *conditions;
@@ -455,7 +441,7 @@ static const struct {
         { "{\"ready\":\"false\"}", true }, /* A value of the wrong type is treated as absent. */
 };
 
-START_TEST(endpoint_usability)
+TEST(endpoint_usability, .rows = ARRAY_LEN(usability))
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[256];
@@ -467,9 +453,8 @@ START_TEST(endpoint_usability)
         ck_assert_uint_eq(endpointslice_of(o)->nodes[0].usable, usability[_i].usable);
         ck_assert_uint_eq(endpointslice_of(o)->nodes[0].not_usable, !usability[_i].usable);
 }
-END_TEST
 
-START_TEST(decodes_node)
+TEST(decodes_node)
 {
         CLEANUP(object_freep)
         struct object *o = decode_json(node_decode, node_json),
@@ -486,9 +471,8 @@ START_TEST(decodes_node)
         ck_assert(!n->ready && !n->network_unavailable && !n->excluded);
         ck_assert_uint_eq(n->n_addresses, 0);
 }
-END_TEST
 
-START_TEST(decodes_pod)
+TEST(decodes_pod)
 {
         CLEANUP(object_freep)
         struct object
@@ -510,7 +494,6 @@ START_TEST(decodes_pod)
         ck_assert(!pod_of(none)->ready);
         ck_assert_str_eq(pod_of(none)->node, "");
 }
-END_TEST
 
 static const struct {
         const char *data;
@@ -523,7 +506,7 @@ static const struct {
         { "", false },
 };
 
-START_TEST(detects_legacy_config_map)
+TEST(detects_legacy_config_map, .rows = ARRAY_LEN(config_maps))
 {
         char text[256];
 
@@ -532,9 +515,8 @@ START_TEST(detects_legacy_config_map)
 
         ck_assert_int_eq(config_map_of(o)->is_legacy_config, config_maps[_i].is_legacy_config);
 }
-END_TEST
 
-START_TEST(decodes_l2status)
+TEST(decodes_l2status)
 {
         CLEANUP(object_freep) struct object *o = decode_json(l2status_decode, l2status_json);
         const struct l2status *s = l2status_of(o);
@@ -545,10 +527,9 @@ START_TEST(decodes_l2status)
         ck_assert_uint_eq(s->interfaces.n, 2);
         ck_assert_str_eq(s->interfaces.v[1], "eth1");
 }
-END_TEST
 
 /* With the CRD of MetalLB 0.14, only the labels identify the Service. */
-START_TEST(l2status_falls_back_to_labels)
+TEST(l2status_falls_back_to_labels)
 {
         CLEANUP(object_freep)
         struct object *o = decode_json(l2status_decode,
@@ -558,9 +539,8 @@ START_TEST(l2status_falls_back_to_labels)
         ck_assert_str_eq(l2status_of(o)->service_name, "web");
         ck_assert_str_eq(l2status_of(o)->service_ns, "shop");
 }
-END_TEST
 
-START_TEST(decodes_pool)
+TEST(decodes_pool)
 {
         CLEANUP(object_freep) struct object *o = decode_json(pool_decode, pool_json);
         const struct pool *p = pool_of(o);
@@ -588,7 +568,6 @@ START_TEST(decodes_pool)
         ck_assert_int_eq(p->reserved6, 5);
         ck_assert_ptr_nonnull(condition_get(&p->conditions, "Valid"));
 }
-END_TEST
 
 #define POOL(spec)        "{" META("") ",\"spec\":{" spec "}}"
 #define ADDRESSES(list)   POOL("\"addresses\":[" list "]")
@@ -657,7 +636,7 @@ static const struct {
                 1 },
 };
 
-START_TEST(reports_invalid_pools)
+TEST(reports_invalid_pools, .rows = ARRAY_LEN(pools))
 {
         CLEANUP(object_freep) struct object *o = decode_json(pool_decode, pools[_i].json);
         const struct pool *p = pool_of(o);
@@ -671,7 +650,6 @@ START_TEST(reports_invalid_pools)
         ck_assert_uint_eq(p->n_ranges, pools[_i].n_ranges);
         ck_assert(p->auto_assign && !p->avoid_buggy_ips && !p->has_status);
 }
-END_TEST
 
 static const struct {
         const char *priority;
@@ -689,7 +667,7 @@ static const struct {
         { "null", 0 },
 };
 
-START_TEST(clamps_pool_priority)
+TEST(clamps_pool_priority, .rows = ARRAY_LEN(priorities))
 {
         CLEANUP(object_freep) struct object *o = NULL;
         char text[256];
@@ -700,9 +678,8 @@ START_TEST(clamps_pool_priority)
         ck_assert_int_eq(pool_of(o)->priority, priorities[_i].want);
         ck_assert_ptr_null(pool_of(o)->error);
 }
-END_TEST
 
-START_TEST(pool_status_needs_all_counters)
+TEST(pool_status_needs_all_counters)
 {
         CLEANUP(object_freep)
         struct object *o = decode_json(pool_decode,
@@ -712,9 +689,8 @@ START_TEST(pool_status_needs_all_counters)
         ck_assert(!pool_of(o)->has_status);
         ck_assert_int_eq(pool_of(o)->available4, 2);
 }
-END_TEST
 
-START_TEST(decodes_l2adv)
+TEST(decodes_l2adv)
 {
         CLEANUP(object_freep) struct object *o = decode_json(l2adv_decode, l2adv_json);
         const struct l2adv *l = l2adv_of(o);
@@ -735,7 +711,6 @@ START_TEST(decodes_l2adv)
         ck_assert_str_eq(selector_text(l->preferences[1].nodes), "");
         ck_assert_uint_eq(l->conditions.n, 1);
 }
-END_TEST
 
 /* ---- Properties of all decoders ---- */
 
@@ -775,15 +750,14 @@ static void decode_with_each_field_replaced(object_decode_fn decode, const cJSON
         }
 }
 
-START_TEST(decodes_any_type_in_any_field)
+TEST(decodes_any_type_in_any_field, .rows = ARRAY_LEN(kinds), .timeout_s = 60)
 {
         CLEANUP(json_deletep) cJSON *json = parse_json(kinds[_i].json);
 
         decode_with_each_field_replaced(kinds[_i].decode, json, json);
 }
-END_TEST
 
-START_TEST(arena_fits_exactly)
+TEST(arena_fits_exactly, .rows = ARRAY_LEN(kinds), .timeout_s = 60)
 {
         CLEANUP(object_freep) struct object *o = decode_json(kinds[_i].decode, kinds[_i].json);
         struct arena *empty = arena_new(0);
@@ -791,7 +765,6 @@ START_TEST(arena_fits_exactly)
         ck_assert_uint_eq(arena_size(o->arena), arena_used(o->arena) + arena_size(empty));
         (void)arena_free(empty);
 }
-END_TEST
 
 /* Lists as large as the API server can store. Decoding must not take quadratic time, and memory must stay
  * proportional to the number of elements. */
@@ -820,7 +793,7 @@ static void build_huge(struct buf *text, int kind, unsigned n)
         ck_assert(buf_ok(text));
 }
 
-START_TEST(huge_lists_use_linear_memory)
+TEST(huge_lists_use_linear_memory, .rows = ARRAY_LEN(huge), .timeout_s = 60)
 {
         CLEANUP(object_freep) struct object *o = NULL;
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
@@ -831,7 +804,6 @@ START_TEST(huge_lists_use_linear_memory)
         ck_assert_uint_gt(arena_size(o->arena), n * 4);
         ck_assert_uint_lt(arena_size(o->arena), n * 600);
 }
-END_TEST
 
 static void decode_with_faults(object_decode_fn decode, const char *text, unsigned at_least)
 {
@@ -858,14 +830,13 @@ static void decode_with_faults(object_decode_fn decode, const char *text, unsign
         ck_assert_uint_ge(n, at_least);
 }
 
-START_TEST(survives_failing_allocations)
+TEST(survives_failing_allocations, .rows = ARRAY_LEN(kinds), .timeout_s = 60)
 {
         decode_with_faults(kinds[_i].decode, kinds[_i].json, 2);
 }
-END_TEST
 
 /* These objects exceed the first block of their arena, so that the arena's own allocations fail too. */
-START_TEST(huge_survives_failing_allocations)
+TEST(huge_survives_failing_allocations, .rows = ARRAY_LEN(huge), .timeout_s = 60)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
@@ -873,46 +844,5 @@ START_TEST(huge_survives_failing_allocations)
         build_huge(&text, _i, huge[_i].decode == l2adv_decode ? 60 : 600);
         decode_with_faults(huge[_i].decode, buf_str(&text), 3);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("api");
-        TCase *tc = tcase_create("objects");
-
-        tcase_add_test(tc, decodes_metadata);
-        tcase_add_test(tc, metadata_defaults);
-        tcase_add_loop_test(tc, object_without_name_is_malformed, 0, (int)ARRAY_LEN(nameless));
-        tcase_add_test(tc, decodes_service);
-        tcase_add_test(tc, service_defaults);
-        tcase_add_loop_test(tc, decodes_ip_family_policy, 0, (int)ARRAY_LEN(policies));
-        tcase_add_test(tc, service_brief_has_no_conditions);
-        tcase_add_test(tc, service_announced_keeps_the_lowest_tcp_port);
-        tcase_add_test(tc, service_announced_keeps_only_needed_fields);
-        tcase_add_loop_test(tc, decodes_cluster_ips, 0, (int)ARRAY_LEN(cluster_ips));
-        tcase_add_loop_test(tc, decodes_service_ports, 0, (int)ARRAY_LEN(ports));
-        tcase_add_loop_test(tc, matches_load_balancer_class, 0, (int)ARRAY_LEN(classes));
-        tcase_add_loop_test(tc, annotation_precedence, 0, (int)ARRAY_LEN(annotations));
-        tcase_add_test(tc, decodes_endpointslice);
-        tcase_add_loop_test(tc, endpoint_usability, 0, (int)ARRAY_LEN(usability));
-        tcase_add_test(tc, decodes_node);
-        tcase_add_test(tc, decodes_pod);
-        tcase_add_loop_test(tc, detects_legacy_config_map, 0, (int)ARRAY_LEN(config_maps));
-        tcase_add_test(tc, decodes_l2status);
-        tcase_add_test(tc, l2status_falls_back_to_labels);
-        tcase_add_test(tc, decodes_pool);
-        tcase_add_loop_test(tc, reports_invalid_pools, 0, (int)ARRAY_LEN(pools));
-        tcase_add_loop_test(tc, clamps_pool_priority, 0, (int)ARRAY_LEN(priorities));
-        tcase_add_test(tc, pool_status_needs_all_counters);
-        tcase_add_test(tc, decodes_l2adv);
-        suite_add_tcase(s, tc);
-        tc = tcase_create("all kinds");
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, decodes_any_type_in_any_field, 0, (int)ARRAY_LEN(kinds));
-        tcase_add_loop_test(tc, survives_failing_allocations, 0, (int)ARRAY_LEN(kinds));
-        tcase_add_loop_test(tc, arena_fits_exactly, 0, (int)ARRAY_LEN(kinds));
-        tcase_add_loop_test(tc, huge_lists_use_linear_memory, 0, (int)ARRAY_LEN(huge));
-        tcase_add_loop_test(tc, huge_survives_failing_allocations, 0, (int)ARRAY_LEN(huge));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

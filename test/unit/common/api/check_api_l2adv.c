@@ -59,7 +59,7 @@ static struct object *decode_spec(const char *spec)
         return o;
 }
 
-START_TEST(reports_config_errors)
+TEST(reports_config_errors, .rows = ARRAY_LEN(advertisements))
 {
         CLEANUP(object_freep) struct object *o = decode_spec(advertisements[_i].spec);
         const struct l2adv *l = l2adv_of(o);
@@ -71,10 +71,9 @@ START_TEST(reports_config_errors)
         for (size_t i = 0; i < l->n_preferences; i++)
                 ck_assert_int_le(l->preferences[i].weight, INT32_MAX);
 }
-END_TEST
 
 /* An invalid selector matches nothing and does not affect the other selectors. */
-START_TEST(valid_selectors_survive_invalid_ones)
+TEST(valid_selectors_survive_invalid_ones)
 {
         CLEANUP(object_freep)
         struct object *o = decode_spec(
@@ -94,15 +93,5 @@ START_TEST(valid_selectors_survive_invalid_ones)
         ck_assert_uint_eq(l->n_preferences, 1);
         ck_assert_int_eq(l->preferences[0].weight, 7);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("api_l2adv");
-        TCase *tc = tcase_create("api_l2adv");
-
-        tcase_add_loop_test(tc, reports_config_errors, 0, (int)ARRAY_LEN(advertisements));
-        tcase_add_test(tc, valid_selectors_survive_invalid_ones);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

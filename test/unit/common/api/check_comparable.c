@@ -31,7 +31,7 @@ static const struct {
         { ",'labels':{'service.kubernetes.io/service-proxy-name':'other'}", "", false },
 };
 
-START_TEST(settings_that_depend_on_the_node_or_client)
+TEST(settings_that_depend_on_the_node_or_client, .rows = ARRAY_LEN(services))
 {
         static const object_decode_fn decoders[] = { service_decode, service_decode_brief,
                 service_decode_announced };
@@ -46,9 +46,8 @@ START_TEST(settings_that_depend_on_the_node_or_client)
                 ck_assert(!comparable_service(service_of(o), true));
         }
 }
-END_TEST
 
-START_TEST(udp_is_not_comparable)
+TEST(udp_is_not_comparable)
 {
         CLEANUP(object_freep)
         struct object *o = object_from(
@@ -56,7 +55,6 @@ START_TEST(udp_is_not_comparable)
 
         ck_assert(!comparable_service(service_of(o), false));
 }
-END_TEST
 
 #define A(more) "{'addresses':['10.0.0.1']" more "}"
 #define B(more) "{'addresses':['10.0.0.2']" more "}"
@@ -88,31 +86,18 @@ static const struct {
         { A(",'conditions':{'ready':false,'serving':true}"), 80, false, false },
 };
 
-START_TEST(digest_follows_the_usable_endpoints)
+TEST(digest_follows_the_usable_endpoints, .rows = ARRAY_LEN(slices))
 {
         const struct endpointslice s = slice(slices[_i].endpoints, slices[_i].port);
 
         ck_assert_int_eq(s.digest == slice(A(""), 80).digest, slices[_i].same);
         ck_assert_int_eq(s.has_hints, slices[_i].has_hints);
 }
-END_TEST
 
-START_TEST(digests_add_up)
+TEST(digests_add_up)
 {
         ck_assert_uint_eq(slice(B("") "," A(""), 80).digest,
                 (uint16_t)(slice(A(""), 80).digest + slice(B(""), 80).digest));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("comparable");
-        TCase *tc = tcase_create("comparable");
-
-        tcase_add_loop_test(tc, settings_that_depend_on_the_node_or_client, 0, (int)ARRAY_LEN(services));
-        tcase_add_test(tc, udp_is_not_comparable);
-        tcase_add_loop_test(tc, digest_follows_the_usable_endpoints, 0, (int)ARRAY_LEN(slices));
-        tcase_add_test(tc, digests_add_up);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

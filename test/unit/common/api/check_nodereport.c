@@ -54,7 +54,7 @@ static struct ip_prefix prefix(const char *text)
 }
 
 /* The input lists are unsorted, so this test also checks that the encoder sorts them. */
-START_TEST(encodes_all_fields)
+TEST(encodes_all_fields)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -87,10 +87,9 @@ START_TEST(encodes_all_fields)
         nodereport_encode(&b, &r);
         ck_assert_str_eq(buf_str(&b), full_report(a, 3));
 }
-END_TEST
 
 /* A report in format 1 decodes without loss. */
-START_TEST(decode_and_encode_round_trip)
+TEST(decode_and_encode_round_trip)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -114,9 +113,8 @@ START_TEST(decode_and_encode_round_trip)
         nodereport_encode(&b, &r);
         ck_assert_str_eq(buf_str(&b), full_report(a, 3));
 }
-END_TEST
 
-START_TEST(format2_keys_round_trip)
+TEST(format2_keys_round_trip)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -139,9 +137,8 @@ START_TEST(format2_keys_round_trip)
         nodereport_encode(&b, &r);
         ck_assert_str_eq(strchr(buf_str(&b), ','), strchr(format2_report, ',')); /* All but the version. */
 }
-END_TEST
 
-START_TEST(format3_keys_round_trip)
+TEST(format3_keys_round_trip)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -152,7 +149,6 @@ START_TEST(format3_keys_round_trip)
         nodereport_encode(&b, &r);
         ck_assert_str_eq(buf_str(&b), "{\"v\":3,\"speakernodes\":true,\"absent\":[\"n1\",\"n2\"]}");
 }
-END_TEST
 
 static const struct {
         const char *name, *text;
@@ -177,7 +173,7 @@ static const struct {
                 0 },
 };
 
-START_TEST(handles_unusual_input)
+TEST(handles_unusual_input, .rows = ARRAY_LEN(unusual_cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         struct nodereport r;
@@ -189,7 +185,6 @@ START_TEST(handles_unusual_input)
         ck_assert(r.n_unfit + r.n_unchecked + r.n_moves == 0 && r.forwarding == NODEREPORT_FORWARDING_ACT);
         ck_assert_uint_eq(r.n_links, strstr(unusual_cases[_i].text, "more") ? 1 : 0);
 }
-END_TEST
 
 static struct nodereport_member *members_new(size_t n, size_t n_dead)
 {
@@ -222,7 +217,7 @@ static const struct {
         { 1000, 1000, 0, true }, /* As many members as fit are listed. */
 };
 
-START_TEST(large_cluster_is_summarized)
+TEST(large_cluster_is_summarized, .rows = ARRAY_LEN(size_cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -244,9 +239,8 @@ START_TEST(large_cluster_is_summarized)
                 ck_assert_uint_eq(got.n_members, size_cases[_i].listed);
         members_free(r.members, r.n_members);
 }
-END_TEST
 
-START_TEST(oversized_report_is_rejected)
+TEST(oversized_report_is_rejected)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         char *text = malloc(NODEREPORT_MAX + 2);
@@ -261,9 +255,8 @@ START_TEST(oversized_report_is_rejected)
         ck_assert_int_eq(nodereport_decode(&r, a, text), 0);
         free(text);
 }
-END_TEST
 
-START_TEST(decode_survives_failing_allocations)
+TEST(decode_survives_failing_allocations, .rows = 2)
 {
         cJSON_Hooks hooks = { alloc_fault_malloc, free };
         CLEANUP(arena_freep) struct arena *texts = arena_new(16);
@@ -289,26 +282,5 @@ START_TEST(decode_survives_failing_allocations)
         }
         cJSON_InitHooks(NULL);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("nodereport");
-        TCase *tc = tcase_create("nodereport");
-
-        tcase_add_test(tc, encodes_all_fields);
-        tcase_add_test(tc, decode_and_encode_round_trip);
-        tcase_add_loop_test(tc, handles_unusual_input, 0, (int)ARRAY_LEN(unusual_cases));
-        tcase_add_loop_test(tc, large_cluster_is_summarized, 0, (int)ARRAY_LEN(size_cases));
-        tcase_add_test(tc, oversized_report_is_rejected);
-        tcase_add_loop_test(tc, decode_survives_failing_allocations, 0, 2);
-        tcase_add_test(tc, format2_keys_round_trip);
-        tcase_add_test(tc, format3_keys_round_trip);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

@@ -8,7 +8,7 @@ static const struct object oldest_first[] = { { .created_s = 1, .ns = "z", .name
         { .created_s = 2, .ns = "a", .name = "b" }, { .created_s = 2, .ns = "a", .name = "c" },
         { .created_s = 2, .ns = "a-b", .name = "a" }, { .created_s = INT64_MAX, .ns = "a", .name = "e" } };
 
-START_TEST(age_then_namespace_then_name)
+TEST(age_then_namespace_then_name)
 {
         for (size_t i = 0; i < ARRAY_LEN(oldest_first); i++)
                 for (size_t k = 0; k < ARRAY_LEN(oldest_first); k++) {
@@ -17,9 +17,8 @@ START_TEST(age_then_namespace_then_name)
                         ck_assert_msg((order < 0) == (i < k) && (order > 0) == (i > k), "%zu, %zu", i, k);
                 }
 }
-END_TEST
 
-START_TEST(sorts_by_name)
+TEST(sorts_by_name)
 {
         const struct object *v[ARRAY_LEN(oldest_first)];
 
@@ -30,15 +29,5 @@ START_TEST(sorts_by_name)
         for (size_t i = 0; i < ARRAY_LEN(v); i++)
                 ck_assert_int_eq(v[i]->name[0], 'a' + (int)i);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("order");
-        TCase *tc = tcase_create("order");
-
-        tcase_add_test(tc, age_then_namespace_then_name);
-        tcase_add_test(tc, sorts_by_name);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -40,7 +40,7 @@ static const struct {
         { "10.1.0.0/28", "", { "{\"v\":2,\"cut\":true," LINKS(LAN) "}" }, NULL },
 };
 
-START_TEST(warns_about_ranges_outside_the_subnets)
+TEST(warns_about_ranges_outside_the_subnets, .rows = ARRAY_LEN(subnet_rows))
 {
         CLEANUP(object_freep)
         struct object *o = object_from(pool_decode,
@@ -57,9 +57,8 @@ START_TEST(warns_about_ranges_outside_the_subnets)
         ck_assert_int_eq(pool_lint_off_subnet(text, pool_of(o), 0, &subnets), want != NULL);
         ck_assert_msg(!want || strstr(text, want), "%s", text);
 }
-END_TEST
 
-START_TEST(too_many_subnets_are_unknown)
+TEST(too_many_subnets_are_unknown)
 {
         CLEANUP(pool_lint_subnets_fini) struct pool_lint_subnets subnets = { .v = NULL };
         struct ip_prefix prefix = { .len = 24 };
@@ -73,7 +72,6 @@ START_TEST(too_many_subnets_are_unknown)
                         ck_assert_int_eq(pool_lint_subnets_known(&subnets), i < POOL_LINT_SUBNETS_MAX);
         }
 }
-END_TEST
 
 static const struct {
         const char *entry, *want;
@@ -90,7 +88,7 @@ static const struct {
         { "10.0.0.1", NULL },
 };
 
-START_TEST(warns_about_host_bits)
+TEST(warns_about_host_bits, .rows = ARRAY_LEN(host_bit_rows))
 {
         const char *want = host_bit_rows[_i].want;
         char text[POOL_LINT_TEXT_MAX] = "";
@@ -98,16 +96,5 @@ START_TEST(warns_about_host_bits)
         ck_assert_int_eq(pool_lint_host_bits(text, host_bit_rows[_i].entry), want != NULL);
         ck_assert_msg(!want || strstr(text, want), "%s", text);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("pool_lint");
-        TCase *tc = tcase_create("pool_lint");
-
-        tcase_add_loop_test(tc, warns_about_ranges_outside_the_subnets, 0, (int)ARRAY_LEN(subnet_rows));
-        tcase_add_test(tc, too_many_subnets_are_unknown);
-        tcase_add_loop_test(tc, warns_about_host_bits, 0, (int)ARRAY_LEN(host_bit_rows));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -60,7 +60,7 @@ static const struct {
         { "{\"matchLabels\":{\"A.b_c-9\":\"A.b_c-9\"}}", "A.b_c-9=A.b_c-9", false, false },
 };
 
-START_TEST(valid_selector_compiles_and_matches)
+TEST(valid_selector_compiles_and_matches, .rows = ARRAY_LEN(valid_cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep)
@@ -74,9 +74,8 @@ START_TEST(valid_selector_compiles_and_matches)
         ck_assert_int_eq(selector_matches(s, &labels), valid_cases[_i].matches);
         ck_assert_int_eq(selector_matches(s, &none), valid_cases[_i].matches_none);
 }
-END_TEST
 
-START_TEST(well_known_keys_are_not_copied)
+TEST(well_known_keys_are_not_copied)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(0);
         CLEANUP(json_deletep)
@@ -89,9 +88,8 @@ START_TEST(well_known_keys_are_not_copied)
         ck_assert_str_eq(kv_get(&l, "metallb.io/ip-allocated-from-pool"), "gold");
         ck_assert_uint_eq(arena_used(a), 2 * sizeof(struct kv) + sizeof("gold") + sizeof("web"));
 }
-END_TEST
 
-START_TEST(copy_outlives_its_original)
+TEST(copy_outlives_its_original, .rows = ARRAY_LEN(valid_cases))
 {
         CLEANUP(arena_freep) struct arena *own = NULL;
         CLEANUP(json_deletep)
@@ -120,7 +118,6 @@ START_TEST(copy_outlives_its_original)
         ck_assert_int_eq(selector_list_matches(&copy, &labels), valid_cases[_i].matches);
         ck_assert_int_eq(selector_list_matches(&copy, &none), valid_cases[_i].matches_none);
 }
-END_TEST
 
 #define EXPR(x) "{\"matchExpressions\":[" x "]}"
 
@@ -177,7 +174,7 @@ static const struct {
                 "matchExpressions[1]: key \"!\"" },
 };
 
-START_TEST(invalid_selector_is_rejected)
+TEST(invalid_selector_is_rejected, .rows = ARRAY_LEN(invalid_cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep) cJSON *json = literal_json(invalid_cases[_i].json);
@@ -191,9 +188,8 @@ START_TEST(invalid_selector_is_rejected)
         ck_assert_int_eq(selector_parse(&s, a, json, NULL), -EINVAL);
         ck_assert_int_eq(selector_parse(&s, a, NULL, NULL), -EINVAL);
 }
-END_TEST
 
-START_TEST(label_key_prefix_is_limited_to_253_bytes)
+TEST(label_key_prefix_is_limited_to_253_bytes)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         const struct selector *s;
@@ -207,7 +203,6 @@ START_TEST(label_key_prefix_is_limited_to_253_bytes)
                 ck_assert_int_eq(selector_parse(&s, a, tree, NULL), n == 253 ? 0 : -EINVAL);
         }
 }
-END_TEST
 
 #define ZONE_AB "{\"key\":\"zone\",\"operator\":\"In\",\"values\":[\"a\",\"b\"]}"
 #define ZONE_BA "{\"key\":\"zone\",\"operator\":\"In\",\"values\":[\"b\",\"a\"]}"
@@ -253,7 +248,7 @@ static const struct {
                 "duplicate definition of nodeSelectors expression value \"\"", 0, false },
 };
 
-START_TEST(parses_lists_and_rejects_duplicates)
+TEST(parses_lists_and_rejects_duplicates, .rows = ARRAY_LEN(lists))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep) cJSON *json = literal_json(lists[_i].json), *labels_json = literal_json(LABELS);
@@ -274,9 +269,8 @@ START_TEST(parses_lists_and_rejects_duplicates)
         ck_assert_uint_eq(l.n, lists[_i].n);
         ck_assert_int_eq(selector_list_matches(&l, &labels), lists[_i].matches);
 }
-END_TEST
 
-START_TEST(absent_list_matches_everything)
+TEST(absent_list_matches_everything)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct selector_list l = { NULL, 77 };
@@ -286,9 +280,8 @@ START_TEST(absent_list_matches_everything)
         ck_assert_uint_eq(l.n, 0);
         ck_assert(selector_list_matches(&l, &none));
 }
-END_TEST
 
-START_TEST(kv_list_sorts_and_deduplicates)
+TEST(kv_list_sorts_and_deduplicates)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(json_deletep)
@@ -318,9 +311,8 @@ START_TEST(kv_list_sorts_and_deduplicates)
         ck_assert_uint_eq(l.n, 0);
         ck_assert_ptr_null(kv_get(&l, "a"));
 }
-END_TEST
 
-START_TEST(parse_survives_failing_allocations)
+TEST(parse_survives_failing_allocations)
 {
         static const char text[] =
                 "[{\"matchLabels\":{\"b\":\"2\",\"a\":\"1\"}},{\"matchExpressions\":[" ZONE_AB "," APP "]}]";
@@ -343,10 +335,9 @@ START_TEST(parse_survives_failing_allocations)
         }
         ck_assert_uint_gt(n, 4);
 }
-END_TEST
 
 /* The longest list that an object can hold must not take quadratic time. */
-START_TEST(long_lists_are_fast)
+TEST(long_lists_are_fast)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(json_deletep) cJSON *json = cJSON_CreateArray(), *labels = cJSON_CreateObject();
@@ -368,24 +359,5 @@ START_TEST(long_lists_are_fast)
         ck_assert_uint_eq(kv.n, 30000);
         ck_assert_str_eq(kv_get(&kv, "v29999"), "x");
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("selector");
-        TCase *tc = tcase_create("selector");
-
-        tcase_add_loop_test(tc, valid_selector_compiles_and_matches, 0, (int)ARRAY_LEN(valid_cases));
-        tcase_add_test(tc, well_known_keys_are_not_copied);
-        tcase_add_loop_test(tc, copy_outlives_its_original, 0, (int)ARRAY_LEN(valid_cases));
-        tcase_add_loop_test(tc, invalid_selector_is_rejected, 0, (int)ARRAY_LEN(invalid_cases));
-        tcase_add_test(tc, label_key_prefix_is_limited_to_253_bytes);
-        tcase_add_loop_test(tc, parses_lists_and_rejects_duplicates, 0, (int)ARRAY_LEN(lists));
-        tcase_add_test(tc, absent_list_matches_everything);
-        tcase_add_test(tc, kv_list_sorts_and_deduplicates);
-        tcase_add_test(tc, parse_survives_failing_allocations);
-        tcase_set_timeout(tc, 30);
-        tcase_add_test(tc, long_lists_are_fast);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 30);

@@ -7,7 +7,7 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-START_TEST(grows_and_keeps_the_content)
+TEST(grows_and_keeps_the_content)
 {
         CLEANUP(freep) size_t *v = NULL;
         size_t cap = 0;
@@ -26,14 +26,5 @@ START_TEST(grows_and_keeps_the_content)
         for (size_t n = 0; n < 33; n++)
                 ck_assert_uint_eq(v[n], n);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("array");
-        TCase *tc = tcase_create("array");
-
-        tcase_add_test(tc, grows_and_keeps_the_content);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

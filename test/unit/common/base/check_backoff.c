@@ -9,7 +9,7 @@ static const struct {
 } delay_cases[] = { { 0, 100 }, { 1, 200 }, { 2, 400 }, { 6, 6400 }, { 7, 10000 }, { 8, 10000 },
         { 1000000, 10000 } };
 
-START_TEST(doubles_up_to_the_cap_with_jitter)
+TEST(doubles_up_to_the_cap_with_jitter, .rows = ARRAY_LEN(delay_cases))
 {
         uint64_t low = UINT64_MAX, high = 0;
 
@@ -27,9 +27,8 @@ START_TEST(doubles_up_to_the_cap_with_jitter)
                 low, delay_cases[_i].max_delay * 6 / 10); /* The jitter must cover most of its range. */
         ck_assert_uint_gt(high, delay_cases[_i].max_delay * 9 / 10);
 }
-END_TEST
 
-START_TEST(counts_failures_and_resets)
+TEST(counts_failures_and_resets)
 {
         struct backoff b = { .base_ms = 100, .cap_ms = 10000 };
         struct rng rng = { 1 };
@@ -41,7 +40,6 @@ START_TEST(counts_failures_and_resets)
         ck_assert_uint_le(backoff_next(&b, &rng), 100);
         ck_assert_uint_ge(backoff_next(&b, &rng), 100);
 }
-END_TEST
 
 static const struct {
         unsigned tries, after_s;
@@ -56,7 +54,7 @@ static const struct {
         { 0, UINT32_MAX, 300000, 330000 },
 };
 
-START_TEST(honours_retry_after)
+TEST(honours_retry_after, .rows = ARRAY_LEN(retry_after_cases))
 {
         for (uint64_t seed = 0; seed < 200; seed++) {
                 struct backoff b = { .base_ms = 100, .cap_ms = 10000, .tries = retry_after_cases[_i].tries };
@@ -67,9 +65,8 @@ START_TEST(honours_retry_after)
                 ck_assert_uint_le(ms, retry_after_cases[_i].max_ms);
         }
 }
-END_TEST
 
-START_TEST(extreme_settings_are_safe)
+TEST(extreme_settings_are_safe)
 {
         struct rng rng = { 1 };
         struct backoff none = { .base_ms = 0, .cap_ms = 0 },
@@ -80,17 +77,5 @@ START_TEST(extreme_settings_are_safe)
                 ck_assert_uint_ge(backoff_next(&huge, &rng), UINT32_MAX / 2);
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("backoff");
-        TCase *tc = tcase_create("backoff");
-
-        tcase_add_loop_test(tc, doubles_up_to_the_cap_with_jitter, 0, (int)ARRAY_LEN(delay_cases));
-        tcase_add_test(tc, counts_failures_and_resets);
-        tcase_add_loop_test(tc, honours_retry_after, 0, (int)ARRAY_LEN(retry_after_cases));
-        tcase_add_test(tc, extreme_settings_are_safe);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -28,7 +28,7 @@ static char *make_text(bool keep)
         return keep ? TAKE(text) : NULL;
 }
 
-START_TEST(take_moves_and_cleanup_frees)
+TEST(take_moves_and_cleanup_frees)
 {
         char *kept = make_text(true), *given;
 
@@ -42,11 +42,10 @@ START_TEST(take_moves_and_cleanup_frees)
         ck_assert_ptr_null(given);
         freep(&given);
 }
-END_TEST
 
 /* ---- Errors ---- */
 
-START_TEST(err_set_and_wrap_format_messages)
+TEST(err_set_and_wrap_format_messages)
 {
         struct err e = { "old" };
 
@@ -66,7 +65,6 @@ START_TEST(err_set_and_wrap_format_messages)
         (void)err_wrap(&e, 0, "%.5s", e.text);
         ck_assert_str_eq(e.text, "outer: outer (inner)");
 }
-END_TEST
 
 /* Each case has @pad filler bytes, followed by a character at the point where the message is truncated. */
 static const struct {
@@ -87,7 +85,7 @@ static const struct {
         { "\xf0\x9f\x98\x80", 251, 255 },
 };
 
-START_TEST(err_truncates_at_character_boundary)
+TEST(err_truncates_at_character_boundary, .rows = ARRAY_LEN(truncation_cases))
 {
         char text[300];
         struct err e;
@@ -102,9 +100,8 @@ START_TEST(err_truncates_at_character_boundary)
         (void)err_wrap(&e, 0, "ab");
         ck_assert_uint_eq(strlen(e.text), truncation_cases[_i].want);
 }
-END_TEST
 
-START_TEST(err_name_describes_every_code)
+TEST(err_name_describes_every_code)
 {
         ck_assert_str_eq(err_name(ERR_GONE), "gone");
         ck_assert_str_eq(err_name(-ENOENT), "No such file or directory");
@@ -115,11 +112,10 @@ START_TEST(err_name_describes_every_code)
         ck_assert_str_eq(err_name(INT32_MIN), "error -2147483648");
         ck_assert_ptr_nonnull(strstr(err_name(-1999), "1999"));
 }
-END_TEST
 
 /* ---- String buffer ---- */
 
-START_TEST(buf_appends_resets_and_takes)
+TEST(buf_appends_resets_and_takes)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         char *taken;
@@ -145,9 +141,8 @@ START_TEST(buf_appends_resets_and_takes)
         ck_assert_str_eq(taken, "");
         free(taken);
 }
-END_TEST
 
-START_TEST(buf_limit_is_sticky)
+TEST(buf_limit_is_sticky)
 {
         CLEANUP(buf_fini) struct buf b = { .max = 5 };
 
@@ -168,9 +163,8 @@ START_TEST(buf_limit_is_sticky)
         ck_assert(!buf_ok(&b));
         ck_assert_str_eq(buf_str(&b), "");
 }
-END_TEST
 
-START_TEST(buf_survives_failing_allocations)
+TEST(buf_survives_failing_allocations)
 {
         unsigned n;
 
@@ -192,7 +186,6 @@ START_TEST(buf_survives_failing_allocations)
         }
         ck_assert_uint_ge(n, 3);
 }
-END_TEST
 
 #define FFFD "\xef\xbf\xbd"
 
@@ -225,7 +218,7 @@ static const struct {
         { "\xe2\x82\n", "\"" FFFD FFFD "\\n\"" },
 };
 
-START_TEST(buf_escapes_json_strings)
+TEST(buf_escapes_json_strings, .rows = ARRAY_LEN(json_texts))
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -242,9 +235,8 @@ START_TEST(buf_escapes_json_strings)
         buf_add_json_n(&b, "\xc3\xa4", 1); /* Bytes beyond the given length are ignored. */
         ck_assert_str_eq(buf_str(&b), "\"" FFFD "\"");
 }
-END_TEST
 
-START_TEST(buf_converts_csv_to_json_array)
+TEST(buf_converts_csv_to_json_array, .rows = 3)
 {
         static const char *const rows[][2] = { { "", "[]" }, { "a", "[\"a\"]" },
                 { "10.0.0.1,fd00::1", "[\"10.0.0.1\",\"fd00::1\"]" } };
@@ -253,20 +245,18 @@ START_TEST(buf_converts_csv_to_json_array)
         buf_add_json_list(&b, rows[_i][0]);
         ck_assert_str_eq(buf_str(&b), rows[_i][1]);
 }
-END_TEST
 
-START_TEST(buf_percent_encodes_urls)
+TEST(buf_percent_encodes_urls)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         buf_add_url(&b, "aZ09-._~/?=&%+ ,\xc3\xa4");
         ck_assert_str_eq(buf_str(&b), "aZ09-._~%2F%3F%3D%26%25%2B%20%2C%C3%A4");
 }
-END_TEST
 
 /* ---- Arena ---- */
 
-START_TEST(arena_aligns_and_zeroes)
+TEST(arena_aligns_and_zeroes)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(40);
 
@@ -291,9 +281,8 @@ START_TEST(arena_aligns_and_zeroes)
         ck_assert_uint_gt(arena_size(a), arena_used(a));
         ck_assert_uint_lt(arena_size(a), 3 * arena_used(a));
 }
-END_TEST
 
-START_TEST(arena_handles_edge_cases)
+TEST(arena_handles_edge_cases)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(0);
         const char *const texts[] = { "b", "", "a", "ab", "a" };
@@ -319,9 +308,8 @@ START_TEST(arena_handles_edge_cases)
         ck_assert(arena_ok(a));
         ck_assert_ptr_null(arena_free(NULL));
 }
-END_TEST
 
-START_TEST(arena_failure_is_sticky)
+TEST(arena_failure_is_sticky)
 {
         for (int i = 0; i < 3; i++) {
                 CLEANUP(arena_freep) struct arena *a = arena_new(16);
@@ -341,9 +329,8 @@ START_TEST(arena_failure_is_sticky)
         }
         ck_assert_ptr_null(arena_new(SIZE_MAX - 8));
 }
-END_TEST
 
-START_TEST(arena_survives_failing_allocations)
+TEST(arena_survives_failing_allocations)
 {
         unsigned n;
 
@@ -362,9 +349,8 @@ START_TEST(arena_survives_failing_allocations)
         }
         ck_assert_uint_ge(n, 3);
 }
-END_TEST
 
-START_TEST(arena_used_is_size_for_single_block)
+TEST(arena_used_is_size_for_single_block)
 {
         CLEANUP(arena_freep) struct arena *loose = arena_new(0), *exact = NULL;
 
@@ -383,11 +369,10 @@ START_TEST(arena_used_is_size_for_single_block)
         ck_assert_uint_lt(arena_size(exact), arena_used(exact) + 64);
         ck_assert_uint_gt(arena_size(loose), arena_used(exact) + 64);
 }
-END_TEST
 
 /* ---- Random numbers ---- */
 
-START_TEST(rng_stays_within_bounds)
+TEST(rng_stays_within_bounds)
 {
         struct rng r = { 1 }, same = { 1 };
         unsigned seen[7] = { 0 };
@@ -414,7 +399,6 @@ START_TEST(rng_stays_within_bounds)
                 ck_assert_uint_le(rng_jitter(&r, 1000, 250), 2000);
         }
 }
-END_TEST
 
 /* ---- Logging ---- */
 
@@ -458,7 +442,7 @@ static cJSON *read_log_line(void)
         return tree;
 }
 
-START_TEST(log_writes_sorted_json_fields)
+TEST(log_writes_sorted_json_fields)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const char *text;
@@ -484,7 +468,6 @@ START_TEST(log_writes_sorted_json_fields)
         log_info("bare");
         ck_assert_ptr_nonnull(strstr(read_log(), "\"msg\":\"bare\""));
 }
-END_TEST
 
 static const struct {
         const char *level;
@@ -502,7 +485,7 @@ static const struct {
         { "warning", -EINVAL, "iwe" },
 };
 
-START_TEST(log_filters_by_level)
+TEST(log_filters_by_level, .rows = ARRAY_LEN(levels))
 {
         char printed[8] = "";
         unsigned calls = 0, n = 0;
@@ -524,10 +507,9 @@ START_TEST(log_filters_by_level)
         /* The fields of a disabled level are not evaluated. */
         ck_assert_uint_eq(calls, strlen(levels[_i].printed));
 }
-END_TEST
 
 /* Whatever the fields contain, the output is one valid line with all standard fields. */
-START_TEST(log_truncates_long_values)
+TEST(log_truncates_long_values)
 {
         char plain[5000], control[5000], umlauts[5001], bad[5000];
         const char *const texts[] = { plain, control, umlauts, bad };
@@ -561,9 +543,8 @@ START_TEST(log_truncates_long_values)
                 ck_assert_ptr_nonnull(json_at(tree, "b"));
         }
 }
-END_TEST
 
-START_TEST(log_drops_excess_fields)
+TEST(log_drops_excess_fields)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         struct log_field fields[60];
@@ -580,9 +561,8 @@ START_TEST(log_drops_excess_fields)
         ck_assert_ptr_nonnull(json_at(tree, "k23"));
         ck_assert_ptr_null(json_at(tree, "k24"));
 }
-END_TEST
 
-START_TEST(log_survives_failing_allocations)
+TEST(log_survives_failing_allocations)
 {
         for (unsigned n = 0;; n++) {
                 const char *text;
@@ -602,7 +582,6 @@ START_TEST(log_survives_failing_allocations)
         }
         ck_assert_ptr_nonnull(strstr(read_log(), "\"msg\":\"message\""));
 }
-END_TEST
 
 static void *log_long_lines(void *ctx)
 {
@@ -615,7 +594,7 @@ static void *log_long_lines(void *ctx)
         return NULL;
 }
 
-START_TEST(log_lines_of_threads_do_not_mix)
+TEST(log_lines_of_threads_do_not_mix)
 {
         char xs[] = "x", ys[] = "y";
         const char *cursor;
@@ -637,9 +616,8 @@ START_TEST(log_lines_of_threads_do_not_mix)
         }
         ck_assert_uint_ge(n, 10); /* The pipe holds 64 KiB. Lines that did not fit were dropped entirely. */
 }
-END_TEST
 
-START_TEST(log_limit_counts_suppressed_lines)
+TEST(log_limit_counts_suppressed_lines)
 {
         struct log_limit l = { 0 };
         uint64_t suppressed = 99;
@@ -653,39 +631,5 @@ START_TEST(log_limit_counts_suppressed_lines)
         ck_assert_uint_eq(suppressed, 2);
         ck_assert(log_limit_ok(&l, 5000, 500, NULL));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("base");
-        TCase *tc = tcase_create("values");
-
-        tcase_add_test(tc, take_moves_and_cleanup_frees);
-        tcase_add_test(tc, err_set_and_wrap_format_messages);
-        tcase_add_loop_test(tc, err_truncates_at_character_boundary, 0, (int)ARRAY_LEN(truncation_cases));
-        tcase_add_test(tc, err_name_describes_every_code);
-        tcase_add_test(tc, buf_appends_resets_and_takes);
-        tcase_add_test(tc, buf_limit_is_sticky);
-        tcase_add_test(tc, buf_survives_failing_allocations);
-        tcase_add_loop_test(tc, buf_escapes_json_strings, 0, (int)ARRAY_LEN(json_texts));
-        tcase_add_loop_test(tc, buf_converts_csv_to_json_array, 0, 3);
-        tcase_add_test(tc, buf_percent_encodes_urls);
-        tcase_add_test(tc, arena_aligns_and_zeroes);
-        tcase_add_test(tc, arena_handles_edge_cases);
-        tcase_add_test(tc, arena_failure_is_sticky);
-        tcase_add_test(tc, arena_survives_failing_allocations);
-        tcase_add_test(tc, arena_used_is_size_for_single_block);
-        tcase_add_test(tc, rng_stays_within_bounds);
-        suite_add_tcase(s, tc);
-        tc = tcase_create("log");
-        tcase_add_checked_fixture(tc, log_open, log_close);
-        tcase_add_test(tc, log_writes_sorted_json_fields);
-        tcase_add_loop_test(tc, log_filters_by_level, 0, (int)ARRAY_LEN(levels));
-        tcase_add_test(tc, log_truncates_long_values);
-        tcase_add_test(tc, log_drops_excess_fields);
-        tcase_add_test(tc, log_survives_failing_allocations);
-        tcase_add_test(tc, log_lines_of_threads_do_not_mix);
-        tcase_add_test(tc, log_limit_counts_suppressed_lines);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = log_open, .teardown = log_close);

@@ -96,7 +96,7 @@ static int parse(struct flags_result *result, struct options *o, const char *con
         return flags_parse(result, o, &set, argc, argv, e);
 }
 
-START_TEST(accepts_valid_command_lines)
+TEST(accepts_valid_command_lines, .rows = ARRAY_LEN(good_cases))
 {
         const struct options *want = &good_cases[_i].want;
         struct flags_result result;
@@ -115,7 +115,6 @@ START_TEST(accepts_valid_command_lines)
         ck_assert_str_eq(result.ignored, good_cases[_i].ignored);
         ck_assert(!result.help);
 }
-END_TEST
 
 static const struct {
         const char *args[8];
@@ -149,7 +148,7 @@ static const struct {
         { { NULL }, "X_ON=on", "invalid boolean value \"on\" for $X_ON" },
 };
 
-START_TEST(rejects_invalid_command_lines)
+TEST(rejects_invalid_command_lines, .rows = ARRAY_LEN(bad_cases))
 {
         struct flags_result result = { .ignored = "untouched" };
         struct options o = { 0 };
@@ -160,9 +159,8 @@ START_TEST(rejects_invalid_command_lines)
         ck_assert_str_eq(e.text, bad_cases[_i].want);
         ck_assert_str_eq(result.ignored, "untouched");
 }
-END_TEST
 
-START_TEST(recognizes_help_flags)
+TEST(recognizes_help_flags, .rows = 6)
 {
         static const char *const help_args[][8] = { { "-h" }, { "--h" }, { "-help" }, { "--help" },
                 { "--help=1", "--nope" }, { "--port=1", "-h", "--port" } };
@@ -175,9 +173,8 @@ START_TEST(recognizes_help_flags)
         env_text = "X_PORT=nonsense";
         ck_assert_int_eq(parse(&result, &o, help_args[_i], &e), 0);
 }
-END_TEST
 
-START_TEST(long_list_of_ignored_flags_is_truncated)
+TEST(long_list_of_ignored_flags_is_truncated)
 {
         static char names[40][24];
         static struct flag_def many[ARRAY_LEN(names)];
@@ -195,9 +192,8 @@ START_TEST(long_list_of_ignored_flags_is_truncated)
         ck_assert_int_eq(flags_parse(&result, NULL, &big, ARRAY_LEN(names) + 1, argv, &e), 0);
         ck_assert_uint_eq(strlen(result.ignored), sizeof(result.ignored) - 1);
 }
-END_TEST
 
-START_TEST(prints_usage)
+TEST(prints_usage)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
@@ -211,9 +207,8 @@ START_TEST(prints_usage)
                 "  --on\n        a bool that is on [$X_ON] (default true)\n"
                 "\nAccepted for compatibility, without effect: --host, --ho, --enable-pprof\n");
 }
-END_TEST
 
-START_TEST(usage_reports_allocation_failure)
+TEST(usage_reports_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -225,19 +220,5 @@ START_TEST(usage_reports_allocation_failure)
                 ck_assert(!buf_ok(&out));
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("flags");
-        TCase *tc = tcase_create("flags");
-
-        tcase_add_loop_test(tc, accepts_valid_command_lines, 0, (int)ARRAY_LEN(good_cases));
-        tcase_add_loop_test(tc, rejects_invalid_command_lines, 0, (int)ARRAY_LEN(bad_cases));
-        tcase_add_loop_test(tc, recognizes_help_flags, 0, 6);
-        tcase_add_test(tc, long_list_of_ignored_flags_is_truncated);
-        tcase_add_test(tc, prints_usage);
-        tcase_add_test(tc, usage_reports_allocation_failure);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

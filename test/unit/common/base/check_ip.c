@@ -96,7 +96,7 @@ static const struct {
         { "::1 ", NULL },
 };
 
-START_TEST(literal_parses)
+TEST(literal_parses, .rows = ARRAY_LEN(literals))
 {
         const char *want = literals[_i].want;
         struct ip ip, again, untouched;
@@ -114,9 +114,8 @@ START_TEST(literal_parses)
         ck_assert_int_eq(ip_parse(&again, text), 0);
         ck_assert_mem_eq(&ip, &again, sizeof(ip));
 }
-END_TEST
 
-START_TEST(literal_stops_at_its_length)
+TEST(literal_stops_at_its_length)
 {
         struct ip ip;
         char text[IP_TEXT_MAX];
@@ -127,9 +126,8 @@ START_TEST(literal_stops_at_its_length)
         ck_assert_int_eq(ip_parse_n(&ip, "1.2.3.4\0", 8), ERR_MALFORMED);
         ck_assert_int_eq(ip_parse_n(&ip, "::1\0", 4), ERR_MALFORMED);
 }
-END_TEST
 
-START_TEST(every_byte_is_printed_in_decimal)
+TEST(every_byte_is_printed_in_decimal)
 {
         for (unsigned n = 0; n < 256; n++) {
                 const struct ip ip = { .family = IP_V4, .b = { (uint8_t)n, 0, 100, (uint8_t)(255 - n) } };
@@ -139,9 +137,8 @@ START_TEST(every_byte_is_printed_in_decimal)
                 ck_assert_str_eq(ip_format(&ip, text), want);
         }
 }
-END_TEST
 
-START_TEST(longest_texts_fit)
+TEST(longest_texts_fit)
 {
         struct ip ip = { .family = IP_V6 };
         char text[IP_TEXT_MAX];
@@ -153,7 +150,6 @@ START_TEST(longest_texts_fit)
         memset(ip.b, 0, 10);
         ck_assert_str_eq(ip_format(&ip, text), "::ffff:255.255.255.255");
 }
-END_TEST
 
 #define V4_MAPPED_SHORT "::ffff:1.2.3.0/95"
 
@@ -234,7 +230,7 @@ static const struct {
         { "1.2.3. 4-1.2.3.5", NULL, NULL, 0, 0 },
 };
 
-START_TEST(range_parses)
+TEST(range_parses, .rows = ARRAY_LEN(ranges))
 {
         struct ip_range r, untouched;
         struct err e = { "" };
@@ -257,9 +253,8 @@ START_TEST(range_parses)
         ck_assert_uint_eq(ip_range_count_buggy(&r), ranges[_i].buggy);
         ck_assert(ip_range_has(&r, &r.first) && ip_range_has(&r, &r.last));
 }
-END_TEST
 
-START_TEST(error_suggests_cidr_for_single_address)
+TEST(error_suggests_cidr_for_single_address)
 {
         struct err e = { "" };
         struct ip_range r;
@@ -271,7 +266,6 @@ START_TEST(error_suggests_cidr_for_single_address)
         ck_assert_int_eq(ip_range_parse(&r, "::ffff:1.2.3.4", &e), ERR_MALFORMED);
         ck_assert_ptr_ne(strstr(e.text, "::ffff:1.2.3.4/128"), NULL);
 }
-END_TEST
 
 static const struct {
         const char *text, *message;
@@ -287,7 +281,7 @@ static const struct {
                 "1.2.3.9\": it contains a non-ASCII character; retype its dashes and spaces" },
 };
 
-START_TEST(error_describes_the_typo)
+TEST(error_describes_the_typo, .rows = ARRAY_LEN(typo_cases))
 {
         struct err e = { "" };
         struct ip_range r;
@@ -295,9 +289,8 @@ START_TEST(error_describes_the_typo)
         ck_assert_int_eq(ip_range_parse(&r, typo_cases[_i].text, &e), ERR_MALFORMED);
         ck_assert_str_eq(e.text, typo_cases[_i].message);
 }
-END_TEST
 
-START_TEST(long_input_is_truncated_in_message)
+TEST(long_input_is_truncated_in_message)
 {
         char text[4096];
         struct err e = { "" };
@@ -313,7 +306,6 @@ START_TEST(long_input_is_truncated_in_message)
         ck_assert_int_eq(ip_range_parse(&r, text, &e), ERR_MALFORMED);
         ck_assert_uint_lt(strlen(e.text), sizeof(e.text));
 }
-END_TEST
 
 static const struct {
         const char *prefix, *ip;
@@ -336,7 +328,7 @@ static const struct {
         { "2001:db8::1/128", "2001:db8::2", false },
 };
 
-START_TEST(prefix_contains_its_addresses)
+TEST(prefix_contains_its_addresses, .rows = ARRAY_LEN(members))
 {
         struct ip_prefix p;
         struct ip_range r;
@@ -348,9 +340,8 @@ START_TEST(prefix_contains_its_addresses)
         r = ip_prefix_range(&p);
         ck_assert_int_eq(ip_range_has(&r, &ip), members[_i].want);
 }
-END_TEST
 
-START_TEST(prefix_parse_rejects_ranges)
+TEST(prefix_parse_rejects_ranges)
 {
         struct ip_prefix p;
         struct err e = { "" };
@@ -362,7 +353,6 @@ START_TEST(prefix_parse_rejects_ranges)
         ck_assert_uint_eq(p.len, 24);
         ck_assert_uint_eq(p.ip.family, IP_V4);
 }
-END_TEST
 
 static const struct {
         const char *a, *b;
@@ -380,7 +370,7 @@ static const struct {
         { "fc00::/64", "fc00:0:0:1::/64", false },
 };
 
-START_TEST(detects_overlapping_ranges)
+TEST(detects_overlapping_ranges, .rows = ARRAY_LEN(overlaps))
 {
         struct ip_range a, b;
 
@@ -389,14 +379,13 @@ START_TEST(detects_overlapping_ranges)
         ck_assert_int_eq(ip_range_overlaps(&a, &b), overlaps[_i].want);
         ck_assert_int_eq(ip_range_overlaps(&b, &a), overlaps[_i].want);
 }
-END_TEST
 
 /* Addresses in ascending order. */
 static const char *const ordered[] = { "0.0.0.0", "0.0.0.255", "0.0.1.0", "10.255.255.255", "11.0.0.0",
         "255.255.255.255", "::", "::1", "0:0:0:1::", "2001:db8::ffff", "2001:db8::1:0",
         "2001:db8:0:1::", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff" };
 
-START_TEST(ordering_and_integer_conversion_agree)
+TEST(ordering_and_integer_conversion_agree, .rows = ARRAY_LEN(ordered))
 {
         struct ip ip, other, back;
 
@@ -412,9 +401,8 @@ START_TEST(ordering_and_integer_conversion_agree)
                 ck_assert(ip_equal(&ip, &other) == (want == 0));
         }
 }
-END_TEST
 
-START_TEST(families_are_ordered)
+TEST(families_are_ordered)
 {
         struct ip high4, low6;
 
@@ -425,7 +413,6 @@ START_TEST(families_are_ordered)
         ck_assert_uint_eq(ip_bits(&high4), 32);
         ck_assert_uint_eq(ip_bits(&low6), 128);
 }
-END_TEST
 
 static const struct {
         const char *ip;
@@ -452,7 +439,7 @@ static const struct {
         { "fe00::1", false, false, false },
 };
 
-START_TEST(classifies_addresses)
+TEST(classifies_addresses, .rows = ARRAY_LEN(kinds))
 {
         struct ip ip;
 
@@ -461,9 +448,8 @@ START_TEST(classifies_addresses)
         ck_assert_int_eq(ip_is_link_local(&ip), kinds[_i].link_local);
         ck_assert_int_eq(ip_is_multicast(&ip), kinds[_i].multicast);
 }
-END_TEST
 
-START_TEST(buggy_count_matches_enumeration)
+TEST(buggy_count_matches_enumeration)
 {
         struct ip_range r;
 
@@ -480,9 +466,8 @@ START_TEST(buggy_count_matches_enumeration)
                 }
         }
 }
-END_TEST
 
-START_TEST(hash_spreads_adjacent_addresses)
+TEST(hash_spreads_adjacent_addresses)
 {
         unsigned used[64] = { 0 }, filled = 0;
 
@@ -497,31 +482,5 @@ START_TEST(hash_spreads_adjacent_addresses)
         }
         ck_assert_uint_gt(filled, 50);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("ip");
-        TCase *tc = tcase_create("text");
-
-        tcase_add_loop_test(tc, literal_parses, 0, (int)ARRAY_LEN(literals));
-        tcase_add_test(tc, literal_stops_at_its_length);
-        tcase_add_test(tc, every_byte_is_printed_in_decimal);
-        tcase_add_test(tc, longest_texts_fit);
-        tcase_add_loop_test(tc, range_parses, 0, (int)ARRAY_LEN(ranges));
-        tcase_add_test(tc, error_suggests_cidr_for_single_address);
-        tcase_add_loop_test(tc, error_describes_the_typo, 0, (int)ARRAY_LEN(typo_cases));
-        tcase_add_test(tc, long_input_is_truncated_in_message);
-        tcase_add_test(tc, prefix_parse_rejects_ranges);
-        suite_add_tcase(s, tc);
-        tc = tcase_create("values");
-        tcase_add_loop_test(tc, prefix_contains_its_addresses, 0, (int)ARRAY_LEN(members));
-        tcase_add_loop_test(tc, detects_overlapping_ranges, 0, (int)ARRAY_LEN(overlaps));
-        tcase_add_loop_test(tc, ordering_and_integer_conversion_agree, 0, (int)ARRAY_LEN(ordered));
-        tcase_add_test(tc, families_are_ordered);
-        tcase_add_loop_test(tc, classifies_addresses, 0, (int)ARRAY_LEN(kinds));
-        tcase_add_test(tc, buggy_count_matches_enumeration);
-        tcase_add_test(tc, hash_spreads_adjacent_addresses);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

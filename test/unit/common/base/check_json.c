@@ -39,7 +39,7 @@ static const struct {
         { "[" STR16("[],[],[],[],[],") "[]]", 0 }, /* Many arrays, but shallow nesting. */
 };
 
-START_TEST(parses_or_rejects_document)
+TEST(parses_or_rejects_document, .rows = ARRAY_LEN(documents))
 {
         cJSON untouched, *tree = &untouched;
         size_t len = strlen(documents[_i].text);
@@ -57,9 +57,8 @@ START_TEST(parses_or_rejects_document)
         else
                 cJSON_Delete(tree);
 }
-END_TEST
 
-START_TEST(nul_byte_is_rejected)
+TEST(nul_byte_is_rejected)
 {
         static const char hidden[] = "{\"a\":1}\0{\"a\":2}", in_text[] = "{\"a\":\"b\0c\"}";
         cJSON *tree = NULL;
@@ -69,7 +68,6 @@ START_TEST(nul_byte_is_rejected)
         ck_assert_int_eq(json_parse(&tree, "{}\0", 3), ERR_MALFORMED);
         ck_assert_ptr_null(tree);
 }
-END_TEST
 
 static const struct {
         const char *text;
@@ -85,14 +83,13 @@ static const struct {
         { "{}\n{", ERR_MALFORMED },
 };
 
-START_TEST(parses_concatenated_documents)
+TEST(parses_concatenated_documents, .rows = ARRAY_LEN(sequences))
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         int r = json_parse_all(&tree, sequences[_i].text, strlen(sequences[_i].text));
 
         ck_assert_int_eq(r < 0 ? r : cJSON_GetArraySize(tree), sequences[_i].n);
 }
-END_TEST
 
 /* A \u0000 escape must not truncate a string or make one key equal to another. */
 static const struct {
@@ -112,7 +109,7 @@ static const struct {
         { "{\"k\\u0000\":\"no\",\"k\":\"yes\"}", "yes" },
 };
 
-START_TEST(nul_escape_becomes_replacement_character)
+TEST(nul_escape_becomes_replacement_character, .rows = ARRAY_LEN(nul_escapes))
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const char *text = NULL;
@@ -121,9 +118,8 @@ START_TEST(nul_escape_becomes_replacement_character)
         ck_assert_int_eq(json_str(tree, "k", &text), 0);
         ck_assert_str_eq(text, nul_escapes[_i].want);
 }
-END_TEST
 
-START_TEST(parse_survives_failing_allocations)
+TEST(parse_survives_failing_allocations)
 {
         static const char text[] = "{\"a\":[1,\"two\",{\"three\":\"x\\u0000\"}],\"b\":null}";
         cJSON_Hooks hooks = { alloc_fault_malloc, free };
@@ -146,7 +142,6 @@ START_TEST(parse_survives_failing_allocations)
         /* A syntax error must not be reported as -ENOMEM. */
         ck_assert_int_eq(json_parse(&tree, "{\"a\":[}", 7), ERR_MALFORMED);
 }
-END_TEST
 
 static const char fields[] =
         "{\"str\":\"s\",\"empty\":\"\",\"yes\":true,\"no\":false,\"nil\":null,\"int\":42,\"neg\":-7,\"half\":0.5,"
@@ -184,7 +179,7 @@ static const struct {
         { "arr", { -EPROTOTYPE, -EPROTOTYPE, -EPROTOTYPE, -EPROTOTYPE, 0 } },
 };
 
-START_TEST(accessors_check_the_type)
+TEST(accessors_check_the_type, .rows = ARRAY_LEN(accesses))
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const cJSON *obj, *arr;
@@ -208,9 +203,8 @@ START_TEST(accessors_check_the_type)
         ck_assert_int_eq(arr == tree, want[ARR] < 0);
         ck_assert_int_eq(json_str(NULL, key, &str), -ENOENT);
 }
-END_TEST
 
-START_TEST(accessors_return_the_values)
+TEST(accessors_return_the_values)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const char *str;
@@ -232,7 +226,6 @@ START_TEST(accessors_return_the_values)
         ck_assert_int_eq(json_str(json_at(tree, "arr"), "x", &str), -ENOENT);
         ck_assert_int_eq(json_str(json_at(tree, "str"), "x", &str), -ENOENT);
 }
-END_TEST
 
 static const struct {
         const char *path, *want; /* want is NULL if the fallback is expected. */
@@ -254,7 +247,7 @@ static const struct {
         { "arr.0", NULL },
 };
 
-START_TEST(looks_up_dotted_paths)
+TEST(looks_up_dotted_paths, .rows = ARRAY_LEN(paths))
 {
         static const char text[] =
                 "{\"a\":\"top\",\"spec\":{\"b\":\"below\",\"num\":5,\"nil\":null,\"deep\":{\"c\":"
@@ -268,7 +261,6 @@ START_TEST(looks_up_dotted_paths)
         ck_assert_ptr_null(json_at(tree, "spec.nil"));
         ck_assert_ptr_nonnull(json_at(tree, "spec.num"));
 }
-END_TEST
 
 static const struct {
         const char *text;
@@ -311,7 +303,7 @@ static const struct {
         { "12026-11-22T01:02:03Z", INT64_MIN },
 };
 
-START_TEST(time_parses)
+TEST(time_parses, .rows = ARRAY_LEN(times))
 {
         int64_t seconds = 12345;
 
@@ -323,9 +315,8 @@ START_TEST(time_parses)
                 ck_assert_int_eq(seconds, times[_i].want);
         }
 }
-END_TEST
 
-START_TEST(time_formats_and_parses_back)
+TEST(time_formats_and_parses_back)
 {
         char text[32];
         int64_t back;
@@ -341,27 +332,5 @@ START_TEST(time_formats_and_parses_back)
         ck_assert_str_eq(json_time_format(INT64_MAX, text), "9999-12-31T23:59:59Z");
         ck_assert_str_eq(json_time_format(INT64_MIN, text), "0000-01-01T00:00:00Z");
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("json");
-        TCase *tc = tcase_create("parse");
-
-        tcase_add_loop_test(tc, parses_or_rejects_document, 0, (int)ARRAY_LEN(documents));
-        tcase_add_test(tc, nul_byte_is_rejected);
-        tcase_add_loop_test(tc, parses_concatenated_documents, 0, (int)ARRAY_LEN(sequences));
-        tcase_add_loop_test(tc, nul_escape_becomes_replacement_character, 0, (int)ARRAY_LEN(nul_escapes));
-        tcase_add_test(tc, parse_survives_failing_allocations);
-        suite_add_tcase(s, tc);
-        tc = tcase_create("access");
-        tcase_add_loop_test(tc, accessors_check_the_type, 0, (int)ARRAY_LEN(accesses));
-        tcase_add_test(tc, accessors_return_the_values);
-        tcase_add_loop_test(tc, looks_up_dotted_paths, 0, (int)ARRAY_LEN(paths));
-        suite_add_tcase(s, tc);
-        tc = tcase_create("time");
-        tcase_add_loop_test(tc, time_parses, 0, (int)ARRAY_LEN(times));
-        tcase_add_test(tc, time_formats_and_parses_back);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

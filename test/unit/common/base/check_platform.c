@@ -14,16 +14,15 @@
 
 #define YEAR_2100 4102444800 /* Friday, January 1, 2100. */
 
-START_TEST(time_and_offsets_have_64_bits)
+TEST(time_and_offsets_have_64_bits)
 {
         ck_assert_uint_eq(sizeof(time_t), 8);
         ck_assert_uint_eq(sizeof(off_t), 8);
 }
-END_TEST
 
 /* uv_fs_t contains an off_t. If libuv was compiled with a different off_t width, libuv would write past the
  * end of this program's structs. */
-START_TEST(libuv_struct_sizes_match)
+TEST(libuv_struct_sizes_match)
 {
 #define SAME(KIND, type) ck_assert_uint_eq(uv_req_size(UV_##KIND), sizeof(uv_##type##_t));
         UV_REQ_TYPE_MAP(SAME)
@@ -32,9 +31,8 @@ START_TEST(libuv_struct_sizes_match)
         UV_HANDLE_TYPE_MAP(SAME)
 #undef SAME
 }
-END_TEST
 
-START_TEST(http_dates_after_2038)
+TEST(http_dates_after_2038)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
@@ -42,9 +40,8 @@ START_TEST(http_dates_after_2038)
         ck_assert(buf_ok(&out));
         ck_assert_msg(strstr(out.p, "Date: Fri, 01 Jan 2100 00:00:00 GMT\r\n"), "%s", out.p);
 }
-END_TEST
 
-START_TEST(certificates_after_2038)
+TEST(certificates_after_2038)
 {
         const struct cert_params terms = { .dns = "a.b.svc", .now_s = YEAR_2100, .lifetime_s = 1000000 };
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
@@ -57,23 +54,5 @@ START_TEST(certificates_after_2038)
         ck_assert(cert_is_trusted(s.ca_crt, s.tls_crt, YEAR_2100) &&
                 !cert_is_trusted(s.ca_crt, s.tls_crt, INT32_MAX));
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("platform");
-        TCase *tc = tcase_create("platform");
-
-        suite_add_tcase(s, tc);
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, time_and_offsets_have_64_bits);
-        tcase_add_test(tc, libuv_struct_sizes_match);
-        tcase_add_test(tc, http_dates_after_2038);
-        tcase_add_test(tc, certificates_after_2038);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN(.timeout_s = 60);

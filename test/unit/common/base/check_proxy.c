@@ -34,7 +34,7 @@ static const struct {
         { true, "127.0.0.1", P, { NULL }, P, "proxy-url" },
 };
 
-START_TEST(source_is_chosen)
+TEST(source_is_chosen, .rows = ARRAY_LEN(choices))
 {
         const struct proxy_query q = { choices[_i].host, "6443", choices[_i].is_tls, choices[_i].proxy_url,
                 choices[_i].env };
@@ -44,7 +44,6 @@ START_TEST(source_is_chosen)
         ck_assert_str_eq(p.url, choices[_i].url);
         ck_assert_pstr_eq(p.source, choices[_i].source);
 }
-END_TEST
 
 static const struct {
         const char *host, *no_proxy; /* The server's port is 6443. */
@@ -90,7 +89,7 @@ static const struct {
         { "[fd00::1]", "[fd00::1]", false },
 };
 
-START_TEST(no_proxy_is_matched)
+TEST(no_proxy_is_matched, .rows = ARRAY_LEN(exceptions))
 {
         char list[1200];
         char *env[] = { ENV("HTTPS_PROXY=" P), list, NULL };
@@ -102,7 +101,6 @@ START_TEST(no_proxy_is_matched)
         ck_assert_int_eq(proxy_select(&p, &q, NULL), 0);
         ck_assert_msg(!p.source == exceptions[_i].is_direct, "%s with %s", q.host, exceptions[_i].no_proxy);
 }
-END_TEST
 
 static const struct {
         const char *text, *url, *userinfo; /* `url` is NULL if `text` is invalid. */
@@ -127,7 +125,7 @@ static const struct {
         { "p\n", NULL, NULL },
 };
 
-START_TEST(url_is_parsed)
+TEST(url_is_parsed, .rows = ARRAY_LEN(urls))
 {
         const struct proxy_query q = { "api", "443", true, urls[_i].text, NULL };
         CLEANUP(freep) char *userinfo = NULL;
@@ -143,9 +141,8 @@ START_TEST(url_is_parsed)
         userinfo = p.userinfo ? strndup(p.userinfo, p.userinfo_len) : NULL;
         ck_assert_pstr_eq(userinfo, urls[_i].userinfo);
 }
-END_TEST
 
-START_TEST(host_length_is_limited)
+TEST(host_length_is_limited)
 {
         char url[400];
         const struct proxy_query q = { "api", "443", true, url, NULL };
@@ -156,17 +153,5 @@ START_TEST(host_length_is_limited)
                 ck_assert_int_eq(proxy_select(&p, &q, NULL), n == PROXY_HOST_MAX ? 0 : -EINVAL);
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("proxy");
-        TCase *tc = tcase_create("pure");
-
-        tcase_add_loop_test(tc, source_is_chosen, 0, (int)ARRAY_LEN(choices));
-        tcase_add_loop_test(tc, no_proxy_is_matched, 0, (int)ARRAY_LEN(exceptions));
-        tcase_add_loop_test(tc, url_is_parsed, 0, (int)ARRAY_LEN(urls));
-        tcase_add_test(tc, host_length_is_limited);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -90,7 +90,7 @@ static const struct {
         unsigned insert_percent;
 } workloads[] = { { "growing", 70 }, { "even", 50 }, { "shrinking", 35 } };
 
-START_TEST(random_operations_match_reference)
+TEST(random_operations_match_reference, .rows = ARRAY_LEN(workloads))
 {
         struct rng rng = { 42 + (uint64_t)_i };
         struct tree t = TREE_INIT;
@@ -126,9 +126,8 @@ START_TEST(random_operations_match_reference)
         ck_assert_uint_eq(t.n, 0);
         free(all);
 }
-END_TEST
 
-START_TEST(sorted_insertion_stays_balanced)
+TEST(sorted_insertion_stays_balanced, .rows = 2)
 {
         enum { N = 4096 };
         struct tree t = TREE_INIT;
@@ -146,9 +145,8 @@ START_TEST(sorted_insertion_stays_balanced)
                 ck_assert_int_eq(container_of(n, struct elem, node)->key, want++ + (_i ? 1 : 0));
         free(all);
 }
-END_TEST
 
-START_TEST(empty_tree_returns_null)
+TEST(empty_tree_returns_null)
 {
         struct tree t = TREE_INIT;
         int k = 1;
@@ -160,16 +158,5 @@ START_TEST(empty_tree_returns_null)
         ck_assert_ptr_null(tree_at_most(&t, &k, key_cmp));
         ck_assert_ptr_null(tree_pop_any(&t));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("tree");
-        TCase *tc = tcase_create("tree");
-
-        suite_add_tcase(s, tc);
-        tcase_add_loop_test(tc, random_operations_match_reference, 0, (int)ARRAY_LEN(workloads));
-        tcase_add_loop_test(tc, sorted_insertion_stays_balanced, 0, 2);
-        tcase_add_test(tc, empty_tree_returns_null);
-        return unit_main(s);
-}
+UNIT_MAIN();

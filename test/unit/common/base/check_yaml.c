@@ -74,7 +74,7 @@ static const struct {
         { "a: 1\n---\nb: 2", NULL, "more than one document" },
 };
 
-START_TEST(parses_or_rejects_document)
+TEST(parses_or_rejects_document, .rows = ARRAY_LEN(documents), .timeout_s = 30)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         size_t len = strlen(documents[_i].yaml);
@@ -98,7 +98,6 @@ START_TEST(parses_or_rejects_document)
         ck_assert_str_eq(text, documents[_i].json);
         free(text);
 }
-END_TEST
 
 /* Each scalar is parsed both plain and quoted. The quoted form must always give a string. */
 static const struct {
@@ -166,7 +165,7 @@ static const struct {
         { "nan", NULL },
 };
 
-START_TEST(resolves_plain_scalars)
+TEST(resolves_plain_scalars, .rows = ARRAY_LEN(scalars), .timeout_s = 30)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         char yaml[128], want[128], *text;
@@ -180,10 +179,9 @@ START_TEST(resolves_plain_scalars)
         ck_assert_str_eq(text, want);
         free(text);
 }
-END_TEST
 
 /* Not a row of the table above, because only some versions of cJSON print the sign of a zero. */
-START_TEST(resolves_negative_zero)
+TEST(resolves_negative_zero, .timeout_s = 30)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const cJSON *p;
@@ -192,9 +190,8 @@ START_TEST(resolves_negative_zero)
         p = cJSON_GetObjectItem(tree, "p");
         ck_assert(cJSON_IsNumber(p) && fpclassify(p->valuedouble) == FP_ZERO && signbit(p->valuedouble));
 }
-END_TEST
 
-START_TEST(parses_multiple_documents)
+TEST(parses_multiple_documents, .timeout_s = 30)
 {
         static const char yaml[] = "a: &x 1\n---\n---\n# nothing\n---\n- b\n...\n---\nlast\n";
         CLEANUP(json_deletep) cJSON *docs = NULL;
@@ -211,7 +208,6 @@ START_TEST(parses_multiple_documents)
         /* An anchor is valid only within its own document. */
         ck_assert_int_eq(yaml_parse_all(&docs, "a: &x 1\n---\nb: *x", 18, NULL), ERR_MALFORMED);
 }
-END_TEST
 
 /* Parses @n nested lists between @prefix and @suffix. */
 static int parse_nested(unsigned n, const char *prefix, const char *suffix)
@@ -233,7 +229,7 @@ static int parse_nested(unsigned n, const char *prefix, const char *suffix)
         return r;
 }
 
-START_TEST(depth_is_bounded)
+TEST(depth_is_bounded)
 {
         ck_assert_int_eq(parse_nested(64, "", ""), 0);
         ck_assert_int_eq(parse_nested(65, "", ""), ERR_TOO_BIG);
@@ -245,9 +241,8 @@ START_TEST(depth_is_bounded)
         ck_assert_int_eq(parse_nested(60, "[&x ", ", [[[*x]]]]"), 0);
         ck_assert_int_eq(parse_nested(61, "[&x ", ", [[[*x]]]]"), ERR_TOO_BIG);
 }
-END_TEST
 
-START_TEST(expansion_is_bounded)
+TEST(expansion_is_bounded)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         cJSON *tree = NULL;
@@ -269,10 +264,9 @@ START_TEST(expansion_is_bounded)
         ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, &e), ERR_TOO_BIG);
         ck_assert_ptr_null(tree);
 }
-END_TEST
 
 /* The limit on aliases depends on the actual size of the input, not on the size that the caller allows. */
-START_TEST(expansion_of_a_small_file_is_bounded)
+TEST(expansion_of_a_small_file_is_bounded)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -290,9 +284,8 @@ START_TEST(expansion_of_a_small_file_is_bounded)
                 buf_adds(&b, "\n- {selector: *x}");
         ck_assert_int_eq(yaml_parse_large(&tree, b.p, b.len, 50 << 20, &e), 0);
 }
-END_TEST
 
-START_TEST(size_is_bounded)
+TEST(size_is_bounded)
 {
         size_t len = YAML_BYTES_MAX + 1;
         char *text = malloc(len);
@@ -307,9 +300,8 @@ START_TEST(size_is_bounded)
         cJSON_Delete(tree);
         free(text);
 }
-END_TEST
 
-START_TEST(anchors_are_bounded)
+TEST(anchors_are_bounded)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         cJSON *tree = NULL;
@@ -323,10 +315,9 @@ START_TEST(anchors_are_bounded)
         ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, NULL), ERR_TOO_BIG);
         ck_assert_ptr_null(tree);
 }
-END_TEST
 
 /* The check for duplicate keys must not take quadratic time. */
-START_TEST(many_keys_are_fast)
+TEST(many_keys_are_fast)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -336,9 +327,8 @@ START_TEST(many_keys_are_fast)
         ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, NULL), 0);
         ck_assert_int_eq(cJSON_GetArraySize(tree), 60000);
 }
-END_TEST
 
-START_TEST(survives_failing_allocations)
+TEST(survives_failing_allocations, .timeout_s = 30)
 {
         static const char yaml[] = "a: &x [1, yes, 'q', ~]\nb: *x\nc: {d: !!int 5, e: {f: 1.5}}\n";
         cJSON_Hooks hooks = { alloc_fault_malloc, free };
@@ -359,27 +349,5 @@ START_TEST(survives_failing_allocations)
         ck_assert_uint_gt(n, 25);
         cJSON_Delete(tree);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("yaml");
-        TCase *tc = tcase_create("yaml");
-
-        tcase_add_loop_test(tc, parses_or_rejects_document, 0, (int)ARRAY_LEN(documents));
-        tcase_add_loop_test(tc, resolves_plain_scalars, 0, (int)ARRAY_LEN(scalars));
-        tcase_add_test(tc, resolves_negative_zero);
-        tcase_add_test(tc, parses_multiple_documents);
-        tcase_add_test(tc, survives_failing_allocations);
-        suite_add_tcase(s, tc);
-        tc = tcase_create("bounds");
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, depth_is_bounded);
-        tcase_add_test(tc, expansion_is_bounded);
-        tcase_add_test(tc, expansion_of_a_small_file_is_bounded);
-        tcase_add_test(tc, size_is_bounded);
-        tcase_add_test(tc, anchors_are_bounded);
-        tcase_add_test(tc, many_keys_are_fast);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

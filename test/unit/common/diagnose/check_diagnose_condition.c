@@ -247,7 +247,7 @@ static void build_case(struct fixture *s, size_t i)
                 add_object(s, cases[i].lines[k]);
 }
 
-START_TEST(explains_why_service_is_not_announced)
+TEST(explains_why_service_is_not_announced, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(announced_freep) struct announced_context *a = NULL;
         struct announced_result result;
@@ -263,9 +263,8 @@ START_TEST(explains_why_service_is_not_announced)
                         strcmp(result.reason, "SpeakerRestarting") == 0));
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(unreadable_lists_are_not_reported_as_cause)
+TEST(unreadable_lists_are_not_reported_as_cause)
 {
         CLEANUP(announced_freep) struct announced_context *a = NULL;
         struct announced_result result;
@@ -278,7 +277,6 @@ START_TEST(unreadable_lists_are_not_reported_as_cause)
         ck_assert_str_eq(result.reason, "NotTaken");
         fixture_fini(&s);
 }
-END_TEST
 
 #define READY(name, status) \
         "node 'name':'" name "'},'status':{'conditions':[{'type':'Ready','status':'" status "'}]"
@@ -316,7 +314,7 @@ static const struct {
                 "n1 n2" },
 };
 
-START_TEST(estimates_speaker_liveness)
+TEST(estimates_speaker_liveness, .rows = ARRAY_LEN(liveness_cases))
 {
         static const char *const nodes[] = { "n1", "n2", "n3" };
         CLEANUP(buf_fini) struct buf alive = BUF_INIT;
@@ -335,7 +333,6 @@ START_TEST(estimates_speaker_liveness)
         announced_speakers_fini(&speakers);
         fixture_fini(&s);
 }
-END_TEST
 
 #define SELFTEST_FAILURE(node, ip, what, of) \
         "state " node " {^v^:1,^wrong^:[{^ip^:^" ip "^,^s^:^" what \
@@ -378,7 +375,7 @@ static const struct {
                 "fd00::1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP" },
 };
 
-START_TEST(reports_selftest_failures)
+TEST(reports_selftest_failures, .rows = ARRAY_LEN(selftest_cases))
 {
         static const char *const nodes[] = { "n1" };
         struct announced_speakers speakers;
@@ -398,7 +395,6 @@ START_TEST(reports_selftest_failures)
         announced_speakers_fini(&speakers);
         fixture_fini(&s);
 }
-END_TEST
 
 #define SEES_DEAD(node, other, net) \
         "state " node " {^v^:1,^ring^:{^members^:[{^n^:^" other \
@@ -443,7 +439,7 @@ static const struct {
         { "no report lists members", { NODES, REPORTS, SVC }, N1_AND_N2 },
 };
 
-START_TEST(detects_split_brain)
+TEST(detects_split_brain, .rows = ARRAY_LEN(split_brain_cases))
 {
         static const char *const nodes[] = { "n1", "n2" };
         struct announced_speakers speakers;
@@ -461,11 +457,10 @@ START_TEST(detects_split_brain)
         announced_speakers_fini(&speakers);
         fixture_fini(&s);
 }
-END_TEST
 
 /* The node of a restarting speaker keeps its IPs. If one of them moves anyway, the ServiceL2Status that the old
  * speaker left behind is not a split brain. */
-START_TEST(restarting_speaker_counts_as_announcing)
+TEST(restarting_speaker_counts_as_announcing)
 {
         static const char *const lines[] = { SVC, "node 'name':'n1'", "node 'name':'n2'", "state n1 {^v^:2}",
                 "state n2 {^v^:2,^ring^:{^members^:[{^n^:^n1^,^s^:^left^,^awaited^:true}]}}" };
@@ -483,9 +478,8 @@ START_TEST(restarting_speaker_counts_as_announcing)
         announced_speakers_fini(&speakers);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(lists_announcing_nodes)
+TEST(lists_announcing_nodes)
 {
         static const char *const nodes[] = { "n1", "n2", "n3" };
         struct announced_result result;
@@ -496,7 +490,6 @@ START_TEST(lists_announcing_nodes)
         ck_assert_str_eq(result.message, "announced by the nodes \"n1\", \"n2\" and \"n3\"");
         ck_assert_str_eq(result.reason, "Announced");
 }
-END_TEST
 
 #define IPV6_NOT_ADVERTISED \
         "announced by node \"n1\", but not fd00::1: no L2Advertisement of pool \"p\" selects this Service. Create an L2Advertisement for the pool in namespace lb"
@@ -527,7 +520,7 @@ static const struct {
                 { DUAL_STACK_SVC, "pool fd00::/64", RACK, "node 'name':'n1','labels':{'rack':'a'}" }, NULL },
 };
 
-START_TEST(reports_partly_announced_service)
+TEST(reports_partly_announced_service, .rows = ARRAY_LEN(partial_cases))
 {
         static const char *const nodes[] = { "n1" };
         const char *want = partial_cases[_i].message;
@@ -544,9 +537,8 @@ START_TEST(reports_partly_announced_service)
         ck_assert(!announced_check_partial(&result, service_of(s.v[0][0]), &s.l));
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(diagnosis_handles_allocation_failure)
+TEST(diagnosis_handles_allocation_failure)
 {
         struct fixture s;
 
@@ -570,9 +562,8 @@ START_TEST(diagnosis_handles_allocation_failure)
         }
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(speaker_summary_handles_allocation_failure)
+TEST(speaker_summary_handles_allocation_failure)
 {
         struct fixture s;
 
@@ -594,28 +585,5 @@ START_TEST(speaker_summary_handles_allocation_failure)
         }
         fixture_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("diagnose_condition");
-        TCase *tc = tcase_create("diagnose_condition");
-
-        tcase_add_loop_test(tc, explains_why_service_is_not_announced, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, unreadable_lists_are_not_reported_as_cause);
-        tcase_add_loop_test(tc, estimates_speaker_liveness, 0, (int)ARRAY_LEN(liveness_cases));
-        tcase_add_loop_test(tc, detects_split_brain, 0, (int)ARRAY_LEN(split_brain_cases));
-        tcase_add_loop_test(tc, reports_selftest_failures, 0, (int)ARRAY_LEN(selftest_cases));
-        tcase_add_test(tc, restarting_speaker_counts_as_announcing);
-        tcase_add_test(tc, lists_announcing_nodes);
-        tcase_add_loop_test(tc, reports_partly_announced_service, 0, (int)ARRAY_LEN(partial_cases));
-        tcase_add_test(tc, diagnosis_handles_allocation_failure);
-        tcase_add_test(tc, speaker_summary_handles_allocation_failure);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

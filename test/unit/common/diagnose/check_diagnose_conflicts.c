@@ -47,7 +47,7 @@ static struct object *make_state(size_t node, const char *report)
                 node, report ? "node-report" : "other", buf_str(&b));
 }
 
-START_TEST(collects_only_trustworthy_conflicts)
+TEST(collects_only_trustworthy_conflicts, .rows = ARRAY_LEN(rows))
 {
         struct object *owned[6];
         const struct object *nodes[2], *states[2], *pods[2];
@@ -78,14 +78,5 @@ START_TEST(collects_only_trustworthy_conflicts)
         for (size_t i = 0; i < ARRAY_LEN(owned); i++)
                 (void)object_free(owned[i]);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("diagnose_conflicts");
-        TCase *tc = tcase_create("diagnose_conflicts");
-
-        tcase_add_loop_test(tc, collects_only_trustworthy_conflicts, 0, (int)ARRAY_LEN(rows));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -119,7 +119,7 @@ static const struct {
                 "IPAddressPool not found: \"\?\?\?\". Create the pool, or correct ipAddressPools", "b" },
 };
 
-START_TEST(evaluates_l2advertisements)
+TEST(evaluates_l2advertisements, .rows = ARRAY_LEN(l2adv_cases))
 {
         struct diagnose_l2adv_result v;
         struct fixture s;
@@ -146,7 +146,6 @@ START_TEST(evaluates_l2advertisements)
         ck_assert_msg(strcmp(covers, l2adv_cases[_i].covers) == 0, "%s: %s", l2adv_cases[_i].name, covers);
         fixture_fini(&s);
 }
-END_TEST
 
 #define NO_ETH7     "no selected node has a usable interface named \"eth7\""
 #define FIX_IFACE   ". Correct spec.interfaces; `kubectl metallb speakers` lists the interfaces"
@@ -177,7 +176,7 @@ static const struct {
                 "announces the addresses of all pools", true },
 };
 
-START_TEST(detects_missing_interfaces)
+TEST(detects_missing_interfaces, .rows = ARRAY_LEN(link_cases))
 {
         static const char *const names[] = { "n1", "n2" };
         struct announced_node nodes[2];
@@ -203,7 +202,6 @@ START_TEST(detects_missing_interfaces)
         ck_assert(v.ok || strstr(v.message, "; naming no existing interface: \"ad1\""));
         fixture_fini(&s);
 }
-END_TEST
 
 static const struct {
         struct diagnose_l2adv_result before;
@@ -223,7 +221,7 @@ static const struct {
                 "no IPAddressPool is selected; no namespace matches its namespaceSelectors yet" },
 };
 
-START_TEST(unmatched_selectors_are_not_errors)
+TEST(unmatched_selectors_are_not_errors, .rows = ARRAY_LEN(unmatched_cases))
 {
         const char *names[] = { unmatched_cases[_i].namespaces[0], unmatched_cases[_i].namespaces[1] };
         const struct diagnose_l2adv_unmatched unmatched = { .namespaces = { names,
@@ -237,7 +235,6 @@ START_TEST(unmatched_selectors_are_not_errors)
         ck_assert_str_eq(v.reason, unmatched_cases[_i].reason);
         ck_assert_str_eq(v.message, unmatched_cases[_i].message);
 }
-END_TEST
 
 #define UNREADABLE "{'matchExpressions':[{'key':'app','operator':'in','values':['x']}]}"
 
@@ -261,7 +258,7 @@ static const struct {
                 "by L2Advertisements \"ad1\"" },
 };
 
-START_TEST(reports_whether_pool_is_advertised)
+TEST(reports_whether_pool_is_advertised, .rows = ARRAY_LEN(pool_cases))
 {
         struct diagnose_l2adv_result v;
         struct fixture s;
@@ -274,9 +271,8 @@ START_TEST(reports_whether_pool_is_advertised)
                 strcmp(v.message, pool_cases[_i].message) == 0, "%s: %s", pool_cases[_i].name, v.message);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(long_name_lists_are_truncated)
+TEST(long_name_lists_are_truncated)
 {
         CLEANUP(buf_fini) struct buf spec = BUF_INIT;
         struct diagnose_l2adv_result v;
@@ -295,23 +291,5 @@ START_TEST(long_name_lists_are_truncated)
         ck_assert_ptr_nonnull(strstr(v.message, " and 32 more"));
         fixture_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("diagnose_l2adv");
-        TCase *tc = tcase_create("diagnose_l2adv");
-
-        tcase_add_loop_test(tc, evaluates_l2advertisements, 0, (int)ARRAY_LEN(l2adv_cases));
-        tcase_add_loop_test(tc, detects_missing_interfaces, 0, (int)ARRAY_LEN(link_cases));
-        tcase_add_loop_test(tc, unmatched_selectors_are_not_errors, 0, (int)ARRAY_LEN(unmatched_cases));
-        tcase_add_loop_test(tc, reports_whether_pool_is_advertised, 0, (int)ARRAY_LEN(pool_cases));
-        tcase_add_test(tc, long_name_lists_are_truncated);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

@@ -55,7 +55,7 @@ static const struct elect_claim simple_claim = {
         .any_endpoint = true, .l2advs = all_nodes_l2adv_list, .n_l2advs = 1
 };
 
-START_TEST(ranks_match_known_vectors)
+TEST(ranks_match_known_vectors, .rows = ARRAY_LEN(vectors))
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_node nodes[MAX_NODES] = { 0 };
@@ -96,7 +96,6 @@ START_TEST(ranks_match_known_vectors)
                 ck_assert_str_eq(digests, vectors[_i].digests);
         ck_assert_uint_eq(res.n_candidates, in.n_nodes);
 }
-END_TEST
 
 /* ---- Eligibility rules, using the nodes and the IP of the first vector ---- */
 
@@ -234,7 +233,7 @@ static void format_statuses(char out[static 8], const struct elect_node_result *
         out[n] = '\0';
 }
 
-START_TEST(assigns_status_to_every_node)
+TEST(assigns_status_to_every_node, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_node nodes[8];
@@ -266,7 +265,6 @@ START_TEST(assigns_status_to_every_node)
         ck_assert_str_eq(got, cases[_i].statuses);
         ck_assert_int_eq(res.reason, cases[_i].reason);
 }
-END_TEST
 
 /* ---- Properties of random inputs ---- */
 
@@ -341,7 +339,7 @@ static void swap_nodes(struct random_input *w, size_t a, size_t b)
         }
 }
 
-START_TEST(winner_is_stable_under_reordering_and_removal)
+TEST(winner_is_stable_under_reordering_and_removal, .rows = 5)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct rng rng = { (uint64_t)_i * 7919 + 1 };
@@ -376,9 +374,8 @@ START_TEST(winner_is_stable_under_reordering_and_removal)
                         "seed %d round %u: removing a loser moved the address", _i, round);
         }
 }
-END_TEST
 
-START_TEST(rank_agrees_with_run)
+TEST(rank_agrees_with_run)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct rng rng = { 42 };
@@ -401,9 +398,8 @@ START_TEST(rank_agrees_with_run)
                 ck_assert_uint_eq(ranked, res.n_candidates);
         }
 }
-END_TEST
 
-START_TEST(candidate_list_agrees_with_rank)
+TEST(candidate_list_agrees_with_rank)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct rng rng = { 43 };
@@ -425,9 +421,8 @@ START_TEST(candidate_list_agrees_with_rank)
                         ck_assert_uint_eq(node_results[list[i]].rank, i + 1);
         }
 }
-END_TEST
 
-START_TEST(empty_input_elects_no_node)
+TEST(empty_input_elects_no_node)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_input in = { .key = "10.0.0.1" };
@@ -439,9 +434,8 @@ START_TEST(empty_input_elects_no_node)
         ck_assert_uint_eq(res.chosen, SIZE_MAX);
         ck_assert_int_eq(elect_rank(e, &in, NULL), 0);
 }
-END_TEST
 
-START_TEST(every_code_has_a_message)
+TEST(every_code_has_a_message)
 {
         for (int r = 0; r < ELECT_N_REASONS; r++) {
                 ck_assert_uint_gt(strlen(elect_reason_name((enum elect_reason)r)), 0);
@@ -453,9 +447,8 @@ START_TEST(every_code_has_a_message)
         ck_assert_str_eq(elect_reason_metallb(ELECT_NO_ENDPOINTS), "notOwner");
         ck_assert_str_eq(elect_reason_metallb(ELECT_NOT_COVERED_HERE), "noMatchingAdvertisement");
 }
-END_TEST
 
-START_TEST(handles_allocation_failure)
+TEST(handles_allocation_failure)
 {
         struct elect_node nodes[8];
         struct elect_node_result node_results[8];
@@ -482,21 +475,5 @@ START_TEST(handles_allocation_failure)
         }
         ck_assert_uint_ge(n, 2);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("elect");
-        TCase *tc = tcase_create("elect");
-
-        tcase_add_loop_test(tc, ranks_match_known_vectors, 0, (int)ARRAY_LEN(vectors));
-        tcase_add_loop_test(tc, assigns_status_to_every_node, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, winner_is_stable_under_reordering_and_removal, 0, 5);
-        tcase_add_test(tc, rank_agrees_with_run);
-        tcase_add_test(tc, candidate_list_agrees_with_rank);
-        tcase_add_test(tc, empty_input_elects_no_node);
-        tcase_add_test(tc, every_code_has_a_message);
-        tcase_add_test(tc, handles_allocation_failure);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

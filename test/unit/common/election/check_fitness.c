@@ -80,7 +80,7 @@ static const struct {
         { "a legacy owner cancels the failback delay", 3, { HELD(FIT), LEGACY, NODE(FIT) }, 1, "02" },
 };
 
-START_TEST(orders_candidates)
+TEST(orders_candidates, .rows = ARRAY_LEN(order_cases))
 {
         char got[N_MAX + 1] = "";
         size_t order[N_MAX];
@@ -91,7 +91,6 @@ START_TEST(orders_candidates)
                 got[i] = (char)('0' + order[i]);
         ck_assert_msg(strcmp(got, order_cases[_i].order) == 0, "%s: %s", order_cases[_i].name, got);
 }
-END_TEST
 
 static const struct {
         bool any_up, on_subnet, require_subnet;
@@ -105,16 +104,15 @@ static const struct {
         { true, true, false, FITNESS_FIT },
 };
 
-START_TEST(rates_links)
+TEST(rates_links, .rows = ARRAY_LEN(link_cases))
 {
         ck_assert_int_eq(fitness_of_links(link_cases[_i].any_up, link_cases[_i].on_subnet,
                                  link_cases[_i].require_subnet),
                 link_cases[_i].want);
 }
-END_TEST
 
 /* The names are stored in node reports, and the values are sent in ownership messages. */
-START_TEST(names_and_values_are_stable)
+TEST(names_and_values_are_stable, .rows = FITNESS_N)
 {
         static const char *const names[FITNESS_N] = { "fit", "offSubnet", "cutOff", "notForwarding", "noLink",
                 "leaving", "ineligible", "unknownIP" };
@@ -122,21 +120,5 @@ START_TEST(names_and_values_are_stable)
         ck_assert_str_eq(fitness_name((enum fitness)_i), names[_i]);
         ck_assert_ptr_nonnull(fitness_message((enum fitness)_i));
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("fitness");
-        TCase *tc = tcase_create("fitness");
-
-        tcase_add_loop_test(tc, orders_candidates, 0, (int)ARRAY_LEN(order_cases));
-        tcase_add_loop_test(tc, rates_links, 0, (int)ARRAY_LEN(link_cases));
-        tcase_add_loop_test(tc, names_and_values_are_stable, 0, FITNESS_N);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

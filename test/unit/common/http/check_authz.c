@@ -108,7 +108,7 @@ static enum authz_result check_get(struct fake_api *api, const char *token)
         return check_verb(api, token, "get", &req);
 }
 
-START_TEST(sends_two_reviews_then_caches)
+TEST(sends_two_reviews_then_caches)
 {
         struct fake_api api;
 
@@ -131,7 +131,6 @@ START_TEST(sends_two_reviews_then_caches)
         ck_assert_uint_eq(api.n_calls, 2);
         authz_free(api.a);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -166,7 +165,7 @@ static const struct {
         { "token: no json", 0, 201, "", NULL, 0, AUTHZ_FAILED },
 };
 
-START_TEST(maps_review_responses_to_results)
+TEST(maps_review_responses_to_results, .rows = ARRAY_LEN(reviews))
 {
         struct fake_api api;
 
@@ -185,9 +184,8 @@ START_TEST(maps_review_responses_to_results)
                 respond(&api, -ECANCELED, 0, "");
         authz_free(api.a);
 }
-END_TEST
 
-START_TEST(cache_entries_expire)
+TEST(cache_entries_expire)
 {
         struct fake_api api;
 
@@ -216,9 +214,8 @@ START_TEST(cache_entries_expire)
         ck_assert_int_eq(api.results[3], AUTHZ_ALLOWED);
         authz_free(api.a);
 }
-END_TEST
 
-START_TEST(invalid_tokens_are_cached)
+TEST(invalid_tokens_are_cached)
 {
         struct fake_api api;
 
@@ -232,9 +229,8 @@ START_TEST(invalid_tokens_are_cached)
         respond(&api, 0, 201, TOKEN_INVALID);
         authz_free(api.a);
 }
-END_TEST
 
-START_TEST(cache_distinguishes_verbs_and_tokens)
+TEST(cache_distinguishes_verbs_and_tokens)
 {
         struct authz_request *req;
         struct fake_api api;
@@ -253,9 +249,8 @@ START_TEST(cache_distinguishes_verbs_and_tokens)
         respond(&api, 0, 201, TOKEN_INVALID);
         authz_free(api.a);
 }
-END_TEST
 
-START_TEST(cache_is_bounded)
+TEST(cache_is_bounded)
 {
         struct fake_api api;
         char token[16];
@@ -276,9 +271,8 @@ START_TEST(cache_is_bounded)
         respond(&api, 0, 201, TOKEN_INVALID);
         authz_free(api.a);
 }
-END_TEST
 
-START_TEST(pending_checks_are_bounded)
+TEST(pending_checks_are_bounded)
 {
         struct fake_api api;
         char token[16];
@@ -302,9 +296,8 @@ START_TEST(pending_checks_are_bounded)
         respond(&api, 0, 201, TOKEN_INVALID);
         authz_free(api.a);
 }
-END_TEST
 
-START_TEST(send_error_fails_the_check)
+TEST(send_error_fails_the_check)
 {
         struct fake_api api;
 
@@ -319,11 +312,10 @@ START_TEST(send_error_fails_the_check)
         ck_assert_uint_eq(api.n_results, 1);
         authz_free(api.a);
 }
-END_TEST
 
 /* The check is cancelled before the first response (_i 0) or the second (_i 1). For _i 2 and 3, the struct
  * authz is freed at the same two points instead. */
-START_TEST(cancelled_check_has_no_callback)
+TEST(cancelled_check_has_no_callback, .rows = 4)
 {
         struct authz_request *req;
         struct fake_api api;
@@ -348,9 +340,8 @@ START_TEST(cancelled_check_has_no_callback)
         }
         authz_free(api.a);
 }
-END_TEST
 
-START_TEST(callback_may_free_authz)
+TEST(callback_may_free_authz)
 {
         struct fake_api api;
 
@@ -364,9 +355,8 @@ START_TEST(callback_may_free_authz)
         ck_assert_uint_eq(api.n_results, 1);
         ck_assert_uint_eq(api.n_calls, 2);
 }
-END_TEST
 
-START_TEST(survives_failing_allocations)
+TEST(survives_failing_allocations)
 {
         for (unsigned n = 0;; n++) {
                 enum authz_result v;
@@ -389,24 +379,5 @@ START_TEST(survives_failing_allocations)
                         break;
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("authz");
-        TCase *tc = tcase_create("authz");
-
-        tcase_add_test(tc, sends_two_reviews_then_caches);
-        tcase_add_loop_test(tc, maps_review_responses_to_results, 0, (int)ARRAY_LEN(reviews));
-        tcase_add_test(tc, cache_entries_expire);
-        tcase_add_test(tc, invalid_tokens_are_cached);
-        tcase_add_test(tc, cache_distinguishes_verbs_and_tokens);
-        tcase_add_test(tc, cache_is_bounded);
-        tcase_add_test(tc, pending_checks_are_bounded);
-        tcase_add_test(tc, send_error_fails_the_check);
-        tcase_add_loop_test(tc, cancelled_check_has_no_callback, 0, 4);
-        tcase_add_test(tc, callback_may_free_authz);
-        tcase_add_test(tc, survives_failing_allocations);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

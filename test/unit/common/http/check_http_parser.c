@@ -62,7 +62,7 @@ static const struct {
                 { "GET", "/", "", NULL, HTTP_BODY_NONE, 0, true, false } },
 };
 
-START_TEST(parses_valid_heads)
+TEST(parses_valid_heads, .rows = ARRAY_LEN(good_cases))
 {
         const struct http_head *want = &good_cases[_i].want;
         CLEANUP(freep) char *bytes = strdup(good_cases[_i].bytes);
@@ -80,7 +80,6 @@ START_TEST(parses_valid_heads)
         ck_assert_int_eq(h.keep_alive, want->keep_alive);
         ck_assert_int_eq(h.expect_continue, want->expect_continue);
 }
-END_TEST
 
 static const struct {
         const char *bytes;
@@ -133,7 +132,7 @@ static const struct {
         { "POST / HTTP/1.1\r\n" HOST "Expect: 200-ok\r\n\r\n", ERR_REJECTED },
 };
 
-START_TEST(rejects_invalid_heads)
+TEST(rejects_invalid_heads, .rows = ARRAY_LEN(bad_cases))
 {
         CLEANUP(freep) char *bytes = strdup(bad_cases[_i].bytes);
         struct http_head h = { .method = "untouched" };
@@ -142,9 +141,8 @@ START_TEST(rejects_invalid_heads)
                 http_head_parse(&h, bytes, strlen(bytes)) == bad_cases[_i].want, "%s", bad_cases[_i].bytes);
         ck_assert_str_eq(h.method, "untouched");
 }
-END_TEST
 
-START_TEST(rejects_nul_bytes)
+TEST(rejects_nul_bytes)
 {
         static const char text[] = "GET / HTTP/1.1\r\n" HOST "X: y\r\n\r\n";
 
@@ -157,9 +155,8 @@ START_TEST(rejects_nul_bytes)
                 ck_assert_msg(http_head_parse(&h, bytes, sizeof(text) - 1) < 0, "at %zu", i);
         }
 }
-END_TEST
 
-START_TEST(finds_end_of_head)
+TEST(finds_end_of_head)
 {
         static const char text[] = "\r\n\r\nGET / HTTP/1.1\r\nHost: x\r\n\r\nGET / HTTP/1.1\r\n\r\n";
         const size_t end = 4 + 16 + 9 + 2;
@@ -171,7 +168,6 @@ START_TEST(finds_end_of_head)
         ck_assert_uint_eq(http_head_end("\r\n\r\n\r\n\r\n", 8, 0), 0);
         ck_assert_uint_eq(http_head_end("\r\r\r\n\r\n", 6, 0), 6);
 }
-END_TEST
 
 static const struct {
         const char *name, *bytes;
@@ -207,7 +203,7 @@ static const struct {
         { "overflow", "ffffffffffffffff\r\n", ERR_MALFORMED, "", false, 0 },
 };
 
-START_TEST(reads_chunks)
+TEST(reads_chunks, .rows = ARRAY_LEN(chunk_cases))
 {
         for (size_t step = 1; step < 40; step++) { /* The result must not depend on how the input is split. */
                 CLEANUP(buf_fini) struct buf body = { .max = 32 };
@@ -228,9 +224,8 @@ START_TEST(reads_chunks)
                 ck_assert_int_eq(http_chunks_done(&c), chunk_cases[_i].done);
         }
 }
-END_TEST
 
-START_TEST(limits_chunk_line_length)
+TEST(limits_chunk_line_length)
 {
         CLEANUP(buf_fini) struct buf body = { .max = 32 };
         struct http_chunks c = { 0 };
@@ -244,9 +239,8 @@ START_TEST(limits_chunk_line_length)
         ck_assert_int_eq(http_chunks_read(&c, &body, "0\r\n", 3), 3);
         ck_assert_int_eq(http_chunks_read(&c, &body, line, sizeof(line)), ERR_MALFORMED);
 }
-END_TEST
 
-START_TEST(chunks_survive_failing_allocations)
+TEST(chunks_survive_failing_allocations)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(buf_fini) struct buf body = { .max = 1000 };
@@ -260,7 +254,6 @@ START_TEST(chunks_survive_failing_allocations)
                 ck_assert_int_eq(r, -ENOMEM);
         }
 }
-END_TEST
 
 static const struct {
         int status;
@@ -280,7 +273,7 @@ static const struct {
                 "HTTP/1.1 299 \r\nDate: Thu, 01 Jan 1970 00:00:00 GMT\r\nContent-Length: 0\r\n\r\n" },
 };
 
-START_TEST(writes_response_heads)
+TEST(writes_response_heads, .rows = ARRAY_LEN(head_cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
@@ -288,21 +281,5 @@ START_TEST(writes_response_heads)
                 head_cases[_i].keep, head_cases[_i].date);
         ck_assert_str_eq(buf_str(&out), head_cases[_i].want);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("http_parser");
-        TCase *tc = tcase_create("http_parser");
-
-        tcase_add_loop_test(tc, parses_valid_heads, 0, (int)ARRAY_LEN(good_cases));
-        tcase_add_loop_test(tc, rejects_invalid_heads, 0, (int)ARRAY_LEN(bad_cases));
-        tcase_add_test(tc, rejects_nul_bytes);
-        tcase_add_test(tc, finds_end_of_head);
-        tcase_add_loop_test(tc, reads_chunks, 0, (int)ARRAY_LEN(chunk_cases));
-        tcase_add_test(tc, limits_chunk_line_length);
-        tcase_add_test(tc, chunks_survive_failing_allocations);
-        tcase_add_loop_test(tc, writes_response_heads, 0, (int)ARRAY_LEN(head_cases));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -49,7 +49,7 @@ static const struct {
                 "GET /a? [-] ", false },
 };
 
-START_TEST(responds_to_requests)
+TEST(responds_to_requests, .rows = ARRAY_LEN(exchanges))
 {
         struct tcp_client c;
         struct http_handler h;
@@ -64,9 +64,8 @@ START_TEST(responds_to_requests)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
-START_TEST(accepts_one_byte_at_a_time)
+TEST(accepts_one_byte_at_a_time, .rows = ARRAY_LEN(exchanges))
 {
         struct tcp_client c;
         struct http_handler h;
@@ -82,9 +81,8 @@ START_TEST(accepts_one_byte_at_a_time)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
-START_TEST(handles_pipelined_requests)
+TEST(handles_pipelined_requests)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         struct tcp_client c;
@@ -104,9 +102,8 @@ START_TEST(handles_pipelined_requests)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
-START_TEST(sends_100_continue)
+TEST(sends_100_continue)
 {
         CLEANUP(freep) char *interim = NULL;
         struct tcp_client c;
@@ -122,14 +119,13 @@ START_TEST(sends_100_continue)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
 static const struct {
         size_t len; /* Size of the whole request head in bytes. */
         int status;
 } head_sizes[] = { { 8192, 200 }, { 8193, 431 }, { 20000, 431 } };
 
-START_TEST(limits_head_size)
+TEST(limits_head_size, .rows = ARRAY_LEN(head_sizes))
 {
         static const char first[] = "GET /a HTTP/1.1\r\nHost: x\r\nX: ";
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
@@ -146,9 +142,8 @@ START_TEST(limits_head_size)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
-START_TEST(sends_large_responses)
+TEST(sends_large_responses)
 {
         struct tcp_client c;
         struct http_handler h;
@@ -163,11 +158,10 @@ START_TEST(sends_large_responses)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
 /* ---- Deferred replies ---- */
 
-START_TEST(supports_deferred_replies)
+TEST(supports_deferred_replies)
 {
         struct tcp_client c;
         struct http_handler h;
@@ -188,9 +182,8 @@ START_TEST(supports_deferred_replies)
         ck_assert_uint_eq(h.n_aborted, 0);
         http_handler_stop(&h);
 }
-END_TEST
 
-START_TEST(aborts_request_when_client_disconnects)
+TEST(aborts_request_when_client_disconnects, .rows = 2)
 {
         struct tcp_client c;
         struct http_handler h;
@@ -209,9 +202,8 @@ START_TEST(aborts_request_when_client_disconnects)
         http_handler_stop(&h);
         ck_assert_uint_eq(h.n_aborted, 1);
 }
-END_TEST
 
-START_TEST(times_out_slow_handler)
+TEST(times_out_slow_handler, .rows = 2)
 {
         struct tcp_client c;
         struct http_handler h;
@@ -237,11 +229,10 @@ START_TEST(times_out_slow_handler)
         }
         http_handler_stop(&h);
 }
-END_TEST
 
 /* ---- Limits ---- */
 
-START_TEST(evicts_oldest_idle_connections)
+TEST(evicts_oldest_idle_connections)
 {
         static struct tcp_client idle[1000];
         struct tcp_client c;
@@ -267,9 +258,8 @@ START_TEST(evicts_oldest_idle_connections)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
-START_TEST(recently_used_connections_are_not_evicted)
+TEST(recently_used_connections_are_not_evicted)
 {
         struct tcp_client used, idle[10];
         struct http_handler h;
@@ -288,14 +278,13 @@ START_TEST(recently_used_connections_are_not_evicted)
         tcp_client_close(&used);
         http_handler_stop(&h);
 }
-END_TEST
 
 static bool four_pending(void *ctx)
 {
         return ((struct http_handler *)ctx)->n_pending == 4;
 }
 
-START_TEST(busy_connections_are_not_evicted)
+TEST(busy_connections_are_not_evicted)
 {
         struct tcp_client busy[4], c;
         struct http_handler h;
@@ -320,11 +309,10 @@ START_TEST(busy_connections_are_not_evicted)
                 tcp_client_close(&busy[i]);
         http_handler_stop(&h);
 }
-END_TEST
 
 /* One client sends its head slowly, one sends nothing and one never reads. All three time out while a fourth
  * client is served. */
-START_TEST(slow_clients_time_out)
+TEST(slow_clients_time_out)
 {
         struct tcp_client slow[3], c;
         struct http_handler h;
@@ -348,10 +336,9 @@ START_TEST(slow_clients_time_out)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
 /* Clients that never read fill all connection slots. A new connection evicts the oldest of those clients. */
-START_TEST(stalled_readers_are_evicted)
+TEST(stalled_readers_are_evicted)
 {
         struct tcp_client slow[3], c;
         struct http_handler h;
@@ -375,7 +362,6 @@ START_TEST(stalled_readers_are_evicted)
                 tcp_client_close(&slow[i]);
         http_handler_stop(&h);
 }
-END_TEST
 
 static unsigned n_iterations;
 
@@ -384,7 +370,7 @@ static void count_iteration(uv_prepare_t *p UNUSED)
         n_iterations++;
 }
 
-START_TEST(survives_without_file_descriptors)
+TEST(survives_without_file_descriptors)
 {
         struct rlimit old, tight;
         struct tcp_client c[8];
@@ -417,7 +403,6 @@ START_TEST(survives_without_file_descriptors)
         uv_close((uv_handle_t *)&counter, NULL);
         http_handler_stop(&h);
 }
-END_TEST
 
 /* ---- Listen addresses ---- */
 
@@ -434,7 +419,7 @@ static const struct {
         { "192.0.2.1", -EADDRNOTAVAIL, "listen on 192.0.2.1 port 0: Cannot assign requested address" },
 };
 
-START_TEST(listens_on_addresses)
+TEST(listens_on_addresses, .rows = ARRAY_LEN(addresses))
 {
         struct http_server_conf conf = { .address = addresses[_i].address,
                 .on_request = http_handler_on_request };
@@ -451,9 +436,8 @@ START_TEST(listens_on_addresses)
         (void)uv_run(&h.loop, UV_RUN_DEFAULT);
         ck_assert_int_eq(uv_loop_close(&h.loop), 0);
 }
-END_TEST
 
-START_TEST(reports_port_in_use)
+TEST(reports_port_in_use)
 {
         struct http_server_conf conf = { .address = "127.0.0.1", .on_request = http_handler_on_request };
         struct err e = { "" };
@@ -468,11 +452,10 @@ START_TEST(reports_port_in_use)
         ck_assert_str_eq(e.text, want);
         http_handler_stop(&h);
 }
-END_TEST
 
 /* Several clients have sent incomplete bodies. The request that exceeds the total limit gets a 503, while
  * small requests are still served. */
-START_TEST(limits_total_body_size)
+TEST(limits_total_body_size)
 {
         static char part[200 * 1024];
         struct tcp_client c[3];
@@ -501,32 +484,5 @@ START_TEST(limits_total_body_size)
                 tcp_client_close(&c[i]);
         http_handler_stop(&h);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("http_server");
-        TCase *tc = tcase_create("http_server");
-
-        tcase_set_timeout(tc, 120);
-        tcase_add_loop_test(tc, responds_to_requests, 0, (int)ARRAY_LEN(exchanges));
-        tcase_add_loop_test(tc, accepts_one_byte_at_a_time, 0, (int)ARRAY_LEN(exchanges));
-        tcase_add_test(tc, handles_pipelined_requests);
-        tcase_add_test(tc, sends_100_continue);
-        tcase_add_loop_test(tc, limits_head_size, 0, (int)ARRAY_LEN(head_sizes));
-        tcase_add_test(tc, sends_large_responses);
-        tcase_add_test(tc, supports_deferred_replies);
-        tcase_add_loop_test(tc, aborts_request_when_client_disconnects, 0, 2);
-        tcase_add_loop_test(tc, times_out_slow_handler, 0, 2);
-        tcase_add_test(tc, evicts_oldest_idle_connections);
-        tcase_add_test(tc, recently_used_connections_are_not_evicted);
-        tcase_add_test(tc, busy_connections_are_not_evicted);
-        tcase_add_test(tc, slow_clients_time_out);
-        tcase_add_test(tc, stalled_readers_are_evicted);
-        tcase_add_test(tc, survives_without_file_descriptors);
-        tcase_add_loop_test(tc, listens_on_addresses, 0, (int)ARRAY_LEN(addresses));
-        tcase_add_test(tc, reports_port_in_use);
-        tcase_add_test(tc, limits_total_body_size);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 120);

@@ -20,7 +20,7 @@
 
 /* ---- TLS ---- */
 
-START_TEST(serves_tls)
+TEST(serves_tls)
 {
         struct tcp_client c;
         struct http_handler h;
@@ -38,7 +38,6 @@ START_TEST(serves_tls)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -58,7 +57,7 @@ static const struct {
         { "alpn h2", { 0 }, { .alpn = "h2" }, false },
 };
 
-START_TEST(negotiates_tls_settings)
+TEST(negotiates_tls_settings, .rows = ARRAY_LEN(handshakes))
 {
         struct tcp_client c;
         struct http_handler h;
@@ -74,7 +73,6 @@ START_TEST(negotiates_tls_settings)
         tcp_client_close(&c);
         http_handler_stop(&h);
 }
-END_TEST
 
 static const struct {
         struct http_server_tls tls;
@@ -89,7 +87,7 @@ static const struct {
         { { .key_pem = "other" }, ERR_CONFLICT },
 };
 
-START_TEST(rejects_invalid_tls_settings)
+TEST(rejects_invalid_tls_settings, .rows = ARRAY_LEN(bad_settings))
 {
         struct http_handler_keypair p = http_handler_keypair_new(), other = http_handler_keypair_new();
         struct http_server_tls tls = bad_settings[_i].tls;
@@ -109,9 +107,8 @@ START_TEST(rejects_invalid_tls_settings)
         http_handler_keypair_free(&p);
         http_handler_keypair_free(&other);
 }
-END_TEST
 
-START_TEST(drops_plain_http_on_tls_port)
+TEST(drops_plain_http_on_tls_port)
 {
         struct tcp_client c;
         struct http_handler h;
@@ -130,7 +127,6 @@ START_TEST(drops_plain_http_on_tls_port)
         ck_assert(http_handler_dropped(&h, "timeout") == 1);
         http_handler_stop(&h);
 }
-END_TEST
 
 /* True if the server presents @cert to a new connection. */
 static bool presents_certificate(struct http_handler *h, const char *cert)
@@ -164,7 +160,7 @@ static bool reload_was_attempted(void *ctx)
                 h->n_aborted;
 }
 
-START_TEST(reloads_certificates)
+TEST(reloads_certificates)
 {
         struct http_handler_keypair first = http_handler_keypair_new(), second = http_handler_keypair_new();
         char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
@@ -209,7 +205,6 @@ START_TEST(reloads_certificates)
         http_handler_keypair_free(&first);
         http_handler_keypair_free(&second);
 }
-END_TEST
 
 struct expected_cert_error {
         struct http_server *s;
@@ -228,7 +223,7 @@ static bool cert_error_matches(void *ctx)
 
 /* The error message must describe the current state of the files, after any number of checks and any earlier
  * error. */
-START_TEST(reports_why_certificate_is_missing)
+TEST(reports_why_certificate_is_missing)
 {
         char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
         struct http_server_tls tls = { .cert_file = cert, .key_file = key };
@@ -252,9 +247,8 @@ START_TEST(reports_why_certificate_is_missing)
         http_handler_stop(&h);
         ck_assert_int_eq(rmdir(dir), 0);
 }
-END_TEST
 
-START_TEST(set_tls_replaces_certificate)
+TEST(set_tls_replaces_certificate)
 {
         struct http_handler_keypair second = http_handler_keypair_new();
         struct http_server_tls tls = { .cert_pem = second.cert, .key_pem = "nonsense" };
@@ -270,7 +264,6 @@ START_TEST(set_tls_replaces_certificate)
         http_handler_stop(&h);
         http_handler_keypair_free(&second);
 }
-END_TEST
 
 /* ---- Startup and shutdown ---- */
 
@@ -300,14 +293,13 @@ static void close_at_step(unsigned step, bool tls)
                 tcp_client_close(&c[i]);
 }
 
-START_TEST(closes_at_any_step)
+TEST(closes_at_any_step, .rows = 20)
 {
         close_at_step((unsigned)_i, false);
         close_at_step((unsigned)_i, true);
 }
-END_TEST
 
-START_TEST(closes_inside_a_request)
+TEST(closes_inside_a_request, .rows = 4)
 {
         static const char *const paths[] = { GET("/a"), GET("/big"), GET("/never"), GET("/a") GET("/a") };
         struct tcp_client c;
@@ -327,9 +319,8 @@ START_TEST(closes_inside_a_request)
         free(h.big);
         tcp_client_close(&c);
 }
-END_TEST
 
-START_TEST(reply_after_close_is_safe)
+TEST(reply_after_close_is_safe)
 {
         struct tcp_client c;
         struct http_handler h;
@@ -349,9 +340,8 @@ START_TEST(reply_after_close_is_safe)
         free(h.big);
         tcp_client_close(&c);
 }
-END_TEST
 
-START_TEST(start_survives_failing_allocations)
+TEST(start_survives_failing_allocations, .rows = 2)
 {
         struct http_handler_keypair p = http_handler_keypair_new();
         struct http_server_tls tls = { .cert_pem = p.cert, .key_pem = p.key };
@@ -381,11 +371,10 @@ START_TEST(start_survives_failing_allocations)
         ck_assert_int_eq(uv_loop_close(&h.loop), 0);
         http_handler_keypair_free(&p);
 }
-END_TEST
 
 /* If the n-th allocation fails during a request, the client either gets the response or loses its connection.
  * Nothing else is affected. */
-START_TEST(requests_survive_failing_allocations)
+TEST(requests_survive_failing_allocations)
 {
         struct http_handler h;
         bool failed = true;
@@ -408,7 +397,6 @@ START_TEST(requests_survive_failing_allocations)
         }
         http_handler_stop(&h);
 }
-END_TEST
 
 /* ---- Interoperability with libcurl ---- */
 
@@ -487,7 +475,7 @@ static bool curl_done(void *ctx)
         return ((struct curl_run *)ctx)->done;
 }
 
-START_TEST(interoperates_with_curl)
+TEST(interoperates_with_curl, .rows = 2)
 {
         struct curl_run run = { .tls = _i == 1 };
         pthread_t thread;
@@ -512,29 +500,5 @@ START_TEST(interoperates_with_curl)
         http_handler_stop(&h);
         curl_global_cleanup();
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("http_server_tls");
-        TCase *tls = tcase_create("tls"), *life = tcase_create("lifecycle");
-
-        tcase_set_timeout(tls, 120);
-        tcase_set_timeout(life, 120);
-        tcase_add_test(tls, serves_tls);
-        tcase_add_loop_test(tls, negotiates_tls_settings, 0, (int)ARRAY_LEN(handshakes));
-        tcase_add_loop_test(tls, rejects_invalid_tls_settings, 0, (int)ARRAY_LEN(bad_settings));
-        tcase_add_test(tls, drops_plain_http_on_tls_port);
-        tcase_add_test(tls, reloads_certificates);
-        tcase_add_test(tls, reports_why_certificate_is_missing);
-        tcase_add_test(tls, set_tls_replaces_certificate);
-        tcase_add_loop_test(life, closes_at_any_step, 0, 20);
-        tcase_add_loop_test(life, closes_inside_a_request, 0, 4);
-        tcase_add_test(life, reply_after_close_is_safe);
-        tcase_add_loop_test(life, start_survives_failing_allocations, 0, 2);
-        tcase_add_test(life, requests_survive_failing_allocations);
-        tcase_add_loop_test(life, interoperates_with_curl, 0, 2);
-        suite_add_tcase(s, tls);
-        suite_add_tcase(s, life);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 120);

@@ -183,7 +183,7 @@ static const struct {
         { GET("/metrics"), true, true, 404, NULL },
 };
 
-START_TEST(answers_probes)
+TEST(answers_probes, .rows = ARRAY_LEN(probes))
 {
         struct tcp_client c;
         struct fixture fx;
@@ -196,9 +196,8 @@ START_TEST(answers_probes)
         tcp_client_close(&c);
         stop(&fx);
 }
-END_TEST
 
-START_TEST(checks_and_reasons_are_optional)
+TEST(checks_and_reasons_are_optional)
 {
         struct telemetry_conf conf;
         struct tcp_client c;
@@ -223,11 +222,10 @@ START_TEST(checks_and_reasons_are_optional)
         tcp_client_close(&c);
         stop(&fx);
 }
-END_TEST
 
 /* ---- Metrics ---- */
 
-START_TEST(plain_metrics_need_no_token)
+TEST(plain_metrics_need_no_token)
 {
         CLEANUP(freep) char *got = NULL;
         struct tcp_client c;
@@ -251,7 +249,6 @@ START_TEST(plain_metrics_need_no_token)
         tcp_client_close(&c);
         stop(&fx);
 }
-END_TEST
 
 static bool one_review_pending(void *ctx)
 {
@@ -272,7 +269,7 @@ static const struct {
         { "allowed", SCRAPE("t"), TOKEN_VALID, ACCESS_ALLOWED, 200 },
 };
 
-START_TEST(authorizes_scrapes)
+TEST(authorizes_scrapes, .rows = ARRAY_LEN(scrapes))
 {
         struct tcp_client c;
         struct fixture fx;
@@ -298,9 +295,8 @@ START_TEST(authorizes_scrapes)
         tcp_client_close(&c);
         stop(&fx);
 }
-END_TEST
 
-START_TEST(disconnect_cancels_authorization)
+TEST(disconnect_cancels_authorization)
 {
         struct tcp_client c;
         struct fixture fx;
@@ -319,9 +315,8 @@ START_TEST(disconnect_cancels_authorization)
         ck_assert_uint_eq(fx.n_scrapes, 0);
         stop(&fx);
 }
-END_TEST
 
-START_TEST(requires_tls_1_3_by_default)
+TEST(requires_tls_1_3_by_default)
 {
         struct tcp_client_tls old = { .max_version = TLS1_2_VERSION };
         struct tcp_client c;
@@ -333,9 +328,8 @@ START_TEST(requires_tls_1_3_by_default)
         tcp_client_close(&c);
         stop(&fx);
 }
-END_TEST
 
-START_TEST(uses_a_certificate_directory)
+TEST(uses_a_certificate_directory)
 {
         char dir[] = "/tmp/check-telemetry-XXXXXX", path[64], *cert, *key;
         struct telemetry_conf conf;
@@ -372,7 +366,6 @@ START_TEST(uses_a_certificate_directory)
         free(cert);
         free(key);
 }
-END_TEST
 
 /* Creates a key and a matching certificate that expired an hour ago. */
 static void make_expired(char **ret_cert, char **ret_key)
@@ -442,7 +435,7 @@ static void expect_probe(struct fixture *fx, int status, const char *body_prefix
         tcp_client_run_until(&fx->loop, probe_matches, &p);
 }
 
-START_TEST(reports_certificate_state)
+TEST(reports_certificate_state)
 {
         char dir[] = "/tmp/check-telemetry-XXXXXX", path[64], *cert, *key, *old_cert, *old_key;
         struct telemetry_conf conf;
@@ -485,9 +478,8 @@ START_TEST(reports_certificate_state)
         free(old_cert);
         free(old_key);
 }
-END_TEST
 
-START_TEST(process_metrics_are_sane)
+TEST(process_metrics_are_sane)
 {
         struct metrics *reg;
         struct procstat p;
@@ -507,11 +499,10 @@ START_TEST(process_metrics_are_sane)
         ck_assert(series_value(metrics_with(p.build_info, VERSION)) == 1);
         metrics_free(reg);
 }
-END_TEST
 
 /* ---- Startup and shutdown ---- */
 
-START_TEST(closes_at_any_step)
+TEST(closes_at_any_step, .rows = 20, .timeout_s = 120)
 {
         struct tcp_client probe, scraper;
         struct fixture fx;
@@ -529,9 +520,8 @@ START_TEST(closes_at_any_step)
         tcp_client_close(&probe);
         tcp_client_close(&scraper);
 }
-END_TEST
 
-START_TEST(closes_without_servers)
+TEST(closes_without_servers, .timeout_s = 120)
 {
         struct telemetry_conf conf;
         struct fixture fx;
@@ -542,9 +532,8 @@ START_TEST(closes_without_servers)
         ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
         stop(&fx);
 }
-END_TEST
 
-START_TEST(error_names_the_failed_listener)
+TEST(error_names_the_failed_listener, .timeout_s = 120)
 {
         struct telemetry_conf conf;
         struct telemetry *second;
@@ -566,9 +555,8 @@ START_TEST(error_names_the_failed_listener)
         ck_assert_int_eq(strncmp(e.text, "health probes: listen on 127.0.0.1 port ", 40), 0);
         stop(&fx);
 }
-END_TEST
 
-START_TEST(start_survives_failing_allocations)
+TEST(start_survives_failing_allocations, .timeout_s = 120)
 {
         unsigned n;
 
@@ -596,29 +584,5 @@ START_TEST(start_survives_failing_allocations)
         }
         ck_assert_uint_ge(n, 10);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("telemetry");
-        TCase *tc = tcase_create("pages"), *life = tcase_create("lifecycle");
-
-        tcase_set_timeout(tc, 60);
-        tcase_set_timeout(life, 120);
-        tcase_add_loop_test(tc, answers_probes, 0, (int)ARRAY_LEN(probes));
-        tcase_add_test(tc, checks_and_reasons_are_optional);
-        tcase_add_test(tc, plain_metrics_need_no_token);
-        tcase_add_loop_test(tc, authorizes_scrapes, 0, (int)ARRAY_LEN(scrapes));
-        tcase_add_test(tc, disconnect_cancels_authorization);
-        tcase_add_test(tc, requires_tls_1_3_by_default);
-        tcase_add_test(tc, uses_a_certificate_directory);
-        tcase_add_test(tc, reports_certificate_state);
-        tcase_add_test(tc, process_metrics_are_sane);
-        tcase_add_loop_test(life, closes_at_any_step, 0, 20);
-        tcase_add_test(life, closes_without_servers);
-        tcase_add_test(life, error_names_the_failed_listener);
-        tcase_add_test(life, start_survives_failing_allocations);
-        suite_add_tcase(s, tc);
-        suite_add_tcase(s, life);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

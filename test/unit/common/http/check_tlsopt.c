@@ -37,7 +37,7 @@ static const struct {
                 "ECDHE-ECDSA-AES128-GCM-SHA256", "X25519", "TLS_RSA_WITH_RC4_128_SHA,4588" },
 };
 
-START_TEST(translates_go_names_to_openssl)
+TEST(translates_go_names_to_openssl, .rows = ARRAY_LEN(good_cases))
 {
         struct err e = { "" };
         struct tlsopt o;
@@ -61,7 +61,6 @@ START_TEST(translates_go_names_to_openssl)
         tlsopt_fini(&o);
         tlsopt_fini(&o);
 }
-END_TEST
 
 static const struct {
         const char *min, *ciphers, *curves, *message;
@@ -93,7 +92,7 @@ static const struct {
         { "", "", "4588", "none of these curves is available: 4588" },
 };
 
-START_TEST(rejects_invalid_flags)
+TEST(rejects_invalid_flags, .rows = ARRAY_LEN(bad_cases))
 {
         struct tlsopt o = { .min_version = 42 };
         struct err e = { "" };
@@ -103,9 +102,8 @@ START_TEST(rejects_invalid_flags)
         ck_assert_str_eq(e.text, bad_cases[_i].message);
         ck_assert_int_eq(o.min_version, 42);
 }
-END_TEST
 
-START_TEST(survives_failing_allocations)
+TEST(survives_failing_allocations)
 {
         unsigned n;
 
@@ -125,16 +123,5 @@ START_TEST(survives_failing_allocations)
         }
         ck_assert_uint_ge(n, 3);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("tlsopt");
-        TCase *tc = tcase_create("tlsopt");
-
-        tcase_add_loop_test(tc, translates_go_names_to_openssl, 0, (int)ARRAY_LEN(good_cases));
-        tcase_add_loop_test(tc, rejects_invalid_flags, 0, (int)ARRAY_LEN(bad_cases));
-        tcase_add_test(tc, survives_failing_allocations);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -26,7 +26,7 @@ static const struct {
         { "[", "" },
 };
 
-START_TEST(parses_stored_messages)
+TEST(parses_stored_messages, .rows = ARRAY_LEN(rows))
 {
         struct condition_ips l = condition_ips_parse(rows[_i].message);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -36,7 +36,6 @@ START_TEST(parses_stored_messages)
                 buf_addf(&b, "%s ", ip_format(&l.v[i], text));
         ck_assert_str_eq(buf_str(&b), rows[_i].ips);
 }
-END_TEST
 
 static const struct {
         const char *message;
@@ -54,22 +53,12 @@ static const struct {
                 false },
 };
 
-START_TEST(recognizes_a_refused_node_ip)
+TEST(recognizes_a_refused_node_ip, .rows = ARRAY_LEN(refusals))
 {
         struct ip ip;
 
         ck_assert_int_eq(ip_parse(&ip, "10.0.0.5"), 0);
         ck_assert_int_eq(condition_ips_refused_node_ip(refusals[_i].message, &ip), refusals[_i].want);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("condition_ips");
-        TCase *tc = tcase_create("condition_ips");
-
-        tcase_add_loop_test(tc, parses_stored_messages, 0, (int)ARRAY_LEN(rows));
-        tcase_add_loop_test(tc, recognizes_a_refused_node_ip, 0, (int)ARRAY_LEN(refusals));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -240,7 +240,7 @@ static const struct {
                 "without the second family" },
 };
 
-START_TEST(script_gives_the_expected_ips)
+TEST(script_gives_the_expected_ips, .rows = ARRAY_LEN(rows))
 {
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
 
@@ -250,9 +250,8 @@ START_TEST(script_gives_the_expected_ips)
         ck_assert_msg(!rows[_i].says || strstr(buf_str(&w.out), rows[_i].says), "%s", buf_str(&w.out));
         ipam_fixture_fini(&w);
 }
-END_TEST
 
-START_TEST(skip_survives_a_failed_allocation)
+TEST(skip_survives_a_failed_allocation)
 {
         bool failed = true;
 
@@ -276,10 +275,9 @@ START_TEST(skip_survives_a_failed_allocation)
                 ipam_fixture_fini(&w);
         }
 }
-END_TEST
 
 /* The controller gives up a replacement whose write has timed out, but the API server stores it afterwards. */
-START_TEST(late_write_of_a_replacement_stays)
+TEST(late_write_of_a_replacement_stays)
 {
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
         struct ipam_fixture_svc *s, before;
@@ -307,7 +305,6 @@ START_TEST(late_write_of_a_replacement_stays)
         free(before.condition);
         ipam_fixture_fini(&w);
 }
-END_TEST
 
 #define AT " at 2026-01-02T03:04:05Z"
 
@@ -332,7 +329,7 @@ static const struct {
                 "" },
 };
 
-START_TEST(parses_stored_messages)
+TEST(parses_stored_messages, .rows = ARRAY_LEN(messages))
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct conflict_history h;
@@ -341,17 +338,5 @@ START_TEST(parses_stored_messages)
         conflict_history_format(&b, &h);
         ck_assert_str_eq(buf_str(&b), messages[_i].entries);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("conflict");
-        TCase *tc = tcase_create("conflict");
-
-        tcase_add_loop_test(tc, script_gives_the_expected_ips, 0, (int)ARRAY_LEN(rows));
-        tcase_add_test(tc, late_write_of_a_replacement_stays);
-        tcase_add_test(tc, skip_survives_a_failed_allocation);
-        tcase_add_loop_test(tc, parses_stored_messages, 0, (int)ARRAY_LEN(messages));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

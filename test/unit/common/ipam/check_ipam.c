@@ -466,19 +466,4 @@ SCRIPTS(waiting)
 SCRIPTS(explaining)
 SCRIPTS(exchanging)
 
-int main(void)
-{
-        Suite *s = suite_create("ipam");
-        TCase *tc = tcase_create("ipam");
-
-        suite_add_tcase(s, tc);
-        ADD_SCRIPTS(tc, choosing);
-        ADD_SCRIPTS(tc, requests);
-        ADD_SCRIPTS(tc, dual);
-        ADD_SCRIPTS(tc, sharing);
-        ADD_SCRIPTS(tc, claims);
-        ADD_SCRIPTS(tc, waiting);
-        ADD_SCRIPTS(tc, explaining);
-        ADD_SCRIPTS(tc, exchanging);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -205,15 +205,4 @@ SCRIPTS(orphaned)
 SCRIPTS(previous_ips)
 SCRIPTS(reserved)
 
-int main(void)
-{
-        Suite *s = suite_create("ipam_edits");
-        TCase *tc = tcase_create("ipam_edits");
-
-        suite_add_tcase(s, tc);
-        ADD_SCRIPTS(tc, editing);
-        ADD_SCRIPTS(tc, orphaned);
-        ADD_SCRIPTS(tc, previous_ips);
-        ADD_SCRIPTS(tc, reserved);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -114,7 +114,7 @@ static int try_once(struct ipam_fixture *w, const char *line, unsigned n, bool *
         return r;
 }
 
-START_TEST(out_of_memory_changes_nothing)
+TEST(out_of_memory_changes_nothing)
 {
         struct ipam_fixture *w = calloc(1, sizeof(*w)), *reference = calloc(1, sizeof(*reference));
         CLEANUP(buf_fini) struct buf before = BUF_INIT, after = BUF_INIT;
@@ -164,7 +164,6 @@ START_TEST(out_of_memory_changes_nothing)
         free(w);
         free(reference);
 }
-END_TEST
 
 /* ---- scale ---- */
 
@@ -195,7 +194,7 @@ static int allocate_plain(struct ipam *m, size_t i)
         return ipam_allocate(m, &q, 0, NULL);
 }
 
-START_TEST(fills_a_slash_16_pool)
+TEST(fills_a_slash_16_pool)
 {
         enum { N = 65536 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
@@ -228,10 +227,9 @@ START_TEST(fills_a_slash_16_pool)
         ipam_fixture_fini(w);
         free(w);
 }
-END_TEST
 
 #ifdef __GLIBC__
-START_TEST(memory_per_service_is_bounded)
+TEST(memory_per_service_is_bounded)
 {
         enum { N = 10000 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
@@ -249,12 +247,11 @@ START_TEST(memory_per_service_is_bounded)
         ipam_fixture_fini(w);
         free(w);
 }
-END_TEST
 #endif
 
 /* 10,000 Services wait for a full pool. Each released address must reach the next Service without a scan of
  * all waiters. */
-START_TEST(release_wakes_one_of_many_waiters)
+TEST(release_wakes_one_of_many_waiters)
 {
         enum { N = 10000, N_ALLOCATED = 256 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
@@ -282,10 +279,9 @@ START_TEST(release_wakes_one_of_many_waiters)
         ipam_fixture_fini(w);
         free(w);
 }
-END_TEST
 
 /* All Services have the same sharing key, and half of them also have the same port. */
-START_TEST(thousands_of_services_share_one_key)
+TEST(thousands_of_services_share_one_key)
 {
         enum { N = 3000 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
@@ -313,7 +309,6 @@ START_TEST(thousands_of_services_share_one_key)
         ipam_fixture_fini(w);
         free(w);
 }
-END_TEST
 
 static int allocate_shared(struct ipam *m, size_t i)
 {
@@ -330,7 +325,7 @@ static int allocate_shared(struct ipam *m, size_t i)
 
 /* 10,000 Services have the same sharing key and port, so no waiter can share with any owner. The rejection
  * messages of all waiters name the lowest address. */
-START_TEST(release_wakes_few_waiters_with_same_key)
+TEST(release_wakes_few_waiters_with_same_key)
 {
         enum { N = 10000, N_ALLOCATED = 256, FREED = 100 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
@@ -362,7 +357,6 @@ START_TEST(release_wakes_few_waiters_with_same_key)
         ipam_fixture_fini(w);
         free(w);
 }
-END_TEST
 
 /* Size of the pool and of each group of Services: owners, Services that request a specific address, and
  * Services with a unique sharing key that accept any address. */
@@ -385,7 +379,7 @@ static int allocate_by_group(struct ipam *m, size_t i)
 
 /* For every second released address, the Service that requested it has been deleted, so the oldest Service
  * that accepts any address gets it. */
-START_TEST(release_checks_few_of_many_distinct_queues)
+TEST(release_checks_few_of_many_distinct_queues)
 {
         enum { FREED = 200 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
@@ -425,9 +419,8 @@ START_TEST(release_checks_few_of_many_distinct_queues)
         ipam_fixture_fini(w);
         free(w);
 }
-END_TEST
 
-START_TEST(pool_with_many_ranges_updates_quickly)
+TEST(pool_with_many_ranges_updates_quickly)
 {
         enum { N = 20000 };
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -454,9 +447,8 @@ START_TEST(pool_with_many_ranges_updates_quickly)
         ipam_fixture_fini(w);
         free(w);
 }
-END_TEST
 
-START_TEST(pool_bitmap_supports_more_than_64_pools)
+TEST(pool_bitmap_supports_more_than_64_pools)
 {
         struct ipam_fixture *w = calloc(1, sizeof(*w));
         char line[64];
@@ -479,10 +471,9 @@ START_TEST(pool_bitmap_supports_more_than_64_pools)
         ipam_fixture_fini(w);
         free(w);
 }
-END_TEST
 
 /* The message has a length limit, is truncated between items, and states how many items were omitted. */
-START_TEST(long_rejection_message_is_truncated)
+TEST(long_rejection_message_is_truncated)
 {
         struct ipam_rejection_list rejections = { .n_omitted = 5 };
         char text[IPAM_MESSAGE_MAX], name[400];
@@ -500,26 +491,5 @@ START_TEST(long_rejection_message_is_truncated)
         ck_assert_str_eq(ipam_format_rejections(&rejections, text), "");
         ck_assert_str_eq(ipam_rejection_label(&rejections), "other");
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("ipam_limits");
-        TCase *tc = tcase_create("ipam_limits");
-
-        suite_add_tcase(s, tc);
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, out_of_memory_changes_nothing);
-        tcase_add_test(tc, fills_a_slash_16_pool);
-#ifdef __GLIBC__
-        tcase_add_test(tc, memory_per_service_is_bounded);
-#endif
-        tcase_add_test(tc, release_wakes_one_of_many_waiters);
-        tcase_add_test(tc, thousands_of_services_share_one_key);
-        tcase_add_test(tc, release_wakes_few_waiters_with_same_key);
-        tcase_add_test(tc, release_checks_few_of_many_distinct_queues);
-        tcase_add_test(tc, pool_with_many_ranges_updates_quickly);
-        tcase_add_test(tc, pool_bitmap_supports_more_than_64_pools);
-        tcase_add_test(tc, long_rejection_message_is_truncated);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

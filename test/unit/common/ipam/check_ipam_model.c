@@ -909,22 +909,15 @@ static unsigned long long env_number(const char *name, unsigned long long fallba
         return text && *text ? strtoull(text, NULL, 10) : fallback;
 }
 
-START_TEST(random_operations_satisfy_model)
+TEST(random_operations_satisfy_model, .rows = 2)
 {
         run_model(
                 env_number("MODEL_SEED", 20261122), (unsigned)env_number("MODEL_OPS", 10000), _i ? 3000 : 0);
 }
-END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("ipam_model");
-        TCase *tc = tcase_create("ipam_model");
-
         printf("MODEL_SEED=%llu MODEL_OPS=%llu\n", env_number("MODEL_SEED", 20261122),
                 env_number("MODEL_OPS", 10000));
-        suite_add_tcase(s, tc);
-        tcase_set_timeout(tc, 3600);
-        tcase_add_loop_test(tc, random_operations_satisfy_model, 0, 2);
-        return unit_main(s);
+        return unit_main((struct unit_options){ .timeout_s = 3600 });
 }

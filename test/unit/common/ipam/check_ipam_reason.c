@@ -41,7 +41,7 @@ static const struct {
                 "10.0.0.1 has port TCP 80 in use by Service d/x" },
 };
 
-START_TEST(formats_each_reason)
+TEST(formats_each_reason, .rows = ARRAY_LEN(cases))
 {
         struct ipam_rejection_list rejections = { .v = { cases[_i].r }, .n = 1 };
         char text[IPAM_MESSAGE_MAX];
@@ -54,7 +54,6 @@ START_TEST(formats_each_reason)
                 cases[_i].r.reason == IPAM_IN_REUSE_DELAY || cases[_i].r.reason == IPAM_PENDING_RELEASE ||
                         cases[_i].r.reason == IPAM_IN_OTHER_STATUS);
 }
-END_TEST
 
 static const struct {
         size_t n, n_more;
@@ -67,7 +66,7 @@ static const struct {
         { 1, 1, "pool \"a\" does not exist; and 1 more" },
 };
 
-START_TEST(joins_multiple_rejections)
+TEST(joins_multiple_rejections, .rows = ARRAY_LEN(list_cases))
 {
         struct ipam_rejection_list rejections = { .n = list_cases[_i].n, .n_omitted = list_cases[_i].n_more };
         char text[IPAM_MESSAGE_MAX];
@@ -77,15 +76,5 @@ START_TEST(joins_multiple_rejections)
                         .pool = ((const char *const[]){ "a", "b", "c" })[i], .other = "" };
         ck_assert_str_eq(ipam_format_rejections(&rejections, text), list_cases[_i].want);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("ipam_reason");
-        TCase *tc = tcase_create("ipam_reason");
-
-        tcase_add_loop_test(tc, formats_each_reason, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, joins_multiple_rejections, 0, (int)ARRAY_LEN(list_cases));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -692,11 +692,10 @@ static const struct script scripts[] = {
 };
 /* clang-format on */
 
-START_TEST(scripts_give_expected_transcripts)
+TEST(scripts_give_expected_transcripts, .rows = ARRAY_LEN(scripts))
 {
         check_script(&scripts[_i]);
 }
-END_TEST
 
 /* ---- memory allocation failures ---- */
 
@@ -736,7 +735,7 @@ static const char *assigned_text(struct ipam_fixture *w, const char *key)
         return buf_str(&w->out);
 }
 
-START_TEST(out_of_memory_is_retryable)
+TEST(out_of_memory_is_retryable)
 {
         struct ipam_fixture *w = calloc(1, sizeof(*w)), *reference = calloc(1, sizeof(*reference));
         static const char *const pools[] = { "pool a 10.0.0.0/30 fd00::/125 buggy",
@@ -775,9 +774,8 @@ START_TEST(out_of_memory_is_retryable)
         free(w);
         free(reference);
 }
-END_TEST
 
-START_TEST(out_of_memory_during_claim_all_is_retryable)
+TEST(out_of_memory_during_claim_all_is_retryable)
 {
         struct ipam_fixture *w = calloc(1, sizeof(*w));
         struct plan_input v[3];
@@ -809,16 +807,5 @@ START_TEST(out_of_memory_during_claim_all_is_retryable)
         ipam_fixture_fini(w);
         free(w);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("plan");
-        TCase *tc = tcase_create("plan");
-
-        suite_add_tcase(s, tc);
-        tcase_add_loop_test(tc, scripts_give_expected_transcripts, 0, (int)ARRAY_LEN(scripts));
-        tcase_add_test(tc, out_of_memory_is_retryable);
-        tcase_add_test(tc, out_of_memory_during_claim_all_is_retryable);
-        return unit_main(s);
-}
+UNIT_MAIN();

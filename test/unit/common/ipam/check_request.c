@@ -155,7 +155,7 @@ static const struct {
                 "46 4first single now=10.0.0.1 now=fd00::1 odd" },
 };
 
-START_TEST(parses_requests)
+TEST(parses_requests, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(object_freep)
         struct object *o = object_make(service_decode,
@@ -172,10 +172,9 @@ START_TEST(parses_requests)
         ck_assert_int_eq(q.created_s, 77);
         ck_assert_ptr_eq(q.ns_labels, &labels);
 }
-END_TEST
 
 /* Parsing stops at the third address. */
-START_TEST(rejects_long_address_list)
+TEST(rejects_long_address_list)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
@@ -192,9 +191,8 @@ START_TEST(rejects_long_address_list)
         ck_assert_str_eq(q.error_message, "more than two addresses are requested");
         ck_assert_uint_eq(q.n_ips, 0);
 }
-END_TEST
 
-START_TEST(survives_failing_allocations)
+TEST(survives_failing_allocations)
 {
         CLEANUP(object_freep)
         struct object *o = object_make(service_decode,
@@ -220,16 +218,5 @@ START_TEST(survives_failing_allocations)
         }
         ck_assert_uint_gt(n, 1);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("request");
-        TCase *tc = tcase_create("request");
-
-        suite_add_tcase(s, tc);
-        tcase_add_loop_test(tc, parses_requests, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, rejects_long_address_list);
-        tcase_add_test(tc, survives_failing_allocations);
-        return unit_main(s);
-}
+UNIT_MAIN();

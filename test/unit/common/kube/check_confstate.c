@@ -95,7 +95,7 @@ static const cJSON *condition(struct fixture *r, const char *name)
         return cJSON_GetArrayItem(json_at(fake_kube_get(r->api, STATES, name), "status.conditions"), 0);
 }
 
-START_TEST(creates_object_and_writes_only_changes)
+TEST(creates_object_and_writes_only_changes)
 {
         struct fixture r;
         char when[64];
@@ -137,7 +137,6 @@ START_TEST(creates_object_and_writes_only_changes)
         ck_assert_ptr_null(condition(&r, "speaker-n1"));
         fixture_fini(&r);
 }
-END_TEST
 
 static const char *annotation(struct fixture *r)
 {
@@ -147,7 +146,7 @@ static const char *annotation(struct fixture *r)
         return a ? a->valuestring : "(none)";
 }
 
-START_TEST(annotation_is_written_on_change)
+TEST(annotation_is_written_on_change)
 {
         struct fixture r;
 
@@ -165,9 +164,8 @@ START_TEST(annotation_is_written_on_change)
         ck_assert_str_eq(annotation(&r), "{\"v\":2}");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(repairs_external_changes)
+TEST(repairs_external_changes)
 {
         static const char *const uids[] = { "x", "y", "u" };
         const cJSON *owners;
@@ -203,11 +201,10 @@ START_TEST(repairs_external_changes)
         ck_assert_int_eq(cJSON_GetArraySize(owners), 3);
         fixture_fini(&r);
 }
-END_TEST
 
 /* A controller that only serves webhooks sets the result to Unknown if there is none, and does not overwrite
  * the result of another controller. */
-START_TEST(skips_validation_only_sets_missing_result)
+TEST(skips_validation_only_sets_missing_result)
 {
         struct fixture r;
 
@@ -220,9 +217,8 @@ START_TEST(skips_validation_only_sets_missing_result)
         expect_writes(&r, "");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(restart_writes_nothing)
+TEST(restart_writes_nothing)
 {
         struct fixture r;
 
@@ -239,10 +235,9 @@ START_TEST(restart_writes_nothing)
         expect_writes(&r, "");
         fixture_fini(&r);
 }
-END_TEST
 
 /* If the watch lags behind the responses, the stale cache must not cause duplicate writes. */
-START_TEST(slow_watch_causes_no_duplicate_write)
+TEST(slow_watch_causes_no_duplicate_write)
 {
         struct fixture r;
 
@@ -257,9 +252,8 @@ START_TEST(slow_watch_causes_no_duplicate_write)
         expect_writes(&r, "PATCH configurationstates/status; ");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(new_handles_allocation_failure)
+TEST(new_handles_allocation_failure)
 {
         struct fixture r;
         unsigned n;
@@ -286,11 +280,10 @@ START_TEST(new_handles_allocation_failure)
         ck_assert_uint_gt(n, 3);
         fixture_fini(&r);
 }
-END_TEST
 
 static const int failures[] = { 500, 503, 429, 409, 422, 403 };
 
-START_TEST(failed_write_is_retried)
+TEST(failed_write_is_retried, .rows = ARRAY_LEN(failures))
 {
         struct fixture r;
 
@@ -301,11 +294,10 @@ START_TEST(failed_write_is_retried)
                 &r, "POST configurationstates; POST configurationstates; PATCH configurationstates/status; ");
         fixture_fini(&r);
 }
-END_TEST
 
 /* Cases: writes are denied temporarily (0), writes are denied permanently (1), reads are denied permanently
  * (2). */
-START_TEST(only_missing_permission_is_logged)
+TEST(only_missing_permission_is_logged, .rows = 3)
 {
         static const char *const methods[] = { "POST", "POST", "GET" };
         char text[4096], *hint;
@@ -326,7 +318,6 @@ START_TEST(only_missing_permission_is_logged)
         ck_assert_int_eq(fclose(log), 0);
         fixture_fini(&r);
 }
-END_TEST
 
 static unsigned n_patches(struct fixture *r)
 {
@@ -338,7 +329,7 @@ static unsigned n_patches(struct fixture *r)
 }
 
 /* A policy reverts the write: the response is 200, but the object is unchanged. */
-START_TEST(reverted_write_backs_off)
+TEST(reverted_write_backs_off, .rows = 2)
 {
         struct fixture r;
 
@@ -366,9 +357,8 @@ START_TEST(reverted_write_backs_off)
                    : "PATCH configurationstates; ");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(long_message_is_truncated_at_character_boundary)
+TEST(long_message_is_truncated_at_character_boundary)
 {
         struct fixture r;
         char *text = malloc(40001);
@@ -391,10 +381,9 @@ START_TEST(long_message_is_truncated_at_character_boundary)
         free(text);
         fixture_fini(&r);
 }
-END_TEST
 
 /* Closing after any number of loop iterations calls the callback once and leaves no handle open. */
-START_TEST(closes_at_any_step)
+TEST(closes_at_any_step, .rows = 30)
 {
         struct fixture r;
 
@@ -405,26 +394,5 @@ START_TEST(closes_at_any_step)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         fixture_fini(&r);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("confstate");
-        TCase *tc = tcase_create("confstate");
-
-        tcase_set_timeout(tc, 30);
-        tcase_add_test(tc, creates_object_and_writes_only_changes);
-        tcase_add_test(tc, annotation_is_written_on_change);
-        tcase_add_test(tc, repairs_external_changes);
-        tcase_add_test(tc, skips_validation_only_sets_missing_result);
-        tcase_add_test(tc, restart_writes_nothing);
-        tcase_add_test(tc, slow_watch_causes_no_duplicate_write);
-        tcase_add_test(tc, new_handles_allocation_failure);
-        tcase_add_loop_test(tc, failed_write_is_retried, 0, (int)ARRAY_LEN(failures));
-        tcase_add_loop_test(tc, only_missing_permission_is_logged, 0, 3);
-        tcase_add_loop_test(tc, reverted_write_backs_off, 0, 2);
-        tcase_add_test(tc, long_message_is_truncated_at_character_boundary);
-        tcase_add_loop_test(tc, closes_at_any_step, 0, 30);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 30);

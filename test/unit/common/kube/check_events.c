@@ -38,7 +38,7 @@ static void body_of(const struct event_entry *e, cJSON **ret)
 
 /* ---- correlator ---- */
 
-START_TEST(new_event_is_written_immediately)
+TEST(new_event_is_written_immediately)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
@@ -93,9 +93,8 @@ START_TEST(new_event_is_written_immediately)
         ck_assert(event_correlator_done(b, e, 6, EVENT_WRITTEN, 0));
         ck_assert(event_correlator_deadline(b, 100000) == UINT64_MAX);
 }
-END_TEST
 
-START_TEST(cluster_scoped_objects_go_to_default)
+TEST(cluster_scoped_objects_go_to_default)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
@@ -113,7 +112,6 @@ START_TEST(cluster_scoped_objects_go_to_default)
         ck_assert_str_eq(json_str_at(json, "involvedObject.uid", "absent"), "absent");
         ck_assert_str_eq(json_str_at(json, "type", ""), "Normal");
 }
-END_TEST
 
 /* Creates a correlator in which one event was recorded and written at 0 ms. */
 static struct event_entry *written_once(struct event_correlator **ret)
@@ -137,7 +135,7 @@ static bool written_again(struct event_correlator *b, uint64_t ms)
         return e && event_correlator_done(b, e, ms + 1000, EVENT_WRITTEN, 0);
 }
 
-START_TEST(first_repeats_are_written_promptly)
+TEST(first_repeats_are_written_promptly)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         struct event_entry *e;
@@ -161,9 +159,8 @@ START_TEST(first_repeats_are_written_promptly)
         ck_assert(written_again(b, 263000));
         ck_assert(!written_again(b, 266000));
 }
-END_TEST
 
-START_TEST(later_repeats_are_written_once_a_minute)
+TEST(later_repeats_are_written_once_a_minute)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
@@ -193,7 +190,6 @@ START_TEST(later_repeats_are_written_once_a_minute)
         ck_assert(event_correlator_deadline(b, 500000) == UINT64_MAX);
         ck_assert_uint_eq(event_correlator_count(b), 1);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -204,7 +200,7 @@ static const struct {
         { "after ten minutes", 600000, false },
 };
 
-START_TEST(entry_expires_after_ten_minutes)
+TEST(entry_expires_after_ten_minutes, .rows = ARRAY_LEN(expiry_cases))
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         struct event_entry *e;
@@ -214,9 +210,8 @@ START_TEST(entry_expires_after_ten_minutes)
         e = event_correlator_next(b, expiry_cases[_i].again_ms);
         ck_assert_msg(event_entry_exists(e) == expiry_cases[_i].exists, "%s", expiry_cases[_i].name);
 }
-END_TEST
 
-START_TEST(writes_are_rate_limited)
+TEST(writes_are_rate_limited)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         char name[16];
@@ -244,9 +239,8 @@ START_TEST(writes_are_rate_limited)
         }
         ck_assert_uint_eq(now, 5000 + 90 * 10);
 }
-END_TEST
 
-START_TEST(events_per_object_are_limited)
+TEST(events_per_object_are_limited)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         char message[32];
@@ -264,9 +258,8 @@ START_TEST(events_per_object_are_limited)
         ck_assert_int_eq(record_event(b, 299999, "web", "new"), ERR_FULL);
         ck_assert_int_eq(record_event(b, 300000, "web", "new"), 0);
 }
-END_TEST
 
-START_TEST(entry_count_is_bounded)
+TEST(entry_count_is_bounded)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         struct event_entry *e;
@@ -285,11 +278,10 @@ START_TEST(entry_count_is_bounded)
         ck_assert_int_eq(record_event(b, 0, "late", "m"), 0); /* The written entry can be evicted. */
         ck_assert_uint_eq(event_correlator_count(b), EVENT_MAX_ENTRIES);
 }
-END_TEST
 
 /* One event for each of 10,000 objects at once: every event is written exactly once, and only a limited
  * number stay cached. */
-START_TEST(burst_on_many_objects_is_written_once_each)
+TEST(burst_on_many_objects_is_written_once_each)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         unsigned n_written = 0;
@@ -324,9 +316,8 @@ START_TEST(burst_on_many_objects_is_written_once_each)
         /* The per-object limit is still tracked even for the first object. */
         ck_assert_int_eq(record_event(b, now, "s0", "m25"), ERR_FULL);
 }
-END_TEST
 
-START_TEST(failed_write_is_retried_with_backoff)
+TEST(failed_write_is_retried_with_backoff)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         static const uint64_t pauses[] = { 1000, 2000, 4000, 8000, 16000, 32000, 32000 };
@@ -349,9 +340,8 @@ START_TEST(failed_write_is_retried_with_backoff)
         ck_assert_int_eq(record_event(b, now + 1000, "web", "m"), 0);
         ck_assert_uint_eq(event_correlator_deadline(b, now + 1000), now + 60000);
 }
-END_TEST
 
-START_TEST(handles_retry_after_expiry_and_rejection)
+TEST(handles_retry_after_expiry_and_rejection)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
@@ -380,9 +370,8 @@ START_TEST(handles_retry_after_expiry_and_rejection)
         ck_assert(!event_correlator_done(b, e, 381000, EVENT_REJECTED, 0));
         ck_assert(event_correlator_deadline(b, 381000) == UINT64_MAX);
 }
-END_TEST
 
-START_TEST(names_and_messages_are_truncated)
+TEST(names_and_messages_are_truncated)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
@@ -404,9 +393,8 @@ START_TEST(names_and_messages_are_truncated)
         ck_assert_uint_lt(body.len, EVENT_MESSAGE_MAX + 1000);
         ck_assert_ptr_null(strstr(buf_str(&body), "\"host\""));
 }
-END_TEST
 
-START_TEST(names_are_unique)
+TEST(names_are_unique)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(buf_fini) struct buf one = BUF_INIT, two = BUF_INIT;
@@ -418,9 +406,8 @@ START_TEST(names_are_unique)
         event_entry_name(event_correlator_next(b, 0), &two);
         ck_assert_str_ne(buf_str(&one), buf_str(&two));
 }
-END_TEST
 
-START_TEST(correlator_handles_allocation_failure)
+TEST(correlator_handles_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 struct event_correlator *b = NULL;
@@ -450,7 +437,6 @@ START_TEST(correlator_handles_allocation_failure)
                 (void)event_correlator_free(b);
         }
 }
-END_TEST
 
 /* ---- recorder ---- */
 
@@ -537,7 +523,7 @@ static const struct {
         double written, failed;
 } write_cases[] = { { 201, 3, 0 }, { 409, 3, 0 }, { 404, 0, 3 }, { 422, 0, 3 } };
 
-START_TEST(events_are_written)
+TEST(events_are_written, .rows = ARRAY_LEN(write_cases))
 {
         struct fixture w = { .status = 0 };
 
@@ -557,14 +543,13 @@ START_TEST(events_are_written)
         ck_assert_uint_eq(fake_http_requests(w.f), 3);
         fixture_close(&w);
 }
-END_TEST
 
 static bool has_retried(void *ctx)
 {
         return fake_http_requests(((struct fixture *)ctx)->f) >= 2;
 }
 
-START_TEST(transient_error_is_retried)
+TEST(transient_error_is_retried, .rows = 2)
 {
         static const int status[] = { 503, 403 };
         struct fixture w = { .status = 0 };
@@ -575,7 +560,6 @@ START_TEST(transient_error_is_retried)
         ck_assert(counter_value(&w, "failed") == 0);
         fixture_close(&w);
 }
-END_TEST
 
 static bool is_written(void *ctx)
 {
@@ -583,7 +567,7 @@ static bool is_written(void *ctx)
 }
 
 /* A newly started API server can take much longer than a few seconds to load the roles. */
-START_TEST(denial_after_server_start_is_retried)
+TEST(denial_after_server_start_is_retried)
 {
         struct fixture w = { .status = 0 };
 
@@ -596,7 +580,6 @@ START_TEST(denial_after_server_start_is_retried)
         ck_assert(is_written(&w));
         fixture_close(&w);
 }
-END_TEST
 
 static void ignore(void *ctx UNUSED, const struct kube_response *res UNUSED)
 {
@@ -608,7 +591,7 @@ static bool are_all_written(void *ctx)
 }
 
 /* During an outage, events wait instead of using up their retries. Afterwards, all events are written. */
-START_TEST(events_wait_during_outage)
+TEST(events_wait_during_outage)
 {
         struct fixture w = { .status = 0 };
         const struct kube_call call = { .method = "GET", .path = "/livez", .on_done = ignore };
@@ -626,9 +609,8 @@ START_TEST(events_wait_during_outage)
         ck_assert(counter_value(&w, "failed") == 0);
         fixture_close(&w);
 }
-END_TEST
 
-START_TEST(defer_postpones_writes)
+TEST(defer_postpones_writes)
 {
         struct fixture w = { .status = 0 };
 
@@ -641,7 +623,6 @@ START_TEST(defer_postpones_writes)
         ck_assert(fake_run_until(&w.loop, are_all_written, &w));
         fixture_close(&w);
 }
-END_TEST
 
 static bool is_idle(void *ctx)
 {
@@ -649,7 +630,7 @@ static bool is_idle(void *ctx)
 }
 
 /* A flush at shutdown overrides both the delay for repeats and events_defer(). */
-START_TEST(flush_writes_pending_events)
+TEST(flush_writes_pending_events)
 {
         struct fixture w = { .status = 0 };
 
@@ -669,9 +650,8 @@ START_TEST(flush_writes_pending_events)
         ck_assert_ptr_nonnull(strstr(buf_str(&w.log), "PATCH"));
         fixture_close(&w);
 }
-END_TEST
 
-START_TEST(events_lost_at_close_are_counted)
+TEST(events_lost_at_close_are_counted)
 {
         struct fixture w = { .status = 0 };
         double failed;
@@ -687,9 +667,8 @@ START_TEST(events_lost_at_close_are_counted)
         fixture_close(&w);
         ck_assert(failed == 20);
 }
-END_TEST
 
-START_TEST(concurrent_writes_are_limited)
+TEST(concurrent_writes_are_limited)
 {
         struct fixture w = { .status = 0 };
 
@@ -703,9 +682,8 @@ START_TEST(concurrent_writes_are_limited)
         ck_assert(counter_value(&w, "dropped") == 5);
         fixture_close(&w);
 }
-END_TEST
 
-START_TEST(close_at_any_time)
+TEST(close_at_any_time)
 {
         for (unsigned iterations = 0; iterations < 60; iterations++) {
                 struct fixture w = { .status = 0 };
@@ -727,7 +705,6 @@ START_TEST(close_at_any_time)
                 fixture_close(&w);
         }
 }
-END_TEST
 
 static void defer_on_kube_closed(void *ctx)
 {
@@ -750,7 +727,7 @@ static void close_recorder(uv_timer_t *t)
 
 /* The client may be closed without waiting for the recorder, and can then be freed first. The client closes from
  * a timer, and libuv 1.45 runs timers after close callbacks, so the recorder must close from a timer too. */
-START_TEST(closing_recorder_does_not_read_freed_client)
+TEST(closing_recorder_does_not_read_freed_client)
 {
         struct fixture w = { .status = 0 };
         uv_timer_t timer = { .data = &w };
@@ -762,9 +739,8 @@ START_TEST(closing_recorder_does_not_read_freed_client)
         fake_run_for(&w.loop, 100);
         fixture_close(&w);
 }
-END_TEST
 
-START_TEST(any_allocation_may_fail)
+TEST(any_allocation_may_fail)
 {
         struct fixture w = { .status = 0 };
 
@@ -796,41 +772,5 @@ START_TEST(any_allocation_may_fail)
         }
         fixture_close(&w);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("events");
-        TCase *book = tcase_create("correlator"), *tc = tcase_create("recorder");
-
-        tcase_add_test(book, new_event_is_written_immediately);
-        tcase_add_test(book, cluster_scoped_objects_go_to_default);
-        tcase_add_test(book, first_repeats_are_written_promptly);
-        tcase_add_test(book, later_repeats_are_written_once_a_minute);
-        tcase_add_loop_test(book, entry_expires_after_ten_minutes, 0, (int)ARRAY_LEN(expiry_cases));
-        tcase_add_test(book, writes_are_rate_limited);
-        tcase_add_test(book, events_per_object_are_limited);
-        tcase_add_test(book, entry_count_is_bounded);
-        tcase_add_test(book, burst_on_many_objects_is_written_once_each);
-        tcase_add_test(book, failed_write_is_retried_with_backoff);
-        tcase_add_test(book, handles_retry_after_expiry_and_rejection);
-        tcase_add_test(book, names_and_messages_are_truncated);
-        tcase_add_test(book, names_are_unique);
-        tcase_add_test(book, correlator_handles_allocation_failure);
-        suite_add_tcase(s, book);
-        tcase_set_timeout(book, 60);
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, events_are_written, 0, (int)ARRAY_LEN(write_cases));
-        tcase_add_loop_test(tc, transient_error_is_retried, 0, 2);
-        tcase_add_test(tc, denial_after_server_start_is_retried);
-        tcase_add_test(tc, events_wait_during_outage);
-        tcase_add_test(tc, defer_postpones_writes);
-        tcase_add_test(tc, concurrent_writes_are_limited);
-        tcase_add_test(tc, flush_writes_pending_events);
-        tcase_add_test(tc, events_lost_at_close_are_counted);
-        tcase_add_test(tc, close_at_any_time);
-        tcase_add_test(tc, closing_recorder_does_not_read_freed_client);
-        tcase_add_test(tc, any_allocation_may_fail);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -50,7 +50,7 @@ static const struct {
                 "unknown interactiveMode Perhaps" },
 };
 
-START_TEST(exec_config_is_parsed)
+TEST(exec_config_is_parsed, .rows = ARRAY_LEN(exec_configs))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with(exec_configs[_i].exec);
@@ -71,9 +71,8 @@ START_TEST(exec_config_is_parsed)
                 buf_addf(&b, " %s", *t);
         ck_assert_str_eq(buf_str(&b), exec_configs[_i].expected);
 }
-END_TEST
 
-START_TEST(request_includes_cluster_info)
+TEST(request_includes_cluster_info)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini)
@@ -93,7 +92,6 @@ START_TEST(request_includes_cluster_info)
         ck_assert_str_eq(
                 buf_str(&b), "{\"kind\":\"ExecCredential\"," API ",\"spec\":{\"interactive\":false}}");
 }
-END_TEST
 
 /* ---- plugin response ---- */
 
@@ -119,7 +117,7 @@ static const struct {
         { "", "invalid JSON in the output of x", NULL, NULL, 0 },
 };
 
-START_TEST(response_is_applied)
+TEST(response_is_applied, .rows = ARRAY_LEN(responses))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with("{\"command\":\"x\"," API "}");
@@ -139,9 +137,8 @@ START_TEST(response_is_applied)
         ck_assert(!conf.key_data == !responses[_i].cert);
         ck_assert_int_eq(until, responses[_i].until_s);
 }
-END_TEST
 
-START_TEST(any_allocation_may_fail)
+TEST(any_allocation_may_fail)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with(exec_configs[1].exec);
@@ -170,7 +167,6 @@ START_TEST(any_allocation_may_fail)
                 (void)arena_free(a);
         }
 }
-END_TEST
 
 /* ---- running a real plugin ---- */
 
@@ -221,7 +217,7 @@ static const struct {
         { "exec yes", ERR_TOO_BIG, "login: " },
 };
 
-START_TEST(plugin_is_run)
+TEST(plugin_is_run, .rows = ARRAY_LEN(plugins), .timeout_s = 60)
 {
         CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = strdup("https://h") };
         struct err e = { "" };
@@ -245,9 +241,8 @@ START_TEST(plugin_is_run)
         else
                 ck_assert_str_eq(conf.token, plugins[_i].expected);
 }
-END_TEST
 
-START_TEST(unrunnable_plugin_is_reported)
+TEST(unrunnable_plugin_is_reported, .timeout_s = 60)
 {
         CLEANUP(kube_conf_fini)
         struct kube_conf conf = conf_with("{\"command\":\"no-such-program\"," API
@@ -265,27 +260,5 @@ START_TEST(unrunnable_plugin_is_reported)
         ck_assert_int_eq(execrun(&interactive, &until, 60, &e), -EINVAL);
         ck_assert_msg(strstr(e.text, "stdin is not a terminal"), "%s", e.text);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("execcred");
-        TCase *pure = tcase_create("pure"), *tc = tcase_create("program");
-
-        tcase_add_loop_test(pure, exec_config_is_parsed, 0, (int)ARRAY_LEN(exec_configs));
-        tcase_add_test(pure, request_includes_cluster_info);
-        tcase_add_loop_test(pure, response_is_applied, 0, (int)ARRAY_LEN(responses));
-        tcase_add_test(pure, any_allocation_may_fail);
-        suite_add_tcase(s, pure);
-        tcase_set_timeout(tc, 60);
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, plugin_is_run, 0, (int)ARRAY_LEN(plugins));
-        tcase_add_test(tc, unrunnable_plugin_is_reported);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -26,7 +26,7 @@ static void start_watching_all_objects(struct model *m)
         wait_for(m, is_watching);
 }
 
-START_TEST(lists_in_pages_then_watches)
+TEST(lists_in_pages_then_watches)
 {
         struct model m = { .rng = { 1 } };
 
@@ -47,9 +47,8 @@ START_TEST(lists_in_pages_then_watches)
         ck_assert_uint_eq(m.n_states, 0); /* No failure was reported. */
         finish(&m);
 }
-END_TEST
 
-START_TEST(an_empty_collection_is_synced)
+TEST(an_empty_collection_is_synced)
 {
         struct model m = { .rng = { 1 } };
 
@@ -62,10 +61,9 @@ START_TEST(an_empty_collection_is_synced)
         wait_for(&m, cache_matches_server);
         finish(&m);
 }
-END_TEST
 
 /* The request for the second page fails in each possible way, and all later requests succeed. */
-START_TEST(recovers_from_any_list_failure)
+TEST(recovers_from_any_list_failure, .rows = N_FAULTS)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, (enum fault)_i }, .script_len = 2 };
 
@@ -75,7 +73,6 @@ START_TEST(recovers_from_any_list_failure)
         ck_assert(m.state_ok);
         finish(&m);
 }
-END_TEST
 
 static bool is_watching_again(void *ctx)
 {
@@ -84,7 +81,7 @@ static bool is_watching_again(void *ctx)
         return m->script_at == m->script_len && m->n_watches > 0 && cache_matches_server(m);
 }
 
-START_TEST(recovers_from_any_watch_failure)
+TEST(recovers_from_any_watch_failure, .rows = N_FAULTS)
 {
         struct model m = { .rng = { 1 },
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, (enum fault)_i },
@@ -102,9 +99,8 @@ START_TEST(recovers_from_any_watch_failure)
         ck_assert_uint_eq(m.n_synced, 1);
         finish(&m);
 }
-END_TEST
 
-START_TEST(stalled_list_is_retried)
+TEST(stalled_list_is_retried)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, STALL }, .script_len = 2 };
 
@@ -115,11 +111,10 @@ START_TEST(stalled_list_is_retried)
         ck_assert_int_eq(m.state_code, 0);
         finish(&m);
 }
-END_TEST
 
 /* Half of an event arrives and then nothing, although the connection is alive. The informer reports a failure
  * and reopens the watch. */
-START_TEST(watch_stalled_mid_event_is_reopened)
+TEST(watch_stalled_mid_event_is_reopened)
 {
         struct model m = { .rng = { 1 },
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, STALL },
@@ -133,10 +128,9 @@ START_TEST(watch_stalled_mid_event_is_reopened)
         ck_assert_uint_eq(m.n_states, 2); /* One failure and one recovery. */
         finish(&m);
 }
-END_TEST
 
 /* The watch delivers nothing although objects change. The informer recovers without reporting a failure. */
-START_TEST(silent_watch_is_reopened)
+TEST(silent_watch_is_reopened)
 {
         struct model m = { .rng = { 1 },
                 .idle_timeout_ms = 300,
@@ -152,10 +146,9 @@ START_TEST(silent_watch_is_reopened)
         ck_assert_uint_eq(m.n_states, 0);
         finish(&m);
 }
-END_TEST
 
 /* Without bookmarks or changes, the informer reopens the watch less and less often. */
-START_TEST(idle_timeout_grows_for_silent_watches)
+TEST(idle_timeout_grows_for_silent_watches)
 {
         struct model m = { .rng = { 1 }, .idle_timeout_ms = 20 };
         unsigned n;
@@ -169,7 +162,6 @@ START_TEST(idle_timeout_grows_for_silent_watches)
         wait_for(&m, cache_matches_server);
         finish(&m);
 }
-END_TEST
 
 static void ignore_response(void *ctx, const struct kube_response *res)
 {
@@ -188,7 +180,7 @@ static bool is_denied(void *ctx)
 
 /* Owners continue without resources that they may not read, so they must be told of a denial even if it
  * follows an outage. */
-START_TEST(denial_after_outage_is_reported)
+TEST(denial_after_outage_is_reported)
 {
         struct model m = {
                 .rng = { 1 }, .script = { STATUS_500, STATUS_403, STATUS_500, STATUS_403 }, .script_len = 4
@@ -201,7 +193,6 @@ START_TEST(denial_after_outage_is_reported)
         ck_assert_uint_eq(m.n_states, 3); /* Outage, denial, recovery. */
         finish(&m);
 }
-END_TEST
 
 static bool has_failed(void *ctx)
 {
@@ -210,7 +201,7 @@ static bool has_failed(void *ctx)
 
 /* The server comes back from an outage and has not loaded the roles yet. A synced informer reports that as a
  * single outage. */
-START_TEST(denial_after_outage_is_not_reported_once_synced)
+TEST(denial_after_outage_is_not_reported_once_synced)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, STATUS_500, STATUS_403 }, .script_len = 3 };
 
@@ -221,7 +212,6 @@ START_TEST(denial_after_outage_is_not_reported_once_synced)
         ck_assert_uint_eq(m.n_states, 2); /* Outage, recovery. */
         finish(&m);
 }
-END_TEST
 
 /* Opens another watch that the server accepts, as evidence that the roles are loaded. */
 static void open_other_watch(struct model *m, bool *answered)
@@ -254,7 +244,7 @@ static const struct {
         { "like all else", false, 20, 1, -EAGAIN },
 };
 
-START_TEST(debounce_reports_only_missing_permission)
+TEST(debounce_reports_only_missing_permission, .rows = ARRAY_LEN(debounce_cases))
 {
         struct model m = { .rng = { 1 }, .debounce_denials = true };
         bool answered;
@@ -274,10 +264,9 @@ START_TEST(debounce_reports_only_missing_permission)
         ck_assert_uint_eq(m.n_states, debounce_cases[_i].states + 1);
         finish(&m);
 }
-END_TEST
 
 /* Time during which all other requests were denied too does not count towards a missing permission. */
-START_TEST(blanket_denial_does_not_count_as_missing)
+TEST(blanket_denial_does_not_count_as_missing)
 {
         struct model m = { .rng = { 1 } };
         struct permission_state permission = { .denied_for_ms = 0 };
@@ -294,11 +283,10 @@ START_TEST(blanket_denial_does_not_count_as_missing)
         ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), ERR_DENIED);
         finish(&m);
 }
-END_TEST
 
 /* If no role is bound to the client, no granted request is available for comparison. After 10 minutes, the
  * server must have loaded its roles, so the denial is reported. */
-START_TEST(lasting_blanket_denial_is_reported)
+TEST(lasting_blanket_denial_is_reported)
 {
         struct model m = { .rng = { 1 } };
         struct permission_state permission = { .denied_for_ms = 0 };
@@ -314,11 +302,10 @@ START_TEST(lasting_blanket_denial_is_reported)
         ck_assert_int_eq(denied_classify(m.k, &permission, ERR_DENIED), -EAGAIN);
         finish(&m);
 }
-END_TEST
 
 /* The watch works, then there is an outage, then every watch is denied. A permission that worked before takes
  * longer to be reported as missing. */
-START_TEST(revoked_permission_is_reported)
+TEST(revoked_permission_is_reported)
 {
         struct model m = { .rng = { 1 }, .debounce_denials = true };
         bool answered;
@@ -338,7 +325,6 @@ START_TEST(revoked_permission_is_reported)
         ck_assert_int_eq(m.state_code, ERR_DENIED);
         finish(&m);
 }
-END_TEST
 
 static bool has_failed_often(void *ctx)
 {
@@ -353,7 +339,7 @@ static bool is_set(void *ctx)
 }
 
 /* The backoff during an outage ends as soon as any request of the same client gets a response. */
-START_TEST(any_response_ends_outage_backoff)
+TEST(any_response_ends_outage_backoff)
 {
         struct model m = { .rng = { 1 },
                 .retry_cap_ms = 1000 * 3600,
@@ -378,9 +364,8 @@ START_TEST(any_response_ends_outage_backoff)
         wait_for(&m, is_watching);
         finish(&m);
 }
-END_TEST
 
-START_TEST(retry_after_is_honoured)
+TEST(retry_after_is_honoured)
 {
         struct model m = { .rng = { 1 }, .script = { STATUS_429 }, .script_len = 1 };
         uint64_t begun = uv_hrtime();
@@ -392,7 +377,6 @@ START_TEST(retry_after_is_honoured)
         ck_assert_uint_eq(m.n_states, 2);
         finish(&m);
 }
-END_TEST
 
 /* Helper for the next test: a 410 between pages restarts the list without pagination, and objects deleted in
  * the meantime are detected. */
@@ -401,7 +385,7 @@ static bool has_one_page(void *ctx)
         return ((struct model *)ctx)->n_changes >= 3;
 }
 
-START_TEST(expired_continue_token_restarts_list)
+TEST(expired_continue_token_restarts_list)
 {
         struct model m = { .rng = { 1 }, .script = { NO_FAULT, STATUS_500 }, .script_len = 2 };
 
@@ -419,7 +403,6 @@ START_TEST(expired_continue_token_restarts_list)
         ck_assert_uint_eq(informer_count(m.inf), NAMES - 2);
         finish(&m);
 }
-END_TEST
 
 static bool has_an_object(void *ctx)
 {
@@ -427,7 +410,7 @@ static bool has_an_object(void *ctx)
 }
 
 /* An object that appeared only in a truncated list must be deleted if the next complete list lacks it. */
-START_TEST(truncated_list_restarts)
+TEST(truncated_list_restarts)
 {
         struct model m = { .rng = { 1 }, .script = { END_IN_MIDDLE }, .script_len = 1 };
 
@@ -441,9 +424,8 @@ START_TEST(truncated_list_restarts)
         ck_assert_uint_eq(count_lists(&m), 1);
         finish(&m);
 }
-END_TEST
 
-START_TEST(relist_reports_only_changes)
+TEST(relist_reports_only_changes)
 {
         struct model m = { .rng = { 1 },
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410 },
@@ -462,7 +444,6 @@ START_TEST(relist_reports_only_changes)
         ck_assert_uint_eq(m.n_states, 0); /* A 410 is normal and is not reported as a failure. */
         finish(&m);
 }
-END_TEST
 
 /* Failures of the relist that every client performs after an API server restart. `again` is true if the same
  * NotOlderThan request is repeated, which is only done where it can help. */
@@ -484,7 +465,7 @@ static const struct {
         { STALL, false },
 };
 
-START_TEST(relist_prefers_watch_cache)
+TEST(relist_prefers_watch_cache, .rows = ARRAY_LEN(relists))
 {
         enum fault how = relists[_i].how;
         struct model m = { .rng = { 1 },
@@ -505,7 +486,6 @@ START_TEST(relist_prefers_watch_cache)
         ck_assert_uint_eq(count_lists(&m), 2);
         finish(&m);
 }
-END_TEST
 
 static bool has_changed(void *ctx)
 {
@@ -514,7 +494,7 @@ static bool has_changed(void *ctx)
 
 /* A truncated list delivered objects newer than the watch cache of the server that responds next. on_change()
  * fails the test if any object goes back to an older version. */
-START_TEST(relist_never_goes_back_in_time)
+TEST(relist_never_goes_back_in_time)
 {
         struct model m = { .rng = { 1 },
                 .script = { NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, NO_FAULT, ERROR_410, END_IN_MIDDLE },
@@ -529,10 +509,9 @@ START_TEST(relist_never_goes_back_in_time)
         ck_assert_uint_eq(m.n_changes, NAMES + 1);
         finish(&m);
 }
-END_TEST
 
 /* Each restart discards the watch history. */
-START_TEST(repeated_server_restarts_need_few_requests)
+TEST(repeated_server_restarts_need_few_requests)
 {
         struct model m = { .rng = { 1 } };
 
@@ -549,10 +528,9 @@ START_TEST(repeated_server_restarts_need_few_requests)
         ck_assert_uint_le(count_in_targets(&m, "\n"), 5 + 20 * 5);
         finish(&m);
 }
-END_TEST
 
 /* A bookmark advances the resourceVersion, so that a resumed watch does not request compacted history. */
-START_TEST(bookmark_advances_resource_version)
+TEST(bookmark_advances_resource_version)
 {
         struct model m = { .rng = { 1 }, .bookmarks = true };
 
@@ -570,7 +548,6 @@ START_TEST(bookmark_advances_resource_version)
         ck_assert_uint_eq(m.n_changes, NAMES);
         finish(&m);
 }
-END_TEST
 
 static bool has_bad(void *ctx)
 {
@@ -582,7 +559,7 @@ static bool has_bad(void *ctx)
 
 /* An object that is too big (the limit is 1000 bytes) or cannot be decoded keeps its previous version through
  * both watch and relist. */
-START_TEST(bad_object_keeps_previous_version)
+TEST(bad_object_keeps_previous_version, .rows = 2)
 {
         struct model m = { .rng = { 1 }, .padding = _i ? 2000 : 10 };
 
@@ -605,7 +582,6 @@ START_TEST(bad_object_keeps_previous_version)
         ck_assert_ptr_null(informer_get(m.inf, "ns", "n4"));
         finish(&m);
 }
-END_TEST
 
 static bool has_relisted(void *ctx)
 {
@@ -614,7 +590,7 @@ static bool has_relisted(void *ctx)
 
 /* A list contains an object whose name cannot be read. That could be any cached object, so none may be
  * reported as deleted. */
-START_TEST(unnamed_bad_object_prevents_deletes)
+TEST(unnamed_bad_object_prevents_deletes)
 {
         struct model m = { .rng = { 1 }, .padding = 2000, .padding_first = true };
 
@@ -640,7 +616,6 @@ START_TEST(unnamed_bad_object_prevents_deletes)
         ck_assert_ptr_null(informer_get(m.inf, "ns", "n6"));
         finish(&m);
 }
-END_TEST
 
 static void send_watch_text(struct model *m, const char *line)
 {
@@ -648,7 +623,7 @@ static void send_watch_text(struct model *m, const char *line)
                 fake_chunk(m->watches[i].c, line);
 }
 
-START_TEST(unexpected_events_are_ignored)
+TEST(unexpected_events_are_ignored)
 {
         struct model m = { .rng = { 1 } };
 
@@ -670,10 +645,9 @@ START_TEST(unexpected_events_are_ignored)
         ck_assert_uint_eq(m.n_bad, 1);
         finish(&m);
 }
-END_TEST
 
 /* A server that ends every watch immediately must not cause a busy loop. */
-START_TEST(short_watches_back_off)
+TEST(short_watches_back_off)
 {
         struct model m = { .rng = { 1 } };
 
@@ -689,13 +663,12 @@ START_TEST(short_watches_back_off)
         ck_assert_uint_eq(m.n_states, 0);
         finish(&m);
 }
-END_TEST
 
 /* Ways in which watches fail while lists work, caused by a role without the watch permission or by an
  * intermediary. */
 static const enum fault watch_failures[] = { STATUS_403, STATUS_400, STATUS_429, STATUS_500, STATUS_504 };
 
-START_TEST(polls_with_lists_when_watches_fail)
+TEST(polls_with_lists_when_watches_fail, .rows = ARRAY_LEN(watch_failures))
 {
         struct model m = { .rng = { 1 }, .watch_fault = watch_failures[_i] };
         unsigned tries;
@@ -721,11 +694,10 @@ START_TEST(polls_with_lists_when_watches_fail)
         ck_assert_uint_eq(m.n_states, 2);
         finish(&m);
 }
-END_TEST
 
 /* With random faults and changes in any order, the cache ends up equal to the server, and no change is lost
  * or invented on the way. */
-START_TEST(converges_under_random_faults)
+TEST(converges_under_random_faults, .rows = 12)
 {
         struct model m = { .rng = { (uint64_t)_i }, .bookmarks = _i % 2, .retry_cap_ms = 30 };
 
@@ -746,46 +718,4 @@ START_TEST(converges_under_random_faults)
         ck_assert_uint_eq(m.n_synced, 1);
         finish(&m);
 }
-END_TEST
-int main(void)
-{
-        Suite *s = suite_create("informer");
-        TCase *tc = tcase_create("cache"), *end = tcase_create("close"), *random = tcase_create("random");
-
-        tcase_set_timeout(tc, 60);
-        tcase_set_timeout(end, 60);
-        tcase_set_timeout(random, 60);
-        tcase_add_test(tc, lists_in_pages_then_watches);
-        tcase_add_test(tc, an_empty_collection_is_synced);
-        tcase_add_loop_test(tc, recovers_from_any_list_failure, 0, N_FAULTS);
-        tcase_add_loop_test(tc, recovers_from_any_watch_failure, 0, N_FAULTS);
-        tcase_add_test(tc, stalled_list_is_retried);
-        tcase_add_test(tc, watch_stalled_mid_event_is_reopened);
-        tcase_add_test(tc, silent_watch_is_reopened);
-        tcase_add_test(tc, idle_timeout_grows_for_silent_watches);
-        tcase_add_test(tc, denial_after_outage_is_reported);
-        tcase_add_test(tc, denial_after_outage_is_not_reported_once_synced);
-        tcase_add_loop_test(tc, debounce_reports_only_missing_permission, 0, (int)ARRAY_LEN(debounce_cases));
-        tcase_add_test(tc, blanket_denial_does_not_count_as_missing);
-        tcase_add_test(tc, lasting_blanket_denial_is_reported);
-        tcase_add_test(tc, revoked_permission_is_reported);
-        tcase_add_test(tc, any_response_ends_outage_backoff);
-        tcase_add_test(tc, retry_after_is_honoured);
-        tcase_add_test(tc, expired_continue_token_restarts_list);
-        tcase_add_test(tc, truncated_list_restarts);
-        tcase_add_test(tc, relist_reports_only_changes);
-        tcase_add_test(tc, relist_never_goes_back_in_time);
-        tcase_add_test(tc, repeated_server_restarts_need_few_requests);
-        tcase_add_loop_test(tc, relist_prefers_watch_cache, 0, (int)ARRAY_LEN(relists));
-        tcase_add_test(tc, bookmark_advances_resource_version);
-        tcase_add_loop_test(tc, bad_object_keeps_previous_version, 0, 2);
-        tcase_add_test(tc, unnamed_bad_object_prevents_deletes);
-        tcase_add_test(tc, unexpected_events_are_ignored);
-        tcase_add_test(tc, short_watches_back_off);
-        tcase_add_loop_test(tc, polls_with_lists_when_watches_fail, 0, (int)ARRAY_LEN(watch_failures));
-        suite_add_tcase(s, tc);
-        tcase_add_loop_test(random, converges_under_random_faults, 0, 12);
-        suite_add_tcase(s, random);
-        suite_add_tcase(s, end);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

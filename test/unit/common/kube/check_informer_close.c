@@ -16,7 +16,7 @@
 
 /* ---- tests ---- */
 
-START_TEST(close_at_any_time)
+TEST(close_at_any_time)
 {
         for (unsigned iterations = 0; iterations < 120; iterations++) {
                 struct model m = { .rng = { iterations },
@@ -36,9 +36,8 @@ START_TEST(close_at_any_time)
                 finish(&m);
         }
 }
-END_TEST
 
-START_TEST(close_from_a_callback)
+TEST(close_from_a_callback, .rows = 4)
 {
         struct model m = { .rng = { 1 }, .close_when = CLOSE_IN_CHANGE + _i };
 
@@ -58,9 +57,8 @@ START_TEST(close_from_a_callback)
         ck_assert_uint_eq(m.n_closed, 1);
         finish(&m);
 }
-END_TEST
 
-START_TEST(any_allocation_may_fail)
+TEST(any_allocation_may_fail)
 {
         for (unsigned n = 0;; n++) {
                 struct model m = { .rng = { 1 } };
@@ -102,20 +100,4 @@ START_TEST(any_allocation_may_fail)
                 finish(&m);
         }
 }
-END_TEST
-int main(void)
-{
-        Suite *s = suite_create("informer_close");
-        TCase *tc = tcase_create("cache"), *end = tcase_create("close"), *random = tcase_create("random");
-
-        tcase_set_timeout(tc, 60);
-        tcase_set_timeout(end, 60);
-        tcase_set_timeout(random, 60);
-        suite_add_tcase(s, tc);
-        suite_add_tcase(s, random);
-        tcase_add_test(end, close_at_any_time);
-        tcase_add_loop_test(end, close_from_a_callback, 0, 4);
-        tcase_add_test(end, any_allocation_may_fail);
-        suite_add_tcase(s, end);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -39,7 +39,7 @@ static struct informer *open_informer(struct model *m)
 
 enum scenario { NO_RESTORE, PLAIN, BUMPED_OLDER_OBJECT, BUMPED_DELETED_OBJECT, N_SCENARIOS };
 
-START_TEST(restore_is_detected)
+TEST(restore_is_detected, .rows = N_SCENARIOS)
 {
         static struct model m;
         unsigned saved[NAMES], saved_rv, n_closed = 0;
@@ -76,15 +76,5 @@ START_TEST(restore_is_detected)
         informer_close(second, on_closed, &n_closed);
         finish(&m);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("informer_restore");
-        TCase *tc = tcase_create("restore");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, restore_is_detected, 0, N_SCENARIOS);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -40,7 +40,7 @@ static const struct {
         { 302, "Location: http://127.0.0.1:1/\r\n", "", ERR_REJECTED, 0, "HTTP status 302" },
 };
 
-START_TEST(response_maps_to_code_and_message)
+TEST(response_maps_to_code_and_message, .rows = ARRAY_LEN(responses))
 {
         struct client_fixture w = { .status = 0 };
         struct kube_response res;
@@ -62,10 +62,9 @@ START_TEST(response_maps_to_code_and_message)
         ck_assert(kube_reachable(w.k));
         client_fixture_close(&w);
 }
-END_TEST
 
 /* A loopback server is reached directly, just as kubectl reaches kind or minikube when HTTPS_PROXY is set. */
-START_TEST(loopback_server_ignores_proxy)
+TEST(loopback_server_ignores_proxy)
 {
         struct client_fixture w = { .status = 0 };
 
@@ -77,7 +76,6 @@ START_TEST(loopback_server_ignores_proxy)
         ck_assert_msg(w.results[0].status == 200, "%s", buf_str(&w.results[0].error));
         client_fixture_close(&w);
 }
-END_TEST
 
 #define CERTIFICATE \
         "-----BEGIN CERTIFICATE-----\n" \
@@ -95,7 +93,7 @@ END_TEST
         "AAAAAAAAAAAAAAAAAAAAAA==\n" \
         "-----END EC PRIVATE KEY-----\n"
 
-START_TEST(encrypted_key_is_rejected)
+TEST(encrypted_key_is_rejected)
 {
         struct kube_conf conf = { .cert_data = (char[]){ CERTIFICATE },
                 .key_data = (char[]){ ENCRYPTED_KEY } };
@@ -118,7 +116,6 @@ START_TEST(encrypted_key_is_rejected)
         client_fixture_close(&w);
         ck_assert_uint_eq(n_closed, 1);
 }
-END_TEST
 
 static const struct {
         const char *method, *type, *body, *want_type;
@@ -132,7 +129,7 @@ static const struct {
         { "PATCH", KUBE_STRATEGIC_PATCH, "{}", KUBE_STRATEGIC_PATCH },
 };
 
-START_TEST(request_is_sent_as_specified)
+TEST(request_is_sent_as_specified, .rows = ARRAY_LEN(requests))
 {
         const struct kube_conf conf = { .token = (char[]){ "s3cret" },
                 .impersonate_headers = (char[]){ "Impersonate-User: me\nImpersonate-Group: a b" } };
@@ -165,11 +162,10 @@ START_TEST(request_is_sent_as_specified)
         ck_assert_int_eq(strstr(buf_str(&w.last_headers), line) != NULL, requests[_i].want_type != NULL);
         client_fixture_close(&w);
 }
-END_TEST
 
 /* One curl handle serves all response cases in sequence, first forwards and then backwards. No state from an
  * earlier request may remain. */
-START_TEST(reused_handle_keeps_no_state)
+TEST(reused_handle_keeps_no_state)
 {
         struct client_fixture w = { .status = 0 };
         unsigned n = 0;
@@ -205,9 +201,8 @@ START_TEST(reused_handle_keeps_no_state)
         }
         client_fixture_close(&w);
 }
-END_TEST
 
-START_TEST(large_body_is_sent_completely)
+TEST(large_body_is_sent_completely)
 {
         struct client_fixture w = { .status = 0 };
         size_t len = 300000;
@@ -228,7 +223,6 @@ START_TEST(large_body_is_sent_completely)
         free(body);
         client_fixture_close(&w);
 }
-END_TEST
 
 /* ---- request queue ---- */
 
@@ -244,7 +238,7 @@ static bool all_done(void *ctx)
         return true;
 }
 
-START_TEST(concurrent_requests_are_limited)
+TEST(concurrent_requests_are_limited)
 {
         const struct kube_limits limits = { .max_in_flight = 4 };
         struct client_fixture w = { .status = 0 };
@@ -261,9 +255,8 @@ START_TEST(concurrent_requests_are_limited)
                 ck_assert(w.results[i].n_done == 1 && w.results[i].code == 0);
         client_fixture_close(&w);
 }
-END_TEST
 
-START_TEST(streams_bypass_concurrency_limit)
+TEST(streams_bypass_concurrency_limit)
 {
         const struct kube_limits limits = { .max_in_flight = 1 };
         struct client_fixture w = { .status = 0 };
@@ -280,9 +273,8 @@ START_TEST(streams_bypass_concurrency_limit)
         for (unsigned i = 0; i < 6; i++)
                 ck_assert(w.results[i].n_done == 1 && w.results[i].code == -ECANCELED);
 }
-END_TEST
 
-START_TEST(the_queue_is_bounded)
+TEST(the_queue_is_bounded)
 {
         const struct kube_limits limits = { .max_in_flight = 1, .max_queued = 3 };
         struct client_fixture w = { .status = 0 };
@@ -297,7 +289,6 @@ START_TEST(the_queue_is_bounded)
         client_fixture_close(&w);
         ck_assert_uint_eq(w.results[3].n_done, 0);
 }
-END_TEST
 
 /* ---- failures ---- */
 
@@ -358,7 +349,7 @@ static const struct {
         { STALL_IN_BODY, -ETIMEDOUT },
 };
 
-START_TEST(transport_failure_is_reported_once)
+TEST(transport_failure_is_reported_once, .rows = ARRAY_LEN(failures))
 {
         const struct kube_limits limits = { .request_ms = 500 };
         struct client_fixture w = { .status = 0 };
@@ -373,9 +364,8 @@ START_TEST(transport_failure_is_reported_once)
         ck_assert_str_ne(buf_str(&w.results[0].error), "");
         client_fixture_close(&w);
 }
-END_TEST
 
-START_TEST(connection_refused_is_reported)
+TEST(connection_refused_is_reported)
 {
         const struct kube_conf conf = { .server = (char[]){ "http://127.0.0.1:1/" } };
         struct client_fixture w = { .status = 0 };
@@ -391,7 +381,6 @@ START_TEST(connection_refused_is_reported)
         ck_assert(!kube_reachable(w.k));
         client_fixture_close(&w);
 }
-END_TEST
 
 static void handler_large_body(void *ctx, struct fake_conn *c, const struct fake_request *req UNUSED)
 {
@@ -403,7 +392,7 @@ static void handler_large_body(void *ctx, struct fake_conn *c, const struct fake
         fake_reply(c, w->status, "", body);
 }
 
-START_TEST(response_size_is_bounded)
+TEST(response_size_is_bounded)
 {
         const struct kube_limits limits = { .max_response = 2999 }, enough = { .max_response = 3000 };
         struct client_fixture w = { .status = 0 }, v = { .status = 0 };
@@ -425,7 +414,6 @@ START_TEST(response_size_is_bounded)
         ck_assert_uint_eq(v.results[0].body.len, 3000);
         client_fixture_close(&v);
 }
-END_TEST
 
 /* ---- streams ---- */
 
@@ -434,7 +422,7 @@ static bool has_data(void *ctx)
         return ((struct request_result *)ctx)->data.len >= 3;
 }
 
-START_TEST(stream_delivers_bytes_as_they_arrive)
+TEST(stream_delivers_bytes_as_they_arrive)
 {
         const struct kube_limits limits = { .request_ms = 100 };
         struct client_fixture w = { .status = 0 };
@@ -459,9 +447,8 @@ START_TEST(stream_delivers_bytes_as_they_arrive)
         ck_assert_uint_eq(w.results[0].n_opened, 1);
         client_fixture_close(&w);
 }
-END_TEST
 
-START_TEST(stream_with_error_status_delivers_no_data)
+TEST(stream_with_error_status_delivers_no_data)
 {
         struct client_fixture w = { .status = 0 };
 
@@ -476,9 +463,8 @@ START_TEST(stream_with_error_status_delivers_no_data)
         ck_assert_uint_eq(w.results[0].n_opened, 0);
         client_fixture_close(&w);
 }
-END_TEST
 
-START_TEST(on_data_can_end_stream)
+TEST(on_data_can_end_stream)
 {
         struct client_fixture w = { .status = 0 };
 
@@ -500,7 +486,6 @@ START_TEST(on_data_can_end_stream)
         ck_assert_int_eq(w.results[1].code, -ECANCELED);
         client_fixture_close(&w);
 }
-END_TEST
 
 /* Sends @n bytes, one every 2 ms. Returns in how many separate reads the client received data. */
 static unsigned trickle(struct client_fixture *w, unsigned n)
@@ -517,7 +502,7 @@ static unsigned trickle(struct client_fixture *w, unsigned n)
         return reads;
 }
 
-START_TEST(burst_is_read_in_batches)
+TEST(burst_is_read_in_batches, .rows = 2)
 {
         struct client_fixture w = { .status = 0 };
         uint64_t started_ms;
@@ -544,7 +529,6 @@ START_TEST(burst_is_read_in_batches)
         ck_assert_int_eq(w.results[0].code, 0);
         client_fixture_close(&w);
 }
-END_TEST
 
 static bool has_two_pending(void *ctx)
 {
@@ -552,7 +536,7 @@ static bool has_two_pending(void *ctx)
 }
 
 /* With HTTP/1.1, each stream has its own connection. */
-START_TEST(busy_connection_does_not_starve_others)
+TEST(busy_connection_does_not_starve_others, .rows = 2)
 {
         struct client_fixture w = { .status = 0 };
         unsigned quiet = (unsigned)_i;
@@ -581,11 +565,10 @@ START_TEST(busy_connection_does_not_starve_others)
         }
         client_fixture_close(&w);
 }
-END_TEST
 
 static const enum failure_mode stall_modes[] = { STALL, STALL_IN_ERROR };
 
-START_TEST(stream_without_response_times_out)
+TEST(stream_without_response_times_out, .rows = ARRAY_LEN(stall_modes))
 {
         struct client_fixture w = { .status = 0 };
 
@@ -599,40 +582,4 @@ START_TEST(stream_without_response_times_out)
         ck_assert_int_eq(w.results[0].code, -ETIMEDOUT);
         client_fixture_close(&w);
 }
-END_TEST
-int main(void)
-{
-        Suite *s = suite_create("kube");
-        TCase *tc = tcase_create("responses"), *queue = tcase_create("queue"),
-              *fail = tcase_create("failures"), *stream = tcase_create("streams"),
-              *token = tcase_create("tokens"), *end = tcase_create("close"), *memory = tcase_create("memory");
-
-        for (size_t i = 0; i < 7; i++)
-                tcase_set_timeout((TCase *[]){ tc, queue, fail, stream, token, end, memory }[i], 60);
-        tcase_add_loop_test(tc, response_maps_to_code_and_message, 0, (int)ARRAY_LEN(responses));
-        tcase_add_loop_test(tc, request_is_sent_as_specified, 0, (int)ARRAY_LEN(requests));
-        tcase_add_test(tc, reused_handle_keeps_no_state);
-        tcase_add_test(tc, large_body_is_sent_completely);
-        tcase_add_test(tc, loopback_server_ignores_proxy);
-        tcase_add_test(tc, encrypted_key_is_rejected);
-        suite_add_tcase(s, tc);
-        tcase_add_test(queue, concurrent_requests_are_limited);
-        tcase_add_test(queue, streams_bypass_concurrency_limit);
-        tcase_add_test(queue, the_queue_is_bounded);
-        suite_add_tcase(s, queue);
-        tcase_add_loop_test(fail, transport_failure_is_reported_once, 0, (int)ARRAY_LEN(failures));
-        tcase_add_test(fail, connection_refused_is_reported);
-        tcase_add_test(fail, response_size_is_bounded);
-        suite_add_tcase(s, fail);
-        tcase_add_test(stream, stream_delivers_bytes_as_they_arrive);
-        tcase_add_loop_test(stream, burst_is_read_in_batches, 0, 2);
-        tcase_add_loop_test(stream, busy_connection_does_not_starve_others, 0, 2);
-        tcase_add_test(stream, stream_with_error_status_delivers_no_data);
-        tcase_add_test(stream, on_data_can_end_stream);
-        tcase_add_loop_test(stream, stream_without_response_times_out, 0, (int)ARRAY_LEN(stall_modes));
-        suite_add_tcase(s, stream);
-        suite_add_tcase(s, token);
-        suite_add_tcase(s, end);
-        suite_add_tcase(s, memory);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -30,7 +30,7 @@ static const struct {
         { "Zm8AYmFy", NULL }, /* Decodes to a string with an embedded NUL. */
 };
 
-START_TEST(base64_is_decoded)
+TEST(base64_is_decoded, .rows = ARRAY_LEN(base64))
 {
         char *out = NULL;
         int r = kubeconfig_decode_base64(&out, base64[_i].text);
@@ -39,7 +39,6 @@ START_TEST(base64_is_decoded)
         ck_assert_pstr_eq(out, base64[_i].want);
         free(out);
 }
-END_TEST
 
 /* ---- kubeconfig ---- */
 
@@ -176,7 +175,7 @@ static int resolve(struct kube_conf *ret, const char *text, struct err *e)
         return r;
 }
 
-START_TEST(context_is_resolved)
+TEST(context_is_resolved, .rows = ARRAY_LEN(configs))
 {
         struct kube_conf conf = { .server = NULL }, again = { .server = NULL };
         struct err e = { "" };
@@ -191,9 +190,8 @@ START_TEST(context_is_resolved)
         kube_conf_fini(&conf);
         kube_conf_fini(&conf); /* Calling this twice must be harmless. */
 }
-END_TEST
 
-START_TEST(resolve_handles_allocation_failure)
+TEST(resolve_handles_allocation_failure)
 {
         static const char text[] = CONTEXTS CLUSTER("certificate-authority: ca.crt, tls-server-name: x") USER(
                 "token: t, client-certificate-data: Q0VSVA==, client-key: k, as: a, as-user-extra: {b: [c]}");
@@ -221,7 +219,6 @@ START_TEST(resolve_handles_allocation_failure)
         }
         cJSON_Delete(file.tree);
 }
-END_TEST
 
 /* ---- files and environment ---- */
 
@@ -262,7 +259,7 @@ static const char *path_in_dir(const char *name)
         return path[n % 2];
 }
 
-START_TEST(explicit_path_is_read)
+TEST(explicit_path_is_read)
 {
         struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
@@ -280,9 +277,8 @@ START_TEST(explicit_path_is_read)
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), NULL, &e), ERR_MALFORMED);
         ck_assert_ptr_nonnull(strstr(e.text, "config"));
 }
-END_TEST
 
-START_TEST(kubeconfig_env_files_are_merged)
+TEST(kubeconfig_env_files_are_merged)
 {
         struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
@@ -301,9 +297,8 @@ START_TEST(kubeconfig_env_files_are_merged)
         ck_assert_int_eq(kube_conf_load(&conf, "", NULL, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "none"));
 }
-END_TEST
 
-START_TEST(home_kubeconfig_is_last_fallback)
+TEST(home_kubeconfig_is_last_fallback)
 {
         struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
@@ -320,9 +315,8 @@ START_TEST(home_kubeconfig_is_last_fallback)
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), -ENOTSUP);
         ck_assert_ptr_nonnull(strstr(e.text, "auth-provider gcp"));
 }
-END_TEST
 
-START_TEST(kubeconfig_env_has_a_file_limit)
+TEST(kubeconfig_env_has_a_file_limit)
 {
         CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = NULL };
         CLEANUP(buf_fini) struct buf list = BUF_INIT;
@@ -341,7 +335,6 @@ START_TEST(kubeconfig_env_has_a_file_limit)
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), ERR_TOO_BIG);
         ck_assert_ptr_nonnull(strstr(e.text, "more than 1000 files"));
 }
-END_TEST
 
 #define POD_SERVER   "https://10.96.0.1:443"
 #define NO_NAMESPACE "current-context: a\ncontexts: [{name: a, context: {cluster: c}}]\n" CLUSTER("")
@@ -359,7 +352,7 @@ static const struct {
         { CONTEXTS, NULL, NULL, NULL, NULL, NULL }, /* A broken kubeconfig must not select another cluster. */
 };
 
-START_TEST(kubectl_order_applies_in_a_pod)
+TEST(kubectl_order_applies_in_a_pod, .rows = ARRAY_LEN(in_pod))
 {
         CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
@@ -379,9 +372,8 @@ START_TEST(kubectl_order_applies_in_a_pod)
         ck_assert_pstr_eq(conf.server, in_pod[_i].server);
         ck_assert_pstr_eq(conf.ns, in_pod[_i].ns);
 }
-END_TEST
 
-START_TEST(in_cluster_config_is_loaded)
+TEST(in_cluster_config_is_loaded)
 {
         struct kube_conf conf = { .server = NULL };
         struct err e = { "" };
@@ -410,9 +402,8 @@ START_TEST(in_cluster_config_is_loaded)
         ck_assert(!conf.is_service);
         kube_conf_fini(&conf);
 }
-END_TEST
 
-START_TEST(file_read_accepts_only_bounded_text)
+TEST(file_read_accepts_only_bounded_text)
 {
         CLEANUP(freep) char *text = NULL;
         struct file_stamp one, two;
@@ -446,7 +437,6 @@ START_TEST(file_read_accepts_only_bounded_text)
         ck_assert_int_eq(file_read(&text, "/dev/zero", &one, &e), ERR_TOO_BIG);
         ck_assert_ptr_null(text);
 }
-END_TEST
 
 /* ---- API paths ---- */
 
@@ -462,7 +452,7 @@ static const struct {
                 "/api/v1/namespaces/a%2F..%2Fb/services/x%3Fy%3D%25z" },
 };
 
-START_TEST(paths_are_escaped)
+TEST(paths_are_escaped, .rows = ARRAY_LEN(paths))
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -470,26 +460,5 @@ START_TEST(paths_are_escaped)
                 paths[_i].sub);
         ck_assert_str_eq(buf_str(&b), paths[_i].want);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("kube_conf");
-        TCase *pure = tcase_create("pure"), *tc = tcase_create("files");
-
-        tcase_add_loop_test(pure, base64_is_decoded, 0, (int)ARRAY_LEN(base64));
-        tcase_add_loop_test(pure, context_is_resolved, 0, (int)ARRAY_LEN(configs));
-        tcase_add_test(pure, resolve_handles_allocation_failure);
-        tcase_add_loop_test(pure, paths_are_escaped, 0, (int)ARRAY_LEN(paths));
-        suite_add_tcase(s, pure);
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_test(tc, explicit_path_is_read);
-        tcase_add_test(tc, kubeconfig_env_files_are_merged);
-        tcase_add_test(tc, home_kubeconfig_is_last_fallback);
-        tcase_add_test(tc, kubeconfig_env_has_a_file_limit);
-        tcase_add_loop_test(tc, kubectl_order_applies_in_a_pod, 0, (int)ARRAY_LEN(in_pod));
-        tcase_add_test(tc, in_cluster_config_is_loaded);
-        tcase_add_test(tc, file_read_accepts_only_bounded_text);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -73,7 +73,7 @@ static const struct {
         { true, "", "222222221", "----------" }, /* Addresses beyond KUBE_FALLBACK_MAX are dropped. */
 };
 
-START_TEST(refused_connection_tries_fallbacks_round_robin)
+TEST(refused_connection_tries_fallbacks_round_robin, .rows = ARRAY_LEN(fallback_cases))
 {
         struct fallback_fixture s;
 
@@ -89,9 +89,8 @@ START_TEST(refused_connection_tries_fallbacks_round_robin)
         }
         fallback_fixture_close(&s);
 }
-END_TEST
 
-START_TEST(fallback_sends_once_with_service_host)
+TEST(fallback_sends_once_with_service_host)
 {
         FILE *log = tmpfile();
         struct fallback_fixture s;
@@ -119,11 +118,10 @@ START_TEST(fallback_sends_once_with_service_host)
         log_set_fd(STDOUT_FILENO);
         (void)fclose(log);
 }
-END_TEST
 
 enum end { RESET, FROZEN, CANCELLED, N_ENDS };
 
-START_TEST(returns_to_service_when_fallback_fails)
+TEST(returns_to_service_when_fallback_fails, .rows = N_ENDS)
 {
         struct fallback_fixture s;
 
@@ -152,7 +150,6 @@ START_TEST(returns_to_service_when_fallback_fails)
         ck_assert(service_has_connection(&s) == (_i != CANCELLED));
         fallback_fixture_close(&s);
 }
-END_TEST
 
 static const struct {
         const char *ns, *name, *ports, *want;
@@ -166,7 +163,7 @@ static const struct {
         { "default", "kubernetes", "[{\"port\":65536}]", "" },
 };
 
-START_TEST(api_server_endpointslice_is_decoded)
+TEST(api_server_endpointslice_is_decoded, .rows = ARRAY_LEN(servers))
 {
         CLEANUP(buf_fini) struct buf json = BUF_INIT, got = BUF_INIT;
         CLEANUP(object_freep) struct object *o = NULL;
@@ -189,18 +186,5 @@ START_TEST(api_server_endpointslice_is_decoded)
                 buf_addf(&got, " %s", ip_format(&s->ips[i], text));
         ck_assert_str_eq(buf_str(&got), servers[_i].want);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("kube_fallback");
-        TCase *t = tcase_create("kube_fallback");
-
-        tcase_set_timeout(t, 60);
-        tcase_add_loop_test(t, refused_connection_tries_fallbacks_round_robin, 0, ARRAY_LEN(fallback_cases));
-        tcase_add_test(t, fallback_sends_once_with_service_host);
-        tcase_add_loop_test(t, returns_to_service_when_fallback_fails, 0, N_ENDS);
-        tcase_add_loop_test(t, api_server_endpointslice_is_decoded, 0, ARRAY_LEN(servers));
-        suite_add_tcase(s, t);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

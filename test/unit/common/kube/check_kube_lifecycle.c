@@ -16,7 +16,7 @@
 
 /* ---- frozen server ---- */
 
-START_TEST(frozen_server_is_detected_and_recovers)
+TEST(frozen_server_is_detected_and_recovers)
 {
         const struct kube_limits limits = { .silence_ms = 300 };
         struct client_fixture w = { .status = 0 };
@@ -46,7 +46,6 @@ START_TEST(frozen_server_is_detected_and_recovers)
         ck_assert(kube_reachable(w.k));
         client_fixture_close(&w);
 }
-END_TEST
 
 /* Simulates an overloaded server, which responds to /livez while all other requests wait in its queues. */
 static void answer_probes(void *ctx, struct fake_conn *c, const struct fake_request *req)
@@ -58,7 +57,7 @@ static void answer_probes(void *ctx, struct fake_conn *c, const struct fake_requ
         handler_defer(ctx, c, req);
 }
 
-START_TEST(answered_probe_keeps_connection)
+TEST(answered_probe_keeps_connection)
 {
         const struct kube_limits limits = { .silence_ms = 100 };
         struct client_fixture w = { .status = 0 };
@@ -74,9 +73,8 @@ START_TEST(answered_probe_keeps_connection)
         ck_assert_uint_le(fake_http_requests(w.f), 12);
         client_fixture_close(&w);
 }
-END_TEST
 
-START_TEST(idle_client_sends_no_probes)
+TEST(idle_client_sends_no_probes)
 {
         const struct kube_limits limits = { .silence_ms = 50 };
         struct client_fixture w = { .status = 0 };
@@ -93,7 +91,6 @@ START_TEST(idle_client_sends_no_probes)
         ck_assert_uint_eq(fake_http_requests(w.f), n_requests);
         client_fixture_close(&w);
 }
-END_TEST
 
 /* ---- tokens ---- */
 
@@ -121,7 +118,7 @@ static void open_with_token_file(struct client_fixture *w, char *path)
         ck_assert_int_eq(w->results[0].status, 200);
 }
 
-START_TEST(unauthorized_reloads_token)
+TEST(unauthorized_reloads_token)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         struct client_fixture w = { .status = 0 };
@@ -139,9 +136,8 @@ START_TEST(unauthorized_reloads_token)
         (void)unlink(path);
         client_fixture_close(&w);
 }
-END_TEST
 
-START_TEST(unauthorized_with_same_token_is_reported)
+TEST(unauthorized_with_same_token_is_reported)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         struct client_fixture w = { .status = 0 };
@@ -165,7 +161,6 @@ START_TEST(unauthorized_with_same_token_is_reported)
         ck_assert_int_eq(w.results[3].status, 200);
         client_fixture_close(&w);
 }
-END_TEST
 
 static char *changing_file;
 
@@ -180,7 +175,7 @@ static void handler_rotate_and_reject(
         fake_reply(c, 401, "", "");
 }
 
-START_TEST(unauthorized_is_retried_only_once)
+TEST(unauthorized_is_retried_only_once)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         const struct kube_conf conf = { .token_file = path };
@@ -198,9 +193,8 @@ START_TEST(unauthorized_is_retried_only_once)
         (void)unlink(path);
         client_fixture_close(&w);
 }
-END_TEST
 
-START_TEST(rotated_token_is_loaded_without_401)
+TEST(rotated_token_is_loaded_without_401)
 {
         char path[] = "/tmp/check_kube.XXXXXX";
         const struct kube_conf conf = { .token_file = path };
@@ -228,12 +222,11 @@ START_TEST(rotated_token_is_loaded_without_401)
         (void)unlink(path);
         client_fixture_close(&w);
 }
-END_TEST
 
 /* ---- cancellation and closing ---- */
 
 /* Cancels one loop iteration later each time, to cover every state of a request. */
-START_TEST(cancel_at_any_time)
+TEST(cancel_at_any_time)
 {
         for (unsigned iterations = 0; iterations < 40; iterations++) {
                 struct client_fixture w = { .status = 0 };
@@ -260,9 +253,8 @@ START_TEST(cancel_at_any_time)
                 client_fixture_close(&w);
         }
 }
-END_TEST
 
-START_TEST(close_at_any_time)
+TEST(close_at_any_time)
 {
         for (unsigned iterations = 0; iterations < 80; iterations++) {
                 const struct kube_limits limits = { .max_in_flight = 2, .silence_ms = 1 };
@@ -288,7 +280,6 @@ START_TEST(close_at_any_time)
                 ck_assert_uint_eq(w.results[7].n_done, 0);
         }
 }
-END_TEST
 
 static struct client_fixture *fixture_to_close;
 
@@ -304,7 +295,7 @@ static void handler_defer_some(void *ctx, struct fake_conn *c, const struct fake
 }
 
 /* Closing from a callback also completes all other requests before the client is freed. */
-START_TEST(close_from_a_callback)
+TEST(close_from_a_callback)
 {
         struct client_fixture w = { .status = 0 };
         const struct kube_call call = {
@@ -323,7 +314,6 @@ START_TEST(close_from_a_callback)
         ck_assert_uint_eq(w.results[1].n_done, 1);
         ck_assert_uint_eq(w.results[2].n_done, 1);
 }
-END_TEST
 
 static char *fault_strdup(const char *text)
 {
@@ -333,7 +323,7 @@ static char *fault_strdup(const char *text)
 }
 
 /* Fails each allocation of kube_new() in turn, including curl's allocations. */
-START_TEST(any_allocation_of_new_may_fail)
+TEST(any_allocation_of_new_may_fail)
 {
         const struct kube_conf conf = { .server = (char[]){ "https://127.0.0.1:1" },
                 .token = (char[]){ "x" },
@@ -368,11 +358,10 @@ START_TEST(any_allocation_of_new_may_fail)
                 fake_finish_loop(&loop);
         }
 }
-END_TEST
 
 /* Fails each allocation during a request in turn. The request always completes exactly once, and the next
  * request works. */
-START_TEST(any_allocation_of_a_request_may_fail)
+TEST(any_allocation_of_a_request_may_fail)
 {
         unsigned n_failed = 0;
 
@@ -412,34 +401,11 @@ START_TEST(any_allocation_of_a_request_may_fail)
         }
         ck_assert_uint_ge(n_failed, 20);
 }
-END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("kube_lifecycle");
-        TCase *stream = tcase_create("streams"), *token = tcase_create("tokens"),
-              *end = tcase_create("close"), *memory = tcase_create("memory");
-
-        for (size_t i = 0; i < 4; i++)
-                tcase_set_timeout((TCase *[]){ stream, token, end, memory }[i], 60);
-        tcase_add_test(stream, frozen_server_is_detected_and_recovers);
-        tcase_add_test(stream, answered_probe_keeps_connection);
-        tcase_add_test(stream, idle_client_sends_no_probes);
-        suite_add_tcase(s, stream);
-        tcase_add_test(token, unauthorized_reloads_token);
-        tcase_add_test(token, unauthorized_with_same_token_is_reported);
-        tcase_add_test(token, unauthorized_is_retried_only_once);
-        tcase_add_test(token, rotated_token_is_loaded_without_401);
-        suite_add_tcase(s, token);
-        tcase_add_test(end, cancel_at_any_time);
-        tcase_add_test(end, close_at_any_time);
-        tcase_add_test(end, close_from_a_callback);
-        suite_add_tcase(s, end);
-        tcase_add_test(memory, any_allocation_of_new_may_fail);
-        tcase_add_test(memory, any_allocation_of_a_request_may_fail);
-        suite_add_tcase(s, memory);
         /* Each test needs its own process, because libcurl accepts a custom allocator only once per
          * process. */
         (void)setenv("CK_FORK", "yes", 1);
-        return unit_main_virtual(s);
+        return unit_main((struct unit_options){ .virtual_clock = true, .timeout_s = 60 });
 }

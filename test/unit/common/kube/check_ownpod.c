@@ -60,7 +60,7 @@ static void on_closed(void *ctx)
 
 /* The read is denied for a few seconds, as by a newly started API server (case 0), or permanently (case 1).
  * In both cases, on_uid(NULL) lets the caller continue immediately. */
-START_TEST(only_missing_permission_is_logged)
+TEST(only_missing_permission_is_logged, .rows = 2)
 {
         struct fixture w = { .denials_left = _i == 0 ? 3 : 100000 };
         struct ownpod_conf conf = { .ns = "lb", .pod = "speaker-a", .on_uid = on_uid, .ctx = &w };
@@ -98,15 +98,5 @@ START_TEST(only_missing_permission_is_logged)
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("ownpod");
-        TCase *tc = tcase_create("ownpod");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, only_missing_permission_is_logged, 0, 2);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

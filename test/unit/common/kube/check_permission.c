@@ -28,7 +28,7 @@ static const struct {
         { "worked before", "grrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrrr", 1, false },
 };
 
-START_TEST(missing_permission_follows_from_history)
+TEST(missing_permission_follows_from_history, .rows = ARRAY_LEN(cases))
 {
         struct permission_state r = { .denied_for_ms = 0 };
         bool is_missing = false;
@@ -48,9 +48,8 @@ START_TEST(missing_permission_follows_from_history)
         }
         ck_assert_msg(is_missing == cases[_i].is_missing, "%s", cases[_i].name);
 }
-END_TEST
 
-START_TEST(revoked_permission_takes_ten_minutes)
+TEST(revoked_permission_takes_ten_minutes)
 {
         struct permission_state r = { .denied_for_ms = 0 };
 
@@ -64,7 +63,6 @@ START_TEST(revoked_permission_takes_ten_minutes)
         permission_note_granted(&r);
         ck_assert(!permission_note_denied(&r, 700002));
 }
-END_TEST
 
 static const struct {
         const char *message;
@@ -91,21 +89,10 @@ static const struct {
         { "", false },
 };
 
-START_TEST(rbac_denial_is_recognized_by_message)
+TEST(rbac_denial_is_recognized_by_message, .rows = ARRAY_LEN(denials))
 {
         ck_assert_msg(permission_is_rbac_denial(denials[_i].message) == denials[_i].is_rbac, "%s",
                 denials[_i].message);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("permission");
-        TCase *tc = tcase_create("permission");
-
-        tcase_add_loop_test(tc, missing_permission_follows_from_history, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, revoked_permission_takes_ten_minutes);
-        tcase_add_loop_test(tc, rbac_denial_is_recognized_by_message, 0, (int)ARRAY_LEN(denials));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

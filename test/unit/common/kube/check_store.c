@@ -43,7 +43,7 @@ static int put(struct store *s, const char *ns, const char *name, const char *rv
         return r;
 }
 
-START_TEST(finds_by_namespace_and_name)
+TEST(finds_by_namespace_and_name)
 {
         CLEANUP(store_freep) struct store *s = NULL;
         struct object *taken;
@@ -68,14 +68,13 @@ START_TEST(finds_by_namespace_and_name)
         ck_assert_ptr_null(store_get(s, "a", "b"));
         ck_assert_uint_eq(store_count(s), 2);
 }
-END_TEST
 
 static int count_until(void *ctx, const struct object *o UNUSED)
 {
         return --*(int *)ctx == 0 ? -EINTR : 0;
 }
 
-START_TEST(each_stops_on_nonzero_result)
+TEST(each_stops_on_nonzero_result)
 {
         CLEANUP(store_freep) struct store *s = NULL;
         bool replaced;
@@ -93,11 +92,10 @@ START_TEST(each_stops_on_nonzero_result)
         left = 3;
         ck_assert_int_eq(store_each(s, count_until, &left), -EINTR);
 }
-END_TEST
 
 /* Tries every combination of what a list can do to six objects: replace the object, only mark it as seen, or
  * omit it. */
-START_TEST(sweep_removes_unseen_objects)
+TEST(sweep_removes_unseen_objects)
 {
         for (unsigned mask = 0; mask < 4096; mask++) {
                 CLEANUP(store_freep) struct store *s = NULL;
@@ -130,9 +128,8 @@ START_TEST(sweep_removes_unseen_objects)
                 ck_assert(!store_mark_seen(s, "n", "unknown"));
         }
 }
-END_TEST
 
-START_TEST(handles_many_objects)
+TEST(handles_many_objects)
 {
         CLEANUP(store_freep) struct store *s = NULL;
         char name[32];
@@ -155,10 +152,9 @@ START_TEST(handles_many_objects)
         ck_assert_ptr_null(store_get(s, "some-namespace", "object-2"));
         ck_assert_ptr_nonnull(store_get(s, "some-namespace", "object-3"));
 }
-END_TEST
 
 /* Adds enough objects for the table to grow several times. */
-START_TEST(any_allocation_may_fail)
+TEST(any_allocation_may_fail)
 {
         for (unsigned n = 0;; n++) {
                 struct store *s = NULL;
@@ -188,19 +184,5 @@ START_TEST(any_allocation_may_fail)
                 (void)store_free(s);
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("store");
-        TCase *tc = tcase_create("store");
-
-        tcase_set_timeout(tc, 20);
-        tcase_add_test(tc, finds_by_namespace_and_name);
-        tcase_add_test(tc, each_stops_on_nonzero_result);
-        tcase_add_test(tc, sweep_removes_unseen_objects);
-        tcase_add_test(tc, handles_many_objects);
-        tcase_add_test(tc, any_allocation_may_fail);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 20);

@@ -150,16 +150,15 @@ static void check_case(int i, size_t chunk)
         buf_fini(&seen.text);
 }
 
-START_TEST(splits_objects_at_any_chunk_size)
+TEST(splits_objects_at_any_chunk_size, .rows = ARRAY_LEN(cases))
 {
         for (size_t chunk = 1; chunk <= strlen(cases[_i].text) + 1; chunk++)
                 check_case(_i, chunk);
 }
-END_TEST
 
 /* Splits the input in two at every position. Unlike equal-sized chunks, this makes each byte both the first
  * and the last byte of a chunk once. */
-START_TEST(result_is_independent_of_split_point)
+TEST(result_is_independent_of_split_point, .rows = ARRAY_LEN(cases))
 {
         size_t len = strlen(cases[_i].text);
 
@@ -178,11 +177,10 @@ START_TEST(result_is_independent_of_split_point)
                 buf_fini(&seen.text);
         }
 }
-END_TEST
 
 /* A truncated list must never look complete, or the informer would delete the objects that the list did not
  * reach. */
-START_TEST(truncated_list_is_never_complete)
+TEST(truncated_list_is_never_complete, .rows = ARRAY_LEN(cases))
 {
         size_t len = strlen(cases[_i].text);
 
@@ -200,9 +198,8 @@ START_TEST(truncated_list_is_never_complete)
                 buf_fini(&seen.text);
         }
 }
-END_TEST
 
-START_TEST(errors_are_sticky)
+TEST(errors_are_sticky)
 {
         CLEANUP(stream_freep) struct stream *s = NULL;
         struct collected seen = { .stop_at = 2 };
@@ -214,9 +211,8 @@ START_TEST(errors_are_sticky)
         ck_assert_uint_eq(seen.n, 2);
         buf_fini(&seen.text);
 }
-END_TEST
 
-START_TEST(metadata_is_bounded)
+TEST(metadata_is_bounded)
 {
         CLEANUP(stream_freep) struct stream *s = NULL;
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
@@ -229,9 +225,8 @@ START_TEST(metadata_is_bounded)
         ck_assert_int_eq(stream_write(s, text.p, text.len), ERR_TOO_BIG);
         ck_assert_int_eq(stream_end(s), ERR_TOO_BIG);
 }
-END_TEST
 
-START_TEST(memory_is_bounded_by_the_limit)
+TEST(memory_is_bounded_by_the_limit)
 {
         CLEANUP(stream_freep) struct stream *s = NULL;
         struct collected seen = { .n = 0 };
@@ -248,7 +243,6 @@ START_TEST(memory_is_bounded_by_the_limit)
         ck_assert_uint_eq(seen.text.len, 10000 + 2 + 3);
         buf_fini(&seen.text);
 }
-END_TEST
 
 static int count_object(void *ctx, const char *bytes UNUSED, size_t len UNUSED, bool truncated UNUSED)
 {
@@ -256,7 +250,7 @@ static int count_object(void *ctx, const char *bytes UNUSED, size_t len UNUSED, 
         return 0;
 }
 
-START_TEST(any_allocation_may_fail)
+TEST(any_allocation_may_fail)
 {
         static const char text[] = "{\"metadata\":" META ",\"items\":[{\"a\":1},{\"b\":1}]}";
 
@@ -280,7 +274,6 @@ START_TEST(any_allocation_may_fail)
                 (void)stream_free(s);
         }
 }
-END_TEST
 
 static const struct {
         const char *text, *type, *ns, *name, *rv;
@@ -310,7 +303,7 @@ static const struct {
         { "{\"type\":\"MUCH LONGER THAN IT MAY BE\"}", "", "", "", "" },
 };
 
-START_TEST(peek_finds_names)
+TEST(peek_finds_names, .rows = ARRAY_LEN(peeks))
 {
         size_t len = strlen(peeks[_i].text);
         char *exact = malloc(len > 0 ? len : 1);
@@ -325,23 +318,5 @@ START_TEST(peek_finds_names)
         ck_assert_str_eq(p.name, peeks[_i].name);
         ck_assert_str_eq(p.rv, peeks[_i].rv);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("stream");
-        TCase *tc = tcase_create("cut"), *other = tcase_create("bounds"), *peek = tcase_create("peek");
-
-        tcase_add_loop_test(tc, splits_objects_at_any_chunk_size, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, result_is_independent_of_split_point, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, truncated_list_is_never_complete, 0, (int)ARRAY_LEN(cases));
-        suite_add_tcase(s, tc);
-        tcase_add_test(other, errors_are_sticky);
-        tcase_add_test(other, metadata_is_bounded);
-        tcase_add_test(other, memory_is_bounded_by_the_limit);
-        tcase_add_test(other, any_allocation_may_fail);
-        suite_add_tcase(s, other);
-        tcase_add_loop_test(peek, peek_finds_names, 0, (int)ARRAY_LEN(peeks));
-        suite_add_tcase(s, peek);
-        return unit_main(s);
-}
+UNIT_MAIN();

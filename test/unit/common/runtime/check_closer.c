@@ -68,7 +68,7 @@ static void teardown(void)
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
 
-START_TEST(close_is_asynchronous_and_happens_once)
+TEST(close_is_asynchronous_and_happens_once)
 {
         struct thing *t = thing_new('a');
 
@@ -77,9 +77,8 @@ START_TEST(close_is_asynchronous_and_happens_once)
         ck_assert_str_eq(trace, "");
         expect_after_run("a.");
 }
-END_TEST
 
-START_TEST(job_outlives_the_handles)
+TEST(job_outlives_the_handles)
 {
         struct thing *t = thing_new('a');
 
@@ -90,10 +89,9 @@ START_TEST(job_outlives_the_handles)
         ck_assert(!closer_finish_job(&t->closer));
         ck_assert_str_eq(trace, "a");
 }
-END_TEST
 
 /* libuv releases handles in reverse order, so the two runs release the parent's handles first and last. */
-START_TEST(parent_is_destroyed_after_its_child)
+TEST(parent_is_destroyed_after_its_child, .rows = 2)
 {
         struct thing *parent = thing_new('p'), *child = thing_new('c');
 
@@ -103,10 +101,9 @@ START_TEST(parent_is_destroyed_after_its_child)
         thing_close(parent, on_closed, trace);
         expect_after_run("cp.");
 }
-END_TEST
 
 /* An object that closes in steps is not destroyed between two steps. */
-START_TEST(owner_reference_lasts_until_the_last_handle)
+TEST(owner_reference_lasts_until_the_last_handle)
 {
         struct thing *t = thing_new('a');
 
@@ -116,18 +113,5 @@ START_TEST(owner_reference_lasts_until_the_last_handle)
         closer_close_last(&t->closer, &t->timers[1]);
         expect_after_run("a.");
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("closer");
-        TCase *tc = tcase_create("closer");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_test(tc, close_is_asynchronous_and_happens_once);
-        tcase_add_test(tc, job_outlives_the_handles);
-        tcase_add_loop_test(tc, parent_is_destroyed_after_its_child, 0, 2);
-        tcase_add_test(tc, owner_reference_lasts_until_the_last_handle);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

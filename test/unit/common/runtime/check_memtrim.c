@@ -7,7 +7,7 @@
 
 #define MIB (1u << 20)
 
-START_TEST(trim_is_due_after_growth_stops)
+TEST(trim_is_due_after_growth_stops)
 {
         static const struct {
                 uint64_t resident;
@@ -26,7 +26,6 @@ START_TEST(trim_is_due_after_growth_stops)
         for (size_t i = 0; i < ARRAY_LEN(samples); i++)
                 ck_assert_msg(memtrim_is_due(&t, samples[i].resident) == samples[i].due, "look %zu", i);
 }
-END_TEST
 
 /* Read-only data that is much larger than the code that is faulted back in right after a trim. */
 static const unsigned char readonly_data[8 * MIB] = { [0] = 7, [sizeof(readonly_data) - 1] = 9 };
@@ -41,7 +40,7 @@ static unsigned touch_readonly_data(void)
         return sum + p[sizeof(readonly_data) - 1];
 }
 
-START_TEST(trim_releases_readonly_pages)
+TEST(trim_releases_readonly_pages)
 {
         uint64_t before;
 
@@ -52,7 +51,6 @@ START_TEST(trim_releases_readonly_pages)
         ck_assert_uint_lt(procstat_resident(), before - sizeof(readonly_data) / 2);
         ck_assert_uint_eq(touch_readonly_data(), 16);
 }
-END_TEST
 
 static void count_calls(void *ctx)
 {
@@ -64,7 +62,7 @@ static void on_timer_noop(uv_timer_t *t UNUSED)
 }
 
 /* The callback runs on every tick while the loop has other work, even if memory has not grown. */
-START_TEST(timer_runs_periodically)
+TEST(timer_runs_periodically)
 {
         unsigned n = 0;
         uv_timer_t work;
@@ -85,16 +83,5 @@ START_TEST(timer_runs_periodically)
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("memtrim");
-        TCase *t = tcase_create("memtrim");
-
-        tcase_add_test(t, trim_is_due_after_growth_stops);
-        tcase_add_test(t, trim_releases_readonly_pages);
-        tcase_add_test(t, timer_runs_periodically);
-        suite_add_tcase(s, t);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true);

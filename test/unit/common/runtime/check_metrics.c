@@ -48,7 +48,7 @@ static const struct {
         { "not a number", NAN, "NaN" },
 };
 
-START_TEST(prints_numbers)
+TEST(prints_numbers, .rows = ARRAY_LEN(number_cases))
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         char want[128];
@@ -62,7 +62,6 @@ START_TEST(prints_numbers)
                 ck_assert_msg(strtod(number_cases[_i].want, NULL) == number_cases[_i].value, "%s",
                         number_cases[_i].name);
 }
-END_TEST
 
 static const struct {
         const char *name, *value, *want;
@@ -79,7 +78,7 @@ static const struct {
         { "cut sequence", "z\xc3", "z\xef\xbf\xbd" },
 };
 
-START_TEST(escapes_labels)
+TEST(escapes_labels, .rows = ARRAY_LEN(escape_cases))
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         char want[256];
@@ -92,9 +91,8 @@ START_TEST(escapes_labels)
                 escape_cases[_i].want);
         expect_output(m, want);
 }
-END_TEST
 
-START_TEST(sorts_families_and_series)
+TEST(sorts_families_and_series)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         struct metrics_family *b, *a;
@@ -117,9 +115,8 @@ START_TEST(sorts_families_and_series)
                 "metallb_b{node=\"n1\",ip=\"192.0.2.2\"} 2\n"
                 "metallb_b{node=\"n2\",ip=\"192.0.2.1\"} 3\n");
 }
-END_TEST
 
-START_TEST(histogram_is_cumulative)
+TEST(histogram_is_cumulative)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         static const double seen[] = { 0.0009765625, 0.005, 0.25, 1, 1.5, 10, 11, 1000 };
@@ -143,9 +140,8 @@ START_TEST(histogram_is_cumulative)
                 "h_sum{pool=\"p\"} 1023.7559765625\n"
                 "h_count{pool=\"p\"} 8\n");
 }
-END_TEST
 
-START_TEST(histogram_without_labels)
+TEST(histogram_without_labels)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         struct series *s;
@@ -158,9 +154,8 @@ START_TEST(histogram_without_labels)
                 "# HELP h H.\n# TYPE h histogram\n"
                 "h_bucket{le=\"0.005\"} 0\nh_bucket{le=\"+Inf\"} 2\nh_sum NaN\nh_count 2\n");
 }
-END_TEST
 
-START_TEST(counters_never_decrease)
+TEST(counters_never_decrease)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         struct series *c, *g;
@@ -177,9 +172,8 @@ START_TEST(counters_never_decrease)
         ck_assert(series_value(c) == 2.5);
         ck_assert(series_value(g) == 1.5);
 }
-END_TEST
 
-START_TEST(same_name_returns_same_handle)
+TEST(same_name_returns_same_handle)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         struct metrics_family *f;
@@ -194,9 +188,8 @@ START_TEST(same_name_returns_same_handle)
         ck_assert_ptr_null(metrics_with(f, "x", "y"));
         ck_assert_ptr_null(metrics_series(f, NULL));
 }
-END_TEST
 
-START_TEST(removes_series)
+TEST(removes_series)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         struct metrics_family *f;
@@ -221,9 +214,8 @@ START_TEST(removes_series)
         series_set(metrics_with(f, "d"), 1);
         expect_output(m, "# HELP g G.\n# TYPE g gauge\ng{pool=\"d\"} 1\n");
 }
-END_TEST
 
-START_TEST(null_handles_do_nothing)
+TEST(null_handles_do_nothing)
 {
         ck_assert_ptr_null(metrics_with(NULL, "x"));
         metrics_drop(NULL, "x");
@@ -233,10 +225,9 @@ START_TEST(null_handles_do_nothing)
         ck_assert(series_value(NULL) == 0);
         ck_assert_ptr_null(metrics_free(NULL));
 }
-END_TEST
 
 /* Creates more series than fit into one print batch, in an order that differs from the output order. */
-START_TEST(many_series_print_in_order)
+TEST(many_series_print_in_order)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
@@ -255,9 +246,8 @@ START_TEST(many_series_print_in_order)
         metrics_print(m, &out);
         ck_assert_str_eq(buf_str(&out), buf_str(&want));
 }
-END_TEST
 
-START_TEST(series_are_bounded)
+TEST(series_are_bounded)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         struct metrics_family *f;
@@ -274,9 +264,8 @@ START_TEST(series_are_bounded)
         metrics_drop(f, "19999");
         ck_assert_ptr_nonnull(metrics_with(f, "one more"));
 }
-END_TEST
 
-START_TEST(output_limit_is_reported)
+TEST(output_limit_is_reported)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -293,7 +282,6 @@ START_TEST(output_limit_is_reported)
         metrics_print(m, &out);
         ck_assert(!buf_ok(&out));
 }
-END_TEST
 
 static int exercise_registry(void)
 {
@@ -313,7 +301,7 @@ static int exercise_registry(void)
         return buf_ok(&out) ? 0 : -ENOMEM;
 }
 
-START_TEST(survives_failing_allocations)
+TEST(survives_failing_allocations)
 {
         unsigned n;
 
@@ -328,7 +316,6 @@ START_TEST(survives_failing_allocations)
         }
         ck_assert_uint_gt(n, 8);
 }
-END_TEST
 
 struct shared {
         struct metrics *m;
@@ -356,7 +343,7 @@ static void *count_thread(void *arg)
         return NULL;
 }
 
-START_TEST(counts_while_printing)
+TEST(counts_while_printing)
 {
         struct shared s = { 0 };
         pthread_t thread;
@@ -383,28 +370,5 @@ START_TEST(counts_while_printing)
         ck_assert(series_value(metrics_with(s.times, "wire")) == ROUNDS);
         metrics_free(s.m);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("metrics");
-        TCase *tc = tcase_create("metrics");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, prints_numbers, 0, (int)ARRAY_LEN(number_cases));
-        tcase_add_loop_test(tc, escapes_labels, 0, (int)ARRAY_LEN(escape_cases));
-        tcase_add_test(tc, sorts_families_and_series);
-        tcase_add_test(tc, histogram_is_cumulative);
-        tcase_add_test(tc, histogram_without_labels);
-        tcase_add_test(tc, counters_never_decrease);
-        tcase_add_test(tc, same_name_returns_same_handle);
-        tcase_add_test(tc, removes_series);
-        tcase_add_test(tc, null_handles_do_nothing);
-        tcase_add_test(tc, many_series_print_in_order);
-        tcase_add_test(tc, series_are_bounded);
-        tcase_add_test(tc, output_limit_is_reported);
-        tcase_add_test(tc, survives_failing_allocations);
-        tcase_add_test(tc, counts_while_printing);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

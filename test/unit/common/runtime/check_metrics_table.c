@@ -26,7 +26,7 @@ static int register_table(struct metrics *m, struct handles *h)
         return metrics_register(m, defs, ARRAY_LEN(defs));
 }
 
-START_TEST(table_fills_the_handles)
+TEST(table_fills_the_handles)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -43,9 +43,8 @@ START_TEST(table_fills_the_handles)
         ck_assert_ptr_nonnull(strstr(buf_str(&out), "fixed{a=\"x\"} 7\n"));
         ck_assert_ptr_nonnull(strstr(buf_str(&out), "family{a=\"1\",b=\"2\",c=\"3\",d=\"4\"} 3\n"));
 }
-END_TEST
 
-START_TEST(every_failed_allocation_is_reported)
+TEST(every_failed_allocation_is_reported)
 {
         bool failed = true;
 
@@ -62,7 +61,6 @@ START_TEST(every_failed_allocation_is_reported)
                 ck_assert_int_eq(!h.plain + !h.fixed + !h.family, failed);
         }
 }
-END_TEST
 
 static const struct metric_def group_defs[] = {
         { METRIC_COUNTER, "b", "B.", .labels = { "ip" } },
@@ -71,7 +69,7 @@ static const struct metric_def group_defs[] = {
 };
 
 /* 150 series are printed in several batches. */
-START_TEST(counter_group_prints_like_separate_counters)
+TEST(counter_group_prints_like_separate_counters)
 {
         CLEANUP(metrics_freep) struct metrics *grouped = NULL, *separate = NULL;
         CLEANUP(buf_fini) struct buf got = BUF_INIT, want = BUF_INIT;
@@ -101,9 +99,8 @@ START_TEST(counter_group_prints_like_separate_counters)
         metrics_print(separate, &want);
         ck_assert(strcmp(buf_str(&got), buf_str(&want)) == 0);
 }
-END_TEST
 
-START_TEST(counter_group_is_null_after_a_failed_allocation)
+TEST(counter_group_is_null_after_a_failed_allocation)
 {
         bool failed = true;
 
@@ -120,17 +117,5 @@ START_TEST(counter_group_is_null_after_a_failed_allocation)
                 ck_assert_int_eq(!group, failed);
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("metrics_table");
-        TCase *tc = tcase_create("metrics_table");
-
-        tcase_add_test(tc, table_fills_the_handles);
-        tcase_add_test(tc, every_failed_allocation_is_reported);
-        tcase_add_test(tc, counter_group_prints_like_separate_counters);
-        tcase_add_test(tc, counter_group_is_null_after_a_failed_allocation);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -30,7 +30,7 @@ static int open_content(bool is_pipe)
         return fd[0];
 }
 
-START_TEST(limit_is_exact)
+TEST(limit_is_exact)
 {
         for (unsigned i = 0; i < 4; i++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -42,9 +42,8 @@ START_TEST(limit_is_exact)
                 (void)close(fd);
         }
 }
-END_TEST
 
-START_TEST(errors_are_returned)
+TEST(errors_are_returned)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         char head[4];
@@ -55,9 +54,8 @@ START_TEST(errors_are_returned)
         ck_assert_int_eq(read_file_head(head, sizeof(head), "/proc/self/missing"), -ENOENT);
         ck_assert_int_eq(read_file_head(head, sizeof(head), "/"), -EISDIR);
 }
-END_TEST
 
-START_TEST(head_is_truncated_and_terminated)
+TEST(head_is_truncated_and_terminated)
 {
         char head[] = "xxxxx";
 
@@ -66,16 +64,5 @@ START_TEST(head_is_truncated_and_terminated)
         ck_assert_int_eq(read_file_head(head, 5, "/dev/null"), 0);
         ck_assert_str_eq(head, "");
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("read_file");
-        TCase *tc = tcase_create("read_file");
-
-        tcase_add_test(tc, limit_is_exact);
-        tcase_add_test(tc, errors_are_returned);
-        tcase_add_test(tc, head_is_truncated_and_terminated);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

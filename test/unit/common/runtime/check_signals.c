@@ -11,7 +11,7 @@ static void on_signal(void *ctx, int number)
         *(int *)ctx = number;
 }
 
-START_TEST(each_shutdown_signal_calls_the_callback)
+TEST(each_shutdown_signal_calls_the_callback)
 {
         static const int numbers[] = { SIGTERM, SIGINT, SIGQUIT };
         struct signals s;
@@ -29,14 +29,5 @@ START_TEST(each_shutdown_signal_calls_the_callback)
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("signals");
-        TCase *tc = tcase_create("signals");
-
-        tcase_add_test(tc, each_shutdown_signal_calls_the_callback);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -38,7 +38,7 @@ static void on_readable(uv_poll_t *p, int status, int events)
 }
 
 /* A timer that keeps restarting itself must not prevent the loop from polling a readable pipe. */
-START_TEST(rearming_timer_does_not_starve_io)
+TEST(rearming_timer_does_not_starve_io, .rows = 2)
 {
         struct fixture f = { .runs = 0 };
         uv_loop_t loop;
@@ -60,9 +60,8 @@ START_TEST(rearming_timer_does_not_starve_io)
         (void)close(fd[0]);
         (void)close(fd[1]);
 }
-END_TEST
 
-START_TEST(timer_fires_at_due_time)
+TEST(timer_fires_at_due_time)
 {
         struct fixture f = { .read = true };
         uv_loop_t loop;
@@ -79,15 +78,5 @@ START_TEST(timer_fires_at_due_time)
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("timer");
-        TCase *tc = tcase_create("timer");
-
-        tcase_add_loop_test(tc, rearming_timer_does_not_starve_io, 0, 2);
-        tcase_add_test(tc, timer_fires_at_due_time);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true);

@@ -94,7 +94,7 @@ static bool is_silent(void *ctx UNUSED, const char *node)
         return strcmp(node, "silent") == 0;
 }
 
-START_TEST(selects_pods)
+TEST(selects_pods, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
@@ -117,19 +117,5 @@ START_TEST(selects_pods)
         ck_assert_msg(strcmp(buf_str(&got), cases[_i].want) == 0 && pods.n_spared == cases[_i].want_spared,
                 "%s: \"%s\", %zu spared", cases[_i].name, buf_str(&got), pods.n_spared);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("dead_endpoints");
-        TCase *tc = tcase_create("dead_endpoints");
-
-        tcase_add_loop_test(tc, selects_pods, 0, (int)ARRAY_LEN(cases));
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

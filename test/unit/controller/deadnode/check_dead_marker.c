@@ -178,7 +178,7 @@ static unsigned patches_after(unsigned ms)
         return fake_cluster_requests(f.api, "PATCH", "pods/status");
 }
 
-START_TEST(marks_all_pods_once_in_five_minutes)
+TEST(marks_all_pods_once_in_five_minutes)
 {
         report("a", "x", true);
         ck_assert_uint_eq(patches_after(2000), 0);
@@ -196,7 +196,6 @@ START_TEST(marks_all_pods_once_in_five_minutes)
                 ck_assert_uint_eq(patches_after(1000), i * N_PODS);
         }
 }
-END_TEST
 
 static const char *const unproven[][2] = {
         /* A node and its address. */
@@ -205,25 +204,23 @@ static const char *const unproven[][2] = {
         { "b", "192.0.2.8" } /* The controller cannot reach a reporter. */
 };
 
-START_TEST(reports_alone_mark_nothing)
+TEST(reports_alone_mark_nothing, .rows = ARRAY_LEN(unproven))
 {
         put_node(unproven[_i][0], unproven[_i][1]);
         report_twice(true);
         ck_assert_uint_eq(patches_after(5000), 0);
         ck_assert_uint_eq(fake_cluster_count(f.api, "events"), 1);
 }
-END_TEST
 
-START_TEST(a_second_silent_node_stops_the_attempt)
+TEST(a_second_silent_node_stops_the_attempt)
 {
         report_twice(true);
         fake_run_for(&f.loop, 100);
         report("x", "b", true);
         ck_assert_uint_eq(patches_after(5000), 0);
 }
-END_TEST
 
-START_TEST(a_new_leader_compares_old_reports_with_the_lease)
+TEST(a_new_leader_compares_old_reports_with_the_lease, .rows = 2)
 {
         dead_marker_close(f.marker, NULL, NULL);
         report_twice(true);
@@ -232,9 +229,8 @@ START_TEST(a_new_leader_compares_old_reports_with_the_lease)
         start_marker();
         ck_assert_uint_eq(patches_after(5000), _i ? 0 : N_PODS);
 }
-END_TEST
 
-START_TEST(waits_for_leadership_and_for_the_api_server)
+TEST(waits_for_leadership_and_for_the_api_server, .rows = 2)
 {
         f.is_leader = _i != 0;
         f.faulty_resource = _i ? "leases" : NULL;
@@ -245,9 +241,8 @@ START_TEST(waits_for_leadership_and_for_the_api_server)
         f.faulty_resource = NULL;
         ck_assert_uint_eq(patches_after(12000), N_PODS);
 }
-END_TEST
 
-START_TEST(stops_when_the_reports_are_withdrawn)
+TEST(stops_when_the_reports_are_withdrawn)
 {
         f.faulty_resource = "pods";
         f.fault = FAKE_CLUSTER_DELAY_RESPONSE;
@@ -260,17 +255,15 @@ START_TEST(stops_when_the_reports_are_withdrawn)
         report_twice(true); /* The hold applies. */
         ck_assert_uint_eq(patches_after(10000), IN_FLIGHT);
 }
-END_TEST
 
 /* teardown() closes the marker while it probes, lists or patches. */
-START_TEST(closes_during_an_attempt)
+TEST(closes_during_an_attempt, .rows = 3)
 {
         f.faulty_resource = _i == 1 ? "leases" : "pods";
         f.fault = FAKE_CLUSTER_DELAY_REQUEST;
         report_twice(true);
         ck_assert_uint_eq(patches_after(_i == 0 ? 100 : 1000), _i == 2 ? IN_FLIGHT : 0);
 }
-END_TEST
 
 static void create_network(void)
 {
@@ -284,18 +277,7 @@ static void create_network(void)
 
 int main(void)
 {
-        Suite *s = suite_create("dead_marker");
-        TCase *tc = tcase_create("dead_marker");
-
-        tcase_add_unchecked_fixture(tc, create_network, NULL);
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_test(tc, marks_all_pods_once_in_five_minutes);
-        tcase_add_loop_test(tc, reports_alone_mark_nothing, 0, (int)ARRAY_LEN(unproven));
-        tcase_add_test(tc, a_second_silent_node_stops_the_attempt);
-        tcase_add_loop_test(tc, a_new_leader_compares_old_reports_with_the_lease, 0, 2);
-        tcase_add_loop_test(tc, waits_for_leadership_and_for_the_api_server, 0, 2);
-        tcase_add_test(tc, stops_when_the_reports_are_withdrawn);
-        tcase_add_loop_test(tc, closes_during_an_attempt, 0, 3);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
+        create_network();
+        return unit_main(
+                (struct unit_options){ .virtual_clock = true, .setup = setup, .teardown = teardown });
 }

@@ -40,7 +40,7 @@ static const struct {
         { "no Lease", "cc", DEAD_NO_LEASE, .no_lease = true },
 };
 
-START_TEST(guards_decide)
+TEST(guards_decide, .rows = ARRAY_LEN(cases))
 {
         struct dead_node node = { .hold_until_ms = cases[_i].hold_until_ms };
         struct dead_evidence e = { .stage = DEAD_HAS_LEASE,
@@ -65,7 +65,6 @@ START_TEST(guards_decide)
         e.stage = DEAD_IS_MARKING;
         ck_assert_int_eq(dead_decide(&node, &e), want == DEAD_MARKED_RECENTLY ? DEAD_PROCEED : want);
 }
-END_TEST
 
 static void report(
         struct dead_node **table, const char *by, const char *node, bool is_silent, uint64_t revision)
@@ -76,7 +75,7 @@ static void report(
                 table, by, &(struct nodereport){ .watched = &watched, .n_watched = 1 }, revision, NOW_MS);
 }
 
-START_TEST(a_rewritten_report_is_not_new)
+TEST(a_rewritten_report_is_not_new)
 {
         struct dead_node *table = NULL, *node;
 
@@ -93,9 +92,8 @@ START_TEST(a_rewritten_report_is_not_new)
         ck_assert(node->is_pending && node->reports[1].revision == 22);
         dead_nodes_free(&table);
 }
-END_TEST
 
-START_TEST(the_hold_outlives_the_reports)
+TEST(the_hold_outlives_the_reports)
 {
         struct dead_node *table = NULL;
 
@@ -106,9 +104,8 @@ START_TEST(the_hold_outlives_the_reports)
         dead_nodes_update(&table, "b", NULL, 0, NOW_MS + DEAD_HOLD_MS);
         ck_assert_ptr_null(table);
 }
-END_TEST
 
-START_TEST(reports_are_limited)
+TEST(reports_are_limited)
 {
         struct dead_node *table = NULL;
         char name[DEAD_NAME_MAX + 1] = "";
@@ -123,22 +120,5 @@ START_TEST(reports_are_limited)
         ck_assert_uint_eq(table->n_reports, DEAD_REPORTS_MAX);
         dead_nodes_free(&table);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("dead_verdict");
-        TCase *tc = tcase_create("dead_verdict");
-
-        tcase_add_loop_test(tc, guards_decide, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, a_rewritten_report_is_not_new);
-        tcase_add_test(tc, the_hold_outlives_the_reports);
-        tcase_add_test(tc, reports_are_limited);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

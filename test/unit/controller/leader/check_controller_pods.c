@@ -28,7 +28,7 @@ static const struct {
         { NULL, false },
 };
 
-START_TEST(list_gives_the_expected_result)
+TEST(list_gives_the_expected_result, .rows = ARRAY_LEN(rows))
 {
         CLEANUP(json_deletep) cJSON *list = NULL;
 
@@ -36,14 +36,5 @@ START_TEST(list_gives_the_expected_result)
                 ck_assert_int_eq(json_parse(&list, rows[_i].list, strlen(rows[_i].list)), 0);
         ck_assert_int_eq(controller_pods_is_alone(list, "own"), rows[_i].is_alone);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("controller_pods");
-        TCase *tc = tcase_create("controller_pods");
-
-        tcase_add_loop_test(tc, list_gives_the_expected_result, 0, (int)ARRAY_LEN(rows));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

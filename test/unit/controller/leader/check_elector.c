@@ -147,7 +147,7 @@ static void count_call(void *ctx)
         ++*(unsigned *)ctx;
 }
 
-START_TEST(older_lease_makes_informers_relist)
+TEST(older_lease_makes_informers_relist)
 {
         unsigned n_restores = 0, n_closed = 0;
         const struct informer_conf conf = { .type = &resource_namespaces,
@@ -172,9 +172,8 @@ START_TEST(older_lease_makes_informers_relist)
         informer_close(inf, count_call, &n_closed);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(leads_then_hands_over)
+TEST(leads_then_hands_over)
 {
         struct fixture s;
         uint64_t began;
@@ -201,7 +200,6 @@ START_TEST(leads_then_hands_over)
         ck_assert_uint_eq(s.changes, 2);
         fixture_fini(&s);
 }
-END_TEST
 
 #define LEASE_OF_A \
         "{\"metadata\":{\"name\":\"metallb-controller\",\"namespace\":\"lb\"},\"spec\":{\"holderIdentity\":\"pod-a\"," \
@@ -212,7 +210,7 @@ static bool no_faults_left(void *ctx)
         return ((struct fixture *)ctx)->faults_left == 0;
 }
 
-START_TEST(standby_release_does_not_write_lease)
+TEST(standby_release_does_not_write_lease)
 {
         struct fixture s;
 
@@ -229,9 +227,8 @@ START_TEST(standby_release_does_not_write_lease)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(same_identity_leads_at_once)
+TEST(same_identity_leads_at_once)
 {
         struct fixture s;
         uint64_t began;
@@ -244,7 +241,6 @@ START_TEST(same_identity_leads_at_once)
         ck_assert_uint_le(uv_now(&s.loop) - began, 5000);
         fixture_fini(&s);
 }
-END_TEST
 
 static const struct role {
         const char *name, *method; /* `method` selects the Lease requests that are denied; NULL denies all. */
@@ -276,7 +272,7 @@ static const char *annotation_value(const struct fixture *s)
         return text ? text : "";
 }
 
-START_TEST(leads_without_lease_permission)
+TEST(leads_without_lease_permission, .rows = ARRAY_LEN(roles))
 {
         struct role role = roles[_i];
         bool uses_annotation = role.states == 0;
@@ -312,7 +308,6 @@ START_TEST(leads_without_lease_permission)
         }
         fixture_fini(&s);
 }
-END_TEST
 
 static const struct {
         int fault;
@@ -326,7 +321,7 @@ static const struct {
 
 /* The annotation lock is also used if an admission policy rejects the Lease, but the log must not blame the
  * role in that case. */
-START_TEST(lease_denial_reason_is_logged)
+TEST(lease_denial_reason_is_logged, .rows = ARRAY_LEN(denial_cases))
 {
         FILE *log = tmpfile();
         struct fixture s;
@@ -350,11 +345,10 @@ START_TEST(lease_denial_reason_is_logged)
         ck_assert_int_eq(fclose(log), 0);
         fixture_fini(&s);
 }
-END_TEST
 
 static const char *const denied_methods[] = { "GET", "PUT" };
 
-START_TEST(transient_denial_causes_no_lockless_leader)
+TEST(transient_denial_causes_no_lockless_leader, .rows = ARRAY_LEN(denied_methods))
 {
         struct fixture s;
 
@@ -374,11 +368,10 @@ START_TEST(transient_denial_causes_no_lockless_leader)
         ck_assert_str_eq(elector_status_text(s.b), "leader");
         fixture_fini(&s);
 }
-END_TEST
 
 /* The Lease is denied for longer than a lease duration, as by a newly started API server. The current leader
  * has set the Lease marker in the annotation. */
-START_TEST(long_denial_causes_no_second_leader)
+TEST(long_denial_causes_no_second_leader, .rows = ARRAY_LEN(denied_methods))
 {
         struct fixture s;
 
@@ -401,7 +394,6 @@ START_TEST(long_denial_causes_no_second_leader)
         ck_assert_str_eq(elector_status_text(s.b), "standby, the leader is pod-a");
         fixture_fini(&s);
 }
-END_TEST
 
 static bool a_stopped_leading(void *ctx)
 {
@@ -415,7 +407,7 @@ static bool b_is_denied(void *ctx)
 
 static const int denial_statuses[] = { 401, 403 };
 
-START_TEST(denied_leader_is_not_shown_as_standby)
+TEST(denied_leader_is_not_shown_as_standby, .rows = ARRAY_LEN(denial_statuses))
 {
         struct fixture s;
 
@@ -436,9 +428,8 @@ START_TEST(denied_leader_is_not_shown_as_standby)
         ck_assert_str_eq(elector_status_text(s.a), "leader");
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(denied_standby_logs_once)
+TEST(denied_standby_logs_once, .rows = ARRAY_LEN(denial_statuses))
 {
         FILE *log = tmpfile();
         char line[4096];
@@ -467,7 +458,6 @@ START_TEST(denied_standby_logs_once)
         ck_assert(fake_run_until(&s.loop, b_leads, &s));
         fixture_fini(&s);
 }
-END_TEST
 
 static bool has_failed_three_times(void *ctx)
 {
@@ -476,7 +466,7 @@ static bool has_failed_three_times(void *ctx)
         return s->faults_left <= 997;
 }
 
-START_TEST(no_leader_while_server_fails)
+TEST(no_leader_while_server_fails, .rows = 2)
 {
         struct fixture s;
 
@@ -491,7 +481,6 @@ START_TEST(no_leader_while_server_fails)
         ck_assert(elector_is_healthy(s.a));
         fixture_fini(&s);
 }
-END_TEST
 
 static const unsigned slow_ms[] = { 3500, 4400, 5000 }; /* Delay of each write. */
 
@@ -510,7 +499,7 @@ static int slow_fault(void *ctx, const struct fake_cluster_request *q)
         return FAKE_CLUSTER_DELAY_REQUEST;
 }
 
-START_TEST(leadership_is_stable_on_slow_server)
+TEST(leadership_is_stable_on_slow_server, .rows = ARRAY_LEN(slow_ms))
 {
         struct fixture s;
 
@@ -526,9 +515,8 @@ START_TEST(leadership_is_stable_on_slow_server)
         uv_close((uv_handle_t *)&s.slow, NULL);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(a_deleted_lease_is_noticed)
+TEST(a_deleted_lease_is_noticed)
 {
         struct fixture s;
 
@@ -542,9 +530,8 @@ START_TEST(a_deleted_lease_is_noticed)
         ck_assert_uint_eq(s.changes, 3);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(leader_closes_at_every_step)
+TEST(leader_closes_at_every_step, .rows = 4)
 {
         static const int faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE,
                 FAKE_CLUSTER_LOSE_RESPONSE, 403 };
@@ -565,7 +552,6 @@ START_TEST(leader_closes_at_every_step)
                 fixture_fini(&s);
         }
 }
-END_TEST
 
 /* ---- memberlist Secret ---- */
 
@@ -609,7 +595,7 @@ static const struct {
                 "dep-uid" },
 };
 
-START_TEST(creates_secret)
+TEST(creates_secret, .rows = ARRAY_LEN(secret_cases))
 {
         struct fixture s;
         const cJSON *o;
@@ -635,9 +621,8 @@ START_TEST(creates_secret)
         ck_assert_uint_eq(fake_cluster_count(s.api, "secrets"), 1);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(keeps_existing_secret)
+TEST(keeps_existing_secret)
 {
         struct fixture s;
 
@@ -652,9 +637,8 @@ START_TEST(keeps_existing_secret)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "POST", NULL), 0);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(secrets_differ)
+TEST(secrets_differ)
 {
         char first[64] = "";
 
@@ -672,9 +656,8 @@ START_TEST(secrets_differ)
                 fixture_fini(&s);
         }
 }
-END_TEST
 
-START_TEST(secret_closes_at_every_step)
+TEST(secret_closes_at_every_step)
 {
         for (int steps = 0; steps < 25; steps++) {
                 struct fixture s;
@@ -688,38 +671,5 @@ START_TEST(secret_closes_at_every_step)
                 fixture_fini(&s);
         }
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("elector");
-        TCase *tc = tcase_create("elector");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, leads_then_hands_over);
-        tcase_add_test(tc, older_lease_makes_informers_relist);
-        tcase_add_test(tc, standby_release_does_not_write_lease);
-        tcase_add_test(tc, same_identity_leads_at_once);
-        tcase_add_loop_test(tc, leads_without_lease_permission, 0, (int)ARRAY_LEN(roles));
-        tcase_add_loop_test(tc, lease_denial_reason_is_logged, 0, (int)ARRAY_LEN(denial_cases));
-        tcase_add_loop_test(
-                tc, transient_denial_causes_no_lockless_leader, 0, (int)ARRAY_LEN(denied_methods));
-        tcase_add_loop_test(tc, long_denial_causes_no_second_leader, 0, (int)ARRAY_LEN(denied_methods));
-        tcase_add_loop_test(tc, denied_leader_is_not_shown_as_standby, 0, (int)ARRAY_LEN(denial_statuses));
-        tcase_add_loop_test(tc, denied_standby_logs_once, 0, (int)ARRAY_LEN(denial_statuses));
-        tcase_add_loop_test(tc, no_leader_while_server_fails, 0, 2);
-        tcase_add_loop_test(tc, leadership_is_stable_on_slow_server, 0, (int)ARRAY_LEN(slow_ms));
-        tcase_add_test(tc, a_deleted_lease_is_noticed);
-        tcase_add_loop_test(tc, leader_closes_at_every_step, 0, 4);
-        tcase_add_loop_test(tc, creates_secret, 0, (int)ARRAY_LEN(secret_cases));
-        tcase_add_test(tc, keeps_existing_secret);
-        tcase_add_test(tc, secrets_differ);
-        tcase_add_test(tc, secret_closes_at_every_step);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

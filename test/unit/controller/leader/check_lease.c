@@ -115,15 +115,14 @@ static const struct {
         { "renews too late", { .identity = "pod-1", .duration_s = 4, .renew_ms = 2000 }, -EINVAL },
 };
 
-START_TEST(init_validates)
+TEST(init_validates, .rows = ARRAY_LEN(init_cases))
 {
         struct lease l;
 
         ck_assert_int_eq(lease_init(&l, &init_cases[_i].conf, 5), init_cases[_i].want);
 }
-END_TEST
 
-START_TEST(creates_missing_lease)
+TEST(creates_missing_lease)
 {
         struct server s = { .rv = 0 };
         struct lease l;
@@ -142,9 +141,8 @@ START_TEST(creates_missing_lease)
         ck_assert(!lease_is_held(&l, 13000));
         server_fini(&s);
 }
-END_TEST
 
-START_TEST(renews_once_per_interval)
+TEST(renews_once_per_interval)
 {
         struct server s = { .rv = 0 };
         struct lease l;
@@ -156,7 +154,6 @@ START_TEST(renews_once_per_interval)
         ck_assert_str_eq(json_str_at(s.lease, "spec.acquireTime", ""), "2025-11-22T01:46:40.123456Z");
         server_fini(&s);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -177,7 +174,7 @@ static const struct {
         { "wrong types", "b", "{\"holderIdentity\":7,\"leaseDurationSeconds\":\"x\"}", 0 },
 };
 
-START_TEST(acquires_existing_lease_when_allowed)
+TEST(acquires_existing_lease_when_allowed, .rows = ARRAY_LEN(existing_lease_cases))
 {
         struct server s = { .rv = 7 };
         struct lease l;
@@ -191,9 +188,8 @@ START_TEST(acquires_existing_lease_when_allowed)
         ck_assert_uint_eq(run(&l, &s, 0, 100000), existing_lease_cases[_i].want_ms);
         server_fini(&s);
 }
-END_TEST
 
-START_TEST(takes_over_only_after_holder_stops)
+TEST(takes_over_only_after_holder_stops)
 {
         struct server s = { .rv = 0 };
         struct lease a, b;
@@ -211,9 +207,8 @@ START_TEST(takes_over_only_after_holder_stops)
         ck_assert_int_eq(json_at(s.lease, "spec.leaseTransitions")->valueint, 1);
         server_fini(&s);
 }
-END_TEST
 
-START_TEST(release_hands_over_at_once)
+TEST(release_hands_over_at_once)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         CLEANUP(json_deletep) cJSON *seen = NULL;
@@ -237,9 +232,8 @@ START_TEST(release_hands_over_at_once)
         ck_assert_uint_le(taken_ms, 12000);
         server_fini(&s);
 }
-END_TEST
 
-START_TEST(duplicate_identity_takes_over_once)
+TEST(duplicate_identity_takes_over_once)
 {
         struct server s = { .rv = 0 };
         struct lease a, b;
@@ -263,9 +257,8 @@ START_TEST(duplicate_identity_takes_over_once)
         ck_assert(lease_is_held(&b, 119990));
         server_fini(&s);
 }
-END_TEST
 
-START_TEST(applied_write_with_lost_response_is_detected)
+TEST(applied_write_with_lost_response_is_detected)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         struct server s = { .rv = 0 };
@@ -289,9 +282,8 @@ START_TEST(applied_write_with_lost_response_is_detected)
         }
         server_fini(&s);
 }
-END_TEST
 
-START_TEST(lease_period_starts_when_write_is_sent)
+TEST(lease_period_starts_when_write_is_sent)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         CLEANUP(json_deletep) cJSON *seen = NULL;
@@ -307,9 +299,8 @@ START_TEST(lease_period_starts_when_write_is_sent)
         ck_assert_uint_eq(lease_expiry(&l), 16000);
         server_fini(&s);
 }
-END_TEST
 
-START_TEST(each_term_has_its_own_acquire_time)
+TEST(each_term_has_its_own_acquire_time)
 {
         struct server s = { .rv = 0 };
         struct lease a, b;
@@ -324,9 +315,8 @@ START_TEST(each_term_has_its_own_acquire_time)
         ck_assert_int_eq(json_at(s.lease, "spec.leaseTransitions")->valueint, 2);
         server_fini(&s);
 }
-END_TEST
 
-START_TEST(deleted_lease_is_recreated)
+TEST(deleted_lease_is_recreated)
 {
         struct server s = { .rv = 0 };
         struct lease l;
@@ -339,11 +329,10 @@ START_TEST(deleted_lease_is_recreated)
         ck_assert_ptr_nonnull(s.lease);
         server_fini(&s);
 }
-END_TEST
 
 /* Cases: the holder is alive (0), the holder is dead (1), or the holder is dead and the standby has missed
  * the last renewal (2). */
-START_TEST(deleted_lease_is_not_free_immediately)
+TEST(deleted_lease_is_not_free_immediately, .rows = 3)
 {
         struct server s = { .rv = 0 };
         struct lease a, b;
@@ -362,9 +351,8 @@ START_TEST(deleted_lease_is_not_free_immediately)
         ck_assert(lease_is_held(_i == 0 ? &a : &b, 20000));
         server_fini(&s);
 }
-END_TEST
 
-START_TEST(unreachable_server_is_retried_once_a_second)
+TEST(unreachable_server_is_retried_once_a_second)
 {
         struct server s = { .rv = 0 };
         struct lease l;
@@ -394,7 +382,6 @@ START_TEST(unreachable_server_is_retried_once_a_second)
         ck_assert(lease_is_held(&l, 61000));
         server_fini(&s);
 }
-END_TEST
 
 /* ---- simulation ---- */
 
@@ -506,7 +493,7 @@ static void process_step(
                 request_end(p, now_ms);
 }
 
-START_TEST(never_two_leaders)
+TEST(never_two_leaders, .rows = 10)
 {
         static const char *const names[N_PROCESSES] = { "a", "b", "c" };
         struct process p[N_PROCESSES] = { { .down_until_ms = 0 } };
@@ -544,34 +531,5 @@ START_TEST(never_two_leaders)
         }
         server_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("lease");
-        TCase *tc = tcase_create("lease");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, init_validates, 0, (int)ARRAY_LEN(init_cases));
-        tcase_add_test(tc, creates_missing_lease);
-        tcase_add_test(tc, renews_once_per_interval);
-        tcase_add_loop_test(
-                tc, acquires_existing_lease_when_allowed, 0, (int)ARRAY_LEN(existing_lease_cases));
-        tcase_add_test(tc, takes_over_only_after_holder_stops);
-        tcase_add_test(tc, release_hands_over_at_once);
-        tcase_add_test(tc, duplicate_identity_takes_over_once);
-        tcase_add_test(tc, applied_write_with_lost_response_is_detected);
-        tcase_add_test(tc, lease_period_starts_when_write_is_sent);
-        tcase_add_test(tc, each_term_has_its_own_acquire_time);
-        tcase_add_test(tc, deleted_lease_is_recreated);
-        tcase_add_loop_test(tc, deleted_lease_is_not_free_immediately, 0, 3);
-        tcase_add_test(tc, unreachable_server_is_retried_once_a_second);
-        tcase_add_loop_test(tc, never_two_leaders, 0, 10);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN(.timeout_s = 60);

@@ -359,7 +359,7 @@ static const struct {
         { "an API server that knows none", ROLE_NONE, false, UINT64_MAX, UINT64_MAX, false, false },
 };
 
-START_TEST(single_process_picks_expected_lock)
+TEST(single_process_picks_expected_lock, .rows = ARRAY_LEN(start_cases))
 {
         struct sim w;
         uint64_t took_ms;
@@ -384,9 +384,8 @@ START_TEST(single_process_picks_expected_lock)
                 ck_assert_uint_eq(w.s.n_state_writes, 0);
         sim_fini(&w);
 }
-END_TEST
 
-START_TEST(uses_lease_when_roles_load_late)
+TEST(uses_lease_when_roles_load_late)
 {
         struct sim w;
 
@@ -398,10 +397,9 @@ START_TEST(uses_lease_when_roles_load_late)
         ck_assert(!w.p[0].l.uses_annotation);
         sim_fini(&w);
 }
-END_TEST
 
 /* With either lock, one process leads and the other stands by and takes over. */
-START_TEST(one_of_two_processes_leads)
+TEST(one_of_two_processes_leads, .rows = 2)
 {
         struct sim w;
 
@@ -433,11 +431,10 @@ START_TEST(one_of_two_processes_leads)
         ck_assert_uint_le(run(&w, 2, 60000), 15000);
         sim_fini(&w);
 }
-END_TEST
 
 /* A rolling update that changes the roles. The new Pod starts alongside the old Pod, which is terminated once
  * the new Pod is ready. */
-START_TEST(rolling_update_changes_roles)
+TEST(rolling_update_changes_roles, .rows = 10)
 {
         static const enum role roles[] = { ROLE_UPSTREAM, ROLE_METALLB_C, ROLE_UPSTREAM };
         static const char *const names[] = { "a", "b", "c" };
@@ -460,10 +457,9 @@ START_TEST(rolling_update_changes_roles)
         }
         sim_fini(&w);
 }
-END_TEST
 
 /* Only the roles change. The leader switches to the Lease without interruption. */
-START_TEST(leader_switches_to_lease_when_permitted)
+TEST(leader_switches_to_lease_when_permitted, .rows = 2)
 {
         struct sim w;
 
@@ -477,9 +473,8 @@ START_TEST(leader_switches_to_lease_when_permitted)
         ck_assert(!w.p[0].l.uses_annotation && !w.p[0].l.lockless && w.p[0].l.leads_by_lease);
         sim_fini(&w);
 }
-END_TEST
 
-START_TEST(revoked_lease_falls_back_to_annotation)
+TEST(revoked_lease_falls_back_to_annotation)
 {
         struct sim w;
 
@@ -492,7 +487,6 @@ START_TEST(revoked_lease_falls_back_to_annotation)
         ck_assert(w.p[0].l.uses_annotation);
         sim_fini(&w);
 }
-END_TEST
 
 static void start_leader(struct sim *w, enum role role, uint64_t seed)
 {
@@ -503,7 +497,7 @@ static void start_leader(struct sim *w, enum role role, uint64_t seed)
 
 /* A process leads without a lock. Then roles that allow a lock arrive, and so does a second process. The bits
  * of the case select the variations. */
-START_TEST(second_process_waits_for_a_lockless_leader)
+TEST(second_process_waits_for_a_lockless_leader, .rows = 32)
 {
         bool is_cut_off = _i & 1, has_old_lease = _i & 2, gets_lease = _i & 4, is_early = _i & 8;
         struct sim w;
@@ -527,10 +521,9 @@ START_TEST(second_process_waits_for_a_lockless_leader)
         ck_assert(!w.p[0].l.lockless && !w.p[1].l.lockless);
         sim_fini(&w);
 }
-END_TEST
 
 /* A rollback: the lock of the old process must expire before the new process leads without one. */
-START_TEST(lockless_leader_waits_for_the_old_lock)
+TEST(lockless_leader_waits_for_the_old_lock, .rows = 4)
 {
         struct sim w;
 
@@ -544,10 +537,9 @@ START_TEST(lockless_leader_waits_for_the_old_lock)
         ck_assert_uint_le(run(&w, 1, 60000), 20000);
         sim_fini(&w);
 }
-END_TEST
 
 /* A lockless leader that was cut off resumes as soon as it sees that the roles are unchanged. */
-START_TEST(lockless_leader_pauses_while_cut_off)
+TEST(lockless_leader_pauses_while_cut_off, .rows = 2)
 {
         struct sim w;
 
@@ -562,10 +554,9 @@ START_TEST(lockless_leader_pauses_while_cut_off)
         ck_assert_uint_le(run(&w, 0, 60000), 18000 + 5000);
         sim_fini(&w);
 }
-END_TEST
 
 /* The Pod of another controller delays the first lock only while it exists. */
-START_TEST(wait_ends_with_the_other_pod)
+TEST(wait_ends_with_the_other_pod, .rows = 2)
 {
         struct sim w;
 
@@ -577,9 +568,8 @@ START_TEST(wait_ends_with_the_other_pod)
         ck_assert_uint_le(run(&w, 0, 60000), _i ? 10500 : 1500);
         sim_fini(&w);
 }
-END_TEST
 
-START_TEST(lease_holder_restores_the_marker)
+TEST(lease_holder_restores_the_marker)
 {
         struct sim w;
 
@@ -595,10 +585,9 @@ START_TEST(lease_holder_restores_the_marker)
         ck_assert_uint_eq(w.led_ms, 68000);
         sim_fini(&w);
 }
-END_TEST
 
 /* A process that is denied the Lease has taken the annotation lock, or has taken and released it. */
-START_TEST(lease_holder_does_not_overwrite_a_valid_record)
+TEST(lease_holder_does_not_overwrite_a_valid_record, .rows = 2)
 {
         static const char *const records[] = { "{\"holderIdentity\":\"b\"}", "{\"holderIdentity\":\"\"}" };
         struct sim w;
@@ -616,7 +605,6 @@ START_TEST(lease_holder_does_not_overwrite_a_valid_record)
         ck_assert_str_eq(annotation_value(&w.s), LEADER_LOCK_LEASE_MARKER);
         sim_fini(&w);
 }
-END_TEST
 
 /* ---- simulation with random faults ---- */
 
@@ -632,7 +620,7 @@ static bool has_owner(const struct sim *w)
         return found;
 }
 
-START_TEST(never_two_leaders)
+TEST(never_two_leaders, .rows = 60)
 {
         static const char *const names[N] = { "a", "b", "c" };
         struct sim w;
@@ -666,11 +654,10 @@ START_TEST(never_two_leaders)
         ck_assert_msg(w.led_ms > 100000, "seed %d: led only %" PRIu64 " ms of 1,000,000", _i, w.led_ms);
         sim_fini(&w);
 }
-END_TEST
 
 /* Rolling updates among all roles, with lost and slow requests. Roles that allow no lock permit only one
  * process, so under them the old Pod ends before a second process can conclude that there is no lock. */
-START_TEST(never_two_leaders_in_rolling_updates)
+TEST(never_two_leaders_in_rolling_updates, .rows = 60)
 {
         static const char *const names[] = { "a", "b", "c", "d", "e", "f", "g", "h" };
         struct rng rng = { .state = (uint64_t)_i + 1 };
@@ -692,28 +679,5 @@ START_TEST(never_two_leaders_in_rolling_updates)
         }
         sim_fini(&w);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("lock");
-        TCase *tc = tcase_create("lock");
-
-        tcase_set_timeout(tc, 120);
-        tcase_add_loop_test(tc, single_process_picks_expected_lock, 0, (int)ARRAY_LEN(start_cases));
-        tcase_add_test(tc, uses_lease_when_roles_load_late);
-        tcase_add_loop_test(tc, one_of_two_processes_leads, 0, 2);
-        tcase_add_loop_test(tc, rolling_update_changes_roles, 0, 10);
-        tcase_add_loop_test(tc, leader_switches_to_lease_when_permitted, 0, 2);
-        tcase_add_test(tc, revoked_lease_falls_back_to_annotation);
-        tcase_add_loop_test(tc, second_process_waits_for_a_lockless_leader, 0, 32);
-        tcase_add_loop_test(tc, lockless_leader_waits_for_the_old_lock, 0, 4);
-        tcase_add_loop_test(tc, lockless_leader_pauses_while_cut_off, 0, 2);
-        tcase_add_loop_test(tc, wait_ends_with_the_other_pod, 0, 2);
-        tcase_add_test(tc, lease_holder_restores_the_marker);
-        tcase_add_loop_test(tc, lease_holder_does_not_overwrite_a_valid_record, 0, 2);
-        tcase_add_loop_test(tc, never_two_leaders, 0, 60);
-        tcase_add_loop_test(tc, never_two_leaders_in_rolling_updates, 0, 60);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 120);

@@ -16,7 +16,7 @@ static uint64_t inputs_hash(const char *meta, const char *spec, const char *stat
 }
 
 /* The controller's own writes must not look like an edit by the user. */
-START_TEST(inputs_hash_ignores_controller_writes)
+TEST(inputs_hash_ignores_controller_writes)
 {
         const char *lb = "'type':'LoadBalancer','clusterIPs':['10.96.0.1'],'ports':[{'port':80}]";
         uint64_t h = inputs_hash("'annotations':{'metallb.io/x':'b'}", lb, NULL);
@@ -28,7 +28,6 @@ START_TEST(inputs_hash_ignores_controller_writes)
         ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'},'labels':{'a':'b'}", lb, NULL));
         ck_assert(h != inputs_hash("'annotations':{'metallb.io/x':'b'}", "'type':'ClusterIP'", NULL));
 }
-END_TEST
 
 #define HAS(ip) "'loadBalancer':{'ingress':[{'ip':'" ip "','ipMode':'VIP'}]}"
 #define POOL    "'annotations':{'" PLAN_POOL_ANNOTATION "':'p'}"
@@ -82,7 +81,7 @@ static void assert_backs_off(
         }
 }
 
-START_TEST(own_changes_are_not_reverts)
+TEST(own_changes_are_not_reverts)
 {
         const struct attempt there = { NULL, HAS("10.0.0.1"), "10.0.0.2", false },
                              back = { NULL, HAS("10.0.0.2"), "10.0.0.1", false };
@@ -96,9 +95,8 @@ START_TEST(own_changes_are_not_reverts)
                 ck_assert_int_eq(verdict.new_conflict, DRIFT_CONFLICT_NONE);
         }
 }
-END_TEST
 
-START_TEST(each_part_has_its_own_backoff)
+TEST(each_part_has_its_own_backoff)
 {
         struct drift_tracker f = { 0 };
         uint64_t now_ms = UINT32_MAX - 5000; /* The stored times wrap around. */
@@ -109,10 +107,9 @@ START_TEST(each_part_has_its_own_backoff)
         ck_assert_uint_gt(attempt_write(&f, restore_pool, &now_ms).wait_ms, 40000);
         assert_backs_off(&f, restore_ip, DRIFT_CONFLICT_INGRESS, &now_ms);
 }
-END_TEST
 
 /* The controller alternates between two contents, and both are reverted. */
-START_TEST(alternating_content_backs_off)
+TEST(alternating_content_backs_off)
 {
         struct drift_tracker f = { 0 };
         uint64_t now_ms = 1000;
@@ -123,10 +120,9 @@ START_TEST(alternating_content_backs_off)
                 ck_assert_int_eq(attempt_write(&f, at, &now_ms).wait_ms > 0, i >= 5);
         }
 }
-END_TEST
 
 /* The backoff ends if a write lasts for a minute, whatever is written next, or if the owner edits the Service. */
-START_TEST(backoff_ends)
+TEST(backoff_ends, .rows = 3)
 {
         struct attempt at = restore_ip;
         struct drift_tracker f = { 0 };
@@ -142,10 +138,9 @@ START_TEST(backoff_ends)
         for (int i = 0; i < 3; i++)
                 ck_assert_uint_eq(attempt_write(&f, at, &now_ms).wait_ms, 0);
 }
-END_TEST
 
 /* Of 40 writes in each of two minutes, the first five or six follow an edit. */
-START_TEST(six_edits_in_one_minute_are_frequent)
+TEST(six_edits_in_one_minute_are_frequent, .first_row = 5, .rows = 7)
 {
         static const char *const labels[] = { "'labels':{'a':'0'}", "'labels':{'a':'1'}" };
         struct drift_tracker f = { 0 };
@@ -164,19 +159,5 @@ START_TEST(six_edits_in_one_minute_are_frequent)
         }
         ck_assert_uint_eq(n_reports, _i == 6 ? 2 : 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("drift");
-        TCase *tc = tcase_create("drift");
-
-        suite_add_tcase(s, tc);
-        tcase_add_test(tc, inputs_hash_ignores_controller_writes);
-        tcase_add_test(tc, own_changes_are_not_reverts);
-        tcase_add_test(tc, each_part_has_its_own_backoff);
-        tcase_add_test(tc, alternating_content_backs_off);
-        tcase_add_loop_test(tc, backoff_ends, 0, 3);
-        tcase_add_loop_test(tc, six_edits_in_one_minute_are_frequent, 5, 7);
-        return unit_main(s);
-}
+UNIT_MAIN();

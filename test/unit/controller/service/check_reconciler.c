@@ -17,7 +17,7 @@
 
 /* Services and namespaces have separate watches, so objects that are created together can arrive in any
  * order. In the last case, the namespace never arrives. */
-START_TEST(service_waits_for_its_namespace)
+TEST(service_waits_for_its_namespace, .rows = 3)
 {
         struct controller_fixture s;
 
@@ -40,9 +40,8 @@ START_TEST(service_waits_for_its_namespace)
         ck_assert_str_eq(service_ip(&s, "s0"), _i < 2 ? "10.0.5.0" : "10.0.6.0");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(ip_stays_until_the_selectors_match_another_namespace)
+TEST(ip_stays_until_the_selectors_match_another_namespace)
 {
         struct controller_fixture s;
 
@@ -58,10 +57,9 @@ START_TEST(ip_stays_until_the_selectors_match_another_namespace)
         ck_assert_str_eq(service_ip(&s, "s0"), "");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The write of an address is rejected. The Service is then deleted, or changed to another type. */
-START_TEST(no_event_for_unwritten_address)
+TEST(no_event_for_unwritten_address, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -82,7 +80,6 @@ START_TEST(no_event_for_unwritten_address)
         ck_assert_uint_eq(fake_cluster_count(s.api, "events"), 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 struct rejection_case {
         int fault;
@@ -106,7 +103,7 @@ static void count_rejection_events(void *ctx, const char *resource, cJSON *objec
 
 /* A temporary rejection causes no event. A persistent rejection causes one event per hour, which is how long
  * the API server keeps events. */
-START_TEST(persistent_rejection_records_event)
+TEST(persistent_rejection_records_event, .rows = ARRAY_LEN(rejection_cases))
 {
         struct controller_fixture s;
 
@@ -130,7 +127,6 @@ START_TEST(persistent_rejection_records_event)
         ck_assert_uint_eq(s.reverts, 2);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Deletes the Service just before the controller's write, and delays the response to that write. */
 static int delete_before_write(void *ctx, const struct fake_cluster_request *q)
@@ -144,7 +140,7 @@ static int delete_before_write(void *ctx, const struct fake_cluster_request *q)
         return FAKE_CLUSTER_DELAY_RESPONSE;
 }
 
-START_TEST(service_recreated_during_write_gets_ip_immediately)
+TEST(service_recreated_during_write_gets_ip_immediately)
 {
         struct controller_fixture s;
 
@@ -162,7 +158,6 @@ START_TEST(service_recreated_during_write_gets_ip_immediately)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Simulates a client that clears the status after every write. */
 static void wipe(void *ctx, const char *resource, cJSON *object)
@@ -176,7 +171,7 @@ static void wipe(void *ctx, const char *resource, cJSON *object)
                 cJSON_GetObjectItem(object, "status"), "others", cJSON_CreateNumber(++s->reverts));
 }
 
-START_TEST(write_conflict_does_not_delay_user_edit)
+TEST(write_conflict_does_not_delay_user_edit)
 {
         struct controller_fixture s;
 
@@ -195,7 +190,6 @@ START_TEST(write_conflict_does_not_delay_user_edit)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.9");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Simulates ServiceLB of k3s, which writes the node's address after every write by the controller. */
 static void write_node(void *ctx, const char *resource, cJSON *object)
@@ -212,7 +206,7 @@ static void write_node(void *ctx, const char *resource, cJSON *object)
         }
 }
 
-START_TEST(write_conflict_event_names_foreign_ip)
+TEST(write_conflict_event_names_foreign_ip)
 {
         struct controller_fixture s;
 
@@ -224,7 +218,6 @@ START_TEST(write_conflict_event_names_foreign_ip)
         ck_assert_uint_eq(s.want, 1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static const char *pool_of_s0(const struct controller_fixture *s)
 {
@@ -235,7 +228,7 @@ static const char *pool_of_s0(const struct controller_fixture *s)
                 cJSON_GetObjectItemCaseSensitive(annotations, "metallb.io/ip-allocated-from-pool"));
 }
 
-START_TEST(repeated_pool_rename_is_not_a_conflict)
+TEST(repeated_pool_rename_is_not_a_conflict)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         static const char *const names[] = { "p", "q" };
@@ -256,7 +249,6 @@ START_TEST(repeated_pool_rename_is_not_a_conflict)
         ck_assert_ptr_nonnull(strstr(buf_str(&text), "\nmetallb_controller_writes_held_total 0\n"));
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void assert_ip_unchanged(void *ctx, const char *resource, cJSON *object)
 {
@@ -274,7 +266,7 @@ static const char *validity_of(const struct controller_fixture *s, const char *p
 }
 
 /* Renames a pool as `helm upgrade` does: the new pool is created before the old one is deleted. */
-START_TEST(pool_rename_by_create_then_delete_keeps_ip)
+TEST(pool_rename_by_create_then_delete_keeps_ip, .rows = 2)
 {
         const char *old = _i == 0 ? "a" : "z";
         struct controller_fixture s;
@@ -300,7 +292,6 @@ START_TEST(pool_rename_by_create_then_delete_keeps_ip)
         ck_assert_str_eq(validity_of(&s, "new", "status"), "True");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void put_one(struct controller_fixture *s, const char *name, const char *type,
         const char *requested_ip, const char *status_ip)
@@ -318,7 +309,7 @@ static void put_one(struct controller_fixture *s, const char *name, const char *
 /* s0 must give up its address, but all updates to its status are rejected, for example by an admission
  * policy. s1 waits for that address, either explicitly or as the only address of the pool. In the end the
  * updates succeed, or s0 is deleted (cases 2 and 3). */
-START_TEST(ip_stuck_in_status_is_not_reused)
+TEST(ip_stuck_in_status_is_not_reused, .rows = 4)
 {
         bool moves = _i % 2 == 0, is_deleted = _i > 1;
         struct controller_fixture s;
@@ -350,11 +341,10 @@ START_TEST(ip_stuck_in_status_is_not_reused)
                 ck_assert_str_eq(service_ip(&s, "s0"), moves ? "10.0.0.11" : "");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The Service is planned three times: the first write is rejected, the second succeeds, and the watch event
  * for it causes a third plan. */
-START_TEST(exports_controller_runtime_metrics)
+TEST(exports_controller_runtime_metrics)
 {
         static const char *const lines[] = {
                 "controller_runtime_reconcile_total{controller=\"service\",result=\"error\"} 1\n",
@@ -382,10 +372,9 @@ START_TEST(exports_controller_runtime_metrics)
                 ck_assert_msg(strstr(buf_str(&text), lines[i]) != NULL, "%s", lines[i]);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* One Service gets the only IP, and the other stays pending. */
-START_TEST(failed_allocation_counts_as_one_update_error)
+TEST(failed_allocation_counts_as_one_update_error)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         struct controller_fixture s;
@@ -399,7 +388,6 @@ START_TEST(failed_allocation_counts_as_one_update_error)
         ck_assert_ptr_nonnull(strstr(buf_str(&text), "reconcile_errors_total{controller=\"service\"} 0\n"));
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void undo_status_of_s0(void *ctx, const char *resource, cJSON *object)
 {
@@ -421,7 +409,7 @@ static void start_with_assigned_s0(struct controller_fixture *s, const char *ran
 }
 
 /* The API server responds with 200 but stores nothing. */
-START_TEST(write_undone_by_policy_releases_nothing)
+TEST(write_undone_by_policy_releases_nothing)
 {
         struct controller_fixture s;
 
@@ -441,10 +429,9 @@ START_TEST(write_undone_by_policy_releases_nothing)
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.11");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The annotation with the new pool is stored, but the new address is not. */
-START_TEST(partly_undone_write_releases_nothing)
+TEST(partly_undone_write_releases_nothing)
 {
         struct controller_fixture s;
 
@@ -460,9 +447,8 @@ START_TEST(partly_undone_write_releases_nothing)
         ck_assert_str_eq(service_ip(&s, "s1"), "");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(status_changed_twice_is_restored)
+TEST(status_changed_twice_is_restored)
 {
         struct controller_fixture s;
 
@@ -477,10 +463,9 @@ START_TEST(status_changed_twice_is_restored)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* After the controller's writes were rejected for a long time, another client corrects the status. */
-START_TEST(backoff_resets_once_status_is_correct)
+TEST(backoff_resets_once_status_is_correct)
 {
         CLEANUP(freep) char *correct = NULL;
         struct controller_fixture s;
@@ -502,10 +487,9 @@ START_TEST(backoff_resets_once_status_is_correct)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.11");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* s0 has been written, but the watch has not delivered that write yet, and its pool stops allowing s0. */
-START_TEST(unobserved_write_is_tracked_as_pending_release)
+TEST(unobserved_write_is_tracked_as_pending_release)
 {
         struct controller_fixture s;
 
@@ -539,9 +523,8 @@ START_TEST(unobserved_write_is_tracked_as_pending_release)
                 json_at(fake_cluster_get(s.api, "services", "e", "s1"), "status.loadBalancer.ingress"));
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(long_write_conflict_stays_at_max_backoff)
+TEST(long_write_conflict_stays_at_max_backoff)
 {
         struct controller_fixture s;
 
@@ -554,7 +537,6 @@ START_TEST(long_write_conflict_stays_at_max_backoff)
         ck_assert_msg(s.reverts >= 8 && s.reverts <= 13, "%u writes in ten minutes", s.reverts);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void count_matching_events(void *ctx, const char *resource, cJSON *object)
 {
@@ -565,7 +547,7 @@ static void count_matching_events(void *ctx, const char *resource, cJSON *object
 }
 
 /* The pool is renamed so often that the writes are throttled. */
-START_TEST(own_changes_record_no_conflict_event)
+TEST(own_changes_record_no_conflict_event)
 {
         struct controller_fixture s;
 
@@ -580,11 +562,10 @@ START_TEST(own_changes_record_no_conflict_event)
         ck_assert_uint_eq(s.want, 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Two clients keep changing the requested IP, and a third renames the pool in between. The cases differ in
  * which of the two changes exceeds the limit of writes. */
-START_TEST(competing_requests_record_one_conflict_event)
+TEST(competing_requests_record_one_conflict_event, .rows = 2)
 {
         const char *pool = "p", *ip = "10.0.0.11";
         struct controller_fixture s;
@@ -608,11 +589,10 @@ START_TEST(competing_requests_record_one_conflict_event)
         ck_assert_uint_eq(s.want, 1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The pool is created while the controller is idle (case 0), or while it is removing its condition from the
  * Service (case 1). */
-START_TEST(event_names_writer_of_foreign_ip)
+TEST(event_names_writer_of_foreign_ip, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -640,11 +620,10 @@ START_TEST(event_names_writer_of_foreign_ip)
         ck_assert_uint_eq(s.want, 1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Two Services request each other's addresses, but the status of s1 cannot be updated. s0 keeps its old
  * address in its status and gets an event. */
-START_TEST(swap_waits_for_unwritable_member)
+TEST(swap_waits_for_unwritable_member)
 {
         struct controller_fixture s;
         size_t n_events;
@@ -674,7 +653,6 @@ START_TEST(swap_waits_for_unwritable_member)
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static bool ips_are_restored(void *ctx)
 {
@@ -686,7 +664,7 @@ static bool ips_are_restored(void *ctx)
 }
 
 /* The first write fails with a conflict, so each Service waits for the other's status update. */
-START_TEST(externally_swapped_statuses_are_restored)
+TEST(externally_swapped_statuses_are_restored)
 {
         struct controller_fixture s;
 
@@ -709,7 +687,6 @@ START_TEST(externally_swapped_statuses_are_restored)
         ck_assert(ips_are_restored(&s));
         controller_fixture_fini(&s);
 }
-END_TEST
 
 #define EXTERNAL(name, ip) \
         "{\"metadata\":{\"name\":\"" name \
@@ -718,7 +695,7 @@ END_TEST
 
 /* e0 exists before the controller starts. e1 lists an address that s0 already has, and gets a warning
  * event. */
-START_TEST(external_ip_is_not_allocated_to_others)
+TEST(external_ip_is_not_allocated_to_others)
 {
         struct controller_fixture s;
         size_t n_events;
@@ -742,9 +719,8 @@ START_TEST(external_ip_is_not_allocated_to_others)
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(recreated_pool_restores_previous_ip)
+TEST(recreated_pool_restores_previous_ip)
 {
         struct controller_fixture s;
 
@@ -762,14 +738,13 @@ START_TEST(recreated_pool_restores_previous_ip)
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 #define POOL_WITH_AUTO_ASSIGN(generation, auto_assign) \
         "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"generation\":" generation \
         "},\"spec\":{\"addresses\":" \
         "[\"10.0.0.10/32\"],\"autoAssign\":" auto_assign "}}"
 
-START_TEST(foreign_status_is_kept_until_a_pool_can_serve)
+TEST(foreign_status_is_kept_until_a_pool_can_serve)
 {
         struct controller_fixture s;
 
@@ -788,9 +763,8 @@ START_TEST(foreign_status_is_kept_until_a_pool_can_serve)
         ck_assert_uint_eq(fake_cluster_count(s.api, "events"), 2);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(pending_service_precedes_service_with_foreign_ip)
+TEST(pending_service_precedes_service_with_foreign_ip)
 {
         struct controller_fixture s;
 
@@ -804,7 +778,6 @@ START_TEST(pending_service_precedes_service_with_foreign_ip)
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 #define OF_ANOTHER_CLASS(ip) \
         "{\"metadata\":{\"name\":\"s0\",\"namespace\":\"d\"},\"spec\":{\"type\":\"LoadBalancer\"," \
@@ -813,7 +786,7 @@ END_TEST
 
 /* The Service of the other class exists before the controller starts. After a restart, too, its address is
  * reserved before the pending Service is planned. */
-START_TEST(ip_of_other_class_is_not_allocated)
+TEST(ip_of_other_class_is_not_allocated)
 {
         struct controller_fixture s;
 
@@ -835,47 +808,5 @@ START_TEST(ip_of_other_class_is_not_allocated)
         ck_assert_str_eq(service_ip(&s, "s1"), "10.0.0.10");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("reconciler");
-        TCase *tc = tcase_create("reconciler");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, service_waits_for_its_namespace, 0, 3);
-        tcase_add_test(tc, ip_stays_until_the_selectors_match_another_namespace);
-        tcase_add_loop_test(tc, persistent_rejection_records_event, 0, (int)ARRAY_LEN(rejection_cases));
-        tcase_add_loop_test(tc, no_event_for_unwritten_address, 0, 2);
-        tcase_add_test(tc, service_recreated_during_write_gets_ip_immediately);
-        tcase_add_test(tc, write_conflict_does_not_delay_user_edit);
-        tcase_add_test(tc, write_conflict_event_names_foreign_ip);
-        tcase_add_test(tc, repeated_pool_rename_is_not_a_conflict);
-        tcase_add_loop_test(tc, pool_rename_by_create_then_delete_keeps_ip, 0, 2);
-        tcase_add_loop_test(tc, ip_stuck_in_status_is_not_reused, 0, 4);
-        tcase_add_test(tc, swap_waits_for_unwritable_member);
-        tcase_add_test(tc, externally_swapped_statuses_are_restored);
-        tcase_add_test(tc, external_ip_is_not_allocated_to_others);
-        tcase_add_test(tc, recreated_pool_restores_previous_ip);
-        tcase_add_test(tc, foreign_status_is_kept_until_a_pool_can_serve);
-        tcase_add_test(tc, pending_service_precedes_service_with_foreign_ip);
-        tcase_add_test(tc, ip_of_other_class_is_not_allocated);
-        tcase_add_test(tc, exports_controller_runtime_metrics);
-        tcase_add_test(tc, failed_allocation_counts_as_one_update_error);
-        tcase_add_test(tc, write_undone_by_policy_releases_nothing);
-        tcase_add_test(tc, partly_undone_write_releases_nothing);
-        tcase_add_test(tc, status_changed_twice_is_restored);
-        tcase_add_test(tc, backoff_resets_once_status_is_correct);
-        tcase_add_test(tc, unobserved_write_is_tracked_as_pending_release);
-        tcase_add_test(tc, long_write_conflict_stays_at_max_backoff);
-        tcase_add_test(tc, own_changes_record_no_conflict_event);
-        tcase_add_loop_test(tc, competing_requests_record_one_conflict_event, 0, 2);
-        tcase_add_loop_test(tc, event_names_writer_of_foreign_ip, 0, 2);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

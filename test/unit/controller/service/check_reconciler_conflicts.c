@@ -56,7 +56,7 @@ static const struct {
         { 1000, false, 500, 5, "10.0.0.10" },
 };
 
-START_TEST(ip_is_replaced_only_in_its_first_seconds)
+TEST(ip_is_replaced_only_in_its_first_seconds, .rows = ARRAY_LEN(cases))
 {
         bool is_kept = strcmp(cases[_i].ip, "10.0.0.10") == 0;
         struct controller_fixture s;
@@ -84,14 +84,5 @@ START_TEST(ip_is_replaced_only_in_its_first_seconds)
         ck_assert_str_eq(service_ip(&s, "s1"), is_kept ? "10.0.0.11" : "10.0.0.12");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("reconciler_conflicts");
-        TCase *tc = tcase_create("reconciler_conflicts");
-
-        tcase_add_loop_test(tc, ip_is_replaced_only_in_its_first_seconds, 0, (int)ARRAY_LEN(cases));
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true);

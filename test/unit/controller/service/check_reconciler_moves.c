@@ -70,7 +70,7 @@ static const struct {
 } edits[] = { { 0, 0, "10.0.9.9" }, { 0, 1, "10.0.9.9" }, { 1, 1, "10.0.9.9" }, { 1000, 30000, "10.0.9.9" },
         { 1000, 30000, "nonsense" } };
 
-START_TEST(unsatisfiable_request_ends_swap)
+TEST(unsatisfiable_request_ends_swap, .rows = ARRAY_LEN(edits))
 {
         struct controller_fixture s;
         double before;
@@ -87,9 +87,8 @@ START_TEST(unsatisfiable_request_ends_swap)
         ck_assert_str_ne(service_ip(&s, "s0"), service_ip(&s, "s1"));
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(blocked_service_reacts_to_user_edit)
+TEST(blocked_service_reacts_to_user_edit)
 {
         struct controller_fixture s;
 
@@ -101,9 +100,8 @@ START_TEST(blocked_service_reacts_to_user_edit)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.12");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(service_replaces_another_on_shared_ip)
+TEST(service_replaces_another_on_shared_ip)
 {
         struct controller_fixture s;
 
@@ -121,9 +119,8 @@ START_TEST(service_replaces_another_on_shared_ip)
         ck_assert_str_ne(service_ip(&s, "s0"), "10.0.0.10");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(duplicate_external_ips_cause_no_loop)
+TEST(duplicate_external_ips_cause_no_loop)
 {
         struct controller_fixture s;
 
@@ -137,9 +134,8 @@ START_TEST(duplicate_external_ips_cause_no_loop)
         ck_assert_double_lt(n_plans(&s), 20);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(own_external_ip_is_preferred)
+TEST(own_external_ip_is_preferred)
 {
         struct controller_fixture s;
 
@@ -151,7 +147,6 @@ START_TEST(own_external_ip_is_preferred)
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.12");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static const struct {
         /* s1 requests the address explicitly. Otherwise s1 accepts any address, and the pool has no other. */
@@ -162,7 +157,7 @@ static const struct {
         { true, 422, 0 } };
 
 /* s0 gives up its address, and s1 is created to take it at the same time. */
-START_TEST(pending_release_is_not_reported_as_failure)
+TEST(pending_release_is_not_reported_as_failure, .rows = ARRAY_LEN(release_cases))
 {
         struct controller_fixture s;
         size_t n_events;
@@ -201,7 +196,6 @@ START_TEST(pending_release_is_not_reported_as_failure)
         }
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void count_assigned_11(void *ctx, const char *resource, cJSON *object)
 {
@@ -213,7 +207,7 @@ static void count_assigned_11(void *ctx, const char *resource, cJSON *object)
 
 /* The Service requests another address, the write is rejected, and the Service requests its old address
  * again. No event may mention the address that it never had. */
-START_TEST(events_of_rejected_write_are_dropped)
+TEST(events_of_rejected_write_are_dropped)
 {
         struct controller_fixture s;
 
@@ -234,7 +228,6 @@ START_TEST(events_of_rejected_write_are_dropped)
         ck_assert_uint_eq(s.want, 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Simulates a status update that a killed controller had sent, and that the API server stores only now. */
 static int inject_late_write(void *ctx, const struct fake_cluster_request *q)
@@ -256,7 +249,7 @@ static int inject_late_write(void *ctx, const struct fake_cluster_request *q)
 
 /* The late address is kept, unless the user requests another one (case 1). The requested address was never in
  * use, so the reuse delay does not apply to it. */
-START_TEST(late_write_by_previous_leader_is_kept)
+TEST(late_write_by_previous_leader_is_kept, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -275,12 +268,11 @@ START_TEST(late_write_by_previous_leader_is_kept)
         ck_assert_str_eq(service_ip(&s, "s0"), _i == 0 ? "10.0.0.15" : "10.0.0.12");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* With MetalLB's RBAC role, PATCH is denied and the controller uses PUT. s1 is sent back as the watch
  * delivered it, including fields that the cache drops, and without a GET. A large object (case 1) is read
  * again first. */
-START_TEST(put_reuses_watch_event_without_get)
+TEST(put_reuses_watch_event_without_get, .rows = 2)
 {
         CLEANUP(buf_fini) struct buf s1 = BUF_INIT;
         const int digits = _i == 0 ? 10 : 10000;
@@ -309,28 +301,5 @@ START_TEST(put_reuses_watch_event_without_get)
                 digits);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("reconciler_moves");
-        TCase *tc = tcase_create("reconciler_moves");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, unsatisfiable_request_ends_swap, 0, (int)ARRAY_LEN(edits));
-        tcase_add_loop_test(tc, pending_release_is_not_reported_as_failure, 0, (int)ARRAY_LEN(release_cases));
-        tcase_add_test(tc, blocked_service_reacts_to_user_edit);
-        tcase_add_test(tc, service_replaces_another_on_shared_ip);
-        tcase_add_test(tc, duplicate_external_ips_cause_no_loop);
-        tcase_add_test(tc, own_external_ip_is_preferred);
-        tcase_add_test(tc, events_of_rejected_write_are_dropped);
-        tcase_add_loop_test(tc, late_write_by_previous_leader_is_kept, 0, 2);
-        tcase_add_loop_test(tc, put_reuses_watch_event_without_get, 0, 2);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

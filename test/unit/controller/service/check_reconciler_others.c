@@ -50,7 +50,7 @@ static const struct {
         { "[{'ip':'10.0.0.8'},{'hostname':'lb.example'}]", true },
 };
 
-START_TEST(takeover_leaves_only_the_ip)
+TEST(takeover_leaves_only_the_ip, .rows = ARRAY_LEN(leftovers))
 {
         struct controller_fixture s;
         unsigned n_writes;
@@ -79,10 +79,9 @@ START_TEST(takeover_leaves_only_the_ip)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), n_writes);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The Service is pending, and then has an IP outside all pools, before a pool covers that IP. */
-START_TEST(later_takeover_leaves_only_the_ip)
+TEST(later_takeover_leaves_only_the_ip, .rows = ARRAY_LEN(leftovers))
 {
         struct controller_fixture s;
 
@@ -98,7 +97,6 @@ START_TEST(later_takeover_leaves_only_the_ip)
         ck_assert(has_only_the_ip(&s));
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* ---- a client that undoes writes ---- */
 
@@ -175,7 +173,7 @@ static void rival_start(struct rival *r, int i)
         ck_assert_uint_le(r->n_writes, 20);
 }
 
-START_TEST(backoff_delays_only_what_is_undone)
+TEST(backoff_delays_only_what_is_undone, .rows = ARRAY_LEN(rivals))
 {
         struct rival r;
 
@@ -201,10 +199,9 @@ START_TEST(backoff_delays_only_what_is_undone)
         ck_assert_str_ne(controller_fixture_allocation_message(&r.s, "s0"), "");
         controller_fixture_fini(&r.s);
 }
-END_TEST
 
 /* A policy rejects the IP, so the pool is changed. In case 1, the change does not affect the Service. */
-START_TEST(backoff_delays_only_the_rejected_write)
+TEST(backoff_delays_only_the_rejected_write, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -221,18 +218,5 @@ START_TEST(backoff_delays_only_the_rejected_write)
         ck_assert_str_eq(service_ip(&s, "s0"), _i == 0 ? "10.0.0.9" : "");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("reconciler_others");
-        TCase *tc = tcase_create("reconciler_others");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, takeover_leaves_only_the_ip, 0, (int)ARRAY_LEN(leftovers));
-        tcase_add_loop_test(tc, later_takeover_leaves_only_the_ip, 0, (int)ARRAY_LEN(leftovers));
-        tcase_add_loop_test(tc, backoff_delays_only_what_is_undone, 0, (int)ARRAY_LEN(rivals));
-        tcase_add_loop_test(tc, backoff_delays_only_the_rejected_write, 0, 2);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -46,7 +46,7 @@ static void stop(void)
 
 #define NAME_63 "a23456789-123456789-123456789-123456789-123456789-123456789-123"
 
-START_TEST(invalid_name_is_reported_once)
+TEST(invalid_name_is_reported_once)
 {
         update(1, 1, "DNS", "s01: its value is;");
         update(1, 1, "DNS", "");
@@ -55,9 +55,8 @@ START_TEST(invalid_name_is_reported_once)
         update(1, 1, "", "");
         ck_assert_uint_eq(spread.services.n, 0);
 }
-END_TEST
 
-START_TEST(seventeenth_member_is_reported)
+TEST(seventeenth_member_is_reported)
 {
         for (unsigned i = 1; i <= 16; i++)
                 update(i, i, "g", "");
@@ -68,26 +67,13 @@ START_TEST(seventeenth_member_is_reported)
         update(5, 5, NULL, "");
         update(5, 5, "g", "s16: the group al;");
 }
-END_TEST
 
-START_TEST(second_group_on_one_ip_is_reported)
+TEST(second_group_on_one_ip_is_reported)
 {
         update(1, 1, "g", "");
         update(2, 1, "h", "s02: an older Ser;");
         update(1, 1, NULL, "");
         update(2, 1, "h", "");
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("announced_spread");
-        TCase *tc = tcase_create("announced_spread");
-
-        tcase_add_checked_fixture(tc, start, stop);
-        tcase_add_test(tc, invalid_name_is_reported_once);
-        tcase_add_test(tc, seventeenth_member_is_reported);
-        tcase_add_test(tc, second_group_on_one_ip_is_reported);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = start, .teardown = stop);

@@ -173,7 +173,7 @@ static void fixture_close(struct fixture *w)
 
 /* Users try editing a status by hand. If the revert took a minute, they would conclude that it never
  * happens. */
-START_TEST(drift_is_reverted_immediately)
+TEST(drift_is_reverted_immediately)
 {
         struct fixture w;
 
@@ -183,9 +183,8 @@ START_TEST(drift_is_reverted_immediately)
         ck_assert(fake_run_until(&w.loop, has_written, &w));
         fixture_close(&w);
 }
-END_TEST
 
-START_TEST(repeated_drift_is_rate_limited)
+TEST(repeated_drift_is_rate_limited)
 {
         struct fixture w;
         uint64_t reverted_ms;
@@ -208,11 +207,10 @@ START_TEST(repeated_drift_is_rate_limited)
                 1);
         fixture_close(&w);
 }
-END_TEST
 
 /* Repeated drift has rate-limited an object, which is then replaced by a new object of the same name. The
  * first status write of the new object must not wait for that limit. */
-START_TEST(recreated_object_is_not_rate_limited)
+TEST(recreated_object_is_not_rate_limited)
 {
         struct fixture w;
 
@@ -229,9 +227,8 @@ START_TEST(recreated_object_is_not_rate_limited)
         ck_assert(fake_run_until(&w.loop, has_written, &w));
         fixture_close(&w);
 }
-END_TEST
 
-START_TEST(desired_change_is_written_promptly)
+TEST(desired_change_is_written_promptly)
 {
         struct fixture w;
 
@@ -244,9 +241,8 @@ START_TEST(desired_change_is_written_promptly)
         ck_assert(fake_run_until(&w.loop, has_written, &w));
         fixture_close(&w);
 }
-END_TEST
 
-START_TEST(desired_change_bypasses_drift_limit)
+TEST(desired_change_bypasses_drift_limit)
 {
         struct fixture w;
 
@@ -262,10 +258,9 @@ START_TEST(desired_change_bypasses_drift_limit)
         ck_assert_uint_eq(n_writes(&w), 3);
         fixture_close(&w);
 }
-END_TEST
 
 /* Enqueueing an object whose status is already correct causes no write. */
-START_TEST(correct_status_is_not_rewritten)
+TEST(correct_status_is_not_rewritten)
 {
         struct fixture w;
 
@@ -277,7 +272,6 @@ START_TEST(correct_status_is_not_rewritten)
         ck_assert_uint_eq(n_writes(&w), 1);
         fixture_close(&w);
 }
-END_TEST
 
 static int64_t stored_count(const struct fixture *w, const char *name)
 {
@@ -287,7 +281,7 @@ static int64_t stored_count(const struct fixture *w, const char *name)
 
 /* Writes are denied for half a minute (case 0) or permanently (case 1). Only the permanent denial is
  * logged. */
-START_TEST(only_persistent_denial_is_logged)
+TEST(only_persistent_denial_is_logged, .rows = 2)
 {
         FILE *log = tmpfile();
         struct fixture w;
@@ -318,14 +312,13 @@ START_TEST(only_persistent_denial_is_logged)
         ck_assert_int_eq(fclose(log), 0);
         fixture_close(&w);
 }
-END_TEST
 
 static const int denials[] = { FAKE_CLUSTER_WEBHOOK_403, FAKE_CLUSTER_POLICY_403, FAKE_CLUSTER_POLICY_422,
         FAKE_CLUSTER_SCHEMA_422 };
 
 /* An admission webhook, a policy or an invalid spec blocks the writes to one object. An event is recorded on
  * that object, and other objects are written as usual. */
-START_TEST(rejection_affects_only_one_object)
+TEST(rejection_affects_only_one_object, .rows = ARRAY_LEN(denials))
 {
         struct fixture w;
         unsigned n;
@@ -352,7 +345,6 @@ START_TEST(rejection_affects_only_one_object)
         ck_assert_uint_eq(n_writes(&w), n + 1);
         fixture_close(&w);
 }
-END_TEST
 
 static double cpu_ms(void)
 {
@@ -364,7 +356,7 @@ static double cpu_ms(void)
 
 /* The cost of an enqueue does not depend on the number of queued items. This matters because a new Service
  * can enqueue all pools at once. */
-START_TEST(enqueue_does_not_scan_all_items)
+TEST(enqueue_does_not_scan_all_items)
 {
         struct fixture w;
         char name[16];
@@ -381,28 +373,5 @@ START_TEST(enqueue_does_not_scan_all_items)
         ck_assert_msg(took < 1000, "%.0f ms", took);
         fixture_close(&w);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("cr_sync");
-        TCase *tc = tcase_create("cr_sync");
-
-        tcase_set_timeout(tc, 30);
-        tcase_add_test(tc, drift_is_reverted_immediately);
-        tcase_add_test(tc, repeated_drift_is_rate_limited);
-        tcase_add_test(tc, recreated_object_is_not_rate_limited);
-        tcase_add_test(tc, desired_change_is_written_promptly);
-        tcase_add_test(tc, desired_change_bypasses_drift_limit);
-        tcase_add_test(tc, correct_status_is_not_rewritten);
-        tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 2);
-        tcase_add_loop_test(tc, rejection_affects_only_one_object, 0, (int)ARRAY_LEN(denials));
-        tcase_add_test(tc, enqueue_does_not_scan_all_items);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 30);

@@ -69,7 +69,7 @@ static const struct {
                 "\"lastTransitionTime\":\"2025-11-22T01:46:40Z\"}]}}" },
 };
 
-START_TEST(builds_service_patches)
+TEST(builds_service_patches, .rows = ARRAY_LEN(service_cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(json_deletep) cJSON *parsed = NULL;
@@ -86,7 +86,6 @@ START_TEST(builds_service_patches)
                 service_cases[_i].name, buf_str(&out), service_cases[_i].want);
         ck_assert_int_eq(json_parse(&parsed, out.p, out.len), 0);
 }
-END_TEST
 
 static const struct {
         struct patch_announced w;
@@ -108,7 +107,7 @@ static const struct {
                 "\"2025-11-22T01:46:40Z\"}]" },
 };
 
-START_TEST(builds_announced_condition_patches)
+TEST(builds_announced_condition_patches, .rows = ARRAY_LEN(announced_cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
         struct condition old = { ANNOUNCED_CONDITION, announced_cases[_i].old_status, "R", "m", 0,
@@ -126,7 +125,6 @@ START_TEST(builds_announced_condition_patches)
         patch_service(&out, &s, &p, &announced_cases[_i].w, NOW_S);
         ck_assert_str_eq(buf_str(&out), buf_str(&want));
 }
-END_TEST
 
 #define COUNTS(a4, a6, v4, v6, w4, w6) \
         { \
@@ -194,15 +192,14 @@ static const struct {
                 { COUNTS(0, 0, 0, 0, 0, 0), false, invalid_conditions, 1 }, false },
 };
 
-START_TEST(compares_pool_statuses)
+TEST(compares_pool_statuses, .rows = ARRAY_LEN(pool_cases))
 {
         ck_assert_msg(patch_pool_status_differs(&pool_cases[_i].pool, &pool_cases[_i].want) ==
                         pool_cases[_i].differs,
                 "%s", pool_cases[_i].name);
 }
-END_TEST
 
-START_TEST(builds_pool_patches)
+TEST(builds_pool_patches)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct pool p = { .meta = { .resource_version = "9", .generation = 5 },
@@ -224,11 +221,10 @@ START_TEST(builds_pool_patches)
                 "{\"metadata\":{\"resourceVersion\":\"9\"},\"status\":{\"assignedIPv4\":3,\"assignedIPv6\":1,"
                 "\"availableIPv4\":5,\"availableIPv6\":9007199254740991}}");
 }
-END_TEST
 
 /* Only a condition whose status changes gets a new lastTransitionTime. Conditions of other types are
  * preserved, wherever they are in the list. */
-START_TEST(builds_advertisement_patches)
+TEST(builds_advertisement_patches)
 {
         static struct condition current[] = { { PATCH_CONDITION_EFFECTIVE, "True", "Effective", "old", 6,
                                                       1000000000 },
@@ -259,7 +255,6 @@ START_TEST(builds_advertisement_patches)
                 "{\"type\":\"metallb.io/Valid\",\"status\":\"True\",\"reason\":\"Valid\",\"message\":\"\","
                 "\"lastTransitionTime\":\"" NOW_TEXT "\",\"observedGeneration\":7}]}}");
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -307,7 +302,7 @@ static int apply(const char *object, const char *patch, bool strategic, char **r
         return r;
 }
 
-START_TEST(applies_patches)
+TEST(applies_patches, .rows = ARRAY_LEN(apply_cases))
 {
         CLEANUP(freep) char *text = NULL;
 
@@ -315,17 +310,15 @@ START_TEST(applies_patches)
                 apply(apply_cases[_i].object, apply_cases[_i].patch, apply_cases[_i].strategic, &text), 0);
         ck_assert_msg(strcmp(text, apply_cases[_i].want) == 0, "%s: %s", apply_cases[_i].name, text);
 }
-END_TEST
 
-START_TEST(rejects_non_object_target)
+TEST(rejects_non_object_target)
 {
         CLEANUP(freep) char *text = NULL;
 
         ck_assert_int_eq(apply("[1]", "{\"a\":1}", false, &text), ERR_MALFORMED);
 }
-END_TEST
 
-START_TEST(survives_failing_allocations)
+TEST(survives_failing_allocations)
 {
         CLEANUP(json_deletep) cJSON *p = NULL;
         static const char object[] = "{\"status\":{\"conditions\":[{\"type\":\"a\"}]}}";
@@ -361,26 +354,5 @@ START_TEST(survives_failing_allocations)
         }
         cJSON_InitHooks(NULL);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("patch");
-        TCase *tc = tcase_create("patch");
-
-        tcase_add_loop_test(tc, builds_service_patches, 0, (int)ARRAY_LEN(service_cases));
-        tcase_add_loop_test(tc, builds_announced_condition_patches, 0, (int)ARRAY_LEN(announced_cases));
-        tcase_add_loop_test(tc, compares_pool_statuses, 0, (int)ARRAY_LEN(pool_cases));
-        tcase_add_test(tc, builds_pool_patches);
-        tcase_add_test(tc, builds_advertisement_patches);
-        tcase_add_loop_test(tc, applies_patches, 0, (int)ARRAY_LEN(apply_cases));
-        tcase_add_test(tc, rejects_non_object_target);
-        tcase_add_test(tc, survives_failing_allocations);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

@@ -92,7 +92,7 @@ static void put_node(struct controller_fixture *s, const char *name, const char 
 #define NO_L2ADV \
         "10.0.0.10 is not announced: no L2Advertisement covers pool \"p\". Create an L2Advertisement for the pool in namespace lb"
 
-START_TEST(condition_follows_l2statuses)
+TEST(condition_follows_l2statuses)
 {
         struct controller_fixture s;
         unsigned writes;
@@ -128,11 +128,10 @@ START_TEST(condition_follows_l2statuses)
         wait_for(&s, "");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* A second write would make a client's read-modify-write of its new Service fail with a conflict. In case 1
  * the Service has no endpoints either. */
-START_TEST(missing_advertisement_is_written_with_the_ip)
+TEST(missing_advertisement_is_written_with_the_ip, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -150,11 +149,10 @@ START_TEST(missing_advertisement_is_written_with_the_ip)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The informer frees a deleted ServiceL2Status, so no reference to it may remain, whichever allocation fails
  * while the deletion is processed. */
-START_TEST(deleted_l2status_is_dropped_if_out_of_memory)
+TEST(deleted_l2status_is_dropped_if_out_of_memory)
 {
         struct controller_fixture s;
         bool failed = true;
@@ -176,7 +174,6 @@ START_TEST(deleted_l2status_is_dropped_if_out_of_memory)
         wait_for(&s, NO_L2ADV);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Stores a node report in which n2 sees n1 in the memberlist state @state. */
 static void put_n2_view_of_n1(struct controller_fixture *s, const char *state)
@@ -194,7 +191,7 @@ static void put_n2_view_of_n1(struct controller_fixture *s, const char *state)
 
 /* Only n1 may announce. Its objects stay in the API both when the node loses power and when only its kubelet
  * stops, so the memberlist state must distinguish the two cases. */
-START_TEST(l2status_of_dead_node_is_ignored)
+TEST(l2status_of_dead_node_is_ignored)
 {
         struct controller_fixture s;
 
@@ -230,11 +227,10 @@ START_TEST(l2status_of_dead_node_is_ignored)
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* If RBAC denies watching Nodes, they are known only briefly once a minute. That is not enough to declare a
  * speaker dead. */
-START_TEST(speakers_count_as_alive_without_node_watch)
+TEST(speakers_count_as_alive_without_node_watch)
 {
         struct controller_fixture s;
 
@@ -255,11 +251,10 @@ START_TEST(speakers_count_as_alive_without_node_watch)
         }
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* A foreign host also replies for the address. The condition shows this for as long as the self-test reports
  * it. */
-START_TEST(selftest_failure_sets_condition_false)
+TEST(selftest_failure_sets_condition_false)
 {
         struct controller_fixture s;
         unsigned writes;
@@ -288,13 +283,12 @@ START_TEST(selftest_failure_sets_condition_false)
         ck_assert_str_eq(announced(&s, "status"), "True");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 #define N1_SEES(life) "{\"v\":1,\"ring\":{\"members\":[{\"n\":\"n2\",\"s\":\"" life "\"}]}}"
 
 /* The memberlist cluster is partitioned. Both speakers announce the address before their reports show the
  * partition. */
-START_TEST(split_brain_is_reported)
+TEST(split_brain_is_reported)
 {
         struct controller_fixture s;
 
@@ -318,7 +312,6 @@ START_TEST(split_brain_is_reported)
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void put_pod(struct controller_fixture *s, const char *ready)
 {
@@ -333,7 +326,7 @@ static void put_pod(struct controller_fixture *s, const char *ready)
 
 /* In a single-node cluster, no peer can report that the speaker is down, and its objects stay for as long as
  * its Pod exists. The Pod's readiness decides. */
-START_TEST(crash_looping_speaker_is_reported)
+TEST(crash_looping_speaker_is_reported)
 {
         struct controller_fixture s;
 
@@ -356,7 +349,6 @@ START_TEST(crash_looping_speaker_is_reported)
         wait_for(&s, BY_N1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static bool has_address(void *ctx)
 {
@@ -367,7 +359,7 @@ static bool has_address(void *ctx)
 }
 
 /* The deadline also holds for a Service that is created just after other Services were diagnosed. */
-START_TEST(reason_is_set_within_two_seconds)
+TEST(reason_is_set_within_two_seconds)
 {
         static const char *const names[] = { "s0", "s1", "s2" };
         struct controller_fixture s;
@@ -387,7 +379,6 @@ START_TEST(reason_is_set_within_two_seconds)
                         "%s", names[i]);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void put_l2adv(struct controller_fixture *s, const char *name, const char *pools)
 {
@@ -401,7 +392,7 @@ static void put_l2adv(struct controller_fixture *s, const char *name, const char
 
 /* A speaker writes a ServiceL2Status as soon as it announces one of two addresses. The condition must still
  * report the other address. */
-START_TEST(partly_announced_dual_stack_is_reported)
+TEST(partly_announced_dual_stack_is_reported)
 {
         struct controller_fixture s;
 
@@ -430,7 +421,6 @@ START_TEST(partly_announced_dual_stack_is_reported)
         ck_assert_str_eq(announced(&s, "status"), "True");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static bool has_no_condition(void *ctx)
 {
@@ -439,7 +429,7 @@ static bool has_no_condition(void *ctx)
 
 /* Until a speaker has reported, the speakers may still be starting. No condition is set, and no
  * EndpointSlices are listed. */
-START_TEST(no_condition_while_speakers_start)
+TEST(no_condition_while_speakers_start)
 {
         struct controller_fixture s;
 
@@ -457,10 +447,9 @@ START_TEST(no_condition_while_speakers_start)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "GET", "endpointslices"), 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* If there is no speaker Pod, the controller does not wait for speakers to start. */
-START_TEST(missing_speaker_pods_are_reported)
+TEST(missing_speaker_pods_are_reported)
 {
         struct controller_fixture s;
 
@@ -478,11 +467,10 @@ START_TEST(missing_speaker_pods_are_reported)
         wait_for(&s, "announced by node \"n1\"");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* During a migration from MetalLB 0.14.5, the elected speaker may publish no status. The earlier condition is
  * removed, because the address may well be announced. */
-START_TEST(no_condition_for_speaker_without_reports)
+TEST(no_condition_for_speaker_without_reports)
 {
         struct controller_fixture s;
 
@@ -501,13 +489,12 @@ START_TEST(no_condition_for_speaker_without_reports)
         wait_for(&s, BY_N1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static const int list_errors[] = { 403, 404 };
 
 /* ServiceL2Status objects cannot be listed with upstream MetalLB's role (403) or with CRDs that predate the
  * kind (404). The condition left by an earlier controller is removed. */
-START_TEST(condition_is_removed_if_l2statuses_are_unreadable)
+TEST(condition_is_removed_if_l2statuses_are_unreadable, .rows = ARRAY_LEN(list_errors))
 {
         struct controller_fixture s;
 
@@ -525,9 +512,8 @@ START_TEST(condition_is_removed_if_l2statuses_are_unreadable)
         ck_assert_uint_le(fake_cluster_requests(s.api, "GET", "servicel2statuses"), _i == 0 ? 10 : 1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(transient_denial_keeps_condition)
+TEST(transient_denial_keeps_condition)
 {
         struct controller_fixture s;
 
@@ -547,10 +533,9 @@ START_TEST(transient_denial_keeps_condition)
         }
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* With two installations in one cluster, neither changes the conditions on the other's Services. */
-START_TEST(other_load_balancer_class_is_ignored)
+TEST(other_load_balancer_class_is_ignored)
 {
         struct controller_fixture s;
 
@@ -567,11 +552,10 @@ START_TEST(other_load_balancer_class_is_ignored)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "services/status"), 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* A temporary failure to list EndpointSlices (case 0: 503; case 2: a single 403) must not change the reason.
  * If the permission is missing (case 1), the diagnosis is made without EndpointSlices. */
-START_TEST(endpointslice_outage_keeps_reason)
+TEST(endpointslice_outage_keeps_reason, .rows = 3)
 {
         struct controller_fixture s;
         const char *no_endpoint;
@@ -602,11 +586,10 @@ START_TEST(endpointslice_outage_keeps_reason)
         wait_for(&s, no_endpoint);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* A node that takes over many Services writes their ServiceL2Status objects one by one. The last Service is
  * not reported as unannounced meanwhile, but the wait is bounded. */
-START_TEST(grace_period_extends_during_mass_takeover)
+TEST(grace_period_extends_during_mass_takeover)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct controller_fixture s;
@@ -635,10 +618,9 @@ START_TEST(grace_period_extends_during_mass_takeover)
                 "10.0.0.10: n1 is elected, but no speaker has reported announcing it yet");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* An unannounced Service is rechecked less and less often, regardless of unrelated changes in the cluster. */
-START_TEST(unannounced_service_is_rechecked_rarely)
+TEST(unannounced_service_is_rechecked_rarely)
 {
         char text[256];
         struct controller_fixture s;
@@ -668,7 +650,6 @@ START_TEST(unannounced_service_is_rechecked_rarely)
         ck_assert_msg(lists <= 6, "%u", lists);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Measures the longest loop iteration in CPU time, so that other processes do not affect the result. */
 struct loop_timing {
@@ -688,7 +669,7 @@ static void on_loop_iteration(uv_check_t *h)
 
 /* Many Services become unannounced at once, as when the speakers are removed. Diagnosing them must not block
  * the event loop. */
-START_TEST(diagnoses_run_in_short_batches)
+TEST(diagnoses_run_in_short_batches)
 {
         enum { NODES = 600, SERVICES = 400 };
         struct loop_timing timing = { .longest_ms = 0 };
@@ -729,7 +710,6 @@ START_TEST(diagnoses_run_in_short_batches)
         uv_close((uv_handle_t *)&timing.check, NULL);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* ---- the NotAnnounced event ---- */
 
@@ -763,7 +743,7 @@ static void expect_warnings(struct controller_fixture *s, unsigned after_ms, uns
 }
 
 /* The pool "p" sorts before the advertised pool, so the Service gets its IP, as with MetalLB. */
-START_TEST(spare_pool_is_pointed_out)
+TEST(spare_pool_is_pointed_out)
 {
         static const char message[] = NO_L2ADV
                 ". If Services should use another pool, set autoAssign: false on this one, and move this Service with the annotation metallb.io/address-pool";
@@ -778,7 +758,6 @@ START_TEST(spare_pool_is_pointed_out)
         ck_assert_str_eq(warnings.message, message);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static const char *advertised(const struct controller_fixture *s, const char *field)
 {
@@ -787,7 +766,7 @@ static const char *advertised(const struct controller_fixture *s, const char *fi
 }
 
 /* The conditions of an earlier run with speakers are cleared too. */
-START_TEST(nothing_is_reported_if_speakers_are_disabled)
+TEST(nothing_is_reported_if_speakers_are_disabled)
 {
         struct controller_fixture s;
         unsigned lists;
@@ -809,9 +788,8 @@ START_TEST(nothing_is_reported_if_speakers_are_disabled)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "GET", "servicel2statuses"), lists);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(one_event_per_cause)
+TEST(one_event_per_cause)
 {
         struct controller_fixture s;
 
@@ -837,10 +815,9 @@ START_TEST(one_event_per_cause)
         expect_warnings(&s, 40000, 3);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* The Service has no endpoints for 25 s. It is then announced (case 0) or deleted (case 1). */
-START_TEST(no_event_while_pods_start)
+TEST(no_event_while_pods_start, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -857,9 +834,8 @@ START_TEST(no_event_while_pods_start)
         expect_warnings(&s, 60000, 0);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(next_leader_records_a_pending_event)
+TEST(next_leader_records_a_pending_event)
 {
         struct controller_fixture s;
 
@@ -870,9 +846,8 @@ START_TEST(next_leader_records_a_pending_event)
         expect_warnings(&s, 30000, 1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(events_are_rate_limited)
+TEST(events_are_rate_limited)
 {
         struct controller_fixture s;
         char name[16];
@@ -890,9 +865,8 @@ START_TEST(events_are_rate_limited)
         expect_warnings(&s, 30000, ANNOUNCED_EVENT_BURST + 30);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(closes_at_any_time)
+TEST(closes_at_any_time)
 {
         for (unsigned ms = 1950; ms < 2150; ms += 50) {
                 struct controller_fixture s;
@@ -906,7 +880,6 @@ START_TEST(closes_at_any_time)
                 controller_fixture_fini(&s);
         }
 }
-END_TEST
 
 static bool has_no_faults_left(void *ctx)
 {
@@ -915,7 +888,7 @@ static bool has_no_faults_left(void *ctx)
 
 /* The first ServiceL2Status list is truncated after one object, and the retry gets 403 or 404. The controller
  * then closes the informer, which frees that object, so the object must not be used or counted afterwards. */
-START_TEST(objects_of_a_truncated_list_are_dropped_with_the_informer)
+TEST(objects_of_a_truncated_list_are_dropped_with_the_informer, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -935,48 +908,5 @@ START_TEST(objects_of_a_truncated_list_are_dropped_with_the_informer)
         wait_for(&s, NO_L2ADV);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("status_announced");
-        TCase *tc = tcase_create("status_announced");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, condition_follows_l2statuses);
-        tcase_add_test(tc, deleted_l2status_is_dropped_if_out_of_memory);
-        tcase_add_test(tc, l2status_of_dead_node_is_ignored);
-        tcase_add_test(tc, speakers_count_as_alive_without_node_watch);
-        tcase_add_test(tc, selftest_failure_sets_condition_false);
-        tcase_add_loop_test(tc, missing_advertisement_is_written_with_the_ip, 0, 2);
-        tcase_add_test(tc, split_brain_is_reported);
-        tcase_add_test(tc, crash_looping_speaker_is_reported);
-        tcase_add_test(tc, reason_is_set_within_two_seconds);
-        tcase_add_test(tc, partly_announced_dual_stack_is_reported);
-        tcase_add_test(tc, no_condition_while_speakers_start);
-        tcase_add_test(tc, missing_speaker_pods_are_reported);
-        tcase_add_test(tc, no_condition_for_speaker_without_reports);
-        tcase_add_loop_test(
-                tc, condition_is_removed_if_l2statuses_are_unreadable, 0, (int)ARRAY_LEN(list_errors));
-        tcase_add_test(tc, transient_denial_keeps_condition);
-        tcase_add_test(tc, other_load_balancer_class_is_ignored);
-        tcase_add_loop_test(tc, endpointslice_outage_keeps_reason, 0, 3);
-        tcase_add_test(tc, grace_period_extends_during_mass_takeover);
-        tcase_add_test(tc, unannounced_service_is_rechecked_rarely);
-        tcase_add_test(tc, diagnoses_run_in_short_batches);
-        tcase_add_test(tc, nothing_is_reported_if_speakers_are_disabled);
-        tcase_add_test(tc, spare_pool_is_pointed_out);
-        tcase_add_test(tc, one_event_per_cause);
-        tcase_add_loop_test(tc, no_event_while_pods_start, 0, 2);
-        tcase_add_test(tc, next_leader_records_a_pending_event);
-        tcase_add_test(tc, events_are_rate_limited);
-        tcase_add_test(tc, closes_at_any_time);
-        tcase_add_loop_test(tc, objects_of_a_truncated_list_are_dropped_with_the_informer, 0, 2);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

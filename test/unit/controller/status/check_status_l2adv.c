@@ -75,7 +75,7 @@ static unsigned n_writes(const struct controller_fixture *s)
 #define ONE  "{\"addresses\":[\"10.0.1.0/24\"]}"
 #define TWO  "{\"addresses\":[\"10.0.2.0/24\"]}"
 
-START_TEST(ineffective_l2advs_are_reported)
+TEST(ineffective_l2advs_are_reported)
 {
         struct controller_fixture s;
         unsigned writes;
@@ -123,9 +123,8 @@ START_TEST(ineffective_l2advs_are_reported)
         expect_pool_advertised(&s, "one", "NotAdvertised");
         controller_fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(conditions_follow_node_changes)
+TEST(conditions_follow_node_changes, .rows = 2)
 {
         struct controller_fixture s;
 
@@ -147,7 +146,6 @@ START_TEST(conditions_follow_node_changes)
         expect_pool_advertised(&s, "one", "NotAdvertised");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void expect_pool_valid(struct controller_fixture *s, const char *reason, const char *message)
 {
@@ -161,7 +159,7 @@ static void expect_pool_valid(struct controller_fixture *s, const char *reason, 
 
 /* A selector that matches nothing yet is not an error. The condition stays True, with the reason
  * "Waiting". */
-START_TEST(unmatched_selectors_report_waiting)
+TEST(unmatched_selectors_report_waiting)
 {
         struct controller_fixture s;
 
@@ -190,7 +188,6 @@ START_TEST(unmatched_selectors_report_waiting)
         expect_l2adv_effective(&s, "a", "Waiting");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void put_node_iface(struct controller_fixture *s, const char *iface)
 {
@@ -203,7 +200,7 @@ static void put_node_iface(struct controller_fixture *s, const char *iface)
         fake_cluster_put(s->api, "configurationstates", text);
 }
 
-START_TEST(conditions_follow_interface_changes)
+TEST(conditions_follow_interface_changes)
 {
         struct controller_fixture s;
 
@@ -220,7 +217,6 @@ START_TEST(conditions_follow_interface_changes)
         expect_pool_advertised(&s, "one", "Advertised");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 static void on_release_timer(uv_timer_t *t)
 {
@@ -230,7 +226,7 @@ static void on_release_timer(uv_timer_t *t)
 
 /* A restarted controller has to read the speakers' reports again. The existing conditions must not change
  * while it waits for them. */
-START_TEST(restart_causes_no_writes)
+TEST(restart_causes_no_writes)
 {
         struct controller_fixture s;
         uv_timer_t release_timer;
@@ -258,11 +254,10 @@ START_TEST(restart_causes_no_writes)
         expect_l2adv_effective(&s, "a", "Effective");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* If RBAC denies listing ServiceL2Status objects, the controller neither reads the speakers' reports nor
  * waits for them. */
-START_TEST(conditions_are_set_without_speaker_reports)
+TEST(conditions_are_set_without_speaker_reports)
 {
         struct controller_fixture s;
 
@@ -278,11 +273,10 @@ START_TEST(conditions_are_set_without_speaker_reports)
         expect_pool_advertised(&s, "one", "Advertised");
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* If another client removes the conditions, they are restored immediately the first time and then once a
  * minute. Conditions of other types are preserved. */
-START_TEST(repeated_drift_is_rate_limited)
+TEST(repeated_drift_is_rate_limited)
 {
         struct controller_fixture s;
         unsigned writes;
@@ -305,7 +299,6 @@ START_TEST(repeated_drift_is_rate_limited)
         ck_assert_msg(writes <= 2, "%u writes", writes);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* Simulates upstream MetalLB's CRDs, whose status lacks these fields. */
 static void prune(void *ctx, const char *resource, cJSON *object)
@@ -341,7 +334,7 @@ static const struct {
         { "no such subresource", 404, 3 },
 };
 
-START_TEST(legacy_crds_and_roles_cause_few_writes)
+TEST(legacy_crds_and_roles_cause_few_writes, .rows = ARRAY_LEN(legacy_cases))
 {
         struct controller_fixture s;
         unsigned writes;
@@ -374,11 +367,10 @@ START_TEST(legacy_crds_and_roles_cause_few_writes)
                 legacy_cases[_i].name);
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* L2Advertisements are denied by RBAC or not served. Everything else works, and pools get no Advertised
  * condition. */
-START_TEST(pools_work_when_l2advs_are_unreadable)
+TEST(pools_work_when_l2advs_are_unreadable, .rows = 2)
 {
         static const int faults[] = { 403, 404 };
         const cJSON *o;
@@ -404,10 +396,9 @@ START_TEST(pools_work_when_l2advs_are_unreadable)
         }
         controller_fixture_fini(&s);
 }
-END_TEST
 
 /* All of many objects are written, although only a few writes run at a time. */
-START_TEST(many_pools_are_each_written_once_per_change)
+TEST(many_pools_are_each_written_once_per_change)
 {
         struct controller_fixture s;
         char name[32], spec[64];
@@ -433,29 +424,5 @@ START_TEST(many_pools_are_each_written_once_per_change)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", "l2advertisements/status"), 1);
         controller_fixture_fini(&s);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("status_l2adv");
-        TCase *tc = tcase_create("status_l2adv");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, ineffective_l2advs_are_reported);
-        tcase_add_loop_test(tc, conditions_follow_node_changes, 0, 2);
-        tcase_add_test(tc, unmatched_selectors_report_waiting);
-        tcase_add_test(tc, conditions_follow_interface_changes);
-        tcase_add_test(tc, restart_causes_no_writes);
-        tcase_add_test(tc, conditions_are_set_without_speaker_reports);
-        tcase_add_test(tc, repeated_drift_is_rate_limited);
-        tcase_add_loop_test(tc, legacy_crds_and_roles_cause_few_writes, 0, (int)ARRAY_LEN(legacy_cases));
-        tcase_add_loop_test(tc, pools_work_when_l2advs_are_unreadable, 0, 2);
-        tcase_add_test(tc, many_pools_are_each_written_once_per_change);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

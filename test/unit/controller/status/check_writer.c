@@ -199,7 +199,7 @@ static const struct {
         { "no right to patch, and gone", "b", "1", 403, 1, "PATCH", WRITER_NOT_FOUND, false, 1, 0 },
 };
 
-START_TEST(result_matches_server_state)
+TEST(result_matches_server_state, .rows = ARRAY_LEN(result_cases))
 {
         struct fixture s;
 
@@ -222,9 +222,8 @@ START_TEST(result_matches_server_state)
         ck_assert_uint_ge(s.n_capacity_calls, 1);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(put_fallback_preserves_other_fields)
+TEST(put_fallback_preserves_other_fields)
 {
         struct fixture s;
         const cJSON *o;
@@ -249,11 +248,10 @@ START_TEST(put_fallback_preserves_other_fields)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 2);
         fixture_fini(&s);
 }
-END_TEST
 
 /* An API server that has just started denies every request for a moment. The writer must not switch to PUT
  * because of that: metallb-c's own role allows only PATCH. */
-START_TEST(denial_of_all_verbs_does_not_enable_put)
+TEST(denial_of_all_verbs_does_not_enable_put)
 {
         struct fixture s;
 
@@ -272,7 +270,6 @@ START_TEST(denial_of_all_verbs_does_not_enable_put)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 0);
         fixture_fini(&s);
 }
-END_TEST
 
 static void write_again(struct fixture *s, const char *name)
 {
@@ -283,7 +280,7 @@ static void write_again(struct fixture *s, const char *name)
         ck_assert_uint_eq(s->n[WRITER_DONE], 1);
 }
 
-START_TEST(patch_resumes_after_transient_denial)
+TEST(patch_resumes_after_transient_denial)
 {
         struct fixture s;
 
@@ -298,9 +295,8 @@ START_TEST(patch_resumes_after_transient_denial)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 1);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(denied_patch_is_retried_rarely)
+TEST(denied_patch_is_retried_rarely)
 {
         struct fixture s;
         unsigned patches;
@@ -322,14 +318,13 @@ START_TEST(denied_patch_is_retried_rarely)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PATCH", NULL), patches);
         fixture_fini(&s);
 }
-END_TEST
 
 static int deny_bad(void *ctx UNUSED, const struct fake_cluster_request *q)
 {
         return strcmp(q->name, "bad") == 0 && strcmp(q->method, "GET") != 0 ? 403 : FAKE_CLUSTER_NONE;
 }
 
-START_TEST(denial_of_one_object_does_not_affect_others)
+TEST(denial_of_one_object_does_not_affect_others)
 {
         struct fixture s;
 
@@ -351,7 +346,6 @@ START_TEST(denial_of_one_object_does_not_affect_others)
         ck_assert_uint_eq(fake_cluster_requests(s.api, "PUT", NULL), 1);
         fixture_fini(&s);
 }
-END_TEST
 
 /* Completes one write. The client sends requests in parallel only after a first response has shown the
  * server's HTTP version. */
@@ -378,7 +372,7 @@ static void init_with_delayed_responses(struct fixture *s)
         s->faults_left = JOBS;
 }
 
-START_TEST(limits_requests_in_flight)
+TEST(limits_requests_in_flight)
 {
         struct fixture s;
 
@@ -401,9 +395,8 @@ START_TEST(limits_requests_in_flight)
         ck_assert_uint_eq(s.n[WRITER_DONE], JOBS);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(failing_job_does_not_block_others)
+TEST(failing_job_does_not_block_others)
 {
         struct fixture s;
 
@@ -424,9 +417,8 @@ START_TEST(failing_job_does_not_block_others)
         ck_assert(is_written(&s, "bad"));
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(nothing_is_sent_while_may_send_is_false)
+TEST(nothing_is_sent_while_may_send_is_false)
 {
         struct fixture s;
 
@@ -441,9 +433,8 @@ START_TEST(nothing_is_sent_while_may_send_is_false)
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(in_flight_job_cannot_be_dropped)
+TEST(in_flight_job_cannot_be_dropped)
 {
         struct fixture s;
         struct writer_job *job;
@@ -465,9 +456,8 @@ START_TEST(in_flight_job_cannot_be_dropped)
         ck_assert_uint_eq(s.n[WRITER_DONE], 1);
         fixture_fini(&s);
 }
-END_TEST
 
-START_TEST(stop_lets_in_flight_jobs_finish)
+TEST(stop_lets_in_flight_jobs_finish)
 {
         struct fixture s;
 
@@ -489,7 +479,6 @@ START_TEST(stop_lets_in_flight_jobs_finish)
         ck_assert(writer_is_idle(s.w));
         fixture_fini(&s);
 }
-END_TEST
 
 static int stop_and_deny(void *ctx, const struct fake_cluster_request *q UNUSED)
 {
@@ -498,7 +487,7 @@ static int stop_and_deny(void *ctx, const struct fake_cluster_request *q UNUSED)
 }
 
 /* A stopped writer may belong to a former leader, so a denied PATCH must not start the PUT fallback. */
-START_TEST(stop_prevents_the_put_fallback)
+TEST(stop_prevents_the_put_fallback)
 {
         struct fixture s;
 
@@ -511,13 +500,12 @@ START_TEST(stop_prevents_the_put_fallback)
         ck_assert_uint_eq(s.n[WRITER_CANCELED], 1);
         fixture_fini(&s);
 }
-END_TEST
 
 static const int close_faults[] = { FAKE_CLUSTER_NONE, FAKE_CLUSTER_DELAY_RESPONSE,
         FAKE_CLUSTER_LOSE_RESPONSE, 403, 500, 503 };
 
 /* Closes the writer after 0 to 29 loop iterations, to cover every state that the jobs can be in. */
-START_TEST(closes_at_every_step)
+TEST(closes_at_every_step, .rows = ARRAY_LEN(close_faults))
 {
         for (int steps = 0; steps < 30; steps++) {
                 struct fixture s;
@@ -538,32 +526,5 @@ START_TEST(closes_at_every_step)
                 ck_assert_uint_eq(s.n_responses, 3);
         }
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("writer");
-        TCase *tc = tcase_create("writer");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, result_matches_server_state, 0, (int)ARRAY_LEN(result_cases));
-        tcase_add_test(tc, put_fallback_preserves_other_fields);
-        tcase_add_test(tc, denial_of_all_verbs_does_not_enable_put);
-        tcase_add_test(tc, patch_resumes_after_transient_denial);
-        tcase_add_test(tc, denied_patch_is_retried_rarely);
-        tcase_add_test(tc, denial_of_one_object_does_not_affect_others);
-        tcase_add_test(tc, limits_requests_in_flight);
-        tcase_add_test(tc, failing_job_does_not_block_others);
-        tcase_add_test(tc, nothing_is_sent_while_may_send_is_false);
-        tcase_add_test(tc, in_flight_job_cannot_be_dropped);
-        tcase_add_test(tc, stop_lets_in_flight_jobs_finish);
-        tcase_add_test(tc, stop_prevents_the_put_fallback);
-        tcase_add_loop_test(tc, closes_at_every_step, 0, (int)ARRAY_LEN(close_faults));
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

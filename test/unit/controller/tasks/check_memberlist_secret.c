@@ -47,7 +47,7 @@ static void on_kube_closed(void *ctx)
         fake_http_close(((struct fixture *)ctx)->api);
 }
 
-START_TEST(closes_with_request_in_flight)
+TEST(closes_with_request_in_flight, .first_row = 1, .rows = N_REQUESTS + 1)
 {
         struct fixture f = { .close_at = (unsigned)_i };
         struct memberlist_secret_conf conf = { .ns = "lb", .name = "memberlist", .deployment = "controller" };
@@ -65,15 +65,5 @@ START_TEST(closes_with_request_in_flight)
         fake_finish_loop(&f.loop);
         ck_assert_uint_eq(f.n_closed, 1);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("memberlist_secret");
-        TCase *tc = tcase_create("memberlist_secret");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, closes_with_request_in_flight, 1, N_REQUESTS + 1);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -91,7 +91,7 @@ static bool reports_other_controller(const struct fixture *r)
 
 static const unsigned transient_denials[] = { 0, 2 };
 
-START_TEST(other_controller_is_detected)
+TEST(other_controller_is_detected, .rows = ARRAY_LEN(transient_denials))
 {
         struct fixture r;
 
@@ -100,9 +100,8 @@ START_TEST(other_controller_is_detected)
         ck_assert(reports_other_controller(&r));
         teardown(&r);
 }
-END_TEST
 
-START_TEST(denied_pod_list_is_retried_rarely)
+TEST(denied_pod_list_is_retried_rarely)
 {
         struct fixture r;
 
@@ -111,16 +110,5 @@ START_TEST(denied_pod_list_is_retried_rarely)
         ck_assert_uint_le(fake_cluster_requests(r.api, "GET", "pods"), 6);
         teardown(&r);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("other_controllers");
-        TCase *tc = tcase_create("other_controllers");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, other_controller_is_detected, 0, (int)ARRAY_LEN(transient_denials));
-        tcase_add_test(tc, denied_pod_list_is_retried_rarely);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -60,7 +60,7 @@ static int run_command(const char *command)
         return WIFEXITED(status) ? WEXITSTATUS(status) : 128;
 }
 
-START_TEST(openssl_verifies_generated_certs)
+TEST(openssl_verifies_generated_certs)
 {
         char dir[] = "/tmp/check_cert.XXXXXX", command[256];
 
@@ -83,9 +83,8 @@ START_TEST(openssl_verifies_generated_certs)
         ck_assert_int_eq(chdir("/"), 0);
         ck_assert_int_eq(rmdir(dir), 0);
 }
-END_TEST
 
-START_TEST(generates_pkcs1_keys_and_one_ca)
+TEST(generates_pkcs1_keys_and_one_ca)
 {
         /* PKCS#1, the format that upstream MetalLB reads. */
         ck_assert_ptr_nonnull(strstr(initial.ca_key, "BEGIN RSA PRIVATE KEY"));
@@ -93,7 +92,6 @@ START_TEST(generates_pkcs1_keys_and_one_ca)
         /* The bundle holds only one CA. */
         ck_assert_ptr_null(strstr(strstr(initial.ca_crt, "END CERT"), "BEGIN CERT"));
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -112,7 +110,7 @@ static const struct {
         { "the CA is over", NOW + 10 * YEAR, CERT_RENEW_ALL, false },
 };
 
-START_TEST(renewal_follows_validity_period)
+TEST(renewal_follows_validity_period, .rows = ARRAY_LEN(time_cases))
 {
         struct cert_result v;
 
@@ -124,9 +122,8 @@ START_TEST(renewal_follows_validity_period)
                 ck_assert_int_eq(v.renew_at_s, NOW + YEAR * 3 / 4);
         ck_assert_int_eq(v.reason[0] == '\0', v.renewal == CERT_RENEW_NONE);
 }
-END_TEST
 
-START_TEST(reason_names_the_end_of_the_validity_period)
+TEST(reason_names_the_end_of_the_validity_period)
 {
         struct cert_set renewed = CERT_SET_INIT;
         struct cert_params later = params;
@@ -141,9 +138,8 @@ START_TEST(reason_names_the_end_of_the_validity_period)
         ck_assert_str_eq(validate_at(&renewed, NOW).reason, "the certificate is not valid yet");
         cert_set_fini(&renewed);
 }
-END_TEST
 
-START_TEST(invalid_sets_require_renewal)
+TEST(invalid_sets_require_renewal)
 {
         char empty[] = "", garbage[] = "x", truncated[] = "-----BEGIN CERTIFICATE-----\nMIIC";
         struct cert_set other = CERT_SET_INIT;
@@ -191,9 +187,8 @@ START_TEST(invalid_sets_require_renewal)
         }
         cert_set_fini(&other);
 }
-END_TEST
 
-START_TEST(renews_leaf)
+TEST(renews_leaf)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
         struct cert_params t = params;
@@ -208,10 +203,9 @@ START_TEST(renews_leaf)
         ck_assert_int_eq(v.renewal, CERT_RENEW_NONE);
         ck_assert(v.is_usable);
 }
-END_TEST
 
 /* The manifests of MetalLB 0.14.3 use a different name for the webhook Service than all other releases. */
-START_TEST(supports_second_dns_name)
+TEST(supports_second_dns_name)
 {
         static const struct {
                 const char *alt_dns;
@@ -235,11 +229,10 @@ START_TEST(supports_second_dns_name)
                 ck_assert_int_eq(validate_at(&s, NOW).renewal, CERT_RENEW_NONE);
         }
 }
-END_TEST
 
 /* After a CA rotation, the new bundle trusts both the old and the new leaf. This covers the time until all
  * clients have the new bundle and all replicas serve the new leaf. */
-START_TEST(renews_ca)
+TEST(renews_ca)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT, third = CERT_SET_INIT;
         struct cert_set mixed;
@@ -267,10 +260,9 @@ START_TEST(renews_ca)
         ck_assert_int_eq(cert_generate(&third, &initial, CERT_RENEW_ALL, &t, 8), 0);
         ck_assert_ptr_null(strstr(third.ca_crt, initial.ca_crt));
 }
-END_TEST
 
 /* A leaf certificate never expires later than its CA. */
-START_TEST(leaf_expires_with_ca)
+TEST(leaf_expires_with_ca)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
         struct cert_params t = params;
@@ -279,9 +271,8 @@ START_TEST(leaf_expires_with_ca)
         ck_assert_int_eq(cert_generate(&s, &initial, CERT_RENEW_LEAF, &t, 7), 0);
         ck_assert_int_eq(validate_at(&s, t.now_s).not_after_s, NOW + 10 * YEAR);
 }
-END_TEST
 
-START_TEST(rejects_invalid_name_or_ca)
+TEST(rejects_invalid_name_or_ca)
 {
         static const char *const names[] = { "", "a,IP:1.2.3.4", "a b", "a\nb", "*" };
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
@@ -295,10 +286,9 @@ START_TEST(rejects_invalid_name_or_ca)
         ck_assert_int_eq(cert_generate(&s, &bad, CERT_RENEW_LEAF, &params, 1), -EINVAL);
         ck_assert_ptr_null(s.ca_crt);
 }
-END_TEST
 
 /* Fails each of this program's allocations in turn. OpenSSL's internal allocations are not tested. */
-START_TEST(out_of_memory)
+TEST(out_of_memory)
 {
         bool failed = true;
 
@@ -312,7 +302,6 @@ START_TEST(out_of_memory)
                 ck_assert_msg(r == 0 || (failed && r == -ENOMEM), "allocation %u: %d", n, r);
         }
 }
-END_TEST
 
 /* ---- Kubernetes objects ---- */
 
@@ -325,7 +314,7 @@ static cJSON *parsed(const struct buf *b)
         return tree;
 }
 
-START_TEST(secret_round_trip)
+TEST(secret_round_trip)
 {
         CLEANUP(buf_fini) struct buf patch = BUF_INIT, create = BUF_INIT;
         CLEANUP(object_freep) struct object *o = NULL;
@@ -349,13 +338,12 @@ START_TEST(secret_round_trip)
         ck_assert_str_eq(back.tls_crt, initial.tls_crt);
         ck_assert_str_eq(back.tls_key, initial.tls_key);
 }
-END_TEST
 
 static const char *const malformed_secrets[] = { "", "'data':null", "'data':{}", "'data':5",
         "'data':{'ca.crt':''}", "'data':{'ca.crt':5}", "'data':{'ca.crt':'%%'}", "'data':{'ca.crt':'YQBi'}",
         "'data':{'ca.crt':'YQ'}" };
 
-START_TEST(malformed_secret_data_is_absent)
+TEST(malformed_secret_data_is_absent, .rows = ARRAY_LEN(malformed_secrets))
 {
         CLEANUP(object_freep)
         struct object *o = object_from(cert_objects_secret_decode, "{'metadata':{'name':'a'}%s%s}",
@@ -364,9 +352,8 @@ START_TEST(malformed_secret_data_is_absent)
         ck_assert_ptr_null(cert_objects_secret_certs(o).ca_crt);
         ck_assert_ptr_null(cert_objects_secret_certs(NULL).ca_crt);
 }
-END_TEST
 
-START_TEST(decodes_and_patches_ca_bundles)
+TEST(decodes_and_patches_ca_bundles)
 {
         CLEANUP(object_freep)
         struct object *webhook_config = object_from(cert_objects_webhook_config_decode,
@@ -412,34 +399,15 @@ START_TEST(decodes_and_patches_ca_bundles)
                 "{\"metadata\":{\"resourceVersion\":\"6\"},\"spec\":{\"conversion\":{\"webhook\":{\"clientConfig\":{"
                 "\"caBundle\":\"Y2E=\"}}}}}");
 }
-END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("cert");
-        TCase *tc = tcase_create("cert");
         int failed;
 
         /* Generate once, before the test processes are forked. */
         if (cert_generate(&initial, NULL, CERT_RENEW_ALL, &params, 0x1234567890abcdef) < 0)
                 return 1;
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, openssl_verifies_generated_certs);
-        tcase_add_test(tc, generates_pkcs1_keys_and_one_ca);
-        tcase_add_loop_test(tc, renewal_follows_validity_period, 0, (int)ARRAY_LEN(time_cases));
-        tcase_add_test(tc, reason_names_the_end_of_the_validity_period);
-        tcase_add_test(tc, invalid_sets_require_renewal);
-        tcase_add_test(tc, renews_leaf);
-        tcase_add_test(tc, supports_second_dns_name);
-        tcase_add_test(tc, renews_ca);
-        tcase_add_test(tc, leaf_expires_with_ca);
-        tcase_add_test(tc, rejects_invalid_name_or_ca);
-        tcase_add_test(tc, out_of_memory);
-        tcase_add_test(tc, secret_round_trip);
-        tcase_add_loop_test(tc, malformed_secret_data_is_absent, 0, (int)ARRAY_LEN(malformed_secrets));
-        tcase_add_test(tc, decodes_and_patches_ca_bundles);
-        suite_add_tcase(s, tc);
-        failed = unit_main(s);
+        failed = unit_main((struct unit_options){ .timeout_s = 60 });
         cert_set_fini(&initial);
         return failed;
 }

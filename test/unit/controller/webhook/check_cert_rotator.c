@@ -80,7 +80,7 @@ static void cluster_close(uv_loop_t *loop, struct fixture *r, struct kube *kube,
 
 /* The Secret is denied by an API server that has just started (case 0) or because the permission is missing
  * (case 1). */
-START_TEST(only_persistent_denial_is_logged)
+TEST(only_persistent_denial_is_logged, .rows = 2)
 {
         struct fixture r = { .denials = _i == 0 ? 7 : 1000 };
         struct cert_rotator_conf conf = { .ns = "lb",
@@ -107,11 +107,10 @@ START_TEST(only_persistent_denial_is_logged)
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
 }
-END_TEST
 
 /* Certificate files mounted from the Secret are served immediately, before it is known whether the denial is
  * permanent (case 0) or temporary (case 1). Case 2 starts with an API server outage. */
-START_TEST(files_are_served_while_denial_is_unconfirmed)
+TEST(files_are_served_while_denial_is_unconfirmed, .rows = 3)
 {
         char dir[] = "/tmp/check_certstore.XXXXXX", crt[64], key[64];
         const struct cert_params params = {
@@ -158,7 +157,6 @@ START_TEST(files_are_served_while_denial_is_unconfirmed)
         tlsopt_fini(&tls);
         ck_assert_int_eq(rmdir(dir), 0);
 }
-END_TEST
 
 static const struct {
         const char *cert_dir;
@@ -169,7 +167,7 @@ static const struct {
         { "/nonexistent", false, false }, /* The role has webhook permissions, so webhooks are expected. */
 };
 
-START_TEST(ready_where_no_webhooks_are_installed)
+TEST(ready_where_no_webhooks_are_installed, .rows = ARRAY_LEN(installations))
 {
         CLEANUP(buf_fini) struct buf reason = BUF_INIT;
         struct fixture r = { .denials = 1000, .deny_webhook_config = installations[_i].deny_webhook_config };
@@ -197,17 +195,5 @@ START_TEST(ready_where_no_webhooks_are_installed)
         cluster_close(&loop, &r, conf.kube, api);
         tlsopt_fini(&tls);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("cert_rotator");
-        TCase *tc = tcase_create("cert_rotator");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 2);
-        tcase_add_loop_test(tc, files_are_served_while_denial_is_unconfirmed, 0, 3);
-        tcase_add_loop_test(tc, ready_where_no_webhooks_are_installed, 0, (int)ARRAY_LEN(installations));
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

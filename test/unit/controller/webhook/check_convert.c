@@ -83,7 +83,7 @@ static const struct {
                 "v1beta2", V2("'annotations':{'a':'b'}", "'myASN':1,'vrf':'x'") },
 };
 
-START_TEST(converts)
+TEST(converts, .rows = ARRAY_LEN(rows))
 {
         CLEANUP(freep) char *list = NULL, *want_text = to_json_quotes(rows[_i].want), *got = NULL;
         CLEANUP(json_deletep) cJSON *tree = NULL, *want = NULL;
@@ -97,7 +97,6 @@ START_TEST(converts)
         got = cJSON_PrintUnformatted(tree);
         ck_assert_msg(cJSON_Compare(first_object(tree), want, true), "%s: %s", rows[_i].name, got);
 }
-END_TEST
 
 /* ASan does not see reads inside the cJSON library. Clearing a block before freeing it makes such a read of
  * freed memory give a wrong result instead. */
@@ -120,7 +119,7 @@ static const struct {
                 "v1beta2", V2("", "'vrf':'x'") },
 };
 
-START_TEST(null_member_is_replaced)
+TEST(null_member_is_replaced, .rows = ARRAY_LEN(null_members))
 {
         cJSON_Hooks hooks = { malloc, clear_and_free };
         CLEANUP(freep) char *want_text = to_json_quotes(null_members[_i].want);
@@ -132,10 +131,9 @@ START_TEST(null_member_is_replaced)
         ck_assert_int_eq(json_parse(&want, want_text, strlen(want_text)), 0);
         ck_assert(cJSON_Compare(first_object(tree), want, true));
 }
-END_TEST
 
 /* Converts to v1beta1, edits the object in that version, and converts it back. */
-START_TEST(round_trip_is_lossless)
+TEST(round_trip_is_lossless)
 {
         CLEANUP(json_deletep)
         cJSON *down = convert(
@@ -158,7 +156,6 @@ START_TEST(round_trip_is_lossless)
         ck_assert_int_eq(json_parse(&want, want_text, strlen(want_text)), 0);
         ck_assert(cJSON_Compare(first_object(up), want, true));
 }
-END_TEST
 
 static const struct {
         const char *objects, *to;
@@ -177,7 +174,7 @@ static const struct {
         { "[" V1("", "") ",{'kind':'BGPPeer'}]", "v1beta2" },
 };
 
-START_TEST(failure_response_has_message)
+TEST(failure_response_has_message, .rows = ARRAY_LEN(failures))
 {
         CLEANUP(json_deletep) cJSON *tree = convert("v1", failures[_i].objects, failures[_i].to);
 
@@ -185,14 +182,13 @@ START_TEST(failure_response_has_message)
         ck_assert_ptr_nonnull(strstr(json_str_at(tree, "response.result.message", ""), "cannot convert"));
         ck_assert_ptr_null(first_object(tree));
 }
-END_TEST
 
 static const char *const malformed_reviews[] = { "", "{", "[]", "{}", "{'kind':'ConversionReview'}",
         "{'kind':'ConversionReview','apiVersion':'apiextensions.k8s.io/v2','request':{'uid':'u'}}",
         "{'kind':'ConversionReview','apiVersion':'apiextensions.k8s.io/v1'}",
         "{'kind':'AdmissionReview','apiVersion':'admission.k8s.io/v1','request':{'uid':'u'}}" };
 
-START_TEST(rejects_malformed_review)
+TEST(rejects_malformed_review, .rows = ARRAY_LEN(malformed_reviews))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) char *text = to_json_quotes(malformed_reviews[_i]);
@@ -201,9 +197,8 @@ START_TEST(rejects_malformed_review)
         ck_assert_int_eq(convert_review(&out, text, strlen(text), &e), ERR_MALFORMED);
         ck_assert_str_ne(e.text, "");
 }
-END_TEST
 
-START_TEST(rejects_too_many_json_values)
+TEST(rejects_too_many_json_values)
 {
         size_t n = 2u << 20;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -214,9 +209,8 @@ START_TEST(rejects_too_many_json_values)
         memset(text, ',', n);
         ck_assert_int_eq(convert_review(&out, text, n, &e), ERR_TOO_BIG);
 }
-END_TEST
 
-START_TEST(out_of_memory)
+TEST(out_of_memory, .rows = 2)
 {
         static const char head[] =
                 "{'kind':'ConversionReview','apiVersion':'apiextensions.k8s.io/v1','request':{'uid':'u',"
@@ -247,20 +241,5 @@ START_TEST(out_of_memory)
         }
         cJSON_InitHooks(NULL);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("convert");
-        TCase *tc = tcase_create("convert");
-
-        tcase_add_loop_test(tc, converts, 0, (int)ARRAY_LEN(rows));
-        tcase_add_loop_test(tc, null_member_is_replaced, 0, (int)ARRAY_LEN(null_members));
-        tcase_add_test(tc, round_trip_is_lossless);
-        tcase_add_loop_test(tc, failure_response_has_message, 0, (int)ARRAY_LEN(failures));
-        tcase_add_loop_test(tc, rejects_malformed_review, 0, (int)ARRAY_LEN(malformed_reviews));
-        tcase_add_test(tc, rejects_too_many_json_values);
-        tcase_add_loop_test(tc, out_of_memory, 0, 2);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -429,7 +429,7 @@ static const struct row bgp_rows[] = {
         { "profile deleted", BFD, "BFDProfile", "DELETE", NULL, NULL, "", NULL, NULL, 0 },
 };
 
-START_TEST(validates_pools)
+TEST(validates_pools, .rows = ARRAY_LEN(pool_rows))
 {
         struct fixture w;
 
@@ -437,9 +437,8 @@ START_TEST(validates_pools)
         check_row(&pool_rows[_i], &w.snapshot);
         fixture_fini(&w);
 }
-END_TEST
 
-START_TEST(validates_l2advs)
+TEST(validates_l2advs, .rows = ARRAY_LEN(l2adv_rows))
 {
         struct fixture w;
 
@@ -447,9 +446,8 @@ START_TEST(validates_l2advs)
         check_row(&l2adv_rows[_i], &w.snapshot);
         fixture_fini(&w);
 }
-END_TEST
 
-START_TEST(validates_bgp_kinds)
+TEST(validates_bgp_kinds, .rows = ARRAY_LEN(bgp_rows))
 {
         struct fixture w;
 
@@ -457,7 +455,6 @@ START_TEST(validates_bgp_kinds)
         check_row(&bgp_rows[_i], &w.snapshot);
         fixture_fini(&w);
 }
-END_TEST
 
 /* Adds the report of a speaker whose node is on 10.0.0.0/16. */
 static void add_node_report(struct fixture *w)
@@ -478,7 +475,7 @@ static const struct row announcement_rows[] = {
                 NULL, NULL, "subnet", 0 },
 };
 
-START_TEST(warns_about_announcements_only_with_speakers)
+TEST(warns_about_announcements_only_with_speakers, .rows = ARRAY_LEN(announcement_rows))
 {
         struct row row = announcement_rows[_i];
         struct fixture w;
@@ -492,10 +489,9 @@ START_TEST(warns_about_announcements_only_with_speakers)
         check_row(&row, &w.snapshot);
         fixture_fini(&w);
 }
-END_TEST
 
 /* Without any cluster state, only the object itself is validated, and validation must not crash. */
-START_TEST(validates_without_cluster_state)
+TEST(validates_without_cluster_state, .rows = ARRAY_LEN(pool_rows))
 {
         const struct webhook_snapshot w = { .ns = NS, .lb_class = "" };
         struct review_response a = { .tree = NULL };
@@ -505,9 +501,8 @@ START_TEST(validates_without_cluster_state)
                 ck_assert(cJSON_IsTrue(cJSON_GetObjectItem(a.response, "allowed")));
         cJSON_Delete(a.tree);
 }
-END_TEST
 
-START_TEST(denies_deleting_used_bfd_profile)
+TEST(denies_deleting_used_bfd_profile)
 {
         const struct row row = { "", BFD, "BFDProfile", "DELETE", NULL, NULL, "{'metadata':{'name':'used'}}",
                 "BGPPeer \"peer\" uses this BFDProfile; remove its spec.bfdProfile first", NULL, 0 };
@@ -530,7 +525,6 @@ START_TEST(denies_deleting_used_bfd_profile)
                 "BGPPeer \"peer\" uses this BFDProfile; remove its spec.bfdProfile first"));
         fixture_fini(&w);
 }
-END_TEST
 
 /* ---- pools that already overlap ---- */
 
@@ -575,7 +569,7 @@ static const struct row existing_overlap_rows[] = {
                 "of the older pool \"old\"", NULL, 0 },
 };
 
-START_TEST(handles_existing_overlaps)
+TEST(handles_existing_overlaps, .rows = ARRAY_LEN(existing_overlap_rows))
 {
         struct fixture w = { .n = { 0 } };
 
@@ -591,7 +585,6 @@ START_TEST(handles_existing_overlaps)
         check_row(&existing_overlap_rows[_i], &w.snapshot);
         fixture_fini(&w);
 }
-END_TEST
 
 /* ---- impact on Services ---- */
 
@@ -655,7 +648,7 @@ static char *pool_text(const char *spec)
         return buf_take(&b);
 }
 
-START_TEST(warns_about_lost_addresses)
+TEST(warns_about_lost_addresses, .rows = ARRAY_LEN(impact_rows))
 {
         CLEANUP(freep)
         char *old = pool_text(impact_rows[_i].old), *updated = pool_text(impact_rows[_i].updated);
@@ -675,10 +668,9 @@ START_TEST(warns_about_lost_addresses)
         cJSON_Delete(a.tree);
         fixture_fini(&w);
 }
-END_TEST
 
 /* If many Services are affected, only a few are named, so that the warning fits its size limit. */
-START_TEST(warning_names_only_oldest_services)
+TEST(warning_names_only_oldest_services)
 {
         const struct row row = { "", POOLS, "IPAddressPool", "DELETE", NULL, NULL, ADDR("10.0.0.0/24"), NULL,
                 NULL, 0 };
@@ -702,9 +694,8 @@ START_TEST(warning_names_only_oldest_services)
         cJSON_Delete(a.tree);
         fixture_fini(&w);
 }
-END_TEST
 
-START_TEST(warns_about_pools_outside_the_node_subnets)
+TEST(warns_about_pools_outside_the_node_subnets)
 {
         struct row row = { "outside", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.0/24"), NULL, NULL,
                 "IPAddressPool new: 10.9.0.0/24 is outside every node's subnet (10.0.0.0/16)", 0 };
@@ -723,9 +714,8 @@ START_TEST(warns_about_pools_outside_the_node_subnets)
         check_row(&row, &w.snapshot);
         fixture_fini(&w);
 }
-END_TEST
 
-START_TEST(reports_required_kinds)
+TEST(reports_required_kinds)
 {
         static const struct {
                 const char *op, *object, *old;
@@ -755,10 +745,9 @@ START_TEST(reports_required_kinds)
                         "row %zu: %x", i, webhook_review_required_kinds(a));
         }
 }
-END_TEST
 
 /* Checks which admitted requests the cache must observe before the next review that depends on pools. */
-START_TEST(detects_admitted_pool_changes)
+TEST(detects_admitted_pool_changes)
 {
         static const struct {
                 const char *op, *object, *old, *extra;
@@ -793,7 +782,6 @@ START_TEST(detects_admitted_pool_changes)
                 ck_assert_msg(webhook_review_changes_pools(a) == rows[i].want, "row %zu", i);
         }
 }
-END_TEST
 
 /* ---- malformed requests ---- */
 
@@ -821,7 +809,7 @@ static const struct {
         { "root", "/", HEAD ",'request':{'uid':'u'}}", ERR_MISSING },
 };
 
-START_TEST(rejects_malformed_reviews)
+TEST(rejects_malformed_reviews, .rows = ARRAY_LEN(malformed_rows))
 {
         CLEANUP(freep) char *text = strdup(malformed_rows[_i].body);
         struct webhook_review *a = NULL;
@@ -833,9 +821,8 @@ START_TEST(rejects_malformed_reviews)
         ck_assert_ptr_null(a);
         ck_assert_str_ne(e.text, "");
 }
-END_TEST
 
-START_TEST(rejects_oversized_reviews)
+TEST(rejects_oversized_reviews)
 {
         CLEANUP(freep) char *text = malloc(WEBHOOK_BODY_MAX + 2);
         struct webhook_review *a = NULL;
@@ -852,10 +839,9 @@ START_TEST(rejects_oversized_reviews)
                 webhook_review_new(&a, POOLS, text, 2000, &e), ERR_TOO_BIG); /* The nesting is too deep. */
         ck_assert_ptr_null(a);
 }
-END_TEST
 
 /* A review that is truncated at any byte gives ERR_MALFORMED and nothing worse. */
-START_TEST(rejects_truncated_reviews)
+TEST(rejects_truncated_reviews)
 {
         CLEANUP(freep) char *text = build_review(&pool_rows[0]);
         struct err e;
@@ -866,13 +852,12 @@ START_TEST(rejects_truncated_reviews)
                 ck_assert_int_eq(webhook_review_new(&a, POOLS, text, len, &e), ERR_MALFORMED);
         }
 }
-END_TEST
 
 static const struct row *const oom_rows[] = { &pool_rows[0], &pool_rows[8], &l2adv_rows[2], &l2adv_rows[5],
         &bgp_rows[0], &bgp_rows[14] };
 
 /* Fails each allocation in turn. The result must be success or -ENOMEM, with no leak. */
-START_TEST(out_of_memory)
+TEST(out_of_memory, .rows = ARRAY_LEN(oom_rows))
 {
         cJSON_Hooks hooks = { alloc_fault_malloc, free };
         CLEANUP(freep) char *text = build_review(oom_rows[_i]);
@@ -900,30 +885,5 @@ START_TEST(out_of_memory)
         cJSON_InitHooks(NULL);
         fixture_fini(&w);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("validate");
-        TCase *tc = tcase_create("validate");
-
-        tcase_add_loop_test(tc, validates_pools, 0, (int)ARRAY_LEN(pool_rows));
-        tcase_add_loop_test(tc, validates_l2advs, 0, (int)ARRAY_LEN(l2adv_rows));
-        tcase_add_loop_test(tc, validates_bgp_kinds, 0, (int)ARRAY_LEN(bgp_rows));
-        tcase_add_loop_test(tc, validates_without_cluster_state, 0, (int)ARRAY_LEN(pool_rows));
-        tcase_add_loop_test(
-                tc, warns_about_announcements_only_with_speakers, 0, (int)ARRAY_LEN(announcement_rows));
-        tcase_add_test(tc, denies_deleting_used_bfd_profile);
-        tcase_add_loop_test(tc, handles_existing_overlaps, 0, (int)ARRAY_LEN(existing_overlap_rows));
-        tcase_add_loop_test(tc, warns_about_lost_addresses, 0, (int)ARRAY_LEN(impact_rows));
-        tcase_add_test(tc, warning_names_only_oldest_services);
-        tcase_add_test(tc, warns_about_pools_outside_the_node_subnets);
-        tcase_add_test(tc, reports_required_kinds);
-        tcase_add_test(tc, detects_admitted_pool_changes);
-        tcase_add_loop_test(tc, rejects_malformed_reviews, 0, (int)ARRAY_LEN(malformed_rows));
-        tcase_add_test(tc, rejects_oversized_reviews);
-        tcase_add_test(tc, rejects_truncated_reviews);
-        tcase_add_loop_test(tc, out_of_memory, 0, (int)ARRAY_LEN(oom_rows));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -58,7 +58,7 @@ static struct object *decoded(struct buf *b, object_decode_fn decode)
         return o;
 }
 
-START_TEST(large_pool_review_is_not_quadratic)
+TEST(large_pool_review_is_not_quadratic)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT, out = BUF_INIT;
         struct object **v = calloc(2 * N + 2, sizeof(*v)), **services = v + 2, **namespaces = services + N;
@@ -103,15 +103,5 @@ START_TEST(large_pool_review_is_not_quadratic)
                 object_free(v[i]);
         free(v);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("validate_limits");
-        TCase *tc = tcase_create("validate_limits");
-
-        tcase_set_timeout(tc, 120);
-        tcase_add_test(tc, large_pool_review_is_not_quadratic);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 120);

@@ -258,7 +258,7 @@ static const struct {
                 1 },
 };
 
-START_TEST(generates_certificates)
+TEST(generates_certificates, .rows = ARRAY_LEN(startup_cases))
 {
         struct fixture r;
 
@@ -275,7 +275,6 @@ START_TEST(generates_certificates)
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
         fixture_fini(&r);
 }
-END_TEST
 
 static void start_with_valid_certs(struct fixture *r)
 {
@@ -286,7 +285,7 @@ static void start_with_valid_certs(struct fixture *r)
 }
 
 /* Valid certificates in the Secret are reused, and only the CA bundles are written. */
-START_TEST(reuses_valid_certificates)
+TEST(reuses_valid_certificates)
 {
         struct fixture r;
 
@@ -297,11 +296,10 @@ START_TEST(reuses_valid_certificates)
         ck_assert_uint_eq(fake_cluster_requests(r.api, "PATCH", NULL), 2);
         fixture_fini(&r);
 }
-END_TEST
 
 /* The manifests of MetalLB 0.14.3 use a different Service name, which the API server verifies in the
  * certificate. In case 1, the Secret already holds a certificate without that name. */
-START_TEST(cert_includes_configured_service_name)
+TEST(cert_includes_configured_service_name, .rows = 2)
 {
         struct tcp_client c;
         struct fixture r;
@@ -324,7 +322,6 @@ START_TEST(cert_includes_configured_service_name)
         ck_assert_uint_eq(fake_cluster_requests(r.api, _i == 0 ? "POST" : "PATCH", "secrets"), 1);
         fixture_fini(&r);
 }
-END_TEST
 
 struct change_wait {
         struct fixture *r;
@@ -352,7 +349,7 @@ static void wait_renewed(struct fixture *r)
 
 /* Invalid certificates are replaced both at startup (cases 0 and 1) and while the server is running (case
  * 2). */
-START_TEST(replaces_invalid_certificates)
+TEST(replaces_invalid_certificates, .rows = 3)
 {
         CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
         struct cert_params past = {
@@ -376,7 +373,6 @@ START_TEST(replaces_invalid_certificates)
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
         fixture_fini(&r);
 }
-END_TEST
 
 /* Returns the PEM of the certificate that the server presents to a client. The caller frees it. */
 static char *served_cert(struct fixture *r)
@@ -406,7 +402,7 @@ static bool bundle_is_new(void *ctx)
 
 /* The new CA bundle is published first. The new certificate is served only after clients have had time to
  * load the bundle. */
-START_TEST(rotates_ca_without_downtime)
+TEST(rotates_ca_without_downtime)
 {
         CLEANUP(cert_set_fini) struct cert_set next = CERT_SET_INIT;
         struct cert_params t = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFETIME_S };
@@ -430,7 +426,6 @@ START_TEST(rotates_ca_without_downtime)
         ck_assert_str_eq(then, next.tls_crt);
         fixture_fini(&r);
 }
-END_TEST
 
 static bool bundle_is_set(void *ctx)
 {
@@ -450,7 +445,7 @@ static void remove_bundles_and_expect_them_back(struct fixture *r)
         check_bundles(r);
 }
 
-START_TEST(restores_removed_ca_bundle)
+TEST(restores_removed_ca_bundle)
 {
         struct fixture r;
 
@@ -458,11 +453,10 @@ START_TEST(restores_removed_ca_bundle)
         remove_bundles_and_expect_them_back(&r);
         fixture_fini(&r);
 }
-END_TEST
 
 /* A restarting API server denies all requests for a moment. A ready webhook server must stay ready and keep
  * maintaining the CA bundles. */
-START_TEST(transient_denial_does_not_stop_reconciling)
+TEST(transient_denial_does_not_stop_reconciling, .rows = 3)
 {
         static const char *const denied[] = { "validatingwebhookconfigurations", "secrets",
                 "ipaddresspools" };
@@ -478,9 +472,8 @@ START_TEST(transient_denial_does_not_stop_reconciling)
         remove_bundles_and_expect_them_back(&r);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(ca_bundle_is_written_after_transient_denial)
+TEST(ca_bundle_is_written_after_transient_denial)
 {
         struct fixture r;
 
@@ -494,10 +487,9 @@ START_TEST(ca_bundle_is_written_after_transient_denial)
         check_bundles(&r);
         fixture_fini(&r);
 }
-END_TEST
 
 /* The webhooks are served even if the webhook configuration is missing, unreadable or not writable. */
-START_TEST(serves_without_webhook_configuration)
+TEST(serves_without_webhook_configuration, .rows = 3)
 {
         struct fixture r;
 
@@ -512,7 +504,6 @@ START_TEST(serves_without_webhook_configuration)
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
         fixture_fini(&r);
 }
-END_TEST
 
 static bool reports_missing_file(void *ctx)
 {
@@ -535,7 +526,7 @@ static void remove_files(const char *dir)
 
 /* If rotation is disabled (case 0) or the Secret is unreadable (case 1), the server uses the certificate
  * files as soon as they appear. */
-START_TEST(serves_files)
+TEST(serves_files, .rows = 2)
 {
         char dir[] = "/tmp/check_webhook.XXXXXX";
         struct fixture r;
@@ -556,7 +547,6 @@ START_TEST(serves_files)
         fixture_fini(&r);
         remove_files(dir);
 }
-END_TEST
 
 static bool is_served(void *ctx)
 {
@@ -565,7 +555,7 @@ static bool is_served(void *ctx)
 
 /* An expired certificate file causes a warning. Clients that connect anyway get a response, and renewed files
  * are picked up. */
-START_TEST(expired_cert_file_is_logged_and_reloaded)
+TEST(expired_cert_file_is_logged_and_reloaded)
 {
         const struct cert_params past = {
                 .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFETIME_S, .lifetime_s = LIFETIME_S
@@ -598,10 +588,9 @@ START_TEST(expired_cert_file_is_logged_and_reloaded)
         ck_assert_int_eq(fclose(log), 0);
         remove_files(dir);
 }
-END_TEST
 
 /* While another socket has the TCP port, the server is not ready and keeps trying to listen. */
-START_TEST(retries_while_tcp_port_is_in_use)
+TEST(retries_while_tcp_port_is_in_use)
 {
         struct sockaddr_in6 at = { .sin6_family = AF_INET6 };
         socklen_t len = sizeof(at);
@@ -622,7 +611,6 @@ START_TEST(retries_while_tcp_port_is_in_use)
         wait_ready(&r);
         fixture_fini(&r);
 }
-END_TEST
 
 /* ---- admission requests ---- */
 
@@ -635,7 +623,7 @@ static void fixture_init_ready(struct fixture *r)
         wait_ready(r);
 }
 
-START_TEST(responds_to_requests)
+TEST(responds_to_requests)
 {
         static const struct {
                 const char *path, *body, *want;
@@ -667,11 +655,10 @@ START_TEST(responds_to_requests)
         tcp_client_close(&c);
         fixture_fini(&r);
 }
-END_TEST
 
 /* The request for the second of two overlapping pools arrives before the watch has delivered the first
  * pool. */
-START_TEST(waits_for_admitted_pool_in_cache)
+TEST(waits_for_admitted_pool_in_cache, .rows = 2)
 {
         struct tcp_client a;
         struct fixture r;
@@ -694,12 +681,11 @@ START_TEST(waits_for_admitted_pool_in_cache)
         tcp_client_close(&a);
         fixture_fini(&r);
 }
-END_TEST
 
 #define SHRINK REVIEW("UPDATE", "gold", POOL("gold", "10.0.0.128/25"), POOL("gold", "10.0.0.0/24"))
 
 /* A replica that is not the leader has no Service cache, so it lists the Services for the request. */
-START_TEST(lists_services_when_not_cached)
+TEST(lists_services_when_not_cached)
 {
         struct fixture r;
 
@@ -713,10 +699,9 @@ START_TEST(lists_services_when_not_cached)
         expect(&r, SHRINK, "\"allowed\":true");
         fixture_fini(&r);
 }
-END_TEST
 
 /* While a request waits for a list, the client disconnects (case 0) or the server is closed (case 1). */
-START_TEST(waiting_request_can_be_aborted)
+TEST(waiting_request_can_be_aborted, .rows = 2)
 {
         struct tcp_client c;
         struct fixture r;
@@ -737,7 +722,6 @@ START_TEST(waiting_request_can_be_aborted)
         if (_i == 1)
                 tcp_client_close(&c);
 }
-END_TEST
 
 /* ---- lifecycle ---- */
 
@@ -750,7 +734,7 @@ static void step(uv_loop_t *loop)
         (void)uv_run(loop, UV_RUN_NOWAIT);
 }
 
-START_TEST(closes_at_any_step)
+TEST(closes_at_any_step)
 {
         for (unsigned n = 0; n < 60; n++) {
                 struct fixture r;
@@ -763,9 +747,8 @@ START_TEST(closes_at_any_step)
                 fixture_fini(&r);
         }
 }
-END_TEST
 
-START_TEST(closes_during_key_generation)
+TEST(closes_during_key_generation)
 {
         keys_set_real_keygen(true);
         for (unsigned n = 0; n < 12; n += 3) {
@@ -779,7 +762,6 @@ START_TEST(closes_during_key_generation)
         }
         keys_set_real_keygen(false);
 }
-END_TEST
 
 /* ---- events on unsupported BGP objects ---- */
 
@@ -818,7 +800,7 @@ static void bgp_fixture_fini(struct bgp_fixture *i)
         fixture_fini(&i->r);
 }
 
-START_TEST(records_events_on_bgp_objects)
+TEST(records_events_on_bgp_objects)
 {
         struct bgp_fixture i = { .want = 2 };
 
@@ -828,7 +810,6 @@ START_TEST(records_events_on_bgp_objects)
         ck_assert(has_events(&i));
         bgp_fixture_fini(&i);
 }
-END_TEST
 
 /* Denies listing one BGP kind and delays the other lists, so that the denial arrives first. */
 static int deny_one_kind_and_delay_others(void *ctx UNUSED, const struct fake_cluster_request *q)
@@ -838,7 +819,7 @@ static int deny_one_kind_and_delay_others(void *ctx UNUSED, const struct fake_cl
         return strcmp(q->resource, "events") == 0 ? FAKE_CLUSTER_NONE : FAKE_CLUSTER_DELAY_RESPONSE;
 }
 
-START_TEST(denied_bgp_kind_does_not_block_others)
+TEST(denied_bgp_kind_does_not_block_others)
 {
         struct bgp_fixture i = { .want = 2 };
 
@@ -850,9 +831,8 @@ START_TEST(denied_bgp_kind_does_not_block_others)
         tcp_client_run_until(&i.r.loop, has_events, &i);
         bgp_fixture_fini(&i);
 }
-END_TEST
 
-START_TEST(bgp_task_closes_at_any_step)
+TEST(bgp_task_closes_at_any_step)
 {
         for (unsigned n = 0; n < 40; n++) {
                 struct bgp_fixture i = { .want = 2 };
@@ -863,43 +843,17 @@ START_TEST(bgp_task_closes_at_any_step)
                 bgp_fixture_fini(&i);
         }
 }
-END_TEST
 
 int main(void)
 {
         struct cert_params params = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFETIME_S };
-        Suite *s = suite_create("webhook");
-        TCase *tc = tcase_create("webhook");
         int failed;
 
         keys_pregenerate();
         /* Generate once, before the test processes are forked. */
         if (cert_generate(&valid_certs, NULL, CERT_RENEW_ALL, &params, 1) < 0)
                 return 1;
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, generates_certificates, 0, (int)ARRAY_LEN(startup_cases));
-        tcase_add_test(tc, reuses_valid_certificates);
-        tcase_add_loop_test(tc, cert_includes_configured_service_name, 0, 2);
-        tcase_add_loop_test(tc, replaces_invalid_certificates, 0, 3);
-        tcase_add_test(tc, rotates_ca_without_downtime);
-        tcase_add_test(tc, restores_removed_ca_bundle);
-        tcase_add_loop_test(tc, transient_denial_does_not_stop_reconciling, 0, 3);
-        tcase_add_test(tc, ca_bundle_is_written_after_transient_denial);
-        tcase_add_loop_test(tc, serves_without_webhook_configuration, 0, 3);
-        tcase_add_loop_test(tc, serves_files, 0, 2);
-        tcase_add_test(tc, expired_cert_file_is_logged_and_reloaded);
-        tcase_add_test(tc, retries_while_tcp_port_is_in_use);
-        tcase_add_test(tc, responds_to_requests);
-        tcase_add_loop_test(tc, waits_for_admitted_pool_in_cache, 0, 2);
-        tcase_add_test(tc, lists_services_when_not_cached);
-        tcase_add_loop_test(tc, waiting_request_can_be_aborted, 0, 2);
-        tcase_add_test(tc, closes_at_any_step);
-        tcase_add_test(tc, closes_during_key_generation);
-        tcase_add_test(tc, records_events_on_bgp_objects);
-        tcase_add_test(tc, denied_bgp_kind_does_not_block_others);
-        tcase_add_test(tc, bgp_task_closes_at_any_step);
-        suite_add_tcase(s, tc);
-        failed = unit_main_virtual(s);
+        failed = unit_main((struct unit_options){ .virtual_clock = true, .timeout_s = 60 });
         cert_set_fini(&valid_certs);
         keys_free();
         return failed;

@@ -346,7 +346,7 @@ static bool is_ready(void *ctx)
 
 /* ---- tests ---- */
 
-START_TEST(service_produces_desired_set_logs_events_and_status)
+TEST(service_produces_desired_set_logs_events_and_status)
 {
         struct fixture r;
 
@@ -387,7 +387,6 @@ START_TEST(service_produces_desired_set_logs_events_and_status)
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         fixture_fini(&r);
 }
-END_TEST
 
 /* Sets up a cluster with the Service "web", whose IP this node wins. */
 static void init_with_service(struct fixture *r)
@@ -397,7 +396,7 @@ static void init_with_service(struct fixture *r)
         put_service(r, "web", "192.168.1.200");
 }
 
-START_TEST(no_op_updates_and_restarts_report_nothing)
+TEST(no_op_updates_and_restarts_report_nothing)
 {
         struct fixture r;
         char json[512];
@@ -434,9 +433,8 @@ START_TEST(no_op_updates_and_restarts_report_nothing)
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 1);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(nothing_is_published_before_all_informers_sync)
+TEST(nothing_is_published_before_all_informers_sync)
 {
         CLEANUP(buf_fini) struct buf message = BUF_INIT;
         struct fixture r;
@@ -454,9 +452,8 @@ START_TEST(nothing_is_published_before_all_informers_sync)
         ck_assert_uint_eq(logged(&r, "is unavailable; retrying", "endpointslices"), 1);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(unreachable_api_server_is_logged_once)
+TEST(unreachable_api_server_is_logged_once)
 {
         CLEANUP(buf_fini) struct buf message = BUF_INIT;
         struct kube_conf conf = { .server = strdup("http://127.0.0.1:1") };
@@ -478,9 +475,8 @@ START_TEST(unreachable_api_server_is_logged_once)
         kube_close(fine, on_closed, &r);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(desired_set_survives_api_outage)
+TEST(desired_set_survives_api_outage)
 {
         struct fixture r;
 
@@ -503,9 +499,8 @@ START_TEST(desired_set_survives_api_outage)
         ck_assert_uint_eq(logged(&r, "is unavailable; retrying", ""), 1);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(invalid_object_does_not_affect_others)
+TEST(invalid_object_does_not_affect_others)
 {
         struct fixture r;
 
@@ -534,9 +529,8 @@ START_TEST(invalid_object_does_not_affect_others)
         ck_assert_uint_eq(logged(&r, "has been fixed", "\"name\":\"bad\""), 1);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(ineffective_l2adv_is_logged_once)
+TEST(ineffective_l2adv_is_logged_once)
 {
         static const char message[] = "has no effect";
         struct fixture r;
@@ -562,9 +556,8 @@ START_TEST(ineffective_l2adv_is_logged_once)
         ck_assert_uint_eq(logged(&r, message, ""), 3);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(missing_interface_reports_announce_failed)
+TEST(missing_interface_reports_announce_failed)
 {
         static const struct link_state_iface links[] = { { .name = "eth0", .arp = LINK_STATE_USABLE },
                 { .name = "eth7", .arp = LINK_STATE_USABLE } };
@@ -599,7 +592,6 @@ START_TEST(missing_interface_reports_announce_failed)
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         fixture_fini(&r);
 }
-END_TEST
 
 static bool has_failed(void *ctx)
 {
@@ -615,7 +607,7 @@ static void send_link_state(struct fixture *r, enum link_state arp)
 }
 
 /* Logs, events and status follow the link state that the dataplane reports. A brief flap is not reported. */
-START_TEST(carrier_loss_is_reported_after_debounce)
+TEST(carrier_loss_is_reported_after_debounce)
 {
         CLEANUP(buf_fini) struct buf message = BUF_INIT;
         struct fixture r;
@@ -658,9 +650,8 @@ START_TEST(carrier_loss_is_reported_after_debounce)
         ck_assert_ptr_nonnull(strstr(buf_str(&message), "cannot open a packet socket"));
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(dataplane_events_are_logged)
+TEST(dataplane_events_are_logged)
 {
         struct fixture r;
         const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST,
@@ -677,7 +668,6 @@ START_TEST(dataplane_events_are_logged)
         ck_assert_uint_eq(logged(&r, "\"level\":\"warn\"", "no socket"), 1);
         fixture_fini(&r);
 }
-END_TEST
 
 static bool events_flushed(void *ctx)
 {
@@ -685,7 +675,7 @@ static bool events_flushed(void *ctx)
 }
 
 /* A repeated Kubernetes event is delayed for up to a minute, unless the speaker is shutting down. */
-START_TEST(delayed_events_are_flushed_at_shutdown)
+TEST(delayed_events_are_flushed_at_shutdown)
 {
         const struct failover_event failover = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST,
                 .ip = WEB, .state = FAILOVER_ACTIVE };
@@ -706,10 +696,9 @@ START_TEST(delayed_events_are_flushed_at_shutdown)
         ck_assert_uint_eq(events(&r, "addressConflict"), 1);
         fixture_fini(&r);
 }
-END_TEST
 
 /* The first change is published at once. With many VIPs, later changes are batched. */
-START_TEST(many_changes_are_published_in_batches)
+TEST(many_changes_are_published_in_batches)
 {
         struct fixture r;
         char name[32], ip[32];
@@ -738,10 +727,9 @@ START_TEST(many_changes_are_published_in_batches)
         ck_assert_uint_lt(r.n_published, 500);
         fixture_fini(&r);
 }
-END_TEST
 
 /* The first elections need several batches. This node wins none of them, so only the flag changes. */
-START_TEST(complete_set_follows_incomplete_sets)
+TEST(complete_set_follows_incomplete_sets)
 {
         struct fixture r;
         char name[32], ip[32];
@@ -761,14 +749,13 @@ START_TEST(complete_set_follows_incomplete_sets)
         ck_assert(!r.incomplete);
         fixture_fini(&r);
 }
-END_TEST
 
 static bool is_draining(void *ctx)
 {
         return ((struct fixture *)ctx)->draining;
 }
 
-START_TEST(cordon_is_published)
+TEST(cordon_is_published)
 {
         struct fixture r;
 
@@ -781,9 +768,8 @@ START_TEST(cordon_is_published)
         ck_assert(fake_run_until(&r.loop, is_draining, &r));
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(closes_at_any_step)
+TEST(closes_at_any_step, .rows = 40)
 {
         struct fixture r;
 
@@ -793,9 +779,8 @@ START_TEST(closes_at_any_step)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(survives_allocation_failure_at_startup)
+TEST(survives_allocation_failure_at_startup)
 {
         struct fixture r;
         unsigned n;
@@ -818,10 +803,9 @@ START_TEST(survives_allocation_failure_at_startup)
         ck_assert_uint_gt(n, 20);
         fixture_fini(&r);
 }
-END_TEST
 
 /* A single allocation failure at any point must not change the final state. */
-START_TEST(survives_allocation_failure_while_running)
+TEST(survives_allocation_failure_while_running, .rows = 120)
 {
         struct fixture r;
 
@@ -838,7 +822,6 @@ START_TEST(survives_allocation_failure_while_running)
         ck_assert(fake_run_until(&r.loop, has_l2status, &r));
         fixture_fini(&r);
 }
-END_TEST
 
 /* Reports a joined memberlist cluster with three alive members. */
 static void send_members(struct fixture *r)
@@ -864,7 +847,7 @@ static bool is_saved(void *ctx)
 /* Without the API server, the saved VIPs are published with probe_first. When the API server returns, exactly
  * one more set is published, after all elections have run, and that set contains every VIP that stays. The
  * test also runs with memberlist, where the dataplane reports its active VIPs long before the sync. */
-START_TEST(warm_start_without_api_server)
+TEST(warm_start_without_api_server, .rows = 2)
 {
         static const char file[] = "metallb-speaker-announces 1\nnode n1\n192.168.1.200 default/web\n"
                                    "192.168.1.201 default/old\nend 2 8de8642b\n";
@@ -917,10 +900,9 @@ START_TEST(warm_start_without_api_server)
         fixture_fini(&r);
         ck_assert_int_eq(unlink(path), 0);
 }
-END_TEST
 
 /* Problems that only the operator can fix are always logged. Other reasons are logged at debug level. */
-START_TEST(reason_for_not_announcing_is_logged)
+TEST(reason_for_not_announcing_is_logged, .rows = 2)
 {
         struct fixture r;
 
@@ -946,9 +928,8 @@ START_TEST(reason_for_not_announcing_is_logged)
         fixture_fini(&r);
         ck_assert_int_eq(log_set_level("info"), 0);
 }
-END_TEST
 
-START_TEST(missing_own_node_is_logged_once)
+TEST(missing_own_node_is_logged_once)
 {
         struct fixture r;
 
@@ -963,9 +944,8 @@ START_TEST(missing_own_node_is_logged_once)
         ck_assert_uint_eq(logged(&r, "no Node has this speaker's node name", "n1"), 1);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(foreign_host_is_reported_as_conflict)
+TEST(foreign_host_is_reported_as_conflict)
 {
         struct fixture r;
 
@@ -990,9 +970,8 @@ START_TEST(foreign_host_is_reported_as_conflict)
         ck_assert_uint_eq(logged(&r, "serviceWithdrawn", "another host uses the IP"), 1);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(awaited_member_stays_a_candidate)
+TEST(awaited_member_stays_a_candidate)
 {
         static const struct {
                 bool alive, awaited;
@@ -1020,7 +999,6 @@ START_TEST(awaited_member_stays_a_candidate)
         }
         fixture_fini(&r);
 }
-END_TEST
 
 static bool report_matches(void *ctx)
 {
@@ -1033,7 +1011,7 @@ static bool report_matches(void *ctx)
                 (strstr(text, "\"absent\":[\"n2\"]") != NULL) == (r->want != NULL);
 }
 
-START_TEST(deleted_speaker_pod_counts_until_the_delay_ends)
+TEST(deleted_speaker_pod_counts_until_the_delay_ends)
 {
         uint8_t meta[NODE_META_MAX];
         const struct dataplane_member self = { .name = "n1",
@@ -1061,7 +1039,6 @@ START_TEST(deleted_speaker_pod_counts_until_the_delay_ends)
         ck_assert(report_matches(&r));
         fixture_fini(&r);
 }
-END_TEST
 
 static void request_api_check(struct fixture *r)
 {
@@ -1069,7 +1046,7 @@ static void request_api_check(struct fixture *r)
 }
 
 /* The checks start before the informers have synced. With status 0 the server never responds. */
-START_TEST(api_check_reports_one_result_within_a_second)
+TEST(api_check_reports_one_result_within_a_second, .rows = 4)
 {
         static const int statuses[] = { 0, 401, 403, 500 };
         struct fixture r;
@@ -1094,7 +1071,6 @@ START_TEST(api_check_reports_one_result_within_a_second)
         fixture_fini(&r);
         ck_assert_uint_eq(r.n_api_results, 2);
 }
-END_TEST
 
 static void send_event(struct fixture *r, struct failover_event failover)
 {
@@ -1126,7 +1102,7 @@ static void start_as_candidate(struct fixture *r)
         fake_run_for(&r->loop, 500);
 }
 
-START_TEST(move_is_one_event_per_service_and_one_count)
+TEST(move_is_one_event_per_service_and_one_count)
 {
         struct fixture r;
 
@@ -1156,9 +1132,8 @@ START_TEST(move_is_one_event_per_service_and_one_count)
         ck_assert_int_eq(json_at(fake_kube_at(r.api, EVENT_C, 3), "count")->valueint, 2);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(every_cause_has_a_message_and_node_labels_are_limited)
+TEST(every_cause_has_a_message_and_node_labels_are_limited)
 {
         struct fixture r;
         char name[16];
@@ -1176,9 +1151,8 @@ START_TEST(every_cause_has_a_message_and_node_labels_are_limited)
                 &r, "metallb_layer2_moves_total{from=\"(other)\",to=\"n1\",cause=\"cutOff\"} 4\n"));
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(proxy_arp_and_forwarding_failure_only_warn)
+TEST(proxy_arp_and_forwarding_failure_only_warn)
 {
         struct failover_event ev = {
                 .ip = WEB, .node = "n2", .mac = { 2, [5] = 9 }, .state = FAILOVER_BLOCKED
@@ -1201,7 +1175,6 @@ START_TEST(proxy_arp_and_forwarding_failure_only_warn)
         ck_assert_uint_eq(logged(&r, "\"event\":\"forwardingFailed\"", "\"node\":\"n2\""), 1);
         fixture_fini(&r);
 }
-END_TEST
 
 static void put_speaker_pod(struct fixture *r, const char *name, const char *node, const char *state)
 {
@@ -1216,7 +1189,7 @@ static void put_speaker_pod(struct fixture *r, const char *name, const char *nod
 }
 
 /* In case 0 the speaker learns its UID from a get. In case 1 it may only list Pods, as under MetalLB 0.14. */
-START_TEST(own_pod_that_is_gone_counts_as_deleted)
+TEST(own_pod_that_is_gone_counts_as_deleted, .rows = 2)
 {
         struct fixture r;
 
@@ -1237,9 +1210,8 @@ START_TEST(own_pod_that_is_gone_counts_as_deleted)
         }
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(pod_of_another_node_is_read_on_request)
+TEST(pod_of_another_node_is_read_on_request)
 {
         struct fixture r;
 
@@ -1262,7 +1234,6 @@ START_TEST(pod_of_another_node_is_read_on_request)
         }
         fixture_fini(&r);
 }
-END_TEST
 
 static void put_node_at(struct fixture *r, const char *name, unsigned octet)
 {
@@ -1282,7 +1253,7 @@ static void expect_nodes(struct fixture *r, unsigned n_lists, const char *want)
 }
 
 /* n1, n2 and n3 are members. */
-START_TEST(nodes_without_a_speaker_are_listed)
+TEST(nodes_without_a_speaker_are_listed)
 {
         unsigned n_with_speaker = 0;
         struct fixture r;
@@ -1320,9 +1291,8 @@ START_TEST(nodes_without_a_speaker_are_listed)
         ck_assert_uint_eq(n_with_speaker, NODE_ADDRESSES_SPEAKERS);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(no_node_is_listed_while_the_pods_are_unknown)
+TEST(no_node_is_listed_while_the_pods_are_unknown)
 {
         struct fixture r;
 
@@ -1337,9 +1307,8 @@ START_TEST(no_node_is_listed_while_the_pods_are_unknown)
         expect_nodes(&r, 0, "");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(node_that_answers_is_a_warning_and_no_conflict)
+TEST(node_that_answers_is_a_warning_and_no_conflict)
 {
         struct fixture r;
 
@@ -1355,10 +1324,9 @@ START_TEST(node_that_answers_is_a_warning_and_no_conflict)
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         fixture_fini(&r);
 }
-END_TEST
 
 /* In case 0 the view is idle when the move is reported. In case 1 it has yet to report the takeover. */
-START_TEST(move_after_a_provisional_takeover_is_recorded)
+TEST(move_after_a_provisional_takeover_is_recorded, .rows = 2)
 {
         struct fixture r;
 
@@ -1376,47 +1344,5 @@ START_TEST(move_after_a_provisional_takeover_is_recorded)
         ck_assert(has_metric(&r, "metallb_layer2_moves_total{from=\"n2\",to=\"n1\",cause=\"nodeDown\"} 1\n"));
         fixture_fini(&r);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("control");
-        TCase *tc = tcase_create("control");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, service_produces_desired_set_logs_events_and_status);
-        tcase_add_test(tc, no_op_updates_and_restarts_report_nothing);
-        tcase_add_loop_test(tc, warm_start_without_api_server, 0, 2);
-        tcase_add_test(tc, foreign_host_is_reported_as_conflict);
-        tcase_add_loop_test(tc, reason_for_not_announcing_is_logged, 0, 2);
-        tcase_add_test(tc, missing_own_node_is_logged_once);
-        tcase_add_test(tc, nothing_is_published_before_all_informers_sync);
-        tcase_add_test(tc, unreachable_api_server_is_logged_once);
-        tcase_add_test(tc, desired_set_survives_api_outage);
-        tcase_add_test(tc, invalid_object_does_not_affect_others);
-        tcase_add_test(tc, ineffective_l2adv_is_logged_once);
-        tcase_add_test(tc, missing_interface_reports_announce_failed);
-        tcase_add_test(tc, carrier_loss_is_reported_after_debounce);
-        tcase_add_test(tc, dataplane_events_are_logged);
-        tcase_add_test(tc, delayed_events_are_flushed_at_shutdown);
-        tcase_add_test(tc, many_changes_are_published_in_batches);
-        tcase_add_test(tc, complete_set_follows_incomplete_sets);
-        tcase_add_test(tc, cordon_is_published);
-        tcase_add_test(tc, awaited_member_stays_a_candidate);
-        tcase_add_loop_test(tc, api_check_reports_one_result_within_a_second, 0, 4);
-        tcase_add_test(tc, move_is_one_event_per_service_and_one_count);
-        tcase_add_test(tc, every_cause_has_a_message_and_node_labels_are_limited);
-        tcase_add_test(tc, proxy_arp_and_forwarding_failure_only_warn);
-        tcase_add_test(tc, deleted_speaker_pod_counts_until_the_delay_ends);
-        tcase_add_loop_test(tc, closes_at_any_step, 0, 40);
-        tcase_add_test(tc, survives_allocation_failure_at_startup);
-        tcase_add_loop_test(tc, survives_allocation_failure_while_running, 0, 120);
-        tcase_add_loop_test(tc, own_pod_that_is_gone_counts_as_deleted, 0, 2);
-        tcase_add_test(tc, pod_of_another_node_is_read_on_request);
-        tcase_add_test(tc, nodes_without_a_speaker_are_listed);
-        tcase_add_test(tc, no_node_is_listed_while_the_pods_are_unknown);
-        tcase_add_test(tc, node_that_answers_is_a_warning_and_no_conflict);
-        tcase_add_loop_test(tc, move_after_a_provisional_takeover_is_recorded, 0, 2);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

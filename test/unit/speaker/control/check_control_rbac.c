@@ -67,7 +67,7 @@ static void fixture_close(struct fixture *w)
 
 /* Case 0: the denial is temporary, as from an API server that has just started. Case 1: the denial is
  * permanent. */
-START_TEST(lost_permission_is_logged_once)
+TEST(lost_permission_is_logged_once, .rows = 2)
 {
         struct fixture w;
 
@@ -89,9 +89,8 @@ START_TEST(lost_permission_is_logged_once)
         ck_assert_uint_eq(unit_count_log_lines(w.log, "is available again"), 1);
         fixture_close(&w);
 }
-END_TEST
 
-START_TEST(outage_is_logged_despite_missing_permission)
+TEST(outage_is_logged_despite_missing_permission)
 {
         struct fixture w;
         unsigned logged;
@@ -108,16 +107,5 @@ START_TEST(outage_is_logged_despite_missing_permission)
         ck_assert_uint_eq(unit_count_log_lines(w.log, "is unavailable; retrying"), logged + 1);
         fixture_close(&w);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("control_rbac");
-        TCase *tc = tcase_create("control_rbac");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, lost_permission_is_logged_once, 0, 2);
-        tcase_add_test(tc, outage_is_logged_despite_missing_permission);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

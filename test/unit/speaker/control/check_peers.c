@@ -111,7 +111,7 @@ static unsigned lines_with(struct fixture *r, const char *text)
 }
 
 /* MetalLB's own roles allow listing Pods but not watching them. */
-START_TEST(falls_back_to_listing_when_watch_is_denied)
+TEST(falls_back_to_listing_when_watch_is_denied)
 {
         struct fixture r;
         unsigned tries;
@@ -138,11 +138,10 @@ START_TEST(falls_back_to_listing_when_watch_is_denied)
         ck_assert_uint_eq(r.n, 4);
         fixture_fini(&r);
 }
-END_TEST
 
 /* An API server that has just started denies every request. The denial lasts a moment in case 0, forever in
  * case 1, and minutes in case 2. */
-START_TEST(only_persistent_denial_is_logged)
+TEST(only_persistent_denial_is_logged, .rows = 3)
 {
         struct fixture r;
 
@@ -157,7 +156,6 @@ START_TEST(only_persistent_denial_is_logged)
         ck_assert_uint_le(fake_kube_reads(r.api, "/pods?"), 10 * 4 + 10);
         fixture_fini(&r);
 }
-END_TEST
 
 static void put_pod_on(struct fixture *r, const char *name, const char *node, const char *phase)
 {
@@ -170,7 +168,7 @@ static void put_pod_on(struct fixture *r, const char *name, const char *node, co
         fake_kube_put(r->api, PODS, json);
 }
 
-START_TEST(uid_is_found_only_if_one_pod_fits)
+TEST(uid_is_found_only_if_one_pod_fits)
 {
         struct fixture r;
 
@@ -187,10 +185,9 @@ START_TEST(uid_is_found_only_if_one_pod_fits)
         ck_assert_pstr_eq(peers_find_uid(r.peers, "n2", "c"), "c");
         fixture_fini(&r);
 }
-END_TEST
 
 /* The third Pod's container is being created in case 0. In case 1, the Pod is being replaced. */
-START_TEST(starting_speakers_come_first)
+TEST(starting_speakers_come_first, .rows = 2)
 {
         char json[512], now[32];
         struct fixture r;
@@ -212,18 +209,5 @@ START_TEST(starting_speakers_come_first)
         ck_assert_uint_eq(r.last_octets[1] + r.last_octets[2], 1 + 2);
         fixture_fini(&r);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("peers");
-        TCase *tc = tcase_create("peers");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, falls_back_to_listing_when_watch_is_denied);
-        tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 3);
-        tcase_add_test(tc, uid_is_found_only_if_one_pod_fits);
-        tcase_add_loop_test(tc, starting_speakers_come_first, 0, 2);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -68,7 +68,7 @@ static const struct {
                 0 },
 };
 
-START_TEST(state_is_that_of_the_speakers_container)
+TEST(state_is_that_of_the_speakers_container, .rows = ARRAY_LEN(containers))
 {
         CLEANUP(object_freep)
         struct object *o = object_from(pod_decode,
@@ -78,7 +78,6 @@ START_TEST(state_is_that_of_the_speakers_container)
         ck_assert_int_eq(pod_of(o)->state, containers[_i].state);
         ck_assert_uint_eq(pod_of(o)->restart_count, containers[_i].restarts);
 }
-END_TEST
 
 static const struct {
         const char *own_uid, *first, *second;
@@ -95,13 +94,12 @@ static const struct {
         { NULL, PLAIN("a", DELETING), PLAIN("b", ""), false },
 };
 
-START_TEST(deletion_needs_proof)
+TEST(deletion_needs_proof, .rows = ARRAY_LEN(deletions))
 {
         CLEANUP(decoded_fini) struct decoded d = decode(deletions[_i].first, deletions[_i].second);
 
         ck_assert_int_eq(pod_proof_is_deleted(d.pods, d.n, deletions[_i].own_uid), deletions[_i].deleted);
 }
-END_TEST
 
 static const struct {
         const char *wanted, *other;
@@ -116,7 +114,7 @@ static const struct {
                 POD("b", "2020", "", "Pending", WAITING("ErrImagePull")) },
 };
 
-START_TEST(last_speaker_is_the_older_pod_that_ran)
+TEST(last_speaker_is_the_older_pod_that_ran, .rows = ARRAY_LEN(pairs))
 {
         CLEANUP(decoded_fini) struct decoded d = decode(pairs[_i].wanted, pairs[_i].other);
         const struct pod *const reversed[] = { d.pods[1], d.pods[0] };
@@ -125,7 +123,6 @@ START_TEST(last_speaker_is_the_older_pod_that_ran)
         ck_assert_ptr_eq(pod_proof_last_speaker(reversed, 2), d.pods[0]);
         ck_assert_ptr_null(pod_proof_last_speaker(d.pods, 0));
 }
-END_TEST
 
 static const struct {
         const char *pod;
@@ -145,33 +142,19 @@ static const struct {
         { POD("a", "2020", "", "Running", RUNNING), 1, false },
 };
 
-START_TEST(only_a_recent_creation_or_deletion_proves_a_start)
+TEST(only_a_recent_creation_or_deletion_proves_a_start, .rows = ARRAY_LEN(starts))
 {
         CLEANUP(decoded_fini) struct decoded d = decode(starts[_i].pod, NULL);
 
         ck_assert_int_eq(pod_proof_is_starting(d.pods[0], STARTED_S + starts[_i].age_s), starts[_i].starting);
 }
-END_TEST
 
-START_TEST(readiness_counts_only_without_a_container_state)
+TEST(readiness_counts_only_without_a_container_state)
 {
         ck_assert(pod_proof_is_running(&(struct pod){ .ready = true }));
         ck_assert(!pod_proof_is_running(&(struct pod){ .ready = false }));
         ck_assert(pod_proof_is_running(&(struct pod){ .state = POD_CONTAINER_RUNNING }));
         ck_assert(!pod_proof_is_running(&(struct pod){ .state = POD_CONTAINER_ENDED, .ready = true }));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("pod_proof");
-        TCase *tc = tcase_create("pod_proof");
-
-        tcase_add_loop_test(tc, state_is_that_of_the_speakers_container, 0, (int)ARRAY_LEN(containers));
-        tcase_add_loop_test(tc, deletion_needs_proof, 0, (int)ARRAY_LEN(deletions));
-        tcase_add_loop_test(tc, last_speaker_is_the_older_pod_that_ran, 0, (int)ARRAY_LEN(pairs));
-        tcase_add_loop_test(tc, only_a_recent_creation_or_deletion_proves_a_start, 0, (int)ARRAY_LEN(starts));
-        tcase_add_test(tc, readiness_counts_only_without_a_container_state);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -100,7 +100,7 @@ static const struct {
         { 0, "", false },
 };
 
-START_TEST(own_pod_is_deleted_only_if_a_list_shows_it)
+TEST(own_pod_is_deleted_only_if_a_list_shows_it, .rows = ARRAY_LEN(responses))
 {
         struct fixture f;
         uint64_t start_ms;
@@ -119,9 +119,8 @@ START_TEST(own_pod_is_deleted_only_if_a_list_shows_it)
         ck_assert_uint_le(f.own_ms - start_ms, POD_READER_OWN_MS + 5);
         fixture_fini(&f);
 }
-END_TEST
 
-START_TEST(own_pod_without_a_name_is_found_by_node)
+TEST(own_pod_without_a_name_is_found_by_node)
 {
         struct fixture f;
 
@@ -133,9 +132,8 @@ START_TEST(own_pod_without_a_name_is_found_by_node)
         ck_assert(f.deleted);
         fixture_fini(&f);
 }
-END_TEST
 
-START_TEST(nothing_is_read_without_a_name_or_labels)
+TEST(nothing_is_read_without_a_name_or_labels)
 {
         struct fixture f;
 
@@ -148,9 +146,8 @@ START_TEST(nothing_is_read_without_a_name_or_labels)
         ck_assert(!f.deleted);
         fixture_fini(&f);
 }
-END_TEST
 
-START_TEST(node_is_reported_only_with_a_pod)
+TEST(node_is_reported_only_with_a_pod)
 {
         static const char *const bodies[] = { LIST(""), LIST(POD("u") ",{}"), LIST(POD("u")) };
         struct fixture f;
@@ -170,9 +167,8 @@ START_TEST(node_is_reported_only_with_a_pod)
         ck_assert_str_eq(f.uid, "u");
         fixture_fini(&f);
 }
-END_TEST
 
-START_TEST(reads_are_limited_and_end_silently_at_close)
+TEST(reads_are_limited_and_end_silently_at_close)
 {
         struct fixture f;
         char node[16];
@@ -192,19 +188,5 @@ START_TEST(reads_are_limited_and_end_silently_at_close)
         fixture_fini(&f);
         ck_assert_uint_eq(f.n_own + f.n_node, 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("pod_reader");
-        TCase *tc = tcase_create("pod_reader");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, own_pod_is_deleted_only_if_a_list_shows_it, 0, (int)ARRAY_LEN(responses));
-        tcase_add_test(tc, own_pod_without_a_name_is_found_by_node);
-        tcase_add_test(tc, nothing_is_read_without_a_name_or_labels);
-        tcase_add_test(tc, node_is_reported_only_with_a_pod);
-        tcase_add_test(tc, reads_are_limited_and_end_silently_at_close);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -34,12 +34,11 @@ static const struct {
                 1 },
 };
 
-START_TEST(counts_consecutive_starts)
+TEST(counts_consecutive_starts, .rows = ARRAY_LEN(files))
 {
         ck_assert_msg(restart_count_next(files[_i].text, NOW) == files[_i].starts, "%s: %u",
                 files[_i].text ? files[_i].text : "none", restart_count_next(files[_i].text, NOW));
 }
-END_TEST
 
 static const struct {
         unsigned starts;
@@ -50,14 +49,13 @@ static const struct {
         { 1, 3600000, 3600000 }, { 9, 3600000, 3600000 }, /* Never shorter than the configured delay. */
 };
 
-START_TEST(delay_grows_with_restarts)
+TEST(delay_grows_with_restarts, .rows = ARRAY_LEN(delays))
 {
         ck_assert_uint_eq(
                 restart_count_delay(delays[_i].starts, delays[_i].failback_ms), delays[_i].delay_ms);
 }
-END_TEST
 
-START_TEST(count_persists_in_file)
+TEST(count_persists_in_file)
 {
         char dir[] = "/tmp/ringlives-XXXXXX", path[64], file[80];
 
@@ -77,16 +75,5 @@ START_TEST(count_persists_in_file)
         ck_assert_int_eq(rmdir(dir), 0);
         ck_assert_uint_eq(restart_count_record(path, NOW), 1);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("restart_count");
-        TCase *t = tcase_create("restart_count");
-
-        tcase_add_loop_test(t, counts_consecutive_starts, 0, (int)ARRAY_LEN(files));
-        tcase_add_loop_test(t, delay_grows_with_restarts, 0, (int)ARRAY_LEN(delays));
-        tcase_add_test(t, count_persists_in_file);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN();

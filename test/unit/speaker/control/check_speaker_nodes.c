@@ -94,7 +94,7 @@ static const struct {
 };
 
 /* The speaker runs only at the deadline, and elects again only if speaker_nodes_run() reports a change. */
-START_TEST(counts_the_nodes)
+TEST(counts_the_nodes, .rows = ARRAY_LEN(cases))
 {
         char before[5] = "", after[5] = "";
 
@@ -111,9 +111,8 @@ START_TEST(counts_the_nodes)
         }
         ck_assert_msg(strcmp(after, cases[_i].nodes) == 0, "%s: %s", cases[_i].name, after);
 }
-END_TEST
 
-START_TEST(limits_the_absent_nodes)
+TEST(limits_the_absent_nodes)
 {
         const char *absent[2];
 
@@ -121,9 +120,8 @@ START_TEST(limits_the_absent_nodes)
         apply("m");
         ck_assert_uint_eq(speaker_nodes_absent(&s, absent, ARRAY_LEN(absent)), 2);
 }
-END_TEST
 
-START_TEST(recovers_from_allocation_failures)
+TEST(recovers_from_allocation_failures, .rows = 2)
 {
         char text[5];
 
@@ -142,17 +140,5 @@ START_TEST(recovers_from_allocation_failures)
         describe(text);
         ck_assert_str_eq(text, "A");
 }
-END_TEST
 
-int main(void)
-{
-        Suite *suite = suite_create("speaker_nodes");
-        TCase *tc = tcase_create("speaker_nodes");
-
-        tcase_add_checked_fixture(tc, NULL, stop);
-        tcase_add_loop_test(tc, counts_the_nodes, 0, ARRAY_LEN(cases));
-        tcase_add_test(tc, limits_the_absent_nodes);
-        tcase_add_loop_test(tc, recovers_from_allocation_failures, 0, 2);
-        suite_add_tcase(suite, tc);
-        return unit_main(suite);
-}
+UNIT_MAIN(.teardown = stop);

@@ -43,7 +43,7 @@ static const char sample[] = "metallb-speaker-announces 1\n"
                              "fd00::1 default/web kube-system/other\n"
                              "end 2 e26d032c\n";
 
-START_TEST(writes_documented_format)
+TEST(writes_documented_format)
 {
         struct state_file_writer w = { .n = 0 };
 
@@ -54,9 +54,8 @@ START_TEST(writes_documented_format)
         ck_assert_str_eq(buf_str(&w.out), sample);
         buf_fini(&w.out);
 }
-END_TEST
 
-START_TEST(parses_written_file)
+TEST(parses_written_file)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct ip four = literal_ip("10.4.11.1"), six = literal_ip("fd00::1");
@@ -74,9 +73,8 @@ START_TEST(parses_written_file)
         ck_assert_uint_eq(s->vips[1].n_services, 2);
         ck_assert_str_eq(s->vips[1].services[1], "kube-system/other");
 }
-END_TEST
 
-START_TEST(empty_set_is_valid)
+TEST(empty_set_is_valid)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct state_file_writer w = { .n = 0 };
@@ -87,7 +85,6 @@ START_TEST(empty_set_is_valid)
         ck_assert_uint_eq(s->n, 0);
         buf_fini(&w.out);
 }
-END_TEST
 
 /* Omitting an invalid interface name must not leave an empty list, which would mean "all interfaces". */
 static const struct {
@@ -103,7 +100,7 @@ static const struct {
         { "*", "10.4.11.1 * default/web\n" },
 };
 
-START_TEST(invalid_interface_names_are_omitted)
+TEST(invalid_interface_names_are_omitted, .rows = ARRAY_LEN(odd_cases))
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct state_file_writer w = { .n = 0 };
@@ -117,9 +114,8 @@ START_TEST(invalid_interface_names_are_omitted)
                 ck_assert_ptr_nonnull(strstr(buf_str(&w.out), odd_cases[_i].line));
         buf_fini(&w.out);
 }
-END_TEST
 
-START_TEST(truncated_file_is_rejected)
+TEST(truncated_file_is_rejected)
 {
         for (size_t len = 0; len < strlen(sample); len++) {
                 struct state_file *s = NULL;
@@ -132,9 +128,8 @@ START_TEST(truncated_file_is_rejected)
                 free(exact);
         }
 }
-END_TEST
 
-START_TEST(flipped_bit_is_rejected)
+TEST(flipped_bit_is_rejected)
 {
         for (size_t bit = 0; bit < 8 * strlen(sample); bit++) {
                 struct state_file *s = NULL;
@@ -147,7 +142,6 @@ START_TEST(flipped_bit_is_rejected)
                 free(exact);
         }
 }
-END_TEST
 
 /* Reference implementation of CRC-32 that processes one bit at a time. */
 static uint32_t slow_crc(const char *p, size_t len)
@@ -210,7 +204,7 @@ static const struct {
         { HEAD " a/b\nend 1 ", ERR_MALFORMED },
 };
 
-START_TEST(content_is_validated_despite_correct_checksum)
+TEST(content_is_validated_despite_correct_checksum, .rows = ARRAY_LEN(checksummed_cases))
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         const char *text = checksummed_cases[_i].text;
@@ -223,9 +217,8 @@ START_TEST(content_is_validated_despite_correct_checksum)
         ck_assert_msg(r == checksummed_cases[_i].want, "%d %s: %s", r, e.text, file);
         ck_assert((s != NULL) == (r == 0) && (e.text[0] == '\0') == (r == 0));
 }
-END_TEST
 
-START_TEST(embedded_nul_is_rejected)
+TEST(embedded_nul_is_rejected)
 {
         char file[128] = HEAD "1.2.3.4 a/b";
         struct state_file *s = NULL;
@@ -236,7 +229,6 @@ START_TEST(embedded_nul_is_rejected)
         len += (size_t)snprintf(file + len, sizeof(file) - len, "%08x\n", slow_crc(file, len));
         ck_assert_int_eq(state_file_parse(&s, file, len, NULL), ERR_MALFORMED);
 }
-END_TEST
 
 static struct ip plus(const struct ip *ip, unsigned n)
 {
@@ -246,7 +238,7 @@ static struct ip plus(const struct ip *ip, unsigned n)
         return ip_from_u128(ip->family, v);
 }
 
-START_TEST(ten_thousand_vips_round_trip)
+TEST(ten_thousand_vips_round_trip)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct state_file_writer w = { .n = 0 };
@@ -266,9 +258,8 @@ START_TEST(ten_thousand_vips_round_trip)
         ck_assert_str_eq(s->vips[9999].services[0], "default/service-9999");
         buf_fini(&w.out);
 }
-END_TEST
 
-START_TEST(oversized_file_is_rejected)
+TEST(oversized_file_is_rejected)
 {
         struct state_file_writer w = { .n = 0 };
         struct ip ip = literal_ip("fd00::");
@@ -289,9 +280,8 @@ START_TEST(oversized_file_is_rejected)
         buf_fini(&w.out);
         free(zeros);
 }
-END_TEST
 
-START_TEST(survives_allocation_failure)
+TEST(survives_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 struct state_file *s = NULL;
@@ -321,30 +311,5 @@ START_TEST(survives_allocation_failure)
                 buf_fini(&w.out);
         }
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("state_file");
-        TCase *tc = tcase_create("state_file");
-
-        tcase_add_test(tc, writes_documented_format);
-        tcase_add_test(tc, parses_written_file);
-        tcase_add_test(tc, empty_set_is_valid);
-        tcase_add_loop_test(tc, invalid_interface_names_are_omitted, 0, (int)ARRAY_LEN(odd_cases));
-        tcase_add_test(tc, truncated_file_is_rejected);
-        tcase_add_test(tc, flipped_bit_is_rejected);
-        tcase_add_loop_test(
-                tc, content_is_validated_despite_correct_checksum, 0, (int)ARRAY_LEN(checksummed_cases));
-        tcase_add_test(tc, embedded_nul_is_rejected);
-        tcase_add_test(tc, ten_thousand_vips_round_trip);
-        tcase_add_test(tc, oversized_file_is_rejected);
-        tcase_add_test(tc, survives_allocation_failure);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

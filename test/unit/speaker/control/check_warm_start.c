@@ -217,7 +217,7 @@ static bool has_published(void *ctx)
 
 /* ---- starting from the file ---- */
 
-START_TEST(announces_saved_vips_until_converged)
+TEST(announces_saved_vips_until_converged)
 {
         struct fixture r;
 
@@ -260,9 +260,8 @@ START_TEST(announces_saved_vips_until_converged)
         ck_assert_uint_eq(r.n_published, 1);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(vip_on_unusable_link_is_not_shown_as_announced)
+TEST(vip_on_unusable_link_is_not_shown_as_announced)
 {
         static const enum link_state states[] = { LINK_STATE_USABLE, LINK_STATE_NO_CARRIER, LINK_STATE_USABLE,
                 LINK_STATE_NO_SOCKET };
@@ -280,9 +279,8 @@ START_TEST(vip_on_unusable_link_is_not_shown_as_announced)
         }
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(file_is_unused_when_sync_comes_first)
+TEST(file_is_unused_when_sync_comes_first)
 {
         struct fixture r;
 
@@ -297,7 +295,6 @@ START_TEST(file_is_unused_when_sync_comes_first)
         ck_assert_uint_eq(r.n_published, 0);
         fixture_fini(&r);
 }
-END_TEST
 
 static const struct {
         const char *text; /* NULL means that there is no file. */
@@ -309,7 +306,7 @@ static const struct {
         { "garbage\n", 1 },
 };
 
-START_TEST(missing_or_invalid_file_is_ignored)
+TEST(missing_or_invalid_file_is_ignored, .rows = ARRAY_LEN(unused_cases))
 {
         struct fixture r;
 
@@ -322,9 +319,8 @@ START_TEST(missing_or_invalid_file_is_ignored)
         ck_assert_uint_eq(logged(&r, "ignoring the state file"), unused_cases[_i].warnings);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(other_node_directory_and_oversized_file_are_ignored)
+TEST(other_node_directory_and_oversized_file_are_ignored)
 {
         struct fixture r;
 
@@ -344,7 +340,6 @@ START_TEST(other_node_directory_and_oversized_file_are_ignored)
         ck_assert_uint_eq(logged(&r, "ignoring the state file"), 3);
         fixture_fini(&r);
 }
-END_TEST
 
 /* ---- writing the file ---- */
 
@@ -375,7 +370,7 @@ static bool file_is_empty_set(void *ctx)
         return strstr(file_text(ctx), "node n1\nend 0 ") != NULL;
 }
 
-START_TEST(writes_announced_vips)
+TEST(writes_announced_vips)
 {
         struct stat st;
         struct fixture r;
@@ -410,9 +405,8 @@ START_TEST(writes_announced_vips)
         ck_assert_uint_eq(r.n_published, 0); /* The file lists no VIP to resume. */
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(a_long_file_is_written_less_often)
+TEST(a_long_file_is_written_less_often)
 {
         struct fixture r;
 
@@ -428,10 +422,9 @@ START_TEST(a_long_file_is_written_less_often)
         ck_assert_uint_le(r.n_writes, 5);
         fixture_fini(&r);
 }
-END_TEST
 
 /* The old file must be removed, because its content would be stale. */
-START_TEST(stale_file_is_removed_when_write_fails)
+TEST(stale_file_is_removed_when_write_fails)
 {
         char block[80];
         struct fixture r;
@@ -451,9 +444,8 @@ START_TEST(stale_file_is_removed_when_write_fails)
         ck_assert_int_eq(rmdir(block), 0);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(empty_path_disables_warm_start)
+TEST(empty_path_disables_warm_start)
 {
         struct fixture r;
 
@@ -465,11 +457,10 @@ START_TEST(empty_path_disables_warm_start)
         ck_assert_uint_eq(logged(&r, "\n"), 0);
         fixture_fini(&r);
 }
-END_TEST
 
 /* Closes in each phase: right after the start, while waiting, while active, after convergence, and during a
  * write. */
-START_TEST(closes_at_any_step)
+TEST(closes_at_any_step, .rows = 12)
 {
         struct fixture r;
 
@@ -487,9 +478,8 @@ START_TEST(closes_at_any_step)
         stop(&r);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(survives_allocation_failure)
+TEST(survives_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 struct fixture r;
@@ -512,30 +502,5 @@ START_TEST(survives_allocation_failure)
                         break;
         }
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("warm_start");
-        TCase *tc = tcase_create("warm_start");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, announces_saved_vips_until_converged);
-        tcase_add_test(tc, file_is_unused_when_sync_comes_first);
-        tcase_add_loop_test(tc, missing_or_invalid_file_is_ignored, 0, (int)ARRAY_LEN(unused_cases));
-        tcase_add_test(tc, other_node_directory_and_oversized_file_are_ignored);
-        tcase_add_test(tc, writes_announced_vips);
-        tcase_add_test(tc, a_long_file_is_written_less_often);
-        tcase_add_test(tc, stale_file_is_removed_when_write_fails);
-        tcase_add_test(tc, empty_path_disables_warm_start);
-        tcase_add_loop_test(tc, closes_at_any_step, 0, 12);
-        tcase_add_test(tc, survives_allocation_failure);
-        tcase_add_test(tc, vip_on_unusable_link_is_not_shown_as_announced);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

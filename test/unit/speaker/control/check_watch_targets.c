@@ -25,7 +25,7 @@ static const struct {
         { "the limit applies", 3, 3, 1, 1, 0 },
 };
 
-START_TEST(every_node_has_its_watchers)
+TEST(every_node_has_its_watchers, .rows = ARRAY_LEN(cases))
 {
         static char names[NODES_MAX][32];
         static struct node nodes[NODES_MAX];
@@ -51,19 +51,5 @@ START_TEST(every_node_has_its_watchers)
                                                           : cases[_i].want_watchers_of_others),
                         "%s: %s has %zu watchers", cases[_i].name, names[i], watchers[i]);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("watch_targets");
-        TCase *tc = tcase_create("watch_targets");
-
-        tcase_add_loop_test(tc, every_node_has_its_watchers, 0, (int)ARRAY_LEN(cases));
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

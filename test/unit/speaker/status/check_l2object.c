@@ -38,7 +38,7 @@ static const struct {
         { NAMED ",\"interfaces\":\"eth0\"}}", { NULL }, true, true },
 };
 
-START_TEST(reads_a_status)
+TEST(reads_a_status, .rows = ARRAY_LEN(statuses))
 {
         CLEANUP(object_freep) struct object *o = NULL;
         const struct l2object *s = decode(&o, statuses[_i].json);
@@ -52,13 +52,12 @@ START_TEST(reads_a_status)
         ck_assert(s->has_status == (s->identity_hash == l2object_hash_identity("n1", "default", "web")));
         ck_assert_uint_eq(s->owner_hash, 0);
 }
-END_TEST
 
 #define LABELLED \
         "{\"metadata\":{\"name\":\"l2-x\",\"labels\":{\"metallb.io/service-name\":\"web\",\"metallb.io/" \
         "service-namespace\":\"default\"}},\"status\":{\"node\":\"n1\""
 
-START_TEST(identity_falls_back_to_labels)
+TEST(identity_falls_back_to_labels)
 {
         CLEANUP(object_freep) struct object *without = NULL, *with = NULL;
         const struct l2object *s = decode(&without, LABELLED "}}");
@@ -68,9 +67,8 @@ START_TEST(identity_falls_back_to_labels)
         s = decode(&with, LABELLED ",\"serviceName\":\"api\",\"serviceNamespace\":\"shop\"}}");
         ck_assert(s->status_names_service && s->identity_hash == l2object_hash_identity("n1", "shop", "api"));
 }
-END_TEST
 
-START_TEST(hashes_distinguish_values)
+TEST(hashes_distinguish_values)
 {
         static const char *const a[] = { "eth0" }, *const b[] = { "eth1" }, *const ab[] = { "eth0", "eth1" },
                                  *const ba[] = { "eth1", "eth0" };
@@ -81,9 +79,8 @@ START_TEST(hashes_distinguish_values)
         ck_assert(l2object_hash_identity("a", "b", "c") != l2object_hash_identity("ab", "", "c"));
         ck_assert(l2object_hash_identity("a", "b", "c") != l2object_hash_identity("a", "c", "b"));
 }
-END_TEST
 
-START_TEST(reads_owners)
+TEST(reads_owners)
 {
         static const struct {
                 const char *owners;
@@ -100,10 +97,9 @@ START_TEST(reads_owners)
                         (cases[i].uid ? l2object_hash_owner(cases[i].uid) : 0));
         }
 }
-END_TEST
 
 /* Decoding the generated request bodies gives back the original values. */
-START_TEST(request_bodies_round_trip)
+TEST(request_bodies_round_trip)
 {
         static const char *const names[] = { "eth0", "eth1" };
         static const char long_node[] =
@@ -139,9 +135,8 @@ START_TEST(request_bodies_round_trip)
         ck_assert(s->identity_hash == l2object_hash_identity(long_node, "default", "web"));
         ck_assert(s->interfaces_hash == l2object_hash_interfaces(names, 2));
 }
-END_TEST
 
-START_TEST(no_interfaces_removes_the_list)
+TEST(no_interfaces_removes_the_list)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -155,9 +150,8 @@ START_TEST(no_interfaces_removes_the_list)
                 "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\","
                 "\"name\":\"p\",\"uid\":\"u\"}]}}");
 }
-END_TEST
 
-START_TEST(label_values_fit)
+TEST(label_values_fit)
 {
         static const struct {
                 const char *name, *want;
@@ -176,9 +170,8 @@ START_TEST(label_values_fit)
         for (size_t i = 0; i < ARRAY_LEN(cases); i++)
                 ck_assert_str_eq(label_value(out, cases[i].name), cases[i].want);
 }
-END_TEST
 
-START_TEST(survives_no_memory)
+TEST(survives_no_memory)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         unsigned n;
@@ -199,21 +192,5 @@ START_TEST(survives_no_memory)
         }
         ck_assert_uint_ge(n, 2);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("l2object");
-        TCase *tc = tcase_create("l2object");
-
-        tcase_add_loop_test(tc, reads_a_status, 0, (int)ARRAY_LEN(statuses));
-        tcase_add_test(tc, identity_falls_back_to_labels);
-        tcase_add_test(tc, hashes_distinguish_values);
-        tcase_add_test(tc, reads_owners);
-        tcase_add_test(tc, request_bodies_round_trip);
-        tcase_add_test(tc, no_interfaces_removes_the_list);
-        tcase_add_test(tc, label_values_fit);
-        tcase_add_test(tc, survives_no_memory);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

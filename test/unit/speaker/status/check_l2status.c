@@ -181,7 +181,7 @@ static void put_l2status(
 
 /* ---- tests ---- */
 
-START_TEST(one_object_for_each_service)
+TEST(one_object_for_each_service)
 {
         struct fixture r;
 
@@ -224,9 +224,8 @@ START_TEST(one_object_for_each_service)
         expect_writes(&r, "");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(adopts_objects_after_restart)
+TEST(adopts_objects_after_restart)
 {
         struct fixture r;
 
@@ -255,11 +254,10 @@ START_TEST(adopts_objects_after_restart)
                 "new-pod");
         fixture_fini(&r);
 }
-END_TEST
 
 /* An object left by an upstream MetalLB speaker is kept and completed. Case 0 is MetalLB 0.14.5, whose status
  * does not name the Service. */
-START_TEST(adopts_legacy_speaker_objects)
+TEST(adopts_legacy_speaker_objects, .rows = 2)
 {
 #define LEGACY_METADATA \
         ",\"generateName\":\"l2-\",\"ownerReferences\":[{\"kind\":\"Pod\",\"name\":\"speaker-x\",\"uid\":\"theirs\"}]"
@@ -278,7 +276,6 @@ START_TEST(adopts_legacy_speaker_objects)
         ck_assert_str_eq(status(&r, 0, "status.serviceName"), "web");
         fixture_fini(&r);
 }
-END_TEST
 
 static bool is_synced(void *ctx)
 {
@@ -286,7 +283,7 @@ static bool is_synced(void *ctx)
 }
 
 /* Services may be announced before the list of an earlier speaker's objects has arrived. */
-START_TEST(notifies_new_announcements_after_sync)
+TEST(notifies_new_announcements_after_sync)
 {
         struct fixture r;
 
@@ -306,11 +303,10 @@ START_TEST(notifies_new_announcements_after_sync)
         ck_assert_str_eq(r.notified, "fresh ");
         fixture_fini(&r);
 }
-END_TEST
 
 /* After a restart, the speaker takes its addresses back one by one. Their existing objects must be neither
  * deleted nor recreated meanwhile. */
-START_TEST(retains_earlier_objects_during_startup)
+TEST(retains_earlier_objects_during_startup)
 {
         struct fixture r;
 
@@ -334,7 +330,6 @@ START_TEST(retains_earlier_objects_during_startup)
         ck_assert_ptr_nonnull(fake_kube_get(r.api, L2STATUSES, "l2-a"));
         fixture_fini(&r);
 }
-END_TEST
 
 static const struct {
         int status;
@@ -349,7 +344,7 @@ static const struct {
         { 403, 1000, false, "web new ", 1 }, /* The permission is missing, which takes a while to confirm. */
 };
 
-START_TEST(logs_when_resource_is_unavailable)
+TEST(logs_when_resource_is_unavailable, .rows = ARRAY_LEN(list_failures))
 {
         FILE *log = tmpfile();
         struct fixture r;
@@ -373,10 +368,9 @@ START_TEST(logs_when_resource_is_unavailable)
         ck_assert_int_eq(fclose(log), 0);
         fixture_fini(&r);
 }
-END_TEST
 
 /* Writes are denied for a while (case 0) or permanently (case 1). Only the permanent denial is logged. */
-START_TEST(only_persistent_denial_is_logged)
+TEST(only_persistent_denial_is_logged, .rows = 2)
 {
         FILE *log = tmpfile();
         struct fixture r;
@@ -394,9 +388,8 @@ START_TEST(only_persistent_denial_is_logged)
         ck_assert_int_eq(fclose(log), 0);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(drift_is_reverted)
+TEST(drift_is_reverted)
 {
         struct fixture r;
         char name[64];
@@ -434,7 +427,6 @@ START_TEST(drift_is_reverted)
         ck_assert_uint_eq(fake_kube_count(r.api, L2STATUSES), 1);
         fixture_fini(&r);
 }
-END_TEST
 
 static bool has_read(void *ctx)
 {
@@ -444,7 +436,7 @@ static bool has_read(void *ctx)
 }
 
 /* The watch lags behind the responses. That must not cause any write to be repeated. */
-START_TEST(slow_watch_causes_no_duplicate_writes)
+TEST(slow_watch_causes_no_duplicate_writes)
 {
         struct fixture r;
 
@@ -468,9 +460,8 @@ START_TEST(slow_watch_causes_no_duplicate_writes)
         expect_writes(&r, CREATE);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(stale_objects_of_other_nodes_are_deleted_once)
+TEST(stale_objects_of_other_nodes_are_deleted_once)
 {
         struct fixture r;
 
@@ -492,7 +483,6 @@ START_TEST(stale_objects_of_other_nodes_are_deleted_once)
         expect_writes(&r, "");
         fixture_fini(&r);
 }
-END_TEST
 
 static void expect_sweep_of(struct fixture *r, const char *first, const char *second)
 {
@@ -501,7 +491,7 @@ static void expect_sweep_of(struct fixture *r, const char *first, const char *se
         ck_assert(fake_run_until(&r->loop, has_read, r));
 }
 
-START_TEST(sweep_names_only_the_newly_announced_services)
+TEST(sweep_names_only_the_newly_announced_services)
 {
         struct fixture r;
 
@@ -522,9 +512,8 @@ START_TEST(sweep_names_only_the_newly_announced_services)
         expect_sweep_of(&r, "mail", "zoo");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(failed_sweep_is_retried)
+TEST(failed_sweep_is_retried)
 {
         struct fixture r;
 
@@ -540,9 +529,8 @@ START_TEST(failed_sweep_is_retried)
         ck_assert(has_read(&r));
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(handles_many_services_at_once)
+TEST(handles_many_services_at_once)
 {
         struct fixture r;
         char name[32];
@@ -575,9 +563,8 @@ START_TEST(handles_many_services_at_once)
         ck_assert(fake_run_until(&r.loop, has_count, &r));
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(long_node_names)
+TEST(long_node_names)
 {
         static const char node[] = "node.with-a-name.that-is.longer.than-any-label.may-be.example.com.x";
         struct fixture r;
@@ -597,10 +584,9 @@ START_TEST(long_node_names)
         ck_assert(l2status_exists(r.writer, "default", "web"));
         fixture_fini(&r);
 }
-END_TEST
 
 /* The CRD of MetalLB 0.14 has no status fields for the Service, so only the labels identify it. */
-START_TEST(works_with_crd_without_service_fields)
+TEST(works_with_crd_without_service_fields)
 {
         static const char *const pruned[] = { "serviceName", "serviceNamespace", NULL };
         struct fixture r;
@@ -625,7 +611,6 @@ START_TEST(works_with_crd_without_service_fields)
         ck_assert_str_eq(status(&r, 0, "status.serviceNamespace"), "default");
         fixture_fini(&r);
 }
-END_TEST
 
 static const struct {
         const char *method, *target;
@@ -642,7 +627,7 @@ static const struct {
 
 static const int rejections[] = { 422, FAKE_KUBE_WEBHOOK_403 };
 
-START_TEST(failed_write_is_retried)
+TEST(failed_write_is_retried, .rows = ARRAY_LEN(failures))
 {
         struct fixture r;
 
@@ -655,9 +640,8 @@ START_TEST(failed_write_is_retried)
         ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(rejection_affects_only_one_object)
+TEST(rejection_affects_only_one_object, .rows = ARRAY_LEN(rejections))
 {
         struct fixture r;
 
@@ -679,10 +663,9 @@ START_TEST(rejection_affects_only_one_object)
         expect_writes(&r, CREATE);
         fixture_fini(&r);
 }
-END_TEST
 
 /* A policy reverts the write: the response reports success, but the object is unchanged. */
-START_TEST(reverted_write_is_rate_limited)
+TEST(reverted_write_is_rate_limited, .rows = 2)
 {
         struct fixture r;
 
@@ -705,11 +688,10 @@ START_TEST(reverted_write_is_rate_limited)
         ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
         fixture_fini(&r);
 }
-END_TEST
 
 /* The ten-minute retry timer of a rejected object fires while a write to another object is in flight. That
  * write is then reverted, and must not be repeated. */
-START_TEST(rejection_retry_skips_in_flight_entries)
+TEST(rejection_retry_skips_in_flight_entries)
 {
         struct fixture r;
 
@@ -730,11 +712,10 @@ START_TEST(rejection_retry_skips_in_flight_entries)
         expect_writes(&r, PATCH);
         fixture_fini(&r);
 }
-END_TEST
 
 /* A Service is withdrawn, and in even cases announced again, while requests are in flight. The API must end
  * up matching the last call. */
-START_TEST(converges_after_withdrawal_at_any_step)
+TEST(converges_after_withdrawal_at_any_step, .rows = 20)
 {
         struct fixture r;
 
@@ -755,9 +736,8 @@ START_TEST(converges_after_withdrawal_at_any_step)
                 ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(closes_at_any_step)
+TEST(closes_at_any_step, .rows = 30)
 {
         struct fixture r;
 
@@ -773,9 +753,8 @@ START_TEST(closes_at_any_step)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(constructor_survives_allocation_failures)
+TEST(constructor_survives_allocation_failures)
 {
         struct fixture r;
         unsigned n;
@@ -799,36 +778,5 @@ START_TEST(constructor_survives_allocation_failures)
         ck_assert_uint_gt(n, 3);
         fixture_fini(&r);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("l2status");
-        TCase *tc = tcase_create("l2status");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, one_object_for_each_service);
-        tcase_add_test(tc, adopts_objects_after_restart);
-        tcase_add_loop_test(tc, adopts_legacy_speaker_objects, 0, 2);
-        tcase_add_test(tc, notifies_new_announcements_after_sync);
-        tcase_add_test(tc, retains_earlier_objects_during_startup);
-        tcase_add_loop_test(tc, logs_when_resource_is_unavailable, 0, (int)ARRAY_LEN(list_failures));
-        tcase_add_loop_test(tc, only_persistent_denial_is_logged, 0, 2);
-        tcase_add_test(tc, drift_is_reverted);
-        tcase_add_test(tc, slow_watch_causes_no_duplicate_writes);
-        tcase_add_test(tc, stale_objects_of_other_nodes_are_deleted_once);
-        tcase_add_test(tc, sweep_names_only_the_newly_announced_services);
-        tcase_add_test(tc, failed_sweep_is_retried);
-        tcase_add_test(tc, handles_many_services_at_once);
-        tcase_add_test(tc, long_node_names);
-        tcase_add_test(tc, works_with_crd_without_service_fields);
-        tcase_add_loop_test(tc, failed_write_is_retried, 0, (int)ARRAY_LEN(failures));
-        tcase_add_loop_test(tc, reverted_write_is_rate_limited, 0, 2);
-        tcase_add_test(tc, rejection_retry_skips_in_flight_entries);
-        tcase_add_loop_test(tc, rejection_affects_only_one_object, 0, (int)ARRAY_LEN(rejections));
-        tcase_add_loop_test(tc, converges_after_withdrawal_at_any_step, 0, 20);
-        tcase_add_loop_test(tc, closes_at_any_step, 0, 30);
-        tcase_add_test(tc, constructor_survives_allocation_failures);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

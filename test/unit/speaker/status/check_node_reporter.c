@@ -81,7 +81,7 @@ static const struct dataplane_member members[] = {
         { .name = "n4", .ip = { IP_V4, { 10, 0, 0, 4 } } },
 };
 
-START_TEST(writes_one_report_per_change)
+TEST(writes_one_report_per_change)
 {
         const struct failover_blocked_vip blocked = { { IP_V4, { 192, 0, 2, 9 } }, "", { 2, 0, 0, 0, 0, 9 },
                 true, uv_hrtime() / 1000000, true };
@@ -119,9 +119,8 @@ START_TEST(writes_one_report_per_change)
         ck_assert_ptr_null(strstr(r.text, "held"));
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(reports_fitness_and_settings)
+TEST(reports_fitness_and_settings, .rows = 2)
 {
         const struct dataplane_member awaited = {
                 .name = "n2", .left = true, .native = true, .awaited = true
@@ -158,9 +157,8 @@ START_TEST(reports_fitness_and_settings)
         ck_assert_uint_eq(r.n_reports, 1);
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(reports_the_last_moves)
+TEST(reports_the_last_moves)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         char from[] = "n2";
@@ -200,7 +198,6 @@ START_TEST(reports_the_last_moves)
         ck_assert_str_eq(got.moves[1].cause, "nodeDown");
         fixture_fini(&r);
 }
-END_TEST
 
 static uint64_t ms_until_report(struct fixture *r)
 {
@@ -212,7 +209,7 @@ static uint64_t ms_until_report(struct fixture *r)
 
 /* All nodes see a membership change at the same time, and each one writes to the API server. Their reports
  * must be spread out. */
-START_TEST(large_cluster_spreads_reports_over_time)
+TEST(large_cluster_spreads_reports_over_time)
 {
         static struct dataplane_member many[200];
         const struct dataplane_event members_event = {
@@ -248,11 +245,10 @@ START_TEST(large_cluster_spreads_reports_over_time)
                 fixture_fini(&r);
         }
 }
-END_TEST
 
 /* Pods and virtual machines add many interfaces, and the interface that faces the clients may have been
  * created last. It must still be in the report. */
-START_TEST(used_interfaces_survive_truncation)
+TEST(used_interfaces_survive_truncation)
 {
         struct link_state_iface links[3 * NODEREPORT_LINKS_MAX];
         struct fixture r;
@@ -278,7 +274,6 @@ START_TEST(used_interfaces_survive_truncation)
         ck_assert_ptr_null(strstr(r.text, "\"tap62\""));
         fixture_fini(&r);
 }
-END_TEST
 
 static size_t unannounced_ips(void *ctx, struct ip *ips, size_t max)
 {
@@ -309,7 +304,7 @@ static size_t count_warnings(int log_fd)
 }
 
 /* Puts Service addresses on kube-ipvs0, as kube-proxy does in IPVS mode. */
-START_TEST(detects_kernel_arp_replies)
+TEST(detects_kernel_arp_replies)
 {
         static const struct link_state_iface a0 = {
                 .name = "a0", .mac = { 2, 0, 0, 0, 0, 0x0a }, .up = true
@@ -373,9 +368,8 @@ START_TEST(detects_kernel_arp_replies)
         log_set_fd(1);
         (void)close(log_fd);
 }
-END_TEST
 
-START_TEST(reports_without_memberlist)
+TEST(reports_without_memberlist)
 {
         struct dataplane_node_status self = { .joined = false };
         struct fixture r;
@@ -388,9 +382,8 @@ START_TEST(reports_without_memberlist)
         ck_assert_str_eq(r.text, "{\"v\":3,\"ver\":\"" VERSION "\",\"allnodes\":true}");
         fixture_fini(&r);
 }
-END_TEST
 
-START_TEST(close_cancels_pending_report)
+TEST(close_cancels_pending_report)
 {
         struct fixture r;
 
@@ -401,9 +394,8 @@ START_TEST(close_cancels_pending_report)
         fixture_fini(&r);
         ck_assert_uint_eq(r.n_reports, 0);
 }
-END_TEST
 
-START_TEST(survives_allocation_failures)
+TEST(survives_allocation_failures)
 {
         struct dataplane_node_status self = { .joined = true };
         struct fixture r;
@@ -426,27 +418,5 @@ START_TEST(survives_allocation_failures)
         ck_assert_ptr_nonnull(strstr(r.text, "eth0"));
         fixture_fini(&r);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("node_reporter");
-        TCase *tc = tcase_create("node_reporter");
-
-        tcase_add_test(tc, writes_one_report_per_change);
-        tcase_add_loop_test(tc, reports_fitness_and_settings, 0, 2);
-        tcase_add_test(tc, reports_the_last_moves);
-        tcase_add_test(tc, large_cluster_spreads_reports_over_time);
-        tcase_add_test(tc, used_interfaces_survive_truncation);
-        tcase_add_test(tc, detects_kernel_arp_replies);
-        tcase_add_test(tc, reports_without_memberlist);
-        tcase_add_test(tc, close_cancels_pending_report);
-        tcase_add_test(tc, survives_allocation_failures);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main_virtual(suite());
-}
+UNIT_MAIN(.virtual_clock = true);

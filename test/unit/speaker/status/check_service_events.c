@@ -66,7 +66,7 @@ static void on_change(void *ctx, const struct view_change *c)
         service_events_report_change(ctx, c, false);
 }
 
-START_TEST(logs_expected_messages)
+TEST(logs_expected_messages, .rows = ARRAY_LEN(scripts))
 {
         static const struct members all_members;
         static struct view_script w;
@@ -108,14 +108,5 @@ START_TEST(logs_expected_messages)
         (void)close(pipe[0]);
         (void)close(pipe[1]);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("service_events");
-        TCase *tc = tcase_create("service_events");
-
-        tcase_add_loop_test(tc, logs_expected_messages, 0, (int)ARRAY_LEN(scripts));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -22,13 +22,12 @@ static const struct {
         { 9, 0, true },
 };
 
-START_TEST(larger_arp_ignore_value_applies)
+TEST(larger_arp_ignore_value_applies, .rows = ARRAY_LEN(ignore_cases))
 {
         ck_assert_msg(
                 strictarp_is_off(ignore_cases[_i].all, ignore_cases[_i].per_iface) == ignore_cases[_i].is_off,
                 "all %u, interface %u", ignore_cases[_i].all, ignore_cases[_i].per_iface);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -51,7 +50,7 @@ static void add(struct strictarp *s, const char *iface, const char *text)
         strictarp_add(s, iface, &ip);
 }
 
-START_TEST(records_addresses_except_on_loopback)
+TEST(records_addresses_except_on_loopback, .rows = ARRAY_LEN(addr_cases))
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct strictarp s = { .n = 0 }, none = { .n = 0 };
@@ -65,15 +64,5 @@ START_TEST(records_addresses_except_on_loopback)
                 strcmp(buf_str(&b), addr_cases[_i].want) == 0, "%s: %s", addr_cases[_i].name, buf_str(&b));
         ck_assert(strictarp_equal(&s, &s) && strictarp_equal(&s, &none) == (s.n == 0));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("strictarp");
-        TCase *tc = tcase_create("strictarp");
-
-        tcase_add_loop_test(tc, larger_arp_ignore_value_applies, 0, (int)ARRAY_LEN(ignore_cases));
-        tcase_add_loop_test(tc, records_addresses_except_on_loopback, 0, (int)ARRAY_LEN(addr_cases));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

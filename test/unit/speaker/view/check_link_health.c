@@ -104,7 +104,7 @@ static size_t parse_links(const char *spec, struct link_state_iface links[static
         return n;
 }
 
-START_TEST(state_follows_interface_changes)
+TEST(state_follows_interface_changes, .rows = ARRAY_LEN(cases))
 {
         const char *const *only = &cases[_i].only;
         struct link_health t = { .n = 0 };
@@ -128,11 +128,10 @@ START_TEST(state_follows_interface_changes)
         }
         link_health_fini(&t);
 }
-END_TEST
 
 /* Container interfaces come and go for years, so the list of removed interfaces must not grow without
  * limit. */
-START_TEST(removed_interfaces_are_bounded)
+TEST(removed_interfaces_are_bounded)
 {
         struct link_state_iface l = { .arp = LINK_STATE_USABLE };
         struct link_health t = { .n = 0 };
@@ -144,9 +143,8 @@ START_TEST(removed_interfaces_are_bounded)
         ck_assert_uint_lt(t.n, 50);
         link_health_fini(&t);
 }
-END_TEST
 
-START_TEST(allocation_failure_resets_state)
+TEST(allocation_failure_resets_state)
 {
         struct link_state_iface l = { .name = "eth0", .arp = LINK_STATE_NO_CARRIER };
         struct link_health t = { .n = 0 };
@@ -159,11 +157,10 @@ START_TEST(allocation_failure_resets_state)
         ck_assert(!link_health_tick(&t, 99000));
         link_health_fini(&t);
 }
-END_TEST
 
 /* After netlink messages were lost, a deleted interface and its replacement are both listed under the same
  * name until the next dump completes. Without a carrier, each of them inherits the previous subnets. */
-START_TEST(two_interfaces_may_have_the_same_name)
+TEST(two_interfaces_may_have_the_same_name)
 {
         const struct ip_prefix subnet = { { IP_V4, { 192, 0, 2 } }, 24 };
         const struct ip ip = { IP_V4, { 192, 0, 2, 10 } };
@@ -183,7 +180,6 @@ START_TEST(two_interfaces_may_have_the_same_name)
         ck_assert_int_eq(link_health_state(&health, &ip, NULL, 0), LINK_STATE_NO_CARRIER);
         link_health_fini(&health);
 }
-END_TEST
 
 static const struct {
         enum link_state states[4]; /* The ARP and NDP states of the first interface, then of the second. */
@@ -196,7 +192,7 @@ static const struct {
         { { LINK_STATE_NO_CARRIER, LINK_STATE_NO_CARRIER, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN }, false },
 };
 
-START_TEST(detects_that_no_socket_can_be_opened)
+TEST(detects_that_no_socket_can_be_opened, .rows = ARRAY_LEN(socket_cases))
 {
         const enum link_state *v = socket_cases[_i].states;
         const struct link_state_iface links[2] = { { .arp = v[0], .ndp = v[1] },
@@ -204,18 +200,5 @@ START_TEST(detects_that_no_socket_can_be_opened)
 
         ck_assert_int_eq(link_health_no_sockets(links, 2), socket_cases[_i].no_sockets);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("link_health");
-        TCase *tc = tcase_create("link_health");
-
-        tcase_add_loop_test(tc, state_follows_interface_changes, 0, (int)ARRAY_LEN(cases));
-        tcase_add_test(tc, removed_interfaces_are_bounded);
-        tcase_add_test(tc, two_interfaces_may_have_the_same_name);
-        tcase_add_test(tc, allocation_failure_resets_state);
-        tcase_add_loop_test(tc, detects_that_no_socket_can_be_opened, 0, (int)ARRAY_LEN(socket_cases));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -19,7 +19,7 @@ static const struct {
         const char *published, *waiting;
 } queues[] = { { "W", "0" }, { "WW", "1" }, { "Wpp", "012" }, { "pp", "01" }, { "WpWp", "23" } };
 
-START_TEST(full_set_replaces_queued_sets)
+TEST(full_set_replaces_queued_sets, .rows = ARRAY_LEN(queues))
 {
         CLEANUP(desired_freep) struct desired *first = NULL;
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
@@ -36,7 +36,6 @@ START_TEST(full_set_replaces_queued_sets)
                 buf_addf(&got, "%u", d->vips[0].ip.b[0]);
         ck_assert_str_eq(buf_str(&got), queues[_i].waiting);
 }
-END_TEST
 
 static void put_service(struct view_script *w, struct rng *rng, unsigned i)
 {
@@ -53,7 +52,7 @@ static void put_service(struct view_script *w, struct rng *rng, unsigned i)
 }
 
 /* Runs both without and with candidate lists. */
-START_TEST(partial_sets_add_up_to_full_set)
+TEST(partial_sets_add_up_to_full_set, .rows = 2)
 {
         static const struct members all_alive;
         static struct view_script w;
@@ -96,7 +95,6 @@ START_TEST(partial_sets_add_up_to_full_set)
         ck_assert_uint_gt(n_full, 300);
         view_script_fini(&w);
 }
-END_TEST
 
 static const struct {
         const char *command;
@@ -120,7 +118,7 @@ static bool reports_ineligible(struct view_script *w, const char *line)
         return next->node_ineligible;
 }
 
-START_TEST(every_set_carries_node_eligibility)
+TEST(every_set_carries_node_eligibility, .rows = ARRAY_LEN(own_nodes))
 {
         static const struct members all_alive;
         static struct view_script w;
@@ -137,7 +135,6 @@ START_TEST(every_set_carries_node_eligibility)
         ck_assert(!reports_ineligible(&w, "node n1"));
         view_script_fini(&w);
 }
-END_TEST
 
 static void start_view(struct view_script *w, bool use_candidate_lists)
 {
@@ -180,7 +177,7 @@ static struct desired *published_after(struct view_script *w, const char *line)
 }
 
 /* Runs with full sets, and with enough VIPs for partial sets. */
-START_TEST(change_of_draining_alone_is_published)
+TEST(change_of_draining_alone_is_published, .rows = 2)
 {
         static const struct {
                 const char *line;
@@ -200,10 +197,9 @@ START_TEST(change_of_draining_alone_is_published)
         }
         view_script_fini(&w);
 }
-END_TEST
 
 /* Runs both without and with candidate lists. n1 wins the election for the VIP. */
-START_TEST(tcp_port_comes_from_a_service_in_the_election)
+TEST(tcp_port_comes_from_a_service_in_the_election, .rows = 2)
 {
         static const struct {
                 const char *line;
@@ -223,9 +219,8 @@ START_TEST(tcp_port_comes_from_a_service_in_the_election)
         }
         view_script_fini(&w);
 }
-END_TEST
 
-START_TEST(candidates_carry_their_scores)
+TEST(candidates_carry_their_scores)
 {
         static struct view_script w;
         char line[160];
@@ -247,9 +242,8 @@ START_TEST(candidates_carry_their_scores)
         }
         view_script_fini(&w);
 }
-END_TEST
 
-START_TEST(only_published_vips_keep_a_list_of_twelve)
+TEST(only_published_vips_keep_a_list_of_twelve)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         static struct view_script w;
@@ -268,11 +262,10 @@ START_TEST(only_published_vips_keep_a_list_of_twelve)
                         desired_find(d, &w.view->sorted[i]->ip) ? 12 : 0);
         view_script_fini(&w);
 }
-END_TEST
 
 /* VIPs are added, removed and moved while other VIPs are being probed or handed over, and while a node is
  * down. */
-START_TEST(failover_follows_partial_sets)
+TEST(failover_follows_partial_sets, .rows = 10)
 {
         static const char *const orders[] = { NULL, "n0,n1,n2", "n1,n2,n0", "n2,n0,n1", "n0,n2,n1" };
         static struct failover_fixture w;
@@ -311,9 +304,8 @@ START_TEST(failover_follows_partial_sets)
         ck_assert_uint_eq(w.silent_ms[0] + w.double_ms[0], 0);
         failover_fixture_fini(&w);
 }
-END_TEST
 
-START_TEST(comparable_service_is_preferred)
+TEST(comparable_service_is_preferred)
 {
         static const struct {
                 const char *line;
@@ -353,7 +345,6 @@ START_TEST(comparable_service_is_preferred)
         (void)desired_free(d);
         view_script_fini(&w);
 }
-END_TEST
 
 static const char *draining_candidates(const struct desired *d, struct buf *b)
 {
@@ -365,7 +356,7 @@ static const char *draining_candidates(const struct desired *d, struct buf *b)
         return buf_str(b);
 }
 
-START_TEST(candidates_tell_whether_their_node_is_draining)
+TEST(candidates_tell_whether_their_node_is_draining)
 {
         static const struct {
                 const char *line, *draining;
@@ -386,7 +377,6 @@ START_TEST(candidates_tell_whether_their_node_is_draining)
         ck_assert_uint_eq(w.view->draining_nodes.n, 0);
         view_script_fini(&w);
 }
-END_TEST
 
 /* Returns "probe[INTERFACE]", "announce", "none", or "unchanged" if nothing was published. */
 static const char *use_of_first_vip(const struct desired *d, struct buf *b)
@@ -430,7 +420,7 @@ static const struct {
 };
 
 /* Runs each case without and with candidate lists. */
-START_TEST(new_vip_without_endpoints_is_only_probed)
+TEST(new_vip_without_endpoints_is_only_probed, .rows = 2 * ARRAY_LEN(new_vips))
 {
         static const struct members all_alive;
         static struct view_script w;
@@ -457,9 +447,8 @@ START_TEST(new_vip_without_endpoints_is_only_probed)
         }
         view_script_fini(&w);
 }
-END_TEST
 
-START_TEST(conflict_of_a_probed_vip_is_forgotten_with_the_first_endpoint)
+TEST(conflict_of_a_probed_vip_is_forgotten_with_the_first_endpoint)
 {
         static const struct members all_alive;
         static struct view_script w;
@@ -484,26 +473,5 @@ START_TEST(conflict_of_a_probed_vip_is_forgotten_with_the_first_endpoint)
         ck_assert_uint_eq(counts.reasons[ELECT_NOT_OWNER], 1);
         view_script_fini(&w);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("publish");
-        TCase *tc = tcase_create("publish");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, full_set_replaces_queued_sets, 0, (int)ARRAY_LEN(queues));
-        tcase_add_loop_test(tc, partial_sets_add_up_to_full_set, 0, 2);
-        tcase_add_loop_test(tc, every_set_carries_node_eligibility, 0, (int)ARRAY_LEN(own_nodes));
-        tcase_add_loop_test(tc, change_of_draining_alone_is_published, 0, 2);
-        tcase_add_loop_test(tc, tcp_port_comes_from_a_service_in_the_election, 0, 2);
-        tcase_add_test(tc, candidates_carry_their_scores);
-        tcase_add_test(tc, only_published_vips_keep_a_list_of_twelve);
-        tcase_add_loop_test(tc, failover_follows_partial_sets, 0, 10);
-        tcase_add_test(tc, comparable_service_is_preferred);
-        tcase_add_test(tc, candidates_tell_whether_their_node_is_draining);
-        tcase_add_loop_test(tc, new_vip_without_endpoints_is_only_probed, 0, 2 * (int)ARRAY_LEN(new_vips));
-        tcase_add_test(tc, conflict_of_a_probed_vip_is_forgotten_with_the_first_endpoint);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

@@ -188,7 +188,7 @@ static const struct {
                 { "slice e2 s02 n1=ready" }, .owners = "112" },
 };
 
-START_TEST(places_members)
+TEST(places_members, .rows = ARRAY_LEN(cases))
 {
         char got[4] = "";
 
@@ -207,9 +207,8 @@ START_TEST(places_members)
                 got, sizeof(got), "%u%u%u", owner(A, false) % 10, owner(B, false) % 10, owner(C, false) % 10);
         ck_assert_msg(strcmp(got, cases[_i].owners) == 0, "%s: %s", cases[_i].name, got);
 }
-END_TEST
 
-START_TEST(switch_applies_at_once_to_both_families)
+TEST(switch_applies_at_once_to_both_families)
 {
         start(3);
         for (unsigned i = 1; i <= 2; i++) {
@@ -223,7 +222,6 @@ START_TEST(switch_applies_at_once_to_both_families)
                 ck_assert_uint_eq(owner(2, true), on ? 3 : 1);
         }
 }
-END_TEST
 
 /* ---- the bound ---- */
 
@@ -240,7 +238,7 @@ static void assert_bound(const struct elect_order *orders, size_t n_nodes, size_
 static const unsigned cluster_sizes[] = { 2, 3, 4, 5, 6, 7, 9, 16, 17, 18, 24, 33 };
 
 /* Checks every size of the group and every single loss. Odd rounds add nodes that are less preferred. */
-START_TEST(no_node_has_more_than_its_share)
+TEST(no_node_has_more_than_its_share, .rows = ARRAY_LEN(cluster_sizes))
 {
         const unsigned n_nodes = cluster_sizes[_i];
         struct elect_order orders[SPREAD_MEMBERS_MAX];
@@ -265,7 +263,6 @@ START_TEST(no_node_has_more_than_its_share)
                         assert_bound(orders, n_nodes, lost);
         }
 }
-END_TEST
 
 /* ---- random changes ---- */
 
@@ -298,7 +295,7 @@ static void assert_no_bystander(const struct test_owners *before, unsigned node,
 }
 
 /* Each round adds a member in whatever state the earlier faults have left, and then adds or ends a fault. */
-START_TEST(no_bystander_moves)
+TEST(no_bystander_moves, .rows = 4)
 {
         struct rng rng = { (uint64_t)_i };
 
@@ -338,9 +335,8 @@ START_TEST(no_bystander_moves)
                 assert_no_bystander(&before, node, "a loss or a drain");
         }
 }
-END_TEST
 
-START_TEST(nodes_without_a_speaker_change_nothing)
+TEST(nodes_without_a_speaker_change_nothing)
 {
         struct test_owners before;
 
@@ -359,7 +355,6 @@ START_TEST(nodes_without_a_speaker_change_nothing)
         for (unsigned id = 1; id <= N_IPS; id += 2)
                 ck_assert_uint_ne(owner(id, false), owner(id + 1, false));
 }
-END_TEST
 
 /* The plugin and the controller build a model from scratch, so this also shows that the view's result does not
  * depend on the order of its updates. */
@@ -391,7 +386,7 @@ static void assert_model_agrees(void)
         model_fini(&m);
 }
 
-START_TEST(view_and_model_agree)
+TEST(view_and_model_agree, .rows = 2)
 {
         static const char *const groups[] = { "g", "g", "g", "g", "g", "g", "g", "h", "", "Bad" };
         const unsigned n_ips = _i % 2 ? 6 : 200; /* Many shared IPs, or a group that overflows. */
@@ -414,11 +409,10 @@ START_TEST(view_and_model_agree)
                         assert_model_agrees();
         }
 }
-END_TEST
 
 /* ---- cost ---- */
 
-START_TEST(change_reelects_a_bounded_number_of_ips)
+TEST(change_reelects_a_bounded_number_of_ips)
 {
         size_t n = 0;
 
@@ -432,9 +426,8 @@ START_TEST(change_reelects_a_bounded_number_of_ips)
                 n++;
         ck_assert_uint_eq(n, SPREAD_MEMBERS_MAX + 1);
 }
-END_TEST
 
-START_TEST(survives_allocation_failures)
+TEST(survives_allocation_failures)
 {
         const struct object *o;
 
@@ -457,22 +450,5 @@ START_TEST(survives_allocation_failures)
                 ck_assert_uint_eq(owner(B, false), 3);
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("spread");
-        TCase *tc = tcase_create("spread");
-
-        tcase_add_checked_fixture(tc, NULL, stop);
-        tcase_add_loop_test(tc, places_members, 0, ARRAY_LEN(cases));
-        tcase_add_test(tc, switch_applies_at_once_to_both_families);
-        tcase_add_loop_test(tc, no_node_has_more_than_its_share, 0, ARRAY_LEN(cluster_sizes));
-        tcase_add_loop_test(tc, no_bystander_moves, 0, 4);
-        tcase_add_test(tc, nodes_without_a_speaker_change_nothing);
-        tcase_add_loop_test(tc, view_and_model_agree, 0, 2);
-        tcase_add_test(tc, change_reelects_a_bounded_number_of_ips);
-        tcase_add_test(tc, survives_allocation_failures);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.teardown = stop);

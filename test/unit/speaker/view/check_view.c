@@ -279,7 +279,7 @@ static void run_script(struct view_script *w, const char *const *lines, size_t n
         }
 }
 
-START_TEST(reports_changes)
+TEST(reports_changes, .rows = ARRAY_LEN(scripts))
 {
         static struct view_script w;
 
@@ -289,11 +289,10 @@ START_TEST(reports_changes)
         view_script_expect(&w, "", scripts[_i].name);
         view_script_fini(&w);
 }
-END_TEST
 
 /* Without memberlist, the Node's Ready condition decides whether a node is alive. With memberlist, that
  * condition is ignored. */
-START_TEST(node_readiness_decides_without_memberlist)
+TEST(node_readiness_decides_without_memberlist)
 {
         static const char *const lines[] = { "pool p 192.168.1.0/24", "ad a", "node n1 ready",
                 "node n2 ready", "svc web 192.168.1.200", "slice s web n2=ready", "> +web 192.168.1.200@p; ",
@@ -310,7 +309,6 @@ START_TEST(node_readiness_decides_without_memberlist)
         run_script(&w, lines, ARRAY_LEN(lines), "without memberlist");
         view_script_fini(&w);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -331,7 +329,7 @@ static const struct {
                         "> +web 192.168.1.200@p; " } },
 };
 
-START_TEST(dataplane_decides_announcement_without_memberlist)
+TEST(dataplane_decides_announcement_without_memberlist, .rows = ARRAY_LEN(no_memberlist_scripts))
 {
         static struct view_script w;
 
@@ -341,7 +339,6 @@ START_TEST(dataplane_decides_announcement_without_memberlist)
                 no_memberlist_scripts[_i].name);
         view_script_fini(&w);
 }
-END_TEST
 
 /* ---- candidate lists and active VIPs ---- */
 
@@ -402,7 +399,7 @@ static const struct {
                         "> +web 192.168.1.200@p; " } },
 };
 
-START_TEST(publishes_candidate_lists_and_tracks_active_vips)
+TEST(publishes_candidate_lists_and_tracks_active_vips, .rows = ARRAY_LEN(candidate_list_scripts))
 {
         static struct members members;
         static struct view_script w;
@@ -421,12 +418,11 @@ START_TEST(publishes_candidate_lists_and_tracks_active_vips)
         ck_assert(view_desired_changed(w.view) && !view_desired_changed(w.view));
         view_script_fini(&w);
 }
-END_TEST
 
 static const struct members all_alive;
 
 /* This node is never a candidate, so nothing is published and no set needs to be built. */
-START_TEST(candidate_list_without_this_node_is_no_change)
+TEST(candidate_list_without_this_node_is_no_change)
 {
         static const char *const lines[] = { "basic", "node n1 ready", "node n2 l:rack=b", "node n3 l:rack=b",
                 "ad a {\"nodeSelectors\":[{\"matchLabels\":{\"rack\":\"b\"}}]}", "svc web 192.168.1.200",
@@ -450,7 +446,6 @@ START_TEST(candidate_list_without_this_node_is_no_change)
         ck_assert(view_desired_changed(w.view));
         view_script_fini(&w);
 }
-END_TEST
 
 /* ---- more eligible nodes than fit in a candidate list ---- */
 
@@ -473,7 +468,7 @@ static size_t first_three_nodes_len(const char *line)
 
 /* Only one of 24 nodes has the interface. That node must be in every candidate list, and the first three
  * candidates must still match the order of MetalLB's speakers. */
-START_TEST(only_reachable_node_is_always_a_candidate)
+TEST(only_reachable_node_is_always_a_candidate)
 {
         static struct view_script w;
         char line[64], all[512], some[512];
@@ -506,7 +501,6 @@ START_TEST(only_reachable_node_is_always_a_candidate)
                         ck_assert_int_eq(strncmp(all, some, first_three_nodes_len(all)), 0);
         }
 }
-END_TEST
 
 /* ---- updates that need no election ---- */
 
@@ -514,7 +508,7 @@ static const char pool_json[] =
         "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"uid\":\"u\",\"generation\":%d,"
         "\"resourceVersion\":\"%d\"},\"spec\":{\"addresses\":[\"192.168.1.0/24\"]}}";
 
-START_TEST(status_updates_trigger_no_election)
+TEST(status_updates_trigger_no_election)
 {
         static struct view_script w;
         char json[512];
@@ -536,9 +530,8 @@ START_TEST(status_updates_trigger_no_election)
         view_script_run(&w);
         view_script_fini(&w);
 }
-END_TEST
 
-START_TEST(deadline_tracks_grace_periods)
+TEST(deadline_tracks_grace_periods)
 {
         static struct view_script w;
 
@@ -564,9 +557,8 @@ START_TEST(deadline_tracks_grace_periods)
         ck_assert_uint_eq(view_deadline(w.view), UINT64_MAX);
         view_script_fini(&w);
 }
-END_TEST
 
-START_TEST(renewed_grace_period_does_not_delay_others)
+TEST(renewed_grace_period_does_not_delay_others)
 {
         static const char *const lines[] = { "slice u dns", "slice s web", "slice t db",
                 "slice s web n2=ready", "slice s web" };
@@ -595,9 +587,8 @@ START_TEST(renewed_grace_period_does_not_delay_others)
         }
         view_script_fini(&w);
 }
-END_TEST
 
-START_TEST(counts_by_reason)
+TEST(counts_by_reason)
 {
         static struct view_script w;
         struct view_counts c;
@@ -640,10 +631,9 @@ START_TEST(counts_by_reason)
         ck_assert_uint_eq(c.candidates[0] + c.candidates[1] + c.candidates[2] + c.candidates[3], 0);
         view_script_fini(&w);
 }
-END_TEST
 
 /* The check of whether the kernel replies for other nodes' VIPs uses this list. */
-START_TEST(lists_inactive_vips)
+TEST(lists_inactive_vips)
 {
         static struct view_script w;
         struct ip ips[4], want;
@@ -664,7 +654,6 @@ START_TEST(lists_inactive_vips)
         ck_assert(ip_equal(&ips[0], &want) != ip_equal(&ips[1], &want));
         view_script_fini(&w);
 }
-END_TEST
 
 /* ---- random histories: the result must equal that of a view given only the final state ---- */
 
@@ -750,7 +739,7 @@ static void compare_with_fresh(struct view_script *w, struct rng *rng, const cha
         view_script_fini(&f);
 }
 
-START_TEST(history_does_not_matter)
+TEST(history_does_not_matter, .rows = 4)
 {
         static struct view_script w;
         struct rng rng = { (uint64_t)_i + 100 };
@@ -772,10 +761,9 @@ START_TEST(history_does_not_matter)
         }
         view_script_fini(&w);
 }
-END_TEST
 
 /* The control loop relies on view_desired_changed() alone to decide whether to publish. */
-START_TEST(desired_set_change_is_flagged)
+TEST(desired_set_change_is_flagged, .rows = 4)
 {
         static const char *const commands[] = { "take", "lose" },
                                  *const ips[] = { "192.168.1.200", "10.4.11.7" };
@@ -809,7 +797,6 @@ START_TEST(desired_set_change_is_flagged)
         }
         view_script_fini(&w);
 }
-END_TEST
 
 /* ---- allocation failures ---- */
 
@@ -869,7 +856,7 @@ static int run_with_retries(struct view_script *w, struct view **ret)
         return 0;
 }
 
-START_TEST(survives_allocation_failure)
+TEST(survives_allocation_failure, .rows = 2)
 {
         static struct view_script w;
         unsigned n;
@@ -914,30 +901,5 @@ START_TEST(survives_allocation_failure)
         ck_assert_uint_gt(n, 40);
         view_script_fini(&w);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("view");
-        TCase *tc = tcase_create("view");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, reports_changes, 0, (int)ARRAY_LEN(scripts));
-        tcase_add_test(tc, only_reachable_node_is_always_a_candidate);
-        tcase_add_test(tc, node_readiness_decides_without_memberlist);
-        tcase_add_loop_test(tc, dataplane_decides_announcement_without_memberlist, 0,
-                (int)ARRAY_LEN(no_memberlist_scripts));
-        tcase_add_loop_test(tc, publishes_candidate_lists_and_tracks_active_vips, 0,
-                (int)ARRAY_LEN(candidate_list_scripts));
-        tcase_add_test(tc, candidate_list_without_this_node_is_no_change);
-        tcase_add_test(tc, status_updates_trigger_no_election);
-        tcase_add_test(tc, deadline_tracks_grace_periods);
-        tcase_add_test(tc, renewed_grace_period_does_not_delay_others);
-        tcase_add_test(tc, counts_by_reason);
-        tcase_add_test(tc, lists_inactive_vips);
-        tcase_add_loop_test(tc, history_does_not_matter, 0, 4);
-        tcase_add_loop_test(tc, desired_set_change_is_flagged, 0, 4);
-        tcase_add_loop_test(tc, survives_allocation_failure, 0, 2);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

@@ -25,7 +25,7 @@
 #define A0 0x000a /* The last two bytes of the MAC addresses of a0 and a1. */
 #define A1 0x010a
 
-START_TEST(replies_only_for_owned_vips)
+TEST(replies_only_for_owned_vips, .timeout_s = 60)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -41,7 +41,6 @@ START_TEST(replies_only_for_owned_vips)
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "192.0.2.11", "192.0.2.10"), 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Frames that must get no reply. Each is sent before a valid request. Frame offsets: Ethernet header 0-13,
  * ARP from 14, operation 20, sender MAC 22, sender IP 28, target MAC 32, target IP 38. */
@@ -77,7 +76,7 @@ static bool counted(struct dataplane_fixture *b, const void *arg)
         return dataplane_fixture_metric(b, series) == 1;
 }
 
-START_TEST(ignores_invalid_and_unrelated_frames)
+TEST(ignores_invalid_and_unrelated_frames, .rows = ARRAY_LEN(ignored_cases), .timeout_s = 60)
 {
         uint8_t frame[128];
         struct dataplane_fixture b;
@@ -114,9 +113,8 @@ START_TEST(ignores_invalid_and_unrelated_frames)
         }
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(reports_conflict)
+TEST(reports_conflict, .rows = 2, .timeout_s = 60)
 {
         uint8_t frame[128];
         struct dataplane_fixture b;
@@ -145,11 +143,10 @@ START_TEST(reports_conflict)
                 dataplane_fixture_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.11\"}"), 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* A host that probes before using the address must get a reply (RFC 5227). So must a host that checks
  * reachability with a unicast request. */
-START_TEST(replies_to_probes_and_unicast_requests)
+TEST(replies_to_probes_and_unicast_requests, .rows = 2, .timeout_s = 60)
 {
         static const uint8_t a0[6] = { 2, 0, 0, 0, 0, 0x0a };
         struct dataplane_fixture b;
@@ -170,9 +167,8 @@ START_TEST(replies_to_probes_and_unicast_requests)
         ck_assert_uint_eq(b.n_conflicts, 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(announces_at_once)
+TEST(announces_at_once, .timeout_s = 60)
 {
         struct dataplane_fixture b;
         uint8_t frame[2048];
@@ -199,11 +195,10 @@ START_TEST(announces_at_once)
         dataplane_fixture_until_announced(&b, b0, "192.0.2.11", A0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* If a VLAN has no local interface, the kernel strips the tag and delivers the frame on the parent interface,
  * where the frame must get no reply. A priority tag (VLAN 0) does not denote a VLAN. */
-START_TEST(ignores_vlan_tagged_but_not_priority_tagged_requests)
+TEST(ignores_vlan_tagged_but_not_priority_tagged_requests, .rows = 2, .timeout_s = 60)
 {
         uint8_t frame[160], tagged[160], got[2048];
         struct dataplane_fixture b;
@@ -236,9 +231,8 @@ START_TEST(ignores_vlan_tagged_but_not_priority_tagged_requests)
         }
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(replies_only_on_allowed_interfaces)
+TEST(replies_only_on_allowed_interfaces, .timeout_s = 60)
 {
         struct dataplane_fixture b;
         int b0, b1;
@@ -266,7 +260,6 @@ START_TEST(replies_only_on_allowed_interfaces)
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b1, "192.0.2.11", "192.0.2.13"), 1);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static int packet_sockets(void)
 {
@@ -294,7 +287,7 @@ static bool links_reported(struct dataplane_fixture *b, const void *arg)
         return b->n_link_events > 0;
 }
 
-START_TEST(socket_is_open_only_while_vips_exist)
+TEST(socket_is_open_only_while_vips_exist, .timeout_s = 60)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -319,7 +312,6 @@ START_TEST(socket_is_open_only_while_vips_exist)
                 dataplane_fixture_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), -1);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool limited(struct dataplane_fixture *b, const void *arg)
 {
@@ -328,7 +320,7 @@ static bool limited(struct dataplane_fixture *b, const void *arg)
                 50;
 }
 
-START_TEST(replies_are_rate_limited_per_sender)
+TEST(replies_are_rate_limited_per_sender, .timeout_s = 60)
 {
         struct dataplane_conf conf = { .max_sender_s = 20 };
         uint8_t frame[128], got[2048];
@@ -355,7 +347,6 @@ START_TEST(replies_are_rate_limited_per_sender)
         ck_assert(other);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool warned(struct dataplane_fixture *b, const void *arg)
 {
@@ -364,7 +355,7 @@ static bool warned(struct dataplane_fixture *b, const void *arg)
 }
 
 /* The dataplane's threads inherit the capabilities of the test's thread. */
-START_TEST(missing_net_raw_is_reported_once)
+TEST(missing_net_raw_is_reported_once)
 {
         struct __user_cap_header_struct head = { _LINUX_CAPABILITY_VERSION_3, 0 };
         struct __user_cap_data_struct caps[2];
@@ -387,7 +378,6 @@ START_TEST(missing_net_raw_is_reported_once)
         ck_assert(link_health_no_sockets(b.links, b.n_links));
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool is_alive(struct dataplane_fixture *b, const void *want)
 {
@@ -395,7 +385,7 @@ static bool is_alive(struct dataplane_fixture *b, const void *want)
 }
 
 /* The thread hangs while writing a log line to a full pipe. */
-START_TEST(hung_thread_fails_liveness_check)
+TEST(hung_thread_fails_liveness_check)
 {
         static const char filler[4096];
         const bool yes = true, no = false;
@@ -428,7 +418,6 @@ START_TEST(hung_thread_fails_liveness_check)
         dataplane_fixture_stop(&b);
         ck_assert_int_eq(close(log[0]) + close(log[1]), 0);
 }
-END_TEST
 
 static bool is_up(struct dataplane_fixture *b, const void *up)
 {
@@ -436,7 +425,7 @@ static bool is_up(struct dataplane_fixture *b, const void *up)
 }
 
 /* Other nodes must learn that this node cannot announce, or its VIPs would never move. */
-START_TEST(link_without_socket_counts_as_down)
+TEST(link_without_socket_counts_as_down)
 {
         const bool up = true, down = false;
         struct rlimit was, none;
@@ -461,9 +450,8 @@ START_TEST(link_without_socket_counts_as_down)
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(no_usable_interface_is_reported_once)
+TEST(no_usable_interface_is_reported_once)
 {
         struct dataplane_fixture b;
 
@@ -478,7 +466,6 @@ START_TEST(no_usable_interface_is_reported_once)
         ck_assert_uint_eq(b.n_warnings, 1);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static void count_call(void *ctx)
 {
@@ -488,7 +475,7 @@ static void count_call(void *ctx)
 }
 
 /* Closes at different moments: while links are read, while sockets are opened, and while frames arrive. */
-START_TEST(close_at_every_step)
+TEST(close_at_every_step)
 {
         int b0 = lan_new_with_link();
 
@@ -517,9 +504,8 @@ START_TEST(close_at_every_step)
                 (void)metrics_free(b.reg);
         }
 }
-END_TEST
 
-START_TEST(survives_allocation_failure_at_startup)
+TEST(survives_allocation_failure_at_startup)
 {
         uv_loop_t loop;
 
@@ -546,7 +532,6 @@ START_TEST(survives_allocation_failure_at_startup)
         }
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
-END_TEST
 
 static bool vip_acquired(struct dataplane_fixture *b, const void *arg)
 {
@@ -555,7 +540,7 @@ static bool vip_acquired(struct dataplane_fixture *b, const void *arg)
 }
 
 /* The control loop publishes each set only once, so the engine must retry by itself. */
-START_TEST(set_is_retried_after_allocation_failure)
+TEST(set_is_retried_after_allocation_failure)
 {
         bool hit = true;
 
@@ -573,14 +558,13 @@ START_TEST(set_is_retried_after_allocation_failure)
                 dataplane_fixture_stop(&b);
         }
 }
-END_TEST
 
 static bool has_n_links(struct dataplane_fixture *b, const void *arg)
 {
         return b->n_links == *(const size_t *)arg;
 }
 
-START_TEST(exclusion_file_is_reloaded)
+TEST(exclusion_file_is_reloaded)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
@@ -609,10 +593,9 @@ START_TEST(exclusion_file_is_reloaded)
         ck_assert_int_eq(rmdir(dir), 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* MetalLB's manifests mount the file readable by root only, and this speaker runs as another user. */
-START_TEST(unreadable_exclusion_file_uses_default_list)
+TEST(unreadable_exclusion_file_uses_default_list)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
@@ -643,9 +626,8 @@ START_TEST(unreadable_exclusion_file_uses_default_list)
         ck_assert_int_eq(unlink(path), 0);
         ck_assert_int_eq(rmdir(dir), 0);
 }
-END_TEST
 
-START_TEST(invalid_exclusion_file_aborts_startup)
+TEST(invalid_exclusion_file_aborts_startup)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
@@ -665,36 +647,5 @@ START_TEST(invalid_exclusion_file_aborts_startup)
         ck_assert_int_eq(unlink(path), 0);
         ck_assert_int_eq(rmdir(dir), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("dataplane");
-        TCase *tc = tcase_create("responses");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, replies_only_for_owned_vips);
-        tcase_add_loop_test(tc, ignores_invalid_and_unrelated_frames, 0, (int)ARRAY_LEN(ignored_cases));
-        tcase_add_loop_test(tc, reports_conflict, 0, 2);
-        tcase_add_loop_test(tc, replies_to_probes_and_unicast_requests, 0, 2);
-        tcase_add_test(tc, announces_at_once);
-        tcase_add_loop_test(tc, ignores_vlan_tagged_but_not_priority_tagged_requests, 0, 2);
-        tcase_add_test(tc, replies_only_on_allowed_interfaces);
-        tcase_add_test(tc, socket_is_open_only_while_vips_exist);
-        tcase_add_test(tc, replies_are_rate_limited_per_sender);
-        suite_add_tcase(s, tc);
-        tc = tcase_create("lifecycle");
-        tcase_set_timeout(tc, 90);
-        tcase_add_test(tc, missing_net_raw_is_reported_once);
-        tcase_add_test(tc, hung_thread_fails_liveness_check);
-        tcase_add_test(tc, link_without_socket_counts_as_down);
-        tcase_add_test(tc, no_usable_interface_is_reported_once);
-        tcase_add_test(tc, close_at_every_step);
-        tcase_add_test(tc, survives_allocation_failure_at_startup);
-        tcase_add_test(tc, set_is_retried_after_allocation_failure);
-        tcase_add_test(tc, exclusion_file_is_reloaded);
-        tcase_add_test(tc, unreadable_exclusion_file_uses_default_list);
-        tcase_add_test(tc, invalid_exclusion_file_aborts_startup);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 90);

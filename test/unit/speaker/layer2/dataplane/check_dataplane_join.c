@@ -25,11 +25,10 @@ static const struct {
         { { .all_tried = true, .any_starts = true, .any_listens = true, .any_announces = true }, true },
 };
 
-START_TEST(waits_only_on_proof)
+TEST(waits_only_on_proof, .rows = ARRAY_LEN(rules))
 {
         ck_assert_int_eq(join_wait_is_over(&rules[_i].facts), rules[_i].over);
 }
-END_TEST
 
 enum peer_state { NO_PROCESS, PAUSED, JOINED };
 
@@ -53,7 +52,7 @@ static bool has_members(struct dataplane_fixture *b, const void *arg UNUSED)
         return b->n_members > 0;
 }
 
-START_TEST(members_are_reported_when_the_wait_is_over)
+TEST(members_are_reported_when_the_wait_is_over, .rows = ARRAY_LEN(peers))
 {
         const struct ip peer = literal_ip(peers[_i].ip);
         struct memberlist_conf gossip = {
@@ -97,16 +96,5 @@ START_TEST(members_are_reported_when_the_wait_is_over)
                 memberlist_close(other, NULL, NULL);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("join_wait");
-        TCase *tc = tcase_create("join_wait");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, waits_only_on_proof, 0, (int)ARRAY_LEN(rules));
-        tcase_add_loop_test(tc, members_are_reported_when_the_wait_is_over, 0, (int)ARRAY_LEN(peers));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

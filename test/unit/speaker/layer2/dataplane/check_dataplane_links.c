@@ -56,7 +56,7 @@ static bool is_down(struct dataplane_fixture *b, const void *name)
         return link_of(b, name) && !link_of(b, name)->up;
 }
 
-START_TEST(announces_when_carrier_returns)
+TEST(announces_when_carrier_returns)
 {
         struct dataplane_fixture b;
         int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
@@ -74,7 +74,6 @@ START_TEST(announces_when_carrier_returns)
         }
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Runs an interface ioctl. This is much faster than ip(8). */
 static void interface_ioctl(const char *name, unsigned long request, struct ifreq *r)
@@ -103,7 +102,7 @@ static void flap(const char *name)
         interface_ioctl(name, SIOCSIFFLAGS, &(struct ifreq){ .ifr_flags = (short)(flags | IFF_UP) });
 }
 
-START_TEST(announces_after_interface_down_and_up)
+TEST(announces_after_interface_down_and_up)
 {
         struct dataplane_fixture b;
         int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
@@ -124,10 +123,9 @@ START_TEST(announces_after_interface_down_and_up)
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* The carrier flaps while the engine is not running, so the link state is the same before and after. */
-START_TEST(announces_after_unobserved_carrier_flap)
+TEST(announces_after_unobserved_carrier_flap)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -145,7 +143,6 @@ START_TEST(announces_after_unobserved_carrier_flap)
         dataplane_fixture_until_announced(&b, b0, "192.0.2.10", A0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static void set_mtu(const char *name, int mtu)
 {
@@ -159,7 +156,7 @@ static void on_links_changed(void *ctx)
 
 /* More changes occur than the netlink socket can buffer. The last change, a new MAC address, must still be
  * known before the callback runs. */
-START_TEST(no_link_change_is_missed_during_a_stall)
+TEST(no_link_change_is_missed_during_a_stall, .rows = 2)
 {
         static const uint8_t mac[6] = { 2, 0, 0, 0, 0x55, 0x66 };
         struct netlink_monitor *l = NULL;
@@ -185,9 +182,8 @@ START_TEST(no_link_change_is_missed_during_a_stall)
         ck_assert(closed);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
-END_TEST
 
-START_TEST(announces_after_mac_change)
+TEST(announces_after_mac_change)
 {
         struct dataplane_fixture b;
         int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
@@ -197,9 +193,8 @@ START_TEST(announces_after_mac_change)
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), 0x5566);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(follows_interface_rename)
+TEST(follows_interface_rename)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -222,9 +217,8 @@ START_TEST(follows_interface_rename)
                 dataplane_fixture_metric(&b, "metallb_layer2_interface_up{interface=\"lan0\"}"), 1);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(follows_added_and_removed_interface)
+TEST(follows_added_and_removed_interface)
 {
         struct dataplane_fixture b;
         int b0, b1;
@@ -243,7 +237,6 @@ START_TEST(follows_added_and_removed_interface)
         }
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool all_open(struct dataplane_fixture *b, const void *n)
 {
@@ -261,7 +254,7 @@ static bool all_removed(struct dataplane_fixture *b, const void *unused)
 }
 
 /* Opens and closes more sockets than may be opened concurrently. */
-START_TEST(handles_many_interfaces)
+TEST(handles_many_interfaces)
 {
         const size_t n = 40;
         struct dataplane_fixture b;
@@ -287,11 +280,10 @@ START_TEST(handles_many_interfaces)
         dataplane_fixture_until(&b, all_removed, NULL, "all are gone");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* The node metadata has room for only a few interfaces and subnets, so the important interfaces must come
  * first. */
-START_TEST(interfaces_with_subnets_are_listed_first)
+TEST(interfaces_with_subnets_are_listed_first)
 {
         struct dataplane_fixture b;
 
@@ -306,9 +298,8 @@ START_TEST(interfaces_with_subnets_are_listed_first)
         ck_assert_uint_le(b.links[0].n_subnets, 2); /* One IPv4 subnet, plus fe80::/64. */
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(late_interface_is_announced_on)
+TEST(late_interface_is_announced_on)
 {
         struct dataplane_fixture b;
         int b1;
@@ -324,10 +315,9 @@ START_TEST(late_interface_is_announced_on)
         dataplane_fixture_until_announced(&b, b1, "192.0.2.10", A1);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* A bridge port does not reply. The bridge replies, with its own MAC address. */
-START_TEST(bridge_replies_instead_of_its_port)
+TEST(bridge_replies_instead_of_its_port)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -345,9 +335,8 @@ START_TEST(bridge_replies_instead_of_its_port)
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(noarp_interface_is_unused)
+TEST(noarp_interface_is_unused)
 {
         struct dataplane_fixture b;
         int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
@@ -358,11 +347,10 @@ START_TEST(noarp_interface_is_unused)
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* The kernel replies for an address that is configured on the interface, so the speaker must not send a
  * second reply. */
-START_TEST(no_reply_for_address_on_the_interface)
+TEST(no_reply_for_address_on_the_interface)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -382,7 +370,6 @@ START_TEST(no_reply_for_address_on_the_interface)
                 1);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool sharing(struct dataplane_fixture *b, const void *n)
 {
@@ -420,7 +407,7 @@ static void expect_one_answer(struct dataplane_fixture *b, int fd)
         ck_assert(!dataplane_fixture_answered(fd, "192.0.2.11", mac));
 }
 
-START_TEST(two_nics_on_one_lan_reply_once)
+TEST(two_nics_on_one_lan_reply_once)
 {
         unsigned two = 2, none = 0;
         struct dataplane_fixture b;
@@ -452,11 +439,10 @@ START_TEST(two_nics_on_one_lan_reply_once)
         dataplane_fixture_until(&b, sharing, &two, "both cards are found for the third time");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* A cable is moved behind the switch, so no carrier is lost. The NICs detect the change because they no
  * longer receive each other's announcements. */
-START_TEST(detects_nic_moved_to_another_lan)
+TEST(detects_nic_moved_to_another_lan)
 {
         const struct dataplane_conf often = { .refresh_ms = 1000 };
         unsigned two = 2, none = 0;
@@ -478,11 +464,10 @@ START_TEST(detects_nic_moved_to_another_lan)
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br0, "192.0.2.10"), A0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* The non-replying NIC announces VIPs that are allowed only on that NIC. The other NIC must still count these
  * frames as proof of a shared LAN. */
-START_TEST(vips_restricted_to_one_nic_keep_lan_shared)
+TEST(vips_restricted_to_one_nic_keep_lan_shared)
 {
         const struct dataplane_conf often = { .refresh_ms = 1000 };
         unsigned two = 2, n = 0;
@@ -511,11 +496,10 @@ START_TEST(vips_restricted_to_one_nic_keep_lan_shared)
         }
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* The non-replying NIC has no IPv6 socket and misses the other NIC's IPv6 announcements, which must not count
  * as a split LAN. Afterwards, the IPv4 VIP is restricted to the non-replying NIC. */
-START_TEST(family_restricted_to_one_nic_keeps_lan_shared)
+TEST(family_restricted_to_one_nic_keeps_lan_shared)
 {
         const struct dataplane_conf once = { .refresh_ms = UINT32_MAX };
         unsigned two = 2;
@@ -543,7 +527,6 @@ START_TEST(family_restricted_to_one_nic_keeps_lan_shared)
         dataplane_fixture_until_announced(&b, br0, "192.0.2.10", A1);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool own_frames_received(struct dataplane_fixture *b, const void *unused)
 {
@@ -554,7 +537,7 @@ static bool own_frames_received(struct dataplane_fixture *b, const void *unused)
 
 /* Four NICs on two LANs share two MAC addresses. The sender of a frame cannot be identified, so every NIC
  * replies. */
-START_TEST(nics_with_duplicate_macs_all_reply)
+TEST(nics_with_duplicate_macs_all_reply)
 {
         unsigned answers = 0;
         struct dataplane_fixture b;
@@ -586,9 +569,8 @@ START_TEST(nics_with_duplicate_macs_all_reply)
         ck_assert_uint_eq(b.n_conflicts, 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(only_allowed_nic_replies)
+TEST(only_allowed_nic_replies)
 {
         struct dataplane_fixture b;
         int br0;
@@ -601,7 +583,6 @@ START_TEST(only_allowed_nic_replies)
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, br0, "192.0.2.11", "192.0.2.10"), 1);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool both_open(struct dataplane_fixture *b, const void *unused)
 {
@@ -611,7 +592,7 @@ static bool both_open(struct dataplane_fixture *b, const void *unused)
 }
 
 /* A macvlan interface and its parent are on the same LAN, although neither receives the other's frames. */
-START_TEST(macvlan_and_parent_reply_once)
+TEST(macvlan_and_parent_reply_once)
 {
         unsigned two = 2, none = 0;
         struct dataplane_fixture b;
@@ -634,7 +615,6 @@ START_TEST(macvlan_and_parent_reply_once)
         dataplane_fixture_until(&b, sharing, &none, "it is alone again");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Finds the thread's packet socket among the process's descriptors and rebinds the socket to @victim. When
  * the caller deletes @victim, the socket dies while @interface stays up. */
@@ -663,7 +643,7 @@ static bool reopened(struct dataplane_fixture *b, const void *arg)
         return dataplane_fixture_metric(b, "metallb_layer2_socket_reopened_total") == 1;
 }
 
-START_TEST(dead_socket_is_reopened)
+TEST(dead_socket_is_reopened)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -679,11 +659,10 @@ START_TEST(dead_socket_is_reopened)
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Changes desired sets and links while requests arrive, for the benefit of the sanitizers. Afterwards both
  * VIPs must be answered. */
-START_TEST(survives_concurrent_changes)
+TEST(survives_concurrent_changes)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -714,7 +693,6 @@ START_TEST(survives_concurrent_changes)
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 struct failure {
         uint64_t at_ms;
@@ -740,7 +718,7 @@ static void no_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns
 
 /* Container interfaces come and go constantly. Failing to open a socket on a removed interface is an error
  * only if the removal is never reported. */
-START_TEST(open_failure_on_removed_interface_is_reported_late)
+TEST(open_failure_on_removed_interface_is_reported_late)
 {
         struct failure f = { 0 };
         struct bpf_socket_filter filter;
@@ -776,37 +754,5 @@ START_TEST(open_failure_on_removed_interface_is_reported_late)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("dataplane_links");
-        TCase *tc = tcase_create("dataplane_links");
-
-        tcase_set_timeout(tc, 90);
-        tcase_add_test(tc, announces_when_carrier_returns);
-        tcase_add_test(tc, announces_after_interface_down_and_up);
-        tcase_add_test(tc, announces_after_unobserved_carrier_flap);
-        tcase_add_loop_test(tc, no_link_change_is_missed_during_a_stall, 0, 2);
-        tcase_add_test(tc, announces_after_mac_change);
-        tcase_add_test(tc, follows_interface_rename);
-        tcase_add_test(tc, follows_added_and_removed_interface);
-        tcase_add_test(tc, handles_many_interfaces);
-        tcase_add_test(tc, interfaces_with_subnets_are_listed_first);
-        tcase_add_test(tc, late_interface_is_announced_on);
-        tcase_add_test(tc, bridge_replies_instead_of_its_port);
-        tcase_add_test(tc, noarp_interface_is_unused);
-        tcase_add_test(tc, no_reply_for_address_on_the_interface);
-        tcase_add_test(tc, two_nics_on_one_lan_reply_once);
-        tcase_add_test(tc, detects_nic_moved_to_another_lan);
-        tcase_add_test(tc, vips_restricted_to_one_nic_keep_lan_shared);
-        tcase_add_test(tc, family_restricted_to_one_nic_keeps_lan_shared);
-        tcase_add_test(tc, nics_with_duplicate_macs_all_reply);
-        tcase_add_test(tc, only_allowed_nic_replies);
-        tcase_add_test(tc, macvlan_and_parent_reply_once);
-        tcase_add_test(tc, dead_socket_is_reopened);
-        tcase_add_test(tc, survives_concurrent_changes);
-        tcase_add_test(tc, open_failure_on_removed_interface_is_reported_late);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 90);

@@ -68,7 +68,7 @@ static struct desired *build_set(unsigned n)
 
 /* With one or two LANs, every VIP must be announced once on the LAN of its subnet before any other
  * announcement is sent. The loop must keep polling its sockets in between. */
-START_TEST(announces_a_thousand_vips_in_priority_order)
+TEST(announces_a_thousand_vips_in_priority_order, .rows = 2)
 {
         unsigned nics = 1 + (unsigned)_i, received = 0, frames = 0, ip = 0, others = 0;
         char local[3] = "a0", remote[3] = "b0";
@@ -114,11 +114,10 @@ START_TEST(announces_a_thousand_vips_in_priority_order)
                         (double)(uv_hrtime() - begun) / 1e6, frames);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* A host that receives an announcement and then sends a request must get a reply. That holds on every NIC,
  * even though the filters of many sockets cannot all be updated at once. */
-START_TEST(announced_vip_is_answered_on_every_interface)
+TEST(announced_vip_is_answered_on_every_interface, .rows = 4)
 {
         static const unsigned nics[] = { 1, 8, 9, 20 };
         char local[16], remote[16];
@@ -150,11 +149,10 @@ START_TEST(announced_vip_is_answered_on_every_interface)
         ck_assert(dataplane_fixture_answered(fd, "10.9.0.0", mac));
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* The NIC's transmit queue is full at first. Announcements that did not fit must be sent as soon as there is
  * room, not in the next round. */
-START_TEST(announcements_are_retried_when_tx_queue_is_full)
+TEST(announcements_are_retried_when_tx_queue_is_full)
 {
         unsigned n = 0, ip;
         struct dataplane_fixture b;
@@ -180,7 +178,6 @@ START_TEST(announcements_are_retried_when_tx_queue_is_full)
         ck_assert_uint_eq(n, 10 * ANNOUNCE_ROUNDS);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Builds a partial set from "+ADDRESS" (add) or "-ADDRESS" (remove). */
 static struct desired *partial_set(const char *text)
@@ -194,7 +191,7 @@ static struct desired *partial_set(const char *text)
 
 /* Case 0 goes through the thread's mailbox. In case n, the engine runs without a thread and the n-th
  * allocation fails. */
-START_TEST(applies_partial_sets)
+TEST(applies_partial_sets, .rows = 10)
 {
         static const char *const changes[] = { "+10.9.7.7@a0", "-10.9.0.0", "+10.9.0.1@other", "-10.9.9.9",
                 "+2001:db8::7" };
@@ -231,9 +228,8 @@ START_TEST(applies_partial_sets)
                 !b.reg || dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.7.7\"}") > 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(partial_set_carries_node_eligibility)
+TEST(partial_set_carries_node_eligibility)
 {
         struct dataplane_fixture b;
 
@@ -251,19 +247,5 @@ START_TEST(partial_set_carries_node_eligibility)
         }
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("dataplane_load");
-        TCase *tc = tcase_create("dataplane_load");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, announces_a_thousand_vips_in_priority_order, 0, 2);
-        tcase_add_loop_test(tc, announced_vip_is_answered_on_every_interface, 0, 4);
-        tcase_add_test(tc, announcements_are_retried_when_tx_queue_is_full);
-        tcase_add_loop_test(tc, applies_partial_sets, 0, 10);
-        tcase_add_test(tc, partial_set_carries_node_eligibility);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

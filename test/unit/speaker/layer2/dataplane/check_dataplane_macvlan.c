@@ -43,7 +43,7 @@ static bool both_open(struct dataplane_fixture *b, const void *unused)
 }
 
 /* The Pod's requests arrive on mv0 only, although a0 is the preferred interface. */
-START_TEST(pod_on_macvlan_is_answered)
+TEST(pod_on_macvlan_is_answered, .rows = ARRAY_LEN(family_cases))
 {
         int b0 = setup_lan(), pod = add_pod();
         struct dataplane_fixture b;
@@ -54,7 +54,6 @@ START_TEST(pod_on_macvlan_is_answered)
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, pod, family_cases[_i].vip), MV0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool has_segment_drop(struct dataplane_fixture *b, const void *unused)
 {
@@ -63,7 +62,7 @@ static bool has_segment_drop(struct dataplane_fixture *b, const void *unused)
 }
 
 /* The request arrives on both interfaces, so mv0 must drop its copy. */
-START_TEST(request_on_both_interfaces_is_answered_once)
+TEST(request_on_both_interfaces_is_answered_once)
 {
         struct dataplane_fixture b;
         int b0 = setup_lan();
@@ -79,11 +78,10 @@ START_TEST(request_on_both_interfaces_is_answered_once)
                 ck_assert_uint_eq(mac[5], 0x0a);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* In passthru mode, mv0 has the MAC address of a0, like a VLAN interface, and receives all unicast frames. The
  * kernel also passes them to the packet sockets of a0. The VIP is not allowed on mv0. */
-START_TEST(frame_for_upper_device_is_not_answered_on_parent)
+TEST(frame_for_upper_device_is_not_answered_on_parent, .rows = ARRAY_LEN(family_cases))
 {
         static const uint8_t a0_mac[6] = { 2, 0, 0, 0, 0, 0x0a };
         const char *vip = family_cases[_i].vip, *sentinel = family_cases[_i].sentinel;
@@ -102,18 +100,5 @@ START_TEST(frame_for_upper_device_is_not_answered_on_parent)
         ck_assert_int_eq((int)dataplane_fixture_metric(&b, responses), 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("dataplane_macvlan");
-        TCase *tc = tcase_create("dataplane_macvlan");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, pod_on_macvlan_is_answered, 0, (int)ARRAY_LEN(family_cases));
-        tcase_add_test(tc, request_on_both_interfaces_is_answered_once);
-        tcase_add_loop_test(
-                tc, frame_for_upper_device_is_not_answered_on_parent, 0, (int)ARRAY_LEN(family_cases));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

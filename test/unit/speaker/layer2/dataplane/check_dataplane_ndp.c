@@ -20,7 +20,7 @@
 
 static const uint8_t a0_mac[6] = { 2, 0, 0, 0, 0, 0x0a };
 
-START_TEST(replies_only_for_owned_vips)
+TEST(replies_only_for_owned_vips)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -41,7 +41,6 @@ START_TEST(replies_only_for_owned_vips)
         ck_assert_uint_eq(dataplane_fixture_answers_before(&b, b0, "fd00::11", "fd00::10"), 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Returns the next neighbor advertisement for @vip. Fails the test if none arrives. */
 static struct ndp_msg next_advert(struct dataplane_fixture *b, int fd, const char *vip)
@@ -65,7 +64,7 @@ static struct ndp_msg next_advert(struct dataplane_fixture *b, int fd, const cha
 }
 
 /* A reachability probe is addressed to the VIP itself and to the owner's MAC address. */
-START_TEST(replies_to_unicast_solicitation)
+TEST(replies_to_unicast_solicitation, .rows = 2)
 {
         uint8_t frame[128];
         struct ndp_msg request, m;
@@ -89,10 +88,9 @@ START_TEST(replies_to_unicast_solicitation)
         ck_assert(m.has_lladdr && eth_mac_equal(m.lladdr, a0_mac));
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* A host that runs duplicate address detection must learn that the address is in use (RFC 4862). */
-START_TEST(replies_to_dad_probe)
+TEST(replies_to_dad_probe)
 {
         struct dataplane_fixture b;
         struct ndp_msg m;
@@ -110,7 +108,6 @@ START_TEST(replies_to_dad_probe)
         ck_assert_uint_eq(b.n_conflicts, 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -136,7 +133,7 @@ static bool counted(struct dataplane_fixture *b, const void *reason)
         return dataplane_fixture_metric(b, series) >= 1;
 }
 
-START_TEST(ignores_invalid_and_unrelated_frames)
+TEST(ignores_invalid_and_unrelated_frames, .rows = ARRAY_LEN(ignored_cases))
 {
         uint8_t frame[128], mac[6];
         struct dataplane_fixture b;
@@ -159,9 +156,8 @@ START_TEST(ignores_invalid_and_unrelated_frames)
                 dataplane_fixture_until(&b, counted, ignored_cases[_i].counter, ignored_cases[_i].name);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(reports_conflict)
+TEST(reports_conflict)
 {
         uint8_t frame[NDP_FRAME_LEN];
         struct dataplane_fixture b;
@@ -180,7 +176,6 @@ START_TEST(reports_conflict)
         ck_assert_str_eq(b.conflict.link, "a0");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 struct group_expectation {
         const char *interface, *group; /* In the format of /proc/net/igmp6. */
@@ -213,7 +208,7 @@ static void until_group(struct dataplane_fixture *b, const char *interface, cons
 #define G10 "ff0200000000000000000001ff000010"
 #define G11 "ff0200000000000000000001ff000011"
 
-START_TEST(joins_solicited_node_groups)
+TEST(joins_solicited_node_groups)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -249,10 +244,9 @@ START_TEST(joins_solicited_node_groups)
         dataplane_fixture_stop(&b);
         until_group(&b, "a0", G11, false);
 }
-END_TEST
 
 /* Work that failed for lack of memory is retried later, including the multicast joins. */
-START_TEST(groups_are_joined_after_allocation_failure)
+TEST(groups_are_joined_after_allocation_failure)
 {
         bool hit = true;
 
@@ -270,11 +264,10 @@ START_TEST(groups_are_joined_after_allocation_failure)
                 dataplane_fixture_stop(&b);
         }
 }
-END_TEST
 
 /* The kernel rejects a join on an interface that was removed, or whose MTU is too small for IPv6, before
  * netlink reports the change. */
-START_TEST(removed_interface_causes_no_join_warning)
+TEST(removed_interface_causes_no_join_warning)
 {
         enum { ADDRESSES = 500, ROUNDS = 25 };
         const char *texts[ADDRESSES + 1] = { NULL };
@@ -302,7 +295,6 @@ START_TEST(removed_interface_causes_no_join_warning)
         ck_assert_msg(b.n_warnings == 0, "%s", b.last_warning);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static const struct many_groups_case {
         unsigned n;
@@ -342,7 +334,7 @@ static unsigned open_files(void)
 
 /* Memberships are spread over several sockets. A filter that is too large for the kernel is replaced by a
  * more permissive filter. */
-START_TEST(spreads_many_groups_over_sockets)
+TEST(spreads_many_groups_over_sockets, .rows = ARRAY_LEN(many_groups_cases))
 {
         const unsigned n = many_groups_cases[_i].n, none = 0, one = 1;
         unsigned files;
@@ -384,10 +376,9 @@ START_TEST(spreads_many_groups_over_sockets)
         free(text);
         free(texts);
 }
-END_TEST
 
 /* IPv6 is disabled on the node's interface, but the packet socket still sends and receives frames. */
-START_TEST(replies_with_ipv6_disabled_on_interface)
+TEST(replies_with_ipv6_disabled_on_interface)
 {
         struct dataplane_fixture b;
         int b0 = lan_new_with_link();
@@ -398,7 +389,6 @@ START_TEST(replies_with_ipv6_disabled_on_interface)
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Counts the frames from the client's kernel that arrive at a0: [0] multicast solicitations for the VIP, [1]
  * unicast solicitations, and [2] UDP datagrams, which require a resolved neighbor. */
@@ -419,7 +409,7 @@ static void count_client(int a0, unsigned counts[3])
 
 /* Linux resolves the VIP, keeps using it, and confirms it repeatedly with unicast solicitations. If a
  * solicitation went unanswered, Linux would fall back to multicast. */
-START_TEST(real_client_stays_reachable)
+TEST(real_client_stays_reachable)
 {
         struct sockaddr_in6 to = { .sin6_family = AF_INET6, .sin6_port = htons(9) };
         unsigned counts[3] = { 0, 0, 0 };
@@ -452,25 +442,5 @@ START_TEST(real_client_stays_reachable)
         ck_assert_uint_le(counts[0], 1);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("dataplane_ndp");
-        TCase *tc = tcase_create("dataplane_ndp");
-
-        tcase_set_timeout(tc, 90);
-        tcase_add_test(tc, replies_only_for_owned_vips);
-        tcase_add_loop_test(tc, replies_to_unicast_solicitation, 0, 2);
-        tcase_add_test(tc, replies_to_dad_probe);
-        tcase_add_loop_test(tc, ignores_invalid_and_unrelated_frames, 0, (int)ARRAY_LEN(ignored_cases));
-        tcase_add_test(tc, reports_conflict);
-        tcase_add_test(tc, joins_solicited_node_groups);
-        tcase_add_test(tc, groups_are_joined_after_allocation_failure);
-        tcase_add_test(tc, removed_interface_causes_no_join_warning);
-        tcase_add_loop_test(tc, spreads_many_groups_over_sockets, 0, (int)ARRAY_LEN(many_groups_cases));
-        tcase_add_test(tc, replies_with_ipv6_disabled_on_interface);
-        tcase_add_test(tc, real_client_stays_reachable);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 90);

@@ -82,7 +82,7 @@ static int start(struct dataplane_fixture *b, const char *node_ip)
         return b0;
 }
 
-START_TEST(only_a_node_is_recognized)
+TEST(only_a_node_is_recognized, .rows = ARRAY_LEN(cases))
 {
         struct dataplane_fixture b;
         int b0 = start(&b, cases[_i].node_ip);
@@ -105,10 +105,9 @@ START_TEST(only_a_node_is_recognized)
         ck_assert(!uv_is_active((uv_handle_t *)&b.engine->node_macs_timer));
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* The claims come from a Node in case 0, and from a foreign host in case 1. */
-START_TEST(claims_of_a_node_are_no_conflicts)
+TEST(claims_of_a_node_are_no_conflicts, .rows = 2)
 {
         const struct node_macs_address node = { literal_ip(_i == 0 ? "192.0.2.2" : "192.0.2.3"), "n4",
                 false };
@@ -129,7 +128,6 @@ START_TEST(claims_of_a_node_are_no_conflicts)
                 dataplane_fixture_metric(&b, "metallb_layer2_conflicts_total{ip=\"" VIP "\"}") > 0, _i);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool pods_were_taken(struct dataplane_fixture *b, const void *arg UNUSED)
 {
@@ -141,7 +139,7 @@ static bool pods_were_taken(struct dataplane_fixture *b, const void *arg UNUSED)
         return n == 0 && b->read_pod[0] != '\0';
 }
 
-START_TEST(pod_requests_and_results_cross_the_thread_boundary)
+TEST(pod_requests_and_results_cross_the_thread_boundary)
 {
         struct dataplane_fixture b;
         char node[16];
@@ -158,10 +156,9 @@ START_TEST(pod_requests_and_results_cross_the_thread_boundary)
         ck_assert_str_eq(b.read_pod, "n256");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* The VIP is allowed only on an interface that does not exist. In case 1 it is only probed. */
-START_TEST(node_is_not_unfit_for_a_vip_that_it_only_probes)
+TEST(node_is_not_unfit_for_a_vip_that_it_only_probes, .rows = 2)
 {
         struct desired *d = dataplane_fixture_desired("absent0", (const char *const[]){ VIP, NULL });
         CLEANUP(freep) struct dataplane_node_status *status = NULL;
@@ -176,18 +173,5 @@ START_TEST(node_is_not_unfit_for_a_vip_that_it_only_probes)
         ck_assert_uint_eq(status->n_unfit, _i == 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("dataplane_nodes");
-        TCase *tc = tcase_create("dataplane_nodes");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, only_a_node_is_recognized, 0, (int)ARRAY_LEN(cases));
-        tcase_add_loop_test(tc, claims_of_a_node_are_no_conflicts, 0, 2);
-        tcase_add_test(tc, pod_requests_and_results_cross_the_thread_boundary);
-        tcase_add_loop_test(tc, node_is_not_unfit_for_a_vip_that_it_only_probes, 0, 2);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

@@ -36,7 +36,7 @@ static const struct {
 } family_cases[] = { { { "192.0.2.10", "192.0.2.11" } }, { { "2001:db8::10", "2001:db8::11" } } };
 
 /* A VIP is neither announced nor answered before the probe result, and is both afterwards. */
-START_TEST(announces_when_probes_go_unanswered)
+TEST(announces_when_probes_go_unanswered, .rows = ARRAY_LEN(family_cases))
 {
         const char *const *ips = family_cases[_i].ips;
         struct dataplane_fixture b;
@@ -53,10 +53,9 @@ START_TEST(announces_when_probes_go_unanswered)
         ck_assert_uint_eq(b.n_unanswered, 2);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Another host's kernel has the first address. */
-START_TEST(blocks_when_another_host_answers)
+TEST(blocks_when_another_host_answers, .rows = ARRAY_LEN(family_cases))
 {
         const char *const *ips = family_cases[_i].ips;
         struct dataplane_fixture b;
@@ -80,11 +79,10 @@ START_TEST(blocks_when_another_host_answers)
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, ips[0]), A0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* A foreign host that claims the VIP later is answered with an announcement, and produces no new probe
  * result. */
-START_TEST(later_conflict_does_not_change_probe_result)
+TEST(later_conflict_does_not_change_probe_result)
 {
         uint8_t frame[128];
         struct dataplane_fixture b;
@@ -101,10 +99,9 @@ START_TEST(later_conflict_does_not_change_probe_result)
         ck_assert_uint_eq(b.n_answered, 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Other hosts must see exactly three ARP probes, which change no ARP cache. */
-START_TEST(sends_three_arp_probes)
+TEST(sends_three_arp_probes)
 {
         uint8_t frame[2048];
         struct arp_msg m;
@@ -128,7 +125,6 @@ START_TEST(sends_three_arp_probes)
         ck_assert_uint_eq(n, 3);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool has_link(struct dataplane_fixture *b, const void *arg)
 {
@@ -138,7 +134,7 @@ static bool has_link(struct dataplane_fixture *b, const void *arg)
 
 /* Without an interface no probe can be sent, so the VIP is not taken. Once the interface exists, the probe is
  * sent and the other host answers. */
-START_TEST(probing_waits_for_an_interface)
+TEST(probing_waits_for_an_interface)
 {
         struct dataplane_fixture b;
         int b0;
@@ -156,7 +152,6 @@ START_TEST(probing_waits_for_an_interface)
         (void)b0;
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool has_no_socket(struct dataplane_fixture *b, const void *arg)
 {
@@ -173,7 +168,7 @@ static bool republish_until_result(struct dataplane_fixture *b, const void *arg)
 
 /* With each new set, probes wait for sockets that are being opened. They must not wait for a socket that has
  * failed to open. */
-START_TEST(failed_socket_does_not_delay_probes)
+TEST(failed_socket_does_not_delay_probes)
 {
         struct rlimit was, none;
         struct dataplane_fixture b;
@@ -189,11 +184,10 @@ START_TEST(failed_socket_does_not_delay_probes)
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &was), 0);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Some switches answer a probe with a probe of their own, which is no conflict. The other host may also be
  * about to use the address, so this node probes for longer if its own MAC address is the higher one. */
-START_TEST(probe_of_another_host_does_not_block)
+TEST(probe_of_another_host_does_not_block, .rows = 2)
 {
         static const uint8_t low[6] = { 2, 0, 0, 0, 0, 1 };
         struct arp_msg m = { .op = ARP_REQUEST, .tpa = { 192, 0, 2, 10 } };
@@ -223,10 +217,9 @@ START_TEST(probe_of_another_host_does_not_block)
                 ck_assert_uint_eq(n_probes, FAILOVER_CONFLICT_PROBES);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* Closing in any phase of probing must leak nothing. */
-START_TEST(closes_while_probing)
+TEST(closes_while_probing, .rows = 12)
 {
         struct dataplane_fixture b;
 
@@ -237,7 +230,6 @@ START_TEST(closes_while_probing)
                 dataplane_fixture_step(&b);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 static bool two_members(struct dataplane_fixture *b, const void *arg)
 {
@@ -269,7 +261,7 @@ static struct desired *set_with_two_candidates(void)
 
 /* The other candidate may have taken over while the machine was suspended. A clock that stops during suspend
  * would not reveal that. */
-START_TEST(probes_after_suspend)
+TEST(probes_after_suspend)
 {
         const struct ip peer = { IP_V4, { 127, 0, 0, 2 } };
         struct memberlist_conf gossip = {
@@ -297,7 +289,6 @@ START_TEST(probes_after_suspend)
         memberlist_close(other, NULL, NULL);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 struct frame_counts { /* Frames about 192.0.2.10 that one interface has sent. */
         unsigned answers, announcements, probes;
@@ -325,7 +316,7 @@ static void count_frames(int fd, struct frame_counts *s)
 /* Without memberlist, the process stalls in the middle of its announcements, with requests queued. In case 0,
  * another host takes the address meanwhile. In case 1, no host does, but one of the two interfaces gets a new
  * MAC address. */
-START_TEST(probes_and_drops_stale_requests_after_stall)
+TEST(probes_and_drops_stale_requests_after_stall, .rows = 2)
 {
         const char *alone[] = { "192.0.2.10", NULL };
         struct frame_counts b0 = { .answers = 0 }, b1 = b0;
@@ -362,9 +353,8 @@ START_TEST(probes_and_drops_stale_requests_after_stall)
         ck_assert(taken ? b0.probes >= 3 : b1.moved >= 2);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-START_TEST(probes_after_suspend_without_memberlist)
+TEST(probes_after_suspend_without_memberlist)
 {
         struct dataplane_fixture b;
         int b0 = dataplane_fixture_start_answering(&b, "192.0.2.10");
@@ -374,10 +364,9 @@ START_TEST(probes_after_suspend_without_memberlist)
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
 /* With a longer gap than that of --conflict-probe=quick, every VIP gets all its probes. */
-START_TEST(full_probing_is_not_shortened_for_many_vips)
+TEST(full_probing_is_not_shortened_for_many_vips)
 {
         enum { N = 400 };
         const struct dataplane_conf conf = {
@@ -409,31 +398,5 @@ START_TEST(full_probing_is_not_shortened_for_many_vips)
         ck_assert_uint_ge(stats.tp_packets, 3 * N);
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("dataplane_probe");
-        TCase *tc = tcase_create("dataplane_probe");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, announces_when_probes_go_unanswered, 0, (int)ARRAY_LEN(family_cases));
-        tcase_add_loop_test(tc, blocks_when_another_host_answers, 0, (int)ARRAY_LEN(family_cases));
-        tcase_add_test(tc, later_conflict_does_not_change_probe_result);
-        tcase_add_test(tc, sends_three_arp_probes);
-        tcase_add_test(tc, full_probing_is_not_shortened_for_many_vips);
-        tcase_add_test(tc, probing_waits_for_an_interface);
-        tcase_add_test(tc, failed_socket_does_not_delay_probes);
-        tcase_add_test(tc, probes_after_suspend);
-        tcase_add_test(tc, probes_after_suspend_without_memberlist);
-        tcase_add_loop_test(tc, probes_and_drops_stale_requests_after_stall, 0, 2);
-        tcase_add_loop_test(tc, probe_of_another_host_does_not_block, 0, 2);
-        tcase_add_loop_test(tc, closes_while_probing, 0, 12);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN(.timeout_s = 60);

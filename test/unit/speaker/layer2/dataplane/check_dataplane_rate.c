@@ -9,7 +9,7 @@
 
 /* Probes and announcements share the limit. A frame is read after it was sent, so load can only raise the
  * elapsed time, and cannot fail the test. */
-START_TEST(probes_and_announcements_stay_within_the_limit)
+TEST(probes_and_announcements_stay_within_the_limit)
 {
         const struct dataplane_conf conf = { .node = "n1", .announce_rate = LIMIT };
         const char *const vips[N + 1] = { "10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5",
@@ -44,15 +44,5 @@ START_TEST(probes_and_announcements_stay_within_the_limit)
         ck_assert_uint_ge(probes, 3 * N); /* A probe that does not fit is sent later. */
         dataplane_fixture_stop(&b);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("dataplane_rate");
-        TCase *tc = tcase_create("dataplane_rate");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_test(tc, probes_and_announcements_stay_within_the_limit);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

@@ -49,7 +49,7 @@ static const struct {
         { "n1:eth0 n2", "n1 n2:eth0" },
 };
 
-START_TEST(equal_lists_are_interned)
+TEST(equal_lists_are_interned, .rows = ARRAY_LEN(differences))
 {
         struct candidate_list_table table = { 0 };
         struct candidate_list *a = list_of(&table, differences[_i].one),
@@ -69,9 +69,8 @@ START_TEST(equal_lists_are_interned)
         candidate_list_unref(b);
         candidate_list_unref(apart);
 }
-END_TEST
 
-START_TEST(empty_list_is_null)
+TEST(empty_list_is_null)
 {
         struct candidate_list *l;
 
@@ -81,9 +80,8 @@ START_TEST(empty_list_is_null)
         ck_assert_ptr_null(candidate_list_ref(l));
         candidate_list_unref(l);
 }
-END_TEST
 
-START_TEST(unreferenced_lists_are_freed)
+TEST(unreferenced_lists_are_freed)
 {
         struct candidate_list_table table = { 0 };
         struct candidate_list *kept = list_of(&table, "kept");
@@ -99,7 +97,6 @@ START_TEST(unreferenced_lists_are_freed)
         candidate_list_unref(kept);
         candidate_list_table_fini(&table);
 }
-END_TEST
 
 /* This thread reads and releases lists while the main thread creates lists and frees unreferenced lists. The
  * mailbox orders memory accesses in one direction only, so the reference counts must provide the ordering in
@@ -122,7 +119,7 @@ static void consumer_thread(void *arg)
         }
 }
 
-START_TEST(lists_are_shared_between_threads)
+TEST(lists_are_shared_between_threads)
 {
         _Atomic(struct candidate_list *) box = NULL;
         struct candidate_list_table table = { 0 };
@@ -144,9 +141,8 @@ START_TEST(lists_are_shared_between_threads)
         ck_assert_int_eq(uv_thread_join(&thread), 0);
         candidate_list_table_fini(&table);
 }
-END_TEST
 
-START_TEST(survives_allocation_failure)
+TEST(survives_allocation_failure)
 {
         const struct candidate_list_entry entry = { .node = "n1" };
 
@@ -166,18 +162,5 @@ START_TEST(survives_allocation_failure)
                         break;
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("candidate_list");
-        TCase *tc = tcase_create("candidate_list");
-
-        tcase_add_loop_test(tc, equal_lists_are_interned, 0, (int)ARRAY_LEN(differences));
-        tcase_add_test(tc, empty_list_is_null);
-        tcase_add_test(tc, unreferenced_lists_are_freed);
-        tcase_add_test(tc, lists_are_shared_between_threads);
-        tcase_add_test(tc, survives_allocation_failure);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

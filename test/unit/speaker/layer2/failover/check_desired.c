@@ -43,7 +43,7 @@ static const struct {
         { "", "", "" },
 };
 
-START_TEST(adding_twice_merges_interfaces)
+TEST(adding_twice_merges_interfaces, .rows = ARRAY_LEN(merge_cases))
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         const struct desired_vip *v;
@@ -67,9 +67,8 @@ START_TEST(adding_twice_merges_interfaces)
         for (size_t i = 0; i < v->n_interfaces; i++)
                 ck_assert(desired_vip_allows(v, v->interfaces[i]));
 }
-END_TEST
 
-START_TEST(finds_exactly_the_added_vips)
+TEST(finds_exactly_the_added_vips)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct rng rng = { 3 };
@@ -93,9 +92,8 @@ START_TEST(finds_exactly_the_added_vips)
                         ck_assert_int_lt(ip_cmp(&d->vips[i - 1].ip, &d->vips[i].ip), 0);
         }
 }
-END_TEST
 
-START_TEST(empty_set_finds_nothing)
+TEST(empty_set_finds_nothing)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct ip ip = literal_ip("192.0.2.1");
@@ -106,7 +104,6 @@ START_TEST(empty_set_finds_nothing)
         ck_assert_ptr_null(desired_find(d, &ip));
         ck_assert_ptr_null(desired_free(NULL));
 }
-END_TEST
 
 static uint64_t digest_of(const char *first, const char *second, const char *interfaces,
         struct candidate_list_entry entry, bool probe_first)
@@ -125,7 +122,7 @@ static uint64_t digest_of(const char *first, const char *second, const char *int
         return desired_digest(d);
 }
 
-START_TEST(digest_changes_with_any_difference)
+TEST(digest_changes_with_any_difference)
 {
         static const char *const eth0[] = { "eth0" };
         const struct candidate_list_entry n1 = { .node = "n1" }, n2 = { .node = "n2" },
@@ -141,9 +138,8 @@ START_TEST(digest_changes_with_any_difference)
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n1_eth0, false), one);
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n1, true), one);
 }
-END_TEST
 
-START_TEST(digest_covers_flags_and_port)
+TEST(digest_covers_flags_and_port, .rows = 3)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct desired_vip v = { .ip = literal_ip("192.0.2.1") };
@@ -158,9 +154,8 @@ START_TEST(digest_covers_flags_and_port)
         ck_assert_int_eq(desired_put(d, &v), 0);
         ck_assert_uint_ne(desired_digest(d), before);
 }
-END_TEST
 
-START_TEST(names_are_copied)
+TEST(names_are_copied)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         char name[] = "eth0";
@@ -173,7 +168,6 @@ START_TEST(names_are_copied)
         desired_seal(d);
         ck_assert(desired_vip_allows(desired_find(d, &ip), "eth0"));
 }
-END_TEST
 
 /* Uses no assertions, because the Check framework allocates. */
 static int build(struct desired **d)
@@ -190,7 +184,7 @@ static int build(struct desired **d)
         return r;
 }
 
-START_TEST(survives_allocation_failure)
+TEST(survives_allocation_failure)
 {
         for (unsigned n = 0;; n++) {
                 struct desired *d = NULL;
@@ -206,20 +200,5 @@ START_TEST(survives_allocation_failure)
                         break;
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("desired");
-        TCase *tc = tcase_create("desired");
-
-        tcase_add_loop_test(tc, adding_twice_merges_interfaces, 0, (int)ARRAY_LEN(merge_cases));
-        tcase_add_test(tc, finds_exactly_the_added_vips);
-        tcase_add_test(tc, empty_set_finds_nothing);
-        tcase_add_test(tc, digest_changes_with_any_difference);
-        tcase_add_loop_test(tc, digest_covers_flags_and_port, 0, 3);
-        tcase_add_test(tc, names_are_copied);
-        tcase_add_test(tc, survives_allocation_failure);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -16,7 +16,7 @@
 #define TAKEOVER_MS 1000 /* The longest outage after a node has died. */
 
 /* Removing a VIP moves the last VIP to its index, which here is in another block of 64. */
-START_TEST(vip_keeps_its_deadline_when_it_moves_to_another_block)
+TEST(vip_keeps_its_deadline_when_it_moves_to_another_block)
 {
         failover_fixture_init(&w, 1, failover_fixture_many(64, "n0"));
         w.partial = true;
@@ -27,9 +27,8 @@ START_TEST(vip_keeps_its_deadline_when_it_moves_to_another_block)
         failover_fixture_run(&w, 300);
         ck_assert_int_eq(failover_fixture_owner(&w, "10.1.0.64", 1), 0);
 }
-END_TEST
 
-START_TEST(first_use_is_probed)
+TEST(first_use_is_probed)
 {
         failover_fixture_init(&w, 2, CANDIDATES);
         failover_fixture_start(&w, 0);
@@ -41,9 +40,8 @@ START_TEST(first_use_is_probed)
         ck_assert_uint_eq(w.nodes[0].acquired[FAILOVER_CAUSE_FIRST_USE], 1);
         ck_assert_uint_eq(w.n_probes, 6);
 }
-END_TEST
 
-START_TEST(no_probe_when_disabled)
+TEST(no_probe_when_disabled)
 {
         failover_fixture_init(&w, 2, CANDIDATES);
         w.conf.probes = 0;
@@ -52,11 +50,10 @@ START_TEST(no_probe_when_disabled)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.n_probes, 0);
 }
-END_TEST
 
 /* Two successors probe for the same dead owner. Neither waits for the other, because they take over
  * different VIPs. */
-START_TEST(two_successors_split_a_dead_owners_vips)
+TEST(two_successors_split_a_dead_owners_vips)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
         failover_fixture_start_all(&w, 1000);
@@ -68,11 +65,10 @@ START_TEST(two_successors_split_a_dead_owners_vips)
         ck_assert_uint_lt(w.silent_ms[1], TAKEOVER_MS);
         ck_assert_uint_eq(w.double_ms[0] + w.double_ms[1], 0);
 }
-END_TEST
 
 /* n2 takes the VIP over from the stalled n0, and then hands it to n1. n2 must still notice that n0 has
  * recovered, and leave the VIP to n0 when n1 dies. */
-START_TEST(recovery_of_a_former_owner_is_noticed)
+TEST(recovery_of_a_former_owner_is_noticed)
 {
         failover_fixture_init(&w, 3, A "=n1,n0,n2");
         for (size_t i = 0; i < 3; i++)
@@ -96,11 +92,10 @@ START_TEST(recovery_of_a_former_owner_is_noticed)
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_eq(w.nodes[2].acquired[FAILOVER_CAUSE_OWNER_DIED], 1);
 }
-END_TEST
 
 /* The partition heals before memberlist declares any node dead. The standby is on the side of the
  * gateway, so it has taken over. */
-START_TEST(short_partition_heals_at_once)
+TEST(short_partition_heals_at_once)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[1].lan = w.nodes[1].gossip_partition = w.gateway_lan = 2;
@@ -112,9 +107,8 @@ START_TEST(short_partition_heals_at_once)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 200);
 }
-END_TEST
 
-START_TEST(killed_owner_is_replaced)
+TEST(killed_owner_is_replaced)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
@@ -130,9 +124,8 @@ START_TEST(killed_owner_is_replaced)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.nodes[1].acquired[FAILOVER_CAUSE_OWNER_DIED], 1);
 }
-END_TEST
 
-START_TEST(first_two_candidates_die)
+TEST(first_two_candidates_die)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
@@ -141,11 +134,10 @@ START_TEST(first_two_candidates_die)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 2);
 }
-END_TEST
 
 /* Services are created and deleted all the time. A new desired set must not restart a takeover in
  * progress. */
-START_TEST(desired_set_updates_do_not_delay_takeover)
+TEST(desired_set_updates_do_not_delay_takeover)
 {
         static const char *const sets[] = { CANDIDATES " 10.0.0.0=n2,n1", CANDIDATES };
 
@@ -158,9 +150,8 @@ START_TEST(desired_set_updates_do_not_delay_takeover)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], TAKEOVER_MS);
 }
-END_TEST
 
-START_TEST(failback_is_a_handover)
+TEST(failback_is_a_handover)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
@@ -171,9 +162,8 @@ START_TEST(failback_is_a_handover)
         EXPECT_HANDOVER(0, 10);
         ck_assert_uint_eq(w.nodes[1].lost[FAILOVER_CAUSE_PEER_ELECTED], 1);
 }
-END_TEST
 
-START_TEST(failback_waits_for_the_delay)
+TEST(failback_waits_for_the_delay)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
@@ -194,10 +184,9 @@ START_TEST(failback_waits_for_the_delay)
         failover_fixture_run(&w, 2000);
         EXPECT_HANDOVER(0, 10);
 }
-END_TEST
 
 /* A VIP without an owner goes to the elected node, even if that node is in its failback delay. */
-START_TEST(new_vip_ignores_failback_delay)
+TEST(new_vip_ignores_failback_delay)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
@@ -216,11 +205,10 @@ START_TEST(new_vip_ignores_failback_delay)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 0);
 }
-END_TEST
 
 /* The owner's speaker restarts before it misses a heartbeat, and is then in its failback delay. It must learn
  * from its peers that it is the owner. */
-START_TEST(quick_restart_causes_no_long_outage)
+TEST(quick_restart_causes_no_long_outage)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
@@ -234,9 +222,8 @@ START_TEST(quick_restart_causes_no_long_outage)
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
-START_TEST(stalled_owner_is_replaced_and_probes_before_resuming)
+TEST(stalled_owner_is_replaced_and_probes_before_resuming)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
@@ -253,9 +240,8 @@ START_TEST(stalled_owner_is_replaced_and_probes_before_resuming)
         failover_fixture_run(&w, 3000);
         EXPECT_HANDOVER(0, 10);
 }
-END_TEST
 
-START_TEST(repeated_stalls_lengthen_failback_delay)
+TEST(repeated_stalls_lengthen_failback_delay)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.failback_ms = 2000;
@@ -278,9 +264,8 @@ START_TEST(repeated_stalls_lengthen_failback_delay)
         failover_fixture_run(&w, 4000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
-START_TEST(short_stall_keeps_the_owner)
+TEST(short_stall_keeps_the_owner)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_stop(&w, 0, true);
@@ -291,11 +276,10 @@ START_TEST(short_stall_keeps_the_owner)
         ck_assert_uint_eq(w.nodes[0].acquired[FAILOVER_CAUSE_RESUMED], 1);
         ck_assert_uint_eq(w.double_ms[0], 0);
 }
-END_TEST
 
 /* Probes are rate-limited, and after a stall the node answers for a VIP only once it has probed for that
  * VIP. */
-START_TEST(many_vips_resume_quickly_after_a_stall)
+TEST(many_vips_resume_quickly_after_a_stall)
 {
         const char *candidates = failover_fixture_many(1000, "n0,n1");
         unsigned answers = 0;
@@ -312,9 +296,8 @@ START_TEST(many_vips_resume_quickly_after_a_stall)
                 answers += failover_state_answers(failover_get_state(w.nodes[0].failover, i));
         ck_assert_uint_eq(answers, 1000);
 }
-END_TEST
 
-START_TEST(gossip_partition_moves_nothing)
+TEST(gossip_partition_moves_nothing)
 {
         struct failover_blocked_vip blocked;
 
@@ -345,11 +328,10 @@ START_TEST(gossip_partition_moves_nothing)
         failover_fixture_run(&w, 1500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
-END_TEST
 
 /* Two successors cannot reach each other by gossip. The faster one takes the VIP, and the other one sees
  * that on the LAN. */
-START_TEST(partitioned_successors_agree_on_the_lan)
+TEST(partitioned_successors_agree_on_the_lan, .rows = 20)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[1].gossip_partition = 2;
@@ -366,11 +348,10 @@ START_TEST(partitioned_successors_agree_on_the_lan)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.double_ms[0], 50);
 }
-END_TEST
 
 /* n0 leaves and restarts, but the other nodes do not learn of the restart. The earlier leave must not make
  * them take a VIP that n0 owns now. */
-START_TEST(node_that_left_may_have_restarted)
+TEST(node_that_left_may_have_restarted)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_leave(&w, 0);
@@ -395,9 +376,8 @@ START_TEST(node_that_left_may_have_restarted)
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 1);
 }
-END_TEST
 
-START_TEST(next_candidate_runs_the_selftest)
+TEST(next_candidate_runs_the_selftest)
 {
         const char *owner = NULL;
         unsigned n = 0;
@@ -418,9 +398,8 @@ START_TEST(next_candidate_runs_the_selftest)
         ck_assert(failover_should_selftest(w.nodes[2].failover, 0, &owner));
         ck_assert_str_eq(owner, "n1");
 }
-END_TEST
 
-START_TEST(proxy_arp_does_not_delay_a_takeover)
+TEST(proxy_arp_does_not_delay_a_takeover)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.proxy = true;
@@ -430,9 +409,8 @@ START_TEST(proxy_arp_does_not_delay_a_takeover)
         ck_assert_uint_eq(w.nodes[1].blocked, 0);
         ck_assert_uint_lt(w.silent_ms[0], TAKEOVER_MS);
 }
-END_TEST
 
-START_TEST(lan_partition_heals)
+TEST(lan_partition_heals)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.gateway_lan = 0; /* Otherwise the isolated node would take nothing. */
@@ -451,9 +429,8 @@ START_TEST(lan_partition_heals)
         ck_assert_uint_lt(w.double_ms[1], 500);
         ck_assert_uint_eq(w.silent_ms[0], 0);
 }
-END_TEST
 
-START_TEST(new_owner_learns_of_the_move_first)
+TEST(new_owner_learns_of_the_move_first, .rows = 40)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 2, A "=n2,n1 " B "=n1,n2,n0");
@@ -463,10 +440,9 @@ START_TEST(new_owner_learns_of_the_move_first)
         failover_fixture_run(&w, 3000);
         EXPECT_HANDOVER(2, 300);
 }
-END_TEST
 
 /* The partition is too short for memberlist to declare any node dead. */
-START_TEST(short_lan_partition_heals)
+TEST(short_lan_partition_heals, .rows = 20)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
@@ -480,9 +456,8 @@ START_TEST(short_lan_partition_heals)
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_lt(w.double_ms[0], 500);
 }
-END_TEST
 
-START_TEST(lan_partition_heals_but_gossip_does_not)
+TEST(lan_partition_heals_but_gossip_does_not, .rows = 20)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
@@ -498,9 +473,8 @@ START_TEST(lan_partition_heals_but_gossip_does_not)
         failover_fixture_run(&w, 1500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
-END_TEST
 
-START_TEST(repeated_lan_partitions_heal)
+TEST(repeated_lan_partitions_heal)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         for (int i = 0; i < 4; i++) {
@@ -515,9 +489,8 @@ START_TEST(repeated_lan_partitions_heal)
                 ck_assert_uint_eq(w.silent_ms[0], 0);
         }
 }
-END_TEST
 
-START_TEST(leaving_is_a_handover)
+TEST(leaving_is_a_handover)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].draining = true;
@@ -531,10 +504,9 @@ START_TEST(leaving_is_a_handover)
         ck_assert_uint_lt(w.double_ms[0], 10);
         ck_assert(w.nodes[0].handover_ms > 0 && w.nodes[0].handover_ms < 10);
 }
-END_TEST
 
 /* The leave message is replayed or forged, and the owner is still running. */
-START_TEST(false_leave_message_moves_nothing)
+TEST(false_leave_message_moves_nothing)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         for (size_t i = 1; i < 3; i++) {
@@ -544,9 +516,8 @@ START_TEST(false_leave_message_moves_nothing)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0], 0);
 }
-END_TEST
 
-START_TEST(leaving_node_without_successor_keeps_answering)
+TEST(leaving_node_without_successor_keeps_answering)
 {
         failover_fixture_init(&w, 1, A "=n0");
         failover_fixture_start(&w, 0);
@@ -555,9 +526,8 @@ START_TEST(leaving_node_without_successor_keeps_answering)
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
-START_TEST(election_moves_the_vip)
+TEST(election_moves_the_vip)
 {
         static const char other[] = A "=n2,n1 " B "=n1,n2,n0";
 
@@ -580,7 +550,6 @@ START_TEST(election_moves_the_vip)
         EXPECT_HANDOVER(0, 10);
         ck_assert_uint_eq(w.moves[0], 2);
 }
-END_TEST
 
 static void leave_n2_with_an_outdated_list(void)
 {
@@ -590,7 +559,7 @@ static void leave_n2_with_an_outdated_list(void)
         failover_fixture_set_candidates(&w, 1, CANDIDATES);
 }
 
-START_TEST(differing_views_end_with_one_owner)
+TEST(differing_views_end_with_one_owner)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         /* n0 never learns of this change. */
@@ -601,11 +570,10 @@ START_TEST(differing_views_end_with_one_owner)
         failover_fixture_run(&w, 20000);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
 }
-END_TEST
 
 /* n0 waits because n2 has an outdated candidate list. Once n2 gets the current list, neither node may
  * wait for the other to stop answering. */
-START_TEST(yielding_node_does_not_block_its_successor)
+TEST(yielding_node_does_not_block_its_successor, .rows = 20)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         leave_n2_with_an_outdated_list();
@@ -616,11 +584,10 @@ START_TEST(yielding_node_does_not_block_its_successor)
         failover_fixture_run(&w, 3000);
         EXPECT_HANDOVER(0, 100);
 }
-END_TEST
 
 /* n0 waits because n2 has an outdated candidate list. Then n2 leaves or loses its link and advertises
  * that. n0 must take over without waiting for its next probe. */
-START_TEST(block_ends_when_owner_leaves_or_loses_link)
+TEST(block_ends_when_owner_leaves_or_loses_link, .rows = 40)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.conf.restart_grace_ms = 0;
@@ -638,10 +605,9 @@ START_TEST(block_ends_when_owner_leaves_or_loses_link)
         ck_assert_uint_lt(w.silent_ms[0], _i % 2 ? 10 : FAILOVER_TIME_MS + 10);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
-END_TEST
 
 /* Mute candidates learn of this node's state only from its metadata, so they get it directly. */
-START_TEST(mute_candidates_are_listed)
+TEST(mute_candidates_are_listed)
 {
         const char *names[4];
 
@@ -653,9 +619,8 @@ START_TEST(mute_candidates_are_listed)
         ck_assert_str_eq(names[1], "n3");
         ck_assert_uint_eq(failover_get_peers(w.nodes[0].failover, FAILOVER_LIST_MUTE, names, 1), 1);
 }
-END_TEST
 
-START_TEST(crash_loop_lengthens_failback_delay)
+TEST(crash_loop_lengthens_failback_delay)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.conf.failback_ms = 2000;
@@ -675,18 +640,16 @@ START_TEST(crash_loop_lengthens_failback_delay)
         failover_fixture_run(&w, 2500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
-START_TEST(withdrawn_vip_is_released_at_once)
+TEST(withdrawn_vip_is_released_at_once)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 0, B "=n1,n2,n0");
         ck_assert(!failover_fixture_answers(&w, 0, A));
         ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_WITHDRAWN], 1);
 }
-END_TEST
 
-START_TEST(link_loss_moves_the_vip)
+TEST(link_loss_moves_the_vip)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_link(&w, 0, false);
@@ -701,11 +664,10 @@ START_TEST(link_loss_moves_the_vip)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
-END_TEST
 
 /* Without a carrier n1 cannot send probes, perhaps for days, so it must retry rarely. n1 is the first
  * candidate for one VIP, and the owner of the other VIP has died. */
-START_TEST(probes_are_rare_without_carrier)
+TEST(probes_are_rare_without_carrier)
 {
         failover_fixture_init(&w, 2, A "=n0,n1 " B "=n1,n0");
         failover_fixture_start(&w, 0);
@@ -723,11 +685,10 @@ START_TEST(probes_are_rare_without_carrier)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
 }
-END_TEST
 
 /* Just after startup a probe that could not be sent is retried at once, because the packet sockets are
  * about to open. */
-START_TEST(unsent_probe_is_retried_at_once_after_startup)
+TEST(unsent_probe_is_retried_at_once_after_startup)
 {
         failover_fixture_init(&w, 1, A "=n0");
         w.nodes[0].no_carrier = true;
@@ -737,9 +698,8 @@ START_TEST(unsent_probe_is_retried_at_once_after_startup)
         failover_fixture_run(&w, FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS + 15);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
-START_TEST(all_nodes_count_as_alive_without_memberlist)
+TEST(all_nodes_count_as_alive_without_memberlist)
 {
         failover_fixture_init(&w, 2, CANDIDATES);
         w.conf.use_memberlist = false;
@@ -751,9 +711,8 @@ START_TEST(all_nodes_count_as_alive_without_memberlist)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
 }
-END_TEST
 
-START_TEST(empty_candidate_list_elects_this_node)
+TEST(empty_candidate_list_elects_this_node)
 {
         failover_fixture_init(&w, 1, A "=n0");
         failover_fixture_start(&w, 0);
@@ -762,9 +721,8 @@ START_TEST(empty_candidate_list_elects_this_node)
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
-START_TEST(random_faults_converge)
+TEST(random_faults_converge, .rows = 16)
 {
         unsigned seed = (unsigned)_i * 7919u + 1;
 
@@ -813,9 +771,8 @@ START_TEST(random_faults_converge)
         failover_fixture_run(&w, 5000);
         ck_assert_uint_eq(w.silent_ms[0] + w.silent_ms[1] + w.double_ms[0] + w.double_ms[1], 0);
 }
-END_TEST
 
-START_TEST(out_of_memory)
+TEST(out_of_memory)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(failover_freep) struct failover *d = NULL;
@@ -834,64 +791,5 @@ START_TEST(out_of_memory)
                 ck_assert_int_eq(r, -ENOMEM);
         }
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("failover");
-        TCase *t = tcase_create("failover");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_test(t, vip_keeps_its_deadline_when_it_moves_to_another_block);
-        tcase_add_test(t, first_use_is_probed);
-        tcase_add_test(t, no_probe_when_disabled);
-        tcase_add_test(t, killed_owner_is_replaced);
-        tcase_add_test(t, two_successors_split_a_dead_owners_vips);
-        tcase_add_test(t, recovery_of_a_former_owner_is_noticed);
-        tcase_add_test(t, short_partition_heals_at_once);
-        tcase_add_test(t, first_two_candidates_die);
-        tcase_add_test(t, desired_set_updates_do_not_delay_takeover);
-        tcase_add_test(t, failback_is_a_handover);
-        tcase_add_test(t, failback_waits_for_the_delay);
-        tcase_add_test(t, new_vip_ignores_failback_delay);
-        tcase_add_test(t, quick_restart_causes_no_long_outage);
-        tcase_add_test(t, stalled_owner_is_replaced_and_probes_before_resuming);
-        tcase_add_test(t, repeated_stalls_lengthen_failback_delay);
-        tcase_add_test(t, short_stall_keeps_the_owner);
-        tcase_add_test(t, many_vips_resume_quickly_after_a_stall);
-        tcase_add_test(t, gossip_partition_moves_nothing);
-        tcase_add_loop_test(t, partitioned_successors_agree_on_the_lan, 0, 20);
-        tcase_add_test(t, node_that_left_may_have_restarted);
-        tcase_add_test(t, next_candidate_runs_the_selftest);
-        tcase_add_test(t, proxy_arp_does_not_delay_a_takeover);
-        tcase_add_test(t, lan_partition_heals);
-        tcase_add_loop_test(t, short_lan_partition_heals, 0, 20);
-        tcase_add_loop_test(t, new_owner_learns_of_the_move_first, 0, 40);
-        tcase_add_loop_test(t, lan_partition_heals_but_gossip_does_not, 0, 20);
-        tcase_add_test(t, repeated_lan_partitions_heal);
-        tcase_add_test(t, leaving_is_a_handover);
-        tcase_add_test(t, false_leave_message_moves_nothing);
-        tcase_add_test(t, leaving_node_without_successor_keeps_answering);
-        tcase_add_test(t, election_moves_the_vip);
-        tcase_add_test(t, differing_views_end_with_one_owner);
-        tcase_add_loop_test(t, yielding_node_does_not_block_its_successor, 0, 20);
-        tcase_add_loop_test(t, block_ends_when_owner_leaves_or_loses_link, 0, 40);
-        tcase_add_test(t, mute_candidates_are_listed);
-        tcase_add_test(t, crash_loop_lengthens_failback_delay);
-        tcase_add_test(t, withdrawn_vip_is_released_at_once);
-        tcase_add_test(t, link_loss_moves_the_vip);
-        tcase_add_test(t, probes_are_rare_without_carrier);
-        tcase_add_test(t, unsent_probe_is_retried_at_once_after_startup);
-        tcase_add_test(t, all_nodes_count_as_alive_without_memberlist);
-        tcase_add_test(t, empty_candidate_list_elects_this_node);
-        tcase_add_loop_test(t, random_faults_converge, 0, 16);
-        tcase_add_test(t, out_of_memory);
-        tcase_set_timeout(t, 60);
-        suite_add_tcase(s, t);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

@@ -23,7 +23,7 @@ static void cut_lan(void)
 
 /* ---- Checking ---- */
 
-START_TEST(only_better_standbys_are_asked_at_once_about_a_silent_owner)
+TEST(only_better_standbys_are_asked_at_once_about_a_silent_owner, .rows = 2)
 {
         const bool silent = _i;
 
@@ -32,7 +32,6 @@ START_TEST(only_better_standbys_are_asked_at_once_about_a_silent_owner)
                 fall_silent(0);
                 run(HEARTBEAT_MS - 1);
         }
-        END_TEST
 
         forget();
         if (silent)
@@ -46,7 +45,7 @@ START_TEST(only_better_standbys_are_asked_at_once_about_a_silent_owner)
         EXPECT_EQ(t.seen.requests[3], silent);
 }
 
-START_TEST(standbys_follow_each_other_closely_only_when_it_matters)
+TEST(standbys_follow_each_other_closely_only_when_it_matters, .rows = 4)
 {
         static const struct {
                 const char *list;
@@ -69,9 +68,8 @@ START_TEST(standbys_follow_each_other_closely_only_when_it_matters)
         EXPECT_EQ(peer(2)->watch, rows[_i].better);
         EXPECT_EQ(peer(3)->watch, rows[_i].worse);
 }
-END_TEST
 
-START_TEST(absent_owner_is_assessed_less_often_while_its_node_answers)
+TEST(absent_owner_is_assessed_less_often_while_its_node_answers, .rows = 3)
 {
         start_as_standby(FIRST);
         if (_i == 1) {
@@ -84,13 +82,12 @@ START_TEST(absent_owner_is_assessed_less_often_while_its_node_answers)
                 t.hosts[0].no_pings = t.hosts[0].no_forwarding = true;
                 run(500);
         }
-        END_TEST
 
         failover_evaluate(t.fo, vip(), t.now_ms);
         EXPECT_EQ(vip()->due_ms - t.now_ms, _i ? T_MS / 16 : STAGGER_MS);
 }
 
-START_TEST(pod_is_read_only_by_the_first_standbys_and_the_proxy)
+TEST(pod_is_read_only_by_the_first_standbys_and_the_proxy, .rows = 7)
 {
         static const struct {
                 const char *list;
@@ -122,9 +119,8 @@ START_TEST(pod_is_read_only_by_the_first_standbys_and_the_proxy)
         run(1800);
         EXPECT_EQ(t.seen.pod_reads, rows[_i].reads);
 }
-END_TEST
 
-START_TEST(pod_is_proof_only_if_it_changes_during_the_silence)
+TEST(pod_is_proof_only_if_it_changes_during_the_silence, .rows = 6)
 {
         static const struct {
                 struct failover_pod second;
@@ -149,7 +145,6 @@ START_TEST(pod_is_proof_only_if_it_changes_during_the_silence)
                 fall_silent(0);
                 run(500);
         }
-        END_TEST
 
         run(1);
         forget();
@@ -159,7 +154,7 @@ START_TEST(pod_is_proof_only_if_it_changes_during_the_silence)
 
 /* ---- Answering on the owner's behalf ---- */
 
-START_TEST(proxy_starts_by_rank_and_at_once_after_an_announced_restart)
+TEST(proxy_starts_by_rank_and_at_once_after_an_announced_restart, .rows = 4)
 {
         const bool announced = _i % 2, second = _i / 2;
 
@@ -171,9 +166,8 @@ START_TEST(proxy_starts_by_rank_and_at_once_after_an_announced_restart)
         EXPECT_NEAR(run_until(FAILOVER_PROXYING, 2000),
                 (announced ? 0 : FAILOVER_REPLY_MS) + (second ? FAILOVER_PROBE_GAP_MS : 0), 5);
 }
-END_TEST
 
-START_TEST(proxy_gives_way_only_to_a_better_one_that_answers)
+TEST(proxy_gives_way_only_to_a_better_one_that_answers, .rows = 3)
 {
         start_as_standby(SECOND);
         restart_speaker(0);
@@ -183,9 +177,8 @@ START_TEST(proxy_gives_way_only_to_a_better_one_that_answers)
         run(200);
         EXPECT_EQ(state(), _i == 1 ? FAILOVER_CHECKING_OWNER : FAILOVER_PROXYING);
 }
-END_TEST
 
-START_TEST(nobody_is_proxied_without_a_grace_an_epoch_or_a_fresh_ping)
+TEST(nobody_is_proxied_without_a_grace_an_epoch_or_a_fresh_ping, .rows = 3)
 {
         t.conf.restart_grace_ms = _i == 0 ? 0 : GRACE_MS;
         start_as_standby(FIRST);
@@ -198,13 +191,12 @@ START_TEST(nobody_is_proxied_without_a_grace_an_epoch_or_a_fresh_ping)
                 run(5);
                 t.hosts[0].no_pings = t.hosts[0].no_forwarding = true;
         }
-        END_TEST
 
         restart_speaker(0);
         EXPECT_EQ(run_until(FAILOVER_PROXYING, 500), 500);
 }
 
-START_TEST(proxy_stops_when_the_node_has_not_answered_for_t)
+TEST(proxy_stops_when_the_node_has_not_answered_for_t)
 {
         start_as_standby(THIRD);
         restart_speaker(0);
@@ -213,9 +205,8 @@ START_TEST(proxy_stops_when_the_node_has_not_answered_for_t)
         t.hosts[0].no_pings = t.hosts[0].no_forwarding = true;
         EXPECT_NEAR(run_until(FAILOVER_CHECKING_OWNER, 2000), T_MS - 50, 70);
 }
-END_TEST
 
-START_TEST(restarted_proxy_is_no_longer_waited_for)
+TEST(restarted_proxy_is_no_longer_waited_for)
 {
         start_as_standby(SECOND);
         say(2, OWNERSHIP_PROXY, 3, 0);
@@ -223,9 +214,8 @@ START_TEST(restarted_proxy_is_no_longer_waited_for)
         power_off(0);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 3000), T_MS, 5);
 }
-END_TEST
 
-START_TEST(proxy_covers_a_starting_legacy_speaker_for_a_moment)
+TEST(proxy_covers_a_starting_legacy_speaker_for_a_moment, .rows = 3)
 {
         start_as_standby(FIRST);
         restart_speaker(0);
@@ -240,11 +230,10 @@ START_TEST(proxy_covers_a_starting_legacy_speaker_for_a_moment)
         if (_i == 0)
                 EXPECT_NEAR(run_until(FAILOVER_BACKUP, 5000), FAILOVER_SKEW_MS, 2);
 }
-END_TEST
 
 /* ---- How long the VIP stays ---- */
 
-START_TEST(mute_candidate_that_runs_ends_the_restart_grace)
+TEST(mute_candidate_that_runs_ends_the_restart_grace, .rows = 3)
 {
         t.hosts[2].speaker = _i == 0 ? SPEAKER_CURRENT : SPEAKER_EARLIER;
         start_with_short_grace(FIRST);
@@ -255,9 +244,8 @@ START_TEST(mute_candidate_that_runs_ends_the_restart_grace)
         EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_OWNER_LEFT);
         EXPECT_EQ(t.seen.event.move, _i == 1 ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_SPEAKER_DOWN);
 }
-END_TEST
 
-START_TEST(stopped_speaker_is_replaced_at_once_and_needs_no_witness)
+TEST(stopped_speaker_is_replaced_at_once_and_needs_no_witness, .rows = 2)
 {
         start_as_standby(FIRST);
         cut_lan();
@@ -272,9 +260,8 @@ START_TEST(stopped_speaker_is_replaced_at_once_and_needs_no_witness)
         EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_SHUTDOWN);
         EXPECT_EQ(vip()->epoch, 5);
 }
-END_TEST
 
-START_TEST(speaker_has_not_stopped_if_there_is_later_news)
+TEST(speaker_has_not_stopped_if_there_is_later_news, .rows = 5)
 {
         start_with_short_grace(FIRST);
         if (_i == 0) { /* It is heard after it has left. */
@@ -284,7 +271,6 @@ START_TEST(speaker_has_not_stopped_if_there_is_later_news)
                 set_fitness(0, FITNESS_LEAVING);
                 slot(0)->known = false;
         }
-        END_TEST
 
         if (_i == 2)
                 restart_speaker(0);
@@ -301,7 +287,7 @@ START_TEST(speaker_has_not_stopped_if_there_is_later_news)
         EXPECT_EQ(run_until(FAILOVER_ACTIVE, 2000), 2000);
 }
 
-START_TEST(owner_that_is_no_longer_a_candidate_is_replaced_after_a_second)
+TEST(owner_that_is_no_longer_a_candidate_is_replaced_after_a_second)
 {
         start_as_standby(FIRST);
         restart_speaker(0);
@@ -309,9 +295,8 @@ START_TEST(owner_that_is_no_longer_a_candidate_is_replaced_after_a_second)
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 3000), FAILOVER_RETRY_MS, 5);
         EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_INELIGIBLE);
 }
-END_TEST
 
-START_TEST(grace_needs_a_standby_that_reaches_the_owner)
+TEST(grace_needs_a_standby_that_reaches_the_owner, .rows = 2)
 {
         t.hosts[0].no_pings = true;
         t.vips[0].tcp_port = 0;
@@ -323,12 +308,11 @@ START_TEST(grace_needs_a_standby_that_reaches_the_owner)
                 run(2000);
                 say(2, OWNERSHIP_STANDBY, 3, 0);
         }
-        END_TEST
 
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 20000), T_MS, 60);
 }
 
-START_TEST(standby_defers_to_a_proxy_with_better_evidence_for_a_limited_time)
+TEST(standby_defers_to_a_proxy_with_better_evidence_for_a_limited_time, .rows = 3)
 {
         static const uint64_t stays_ms[] = { GRACE_MS + FAILOVER_SKEW_MS + STAGGER_MS,
                 GRACE_MS + FAILOVER_SKEW_MS, M_MS };
@@ -341,9 +325,8 @@ START_TEST(standby_defers_to_a_proxy_with_better_evidence_for_a_limited_time)
                 fall_silent(0);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 20000), stays_ms[_i], 5);
 }
-END_TEST
 
-START_TEST(resuming_speaker_gets_t_more_and_is_not_down)
+TEST(resuming_speaker_gets_t_more_and_is_not_down)
 {
         t.conf.forwarding = FAILOVER_FORWARDING_OFF;
         start_as_standby("n1,n0,n2");
@@ -353,9 +336,8 @@ START_TEST(resuming_speaker_gets_t_more_and_is_not_down)
         EXPECT_NEAR(t.seen.event.detected_ms, M_MS + T_MS, 5);
         EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_OWNER_DIED);
 }
-END_TEST
 
-START_TEST(replies_to_probes_keep_the_vip_only_for_a_silent_speaker)
+TEST(replies_to_probes_keep_the_vip_only_for_a_silent_speaker, .rows = 3)
 {
         start_with_short_grace("n1,n0,n2");
         if (_i == 0)
@@ -369,12 +351,11 @@ START_TEST(replies_to_probes_keep_the_vip_only_for_a_silent_speaker)
                 if (state() != FAILOVER_ACTIVE)
                         claim(0);
         }
-        END_TEST
 
         EXPECT_EQ(state() == FAILOVER_ACTIVE, _i != 0);
 }
 
-START_TEST(node_that_falls_silent_at_the_end_of_the_stay_is_reported_as_down)
+TEST(node_that_falls_silent_at_the_end_of_the_stay_is_reported_as_down)
 {
         start_as_standby(FIRST);
         fall_silent(0);
@@ -383,9 +364,8 @@ START_TEST(node_that_falls_silent_at_the_end_of_the_stay_is_reported_as_down)
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 2000), T_MS - 60, 60);
         EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_NODE_DOWN);
 }
-END_TEST
 
-START_TEST(convicted_owner_without_a_speaker_is_replaced_after_t)
+TEST(convicted_owner_without_a_speaker_is_replaced_after_t, .rows = 2)
 {
         start_as_standby(FIRST);
         t.hosts[0].no_forwarding = true;
@@ -397,11 +377,10 @@ START_TEST(convicted_owner_without_a_speaker_is_replaced_after_t)
         if (!_i)
                 EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_NOT_FORWARDING);
 }
-END_TEST
 
 /* ---- Taking over ---- */
 
-START_TEST(takeover_follows_the_rank)
+TEST(takeover_follows_the_rank, .rows = 3)
 {
         static const char *const lists[] = { FIRST, SECOND, NO_LIST };
 
@@ -418,9 +397,8 @@ START_TEST(takeover_follows_the_rank)
         EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_OWNER_DIED);
         ck_assert(failover_should_reply(t.fo, 0, t.hosts[FOREIGN].mac));
 }
-END_TEST
 
-START_TEST(detection_time_counts_from_the_first_unanswered_request)
+TEST(detection_time_counts_from_the_first_unanswered_request)
 {
         start_as_standby(FIRST);
         restart_speaker(0);
@@ -430,18 +408,16 @@ START_TEST(detection_time_counts_from_the_first_unanswered_request)
         run_until(FAILOVER_ACTIVE, 2000);
         EXPECT_NEAR(t.seen.event.detected_ms, T_MS, 5);
 }
-END_TEST
 
-START_TEST(takeover_waits_for_a_socket_that_is_opening)
+TEST(takeover_waits_for_a_socket_that_is_opening)
 {
         start_as_standby(FIRST);
         set_link(0, FITNESS_FIT);
         power_off(0);
         EXPECT_EQ(run_until(FAILOVER_ACTIVE, 7000), 7000);
 }
-END_TEST
 
-START_TEST(takeover_from_another_subnet_is_provisional_if_the_owner_was_on_it)
+TEST(takeover_from_another_subnet_is_provisional_if_the_owner_was_on_it, .rows = 3)
 {
         t.links[0].fitness = _i == 0 ? FITNESS_FIT : FITNESS_OFF_SUBNET;
         t.hosts[0].says.fitness = _i == 2 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
@@ -450,9 +426,8 @@ START_TEST(takeover_from_another_subnet_is_provisional_if_the_owner_was_on_it)
         run_until(FAILOVER_ACTIVE, 2000);
         EXPECT_EQ(vip()->epoch, _i == 1 ? 2 : 5);
 }
-END_TEST
 
-START_TEST(owners_node_is_a_final_witness)
+TEST(owners_node_is_a_final_witness)
 {
         start_as_standby(FIRST);
         t.hosts[GATEWAY].no_pings = true;
@@ -460,9 +435,8 @@ START_TEST(owners_node_is_a_final_witness)
         run_until(FAILOVER_ACTIVE, 6000);
         EXPECT_EQ(vip()->epoch, 5);
 }
-END_TEST
 
-START_TEST(takeover_without_a_witness_waits_for_m)
+TEST(takeover_without_a_witness_waits_for_m, .rows = 2)
 {
         const bool never_answered = _i;
 
@@ -476,9 +450,8 @@ START_TEST(takeover_without_a_witness_waits_for_m)
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], never_answered);
         ck_assert(failover_should_reply(t.fo, 0, t.hosts[FOREIGN].mac));
 }
-END_TEST
 
-START_TEST(provisional_owner_is_quiet_until_m)
+TEST(provisional_owner_is_quiet_until_m)
 {
         start_as_standby(FIRST);
         t.hosts[GATEWAY].no_pings = true;
@@ -495,9 +468,8 @@ START_TEST(provisional_owner_is_quiet_until_m)
         ck_assert(failover_may_announce(t.fo, 0, t.now_ms));
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], 0);
 }
-END_TEST
 
-START_TEST(provisional_move_is_reported_once_a_client_asks)
+TEST(provisional_move_is_reported_once_a_client_asks, .rows = 4)
 {
         const struct failover_request request = { .lan = _i == 3 ? 2 : LAN,
                 .lan_mac = t.hosts[1].mac,
@@ -513,9 +485,8 @@ START_TEST(provisional_move_is_reported_once_a_client_asks)
         run(1);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], _i == 0 || _i == 3);
 }
-END_TEST
 
-START_TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers)
+TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers, .rows = 3)
 {
         t.hosts[GATEWAY].no_pings = _i == 2;
         start_as_standby("n0,n1");
@@ -526,7 +497,6 @@ START_TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers)
                 t.hosts[GATEWAY].no_pings = _i == 2;
                 t.hosts[NEIGHBOR].no_pings = _i == 1;
         }
-        END_TEST
 
         forget();
         run(2500);
@@ -535,42 +505,4 @@ START_TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers)
         EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 4 : 2, 1);
 }
 
-int main(void)
-{
-        Suite *s = suite_create("failover_absence");
-        TCase *tc = tcase_create("failover_absence");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, only_better_standbys_are_asked_at_once_about_a_silent_owner, 0, 2);
-        tcase_add_loop_test(tc, standbys_follow_each_other_closely_only_when_it_matters, 0, 4);
-        tcase_add_loop_test(tc, absent_owner_is_assessed_less_often_while_its_node_answers, 0, 3);
-        tcase_add_loop_test(tc, pod_is_read_only_by_the_first_standbys_and_the_proxy, 0, 7);
-        tcase_add_loop_test(tc, pod_is_proof_only_if_it_changes_during_the_silence, 0, 6);
-        tcase_add_loop_test(tc, proxy_starts_by_rank_and_at_once_after_an_announced_restart, 0, 4);
-        tcase_add_loop_test(tc, proxy_gives_way_only_to_a_better_one_that_answers, 0, 3);
-        tcase_add_loop_test(tc, nobody_is_proxied_without_a_grace_an_epoch_or_a_fresh_ping, 0, 3);
-        tcase_add_test(tc, proxy_stops_when_the_node_has_not_answered_for_t);
-        tcase_add_test(tc, restarted_proxy_is_no_longer_waited_for);
-        tcase_add_loop_test(tc, proxy_covers_a_starting_legacy_speaker_for_a_moment, 0, 3);
-        tcase_add_loop_test(tc, mute_candidate_that_runs_ends_the_restart_grace, 0, 3);
-        tcase_add_loop_test(tc, stopped_speaker_is_replaced_at_once_and_needs_no_witness, 0, 2);
-        tcase_add_loop_test(tc, speaker_has_not_stopped_if_there_is_later_news, 0, 5);
-        tcase_add_test(tc, owner_that_is_no_longer_a_candidate_is_replaced_after_a_second);
-        tcase_add_loop_test(tc, grace_needs_a_standby_that_reaches_the_owner, 0, 2);
-        tcase_add_loop_test(tc, standby_defers_to_a_proxy_with_better_evidence_for_a_limited_time, 0, 3);
-        tcase_add_test(tc, resuming_speaker_gets_t_more_and_is_not_down);
-        tcase_add_loop_test(tc, replies_to_probes_keep_the_vip_only_for_a_silent_speaker, 0, 3);
-        tcase_add_test(tc, node_that_falls_silent_at_the_end_of_the_stay_is_reported_as_down);
-        tcase_add_loop_test(tc, convicted_owner_without_a_speaker_is_replaced_after_t, 0, 2);
-        tcase_add_loop_test(tc, takeover_follows_the_rank, 0, 3);
-        tcase_add_test(tc, detection_time_counts_from_the_first_unanswered_request);
-        tcase_add_test(tc, takeover_waits_for_a_socket_that_is_opening);
-        tcase_add_loop_test(tc, takeover_from_another_subnet_is_provisional_if_the_owner_was_on_it, 0, 3);
-        tcase_add_test(tc, owners_node_is_a_final_witness);
-        tcase_add_loop_test(tc, takeover_without_a_witness_waits_for_m, 0, 2);
-        tcase_add_test(tc, provisional_owner_is_quiet_until_m);
-        tcase_add_loop_test(tc, provisional_move_is_reported_once_a_client_asks, 0, 4);
-        tcase_add_loop_test(tc, provisional_owner_asks_for_the_gateway_often_only_while_it_answers, 0, 3);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -51,7 +51,7 @@ static void reset_from(int i, uint32_t token)
 
 /* ---- Choosing VIPs and nodes ---- */
 
-START_TEST(healthy_owner_gets_one_syn_or_one_ping_in_each_period)
+TEST(healthy_owner_gets_one_syn_or_one_ping_in_each_period, .rows = 2)
 {
         t.vips[0].tcp_port = _i ? 0 : 80;
         start_as_standby(FOLLOWED);
@@ -60,9 +60,8 @@ START_TEST(healthy_owner_gets_one_syn_or_one_ping_in_each_period)
         EXPECT_EQ(t.seen.pings[0], _i);
         EXPECT_EQ(scope()->verdict, VERDICT_PASSED);
 }
-END_TEST
 
-START_TEST(owner_is_pinged_in_all_ways_until_it_has_passed_and_answered_one)
+TEST(owner_is_pinged_in_all_ways_until_it_has_passed_and_answered_one, .rows = 2)
 {
         t.hosts[0].no_pings = _i;
         t.no_pods[0] = !_i;
@@ -70,9 +69,8 @@ START_TEST(owner_is_pinged_in_all_ways_until_it_has_passed_and_answered_one)
         start_check();
         EXPECT_EQ(t.seen.pings[0], 3);
 }
-END_TEST
 
-START_TEST(checks_stay_with_a_vip_that_answers_and_skip_one_without_a_port)
+TEST(checks_stay_with_a_vip_that_answers_and_skip_one_without_a_port)
 {
         t.n_vips = 3;
         t.vips[1].tcp_port = 0;
@@ -85,10 +83,9 @@ START_TEST(checks_stay_with_a_vip_that_answers_and_skip_one_without_a_port)
                 ck_assert((t.seen.vip_syns[0] > 0) != last);
                 last = t.seen.vip_syns[0] > 0;
         }
-        END_TEST
 }
 
-START_TEST(check_moves_on_from_a_vip_that_has_not_just_passed)
+TEST(check_moves_on_from_a_vip_that_has_not_just_passed, .rows = 2)
 {
         struct ip first;
 
@@ -103,9 +100,8 @@ START_TEST(check_moves_on_from_a_vip_that_has_not_just_passed)
         start_check();
         ck_assert(!ip_equal(&t.seen.syn[0].to.ip, &first));
 }
-END_TEST
 
-START_TEST(convicted_node_is_tested_with_vips_that_answer_and_is_rarely_compared)
+TEST(convicted_node_is_tested_with_vips_that_answer_and_is_rarely_compared)
 {
         unsigned bursts = 0;
 
@@ -120,12 +116,11 @@ START_TEST(convicted_node_is_tested_with_vips_that_answer_and_is_rarely_compared
                 bursts += t.seen.syns[2] > 0;
                 EXPECT_EQ(t.seen.n_events, 0);
         }
-        END_TEST
 
         EXPECT_EQ(bursts, 1);
 }
 
-START_TEST(burst_compares_a_vip_that_can_convict_and_prefers_one_that_answers)
+TEST(burst_compares_a_vip_that_can_convict_and_prefers_one_that_answers, .rows = 4)
 {
         const size_t best = _i % 2, other = !best;
 
@@ -138,9 +133,8 @@ START_TEST(burst_compares_a_vip_that_can_convict_and_prefers_one_that_answers)
         ck_assert(ip_equal(&t.seen.syn[2].to.ip, &t.vips[best].ip));
         ck_assert(ip_equal(&t.seen.event.ip, &t.vips[best].ip));
 }
-END_TEST
 
-START_TEST(event_names_the_compared_vip_and_only_the_scope_is_told)
+TEST(event_names_the_compared_vip_and_only_the_scope_is_told)
 {
         t.n_vips = 3;
         t.vips[0].comparable = false;
@@ -160,9 +154,8 @@ START_TEST(event_names_the_compared_vip_and_only_the_scope_is_told)
         EXPECT_EQ(t.seen.message[0].n_entries, 2);
         EXPECT_EQ(t.seen.message[0].entries[0].flags, OWNERSHIP_YOURS | OWNERSHIP_FAILED);
 }
-END_TEST
 
-START_TEST(no_burst_follows_for_a_service_that_cannot_convict)
+TEST(no_burst_follows_for_a_service_that_cannot_convict, .rows = 3)
 {
         t.vips[0].comparable = false;
         t.hosts[0].no_pings = _i == 1;
@@ -176,9 +169,8 @@ START_TEST(no_burst_follows_for_a_service_that_cannot_convict)
         EXPECT_EQ(t.seen.syns[0], 1);
         EXPECT_EQ(t.seen.pings[0], 3);
 }
-END_TEST
 
-START_TEST(burst_has_a_fixed_size_and_also_tries_another_vip)
+TEST(burst_has_a_fixed_size_and_also_tries_another_vip, .rows = 3)
 {
         t.n_vips = _i == 1 ? 2 : 1;
         t.vips[1].comparable = false;
@@ -195,9 +187,8 @@ START_TEST(burst_has_a_fixed_size_and_also_tries_another_vip)
         EXPECT_EQ(t.seen.pings[0], 3);
         EXPECT_EQ(scope()->burst.evidence.this_node.sent, REFERENCE_SYNS);
 }
-END_TEST
 
-START_TEST(third_node_must_be_able_to_forward)
+TEST(third_node_must_be_able_to_forward, .rows = 6)
 {
         if (_i == 1)
                 memset(t.hosts[2].says.mac, 0, 6);
@@ -215,9 +206,8 @@ START_TEST(third_node_must_be_able_to_forward)
         EXPECT_EQ(t.seen.syns[0], BURST_SYNS);
         EXPECT_EQ(t.seen.syns[SELF], 0);
 }
-END_TEST
 
-START_TEST(trusted_third_node_is_preferred_and_no_other_convicts)
+TEST(trusted_third_node_is_preferred_and_no_other_convicts, .rows = 8)
 {
         const bool has_alternative = _i % 2;
 
@@ -235,9 +225,8 @@ START_TEST(trusted_third_node_is_preferred_and_no_other_convicts)
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NOT_FORWARDING], has_alternative || _i == 6);
         EXPECT_EQ(failover_peer_was_convicted(peer(0), t.now_ms), has_alternative || _i == 6);
 }
-END_TEST
 
-START_TEST(owner_that_is_no_candidate_gets_no_syn)
+TEST(owner_that_is_no_candidate_gets_no_syn)
 {
         start_as_standby(FOLLOWED);
         set_lists("n1,n2");
@@ -245,11 +234,10 @@ START_TEST(owner_that_is_no_candidate_gets_no_syn)
         run(3000);
         EXPECT_EQ(t.seen.syns[0] + t.seen.pings[0], 0);
 }
-END_TEST
 
 /* ---- Scopes ---- */
 
-START_TEST(each_lan_and_family_is_checked_by_itself)
+TEST(each_lan_and_family_is_checked_by_itself, .rows = 2)
 {
         t.n_vips = 2;
         if (_i)
@@ -263,10 +251,9 @@ START_TEST(each_lan_and_family_is_checked_by_itself)
                 EXPECT_EQ(t.seen.vip_syns[0], 1);
                 EXPECT_EQ(t.seen.vip_syns[1], 1);
         }
-        END_TEST
 }
 
-START_TEST(last_scope_is_reused_only_if_it_is_not_in_use)
+TEST(last_scope_is_reused_only_if_it_is_not_in_use, .rows = 3)
 {
         t.n_vips = SCOPES_MAX;
         for (unsigned v = 0; v <= SCOPES_MAX; v++)
@@ -282,18 +269,16 @@ START_TEST(last_scope_is_reused_only_if_it_is_not_in_use)
         run(1);
         EXPECT_EQ(peer(0)->scopes[SCOPES_MAX - 1].lan, SCOPES_MAX + (_i == 2));
 }
-END_TEST
 
-START_TEST(no_scope_is_made_without_a_socket_or_with_the_check_off)
+TEST(no_scope_is_made_without_a_socket_or_with_the_check_off, .rows = 2)
 {
         t.conf.forwarding = _i ? FAILOVER_FORWARDING_OFF : FAILOVER_FORWARDING_ACT;
         t.links[0].lan = _i ? LAN : 0;
         start_as_standby(FOLLOWED);
         ck_assert(!scope()->wanted);
 }
-END_TEST
 
-START_TEST(check_goes_on_for_a_former_owner_only_during_a_burst_or_a_conviction)
+TEST(check_goes_on_for_a_former_owner_only_during_a_burst_or_a_conviction, .rows = 3)
 {
         start_as_standby(FOLLOWED);
         if (_i == 1)
@@ -309,11 +294,10 @@ START_TEST(check_goes_on_for_a_former_owner_only_during_a_burst_or_a_conviction)
         run(2 * M_MS);
         EXPECT_EQ(t.seen.syns[0] > 0, _i == 2);
 }
-END_TEST
 
 /* ---- Ending a check ---- */
 
-START_TEST(burst_that_no_node_passes_is_repeated_less_often)
+TEST(burst_that_no_node_passes_is_repeated_less_often, .rows = 4)
 {
         static const struct {
                 bool answered, passes_elsewhere, pings;
@@ -335,9 +319,8 @@ START_TEST(burst_that_no_node_passes_is_repeated_less_often)
         EXPECT_EQ(scope()->next_ms - scope()->burst.started_ms, rows[_i].period_ms);
         EXPECT_EQ(vip()->answers, rows[_i].passes_elsewhere);
 }
-END_TEST
 
-START_TEST(node_has_left_the_lan_only_if_a_witness_answers_early_and_late)
+TEST(node_has_left_the_lan_only_if_a_witness_answers_early_and_late, .rows = 5)
 {
         const bool has_gateway = _i != 4;
 
@@ -353,9 +336,8 @@ START_TEST(node_has_left_the_lan_only_if_a_witness_answers_early_and_late)
         EXPECT_EQ(scope()->verdict, _i == 0 || _i == 4 ? VERDICT_NO_PINGS : VERDICT_INCONCLUSIVE);
         EXPECT_EQ(t.seen.syns[2], 0);
 }
-END_TEST
 
-START_TEST(node_that_is_back_on_the_lan_is_compared_at_once)
+TEST(node_that_is_back_on_the_lan_is_compared_at_once, .rows = 3)
 {
         start_as_standby(FOLLOWED);
         t.hosts[0].no_pings = _i != 2;
@@ -366,9 +348,8 @@ START_TEST(node_that_is_back_on_the_lan_is_compared_at_once)
         EXPECT_EQ(t.seen.syns[2], _i == 0 ? REFERENCE_SYNS : 0);
         EXPECT_EQ(scope()->verdict, _i == 1 ? VERDICT_NO_PINGS : VERDICT_NO_FORWARDING);
 }
-END_TEST
 
-START_TEST(burst_ends_early_only_if_the_node_seems_down)
+TEST(burst_ends_early_only_if_the_node_seems_down, .rows = 4)
 {
         t.conf.failover_ms = 3 * T_MS; /* The owner is not replaced meanwhile. */
         start_as_standby(FOLLOWED);
@@ -388,9 +369,8 @@ START_TEST(burst_ends_early_only_if_the_node_seems_down)
         if (_i % 3 == 0)
                 EXPECT_EQ(scope()->verdict, _i ? VERDICT_NO_FORWARDING : VERDICT_NONE);
 }
-END_TEST
 
-START_TEST(burst_for_a_vip_that_goes_away_proves_nothing)
+TEST(burst_for_a_vip_that_goes_away_proves_nothing, .rows = 5)
 {
         const bool convicted = _i == 1, in_last_wait = _i == 2 || _i == 4;
 
@@ -416,9 +396,8 @@ START_TEST(burst_for_a_vip_that_goes_away_proves_nothing)
                                        : VERDICT_NONE);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NOT_FORWARDING], 0);
 }
-END_TEST
 
-START_TEST(stall_ends_a_burst)
+TEST(stall_ends_a_burst)
 {
         start_as_standby(FOLLOWED);
         start_failing_check();
@@ -427,7 +406,6 @@ START_TEST(stall_ends_a_burst)
         run(200);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NOT_FORWARDING], 0);
 }
-END_TEST
 
 /* ---- Replies ---- */
 
@@ -449,7 +427,7 @@ static const struct {
         { "unknown token", 0, PING + 32, false, false, 0, false },
 };
 
-START_TEST(reply_counts_by_its_token_and_its_sender)
+TEST(reply_counts_by_its_token_and_its_sender, .rows = ARRAY_LEN(replies))
 {
         uint32_t token;
 
@@ -463,9 +441,8 @@ START_TEST(reply_counts_by_its_token_and_its_sender)
         EXPECT_EQ(scope()->burst.evidence.third_node.passed, replies[_i].passed_elsewhere);
         EXPECT_EQ(scope()->burst.evidence.answers_pings, replies[_i].shows_ping);
 }
-END_TEST
 
-START_TEST(syn_ack_shows_only_that_its_own_vip_answers)
+TEST(syn_ack_shows_only_that_its_own_vip_answers, .rows = 2)
 {
         uint32_t token;
 
@@ -481,9 +458,8 @@ START_TEST(syn_ack_shows_only_that_its_own_vip_answers)
         EXPECT_EQ(vip()[0].answers, !_i);
         EXPECT_EQ(vip()[1].answers, _i);
 }
-END_TEST
 
-START_TEST(late_reply_acquits_only_for_what_it_shows)
+TEST(late_reply_acquits_only_for_what_it_shows, .rows = 3)
 {
         t.vips[0].tcp_port = _i == 0 ? 80 : 0;
         start_as_standby(FOLLOWED);
@@ -494,7 +470,6 @@ START_TEST(late_reply_acquits_only_for_what_it_shows)
         reply(0, scope()->burst.token + (_i == 0 ? 1 : PING - COMPARED));
         EXPECT_EQ(scope()->verdict, _i == 2 ? VERDICT_INCONCLUSIVE : VERDICT_PASSED);
 }
-END_TEST
 
 /* ---- Checks for a failback ---- */
 
@@ -506,7 +481,7 @@ static void start_failback_to_n0(const char *lists)
         run(10);
 }
 
-START_TEST(failback_needs_a_node_that_passes_or_that_cannot_be_tested)
+TEST(failback_needs_a_node_that_passes_or_that_cannot_be_tested, .rows = 5)
 {
         t.hosts[0].no_forwarding = _i > 0;
         t.hosts[0].says.flags = _i == 2 ? OWNERSHIP_PASSED : 0;
@@ -518,9 +493,8 @@ START_TEST(failback_needs_a_node_that_passes_or_that_cannot_be_tested)
         run(CHECK_MS);
         EXPECT_EQ(state() == FAILOVER_YIELDING, _i == 0 || _i >= 3);
 }
-END_TEST
 
-START_TEST(syn_ack_from_another_host_does_not_count_for_a_third_nodes_vip)
+TEST(syn_ack_from_another_host_does_not_count_for_a_third_nodes_vip, .rows = 4)
 {
         const bool own_vip = _i == 0, from_peer = _i == 2, peers_vip = _i == 3;
 
@@ -534,9 +508,8 @@ START_TEST(syn_ack_from_another_host_does_not_count_for_a_third_nodes_vip)
         reply(from_peer ? 0 : 3, t.seen.syn[0].token);
         EXPECT_EQ(scope()->verdict == VERDICT_PASSED, _i != 1);
 }
-END_TEST
 
-START_TEST(verdict_decides_a_failback_only_if_it_is_recent_and_was_made_for_one)
+TEST(verdict_decides_a_failback_only_if_it_is_recent_and_was_made_for_one, .rows = 4)
 {
         start_as_standby(FOLLOWED);
         if (_i == 3)
@@ -553,9 +526,8 @@ START_TEST(verdict_decides_a_failback_only_if_it_is_recent_and_was_made_for_one)
         run(1);
         EXPECT_EQ(t.seen.syns[0], _i % 2 == 0);
 }
-END_TEST
 
-START_TEST(failback_does_not_hurry_a_running_burst)
+TEST(failback_does_not_hurry_a_running_burst)
 {
         start_as_standby(FOLLOWED);
         start_failing_check();
@@ -563,9 +535,8 @@ START_TEST(failback_does_not_hurry_a_running_burst)
         run(100);
         EXPECT_EQ(t.seen.syns[0], 1);
 }
-END_TEST
 
-START_TEST(second_syn_ack_does_not_renew_a_verdict)
+TEST(second_syn_ack_does_not_renew_a_verdict)
 {
         uint64_t verdict_ms;
 
@@ -575,11 +546,10 @@ START_TEST(second_syn_ack_does_not_renew_a_verdict)
         reply(0, t.seen.syn[0].token);
         EXPECT_EQ(scope()->verdict_ms, verdict_ms);
 }
-END_TEST
 
 /* ---- SYNs that a peer sends through this node, and the reverse ---- */
 
-START_TEST(peer_is_asked_for_syns_only_early_in_a_burst_and_for_its_vip)
+TEST(peer_is_asked_for_syns_only_early_in_a_burst_and_for_its_vip)
 {
         t.n_vips = 2;
         t.vips[1].comparable = false;
@@ -597,9 +567,8 @@ START_TEST(peer_is_asked_for_syns_only_early_in_a_burst_and_for_its_vip)
         EXPECT_EQ(say(0, OWNERSHIP_OWNER, 3, OWNERSHIP_PASSED).flags, OWNERSHIP_YOURS);
         EXPECT_EQ(scope()->burst.evidence.this_node.passed, 1);
 }
-END_TEST
 
-START_TEST(each_syn_ack_of_the_asking_peer_is_reported_once)
+TEST(each_syn_ack_of_the_asking_peer_is_reported_once, .rows = 4)
 {
         start_as_owner("n1,n0,n2");
         t.hosts[0].no_forwarding = true;
@@ -613,9 +582,8 @@ START_TEST(each_syn_ack_of_the_asking_peer_is_reported_once)
         EXPECT_EQ(say(0, OWNERSHIP_STANDBY, 3, 0).flags, 0);
         EXPECT_EQ(t.seen.syns[0], 1);
 }
-END_TEST
 
-START_TEST(node_that_fails_while_its_peer_passes_says_so)
+TEST(node_that_fails_while_its_peer_passes_says_so, .rows = 5)
 {
         t.vips[0].comparable = _i != 1;
         start_as_owner("n1,n0,n2");
@@ -624,14 +592,13 @@ START_TEST(node_that_fails_while_its_peer_passes_says_so)
                 say(0, OWNERSHIP_STANDBY, 3, OWNERSHIP_TEST_ME);
                 run(_i == 4 && i == 8 ? 1000 : GAP_MS);
         }
-        END_TEST
 
         EXPECT_EQ(t.fo->self->failed_ms != 0, _i <= 2);
         say(0, OWNERSHIP_STANDBY, 3, 0);
         EXPECT_EQ(t.seen.message[0].flags, _i == 0 ? OWNERSHIP_CONVICTED : 0);
 }
 
-START_TEST(tests_for_several_vips_are_kept_apart_and_the_oldest_gives_way)
+TEST(tests_for_several_vips_are_kept_apart_and_the_oldest_gives_way)
 {
         t.n_vips = SCOPES_MAX + 1;
         start_as_owner("n1,n0,n2");
@@ -643,13 +610,12 @@ START_TEST(tests_for_several_vips_are_kept_apart_and_the_oldest_gives_way)
                 deliver(0, &m, true);
                 run(i == SCOPES_MAX - 1 ? 1000 : 2);
         }
-        END_TEST
 
         for (size_t v = 0; v <= SCOPES_MAX; v++)
                 EXPECT_EQ(failover_forwarding_flags(t.fo, vip() + v, peer(0)), v == 1 ? 0 : OWNERSHIP_PASSED);
 }
 
-START_TEST(later_burst_for_the_same_vip_reuses_its_entry)
+TEST(later_burst_for_the_same_vip_reuses_its_entry)
 {
         start_as_owner("n1,n0,n2");
         t.hosts[0].no_forwarding = true;
@@ -659,7 +625,6 @@ START_TEST(later_burst_for_the_same_vip_reuses_its_entry)
         reply(0, t.seen.syn[0].token);
         EXPECT_EQ(say(0, OWNERSHIP_STANDBY, 3, 0).flags, OWNERSHIP_PASSED);
 }
-END_TEST
 
 /* ---- VIPs that cannot be checked ---- */
 
@@ -670,7 +635,7 @@ static size_t count_unchecked(void)
         return failover_get_unchecked(t.fo, ips, 2);
 }
 
-START_TEST(vip_is_reported_as_unchecked_after_three_unanswered_checks)
+TEST(vip_is_reported_as_unchecked_after_three_unanswered_checks, .rows = 3)
 {
         t.no_pods[0] = _i == 0;
         t.vips[0].tcp_port = _i == 2 ? 0 : 80;
@@ -689,10 +654,9 @@ START_TEST(vip_is_reported_as_unchecked_after_three_unanswered_checks)
                 if (_i > 0 && check == 4)
                         break;
         }
-        END_TEST
 }
 
-START_TEST(unchecked_vip_leaves_the_report)
+TEST(unchecked_vip_leaves_the_report, .rows = 3)
 {
         t.no_pods[0] = true;
         t.vips[0].comparable = false;
@@ -704,9 +668,8 @@ START_TEST(unchecked_vip_leaves_the_report)
         if (_i < 2)
                 ck_assert(failover_status_changed(t.fo));
 }
-END_TEST
 
-START_TEST(first_answer_or_removal_of_a_checked_vip_changes_no_report)
+TEST(first_answer_or_removal_of_a_checked_vip_changes_no_report, .rows = 3)
 {
         t.hosts[0].says.role = OWNERSHIP_OWNER;
         t.no_pods[0] = _i == 2;
@@ -716,52 +679,5 @@ START_TEST(first_answer_or_removal_of_a_checked_vip_changes_no_report)
                 set_lists("");
         ck_assert(!failover_status_changed(t.fo));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_bursts");
-        TCase *tc = tcase_create("failover_bursts");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, healthy_owner_gets_one_syn_or_one_ping_in_each_period, 0, 2);
-        tcase_add_loop_test(tc, owner_is_pinged_in_all_ways_until_it_has_passed_and_answered_one, 0, 2);
-        tcase_add_test(tc, checks_stay_with_a_vip_that_answers_and_skip_one_without_a_port);
-        tcase_add_loop_test(tc, check_moves_on_from_a_vip_that_has_not_just_passed, 0, 2);
-        tcase_add_test(tc, convicted_node_is_tested_with_vips_that_answer_and_is_rarely_compared);
-        tcase_add_loop_test(tc, burst_compares_a_vip_that_can_convict_and_prefers_one_that_answers, 0, 4);
-        tcase_add_test(tc, event_names_the_compared_vip_and_only_the_scope_is_told);
-        tcase_add_loop_test(tc, no_burst_follows_for_a_service_that_cannot_convict, 0, 3);
-        tcase_add_loop_test(tc, burst_has_a_fixed_size_and_also_tries_another_vip, 0, 3);
-        tcase_add_loop_test(tc, third_node_must_be_able_to_forward, 0, 6);
-        tcase_add_loop_test(tc, trusted_third_node_is_preferred_and_no_other_convicts, 0, 8);
-        tcase_add_test(tc, owner_that_is_no_candidate_gets_no_syn);
-        tcase_add_loop_test(tc, each_lan_and_family_is_checked_by_itself, 0, 2);
-        tcase_add_loop_test(tc, last_scope_is_reused_only_if_it_is_not_in_use, 0, 3);
-        tcase_add_loop_test(tc, no_scope_is_made_without_a_socket_or_with_the_check_off, 0, 2);
-        tcase_add_loop_test(tc, check_goes_on_for_a_former_owner_only_during_a_burst_or_a_conviction, 0, 3);
-        tcase_add_loop_test(tc, burst_that_no_node_passes_is_repeated_less_often, 0, 4);
-        tcase_add_loop_test(tc, node_has_left_the_lan_only_if_a_witness_answers_early_and_late, 0, 5);
-        tcase_add_loop_test(tc, node_that_is_back_on_the_lan_is_compared_at_once, 0, 3);
-        tcase_add_loop_test(tc, burst_ends_early_only_if_the_node_seems_down, 0, 4);
-        tcase_add_loop_test(tc, burst_for_a_vip_that_goes_away_proves_nothing, 0, 5);
-        tcase_add_test(tc, stall_ends_a_burst);
-        tcase_add_loop_test(tc, reply_counts_by_its_token_and_its_sender, 0, ARRAY_LEN(replies));
-        tcase_add_loop_test(tc, syn_ack_shows_only_that_its_own_vip_answers, 0, 2);
-        tcase_add_loop_test(tc, late_reply_acquits_only_for_what_it_shows, 0, 3);
-        tcase_add_loop_test(tc, failback_needs_a_node_that_passes_or_that_cannot_be_tested, 0, 5);
-        tcase_add_loop_test(tc, syn_ack_from_another_host_does_not_count_for_a_third_nodes_vip, 0, 4);
-        tcase_add_loop_test(tc, verdict_decides_a_failback_only_if_it_is_recent_and_was_made_for_one, 0, 4);
-        tcase_add_test(tc, failback_does_not_hurry_a_running_burst);
-        tcase_add_test(tc, second_syn_ack_does_not_renew_a_verdict);
-        tcase_add_test(tc, peer_is_asked_for_syns_only_early_in_a_burst_and_for_its_vip);
-        tcase_add_loop_test(tc, each_syn_ack_of_the_asking_peer_is_reported_once, 0, 4);
-        tcase_add_loop_test(tc, node_that_fails_while_its_peer_passes_says_so, 0, 5);
-        tcase_add_test(tc, tests_for_several_vips_are_kept_apart_and_the_oldest_gives_way);
-        tcase_add_test(tc, later_burst_for_the_same_vip_reuses_its_entry);
-        tcase_add_loop_test(tc, vip_is_reported_as_unchecked_after_three_unanswered_checks, 0, 3);
-        tcase_add_loop_test(tc, unchecked_vip_leaves_the_report, 0, 3);
-        tcase_add_loop_test(tc, first_answer_or_removal_of_a_checked_vip_changes_no_report, 0, 3);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -16,7 +16,7 @@ static void start_yielding_to_n0(void)
 
 /* ---- Statements ---- */
 
-START_TEST(higher_epoch_wins_and_then_the_lower_name)
+TEST(higher_epoch_wins_and_then_the_lower_name, .rows = 4)
 {
         static const struct {
                 uint32_t epoch_n2, epoch_n3;
@@ -31,9 +31,8 @@ START_TEST(higher_epoch_wins_and_then_the_lower_name)
         tell(2);
         EXPECT_EQ(owner(), rows[_i].winner);
 }
-END_TEST
 
-START_TEST(standby_follows_a_lower_epoch_only_if_the_owner_is_lost)
+TEST(standby_follows_a_lower_epoch_only_if_the_owner_is_lost, .rows = 2)
 {
         start_as_standby(FOLLOWED);
         if (_i)
@@ -43,9 +42,8 @@ START_TEST(standby_follows_a_lower_epoch_only_if_the_owner_is_lost)
         say(2, OWNERSHIP_OWNER, 2, 0);
         EXPECT_EQ(owner(), _i ? 2 : 0);
 }
-END_TEST
 
-START_TEST(standby_follows_a_higher_epoch_of_the_same_owner_without_starting_anew)
+TEST(standby_follows_a_higher_epoch_of_the_same_owner_without_starting_anew)
 {
         start_as_standby(FOLLOWED);
         restart_speaker(0);
@@ -54,17 +52,15 @@ START_TEST(standby_follows_a_higher_epoch_of_the_same_owner_without_starting_ane
         EXPECT_EQ(state(), FAILOVER_PROXYING);
         ck_assert(vip()->since_ms < t.now_ms);
 }
-END_TEST
 
-START_TEST(owner_raises_its_epoch_only_after_a_tie)
+TEST(owner_raises_its_epoch_only_after_a_tie, .rows = 2)
 {
         start_as_owner(OWNED);
         EXPECT_EQ(say(2, OWNERSHIP_OWNER, _i ? 3 : 1, 0).epoch, _i ? 5 : 3);
         EXPECT_EQ(state(), FAILOVER_ACTIVE);
 }
-END_TEST
 
-START_TEST(statement_of_a_lost_peer_does_not_count)
+TEST(statement_of_a_lost_peer_does_not_count, .rows = 2)
 {
         start_as_standby(FOLLOWED);
         lose(2);
@@ -74,27 +70,24 @@ START_TEST(statement_of_a_lost_peer_does_not_count)
         failover_evaluate(t.fo, vip(), t.now_ms);
         EXPECT_EQ(owner(), 0);
 }
-END_TEST
 
-START_TEST(speaker_resumes_a_vip_that_a_peer_attributes_to_it)
+TEST(speaker_resumes_a_vip_that_a_peer_attributes_to_it, .rows = 3)
 {
         t.links[0].fitness = _i == 2 ? FITNESS_NO_LINK : FITNESS_FIT;
         start(FOLLOWED);
         say(2, OWNERSHIP_STANDBY, 7, _i ? OWNERSHIP_YOURS : 0);
         EXPECT_EQ(state(), _i == 1 ? FAILOVER_RECHECKING : FAILOVER_BACKUP);
 }
-END_TEST
 
-START_TEST(owner_adopts_a_higher_epoch_that_is_attributed_to_it_without_a_gap)
+TEST(owner_adopts_a_higher_epoch_that_is_attributed_to_it_without_a_gap)
 {
         start_as_owner(OWNED);
         EXPECT_EQ(say(2, OWNERSHIP_STANDBY, 7, OWNERSHIP_YOURS).epoch, 7);
         EXPECT_EQ(state(), FAILOVER_ACTIVE);
         EXPECT_EQ(t.seen.n_events, 0);
 }
-END_TEST
 
-START_TEST(loss_is_a_conflict_unless_the_vip_was_being_handed_over)
+TEST(loss_is_a_conflict_unless_the_vip_was_being_handed_over, .rows = 3)
 {
         t.conf.failback_ms = 1000;
         if (_i == 0)
@@ -108,7 +101,6 @@ START_TEST(loss_is_a_conflict_unless_the_vip_was_being_handed_over)
                 run(1);
                 EXPECT_EQ(state(), FAILOVER_ACTIVE);
         }
-        END_TEST
 
         say(_i == 1 ? 2 : 0, OWNERSHIP_OWNER, 5, 0);
         EXPECT_EQ(t.seen.event.type, FAILOVER_EVENT_LOST);
@@ -118,14 +110,13 @@ START_TEST(loss_is_a_conflict_unless_the_vip_was_being_handed_over)
         ck_assert(mac_equal(t.seen.event.mac, t.hosts[_i == 1 ? 2 : 0].mac));
 }
 
-START_TEST(winner_announces_again_when_the_loser_has_stopped)
+TEST(winner_announces_again_when_the_loser_has_stopped, .rows = 4)
 {
         start_as_owner(OWNED);
         if (_i == 3) {
                 set_lists(FOLLOWED);
                 run_until(FAILOVER_YIELDING, 1000);
         }
-        END_TEST
 
         say(2, OWNERSHIP_OWNER, 1, _i == 1 ? OWNERSHIP_OFFER : 0);
         EXPECT_EQ(t.seen.announcements, 0);
@@ -133,7 +124,7 @@ START_TEST(winner_announces_again_when_the_loser_has_stopped)
         EXPECT_EQ(t.seen.announcements, _i == 0);
 }
 
-START_TEST(claiming_ends_when_the_mute_owner_turns_out_to_make_statements)
+TEST(claiming_ends_when_the_mute_owner_turns_out_to_make_statements)
 {
         t.hosts[0].speaker = SPEAKER_EARLIER;
         t.hosts[0].claims = true;
@@ -147,11 +138,10 @@ START_TEST(claiming_ends_when_the_mute_owner_turns_out_to_make_statements)
         EXPECT_EQ(state(), FAILOVER_BACKUP);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], 1);
 }
-END_TEST
 
 /* ---- Claims against the owner ---- */
 
-START_TEST(claim_of_a_peer_is_settled_by_a_message_and_corrected_once)
+TEST(claim_of_a_peer_is_settled_by_a_message_and_corrected_once, .rows = 2)
 {
         start_as_owner(_i ? "n1,n0" : OWNED);
         t.hosts[2].silent = true;
@@ -172,7 +162,6 @@ START_TEST(claim_of_a_peer_is_settled_by_a_message_and_corrected_once)
         run(10);
         EXPECT_EQ(t.seen.announcements, 2);
 }
-END_TEST
 
 static const struct {
         int by;
@@ -187,7 +176,8 @@ static const struct {
         { 2, SPEAKER_EARLIER, false, false, FAILOVER_SKEW_MS },
 };
 
-START_TEST(without_messages_a_persistent_claim_wins_if_the_peer_is_mute_or_has_the_lower_name)
+TEST(without_messages_a_persistent_claim_wins_if_the_peer_is_mute_or_has_the_lower_name,
+        .rows = ARRAY_LEN(rivals))
 {
         const int by = rivals[_i].by;
 
@@ -211,9 +201,8 @@ START_TEST(without_messages_a_persistent_claim_wins_if_the_peer_is_mute_or_has_t
         EXPECT_EQ(failover_role(vip()), by == 0 ? OWNERSHIP_STANDBY : OWNERSHIP_CLAIMING);
         EXPECT_EQ(slot(by)->known, false);
 }
-END_TEST
 
-START_TEST(mute_peer_that_is_no_longer_a_member_gets_the_same_time)
+TEST(mute_peer_that_is_no_longer_a_member_gets_the_same_time)
 {
         t.hosts[2].speaker = SPEAKER_EARLIER;
         start_as_owner(OWNED);
@@ -224,9 +213,8 @@ START_TEST(mute_peer_that_is_no_longer_a_member_gets_the_same_time)
         run(FAILOVER_SKEW_MS - 1);
         EXPECT_EQ(t.seen.probes + t.seen.frames[2], 0);
 }
-END_TEST
 
-START_TEST(reply_of_another_host_does_not_confirm_a_claim)
+TEST(reply_of_another_host_does_not_confirm_a_claim)
 {
         t.hosts[2].speaker = SPEAKER_EARLIER;
         start_as_owner(OWNED);
@@ -236,9 +224,8 @@ START_TEST(reply_of_another_host_does_not_confirm_a_claim)
         run(1000);
         EXPECT_EQ(state(), FAILOVER_ACTIVE);
 }
-END_TEST
 
-START_TEST(conflict_policy_decides_what_follows_a_foreign_claim)
+TEST(conflict_policy_decides_what_follows_a_foreign_claim, .rows = 3)
 {
         t.conf.policy = _i;
         start_as_owner(OWNED);
@@ -254,9 +241,8 @@ START_TEST(conflict_policy_decides_what_follows_a_foreign_claim)
                 _i == FAILOVER_POLICY_YIELD ? FAILOVER_EVENT_LOST : FAILOVER_EVENT_CONFLICT);
         EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_FOREIGN_HOST);
 }
-END_TEST
 
-START_TEST(known_foreign_host_is_answered_at_once_until_it_turns_out_to_be_a_peer)
+TEST(known_foreign_host_is_answered_at_once_until_it_turns_out_to_be_a_peer, .rows = 2)
 {
         start_as_owner(OWNED);
         claim(FOREIGN);
@@ -268,9 +254,8 @@ START_TEST(known_foreign_host_is_answered_at_once_until_it_turns_out_to_be_a_pee
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_CONFLICT], !_i);
         EXPECT_EQ(t.seen.frames[FOREIGN], 0);
 }
-END_TEST
 
-START_TEST(unknown_host_may_be_a_mute_speaker_until_it_persists)
+TEST(unknown_host_may_be_a_mute_speaker_until_it_persists, .rows = 2)
 {
         t.conf.policy = FAILOVER_POLICY_YIELD;
         t.hosts[3].speaker = SPEAKER_LEGACY;
@@ -288,9 +273,8 @@ START_TEST(unknown_host_may_be_a_mute_speaker_until_it_persists)
         if (_i)
                 EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_FOREIGN_HOST);
 }
-END_TEST
 
-START_TEST(node_that_is_identified_late_is_no_foreign_host)
+TEST(node_that_is_identified_late_is_no_foreign_host)
 {
         start_as_owner(OWNED);
         claim(FOREIGN);
@@ -300,9 +284,8 @@ START_TEST(node_that_is_identified_late_is_no_foreign_host)
         EXPECT_EQ(t.seen.n_events, 1);
         EXPECT_EQ(t.seen.event.type, FAILOVER_EVENT_NODE_ANSWERS);
 }
-END_TEST
 
-START_TEST(impersonated_peer_that_is_lost_can_claim_only_by_message)
+TEST(impersonated_peer_that_is_lost_can_claim_only_by_message, .rows = 4)
 {
         t.hosts[0].speaker = _i == 3 ? SPEAKER_EARLIER : SPEAKER_CURRENT;
         start_as_owner(OWNED);
@@ -315,9 +298,8 @@ START_TEST(impersonated_peer_that_is_lost_can_claim_only_by_message)
         claim(0);
         EXPECT_EQ(vip()->in.active.decide_ms != 0, _i != 0);
 }
-END_TEST
 
-START_TEST(only_a_mute_successor_takes_the_vip_by_a_claim)
+TEST(only_a_mute_successor_takes_the_vip_by_a_claim, .rows = 6)
 {
         static const struct {
                 enum script_speaker successor;
@@ -339,9 +321,8 @@ START_TEST(only_a_mute_successor_takes_the_vip_by_a_claim)
         claim(rows[_i].by);
         EXPECT_EQ(state(), rows[_i].ends ? FAILOVER_BACKUP : FAILOVER_YIELDING);
 }
-END_TEST
 
-START_TEST(rechecking_owner_gives_way_to_a_claim_that_no_message_will_settle)
+TEST(rechecking_owner_gives_way_to_a_claim_that_no_message_will_settle, .rows = 5)
 {
         static const struct {
                 int by;
@@ -363,9 +344,8 @@ START_TEST(rechecking_owner_gives_way_to_a_claim_that_no_message_will_settle)
         EXPECT_EQ(state() == FAILOVER_RECHECKING, rows[_i].stays);
         EXPECT_EQ(t.seen.event.cause, rows[_i].cause);
 }
-END_TEST
 
-START_TEST(rechecking_owner_ignores_a_known_foreign_host)
+TEST(rechecking_owner_ignores_a_known_foreign_host)
 {
         start_as_owner(OWNED);
         claim(FOREIGN);
@@ -374,9 +354,8 @@ START_TEST(rechecking_owner_ignores_a_known_foreign_host)
         claim(FOREIGN);
         EXPECT_EQ(state(), FAILOVER_RECHECKING);
 }
-END_TEST
 
-START_TEST(claim_of_a_known_proxy_counts_only_for_a_peer_that_answers)
+TEST(claim_of_a_known_proxy_counts_only_for_a_peer_that_answers, .rows = 5)
 {
         const int by = _i < 2 ? FOREIGN : 2;
 
@@ -393,9 +372,8 @@ START_TEST(claim_of_a_known_proxy_counts_only_for_a_peer_that_answers)
         EXPECT_EQ(mac_is_set(vip()->rival.mac), _i == 2);
         ck_assert(!failover_is_foreign_host(t.fo, 0, t.hosts[by].mac, t.now_ms));
 }
-END_TEST
 
-START_TEST(rechecking_owner_ignores_a_foreign_proxy)
+TEST(rechecking_owner_ignores_a_foreign_proxy)
 {
         start_as_owner(OWNED);
         failover_on_stall(t.fo, t.now_ms);
@@ -403,9 +381,8 @@ START_TEST(rechecking_owner_ignores_a_foreign_proxy)
         claim(FOREIGN);
         EXPECT_EQ(state(), FAILOVER_RECHECKING);
 }
-END_TEST
 
-START_TEST(reply_on_another_nodes_behalf_is_no_claim)
+TEST(reply_on_another_nodes_behalf_is_no_claim, .rows = 3)
 {
         static const int senders[] = { 2, 0, GATEWAY };
 
@@ -413,11 +390,10 @@ START_TEST(reply_on_another_nodes_behalf_is_no_claim)
         failover_on_claim(t.fo, 0, t.hosts[0].mac, t.hosts[senders[_i]].mac, t.now_ms);
         EXPECT_EQ(peer(0)->urgent, _i > 0);
 }
-END_TEST
 
 /* ---- Claims that a standby hears ---- */
 
-START_TEST(standby_asks_a_peer_that_claims_the_vip)
+TEST(standby_asks_a_peer_that_claims_the_vip, .rows = 3)
 {
         static const int claimers[] = { 3, 0, FOREIGN };
 
@@ -428,9 +404,8 @@ START_TEST(standby_asks_a_peer_that_claims_the_vip)
         EXPECT_EQ(t.seen.requests[3], _i == 0);
         EXPECT_EQ(owner(), 0);
 }
-END_TEST
 
-START_TEST(standby_follows_a_mute_claimer_only_while_the_owner_is_away)
+TEST(standby_follows_a_mute_claimer_only_while_the_owner_is_away, .rows = 3)
 {
         t.hosts[3].speaker = SPEAKER_EARLIER;
         start_as_standby(FOLLOWED);
@@ -439,20 +414,18 @@ START_TEST(standby_follows_a_mute_claimer_only_while_the_owner_is_away)
         claim(_i == 2 ? 2 : 3);
         EXPECT_EQ(owner(), _i == 1 ? 3 : 0);
 }
-END_TEST
 
-START_TEST(claim_for_an_impersonated_owner_is_no_sign_of_its_speaker)
+TEST(claim_for_an_impersonated_owner_is_no_sign_of_its_speaker, .rows = 2)
 {
         start_as_standby(FOLLOWED);
         peer(0)->decoy.score = _i ? 3 : 0;
         claim(0);
         EXPECT_EQ(peer(0)->node.claim_ms, _i ? 0 : t.now_ms);
 }
-END_TEST
 
 /* ---- Offers ---- */
 
-START_TEST(offer_is_accepted_only_by_a_better_node_from_a_running_owner)
+TEST(offer_is_accepted_only_by_a_better_node_from_a_running_owner, .rows = 7)
 {
         start_as_standby(FOLLOWED);
         if (_i != 1)
@@ -464,7 +437,6 @@ START_TEST(offer_is_accepted_only_by_a_better_node_from_a_running_owner)
                 fall_silent(0);
                 run(200);
         }
-        END_TEST
 
         if (_i >= 5)
                 vip()->recovering_until_ms = t.now_ms + M_MS;
@@ -478,7 +450,7 @@ START_TEST(offer_is_accepted_only_by_a_better_node_from_a_running_owner)
         EXPECT_EQ(state() == FAILOVER_ACTIVE, _i == 0 || _i == 6);
 }
 
-START_TEST(offer_of_a_cut_off_owner_is_accepted_only_with_the_api_server)
+TEST(offer_of_a_cut_off_owner_is_accepted_only_with_the_api_server, .rows = 2)
 {
         start_as_standby(FOLLOWED);
         t.no_api = !_i;
@@ -487,9 +459,8 @@ START_TEST(offer_of_a_cut_off_owner_is_accepted_only_with_the_api_server)
         run(100);
         EXPECT_EQ(state() == FAILOVER_ACTIVE, _i);
 }
-END_TEST
 
-START_TEST(handover_reports_why_the_owner_gave_the_vip_up)
+TEST(handover_reports_why_the_owner_gave_the_vip_up, .rows = 4)
 {
         static const struct {
                 const char *list;
@@ -509,9 +480,8 @@ START_TEST(handover_reports_why_the_owner_gave_the_vip_up)
         EXPECT_EQ(t.seen.event.move, rows[_i].move);
         EXPECT_EQ(node_number(t.seen.event.node), 0);
 }
-END_TEST
 
-START_TEST(owner_has_given_the_vip_up_only_if_it_knows_the_epoch)
+TEST(owner_has_given_the_vip_up_only_if_it_knows_the_epoch, .rows = 6)
 {
         static const struct {
                 enum fitness fitness;
@@ -533,9 +503,8 @@ START_TEST(owner_has_given_the_vip_up_only_if_it_knows_the_epoch)
         say(0, _i == 5 ? OWNERSHIP_RECHECKING : OWNERSHIP_STANDBY, rows[_i].epoch, 0);
         EXPECT_EQ(owner(), rows[_i].released ? -1 : 0);
 }
-END_TEST
 
-START_TEST(restarted_owner_that_has_stated_nothing_yet_keeps_the_vip)
+TEST(restarted_owner_that_has_stated_nothing_yet_keeps_the_vip)
 {
         struct ownership_message m;
 
@@ -549,9 +518,8 @@ START_TEST(restarted_owner_that_has_stated_nothing_yet_keeps_the_vip)
         EXPECT_EQ(state(), FAILOVER_CHECKING_OWNER);
         ck_assert(slot(0)->dirty && !slot(2)->dirty);
 }
-END_TEST
 
-START_TEST(better_standby_tells_the_owner_that_it_wants_the_vip)
+TEST(better_standby_tells_the_owner_that_it_wants_the_vip, .rows = 5)
 {
         start_as_standby(FOLLOWED);
         t.no_api = _i == 1;
@@ -568,50 +536,5 @@ START_TEST(better_standby_tells_the_owner_that_it_wants_the_vip)
                 OWNERSHIP_YOURS | (_i == 0 || _i == 3 ? OWNERSHIP_WANTED : 0));
         EXPECT_EQ(tell(2).flags, 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_claims");
-        TCase *tc = tcase_create("failover_claims");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, higher_epoch_wins_and_then_the_lower_name, 0, 4);
-        tcase_add_loop_test(tc, standby_follows_a_lower_epoch_only_if_the_owner_is_lost, 0, 2);
-        tcase_add_test(tc, standby_follows_a_higher_epoch_of_the_same_owner_without_starting_anew);
-        tcase_add_loop_test(tc, owner_raises_its_epoch_only_after_a_tie, 0, 2);
-        tcase_add_loop_test(tc, statement_of_a_lost_peer_does_not_count, 0, 2);
-        tcase_add_loop_test(tc, speaker_resumes_a_vip_that_a_peer_attributes_to_it, 0, 3);
-        tcase_add_test(tc, owner_adopts_a_higher_epoch_that_is_attributed_to_it_without_a_gap);
-        tcase_add_loop_test(tc, loss_is_a_conflict_unless_the_vip_was_being_handed_over, 0, 3);
-        tcase_add_loop_test(tc, winner_announces_again_when_the_loser_has_stopped, 0, 4);
-        tcase_add_test(tc, claiming_ends_when_the_mute_owner_turns_out_to_make_statements);
-        tcase_add_loop_test(tc, claim_of_a_peer_is_settled_by_a_message_and_corrected_once, 0, 2);
-        tcase_add_loop_test(tc,
-                without_messages_a_persistent_claim_wins_if_the_peer_is_mute_or_has_the_lower_name, 0,
-                ARRAY_LEN(rivals));
-        tcase_add_test(tc, mute_peer_that_is_no_longer_a_member_gets_the_same_time);
-        tcase_add_test(tc, reply_of_another_host_does_not_confirm_a_claim);
-        tcase_add_loop_test(tc, conflict_policy_decides_what_follows_a_foreign_claim, 0, 3);
-        tcase_add_loop_test(tc, known_foreign_host_is_answered_at_once_until_it_turns_out_to_be_a_peer, 0, 2);
-        tcase_add_loop_test(tc, unknown_host_may_be_a_mute_speaker_until_it_persists, 0, 2);
-        tcase_add_test(tc, node_that_is_identified_late_is_no_foreign_host);
-        tcase_add_loop_test(tc, impersonated_peer_that_is_lost_can_claim_only_by_message, 0, 4);
-        tcase_add_loop_test(tc, only_a_mute_successor_takes_the_vip_by_a_claim, 0, 6);
-        tcase_add_loop_test(tc, rechecking_owner_gives_way_to_a_claim_that_no_message_will_settle, 0, 5);
-        tcase_add_test(tc, rechecking_owner_ignores_a_known_foreign_host);
-        tcase_add_loop_test(tc, claim_of_a_known_proxy_counts_only_for_a_peer_that_answers, 0, 5);
-        tcase_add_test(tc, rechecking_owner_ignores_a_foreign_proxy);
-        tcase_add_loop_test(tc, reply_on_another_nodes_behalf_is_no_claim, 0, 3);
-        tcase_add_loop_test(tc, standby_asks_a_peer_that_claims_the_vip, 0, 3);
-        tcase_add_loop_test(tc, standby_follows_a_mute_claimer_only_while_the_owner_is_away, 0, 3);
-        tcase_add_loop_test(tc, claim_for_an_impersonated_owner_is_no_sign_of_its_speaker, 0, 2);
-        tcase_add_loop_test(tc, offer_is_accepted_only_by_a_better_node_from_a_running_owner, 0, 7);
-        tcase_add_loop_test(tc, offer_of_a_cut_off_owner_is_accepted_only_with_the_api_server, 0, 2);
-        tcase_add_loop_test(tc, handover_reports_why_the_owner_gave_the_vip_up, 0, 4);
-        tcase_add_loop_test(tc, owner_has_given_the_vip_up_only_if_it_knows_the_epoch, 0, 6);
-        tcase_add_test(tc, restarted_owner_that_has_stated_nothing_yet_keeps_the_vip);
-        tcase_add_loop_test(tc, better_standby_tells_the_owner_that_it_wants_the_vip, 0, 5);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -21,7 +21,7 @@ static const struct {
         { "warn, owning", FAILOVER_POLICY_WARN, true, 0 },
 };
 
-START_TEST(foreign_host_is_handled_by_policy)
+TEST(foreign_host_is_handled_by_policy, .rows = ARRAY_LEN(conflict_cases))
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
         bool is_blocked = conflict_cases[_i].owner < 0;
@@ -52,11 +52,10 @@ START_TEST(foreign_host_is_handled_by_policy)
         ck_assert_uint_eq(failover_get_blocked(w.nodes[0].failover, &blocked, 1), 0);
         ck_assert_msg(failover_fixture_owner(&w, A, 1) == 0, "%s: freed", conflict_cases[_i].what);
 }
-END_TEST
 
 /* Only the first candidate hears the foreign host, and is blocked. The block ends when another node takes
  * the VIP, or when the VIP is withdrawn. */
-START_TEST(blocked_vip_is_reassigned)
+TEST(blocked_vip_is_reassigned, .rows = 2)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.nodes[0].lan = w.foreign_lan = 2;
@@ -75,7 +74,6 @@ START_TEST(blocked_vip_is_reassigned)
         }
         ck_assert_uint_eq(w.nodes[0].reassigned, 1);
 }
-END_TEST
 
 /* The owner stalls briefly. Its standby is down, so it probes, and the foreign host replies. */
 static const struct {
@@ -90,7 +88,7 @@ static const struct {
         { "warn, met before", FAILOVER_POLICY_WARN, true, 0 },
 };
 
-START_TEST(foreign_host_after_a_stall_is_handled_by_policy)
+TEST(foreign_host_after_a_stall_is_handled_by_policy, .rows = ARRAY_LEN(stall_cases))
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
         const char *what = stall_cases[_i].what;
@@ -115,11 +113,10 @@ START_TEST(foreign_host_after_a_stall_is_handled_by_policy)
         ck_assert_msg(w.nodes[0].lost[FAILOVER_CAUSE_FOREIGN_HOST] == lost, "%s: what is said of it", what);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
-END_TEST
 
 /* Without memberlist, no node knows another node's MAC address. n1 learns from the API server that the VIP
  * moves to it, and n0 learns shortly afterwards. Neither node may report a conflict. */
-START_TEST(move_without_memberlist_is_no_conflict)
+TEST(move_without_memberlist_is_no_conflict, .rows = 18)
 {
         struct failover_blocked_vip blocked;
 
@@ -143,10 +140,9 @@ START_TEST(move_without_memberlist_is_no_conflict)
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[1].conflicts, 0);
 }
-END_TEST
 
 /* The same move, but n1 is a legacy speaker, which announces at once without probing. */
-START_TEST(move_to_legacy_without_memberlist_is_no_conflict)
+TEST(move_to_legacy_without_memberlist_is_no_conflict, .rows = 18)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.use_memberlist = false;
@@ -166,11 +162,10 @@ START_TEST(move_to_legacy_without_memberlist_is_no_conflict)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[0].foreign_claims, 0);
 }
-END_TEST
 
 /* Another node claims the VIP briefly, and the owner never learns of that from the API server. Clients
  * have seen the claim, so the owner must announce again. Runs with and without memberlist. */
-START_TEST(brief_claim_triggers_an_announcement)
+TEST(brief_claim_triggers_an_announcement, .rows = 2)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.conf.use_memberlist = _i == 0;
@@ -186,9 +181,8 @@ START_TEST(brief_claim_triggers_an_announcement)
         ck_assert_uint_eq(w.nodes[0].reannounced, 1);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
 }
-END_TEST
 
-START_TEST(claim_is_reported_late_without_memberlist)
+TEST(claim_is_reported_late_without_memberlist, .rows = 3)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
 
@@ -206,11 +200,10 @@ START_TEST(claim_is_reported_late_without_memberlist)
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), _i == FAILOVER_POLICY_YIELD ? -1 : 0);
 }
-END_TEST
 
 /* The owner stalls in a cluster without memberlist. In one case the VIP moves to n1 during the stall, and
  * the owner learns that from the API server only after it resumes. */
-START_TEST(stall_without_memberlist)
+TEST(stall_without_memberlist, .rows = 2)
 {
         bool moved = _i == 1;
 
@@ -239,9 +232,8 @@ START_TEST(stall_without_memberlist)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), moved);
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[1].conflicts, 0);
 }
-END_TEST
 
-START_TEST(foreign_host_is_reported_late_without_memberlist)
+TEST(foreign_host_is_reported_late_without_memberlist, .rows = 2)
 {
         bool warn = _i == 1;
         struct failover_blocked_vip blocked;
@@ -260,11 +252,10 @@ START_TEST(foreign_host_is_reported_late_without_memberlist)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), warn ? 0 : -1);
         ck_assert(warn || (failover_get_blocked(w.nodes[0].failover, &blocked, 1) == 1 && blocked.foreign));
 }
-END_TEST
 
 /* A peer has just joined and has not advertised its MAC addresses yet, so the reply may come from that
  * peer. The conflict is reported only after the peer has had time to identify itself. */
-START_TEST(new_peer_delays_a_conflict_report)
+TEST(new_peer_delays_a_conflict_report)
 {
         const struct node_meta m = { .native = true, .ownership = true };
         uint8_t bytes[NODE_META_MAX];
@@ -281,29 +272,5 @@ START_TEST(new_peer_delays_a_conflict_report)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("failover_conflicts");
-        TCase *t = tcase_create("failover_conflicts");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_loop_test(t, foreign_host_is_handled_by_policy, 0, ARRAY_LEN(conflict_cases));
-        tcase_add_loop_test(t, blocked_vip_is_reassigned, 0, 2);
-        tcase_add_loop_test(t, foreign_host_after_a_stall_is_handled_by_policy, 0, ARRAY_LEN(stall_cases));
-        tcase_add_test(t, new_peer_delays_a_conflict_report);
-        tcase_add_loop_test(t, foreign_host_is_reported_late_without_memberlist, 0, 2);
-        tcase_add_loop_test(t, move_without_memberlist_is_no_conflict, 0, 18);
-        tcase_add_loop_test(t, move_to_legacy_without_memberlist_is_no_conflict, 0, 18);
-        tcase_add_loop_test(t, claim_is_reported_late_without_memberlist, 0, 3);
-        tcase_add_loop_test(t, stall_without_memberlist, 0, 2);
-        tcase_add_loop_test(t, brief_claim_triggers_an_announcement, 0, 2);
-        suite_add_tcase(s, t);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN(.teardown = teardown);

@@ -33,7 +33,7 @@ static uint16_t ask_about(uint64_t id)
 
 /* ---- When requests are sent ---- */
 
-START_TEST(heartbeat_rate_follows_the_rank)
+TEST(heartbeat_rate_follows_the_rank, .rows = 4)
 {
         static const struct {
                 const char *list;
@@ -55,9 +55,8 @@ START_TEST(heartbeat_rate_follows_the_rank)
         EXPECT_EQ(t.seen.message[i].flags, OWNERSHIP_REQUEST);
         EXPECT_EQ(t.seen.message[i].about, 0);
 }
-END_TEST
 
-START_TEST(of_two_nodes_that_watch_each_other_one_asks_earlier)
+TEST(of_two_nodes_that_watch_each_other_one_asks_earlier)
 {
         start(FIRST);
         run(10);
@@ -69,10 +68,9 @@ START_TEST(of_two_nodes_that_watch_each_other_one_asks_earlier)
                 run(HEARTBEAT_MS - 1);
                 EXPECT_EQ(t.seen.requests[0], first);
         }
-        END_TEST
 }
 
-START_TEST(distant_owners_share_a_fixed_rate)
+TEST(distant_owners_share_a_fixed_rate, .rows = 2)
 {
         start_as_standby(_i ? "n0,n2,n3,n1" : SECOND);
         run(M_MS);
@@ -81,18 +79,16 @@ START_TEST(distant_owners_share_a_fixed_rate)
         run(3000);
         EXPECT_NEAR(t.seen.requests[0], _i ? 3 : 7, 1);
 }
-END_TEST
 
-START_TEST(node_that_cannot_take_over_does_not_watch_the_owner)
+TEST(node_that_cannot_take_over_does_not_watch_the_owner)
 {
         t.links[0].fitness = FITNESS_NO_LINK;
         start_as_standby(FIRST);
         run(M_MS);
         EXPECT_EQ(t.seen.requests[0] + t.seen.ticks, 0);
 }
-END_TEST
 
-START_TEST(silent_owner_is_asked_more_often_only_while_its_node_is_silent_too)
+TEST(silent_owner_is_asked_more_often_only_while_its_node_is_silent_too, .rows = 2)
 {
         start_as_standby(FIRST);
         if (_i)
@@ -104,9 +100,8 @@ START_TEST(silent_owner_is_asked_more_often_only_while_its_node_is_silent_too)
         run(500);
         EXPECT_NEAR(t.seen.requests[0], _i ? 10 : 4, 1);
 }
-END_TEST
 
-START_TEST(rounds_of_an_earlier_check_do_not_raise_the_rate)
+TEST(rounds_of_an_earlier_check_do_not_raise_the_rate)
 {
         start_as_standby(SECOND);
         peer(0)->node.rounds = 5;
@@ -115,9 +110,8 @@ START_TEST(rounds_of_an_earlier_check_do_not_raise_the_rate)
         run(T_MS / 2 - 10);
         EXPECT_EQ(t.seen.requests[0], 0);
 }
-END_TEST
 
-START_TEST(silent_peer_is_sought_if_it_is_a_candidate_or_died_within_the_hour)
+TEST(silent_peer_is_sought_if_it_is_a_candidate_or_died_within_the_hour, .rows = 4)
 {
         const int i = _i == 0 ? 2 : 3;
 
@@ -132,9 +126,8 @@ START_TEST(silent_peer_is_sought_if_it_is_a_candidate_or_died_within_the_hour)
         run(5000);
         EXPECT_EQ(t.seen.requests[i], _i % 2 ? 0 : 5);
 }
-END_TEST
 
-START_TEST(change_in_memberlist_is_checked_at_once_if_it_may_matter)
+TEST(change_in_memberlist_is_checked_at_once_if_it_may_matter, .rows = 7)
 {
         static const struct {
                 const char *list;
@@ -163,11 +156,10 @@ START_TEST(change_in_memberlist_is_checked_at_once_if_it_may_matter)
                 EXPECT_EQ(t.seen.message[3].flags & OWNERSHIP_STARTING,
                         rows[_i].incomplete ? OWNERSHIP_STARTING : 0);
 }
-END_TEST
 
 /* ---- What a request carries ---- */
 
-START_TEST(request_carries_the_unconfirmed_statements_and_few_to_a_lost_peer)
+TEST(request_carries_the_unconfirmed_statements_and_few_to_a_lost_peer, .rows = 3)
 {
         t.n_vips = 10;
         start_as_owner(OWNED);
@@ -183,17 +175,15 @@ START_TEST(request_carries_the_unconfirmed_statements_and_few_to_a_lost_peer)
         if (_i == 0)
                 ck_assert(ip_equal(&t.seen.message[2].entries[0].ip, &t.vips[7].ip));
 }
-END_TEST
 
-START_TEST(heartbeat_repeats_only_statements_that_concern_the_peer)
+TEST(heartbeat_repeats_only_statements_that_concern_the_peer)
 {
         start_as_standby(FIRST " n1,n2");
         run(200);
         EXPECT_EQ(t.seen.message[0].n_entries, 1);
 }
-END_TEST
 
-START_TEST(statement_is_confirmed_only_by_a_reply_to_a_later_request)
+TEST(statement_is_confirmed_only_by_a_reply_to_a_later_request, .rows = 3)
 {
         struct ownership_message m;
         uint64_t earlier;
@@ -212,9 +202,8 @@ START_TEST(statement_is_confirmed_only_by_a_reply_to_a_later_request)
         run(1);
         EXPECT_EQ(t.seen.requests[2], _i > 0);
 }
-END_TEST
 
-START_TEST(only_changes_that_peers_can_see_are_stated)
+TEST(only_changes_that_peers_can_see_are_stated)
 {
         start_as_standby(FIRST);
         fall_silent(0);
@@ -224,10 +213,9 @@ START_TEST(only_changes_that_peers_can_see_are_stated)
         run(200);
         EXPECT_EQ(t.seen.message[2].entries[0].role, OWNERSHIP_PROXY);
 }
-END_TEST
 
 /* A VIP is evaluated anew if its deadline, which the test moves, is reset. */
-START_TEST(only_a_new_statement_is_acted_on)
+TEST(only_a_new_statement_is_acted_on, .rows = 8)
 {
         start_as_owner(OWNED);
         vip()->due_ms = NEVER - 1;
@@ -243,9 +231,8 @@ START_TEST(only_a_new_statement_is_acted_on)
         EXPECT_EQ(vip()->due_ms == NEVER, _i % 7 != 0);
         EXPECT_EQ(slot(2)->mac[0], _i == 6 ? 6 : 2);
 }
-END_TEST
 
-START_TEST(heartbeat_that_changes_nothing_evaluates_nothing)
+TEST(heartbeat_that_changes_nothing_evaluates_nothing)
 {
         start_as_standby(FIRST);
         run(M_MS);
@@ -255,9 +242,8 @@ START_TEST(heartbeat_that_changes_nothing_evaluates_nothing)
         tell(0);
         ck_assert(failover_deadline(t.fo) > t.now_ms);
 }
-END_TEST
 
-START_TEST(unlisted_peer_is_kept_only_while_it_has_a_part_in_the_vip)
+TEST(unlisted_peer_is_kept_only_while_it_has_a_part_in_the_vip, .rows = 4)
 {
         start_as_owner(OWNED);
         t.hosts[3].silent = true;
@@ -270,9 +256,8 @@ START_TEST(unlisted_peer_is_kept_only_while_it_has_a_part_in_the_vip)
         failover_evaluate(t.fo, vip(), t.now_ms);
         EXPECT_EQ(slot(3) != NULL, _i == 1 || _i == 2);
 }
-END_TEST
 
-START_TEST(lost_unlisted_peer_is_kept_for_an_hour_if_it_may_still_answer)
+TEST(lost_unlisted_peer_is_kept_for_an_hour_if_it_may_still_answer, .rows = 4)
 {
         start_as_owner(OWNED);
         say(3, _i == 1 ? OWNERSHIP_CLAIMING : OWNERSHIP_OWNER, 1, 0);
@@ -284,9 +269,8 @@ START_TEST(lost_unlisted_peer_is_kept_for_an_hour_if_it_may_still_answer)
         run(1);
         EXPECT_EQ(slot(3) != NULL, _i == 0);
 }
-END_TEST
 
-START_TEST(peer_that_was_lost_is_told_of_the_owned_vips)
+TEST(peer_that_was_lost_is_told_of_the_owned_vips, .rows = 2)
 {
         start_as_owner("n1 n2,n1");
         if (_i)
@@ -298,23 +282,21 @@ START_TEST(peer_that_was_lost_is_told_of_the_owned_vips)
                 m.n_entries = 0;
                 deliver(3, &m, true);
         }
-        END_TEST
 
         EXPECT_EQ(peer(3)->n_slots, _i);
 }
 
-START_TEST(statement_is_judged_by_the_current_candidate_list)
+TEST(statement_is_judged_by_the_current_candidate_list)
 {
         start_as_owner("n1");
         set_lists("n1,n3");
         tell(3);
         ck_assert(slot(3) && slot(3)->known);
 }
-END_TEST
 
 /* ---- Which messages count ---- */
 
-START_TEST(message_that_is_invalid_replayed_or_stale_changes_nothing)
+TEST(message_that_is_invalid_replayed_or_stale_changes_nothing, .rows = 9)
 {
         struct ownership_message m;
 
@@ -340,13 +322,12 @@ START_TEST(message_that_is_invalid_replayed_or_stale_changes_nothing)
                 break;
         default: break;
         }
-        END_TEST
 
         deliver(2, &m, true);
         EXPECT_EQ(owner(), _i == 0 ? 2 : SELF);
 }
 
-START_TEST(stale_request_gets_a_reply_and_a_stale_reply_does_not)
+TEST(stale_request_gets_a_reply_and_a_stale_reply_does_not, .rows = 4)
 {
         struct ownership_message m = header_from(2, 0);
 
@@ -356,9 +337,8 @@ START_TEST(stale_request_gets_a_reply_and_a_stale_reply_does_not)
         EXPECT_EQ(t.seen.datagrams[2], _i == 3);
         EXPECT_EQ(t.seen.frames[2], _i == 1);
 }
-END_TEST
 
-START_TEST(only_a_new_echo_shows_that_a_peer_is_alive)
+TEST(only_a_new_echo_shows_that_a_peer_is_alive)
 {
         struct ownership_message m;
 
@@ -368,9 +348,8 @@ START_TEST(only_a_new_echo_shows_that_a_peer_is_alive)
         deliver(2, &m, true);
         EXPECT_EQ(peer(2)->contact, CONTACT_LOST);
 }
-END_TEST
 
-START_TEST(round_trip_time_is_measured_by_replies_only)
+TEST(round_trip_time_is_measured_by_replies_only, .rows = 2)
 {
         struct ownership_message m;
 
@@ -381,9 +360,8 @@ START_TEST(round_trip_time_is_measured_by_replies_only)
         deliver(2, &m, true);
         EXPECT_EQ(peer(2)->rtt_ms, _i ? 1 : 100);
 }
-END_TEST
 
-START_TEST(new_speaker_of_a_peer_gets_all_statements_that_concern_it)
+TEST(new_speaker_of_a_peer_gets_all_statements_that_concern_it, .rows = 2)
 {
         struct ownership_message m;
 
@@ -396,9 +374,8 @@ START_TEST(new_speaker_of_a_peer_gets_all_statements_that_concern_it)
         deliver(2, &m, true);
         EXPECT_EQ(peer(2)->n_dirty >= 2, !_i);
 }
-END_TEST
 
-START_TEST(peer_whose_metadata_was_mute_is_reconsidered_when_it_sends_a_message)
+TEST(peer_whose_metadata_was_mute_is_reconsidered_when_it_sends_a_message)
 {
         start_as_owner(OWNED);
         t.hosts[2].speaker = SPEAKER_LEGACY;
@@ -408,9 +385,8 @@ START_TEST(peer_whose_metadata_was_mute_is_reconsidered_when_it_sends_a_message)
         ck_assert(t.fo->dirty);
         ck_assert(!failover_peer_is_legacy(peer(2)));
 }
-END_TEST
 
-START_TEST(repeated_metadata_does_not_end_a_silence)
+TEST(repeated_metadata_does_not_end_a_silence)
 {
         start_as_standby(FIRST);
         lose(0);
@@ -418,11 +394,10 @@ START_TEST(repeated_metadata_does_not_end_a_silence)
         failover_on_fast_ping(t.fo, "n0", true, t.now_ms);
         EXPECT_EQ(peer(0)->contact, CONTACT_LOST);
 }
-END_TEST
 
 /* ---- Carriers ---- */
 
-START_TEST(frames_are_added_while_datagrams_are_missed)
+TEST(frames_are_added_while_datagrams_are_missed, .rows = 4)
 {
         start_as_standby(FIRST);
         t.hosts[0].no_udp = _i == 1;
@@ -439,9 +414,8 @@ START_TEST(frames_are_added_while_datagrams_are_missed)
         EXPECT_EQ(t.seen.datagrams[0], t.seen.requests[0]);
         EXPECT_EQ(t.seen.message[0].flags & OWNERSHIP_USE_LAN, _i % 2 ? OWNERSHIP_USE_LAN : 0);
 }
-END_TEST
 
-START_TEST(owner_that_answers_only_probes_is_reported_until_it_stops)
+TEST(owner_that_answers_only_probes_is_reported_until_it_stops, .rows = 2)
 {
         struct failover_blocked_vip b;
 
@@ -454,9 +428,8 @@ START_TEST(owner_that_answers_only_probes_is_reported_until_it_stops)
         run(T_MS);
         ck_assert(!peer(0)->gossip_cut);
 }
-END_TEST
 
-START_TEST(claim_from_before_the_silence_does_not_show_a_gossip_cut)
+TEST(claim_from_before_the_silence_does_not_show_a_gossip_cut)
 {
         start_as_standby(FIRST);
         claim(0);
@@ -464,9 +437,8 @@ START_TEST(claim_from_before_the_silence_does_not_show_a_gossip_cut)
         run(200);
         EXPECT_EQ(peer(0)->lan_only_ms, 0);
 }
-END_TEST
 
-START_TEST(report_of_a_gossip_cut_ends_with_the_owner)
+TEST(report_of_a_gossip_cut_ends_with_the_owner, .rows = 2)
 {
         start_as_standby(FIRST);
         t.hosts[0].no_udp = _i;
@@ -475,9 +447,8 @@ START_TEST(report_of_a_gossip_cut_ends_with_the_owner)
         say(2, OWNERSHIP_OWNER, 5, 0);
         EXPECT_EQ(failover_status_changed(t.fo), _i);
 }
-END_TEST
 
-START_TEST(delayed_message_does_not_show_that_its_carrier_works)
+TEST(delayed_message_does_not_show_that_its_carrier_works, .rows = 4)
 {
         const bool by_udp = _i % 2, delayed = _i / 2;
         struct ownership_message m;
@@ -490,9 +461,8 @@ START_TEST(delayed_message_does_not_show_that_its_carrier_works)
         deliver(2, &m, by_udp);
         EXPECT_EQ((by_udp ? peer(2)->udp_ms : peer(2)->lan_ms) == t.now_ms, !delayed);
 }
-END_TEST
 
-START_TEST(address_from_memberlist_is_kept_and_otherwise_learned)
+TEST(address_from_memberlist_is_kept_and_otherwise_learned, .rows = 2)
 {
         const int i = _i ? 4 : 2;
         struct ownership_message m;
@@ -502,9 +472,8 @@ START_TEST(address_from_memberlist_is_kept_and_otherwise_learned)
         deliver(5, &m, true);
         EXPECT_EQ(t.seen.datagrams[_i ? 5 : 2], 1);
 }
-END_TEST
 
-START_TEST(peer_without_an_address_is_reached_by_frames)
+TEST(peer_without_an_address_is_reached_by_frames)
 {
         start_as_owner(OWNED);
         t.hosts[4].no_udp = true;
@@ -512,10 +481,9 @@ START_TEST(peer_without_an_address_is_reached_by_frames)
         EXPECT_EQ(t.seen.frames[4], 1);
         EXPECT_EQ(t.seen.datagrams[4], 0);
 }
-END_TEST
 
 /* n1 shares LAN 1 and LAN 2 with n0. */
-START_TEST(frames_go_to_the_lan_that_is_known_to_work)
+TEST(frames_go_to_the_lan_that_is_known_to_work, .rows = 7)
 {
         static const struct {
                 bool owns, by_frame, earlier_frame, no_socket, no_mac;
@@ -547,9 +515,8 @@ START_TEST(frames_go_to_the_lan_that_is_known_to_work)
         tell(0);
         EXPECT_EQ(peer(0)->route.lan, rows[_i].lan);
 }
-END_TEST
 
-START_TEST(no_frame_is_sent_without_a_lan_or_a_mac_address)
+TEST(no_frame_is_sent_without_a_lan_or_a_mac_address, .rows = 2)
 {
         start_as_owner(OWNED);
         if (_i)
@@ -559,9 +526,8 @@ START_TEST(no_frame_is_sent_without_a_lan_or_a_mac_address)
         lose(2);
         EXPECT_EQ(t.seen.frames[2], 0);
 }
-END_TEST
 
-START_TEST(unknown_hosts_are_asked_at_a_limited_rate)
+TEST(unknown_hosts_are_asked_at_a_limited_rate)
 {
         start_as_owner(OWNED);
         for (int ms = 0; ms < FAILOVER_VERIFY_GAP_MS + 2; ms++, t.now_ms++) {
@@ -569,7 +535,6 @@ START_TEST(unknown_hosts_are_asked_at_a_limited_rate)
                 failover_send_hello(t.fo, vip(), t.now_ms);
                 failover_send_hello(t.fo, vip(), t.now_ms);
         }
-        END_TEST
 
         EXPECT_EQ(t.seen.frames[FOREIGN], 2);
         EXPECT_EQ(t.seen.frames[NEIGHBOR], 1);
@@ -577,7 +542,7 @@ START_TEST(unknown_hosts_are_asked_at_a_limited_rate)
 
 /* ---- Questions about a silent owner ---- */
 
-START_TEST(other_candidates_are_asked_about_a_silent_owner_that_makes_statements)
+TEST(other_candidates_are_asked_about_a_silent_owner_that_makes_statements, .rows = 2)
 {
         start_as_standby(FIRST);
         power_off(0);
@@ -588,9 +553,8 @@ START_TEST(other_candidates_are_asked_about_a_silent_owner_that_makes_statements
         failover_send_due(t.fo, peer(2), t.now_ms);
         ck_assert(t.seen.message[2].about == (_i ? peer(0)->id : 0));
 }
-END_TEST
 
-START_TEST(answer_tells_when_the_owner_was_last_heard_and_refreshes_that)
+TEST(answer_tells_when_the_owner_was_last_heard_and_refreshes_that, .rows = 3)
 {
         start_as_owner(OWNED);
         tell(0);
@@ -600,9 +564,8 @@ START_TEST(answer_tells_when_the_owner_was_last_heard_and_refreshes_that)
         EXPECT_NEAR(ask_about(peer(0)->id), _i == 0 ? 50 : 200, 3);
         EXPECT_EQ(peer(0)->urgent, _i == 1);
 }
-END_TEST
 
-START_TEST(answer_about_an_unknown_unheard_or_mute_node_has_no_age)
+TEST(answer_about_an_unknown_unheard_or_mute_node_has_no_age, .rows = 4)
 {
         start_as_owner(OWNED);
         t.hosts[0].speaker = _i == 2 ? SPEAKER_EARLIER : SPEAKER_CURRENT;
@@ -612,14 +575,13 @@ START_TEST(answer_about_an_unknown_unheard_or_mute_node_has_no_age)
                 t.fo->stamp = t.fo->stamp_base;
                 peer(2)->echo = 0;
         }
-        END_TEST
 
         if (_i == 3)
                 peer(0)->id = 0;
         EXPECT_EQ(ask_about(_i == 0 ? 12345 : peer(_i == 1 ? 3 : 0)->id), OWNERSHIP_AGE_NONE);
 }
 
-START_TEST(owner_that_a_peer_hears_is_not_replaced)
+TEST(owner_that_a_peer_hears_is_not_replaced, .rows = 2)
 {
         start_as_standby(FIRST);
         t.hosts[2].about_age = _i ? 20 : OWNERSHIP_AGE_NONE;
@@ -627,9 +589,8 @@ START_TEST(owner_that_a_peer_hears_is_not_replaced)
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 2 * M_MS), _i ? 2 * M_MS : T_MS, 5);
         EXPECT_EQ(peer(0)->node.vouched_ms != 0, _i);
 }
-END_TEST
 
-START_TEST(only_recent_word_of_the_owner_restarts_the_count_of_checks)
+TEST(only_recent_word_of_the_owner_restarts_the_count_of_checks, .rows = 4)
 {
         static const struct {
                 uint64_t silent_ms;
@@ -651,11 +612,10 @@ START_TEST(only_recent_word_of_the_owner_restarts_the_count_of_checks)
         deliver(2, &m, true);
         EXPECT_EQ(peer(0)->node.rounds == 0, rows[_i].restarts);
 }
-END_TEST
 
 /* ---- Statements name the owner ---- */
 
-START_TEST(proxy_names_the_owner_with_its_proof)
+TEST(proxy_names_the_owner_with_its_proof, .rows = 3)
 {
         t.n_vips = 2;
         start_as_standby(FIRST);
@@ -673,9 +633,8 @@ START_TEST(proxy_names_the_owner_with_its_proof)
                         : _i == 1 ? OWNERSHIP_OWNER_ANNOUNCED
                                   : OWNERSHIP_OWNER_RESTARTED);
 }
-END_TEST
 
-START_TEST(each_owner_and_mac_address_has_its_own_record_while_there_is_room)
+TEST(each_owner_and_mac_address_has_its_own_record_while_there_is_room)
 {
         struct ownership_message m = { 0 };
 
@@ -689,14 +648,13 @@ START_TEST(each_owner_and_mac_address_has_its_own_record_while_there_is_room)
                 failover_slot_find(vip() + v, peer(0))->mac[1] = v;
                 failover_add_entry(t.fo, &m, vip() + v, peer(3));
         }
-        END_TEST
 
         EXPECT_EQ(m.n_owners, OWNERSHIP_OWNERS_MAX);
         for (size_t i = 0; i < OWNERSHIP_OWNERS_MAX; i++)
                 EXPECT_EQ(m.owners[i].entries, 1 << i);
 }
 
-START_TEST(new_speaker_learns_the_absent_owner_and_its_proof)
+TEST(new_speaker_learns_the_absent_owner_and_its_proof, .rows = 4)
 {
         const int named = _i == 3 ? 3 : 4;
 
@@ -708,18 +666,16 @@ START_TEST(new_speaker_learns_the_absent_owner_and_its_proof)
         EXPECT_EQ(peer(named)->flags, _i == 1 ? OWNERSHIP_RESTARTING : 0);
         EXPECT_EQ(peer(named)->restarted_ms != 0, _i == 2);
 }
-END_TEST
 
-START_TEST(own_knowledge_of_the_named_owner_outranks_the_record)
+TEST(own_knowledge_of_the_named_owner_outranks_the_record)
 {
         start("n0,n2,n1");
         run(5);
         send_owner_record(2, 0, 3, OWNERSHIP_OWNER_ANNOUNCED, 1);
         EXPECT_EQ(peer(0)->flags, 0);
 }
-END_TEST
 
-START_TEST(named_owner_is_ignored_if_it_cannot_be_right)
+TEST(named_owner_is_ignored_if_it_cannot_be_right, .rows = 5)
 {
         t.hosts[3].speaker = SPEAKER_LEGACY;
         if (_i == 0)
@@ -730,59 +686,5 @@ START_TEST(named_owner_is_ignored_if_it_cannot_be_right)
         EXPECT_EQ(owner(), _i == 0 ? 0 : -1);
         ck_assert(!peer(4));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_exchange");
-        TCase *tc = tcase_create("failover_exchange");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, heartbeat_rate_follows_the_rank, 0, 4);
-        tcase_add_test(tc, of_two_nodes_that_watch_each_other_one_asks_earlier);
-        tcase_add_loop_test(tc, distant_owners_share_a_fixed_rate, 0, 2);
-        tcase_add_test(tc, node_that_cannot_take_over_does_not_watch_the_owner);
-        tcase_add_loop_test(tc, silent_owner_is_asked_more_often_only_while_its_node_is_silent_too, 0, 2);
-        tcase_add_test(tc, rounds_of_an_earlier_check_do_not_raise_the_rate);
-        tcase_add_loop_test(tc, silent_peer_is_sought_if_it_is_a_candidate_or_died_within_the_hour, 0, 4);
-        tcase_add_loop_test(tc, change_in_memberlist_is_checked_at_once_if_it_may_matter, 0, 7);
-        tcase_add_loop_test(tc, request_carries_the_unconfirmed_statements_and_few_to_a_lost_peer, 0, 3);
-        tcase_add_test(tc, heartbeat_repeats_only_statements_that_concern_the_peer);
-        tcase_add_loop_test(tc, statement_is_confirmed_only_by_a_reply_to_a_later_request, 0, 3);
-        tcase_add_test(tc, only_changes_that_peers_can_see_are_stated);
-        tcase_add_loop_test(tc, only_a_new_statement_is_acted_on, 0, 8);
-        tcase_add_test(tc, heartbeat_that_changes_nothing_evaluates_nothing);
-        tcase_add_loop_test(tc, unlisted_peer_is_kept_only_while_it_has_a_part_in_the_vip, 0, 4);
-        tcase_add_loop_test(tc, lost_unlisted_peer_is_kept_for_an_hour_if_it_may_still_answer, 0, 4);
-        tcase_add_loop_test(tc, peer_that_was_lost_is_told_of_the_owned_vips, 0, 2);
-        tcase_add_test(tc, statement_is_judged_by_the_current_candidate_list);
-        tcase_add_loop_test(tc, message_that_is_invalid_replayed_or_stale_changes_nothing, 0, 9);
-        tcase_add_loop_test(tc, stale_request_gets_a_reply_and_a_stale_reply_does_not, 0, 4);
-        tcase_add_test(tc, only_a_new_echo_shows_that_a_peer_is_alive);
-        tcase_add_loop_test(tc, round_trip_time_is_measured_by_replies_only, 0, 2);
-        tcase_add_loop_test(tc, new_speaker_of_a_peer_gets_all_statements_that_concern_it, 0, 2);
-        tcase_add_test(tc, peer_whose_metadata_was_mute_is_reconsidered_when_it_sends_a_message);
-        tcase_add_test(tc, repeated_metadata_does_not_end_a_silence);
-        tcase_add_loop_test(tc, frames_are_added_while_datagrams_are_missed, 0, 4);
-        tcase_add_loop_test(tc, owner_that_answers_only_probes_is_reported_until_it_stops, 0, 2);
-        tcase_add_test(tc, claim_from_before_the_silence_does_not_show_a_gossip_cut);
-        tcase_add_loop_test(tc, report_of_a_gossip_cut_ends_with_the_owner, 0, 2);
-        tcase_add_loop_test(tc, delayed_message_does_not_show_that_its_carrier_works, 0, 4);
-        tcase_add_loop_test(tc, address_from_memberlist_is_kept_and_otherwise_learned, 0, 2);
-        tcase_add_test(tc, peer_without_an_address_is_reached_by_frames);
-        tcase_add_loop_test(tc, frames_go_to_the_lan_that_is_known_to_work, 0, 7);
-        tcase_add_loop_test(tc, no_frame_is_sent_without_a_lan_or_a_mac_address, 0, 2);
-        tcase_add_test(tc, unknown_hosts_are_asked_at_a_limited_rate);
-        tcase_add_loop_test(tc, other_candidates_are_asked_about_a_silent_owner_that_makes_statements, 0, 2);
-        tcase_add_loop_test(tc, answer_tells_when_the_owner_was_last_heard_and_refreshes_that, 0, 3);
-        tcase_add_loop_test(tc, answer_about_an_unknown_unheard_or_mute_node_has_no_age, 0, 4);
-        tcase_add_loop_test(tc, owner_that_a_peer_hears_is_not_replaced, 0, 2);
-        tcase_add_loop_test(tc, only_recent_word_of_the_owner_restarts_the_count_of_checks, 0, 4);
-        tcase_add_loop_test(tc, proxy_names_the_owner_with_its_proof, 0, 3);
-        tcase_add_test(tc, each_owner_and_mac_address_has_its_own_record_while_there_is_room);
-        tcase_add_loop_test(tc, new_speaker_learns_the_absent_owner_and_its_proof, 0, 4);
-        tcase_add_test(tc, own_knowledge_of_the_named_owner_outranks_the_record);
-        tcase_add_loop_test(tc, named_owner_is_ignored_if_it_cannot_be_right, 0, 5);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

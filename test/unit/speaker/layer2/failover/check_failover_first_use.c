@@ -24,7 +24,7 @@ static const struct {
         { FAILOVER_FIXTURE_PROBING_SWITCH, 1000, 0 },
 };
 
-START_TEST(reply_without_a_host_does_not_block)
+TEST(reply_without_a_host_does_not_block, .rows = ARRAY_LEN(harmless))
 {
         start_with(harmless[_i].foreign);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
@@ -38,9 +38,8 @@ START_TEST(reply_without_a_host_does_not_block)
         ck_assert_uint_lt(w.silent_ms[0], 1000);
         ck_assert_int_eq(w.nodes[1].conflicts, 0);
 }
-END_TEST
 
-START_TEST(real_host_blocks)
+TEST(real_host_blocks, .rows = 2)
 {
         start_with(_i ? FAILOVER_FIXTURE_FIREWALLED_HOST : FAILOVER_FIXTURE_REAL_HOST);
         ck_assert_int_eq(w.nodes[0].announced + w.nodes[1].announced + w.nodes[2].announced, 0);
@@ -50,9 +49,8 @@ START_TEST(real_host_blocks)
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
-START_TEST(yielded_vip_stays_yielded_without_probes)
+TEST(yielded_vip_stays_yielded_without_probes)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
         w.conf.probes = 0;
@@ -68,9 +66,8 @@ START_TEST(yielded_vip_stays_yielded_without_probes)
         }
         ck_assert_int_eq(w.moves[0], 0);
 }
-END_TEST
 
-START_TEST(first_use_waits_for_the_packet_sockets)
+TEST(first_use_waits_for_the_packet_sockets)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.nodes[0].no_socket = true;
@@ -81,19 +78,5 @@ START_TEST(first_use_waits_for_the_packet_sockets)
         failover_fixture_run(&w, 300);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_first_use");
-        TCase *t = tcase_create("failover_first_use");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_loop_test(t, reply_without_a_host_does_not_block, 0, ARRAY_LEN(harmless));
-        tcase_add_loop_test(t, real_host_blocks, 0, 2);
-        tcase_add_test(t, yielded_vip_stays_yielded_without_probes);
-        tcase_add_test(t, first_use_waits_for_the_packet_sockets);
-        tcase_set_timeout(t, 60);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

@@ -13,7 +13,7 @@ static void init(bool two_nodes)
         failover_fixture_init(&w, two_nodes ? 2 : 3, two_nodes ? A "=n0,n1 " V6 "=n0,n1" : BOTH);
 }
 
-START_TEST(owner_that_stops_forwarding_hands_over)
+TEST(owner_that_stops_forwarding_hands_over, .rows = 20)
 {
         init(_i % 2);
         start();
@@ -28,9 +28,8 @@ START_TEST(owner_that_stops_forwarding_hands_over)
         failover_fixture_run(&w, 5000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
-START_TEST(owner_without_speaker_and_forwarding_is_replaced)
+TEST(owner_without_speaker_and_forwarding_is_replaced)
 {
         start_three();
         failover_fixture_crash(&w, 0);
@@ -39,10 +38,9 @@ START_TEST(owner_without_speaker_and_forwarding_is_replaced)
         failover_fixture_run(&w, 10000);
         expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
 }
-END_TEST
 
 /* The owner's VLAN is gone, but it has a carrier and gossips. */
-START_TEST(owner_without_its_lan_hands_over)
+TEST(owner_without_its_lan_hands_over, .rows = 20)
 {
         init(_i % 2);
         w.udp_only = _i & 2;
@@ -52,9 +50,8 @@ START_TEST(owner_without_its_lan_hands_over)
         failover_fixture_run(&w, 120000);
         expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
 }
-END_TEST
 
-START_TEST(standby_without_its_lan_moves_nothing)
+TEST(standby_without_its_lan_moves_nothing, .rows = 4)
 {
         init(_i % 2);
         w.udp_only = _i / 2;
@@ -63,9 +60,8 @@ START_TEST(standby_without_its_lan_moves_nothing)
         failover_fixture_run(&w, 60000);
         expect_no_move(0);
 }
-END_TEST
 
-START_TEST(only_the_failed_address_family_moves)
+TEST(only_the_failed_address_family_moves, .rows = 2)
 {
         start_three();
         w.nodes[0].no_forwarding[_i] = true;
@@ -75,9 +71,8 @@ START_TEST(only_the_failed_address_family_moves)
         ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), 1);
         ck_assert_uint_lt(w.outage_ms[_i], 3000);
 }
-END_TEST
 
-START_TEST(warn_and_off_move_nothing)
+TEST(warn_and_off_move_nothing, .rows = 2)
 {
         init(false);
         w.conf.forwarding = _i ? FAILOVER_FORWARDING_OFF : FAILOVER_FORWARDING_WARN;
@@ -89,9 +84,8 @@ START_TEST(warn_and_off_move_nothing)
         ck_assert_int_eq(w.nodes[1].forwarding_warnings, _i ? 0 : 2);
         ck_assert_int_eq(w.n_syns > 0, !_i);
 }
-END_TEST
 
-START_TEST(dead_pods_move_nothing)
+TEST(dead_pods_move_nothing, .rows = 20)
 {
         init(_i % 2);
         start();
@@ -104,9 +98,8 @@ START_TEST(dead_pods_move_nothing)
         expect_no_move(0);
         ck_assert_int_eq(w.nodes[1].forwarding_warnings, 0);
 }
-END_TEST
 
-START_TEST(mostly_dead_pods_move_nothing)
+TEST(mostly_dead_pods_move_nothing, .rows = 2)
 {
         init(_i);
         start();
@@ -114,9 +107,8 @@ START_TEST(mostly_dead_pods_move_nothing)
         failover_fixture_run(&w, 600000);
         expect_no_move(0);
 }
-END_TEST
 
-START_TEST(vip_that_never_answered_is_reported_as_unchecked)
+TEST(vip_that_never_answered_is_reported_as_unchecked)
 {
         struct ip unchecked[4];
 
@@ -130,9 +122,8 @@ START_TEST(vip_that_never_answered_is_reported_as_unchecked)
         failover_fixture_run(&w, 10000);
         ck_assert_int_eq(failover_get_unchecked(w.nodes[1].failover, unchecked, 4), 0);
 }
-END_TEST
 
-START_TEST(direct_server_return_allows_a_failback)
+TEST(direct_server_return_allows_a_failback)
 {
         init(false);
         w.direct_return = true;
@@ -146,9 +137,8 @@ START_TEST(direct_server_return_allows_a_failback)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_int_eq(w.moves[0], 2);
 }
-END_TEST
 
-START_TEST(rebooted_node_gets_no_vip_until_it_forwards)
+TEST(rebooted_node_gets_no_vip_until_it_forwards, .rows = 2)
 {
         init(_i);
         start();
@@ -163,9 +153,8 @@ START_TEST(rebooted_node_gets_no_vip_until_it_forwards)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.outage_ms[0], 1000);
 }
-END_TEST
 
-START_TEST(at_most_25_packets_a_second_at_rest)
+TEST(at_most_25_packets_a_second_at_rest, .rows = 4)
 {
         const char *const lists[] = { A "=n0,n1", A "=n0,n1 " V6 "=n0,n1",
                 failover_fixture_many(1000, "n0,n1"), A "=n0,n1 " V6 "=n0,n1" };
@@ -178,27 +167,5 @@ START_TEST(at_most_25_packets_a_second_at_rest)
         failover_fixture_run(&w, 20000);
         ck_assert_uint_le(w.n_packets, 25 * 20);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_forwarding");
-        TCase *t = tcase_create("failover_forwarding");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_loop_test(t, owner_that_stops_forwarding_hands_over, 0, 20);
-        tcase_add_test(t, owner_without_speaker_and_forwarding_is_replaced);
-        tcase_add_loop_test(t, owner_without_its_lan_hands_over, 0, 20);
-        tcase_add_loop_test(t, standby_without_its_lan_moves_nothing, 0, 4);
-        tcase_add_loop_test(t, only_the_failed_address_family_moves, 0, 2);
-        tcase_add_loop_test(t, warn_and_off_move_nothing, 0, 2);
-        tcase_add_loop_test(t, dead_pods_move_nothing, 0, 20);
-        tcase_add_loop_test(t, mostly_dead_pods_move_nothing, 0, 2);
-        tcase_add_test(t, vip_that_never_answered_is_reported_as_unchecked);
-        tcase_add_test(t, direct_server_return_allows_a_failback);
-        tcase_add_loop_test(t, rebooted_node_gets_no_vip_until_it_forwards, 0, 2);
-        tcase_add_loop_test(t, at_most_25_packets_a_second_at_rest, 0, 4);
-        tcase_set_timeout(t, 60);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

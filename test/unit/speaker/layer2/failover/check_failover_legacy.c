@@ -79,7 +79,7 @@ static void expect_settled(const char *step)
 /* A rolling upgrade from legacy to native speakers, and a rollback. A legacy speaker exits some time after
  * its leave message, and reacts to changes with a delay. Nodes are replaced in ascending and in descending
  * order. */
-START_TEST(rolling_upgrade_and_rollback)
+TEST(rolling_upgrade_and_rollback, .rows = 40)
 {
         static const uint64_t slow_ms[] = { 1, 10, 35, 100, 300 };
         bool down = _i >= 20;
@@ -115,7 +115,6 @@ START_TEST(rolling_upgrade_and_rollback)
                 expect_settled("theirs is back");
         }
 }
-END_TEST
 
 /* Native speakers choose among themselves by link state. Legacy speakers know only the candidate order, so
  * that order decides between a native and a legacy speaker. */
@@ -134,7 +133,7 @@ static const struct {
         { "a native speaker follows a leaving speaker", "n0,n1,n2", 2, -1, -1, 0, 1 },
 };
 
-START_TEST(link_state_counts_only_among_native_speakers)
+TEST(link_state_counts_only_among_native_speakers, .rows = ARRAY_LEN(link_cases))
 {
         char candidates[64];
 
@@ -155,11 +154,10 @@ START_TEST(link_state_counts_only_among_native_speakers)
         }
         expect_owner(link_cases[_i].what, A, link_cases[_i].owner);
 }
-END_TEST
 
 /* During its failback delay, a native speaker leaves a VIP with another native speaker, but takes a VIP
  * from a legacy speaker at once. */
-START_TEST(failback_delay_applies_only_among_native_speakers)
+TEST(failback_delay_applies_only_among_native_speakers)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2 " B "=n0,n2,n1");
         w.conf.failback_ms = 2000;
@@ -179,12 +177,11 @@ START_TEST(failback_delay_applies_only_among_native_speakers)
                 ck_assert_msg(w.double_ms[v] < 20 && w.silent_ms[v] < 50, "%zu: %d ms of two, %d ms of none",
                         v, (int)w.double_ms[v], (int)w.silent_ms[v]);
 }
-END_TEST
 
 /* A VIP moves to a legacy speaker and back, and one of the two nodes learns of each move later than the
  * other. The legacy speaker announces from an unknown MAC address, which must not be reported as a
  * conflict. */
-START_TEST(legacy_speaker_on_second_network_is_no_conflict)
+TEST(legacy_speaker_on_second_network_is_no_conflict, .rows = 6)
 {
         static const struct {
                 size_t first;
@@ -208,11 +205,10 @@ START_TEST(legacy_speaker_on_second_network_is_no_conflict)
         }
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[0].foreign_claims, 0);
 }
-END_TEST
 
 /* A foreign host is reported even if the cluster has a legacy speaker, whether or not that speaker's MAC
  * address is known. */
-START_TEST(foreign_host_is_reported_despite_legacy_speaker)
+TEST(foreign_host_is_reported_despite_legacy_speaker, .rows = 6)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
         bool owning = _i % 3 == 0;
@@ -240,11 +236,10 @@ START_TEST(foreign_host_is_reported_despite_legacy_speaker)
         expect_owner("then", A, owning ? 0 : -1);
         ck_assert(owning || (failover_get_blocked(w.nodes[0].failover, &blocked, 1) == 1 && blocked.foreign));
 }
-END_TEST
 
 /* The legacy speaker has an outdated view of the cluster, or none, and keeps answering. The elected node
  * reports that once, and waits. */
-START_TEST(legacy_owner_that_keeps_answering_blocks_takeover)
+TEST(legacy_owner_that_keeps_answering_blocks_takeover)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.legacy_delay_ms = 10000;
@@ -263,11 +258,10 @@ START_TEST(legacy_owner_that_keeps_answering_blocks_takeover)
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_lt(w.silent_ms[0], 1500);
 }
-END_TEST
 
 /* The successor also waits if a legacy speaker keeps answering after its leave message, because its
  * process does not exit or because the message was replayed. */
-START_TEST(legacy_owner_that_answers_after_leaving_blocks_takeover)
+TEST(legacy_owner_that_answers_after_leaving_blocks_takeover)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
         start_node(0, true);
@@ -284,11 +278,10 @@ START_TEST(legacy_owner_that_answers_after_leaving_blocks_takeover)
         failover_fixture_run(&w, 1500);
         expect_owner("it has ended", A, 1);
 }
-END_TEST
 
 /* More VIPs move than the probe rate limit allows for. Two nodes then answer for some VIPs until the
  * legacy speaker learns of the move. */
-START_TEST(many_vips_move_at_once)
+TEST(many_vips_move_at_once)
 {
         const char *candidates = failover_fixture_many(1000, "n0,n1");
         unsigned answers = 0;
@@ -307,11 +300,10 @@ START_TEST(many_vips_move_at_once)
                 ck_assert_msg(w.silent_ms[v] < 50 && w.double_ms[v] <= 110, "%zu: %d, %d", v,
                         (int)w.silent_ms[v], (int)w.double_ms[v]);
 }
-END_TEST
 
 /* After any sequence of faults, each VIP ends up with the owner that both native and legacy speakers
  * expect. */
-START_TEST(random_faults_converge)
+TEST(random_faults_converge, .rows = 60)
 {
         unsigned seed = (unsigned)_i * 7919u + 1;
 
@@ -361,29 +353,5 @@ START_TEST(random_faults_converge)
         for (size_t v = 0; v < 3; v++)
                 ck_assert_uint_eq(w.silent_ms[v] + w.double_ms[v], 0);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("failover_legacy");
-        TCase *t = tcase_create("failover_legacy");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_loop_test(t, rolling_upgrade_and_rollback, 0, 40);
-        tcase_add_loop_test(t, link_state_counts_only_among_native_speakers, 0, ARRAY_LEN(link_cases));
-        tcase_add_test(t, failback_delay_applies_only_among_native_speakers);
-        tcase_add_loop_test(t, legacy_speaker_on_second_network_is_no_conflict, 0, 6);
-        tcase_add_loop_test(t, foreign_host_is_reported_despite_legacy_speaker, 0, 6);
-        tcase_add_test(t, legacy_owner_that_keeps_answering_blocks_takeover);
-        tcase_add_test(t, legacy_owner_that_answers_after_leaving_blocks_takeover);
-        tcase_add_test(t, many_vips_move_at_once);
-        tcase_add_loop_test(t, random_faults_converge, 0, 60);
-        tcase_set_timeout(t, 60);
-        suite_add_tcase(s, t);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

@@ -55,7 +55,7 @@ static void expect_owner_without_outage(int node)
 
 /* A switch has restarted, so all nodes are in their failback delay, and one of its ports stays down. Gossip uses a
  * separate network. The other nodes wait for M, because that port might be the last one to come up. */
-START_TEST(recovered_link_beats_no_link)
+TEST(recovered_link_beats_no_link)
 {
         start_with_delay(CANDIDATES);
         flap_all();
@@ -65,9 +65,8 @@ START_TEST(recovered_link_beats_no_link)
         failover_fixture_run(&w, 200);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
-END_TEST
 
-START_TEST(stable_link_beats_recovered_link)
+TEST(stable_link_beats_recovered_link)
 {
         start_with_delay(CANDIDATES);
         flap(1);
@@ -78,10 +77,9 @@ START_TEST(stable_link_beats_recovered_link)
         failover_fixture_run(&w, 2000);
         expect_owner_without_outage(0);
 }
-END_TEST
 
 /* Clients can hear the node on the VIP's subnet, and may not hear the other nodes. */
-START_TEST(recovered_link_on_subnet_beats_link_on_other_subnet)
+TEST(recovered_link_on_subnet_beats_link_on_other_subnet)
 {
         start_with_delay(CANDIDATES);
         for (size_t i = 1; i < 3; i++) {
@@ -93,11 +91,10 @@ START_TEST(recovered_link_on_subnet_beats_link_on_other_subnet)
         failover_fixture_run(&w, 10000);
         expect_owner_without_outage(0);
 }
-END_TEST
 
 /* n0 must hand the VIP over, because it is no longer the first candidate (case 0) or no longer a candidate
  * at all. In their own views the other nodes rank lower or are no candidates, so n0 keeps answering. */
-START_TEST(handover_waits_on_recovered_links_too)
+TEST(handover_waits_on_recovered_links_too, .rows = 2)
 {
         start_with_delay(CANDIDATES);
         flap_all();
@@ -108,9 +105,8 @@ START_TEST(handover_waits_on_recovered_links_too)
         expect_owner_without_outage(0);
         ck_assert_uint_eq(w.nodes[0].handovers_delayed, 1);
 }
-END_TEST
 
-START_TEST(ineligible_node_is_skipped)
+TEST(ineligible_node_is_skipped, .rows = 2)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.partial = _i;
@@ -126,11 +122,10 @@ START_TEST(ineligible_node_is_skipped)
                 2);
         ck_assert_uint_eq(w.nodes[1].blocked, 0);
 }
-END_TEST
 
 /* n0 was excluded and has not learned that the exclusion has ended. The other nodes have, so n0 is their
  * first candidate. When the owner n1 dies, n2 must not wait for n0. */
-START_TEST(takeover_skips_node_with_outdated_exclusion)
+TEST(takeover_skips_node_with_outdated_exclusion)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         for (size_t i = 0; i < 3; i++)
@@ -145,9 +140,8 @@ START_TEST(takeover_skips_node_with_outdated_exclusion)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         ck_assert_uint_lt(w.silent_ms[0], 1000);
 }
-END_TEST
 
-START_TEST(owner_keeps_vip_if_all_nodes_are_ineligible)
+TEST(owner_keeps_vip_if_all_nodes_are_ineligible)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         set_view(2, true, A "=n0,n1");
@@ -156,11 +150,10 @@ START_TEST(owner_keeps_vip_if_all_nodes_are_ineligible)
         failover_fixture_run(&w, 60000);
         expect_owner_without_outage(0);
 }
-END_TEST
 
 /* n2 is excluded, or its link has flapped. n2 would hand B over to n0, which does not know B.
  * That must not delay n1 when n0 dies. */
-START_TEST(yielding_node_does_not_delay_takeover)
+TEST(yielding_node_does_not_delay_takeover, .rows = 8)
 {
         start_with_delay(CANDIDATES " " B "=n2,n0,n1");
         failover_fixture_set_candidates(&w, 0, CANDIDATES);
@@ -177,11 +170,10 @@ START_TEST(yielding_node_does_not_delay_takeover)
         ck_assert_uint_lt(w.silent_ms[0], 1000);
         ck_assert_uint_eq(w.silent_ms[1], 0);
 }
-END_TEST
 
 /* The probes of a yielding node also must not delay a successor that has just started and probes before
  * first use. */
-START_TEST(yielding_node_does_not_delay_new_successor)
+TEST(yielding_node_does_not_delay_new_successor)
 {
         failover_fixture_start_three(&w, A "=n0,n1");
         failover_fixture_kill(&w, 1);
@@ -190,10 +182,9 @@ START_TEST(yielding_node_does_not_delay_new_successor)
         failover_fixture_run(&w, 2000);
         expect_owner_without_outage(1);
 }
-END_TEST
 
 /* After a partition, n0 answers on the LAN again before it has answered a ping, and then dies. */
-START_TEST(briefly_recovered_owner_is_replaced_quickly)
+TEST(briefly_recovered_owner_is_replaced_quickly)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = w.nodes[0].lan = 2;
@@ -207,10 +198,9 @@ START_TEST(briefly_recovered_owner_is_replaced_quickly)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_lt(w.silent_ms[0], 1000);
 }
-END_TEST
 
 /* The takeover has been blocked by a gossip partition for a while, and then the owner stalls. */
-START_TEST(established_block_ends_after_one_second)
+TEST(established_block_ends_after_one_second)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = 2;
@@ -221,10 +211,9 @@ START_TEST(established_block_ends_after_one_second)
         failover_fixture_run(&w, 300);
         ck_assert(failover_fixture_answers(&w, 1, A));
 }
-END_TEST
 
 /* n1 and n2 each believe that the other is excluded, so both take the VIP from n0. */
-START_TEST(two_successors_agree_within_a_second)
+TEST(two_successors_agree_within_a_second, .rows = 4)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_set_candidates(&w, 1, A "=n1");
@@ -235,7 +224,6 @@ START_TEST(two_successors_agree_within_a_second)
         ck_assert_int_gt(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 1000);
 }
-END_TEST
 
 static const char *const orders[] = { "012", "021", "102", "120", "201", "210" };
 
@@ -261,7 +249,7 @@ static void set_random_view(size_t i, struct rng *rng)
 }
 
 /* An unreliable API server leaves each node with a view from a different time. Then the owner of A dies. */
-START_TEST(takeover_works_with_random_views)
+TEST(takeover_works_with_random_views, .rows = 100)
 {
         struct rng rng = { (uint64_t)_i };
         int owner;
@@ -287,27 +275,5 @@ START_TEST(takeover_works_with_random_views)
         else
                 ck_assert_uint_lt(w.silent_ms[0], 1300);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_links");
-        TCase *t = tcase_create("failover_links");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_test(t, recovered_link_beats_no_link);
-        tcase_add_test(t, stable_link_beats_recovered_link);
-        tcase_add_test(t, recovered_link_on_subnet_beats_link_on_other_subnet);
-        tcase_add_loop_test(t, handover_waits_on_recovered_links_too, 0, 2);
-        tcase_add_loop_test(t, ineligible_node_is_skipped, 0, 2);
-        tcase_add_test(t, takeover_skips_node_with_outdated_exclusion);
-        tcase_add_test(t, owner_keeps_vip_if_all_nodes_are_ineligible);
-        tcase_add_loop_test(t, yielding_node_does_not_delay_takeover, 0, 8);
-        tcase_add_test(t, yielding_node_does_not_delay_new_successor);
-        tcase_add_test(t, briefly_recovered_owner_is_replaced_quickly);
-        tcase_add_test(t, established_block_ends_after_one_second);
-        tcase_add_loop_test(t, two_successors_agree_within_a_second, 0, 4);
-        tcase_add_loop_test(t, takeover_works_with_random_views, 0, 100);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN(.teardown = teardown);

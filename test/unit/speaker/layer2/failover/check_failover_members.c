@@ -13,7 +13,7 @@
 /* Gossip is partitioned, but the LAN is not. Each side declares the other dead, and the control loops
  * remove the dead nodes from the candidate lists. Then the owner stalls long enough for a takeover.
  * Neither side may treat the other as a foreign host. */
-START_TEST(dead_peer_is_not_a_foreign_host)
+TEST(dead_peer_is_not_a_foreign_host)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].gossip_partition = 2;
@@ -42,11 +42,10 @@ START_TEST(dead_peer_is_not_a_foreign_host)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
-END_TEST
 
 /* memberlist declares the owner n0 dead, so n2 expects n1 to take over. Then n2 loses gossip contact with
  * n1 too. n0 answers throughout and must keep the VIP. */
-START_TEST(node_that_answers_is_tracked_as_owner)
+TEST(node_that_answers_is_tracked_as_owner)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
         failover_fixture_start_all(&w, 1000);
@@ -67,11 +66,10 @@ START_TEST(node_that_answers_is_tracked_as_owner)
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
 }
-END_TEST
 
 /* When the LAN heals, the candidate lists on each side no longer contain the nodes of the other side. The
  * higher epoch decides the conflict, and the failback follows once the lists are complete again. */
-START_TEST(higher_epoch_wins_after_lan_heals)
+TEST(higher_epoch_wins_after_lan_heals, .rows = 10)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.gateway_lan = 0; /* Otherwise the isolated node would take nothing. */
@@ -99,11 +97,10 @@ START_TEST(higher_epoch_wins_after_lan_heals)
         ck_assert_int_eq(failover_fixture_owner(&w, B, 1), 1);
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[1].conflicts + w.nodes[2].conflicts, 0);
 }
-END_TEST
 
 /* Gossip is partitioned permanently. The owner stays visible on the LAN at first, and then the LAN is
  * partitioned for a while. After the LAN heals, all VIPs must have one owner again. */
-START_TEST(all_conflicts_end_after_lan_heals)
+TEST(all_conflicts_end_after_lan_heals)
 {
         static const char *const with = "10.0.0.1=n0,n1 10.0.0.2=n0,n1 10.0.0.3=n0,n1 10.0.0.4=n0,n1";
         static const char *const own = "10.0.0.1=n0 10.0.0.2=n0 10.0.0.3=n0 10.0.0.4=n0";
@@ -132,11 +129,10 @@ START_TEST(all_conflicts_end_after_lan_heals)
                 ck_assert_uint_lt(w.double_ms[i], 1200);
         ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.4", 1), 1);
 }
-END_TEST
 
 /* More higher-ranked candidates have died than a node remembers. The original first candidate must not be
  * the one that is forgotten. */
-START_TEST(first_candidate_is_forgotten_last)
+TEST(first_candidate_is_forgotten_last)
 {
         static const char *const candidates[] = { A "=n0,n2,n3,n4,n5", A "=n0,n3,n4,n5", A "=n0,n4,n5",
                 A "=n0,n5" };
@@ -161,11 +157,10 @@ START_TEST(first_candidate_is_forgotten_last)
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
 /* A recovery is not reported if the fast ping targets changed after the miss, so a miss must expire by
  * itself. */
-START_TEST(old_ping_miss_expires)
+TEST(old_ping_miss_expires)
 {
         const char *owner;
         unsigned probes_before;
@@ -181,7 +176,6 @@ START_TEST(old_ping_miss_expires)
         ck_assert(failover_should_selftest(w.nodes[1].failover, 0, &owner));
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
 /* Adds a member whose MAC addresses are unknown: it has no metadata yet, or metadata that lists no links. */
 static void add_peer_without_macs(size_t at, size_t node, bool native)
@@ -195,7 +189,7 @@ static void add_peer_without_macs(size_t at, size_t node, bool native)
         failover_fixture_tell(&w, at, node, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, n));
 }
 
-START_TEST(new_peer_is_not_a_foreign_host)
+TEST(new_peer_is_not_a_foreign_host, .rows = 4)
 {
         static const uint8_t mac[6] = { 2, 0, 0, 0, 0, 9 };
         bool native = _i & 1, again = _i & 2;
@@ -218,7 +212,6 @@ START_TEST(new_peer_is_not_a_foreign_host)
         failover_fixture_run(&w, 110); /* The host has 100 ms to identify itself. */
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
-END_TEST
 
 static bool drop_frames(const struct failover_fixture_packet *p)
 {
@@ -227,7 +220,7 @@ static bool drop_frames(const struct failover_fixture_packet *p)
 
 /* n0 restarts while no messages get through, and knows no peers. It treats the owner of its VIP as a foreign
  * host until memberlist identifies that node. */
-START_TEST(foreign_host_turns_out_to_be_a_peer)
+TEST(foreign_host_turns_out_to_be_a_peer, .rows = 10)
 {
         struct failover_blocked_vip blocked[3];
 
@@ -252,10 +245,9 @@ START_TEST(foreign_host_turns_out_to_be_a_peer)
         ck_assert_uint_eq(w.silent_ms[0] + w.silent_ms[1], 0);
         ck_assert_uint_lt(w.double_ms[0] + w.double_ms[1], 10);
 }
-END_TEST
 
 /* While n2 hands over to n1, a late announcement from n0 arrives. n2 must still watch n1 as the owner. */
-START_TEST(late_announcement_does_not_change_the_owner)
+TEST(late_announcement_does_not_change_the_owner)
 {
         failover_fixture_init(&w, 3, A "=n1,n2,n0");
         failover_fixture_start(&w, 0);
@@ -273,13 +265,12 @@ START_TEST(late_announcement_does_not_change_the_owner)
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
 }
-END_TEST
 
 #define N0_EXCLUDED A "=n1,n2 " B "=n1,n2"
 
 /* n0 learns that it is no longer a candidate, and the API server fails before any other node learns
  * that it has become one. */
-START_TEST(owner_answers_until_successor_learns_of_the_move)
+TEST(owner_answers_until_successor_learns_of_the_move)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         for (size_t i = 1; i < 3; i++)
@@ -295,11 +286,10 @@ START_TEST(owner_answers_until_successor_learns_of_the_move)
         failover_fixture_run(&w, 1000);
         EXPECT_HANDOVER(1, 10);
 }
-END_TEST
 
 /* Only n0 knows that it is no longer a candidate. Its successor n1 dies, and n2 still considers n0 the
  * elected node. */
-START_TEST(successor_dies_during_delayed_handover)
+TEST(successor_dies_during_delayed_handover)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         for (size_t i = 1; i < 3; i++)
@@ -314,11 +304,10 @@ START_TEST(successor_dies_during_delayed_handover)
         failover_fixture_run(&w, 20000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), -1);
 }
-END_TEST
 
 /* n1 is mute and would announce on another LAN, so n0 cannot hear whether n1 has taken over. n0 stops after a
  * timeout. */
-START_TEST(handover_to_other_subnet_times_out)
+TEST(handover_to_other_subnet_times_out)
 {
         failover_fixture_init(&w, 3, CANDIDATES);
         w.nodes[1].other_subnet = w.nodes[2].other_subnet = true;
@@ -334,11 +323,10 @@ START_TEST(handover_to_other_subnet_times_out)
         ck_assert_uint_eq(w.nodes[0].handovers_delayed, 0);
         ck_assert_uint_eq(w.nodes[0].handover_ms, UINT32_MAX);
 }
-END_TEST
 
 /* The LAN is partitioned, but gossip is not. Each of two nodes believes that the other should own
  * the VIP. */
-START_TEST(two_nodes_yield_to_each_other)
+TEST(two_nodes_yield_to_each_other, .rows = 20)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         w.nodes[0].lan = 2;
@@ -360,11 +348,10 @@ START_TEST(two_nodes_yield_to_each_other)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.silent_ms[0], 0);
 }
-END_TEST
 
 /* An update of n0's metadata was lost, so n1 wrongly believes that n0 is leaving. The statements of n0
  * take precedence. */
-START_TEST(outdated_metadata_moves_nothing)
+TEST(outdated_metadata_moves_nothing)
 {
         const struct node_meta m = { .native = true, .ownership = true, .leaving = true };
         struct failover_blocked_vip blocked;
@@ -380,11 +367,10 @@ START_TEST(outdated_metadata_moves_nothing)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_uint_eq(failover_get_blocked(w.nodes[1].failover, &blocked, 1), 0);
 }
-END_TEST
 
 /* Two owners meet that cannot rank each other, as happens when both were beyond the end of the truncated
  * candidate list and all other candidates died. */
-START_TEST(unranked_owners_break_the_tie)
+TEST(unranked_owners_break_the_tie)
 {
         failover_fixture_init(&w, 2, CANDIDATES);
         failover_fixture_start(&w, 0);
@@ -410,10 +396,9 @@ START_TEST(unranked_owners_break_the_tie)
         ck_assert_uint_lt(w.double_ms[0], 3000);
         ck_assert_uint_lt(w.double_ms[1], 3000);
 }
-END_TEST
 
 /* The machine of n0 is reinstalled, and returns as n2 with the same MAC address. */
-START_TEST(mac_moves_to_a_renamed_node)
+TEST(mac_moves_to_a_renamed_node)
 {
         const char *owner;
 
@@ -441,11 +426,10 @@ START_TEST(mac_moves_to_a_renamed_node)
         failover_fixture_run(&w, 1000);
         ck_assert(failover_is_owner_mac(w.nodes[1].failover, 0, w.nodes[2].mac));
 }
-END_TEST
 
 /* n1 is on a different LAN, so its unanswered probes prove nothing about n0. n1 takes over only when
  * memberlist declares n0 dead. */
-START_TEST(node_on_other_lan_waits_for_memberlist)
+TEST(node_on_other_lan_waits_for_memberlist)
 {
         const char *owner;
 
@@ -466,11 +450,10 @@ START_TEST(node_on_other_lan_waits_for_memberlist)
         failover_fixture_run(&w, 6000);
         ck_assert(failover_fixture_answers(&w, 1, A));
 }
-END_TEST
 
 /* If two nodes share any subnet, the successor can probe for the owner, even if it is not on the VIP's
  * subnet. */
-START_TEST(any_shared_subnet_allows_probing)
+TEST(any_shared_subnet_allows_probing)
 {
         static const struct ip_prefix subnets[] = { { { IP_V4, { 10 } }, 8 }, { { IP_V4, { 172 } }, 8 } };
         struct node_meta_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, false, subnets, 2 };
@@ -490,11 +473,10 @@ START_TEST(any_shared_subnet_allows_probing)
         failover_fixture_run(&w, 1000);
         ck_assert(failover_fixture_answers(&w, 1, A));
 }
-END_TEST
 
 /* n0 has flapped and has a failback delay of one minute. n1 owns n0's VIP, dies and restarts, and n2 has
  * taken the VIP over in the meantime. */
-START_TEST(restarted_node_learns_the_current_owner)
+TEST(restarted_node_learns_the_current_owner)
 {
         failover_fixture_init(&w, 3, A "=n0+1,n1+1,n2"); /* Without a preference, n2 would wait for n0. */
         w.conf.failback_ms = 2000;
@@ -522,7 +504,6 @@ START_TEST(restarted_node_learns_the_current_owner)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.silent_ms[0], 0);
 }
-END_TEST
 
 static void assign_n0_mac(size_t at, const char *node)
 {
@@ -533,7 +514,7 @@ static void assign_n0_mac(size_t at, const char *node)
 
 /* A legacy speaker that owns VIPs is cut off from gossip. The other nodes declare it dead and get new
  * candidate lists and VIPs, but know its MAC address from the kernel's neighbor table. */
-START_TEST(partitioned_legacy_owner_blocks_takeover)
+TEST(partitioned_legacy_owner_blocks_takeover)
 {
         struct failover_blocked_vip blocked;
 
@@ -568,9 +549,8 @@ START_TEST(partitioned_legacy_owner_blocks_takeover)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
         ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 1);
 }
-END_TEST
 
-START_TEST(add_peer_macs_out_of_memory)
+TEST(add_peer_macs_out_of_memory)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
         struct failover *d;
@@ -591,10 +571,9 @@ START_TEST(add_peer_macs_out_of_memory)
         failover_fixture_run(&w, 1000);
         ck_assert(failover_is_owner_mac(d, 0, w.nodes[0].mac));
 }
-END_TEST
 
 /* n0 is a member, but has no desired set because it cannot reach the API server. */
-START_TEST(node_without_desired_set_gets_no_vips)
+TEST(node_without_desired_set_gets_no_vips)
 {
         failover_fixture_start_three(&w, CANDIDATES);
         failover_fixture_kill(&w, 0);
@@ -615,11 +594,10 @@ START_TEST(node_without_desired_set_gets_no_vips)
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
-END_TEST
 
 /* A desired set restored from before a restart counts as a desired set, so the node may resume announcing
  * its VIPs. */
-START_TEST(restored_desired_set_clears_leaving_flag)
+TEST(restored_desired_set_clears_leaving_flag)
 {
         CLEANUP(desired_freep) struct desired *set = NULL;
 
@@ -638,42 +616,5 @@ START_TEST(restored_desired_set_clears_leaving_flag)
         ck_assert(!failover_get_flags(w.nodes[0].failover).leaving);
         failover_fixture_kill(&w, 0);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("failover_members");
-        TCase *t = tcase_create("failover_members");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_test(t, dead_peer_is_not_a_foreign_host);
-        tcase_add_test(t, node_that_answers_is_tracked_as_owner);
-        tcase_add_loop_test(t, higher_epoch_wins_after_lan_heals, 0, 10);
-        tcase_add_test(t, all_conflicts_end_after_lan_heals);
-        tcase_add_test(t, first_candidate_is_forgotten_last);
-        tcase_add_test(t, old_ping_miss_expires);
-        tcase_add_loop_test(t, new_peer_is_not_a_foreign_host, 0, 4);
-        tcase_add_test(t, late_announcement_does_not_change_the_owner);
-        tcase_add_test(t, owner_answers_until_successor_learns_of_the_move);
-        tcase_add_test(t, successor_dies_during_delayed_handover);
-        tcase_add_test(t, handover_to_other_subnet_times_out);
-        tcase_add_loop_test(t, two_nodes_yield_to_each_other, 0, 20);
-        tcase_add_test(t, outdated_metadata_moves_nothing);
-        tcase_add_test(t, unranked_owners_break_the_tie);
-        tcase_add_loop_test(t, foreign_host_turns_out_to_be_a_peer, 0, 10);
-        tcase_add_test(t, mac_moves_to_a_renamed_node);
-        tcase_add_test(t, node_on_other_lan_waits_for_memberlist);
-        tcase_add_test(t, any_shared_subnet_allows_probing);
-        tcase_add_test(t, restarted_node_learns_the_current_owner);
-        tcase_add_test(t, partitioned_legacy_owner_blocks_takeover);
-        tcase_add_test(t, add_peer_macs_out_of_memory);
-        tcase_add_test(t, node_without_desired_set_gets_no_vips);
-        tcase_add_test(t, restored_desired_set_clears_leaving_flag);
-        suite_add_tcase(s, t);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN(.teardown = teardown);

@@ -4,7 +4,7 @@
 #include "test/lib/speaker/failover_dual_stack.h"
 #include "test/lib/unit.h"
 
-START_TEST(power_loss_moves_once)
+TEST(power_loss_moves_once, .rows = 40)
 {
         bool fast = _i % 2;
 
@@ -16,9 +16,8 @@ START_TEST(power_loss_moves_once)
         failover_fixture_run(&w, 10000);
         expect_one_move(1, FAILOVER_MOVE_NODE_DOWN, fast ? 149 : 999);
 }
-END_TEST
 
-START_TEST(several_candidates_die_together)
+TEST(several_candidates_die_together, .rows = 8)
 {
         size_t dead = _i % 2 ? 6 : 2;
 
@@ -31,9 +30,8 @@ START_TEST(several_candidates_die_together)
         failover_fixture_run(&w, 10000);
         expect_one_move((int)dead, FAILOVER_MOVE_NODE_DOWN, 1999);
 }
-END_TEST
 
-START_TEST(fabric_answers_for_the_dead_owner)
+TEST(fabric_answers_for_the_dead_owner)
 {
         start_three();
         w.proxy = true;
@@ -41,10 +39,9 @@ START_TEST(fabric_answers_for_the_dead_owner)
         failover_fixture_run(&w, 20000);
         expect_one_move(1, FAILOVER_MOVE_NODE_DOWN, 1999);
 }
-END_TEST
 
 /* The restarted speaker has only its state file. */
-START_TEST(takeover_works_without_the_api_server)
+TEST(takeover_works_without_the_api_server)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         start();
@@ -57,9 +54,8 @@ START_TEST(takeover_works_without_the_api_server)
         failover_fixture_run(&w, 10000);
         expect_one_move(1, FAILOVER_MOVE_NODE_DOWN, 999);
 }
-END_TEST
 
-START_TEST(takeover_without_a_witness_waits)
+TEST(takeover_without_a_witness_waits)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.gateway_lan = 0;
@@ -73,9 +69,8 @@ START_TEST(takeover_without_a_witness_waits)
         failover_fixture_run(&w, 10);
         expect_one_move(1, FAILOVER_MOVE_NODE_DOWN, 6000);
 }
-END_TEST
 
-START_TEST(owner_without_its_cluster_network_hands_over)
+TEST(owner_without_its_cluster_network_hands_over)
 {
         start_three();
         w.nodes[0].gossip_partition = 2;
@@ -87,10 +82,9 @@ START_TEST(owner_without_its_cluster_network_hands_over)
         failover_fixture_run(&w, 60000);
         expect_one_move(1, FAILOVER_MOVE_CUT_OFF, 0);
 }
-END_TEST
 
 /* The metadata has no room for the link, so only the owner's statement tells of its loss. */
-START_TEST(carrier_loss_moves_once)
+TEST(carrier_loss_moves_once)
 {
         const struct node_meta m = { .native = true, .ownership = true, .truncated = true };
         uint8_t bytes[NODE_META_MAX];
@@ -104,9 +98,8 @@ START_TEST(carrier_loss_moves_once)
         failover_fixture_run(&w, 10000);
         expect_one_move(1, FAILOVER_MOVE_LINK_DOWN, FAILOVER_TIME_MS + 10);
 }
-END_TEST
 
-START_TEST(new_vip_skips_a_node_without_the_api_server)
+TEST(new_vip_skips_a_node_without_the_api_server)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
         w.candidates = "";
@@ -119,9 +112,8 @@ START_TEST(new_vip_skips_a_node_without_the_api_server)
         ck_assert_uint_lt(w.silent_ms[0], 5000);
         ck_assert_int_eq(w.moves[0] + failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), 0);
 }
-END_TEST
 
-START_TEST(deleted_vip_is_not_taken_by_a_standby_without_the_api_server)
+TEST(deleted_vip_is_not_taken_by_a_standby_without_the_api_server)
 {
         start_three();
         w.nodes[1].no_api = true;
@@ -130,9 +122,8 @@ START_TEST(deleted_vip_is_not_taken_by_a_standby_without_the_api_server)
         failover_fixture_run(&w, 120000);
         ck_assert_int_eq(w.nodes[1].announced, 0);
 }
-END_TEST
 
-START_TEST(flapping_uplink_moves_once)
+TEST(flapping_uplink_moves_once, .rows = 2)
 {
         start_three();
         for (int i = 0; i < 60; i++) {
@@ -144,18 +135,16 @@ START_TEST(flapping_uplink_moves_once)
         }
         expect_one_move(1, _i ? FAILOVER_MOVE_LINK_DOWN : FAILOVER_MOVE_NODE_DOWN, 999);
 }
-END_TEST
 
-START_TEST(api_change_moves_once)
+TEST(api_change_moves_once, .rows = 2)
 {
         start_three();
         failover_fixture_set_all(&w, _i ? A "=n1,n2 " V6 "=n1,n2" : A "=n1+1,n0,n2 " V6 "=n1+1,n0,n2");
         failover_fixture_run(&w, 10000);
         expect_one_move(1, _i ? FAILOVER_MOVE_INELIGIBLE : FAILOVER_MOVE_PREFERRED, 0);
 }
-END_TEST
 
-START_TEST(handover_works_between_isolated_ports)
+TEST(handover_works_between_isolated_ports, .rows = 2)
 {
         failover_fixture_init(&w, 3, BOTH);
         w.isolated_ports = true;
@@ -167,11 +156,10 @@ START_TEST(handover_works_between_isolated_ports)
         expect_one_move(1, _i ? FAILOVER_MOVE_INELIGIBLE : FAILOVER_MOVE_PREFERRED, 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
 }
-END_TEST
 
 /* The gossip port is closed. In the second half of the cases the switch also drops probes, and in every
  * other case the speakers have never gossiped. */
-START_TEST(one_owner_without_gossip)
+TEST(one_owner_without_gossip, .rows = 4)
 {
         failover_fixture_init(&w, 3, failover_fixture_many(16, "n0,n1,n2"));
         w.follow_members = true;
@@ -193,7 +181,6 @@ START_TEST(one_owner_without_gossip)
         for (size_t v = 0; v < 16; v++)
                 ck_assert_int_eq(w.silent_ms[v] + w.double_ms[v] + w.moves[v], 0);
 }
-END_TEST
 
 static void fail_link_and_expect_delay(uint64_t delay_ms)
 {
@@ -206,7 +193,7 @@ static void fail_link_and_expect_delay(uint64_t delay_ms)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 
-START_TEST(failback_delay_doubles_up_to_a_limit_and_resets)
+TEST(failback_delay_doubles_up_to_a_limit_and_resets)
 {
         static const uint64_t delays_ms[] = { 30000, 60000, 120000, 240000, 300000, 300000 };
 
@@ -216,7 +203,6 @@ START_TEST(failback_delay_doubles_up_to_a_limit_and_resets)
         failover_fixture_run(&w, 600000);
         fail_link_and_expect_delay(DELAY_MS);
 }
-END_TEST
 
 static void lose_n0_without_failback(void)
 {
@@ -231,7 +217,7 @@ static void lose_n0_without_failback(void)
 }
 
 /* A label or the endpoints exclude the owner; a preference favors n0 or n2; the endpoints move to n2. */
-START_TEST(api_changes_move_vips_without_failback)
+TEST(api_changes_move_vips_without_failback, .rows = 4)
 {
         static const char *const lists[] = { A "=n0,n2", A "=n0+1,n1,n2", A "=n2+1,n0,n1", A "=n2" };
 
@@ -241,9 +227,8 @@ START_TEST(api_changes_move_vips_without_failback)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), _i < 2 ? 0 : 2);
         ck_assert_int_eq(w.moves[0], 2);
 }
-END_TEST
 
-START_TEST(takeover_works_without_failback)
+TEST(takeover_works_without_failback)
 {
         lose_n0_without_failback();
         failover_fixture_kill(&w, 1);
@@ -252,9 +237,8 @@ START_TEST(takeover_works_without_failback)
         failover_fixture_run(&w, 20000);
         ck_assert_int_eq(w.moves[0], 2);
 }
-END_TEST
 
-START_TEST(many_vips_move_together)
+TEST(many_vips_move_together, .rows = 2)
 {
         failover_fixture_init(&w, 3, failover_fixture_many(3000, "n0,n1,n2"));
         failover_fixture_start_all(&w, 5000);
@@ -272,32 +256,5 @@ START_TEST(many_vips_move_together)
         ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), 3000);
         ck_assert_int_eq(w.nodes[1].moved[_i ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_NODE_DOWN], 3000);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_moves");
-        TCase *t = tcase_create("failover_moves");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_loop_test(t, power_loss_moves_once, 0, 40);
-        tcase_add_loop_test(t, several_candidates_die_together, 0, 8);
-        tcase_add_test(t, fabric_answers_for_the_dead_owner);
-        tcase_add_test(t, takeover_works_without_the_api_server);
-        tcase_add_test(t, takeover_without_a_witness_waits);
-        tcase_add_test(t, owner_without_its_cluster_network_hands_over);
-        tcase_add_test(t, carrier_loss_moves_once);
-        tcase_add_test(t, new_vip_skips_a_node_without_the_api_server);
-        tcase_add_test(t, deleted_vip_is_not_taken_by_a_standby_without_the_api_server);
-        tcase_add_loop_test(t, flapping_uplink_moves_once, 0, 2);
-        tcase_add_loop_test(t, api_change_moves_once, 0, 2);
-        tcase_add_loop_test(t, handover_works_between_isolated_ports, 0, 2);
-        tcase_add_loop_test(t, one_owner_without_gossip, 0, 4);
-        tcase_add_test(t, failback_delay_doubles_up_to_a_limit_and_resets);
-        tcase_add_loop_test(t, api_changes_move_vips_without_failback, 0, 4);
-        tcase_add_test(t, takeover_works_without_failback);
-        tcase_add_loop_test(t, many_vips_move_together, 0, 2);
-        tcase_set_timeout(t, 60);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

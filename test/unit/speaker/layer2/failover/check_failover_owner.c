@@ -48,7 +48,7 @@ static const struct {
         { "no other node can have it", "n1", false, false, false, false, 0, 0 },
 };
 
-START_TEST(owner_probes_after_a_stall_unless_statements_settle_it)
+TEST(owner_probes_after_a_stall_unless_statements_settle_it, .rows = ARRAY_LEN(rechecks))
 {
         t.hosts[2].speaker = rechecks[_i].mute ? SPEAKER_EARLIER : SPEAKER_CURRENT;
         t.hosts[2].says.epoch = rechecks[_i].higher_epoch ? 9 : 0;
@@ -67,17 +67,15 @@ START_TEST(owner_probes_after_a_stall_unless_statements_settle_it)
         EXPECT_EQ(vip()->epoch, rechecks[_i].higher_epoch ? 11 : 3);
         EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_NONE);
 }
-END_TEST
 
-START_TEST(owner_without_a_list_or_peers_probes_after_a_stall)
+TEST(owner_without_a_list_or_peers_probes_after_a_stall)
 {
         start_as_owner(NO_LIST);
         failover_on_stall(t.fo, t.now_ms);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 1000), PROBED_MS, 2);
 }
-END_TEST
 
-START_TEST(owner_probes_while_it_waits_for_a_slow_candidate)
+TEST(owner_probes_while_it_waits_for_a_slow_candidate)
 {
         start_as_owner(OWNED);
         t.hosts[2].silent = true;
@@ -88,9 +86,8 @@ START_TEST(owner_probes_while_it_waits_for_a_slow_candidate)
         EXPECT_EQ(t.seen.probes, 1);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 1000), T_MS / 2 - FAILOVER_PROBE_GAP_MS / 2, 3);
 }
-END_TEST
 
-START_TEST(recheck_needs_a_probe_unless_there_is_no_link_at_all)
+TEST(recheck_needs_a_probe_unless_there_is_no_link_at_all, .rows = 4)
 {
         t.hosts[2].speaker = SPEAKER_EARLIER;
         start_as_owner(OWNED);
@@ -103,9 +100,8 @@ START_TEST(recheck_needs_a_probe_unless_there_is_no_link_at_all)
         EXPECT_EQ(run_until(FAILOVER_ACTIVE, 500) < 500, _i >= 2);
         EXPECT_EQ(t.seen.probes, _i == 3);
 }
-END_TEST
 
-START_TEST(stall_keeps_only_the_knowledge_that_a_speaker_was_lost)
+TEST(stall_keeps_only_the_knowledge_that_a_speaker_was_lost, .rows = 3)
 {
         t.hosts[2].speaker = _i == 2 ? SPEAKER_EARLIER : SPEAKER_CURRENT;
         start_as_owner(OWNED);
@@ -118,19 +114,17 @@ START_TEST(stall_keeps_only_the_knowledge_that_a_speaker_was_lost)
         run(1);
         EXPECT_EQ(peer(2)->contact, _i == 1 ? CONTACT_LOST : CONTACT_OK);
 }
-END_TEST
 
-START_TEST(stall_limit_depends_on_memberlist)
+TEST(stall_limit_depends_on_memberlist, .rows = 2)
 {
         t.conf.use_memberlist = _i;
         start("");
         EXPECT_EQ(failover_stall_ms(t.fo), _i ? 250 : FAILOVER_API_TIMEOUT_MS);
 }
-END_TEST
 
 /* ---- Links ---- */
 
-START_TEST(owners_link_counts_as_lost_t_after_the_first_loss)
+TEST(owners_link_counts_as_lost_t_after_the_first_loss, .rows = 3)
 {
         if (_i == 2)
                 start_as_standby(SECOND);
@@ -148,9 +142,8 @@ START_TEST(owners_link_counts_as_lost_t_after_the_first_loss)
         run(2);
         EXPECT_EQ(vip()->fitness, _i ? FITNESS_NO_LINK : FITNESS_OFF_SUBNET);
 }
-END_TEST
 
-START_TEST(second_loss_of_the_link_gets_its_own_t)
+TEST(second_loss_of_the_link_gets_its_own_t)
 {
         start_as_owner(OWNED);
         set_link(0, FITNESS_NO_LINK);
@@ -163,9 +156,8 @@ START_TEST(second_loss_of_the_link_gets_its_own_t)
         run(T_MS - 1);
         EXPECT_EQ(vip()->fitness, FITNESS_FIT);
 }
-END_TEST
 
-START_TEST(link_that_improves_counts_at_once)
+TEST(link_that_improves_counts_at_once)
 {
         t.links[0].fitness = FITNESS_OFF_SUBNET;
         start_as_owner("n1");
@@ -174,9 +166,8 @@ START_TEST(link_that_improves_counts_at_once)
         EXPECT_EQ(vip()->fitness, FITNESS_FIT);
         ck_assert(failover_status_changed(t.fo));
 }
-END_TEST
 
-START_TEST(peers_hear_of_a_link_only_if_its_mac_address_changes)
+TEST(peers_hear_of_a_link_only_if_its_mac_address_changes, .rows = 2)
 {
         start_as_owner(OWNED);
         t.links[0].mac[0] += 4 * _i;
@@ -184,18 +175,16 @@ START_TEST(peers_hear_of_a_link_only_if_its_mac_address_changes)
         run(5);
         EXPECT_EQ(t.seen.requests[0], _i);
 }
-END_TEST
 
-START_TEST(link_is_read_only_after_a_change_was_reported)
+TEST(link_is_read_only_after_a_change_was_reported)
 {
         start_as_standby(SECOND);
         t.links[0].fitness = FITNESS_NO_LINK;
         failover_evaluate(t.fo, vip(), t.now_ms);
         EXPECT_EQ(vip()->fitness, FITNESS_FIT);
 }
-END_TEST
 
-START_TEST(status_changes_with_a_fault_and_with_its_end)
+TEST(status_changes_with_a_fault_and_with_its_end, .rows = 4)
 {
         t.links[0].fitness = _i == 1 ? FITNESS_NO_LINK : FITNESS_FIT;
         start(SECOND);
@@ -212,11 +201,10 @@ START_TEST(status_changes_with_a_fault_and_with_its_end)
         run(10);
         EXPECT_EQ(failover_status_changed(t.fo), _i > 0);
 }
-END_TEST
 
 /* ---- The failback delay ---- */
 
-START_TEST(only_a_recovery_starts_the_delay_and_only_for_its_vip)
+TEST(only_a_recovery_starts_the_delay_and_only_for_its_vip)
 {
         t.conf.failback_ms = DELAY_MS;
         t.n_vips = 2;
@@ -232,9 +220,8 @@ START_TEST(only_a_recovery_starts_the_delay_and_only_for_its_vip)
         EXPECT_EQ(failover_failback_deadline(t.fo), t.now_ms + DELAY_MS);
         ck_assert(vip()[0].held && !vip()[1].held);
 }
-END_TEST
 
-START_TEST(recovered_node_states_that_it_is_held_for_m_even_without_a_delay)
+TEST(recovered_node_states_that_it_is_held_for_m_even_without_a_delay)
 {
         t.links[0].fitness = FITNESS_NO_LINK;
         start_as_standby(SECOND);
@@ -245,9 +232,8 @@ START_TEST(recovered_node_states_that_it_is_held_for_m_even_without_a_delay)
         run(20);
         EXPECT_EQ(t.seen.message[2].entries[0].flags, 0);
 }
-END_TEST
 
-START_TEST(delay_doubles_with_each_fault_within_ten_minutes)
+TEST(delay_doubles_with_each_fault_within_ten_minutes)
 {
         static const struct {
                 uint64_t after_ms, delay_ms;
@@ -261,10 +247,9 @@ START_TEST(delay_doubles_with_each_fault_within_ten_minutes)
                 failover_recover(t.fo, NULL, t.now_ms);
                 EXPECT_EQ(failover_failback_deadline(t.fo) - t.now_ms, faults[i].delay_ms);
         }
-        END_TEST
 }
 
-START_TEST(delay_is_off_without_memberlist_or_with_zero_and_endless_with_never)
+TEST(delay_is_off_without_memberlist_or_with_zero_and_endless_with_never, .rows = 3)
 {
         t.conf.use_memberlist = _i != 0;
         t.conf.failback_ms = _i == 0 ? DELAY_MS : _i == 1 ? 0 : FAILOVER_NO_FAILBACK;
@@ -272,9 +257,8 @@ START_TEST(delay_is_off_without_memberlist_or_with_zero_and_endless_with_never)
         start("");
         ck_assert(failover_failback_deadline(t.fo) == (_i == 2 ? UINT64_MAX : 0));
 }
-END_TEST
 
-START_TEST(node_that_was_isolated_waits_for_the_delay)
+TEST(node_that_was_isolated_waits_for_the_delay)
 {
         t.conf.failback_ms = 1000;
         start_as_standby("n0,n1");
@@ -286,7 +270,6 @@ START_TEST(node_that_was_isolated_waits_for_the_delay)
         run(200);
         ck_assert(failover_failback_deadline(t.fo) != 0);
 }
-END_TEST
 
 static const struct {
         const char *before, *after;
@@ -303,7 +286,7 @@ static const struct {
         { "n0+5,n1", "n0,n2", false },
 };
 
-START_TEST(delay_ends_if_the_api_promotes_this_node)
+TEST(delay_ends_if_the_api_promotes_this_node, .rows = ARRAY_LEN(changes))
 {
         t.conf.failback_ms = DELAY_MS;
         start_as_standby(changes[_i].before);
@@ -312,9 +295,8 @@ START_TEST(delay_ends_if_the_api_promotes_this_node)
         run(1);
         EXPECT_EQ(vip()->held, !changes[_i].ends);
 }
-END_TEST
 
-START_TEST(delay_ends_early_only_for_a_better_unconvicted_node_through_which_the_service_works)
+TEST(delay_ends_early_only_for_a_better_unconvicted_node_through_which_the_service_works, .rows = 6)
 {
         t.conf.failback_ms = _i == 1 ? FAILOVER_NO_FAILBACK : _i == 5 ? 0 : DELAY_MS;
         t.vips[0].comparable = false;
@@ -331,9 +313,8 @@ START_TEST(delay_ends_early_only_for_a_better_unconvicted_node_through_which_the
         run(3 * M_MS);
         EXPECT_EQ(vip()->held, _i > 0 && _i < 5);
 }
-END_TEST
 
-START_TEST(lost_conflict_starts_the_delay_only_against_a_peer_that_makes_statements)
+TEST(lost_conflict_starts_the_delay_only_against_a_peer_that_makes_statements)
 {
         t.conf.failback_ms = 500;
         t.hosts[0].speaker = SPEAKER_EARLIER;
@@ -343,9 +324,8 @@ START_TEST(lost_conflict_starts_the_delay_only_against_a_peer_that_makes_stateme
         EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_PEER_CONFLICT);
         EXPECT_EQ(failover_failback_deadline(t.fo), 0);
 }
-END_TEST
 
-START_TEST(conflict_about_a_vip_that_was_not_owned_starts_no_delay)
+TEST(conflict_about_a_vip_that_was_not_owned_starts_no_delay)
 {
         t.conf.failback_ms = 100;
         t.conf.probe_gap_ms = FAILOVER_RFC5227_GAP_MS;
@@ -355,7 +335,6 @@ START_TEST(conflict_about_a_vip_that_was_not_owned_starts_no_delay)
         EXPECT_EQ(owner(), 3);
         EXPECT_EQ(failover_failback_deadline(t.fo), 0);
 }
-END_TEST
 
 /* ---- The order ---- */
 
@@ -377,7 +356,7 @@ static const struct {
         { "states that it is held", SPEAKER_CURRENT, { .native = true }, OWNERSHIP_HELD, false },
 };
 
-START_TEST(better_node_gets_the_vip_only_if_it_is_fit_and_not_held)
+TEST(better_node_gets_the_vip_only_if_it_is_fit_and_not_held, .rows = ARRAY_LEN(candidates))
 {
         t.hosts[0].speaker = candidates[_i].speaker;
         t.hosts[0].meta = candidates[_i].meta;
@@ -386,9 +365,8 @@ START_TEST(better_node_gets_the_vip_only_if_it_is_fit_and_not_held)
         ck_assert_msg((state() == FAILOVER_YIELDING) == candidates[_i].moves, "%s", candidates[_i].name);
         EXPECT_EQ(t.seen.syns[0] > 0, _i == 5);
 }
-END_TEST
 
-START_TEST(metadata_counts_until_a_peer_states_and_again_once_it_is_mute)
+TEST(metadata_counts_until_a_peer_states_and_again_once_it_is_mute, .rows = 2)
 {
         t.hosts[0].meta.leaving = true;
         t.hosts[0].silent = _i == 0;
@@ -397,12 +375,11 @@ START_TEST(metadata_counts_until_a_peer_states_and_again_once_it_is_mute)
                 t.hosts[0].speaker = SPEAKER_EARLIER;
                 set_status(0, FAILOVER_PEER_ALIVE);
         }
-        END_TEST
 
         EXPECT_EQ(failover_slot_fitness(t.fo, vip(), slot(0)), FITNESS_LEAVING);
 }
 
-START_TEST(held_node_stays_behind_a_mute_owner_for_all_vips)
+TEST(held_node_stays_behind_a_mute_owner_for_all_vips, .rows = 3)
 {
         t.conf.failback_ms = _i == 0 ? 0 : DELAY_MS;
         t.hosts[0].speaker = _i == 2 ? SPEAKER_CURRENT : SPEAKER_EARLIER;
@@ -413,17 +390,15 @@ START_TEST(held_node_stays_behind_a_mute_owner_for_all_vips)
         run(1);
         EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i == 1);
 }
-END_TEST
 
-START_TEST(standby_in_its_delay_comes_after_the_others)
+TEST(standby_in_its_delay_comes_after_the_others)
 {
         t.conf.failback_ms = DELAY_MS;
         start_as_standby(SECOND);
         EXPECT_EQ(failover_get_order(t.fo, vip()).ahead, 1);
 }
-END_TEST
 
-START_TEST(endless_delay_does_not_choose_the_successor_of_an_unfit_owner)
+TEST(endless_delay_does_not_choose_the_successor_of_an_unfit_owner, .rows = 4)
 {
         t.conf.failback_ms = _i == 1 ? DELAY_MS : FAILOVER_NO_FAILBACK;
         t.hosts[_i == 3 ? 2 : 0].says.flags = OWNERSHIP_HELD;
@@ -438,11 +413,10 @@ START_TEST(endless_delay_does_not_choose_the_successor_of_an_unfit_owner)
         else
                 EXPECT_EQ(successor(), _i == 0 ? 0 : 2);
 }
-END_TEST
 
 /* ---- Choosing a successor ---- */
 
-START_TEST(failback_waits_for_a_still_better_node_that_is_in_its_delay)
+TEST(failback_waits_for_a_still_better_node_that_is_in_its_delay, .rows = 7)
 {
         t.conf.failback_ms = _i == 1 ? FAILOVER_NO_FAILBACK : 0;
         t.hosts[0].says.flags = OWNERSHIP_HELD;
@@ -452,9 +426,8 @@ START_TEST(failback_waits_for_a_still_better_node_that_is_in_its_delay)
         start_and_relist(_i == 4 ? "n0+5,n2+5,n1" : _i == 5 ? "n2,n0,n1" : _i == 6 ? "n0,n2" : "n0,n2,n1");
         EXPECT_EQ(successor(), _i == 0 ? -1 : 2);
 }
-END_TEST
 
-START_TEST(move_by_rank_waits_for_a_statement_and_not_during_a_restart)
+TEST(move_by_rank_waits_for_a_statement_and_not_during_a_restart, .rows = 3)
 {
         t.conf.forwarding = FAILOVER_FORWARDING_OFF;
         t.hosts[0].silent = _i == 1;
@@ -465,9 +438,8 @@ START_TEST(move_by_rank_waits_for_a_statement_and_not_during_a_restart)
         run(20);
         EXPECT_EQ(state() == FAILOVER_YIELDING, _i == 0);
 }
-END_TEST
 
-START_TEST(node_that_accepted_a_vip_against_its_own_list_passes_it_on_later)
+TEST(node_that_accepted_a_vip_against_its_own_list_passes_it_on_later, .rows = 2)
 {
         start_as_standby("n2,n1,n0");
         t.hosts[2].says.fitness = _i ? FITNESS_FIT : FITNESS_NO_LINK;
@@ -477,9 +449,8 @@ START_TEST(node_that_accepted_a_vip_against_its_own_list_passes_it_on_later)
         set_fitness(2, FITNESS_FIT);
         EXPECT_NEAR(run_until(FAILOVER_YIELDING, M_MS), _i ? FAILOVER_SKEW_MS : 0, 5);
 }
-END_TEST
 
-START_TEST(unfit_owner_and_open_offer_need_no_comparison)
+TEST(unfit_owner_and_open_offer_need_no_comparison, .rows = 2)
 {
         if (_i)
                 start_and_relist(SECOND);
@@ -491,9 +462,8 @@ START_TEST(unfit_owner_and_open_offer_need_no_comparison)
         run(_i ? 2 * M_MS : T_MS + 5);
         EXPECT_EQ(successor(), 0);
 }
-END_TEST
 
-START_TEST(only_a_convicted_owner_prefers_an_equally_fit_unconvicted_successor)
+TEST(only_a_convicted_owner_prefers_an_equally_fit_unconvicted_successor, .rows = 3)
 {
         t.hosts[0].flags = OWNERSHIP_CONVICTED;
         t.hosts[2].says.fitness = _i == 2 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
@@ -506,9 +476,8 @@ START_TEST(only_a_convicted_owner_prefers_an_equally_fit_unconvicted_successor)
         EXPECT_EQ(successor(), _i == 0 ? 2 : 0);
         EXPECT_EQ(t.seen.message[0].flags & OWNERSHIP_CONVICTED, _i == 1 ? 0 : OWNERSHIP_CONVICTED);
 }
-END_TEST
 
-START_TEST(owner_yields_to_a_fitter_claimant_only_without_the_api_server)
+TEST(owner_yields_to_a_fitter_claimant_only_without_the_api_server, .rows = 5)
 {
         start_as_owner(OWNED);
         t.no_api = _i != 1;
@@ -524,9 +493,8 @@ START_TEST(owner_yields_to_a_fitter_claimant_only_without_the_api_server)
         EXPECT_EQ(vip()->fitness == FITNESS_CUT_OFF, _i == 0 || _i == 2);
         EXPECT_EQ(t.seen.api_checks, _i < 3);
 }
-END_TEST
 
-START_TEST(standby_is_not_cut_off_by_a_claimant)
+TEST(standby_is_not_cut_off_by_a_claimant)
 {
         start_as_standby(SECOND);
         t.no_api = true;
@@ -534,9 +502,8 @@ START_TEST(standby_is_not_cut_off_by_a_claimant)
         run(100);
         EXPECT_EQ(vip()->fitness, FITNESS_FIT);
 }
-END_TEST
 
-START_TEST(second_offer_waits_until_the_first_is_withdrawn_or_its_node_is_lost)
+TEST(second_offer_waits_until_the_first_is_withdrawn_or_its_node_is_lost, .rows = 2)
 {
         start_and_relist("n0,n2,n1");
         t.hosts[0].silent = _i;
@@ -550,7 +517,6 @@ START_TEST(second_offer_waits_until_the_first_is_withdrawn_or_its_node_is_lost)
         EXPECT_EQ(t.seen.message[2].entries[0].flags, OWNERSHIP_OFFER);
         EXPECT_EQ(t.seen.message[0].entries[0].flags, 0);
 }
-END_TEST
 
 /* ---- YIELDING ---- */
 
@@ -568,7 +534,7 @@ static const struct {
         { SPEAKER_LEGACY, SECOND, true, 0 },
 };
 
-START_TEST(late_successor_is_reported_or_left_to_itself)
+TEST(late_successor_is_reported_or_left_to_itself, .rows = ARRAY_LEN(handovers))
 {
         t.hosts[0].speaker = handovers[_i].speaker;
         t.hosts[3].says.fitness = FITNESS_NO_LINK;
@@ -588,9 +554,8 @@ START_TEST(late_successor_is_reported_or_left_to_itself)
         if (handovers[_i].gives_up)
                 EXPECT_EQ(t.seen.event.handover_ms, UINT32_MAX);
 }
-END_TEST
 
-START_TEST(vip_is_announced_again_if_a_handover_to_a_mute_node_is_called_off)
+TEST(vip_is_announced_again_if_a_handover_to_a_mute_node_is_called_off, .rows = 2)
 {
         t.hosts[0].speaker = _i ? SPEAKER_EARLIER : SPEAKER_CURRENT;
         start_and_relist(SECOND);
@@ -599,9 +564,8 @@ START_TEST(vip_is_announced_again_if_a_handover_to_a_mute_node_is_called_off)
         EXPECT_EQ(state(), FAILOVER_ACTIVE);
         EXPECT_EQ(t.seen.announcements, _i);
 }
-END_TEST
 
-START_TEST(ineligible_owner_stops_at_once_if_no_candidate_runs)
+TEST(ineligible_owner_stops_at_once_if_no_candidate_runs)
 {
         start_as_owner("n1");
         set_status(3, FAILOVER_PEER_DEAD);
@@ -611,11 +575,10 @@ START_TEST(ineligible_owner_stops_at_once_if_no_candidate_runs)
         run(1);
         EXPECT_EQ(t.seen.event.type, FAILOVER_EVENT_LOST);
 }
-END_TEST
 
 /* ---- Stopping ---- */
 
-START_TEST(restart_is_announced_only_if_the_vips_can_stay)
+TEST(restart_is_announced_only_if_the_vips_can_stay, .rows = 6)
 {
         t.conf.restart_grace_ms = _i == 1 ? 0 : 60000;
         t.hosts[3].speaker = SPEAKER_EARLIER;
@@ -630,9 +593,8 @@ START_TEST(restart_is_announced_only_if_the_vips_can_stay)
         EXPECT_EQ(t.seen.message[0].flags, (_i % 4 == 0 ? OWNERSHIP_RESTARTING : 0) | OWNERSHIP_REQUEST);
         EXPECT_EQ(state(), _i % 4 == 0 ? FAILOVER_ACTIVE : FAILOVER_YIELDING);
 }
-END_TEST
 
-START_TEST(restarting_owner_may_exit_only_once_a_standby_answers_for_it)
+TEST(restarting_owner_may_exit_only_once_a_standby_answers_for_it, .rows = 4)
 {
         t.links[0].ambiguous = _i == 2;
         start_as_owner(OWNED);
@@ -649,9 +611,8 @@ START_TEST(restarting_owner_may_exit_only_once_a_standby_answers_for_it)
                                   : 1000,
                 2);
 }
-END_TEST
 
-START_TEST(stopping_standby_states_that_it_leaves_even_when_it_is_no_longer_listed)
+TEST(stopping_standby_states_that_it_leaves_even_when_it_is_no_longer_listed, .rows = 2)
 {
         t.links[0].ambiguous = _i;
         start_as_standby(SECOND);
@@ -662,9 +623,8 @@ START_TEST(stopping_standby_states_that_it_leaves_even_when_it_is_no_longer_list
         EXPECT_EQ(tell(0).flags, OWNERSHIP_YOURS);
         ck_assert(failover_is_idle(t.fo));
 }
-END_TEST
 
-START_TEST(owner_states_whether_a_standby_could_answer_its_clients)
+TEST(owner_states_whether_a_standby_could_answer_its_clients, .rows = 5)
 {
         static const struct {
                 bool ambiguous, has_address;
@@ -682,9 +642,8 @@ START_TEST(owner_states_whether_a_standby_could_answer_its_clients)
         request(rows[_i].lan, rows[_i].has_address, FOREIGN);
         ck_assert(failover_deadline(t.fo) > t.now_ms);
 }
-END_TEST
 
-START_TEST(request_that_is_not_answered_for_this_node_is_not_from_its_client)
+TEST(request_that_is_not_answered_for_this_node_is_not_from_its_client, .rows = 3)
 {
         if (_i == 0)
                 start_as_owner(OWNED);
@@ -694,7 +653,6 @@ START_TEST(request_that_is_not_answered_for_this_node_is_not_from_its_client)
                 restart_speaker(0);
                 run(10);
         }
-        END_TEST
 
         ck_assert(request(LAN, true, _i == 0 ? SELF : FOREIGN) == (_i == 2 ? slot(0)->mac : NULL));
         ck_assert(!vip()->tenure.seen);
@@ -702,7 +660,7 @@ START_TEST(request_that_is_not_answered_for_this_node_is_not_from_its_client)
 
 /* ---- Cut off ---- */
 
-START_TEST(node_is_cut_off_after_m_with_only_frames_and_no_api_server)
+TEST(node_is_cut_off_after_m_with_only_frames_and_no_api_server, .rows = 5)
 {
         start_as_standby("n0,n1");
         t.no_api = _i != 1;
@@ -711,7 +669,6 @@ START_TEST(node_is_cut_off_after_m_with_only_frames_and_no_api_server)
         if (_i == 3) {
                 t.hosts[0].silent = true;
         }
-        END_TEST
 
         if (_i == 4) { /* A single frame, and then only datagrams. */
                 t.hosts[0].no_udp = false;
@@ -732,7 +689,7 @@ START_TEST(node_is_cut_off_after_m_with_only_frames_and_no_api_server)
         EXPECT_EQ(vip()->fitness, FITNESS_FIT);
 }
 
-START_TEST(cut_off_node_checks_the_api_server_even_if_it_watches_nobody)
+TEST(cut_off_node_checks_the_api_server_even_if_it_watches_nobody)
 {
         start_as_owner("n1");
         t.no_api = t.hosts[0].no_udp = true;
@@ -746,9 +703,8 @@ START_TEST(cut_off_node_checks_the_api_server_even_if_it_watches_nobody)
         run(1);
         ck_assert(!t.fo->cut_off);
 }
-END_TEST
 
-START_TEST(api_server_is_asked_once_at_a_time_and_an_old_answer_does_not_count)
+TEST(api_server_is_asked_once_at_a_time_and_an_old_answer_does_not_count)
 {
         start("");
         ck_assert(!failover_api_is(t.fo, true, 100, t.now_ms));
@@ -760,63 +716,5 @@ START_TEST(api_server_is_asked_once_at_a_time_and_an_old_answer_does_not_count)
         ck_assert(!failover_api_is(t.fo, true, 100, t.now_ms));
         EXPECT_EQ(t.seen.api_checks, 2);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_owner");
-        TCase *tc = tcase_create("failover_owner");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(
-                tc, owner_probes_after_a_stall_unless_statements_settle_it, 0, ARRAY_LEN(rechecks));
-        tcase_add_test(tc, owner_without_a_list_or_peers_probes_after_a_stall);
-        tcase_add_test(tc, owner_probes_while_it_waits_for_a_slow_candidate);
-        tcase_add_loop_test(tc, recheck_needs_a_probe_unless_there_is_no_link_at_all, 0, 4);
-        tcase_add_loop_test(tc, stall_keeps_only_the_knowledge_that_a_speaker_was_lost, 0, 3);
-        tcase_add_loop_test(tc, stall_limit_depends_on_memberlist, 0, 2);
-        tcase_add_loop_test(tc, owners_link_counts_as_lost_t_after_the_first_loss, 0, 3);
-        tcase_add_test(tc, second_loss_of_the_link_gets_its_own_t);
-        tcase_add_test(tc, link_that_improves_counts_at_once);
-        tcase_add_loop_test(tc, peers_hear_of_a_link_only_if_its_mac_address_changes, 0, 2);
-        tcase_add_test(tc, link_is_read_only_after_a_change_was_reported);
-        tcase_add_loop_test(tc, status_changes_with_a_fault_and_with_its_end, 0, 4);
-        tcase_add_test(tc, only_a_recovery_starts_the_delay_and_only_for_its_vip);
-        tcase_add_test(tc, recovered_node_states_that_it_is_held_for_m_even_without_a_delay);
-        tcase_add_test(tc, delay_doubles_with_each_fault_within_ten_minutes);
-        tcase_add_loop_test(tc, delay_is_off_without_memberlist_or_with_zero_and_endless_with_never, 0, 3);
-        tcase_add_test(tc, node_that_was_isolated_waits_for_the_delay);
-        tcase_add_loop_test(tc, delay_ends_if_the_api_promotes_this_node, 0, ARRAY_LEN(changes));
-        tcase_add_loop_test(tc,
-                delay_ends_early_only_for_a_better_unconvicted_node_through_which_the_service_works, 0, 6);
-        tcase_add_test(tc, lost_conflict_starts_the_delay_only_against_a_peer_that_makes_statements);
-        tcase_add_test(tc, conflict_about_a_vip_that_was_not_owned_starts_no_delay);
-        tcase_add_loop_test(
-                tc, better_node_gets_the_vip_only_if_it_is_fit_and_not_held, 0, ARRAY_LEN(candidates));
-        tcase_add_loop_test(tc, metadata_counts_until_a_peer_states_and_again_once_it_is_mute, 0, 2);
-        tcase_add_loop_test(tc, held_node_stays_behind_a_mute_owner_for_all_vips, 0, 3);
-        tcase_add_test(tc, standby_in_its_delay_comes_after_the_others);
-        tcase_add_loop_test(tc, endless_delay_does_not_choose_the_successor_of_an_unfit_owner, 0, 4);
-        tcase_add_loop_test(tc, failback_waits_for_a_still_better_node_that_is_in_its_delay, 0, 7);
-        tcase_add_loop_test(tc, move_by_rank_waits_for_a_statement_and_not_during_a_restart, 0, 3);
-        tcase_add_loop_test(tc, node_that_accepted_a_vip_against_its_own_list_passes_it_on_later, 0, 2);
-        tcase_add_loop_test(tc, unfit_owner_and_open_offer_need_no_comparison, 0, 2);
-        tcase_add_loop_test(tc, only_a_convicted_owner_prefers_an_equally_fit_unconvicted_successor, 0, 3);
-        tcase_add_loop_test(tc, owner_yields_to_a_fitter_claimant_only_without_the_api_server, 0, 5);
-        tcase_add_test(tc, standby_is_not_cut_off_by_a_claimant);
-        tcase_add_loop_test(tc, second_offer_waits_until_the_first_is_withdrawn_or_its_node_is_lost, 0, 2);
-        tcase_add_loop_test(tc, late_successor_is_reported_or_left_to_itself, 0, ARRAY_LEN(handovers));
-        tcase_add_loop_test(tc, vip_is_announced_again_if_a_handover_to_a_mute_node_is_called_off, 0, 2);
-        tcase_add_test(tc, ineligible_owner_stops_at_once_if_no_candidate_runs);
-        tcase_add_loop_test(tc, restart_is_announced_only_if_the_vips_can_stay, 0, 6);
-        tcase_add_loop_test(tc, restarting_owner_may_exit_only_once_a_standby_answers_for_it, 0, 4);
-        tcase_add_loop_test(
-                tc, stopping_standby_states_that_it_leaves_even_when_it_is_no_longer_listed, 0, 2);
-        tcase_add_loop_test(tc, owner_states_whether_a_standby_could_answer_its_clients, 0, 5);
-        tcase_add_loop_test(tc, request_that_is_not_answered_for_this_node_is_not_from_its_client, 0, 3);
-        tcase_add_loop_test(tc, node_is_cut_off_after_m_with_only_frames_and_no_api_server, 0, 5);
-        tcase_add_test(tc, cut_off_node_checks_the_api_server_even_if_it_watches_nobody);
-        tcase_add_test(tc, api_server_is_asked_once_at_a_time_and_an_old_answer_does_not_count);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -29,7 +29,7 @@ static unsigned checks_of(int i)
 
 /* ---- Pings ---- */
 
-START_TEST(running_owner_is_pinged_only_until_it_and_the_gateway_have_answered)
+TEST(running_owner_is_pinged_only_until_it_and_the_gateway_have_answered, .rows = 4)
 {
         t.hosts[0].no_pings = t.hosts[0].no_forwarding = _i % 2;
         t.hosts[GATEWAY].no_pings = _i / 2;
@@ -39,9 +39,8 @@ START_TEST(running_owner_is_pinged_only_until_it_and_the_gateway_have_answered)
         EXPECT_EQ(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i / 2 ? 2 : 0);
         EXPECT_EQ(t.seen.probes, 0);
 }
-END_TEST
 
-START_TEST(new_path_is_explored_at_once)
+TEST(new_path_is_explored_at_once)
 {
         t.n_vips = 2;
         start_without_forwarding_check(FIRST);
@@ -53,9 +52,8 @@ START_TEST(new_path_is_explored_at_once)
         EXPECT_EQ(peer(0)->route.lan, LAN);
         ck_assert(ip_equal(&path()->next->sample, &t.vips[0].ip));
 }
-END_TEST
 
-START_TEST(path_keeps_its_first_vip_and_goes_with_its_last)
+TEST(path_keeps_its_first_vip_and_goes_with_its_last)
 {
         t.n_vips = 2;
         start_without_forwarding_check(FIRST);
@@ -66,9 +64,8 @@ START_TEST(path_keeps_its_first_vip_and_goes_with_its_last)
         run(1);
         ck_assert(!path());
 }
-END_TEST
 
-START_TEST(no_path_is_made_without_a_socket_or_a_mac_address)
+TEST(no_path_is_made_without_a_socket_or_a_mac_address, .rows = 2)
 {
         if (_i)
                 t.links[0].lan = 0;
@@ -77,9 +74,8 @@ START_TEST(no_path_is_made_without_a_socket_or_a_mac_address)
         start_without_forwarding_check(FIRST);
         ck_assert(!path());
 }
-END_TEST
 
-START_TEST(owner_without_a_path_does_not_wake_this_node)
+TEST(owner_without_a_path_does_not_wake_this_node)
 {
         memset(t.hosts[0].says.mac, 0, 6);
         start_without_forwarding_check(FIRST);
@@ -87,9 +83,8 @@ START_TEST(owner_without_a_path_does_not_wake_this_node)
         run(1000);
         EXPECT_EQ(peer(0)->pinged_ms, 0);
 }
-END_TEST
 
-START_TEST(silent_owner_is_pinged_faster_while_its_node_does_not_answer)
+TEST(silent_owner_is_pinged_faster_while_its_node_does_not_answer, .rows = 2)
 {
         start_without_forwarding_check(FIRST);
         if (_i)
@@ -102,9 +97,8 @@ START_TEST(silent_owner_is_pinged_faster_while_its_node_does_not_answer)
         EXPECT_NEAR(checks_of(0), _i ? 10 : 4, 1);
         EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 10 : 0, 0);
 }
-END_TEST
 
-START_TEST(ping_that_cannot_be_sent_is_replaced_by_the_next_kind)
+TEST(ping_that_cannot_be_sent_is_replaced_by_the_next_kind, .rows = 5)
 {
         t.no_source[FAILOVER_CHECK_ECHO] = _i == 0 || _i == 4;
         t.no_source[FAILOVER_CHECK_SYN] = _i == 1;
@@ -120,9 +114,8 @@ START_TEST(ping_that_cannot_be_sent_is_replaced_by_the_next_kind)
         EXPECT_EQ(checks_of(0), 8);
         EXPECT_EQ(t.seen.syns[0], _i == 0 || _i == 3 ? 4 : _i == 4 ? 8 : 0);
 }
-END_TEST
 
-START_TEST(no_check_is_sent_without_a_lan_or_a_mac_address)
+TEST(no_check_is_sent_without_a_lan_or_a_mac_address, .rows = 2)
 {
         static const uint8_t none[6];
 
@@ -133,9 +126,8 @@ START_TEST(no_check_is_sent_without_a_lan_or_a_mac_address)
                 failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
         EXPECT_EQ(t.seen.checks[FAILOVER_CHECK_WITNESSES], 0);
 }
-END_TEST
 
-START_TEST(reply_to_a_ping_counts_once)
+TEST(reply_to_a_ping_counts_once)
 {
         uint64_t answered_ms;
 
@@ -145,9 +137,8 @@ START_TEST(reply_to_a_ping_counts_once)
         reply(0, path()->sent + PING_N_KINDS);
         EXPECT_EQ(peer(0)->node.ping_ms, answered_ms);
 }
-END_TEST
 
-START_TEST(only_the_first_reply_of_a_check_is_acted_on_at_once)
+TEST(only_the_first_reply_of_a_check_is_acted_on_at_once, .rows = 3)
 {
         start_without_forwarding_check(FIRST);
         if (_i > 0)
@@ -158,9 +149,8 @@ START_TEST(only_the_first_reply_of_a_check_is_acted_on_at_once)
         reply(0, path()->sent);
         EXPECT_EQ(t.fo->dirty, _i == 1);
 }
-END_TEST
 
-START_TEST(path_whose_vip_has_gone_or_moved_proves_nothing)
+TEST(path_whose_vip_has_gone_or_moved_proves_nothing, .rows = 2)
 {
         start_without_forwarding_check(FIRST);
         power_off(0);
@@ -174,11 +164,10 @@ START_TEST(path_whose_vip_has_gone_or_moved_proves_nothing)
         EXPECT_EQ(checks_of(0), 0);
         EXPECT_EQ(peer(0)->node.rounds, 0);
 }
-END_TEST
 
 /* ---- Probes ---- */
 
-START_TEST(owner_is_probed_only_if_a_reply_would_show_that_its_silent_speaker_runs)
+TEST(owner_is_probed_only_if_a_reply_would_show_that_its_silent_speaker_runs, .rows = 7)
 {
         static const struct {
                 bool never_pinged, down, restarts, resumes, mute;
@@ -207,7 +196,6 @@ START_TEST(owner_is_probed_only_if_a_reply_would_show_that_its_silent_speaker_ru
                 t.hosts[0].no_pings = t.hosts[0].no_forwarding = true;
                 run(500);
         }
-        END_TEST
 
         forget();
         if (rows[_i % 6].mute) {
@@ -219,7 +207,7 @@ START_TEST(owner_is_probed_only_if_a_reply_would_show_that_its_silent_speaker_ru
         EXPECT_NEAR(t.seen.decoys, t.seen.probes / 2, t.seen.probes % 2);
 }
 
-START_TEST(owner_counts_as_impersonated_while_decoys_are_answered)
+TEST(owner_counts_as_impersonated_while_decoys_are_answered, .rows = 3)
 {
         start_without_forwarding_check(FIRST);
         t.no_probes = _i == 2;
@@ -230,7 +218,6 @@ START_TEST(owner_counts_as_impersonated_while_decoys_are_answered)
                 if (_i != 1)
                         claim(0);
         }
-        END_TEST
 
         EXPECT_EQ(failover_peer_is_impersonated(peer(0)), _i == 0);
         if (_i > 0) {
@@ -246,7 +233,7 @@ START_TEST(owner_counts_as_impersonated_while_decoys_are_answered)
 
 /* ---- Witnesses ---- */
 
-START_TEST(request_to_the_witnesses_also_pings_one_candidate_that_answers)
+TEST(request_to_the_witnesses_also_pings_one_candidate_that_answers, .rows = 4)
 {
         t.no_source[FAILOVER_CHECK_ECHO] = _i == 1;
         start_without_forwarding_check(_i == 3 ? "n0,n2,n3" : "n0,n2");
@@ -258,9 +245,8 @@ START_TEST(request_to_the_witnesses_also_pings_one_candidate_that_answers)
         EXPECT_EQ(t.seen.pings[2] + t.seen.pings[3], _i == 2 ? 0 : 12);
         EXPECT_EQ(t.seen.pings[0], 0);
 }
-END_TEST
 
-START_TEST(only_a_recent_reply_of_a_witness_counts_and_only_for_its_lan)
+TEST(only_a_recent_reply_of_a_witness_counts_and_only_for_its_lan, .rows = 4)
 {
         uint32_t token;
 
@@ -277,9 +263,8 @@ START_TEST(only_a_recent_reply_of_a_witness_counts_and_only_for_its_lan)
         EXPECT_EQ(evidence(LAN)->gateway.last_ms != 0, _i == 0);
         EXPECT_EQ(evidence(2)->any_host.last_ms, 0);
 }
-END_TEST
 
-START_TEST(gateway_is_no_peer_and_needs_a_vip_on_its_lan)
+TEST(gateway_is_no_peer_and_needs_a_vip_on_its_lan, .rows = 2)
 {
         start_as_owner("n1");
         failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
@@ -291,9 +276,8 @@ START_TEST(gateway_is_no_peer_and_needs_a_vip_on_its_lan)
         EXPECT_EQ(evidence(LAN)->any_host.last_ms, t.now_ms);
         EXPECT_EQ(evidence(LAN)->gateway.last_ms, 0);
 }
-END_TEST
 
-START_TEST(lan_that_was_asked_least_recently_gives_way)
+TEST(lan_that_was_asked_least_recently_gives_way)
 {
         start_as_owner("n1");
         for (unsigned lan = 1; lan <= LANS_MAX + 1; lan++) {
@@ -301,13 +285,12 @@ START_TEST(lan_that_was_asked_least_recently_gives_way)
                 failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
                 run(1);
         }
-        END_TEST
 
         EXPECT_EQ(evidence(1)->any_host.last_ms, 0);
         ck_assert(evidence(2)->any_host.last_ms != 0 && evidence(LANS_MAX + 1)->any_host.last_ms != 0);
 }
 
-START_TEST(host_on_an_unknown_lan_is_only_a_sign_of_connectivity)
+TEST(host_on_an_unknown_lan_is_only_a_sign_of_connectivity)
 {
         struct failover before;
 
@@ -321,9 +304,8 @@ START_TEST(host_on_an_unknown_lan_is_only_a_sign_of_connectivity)
                         evidence(7)->gateway.first_ms | evidence(7)->gateway.last_ms,
                 0);
 }
-END_TEST
 
-START_TEST(nothing_counts_as_recent_just_after_boot)
+TEST(nothing_counts_as_recent_just_after_boot)
 {
         t.now_ms = 100;
         start_as_owner("n1,n2");
@@ -332,34 +314,5 @@ START_TEST(nothing_counts_as_recent_just_after_boot)
         ck_assert(!failover_peer_was_convicted(peer(2), t.now_ms));
         ck_assert(t.fo->connected_ms != t.now_ms);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_pings");
-        TCase *tc = tcase_create("failover_pings");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, running_owner_is_pinged_only_until_it_and_the_gateway_have_answered, 0, 4);
-        tcase_add_test(tc, new_path_is_explored_at_once);
-        tcase_add_test(tc, path_keeps_its_first_vip_and_goes_with_its_last);
-        tcase_add_loop_test(tc, no_path_is_made_without_a_socket_or_a_mac_address, 0, 2);
-        tcase_add_test(tc, owner_without_a_path_does_not_wake_this_node);
-        tcase_add_loop_test(tc, silent_owner_is_pinged_faster_while_its_node_does_not_answer, 0, 2);
-        tcase_add_loop_test(tc, ping_that_cannot_be_sent_is_replaced_by_the_next_kind, 0, 5);
-        tcase_add_loop_test(tc, no_check_is_sent_without_a_lan_or_a_mac_address, 0, 2);
-        tcase_add_test(tc, reply_to_a_ping_counts_once);
-        tcase_add_loop_test(tc, only_the_first_reply_of_a_check_is_acted_on_at_once, 0, 3);
-        tcase_add_loop_test(tc, path_whose_vip_has_gone_or_moved_proves_nothing, 0, 2);
-        tcase_add_loop_test(
-                tc, owner_is_probed_only_if_a_reply_would_show_that_its_silent_speaker_runs, 0, 7);
-        tcase_add_loop_test(tc, owner_counts_as_impersonated_while_decoys_are_answered, 0, 3);
-        tcase_add_loop_test(tc, request_to_the_witnesses_also_pings_one_candidate_that_answers, 0, 4);
-        tcase_add_loop_test(tc, only_a_recent_reply_of_a_witness_counts_and_only_for_its_lan, 0, 4);
-        tcase_add_loop_test(tc, gateway_is_no_peer_and_needs_a_vip_on_its_lan, 0, 2);
-        tcase_add_test(tc, lan_that_was_asked_least_recently_gives_way);
-        tcase_add_test(tc, host_on_an_unknown_lan_is_only_a_sign_of_connectivity);
-        tcase_add_test(tc, nothing_counts_as_recent_just_after_boot);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

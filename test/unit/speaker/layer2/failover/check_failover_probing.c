@@ -72,7 +72,7 @@ static const struct {
         { BEST, OWNERSHIP_RECHECKING, FITNESS_FIT, false, M_MS, WATCH_SECOND },
 };
 
-START_TEST(first_use_waits_for_a_peer_that_works_on_the_vip_or_is_about_to)
+TEST(first_use_waits_for_a_peer_that_works_on_the_vip_or_is_about_to, .rows = ARRAY_LEN(waits))
 {
         t.hosts[0].says.role = waits[_i].role;
         t.hosts[0].says.fitness = waits[_i].fitness;
@@ -83,17 +83,15 @@ START_TEST(first_use_waits_for_a_peer_that_works_on_the_vip_or_is_about_to)
         run(1);
         EXPECT_EQ(peer(0)->watch, waits[_i].watch);
 }
-END_TEST
 
-START_TEST(first_use_waits_for_a_statement_until_the_peer_is_lost)
+TEST(first_use_waits_for_a_statement_until_the_peer_is_lost)
 {
         t.hosts[2].silent = true;
         start(BEST);
         EXPECT_NEAR(run_until(FAILOVER_PROBING, M_MS), T_MS / 2, 5);
 }
-END_TEST
 
-START_TEST(probing_ends_for_a_better_node_only_if_this_one_is_blocked)
+TEST(probing_ends_for_a_better_node_only_if_this_one_is_blocked, .rows = 2)
 {
         t.hosts[0].says.fitness = FITNESS_NO_LINK;
         t.hosts[FOREIGN].claims = _i;
@@ -105,9 +103,8 @@ START_TEST(probing_ends_for_a_better_node_only_if_this_one_is_blocked)
         EXPECT_EQ(state() == FAILOVER_BACKUP, _i);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], _i);
 }
-END_TEST
 
-START_TEST(probing_goes_on_if_a_new_candidate_is_silent_but_the_vip_waits_for_it)
+TEST(probing_goes_on_if_a_new_candidate_is_silent_but_the_vip_waits_for_it)
 {
         start_probing(BEST);
         t.hosts[3].silent = true;
@@ -117,9 +114,8 @@ START_TEST(probing_goes_on_if_a_new_candidate_is_silent_but_the_vip_waits_for_it
         EXPECT_EQ(t.seen.probes, FAILOVER_CONFLICT_PROBES);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), T_MS / 2 - USUAL_MS - 50, 5);
 }
-END_TEST
 
-START_TEST(vip_that_its_owner_has_dropped_is_taken_only_by_a_node_that_is_up_to_date)
+TEST(vip_that_its_owner_has_dropped_is_taken_only_by_a_node_that_is_up_to_date, .rows = 3)
 {
         start_as_standby(SECOND);
         t.no_api = _i == 1;
@@ -133,7 +129,6 @@ START_TEST(vip_that_its_owner_has_dropped_is_taken_only_by_a_node_that_is_up_to_
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), USUAL_MS, 5);
         EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_HANDOVER);
 }
-END_TEST
 
 /* ---- The probes ---- */
 
@@ -155,7 +150,7 @@ static const struct {
         { "n1,n2,n0", SPEAKER_LEGACY, FAILOVER_PEER_ALIVE, false, 5, 5 * 200 },
 };
 
-START_TEST(probes_are_quick_only_if_a_legacy_speaker_is_about_to_stop)
+TEST(probes_are_quick_only_if_a_legacy_speaker_is_about_to_stop, .rows = ARRAY_LEN(plans))
 {
         t.hosts[0].speaker = plans[_i].n0;
         t.conf.probes = plans[_i].probes;
@@ -166,9 +161,8 @@ START_TEST(probes_are_quick_only_if_a_legacy_speaker_is_about_to_stop)
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), plans[_i].ms + 2, 2);
         EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_FIRST_USE);
 }
-END_TEST
 
-START_TEST(mute_owner_that_is_gone_is_replaced_with_the_right_cause)
+TEST(mute_owner_that_is_gone_is_replaced_with_the_right_cause, .rows = 3)
 {
         const bool left = _i > 0;
 
@@ -181,9 +175,8 @@ START_TEST(mute_owner_that_is_gone_is_replaced_with_the_right_cause)
         EXPECT_EQ(t.seen.event.move, left ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_NODE_DOWN);
         EXPECT_EQ(t.seen.event.detected_ms, t.seen.event.probed_ms);
 }
-END_TEST
 
-START_TEST(many_vips_get_one_probe_each_unless_the_probe_is_full_or_was_answered)
+TEST(many_vips_get_one_probe_each_unless_the_probe_is_full_or_was_answered, .rows = 3)
 {
         t.conf.probe_gap_ms = _i == 1 ? FAILOVER_RFC5227_GAP_MS : FAILOVER_PROBE_GAP_MS;
         if (_i == 2) {
@@ -194,7 +187,6 @@ START_TEST(many_vips_get_one_probe_each_unless_the_probe_is_full_or_was_answered
                 start(BEST);
                 run(1);
         }
-        END_TEST
 
         t.fo->tokens = 10;
         t.fo->tokens_ms = t.now_ms;
@@ -204,7 +196,7 @@ START_TEST(many_vips_get_one_probe_each_unless_the_probe_is_full_or_was_answered
         EXPECT_EQ(t.seen.event.cause, _i == 2 ? FAILOVER_CAUSE_UNBLOCKED : FAILOVER_CAUSE_FIRST_USE);
 }
 
-START_TEST(vip_is_not_used_while_no_probe_can_be_sent)
+TEST(vip_is_not_used_while_no_probe_can_be_sent, .rows = 2)
 {
         t.hosts[0].speaker = _i ? SPEAKER_LEGACY : SPEAKER_CURRENT;
         t.no_probes = true;
@@ -212,9 +204,8 @@ START_TEST(vip_is_not_used_while_no_probe_can_be_sent)
         EXPECT_EQ(run_until(FAILOVER_ACTIVE, 3000), 3000);
         ck_assert(t.seen.ticks < 100);
 }
-END_TEST
 
-START_TEST(rate_limit_delays_the_probes_unless_clients_wait)
+TEST(rate_limit_delays_the_probes_unless_clients_wait, .rows = 2)
 {
         t.hosts[0].speaker = _i ? SPEAKER_LEGACY : SPEAKER_CURRENT;
         start_probing(BEST);
@@ -229,9 +220,8 @@ START_TEST(rate_limit_delays_the_probes_unless_clients_wait)
         EXPECT_EQ(t.seen.probes, 0);
         EXPECT_EQ(state(), _i ? FAILOVER_ACTIVE : FAILOVER_PROBING);
 }
-END_TEST
 
-START_TEST(probe_of_a_host_with_a_lower_mac_address_starts_the_probes_anew_once)
+TEST(probe_of_a_host_with_a_lower_mac_address_starts_the_probes_anew_once, .rows = 5)
 {
         static const uint8_t lower[6] = { 0, 0, 0, 0, 0, 1 };
 
@@ -243,7 +233,6 @@ START_TEST(probe_of_a_host_with_a_lower_mac_address_starts_the_probes_anew_once)
                 t.no_probes = _i == 2;
                 start_probing(BEST);
         }
-        END_TEST
 
         failover_on_probe(t.fo, 0,
                 _i == 1           ? t.hosts[FOREIGN].mac
@@ -258,7 +247,7 @@ START_TEST(probe_of_a_host_with_a_lower_mac_address_starts_the_probes_anew_once)
         EXPECT_EQ(t.seen.probes, FAILOVER_CONFLICT_PROBES + (_i == 0 || _i == 4));
 }
 
-START_TEST(probe_of_another_host_does_not_disturb_a_verification)
+TEST(probe_of_another_host_does_not_disturb_a_verification)
 {
         t.hosts[FOREIGN].claims = t.hosts[FOREIGN].no_pings = t.hosts[FOREIGN].no_forwarding = true;
         start(BEST);
@@ -268,11 +257,10 @@ START_TEST(probe_of_another_host_does_not_disturb_a_verification)
         failover_on_probe(t.fo, 0, t.hosts[0].mac, t.now_ms);
         EXPECT_EQ(vip()->in.verifying.round, 2);
 }
-END_TEST
 
 /* ---- A mute owner ---- */
 
-START_TEST(only_the_first_standby_watches_a_mute_owner)
+TEST(only_the_first_standby_watches_a_mute_owner, .rows = 2)
 {
         const char *name;
 
@@ -283,9 +271,8 @@ START_TEST(only_the_first_standby_watches_a_mute_owner)
         EXPECT_EQ(t.seen.pings[0] + t.seen.checks[FAILOVER_CHECK_WITNESSES] + t.seen.n_events + t.seen.ticks,
                 0);
 }
-END_TEST
 
-START_TEST(silent_mute_owner_is_replaced_after_t_with_a_witness_and_after_m_without)
+TEST(silent_mute_owner_is_replaced_after_t_with_a_witness_and_after_m_without, .rows = 3)
 {
         uint64_t start_ms;
 
@@ -302,9 +289,8 @@ START_TEST(silent_mute_owner_is_replaced_after_t_with_a_witness_and_after_m_with
                 EXPECT_NEAR(t.seen.event.detected_ms, t.now_ms - start_ms, 100);
         ck_assert(t.seen.pings[0] > 0);
 }
-END_TEST
 
-START_TEST(missed_fast_ping_counts_until_it_is_answered_or_expires)
+TEST(missed_fast_ping_counts_until_it_is_answered_or_expires, .rows = 3)
 {
         start_behind_mute_owner(SPEAKER_LEGACY, "n0,n2,n1");
         failover_on_fast_ping(t.fo, "n0", false, t.now_ms);
@@ -321,9 +307,8 @@ START_TEST(missed_fast_ping_counts_until_it_is_answered_or_expires)
         EXPECT_EQ(peer(0)->contact, CONTACT_OK);
         EXPECT_EQ(peer(0)->node.rounds, _i == 0 ? 0 : 3);
 }
-END_TEST
 
-START_TEST(better_mute_candidate_ends_the_probing_and_becomes_the_owner)
+TEST(better_mute_candidate_ends_the_probing_and_becomes_the_owner, .rows = 2)
 {
         t.hosts[0].speaker = t.hosts[2].speaker = SPEAKER_EARLIER;
         if (_i)
@@ -338,18 +323,16 @@ START_TEST(better_mute_candidate_ends_the_probing_and_becomes_the_owner)
         run(1);
         EXPECT_EQ(owner(), 2);
 }
-END_TEST
 
-START_TEST(node_that_cannot_announce_stops_probing)
+TEST(node_that_cannot_announce_stops_probing)
 {
         start_probing(BEST);
         set_link(0, FITNESS_NO_LINK);
         run(2 * WAIT_MS);
         EXPECT_EQ(state(), FAILOVER_BACKUP);
 }
-END_TEST
 
-START_TEST(mute_owner_that_still_answers_is_reported_after_a_while)
+TEST(mute_owner_that_still_answers_is_reported_after_a_while, .rows = 4)
 {
         const bool seems_down = _i == 1 || _i == 2;
 
@@ -377,9 +360,8 @@ START_TEST(mute_owner_that_still_answers_is_reported_after_a_while)
         run_until(FAILOVER_PROBING, 3000);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 1000), USUAL_MS, 5);
 }
-END_TEST
 
-START_TEST(unknown_host_is_foreign_if_the_mute_owner_runs)
+TEST(unknown_host_is_foreign_if_the_mute_owner_runs)
 {
         start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
         t.hosts[FOREIGN].claims = true;
@@ -387,11 +369,10 @@ START_TEST(unknown_host_is_foreign_if_the_mute_owner_runs)
         run(FAILOVER_SKEW_MS + 500);
         EXPECT_EQ(t.seen.event.type, FAILOVER_EVENT_CONFLICT);
 }
-END_TEST
 
 /* ---- Replies to the probes ---- */
 
-START_TEST(saved_vip_is_verified_at_once_and_never_announced_against_a_host)
+TEST(saved_vip_is_verified_at_once_and_never_announced_against_a_host, .rows = 2)
 {
         t.conf.policy = FAILOVER_POLICY_WARN;
         t.conf.use_memberlist = _i;
@@ -404,9 +385,8 @@ START_TEST(saved_vip_is_verified_at_once_and_never_announced_against_a_host)
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_CONFLICT], 1);
         EXPECT_EQ(t.seen.frames[FOREIGN], _i);
 }
-END_TEST
 
-START_TEST(confirmed_vip_is_probed_again_at_once)
+TEST(confirmed_vip_is_probed_again_at_once, .rows = 4)
 {
         t.vips[0].probe_first = _i != 1;
         if (_i == 3)
@@ -419,9 +399,8 @@ START_TEST(confirmed_vip_is_probed_again_at_once)
         run(1);
         EXPECT_EQ(t.seen.probes, _i == 0);
 }
-END_TEST
 
-START_TEST(vip_that_is_only_probed_reports_no_conflict_with_the_policy_warn)
+TEST(vip_that_is_only_probed_reports_no_conflict_with_the_policy_warn)
 {
         t.conf.policy = FAILOVER_POLICY_WARN;
         t.vips[0].probe_only = t.hosts[FOREIGN].claims = true;
@@ -430,9 +409,8 @@ START_TEST(vip_that_is_only_probed_reports_no_conflict_with_the_policy_warn)
         EXPECT_EQ(state(), FAILOVER_BACKUP);
         EXPECT_EQ(t.seen.n_events, 0);
 }
-END_TEST
 
-START_TEST(host_is_verified_again_only_if_it_is_new_or_answers_pings)
+TEST(host_is_verified_again_only_if_it_is_new_or_answers_pings, .rows = 5)
 {
         const int host = _i == 3 ? 0 : FOREIGN;
 
@@ -445,7 +423,6 @@ START_TEST(host_is_verified_again_only_if_it_is_new_or_answers_pings)
                 t.hosts[FOREIGN].claims = false;
                 t.hosts[NEIGHBOR].claims = true;
         }
-        END_TEST
 
         if (_i == 4)
                 vip()->rival.foreign = false;
@@ -456,7 +433,7 @@ START_TEST(host_is_verified_again_only_if_it_is_new_or_answers_pings)
         EXPECT_EQ(t.seen.frames[host] + t.seen.frames[NEIGHBOR], _i != 1 && _i != 3);
 }
 
-START_TEST(mute_peer_is_not_asked_whether_it_is_a_speaker)
+TEST(mute_peer_is_not_asked_whether_it_is_a_speaker)
 {
         t.hosts[0].speaker = SPEAKER_EARLIER;
         t.hosts[0].claims = t.vips[0].probe_first = true;
@@ -464,9 +441,8 @@ START_TEST(mute_peer_is_not_asked_whether_it_is_a_speaker)
         ck_assert(run_until(FAILOVER_VERIFYING, 100) < 100);
         EXPECT_EQ(t.seen.frames[0], 0);
 }
-END_TEST
 
-START_TEST(only_the_rivals_replies_count_for_a_verification)
+TEST(only_the_rivals_replies_count_for_a_verification, .rows = 3)
 {
         start_probing(BEST);
         t.hosts[FOREIGN].no_pings = t.hosts[FOREIGN].no_forwarding = true;
@@ -479,9 +455,8 @@ START_TEST(only_the_rivals_replies_count_for_a_verification)
         reply(_i == 0 ? FOREIGN : NEIGHBOR, t.seen.check.token + (_i == 2) * 2);
         EXPECT_EQ(vip()->rival.pinged, _i == 0);
 }
-END_TEST
 
-START_TEST(peer_that_claims_a_new_vip_is_asked_or_else_believed)
+TEST(peer_that_claims_a_new_vip_is_asked_or_else_believed, .rows = 4)
 {
         const bool lost = _i % 2, probing = _i / 2;
 
@@ -500,9 +475,8 @@ START_TEST(peer_that_claims_a_new_vip_is_asked_or_else_believed)
         EXPECT_EQ(state(), probing && !lost ? FAILOVER_PROBING : FAILOVER_BACKUP);
         EXPECT_EQ(mac_is_set(slot(3)->mac), lost && probing);
 }
-END_TEST
 
-START_TEST(candidate_that_claims_a_new_vip_is_asked_for_its_statement)
+TEST(candidate_that_claims_a_new_vip_is_asked_for_its_statement, .rows = 2)
 {
         t.conf.probe_gap_ms = FAILOVER_RFC5227_GAP_MS;
         if (_i)
@@ -513,9 +487,8 @@ START_TEST(candidate_that_claims_a_new_vip_is_asked_for_its_statement)
         claim(2);
         ck_assert(slot(2)->dirty);
 }
-END_TEST
 
-START_TEST(rival_that_turns_out_to_be_a_peer_is_no_conflict)
+TEST(rival_that_turns_out_to_be_a_peer_is_no_conflict, .rows = 3)
 {
         t.vips[0].probe_only = _i == 2;
         t.hosts[FOREIGN].claims = true;
@@ -533,18 +506,16 @@ START_TEST(rival_that_turns_out_to_be_a_peer_is_no_conflict)
         run(USUAL_MS + 10);
         EXPECT_EQ(state(), _i ? FAILOVER_BACKUP : FAILOVER_ACTIVE);
 }
-END_TEST
 
-START_TEST(claim_for_a_vip_that_was_just_added_is_not_lost)
+TEST(claim_for_a_vip_that_was_just_added_is_not_lost)
 {
         t.conf.use_memberlist = false;
         start("n1");
         claim(FOREIGN);
         EXPECT_EQ(state(), FAILOVER_BLOCKED);
 }
-END_TEST
 
-START_TEST(vip_that_was_this_nodes_is_no_move_and_no_first_use)
+TEST(vip_that_was_this_nodes_is_no_move_and_no_first_use, .rows = 2)
 {
         t.conf.policy = FAILOVER_POLICY_YIELD;
         start_as_owner(BEST);
@@ -560,9 +531,8 @@ START_TEST(vip_that_was_this_nodes_is_no_move_and_no_first_use)
         EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_NONE);
         ck_assert(!t.seen.event.node);
 }
-END_TEST
 
-START_TEST(first_use_after_a_withdrawal_is_no_handover_from_itself)
+TEST(first_use_after_a_withdrawal_is_no_handover_from_itself)
 {
         start_as_owner("n1");
         set_lists("n7");
@@ -571,9 +541,8 @@ START_TEST(first_use_after_a_withdrawal_is_no_handover_from_itself)
         run(1000);
         EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_FIRST_USE);
 }
-END_TEST
 
-START_TEST(saved_vip_that_a_peer_owns_is_reported_once)
+TEST(saved_vip_that_a_peer_owns_is_reported_once, .rows = 3)
 {
         t.vips[0].probe_first = _i != 1;
         start_probing(NO_LIST);
@@ -583,7 +552,6 @@ START_TEST(saved_vip_that_a_peer_owns_is_reported_once)
                 say(0, OWNERSHIP_OWNER, 3, 0);
                 say(2, OWNERSHIP_OWNER, 5, 0);
         }
-        END_TEST
 
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], _i == 0);
 }
@@ -607,7 +575,7 @@ static const struct {
         { "gateway", GATEWAY, 0x107, 0, HOST_NOT_REAL, true },
 };
 
-START_TEST(host_that_ignores_pings_is_judged_by_its_replies_to_probes)
+TEST(host_that_ignores_pings_is_judged_by_its_replies_to_probes, .rows = 2 * ARRAY_LEN(hosts))
 {
         const int row = _i / 2, host = hosts[row].host;
         const bool has_port = _i % 2;
@@ -626,7 +594,6 @@ START_TEST(host_that_ignores_pings_is_judged_by_its_replies_to_probes)
                         reply(host, t.seen.check.token);
                 run(FAILOVER_VERIFY_GAP_MS - (round == 8));
         }
-        END_TEST
 
         EXPECT_EQ(t.seen.probes, 7);
         EXPECT_EQ(t.seen.decoys, 3);
@@ -638,7 +605,7 @@ START_TEST(host_that_ignores_pings_is_judged_by_its_replies_to_probes)
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_PROXY_ARP], hosts[row].warns);
 }
 
-START_TEST(verification_waits_while_no_probe_can_be_sent)
+TEST(verification_waits_while_no_probe_can_be_sent)
 {
         start_probing(BEST);
         claim(FOREIGN);
@@ -646,9 +613,8 @@ START_TEST(verification_waits_while_no_probe_can_be_sent)
         run(3000);
         EXPECT_EQ(state(), FAILOVER_VERIFYING);
 }
-END_TEST
 
-START_TEST(ping_reply_counts_only_during_a_verification)
+TEST(ping_reply_counts_only_during_a_verification)
 {
         uint32_t token;
 
@@ -658,9 +624,8 @@ START_TEST(ping_reply_counts_only_during_a_verification)
         reply(FOREIGN, token);
         ck_assert(!vip()->rival.pinged);
 }
-END_TEST
 
-START_TEST(node_that_is_identified_during_the_verification_is_reported_once)
+TEST(node_that_is_identified_during_the_verification_is_reported_once)
 {
         t.hosts[FOREIGN].claims = true;
         start(BEST);
@@ -671,55 +636,5 @@ START_TEST(node_that_is_identified_during_the_verification_is_reported_once)
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NODE_ANSWERS], 1);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_CONFLICT], 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_probing");
-        TCase *tc = tcase_create("failover_probing");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(
-                tc, first_use_waits_for_a_peer_that_works_on_the_vip_or_is_about_to, 0, ARRAY_LEN(waits));
-        tcase_add_test(tc, first_use_waits_for_a_statement_until_the_peer_is_lost);
-        tcase_add_loop_test(tc, probing_ends_for_a_better_node_only_if_this_one_is_blocked, 0, 2);
-        tcase_add_test(tc, probing_goes_on_if_a_new_candidate_is_silent_but_the_vip_waits_for_it);
-        tcase_add_loop_test(
-                tc, vip_that_its_owner_has_dropped_is_taken_only_by_a_node_that_is_up_to_date, 0, 3);
-        tcase_add_loop_test(
-                tc, probes_are_quick_only_if_a_legacy_speaker_is_about_to_stop, 0, ARRAY_LEN(plans));
-        tcase_add_loop_test(tc, mute_owner_that_is_gone_is_replaced_with_the_right_cause, 0, 3);
-        tcase_add_loop_test(tc, many_vips_get_one_probe_each_unless_the_probe_is_full_or_was_answered, 0, 3);
-        tcase_add_loop_test(tc, vip_is_not_used_while_no_probe_can_be_sent, 0, 2);
-        tcase_add_loop_test(tc, rate_limit_delays_the_probes_unless_clients_wait, 0, 2);
-        tcase_add_loop_test(tc, probe_of_a_host_with_a_lower_mac_address_starts_the_probes_anew_once, 0, 5);
-        tcase_add_test(tc, probe_of_another_host_does_not_disturb_a_verification);
-        tcase_add_loop_test(tc, only_the_first_standby_watches_a_mute_owner, 0, 2);
-        tcase_add_loop_test(
-                tc, silent_mute_owner_is_replaced_after_t_with_a_witness_and_after_m_without, 0, 3);
-        tcase_add_loop_test(tc, missed_fast_ping_counts_until_it_is_answered_or_expires, 0, 3);
-        tcase_add_loop_test(tc, better_mute_candidate_ends_the_probing_and_becomes_the_owner, 0, 2);
-        tcase_add_test(tc, node_that_cannot_announce_stops_probing);
-        tcase_add_loop_test(tc, mute_owner_that_still_answers_is_reported_after_a_while, 0, 4);
-        tcase_add_test(tc, unknown_host_is_foreign_if_the_mute_owner_runs);
-        tcase_add_loop_test(tc, saved_vip_is_verified_at_once_and_never_announced_against_a_host, 0, 2);
-        tcase_add_loop_test(tc, confirmed_vip_is_probed_again_at_once, 0, 4);
-        tcase_add_test(tc, vip_that_is_only_probed_reports_no_conflict_with_the_policy_warn);
-        tcase_add_loop_test(tc, host_is_verified_again_only_if_it_is_new_or_answers_pings, 0, 5);
-        tcase_add_test(tc, mute_peer_is_not_asked_whether_it_is_a_speaker);
-        tcase_add_loop_test(tc, only_the_rivals_replies_count_for_a_verification, 0, 3);
-        tcase_add_loop_test(tc, peer_that_claims_a_new_vip_is_asked_or_else_believed, 0, 4);
-        tcase_add_loop_test(tc, candidate_that_claims_a_new_vip_is_asked_for_its_statement, 0, 2);
-        tcase_add_loop_test(tc, rival_that_turns_out_to_be_a_peer_is_no_conflict, 0, 3);
-        tcase_add_test(tc, claim_for_a_vip_that_was_just_added_is_not_lost);
-        tcase_add_loop_test(tc, vip_that_was_this_nodes_is_no_move_and_no_first_use, 0, 2);
-        tcase_add_test(tc, first_use_after_a_withdrawal_is_no_handover_from_itself);
-        tcase_add_loop_test(tc, saved_vip_that_a_peer_owns_is_reported_once, 0, 3);
-        tcase_add_loop_test(
-                tc, host_that_ignores_pings_is_judged_by_its_replies_to_probes, 0, 2 * ARRAY_LEN(hosts));
-        tcase_add_test(tc, verification_waits_while_no_probe_can_be_sent);
-        tcase_add_test(tc, ping_reply_counts_only_during_a_verification);
-        tcase_add_test(tc, node_that_is_identified_during_the_verification_is_reported_once);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -22,7 +22,7 @@ static void expect_move_at_m(void)
 
 /* ---- Speaker away ---- */
 
-START_TEST(sigterm_without_a_deleted_pod_hands_over_at_once)
+TEST(sigterm_without_a_deleted_pod_hands_over_at_once)
 {
         start_three();
         w.nodes[0].keeps_pod = true;
@@ -30,9 +30,8 @@ START_TEST(sigterm_without_a_deleted_pod_hands_over_at_once)
         failover_fixture_run(&w, 10);
         expect_one_move(1, FAILOVER_MOVE_SHUTDOWN, 0);
 }
-END_TEST
 
-START_TEST(silent_speaker_without_proof_is_replaced_after_m)
+TEST(silent_speaker_without_proof_is_replaced_after_m, .rows = 4)
 {
         start_three();
         w.nodes[0].no_kubelet = _i == 1;
@@ -45,9 +44,8 @@ START_TEST(silent_speaker_without_proof_is_replaced_after_m)
                 failover_fixture_crash(&w, 0);
         expect_move_at_m();
 }
-END_TEST
 
-START_TEST(only_a_higher_restart_count_of_the_same_pod_is_proof)
+TEST(only_a_higher_restart_count_of_the_same_pod_is_proof, .rows = 2)
 {
         const bool same_pod = _i;
 
@@ -60,9 +58,8 @@ START_TEST(only_a_higher_restart_count_of_the_same_pod_is_proof)
         failover_fixture_run(&w, 20000);
         ck_assert_int_eq(w.moves[0], !same_pod);
 }
-END_TEST
 
-START_TEST(earlier_restart_is_no_proof)
+TEST(earlier_restart_is_no_proof)
 {
         start_three();
         failover_fixture_crash(&w, 0);
@@ -73,9 +70,8 @@ START_TEST(earlier_restart_is_no_proof)
         failover_fixture_stop(&w, 0, true);
         expect_move_at_m();
 }
-END_TEST
 
-START_TEST(pod_is_read_only_until_it_proves_a_restart)
+TEST(pod_is_read_only_until_it_proves_a_restart)
 {
         start_three();
         failover_fixture_crash(&w, 0);
@@ -83,9 +79,8 @@ START_TEST(pod_is_read_only_until_it_proves_a_restart)
         ck_assert_int_eq(w.nodes[1].pod_reads, 1);
         ck_assert_int_eq(w.moves[0], 0);
 }
-END_TEST
 
-START_TEST(cordon_ends_the_restart_grace)
+TEST(cordon_ends_the_restart_grace)
 {
         start_three();
         failover_fixture_terminate(&w, 0);
@@ -95,9 +90,8 @@ START_TEST(cordon_ends_the_restart_grace)
         failover_fixture_run(&w, 10);
         expect_one_move(1, FAILOVER_MOVE_SHUTDOWN, 0);
 }
-END_TEST
 
-START_TEST(second_standby_proxies_if_the_first_lacks_the_lan)
+TEST(second_standby_proxies_if_the_first_lacks_the_lan, .rows = 4)
 {
         failover_fixture_init(&w, 3, BOTH);
         w.nodes[1].lan = _i % 2 ? 2 : 1;
@@ -114,7 +108,6 @@ START_TEST(second_standby_proxies_if_the_first_lacks_the_lan)
         expect_no_move(_i / 2 ? 999 : 49);
         ck_assert_int_eq(w.nodes[1].announced, 0);
 }
-END_TEST
 
 static void start_without_pings(void)
 {
@@ -123,7 +116,7 @@ static void start_without_pings(void)
         start();
 }
 
-START_TEST(owner_hands_over_if_no_standby_reaches_it)
+TEST(owner_hands_over_if_no_standby_reaches_it)
 {
         start_without_pings();
         failover_fixture_terminate(&w, 0);
@@ -131,15 +124,13 @@ START_TEST(owner_hands_over_if_no_standby_reaches_it)
         expect_one_move(1, FAILOVER_MOVE_SHUTDOWN, 0);
         ck_assert_int_eq(w.silent_ms[0], 0);
 }
-END_TEST
 
-START_TEST(node_that_never_answered_pings_is_not_declared_down)
+TEST(node_that_never_answered_pings_is_not_declared_down)
 {
         start_without_pings();
         failover_fixture_crash(&w, 0);
         expect_move_at_m();
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -152,7 +143,7 @@ static const struct {
         { "clients are unexpectedly elsewhere", false, false, true, false },
 };
 
-START_TEST(vip_stays_only_if_a_proxy_covers_its_clients)
+TEST(vip_stays_only_if_a_proxy_covers_its_clients, .rows = 2 * ARRAY_LEN(coverage))
 {
         const size_t row = _i / 2;
         const bool crashes = _i % 2;
@@ -172,10 +163,9 @@ START_TEST(vip_stays_only_if_a_proxy_covers_its_clients)
         failover_fixture_run(&w, crashes ? M_MS + 300 : 10);
         ck_assert_msg(w.moves[0] == !coverage[row].stays, "%s", coverage[row].name);
 }
-END_TEST
 
 /* With maxUnavailable: 2, each standby is replaced while the owner's speaker is still away. */
-START_TEST(restarted_standby_learns_the_absent_owner)
+TEST(restarted_standby_learns_the_absent_owner, .rows = 2)
 {
         start_three();
         if (_i)
@@ -196,7 +186,6 @@ START_TEST(restarted_standby_learns_the_absent_owner)
         failover_fixture_run(&w, 2 * DELAY_MS);
         expect_no_move(999);
 }
-END_TEST
 
 /* ---- Witness ---- */
 
@@ -208,7 +197,7 @@ static void cut_off_standbys(bool cut)
         }
 }
 
-START_TEST(side_without_the_gateway_loses_and_reports_no_move)
+TEST(side_without_the_gateway_loses_and_reports_no_move, .rows = 2)
 {
         start_three();
         cut_off_standbys(true);
@@ -222,9 +211,8 @@ START_TEST(side_without_the_gateway_loses_and_reports_no_move)
         ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), 0);
         ck_assert_int_eq(w.moves[0], 0);
 }
-END_TEST
 
-START_TEST(move_without_the_gateway_is_reported_when_it_returns)
+TEST(move_without_the_gateway_is_reported_when_it_returns, .rows = 2)
 {
         const bool has_witness = _i;
 
@@ -240,11 +228,10 @@ START_TEST(move_without_the_gateway_is_reported_when_it_returns)
         expect_one_move(1, FAILOVER_MOVE_NODE_DOWN, has_witness ? 999 : 6000);
         ck_assert_int_eq(w.nodes[1].reannounced, 1);
 }
-END_TEST
 
 /* ---- Fitness favors the owner ---- */
 
-START_TEST(short_loss_of_carrier_or_address_moves_nothing)
+TEST(short_loss_of_carrier_or_address_moves_nothing, .rows = 2)
 {
         start_three();
         for (int i = 0; i < 3; i++) {
@@ -257,9 +244,8 @@ START_TEST(short_loss_of_carrier_or_address_moves_nothing)
         }
         expect_no_move(3 * FAILOVER_TIME_MS);
 }
-END_TEST
 
-START_TEST(ports_that_return_one_by_one_move_nothing)
+TEST(ports_that_return_one_by_one_move_nothing, .rows = 2)
 {
         failover_fixture_init(&w, 3, BOTH);
         if (_i)
@@ -276,10 +262,9 @@ START_TEST(ports_that_return_one_by_one_move_nothing)
         failover_fixture_run(&w, 2 * DELAY_MS);
         expect_no_move(25000);
 }
-END_TEST
 
 /* The only Pod of a Service with the policy Local is replaced on n1. The owner's watch lags, or it has no API server. */
-START_TEST(owner_without_the_api_server_yields_to_an_unlisted_node)
+TEST(owner_without_the_api_server_yields_to_an_unlisted_node, .rows = 2)
 {
         failover_fixture_init(&w, 3, A "=n0");
         start();
@@ -292,11 +277,10 @@ START_TEST(owner_without_the_api_server_yields_to_an_unlisted_node)
         failover_fixture_run(&w, 60000); /* The node with the older list does not take the VIP back. */
         ck_assert_int_eq(w.moves[0], 1);
 }
-END_TEST
 
 /* ---- Not forwarding, and failback ---- */
 
-START_TEST(service_that_nodes_treat_differently_convicts_nobody)
+TEST(service_that_nodes_treat_differently_convicts_nobody)
 {
         failover_fixture_init(&w, 3, BOTH);
         w.not_comparable = true;
@@ -306,9 +290,8 @@ START_TEST(service_that_nodes_treat_differently_convicts_nobody)
         expect_no_move(0);
         ck_assert_int_eq(w.nodes[1].forwarding_warnings, 0);
 }
-END_TEST
 
-START_TEST(changing_endpoints_convict_nobody)
+TEST(changing_endpoints_convict_nobody)
 {
         start_three();
         set_forwarding(0, false);
@@ -320,9 +303,8 @@ START_TEST(changing_endpoints_convict_nobody)
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
-END_TEST
 
-START_TEST(rst_does_not_acquit)
+TEST(rst_does_not_acquit)
 {
         start_three();
         w.nodes[0].resets = true;
@@ -330,9 +312,8 @@ START_TEST(rst_does_not_acquit)
         failover_fixture_run(&w, 10000);
         expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
 }
-END_TEST
 
-START_TEST(node_that_never_forwarded_is_convicted)
+TEST(node_that_never_forwarded_is_convicted)
 {
         failover_fixture_init(&w, 3, BOTH);
         set_forwarding(1, false);
@@ -342,10 +323,9 @@ START_TEST(node_that_never_forwarded_is_convicted)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
         ck_assert_uint_lt(w.outage_ms[0], 3000);
 }
-END_TEST
 
 /* Whichever node owns the VIP drops all SYNs, as when its conntrack table is full. */
-START_TEST(fault_that_follows_the_load_moves_the_vip_a_few_times_only)
+TEST(fault_that_follows_the_load_moves_the_vip_a_few_times_only, .rows = 3)
 {
         static const uint32_t failbacks_ms[] = { 0, DELAY_MS, FAILOVER_NO_FAILBACK };
 
@@ -359,9 +339,8 @@ START_TEST(fault_that_follows_the_load_moves_the_vip_a_few_times_only)
         }
         ck_assert_int_le(w.moves[0], 4);
 }
-END_TEST
 
-START_TEST(conviction_ends_when_no_other_node_passes_either)
+TEST(conviction_ends_when_no_other_node_passes_either)
 {
         struct failover_fitness_entry unfit[2];
 
@@ -373,10 +352,9 @@ START_TEST(conviction_ends_when_no_other_node_passes_either)
         failover_fixture_run(&w, 10000);
         ck_assert_int_eq(failover_get_unfit(w.nodes[0].failover, unfit, 2), 0);
 }
-END_TEST
 
 /* The Service cannot convict a node, but it can tell which of two nodes serves it. */
-START_TEST(any_service_corrects_the_failback_delay)
+TEST(any_service_corrects_the_failback_delay, .rows = 2)
 {
         const bool works_on_returned_node = _i;
 
@@ -391,11 +369,10 @@ START_TEST(any_service_corrects_the_failback_delay)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), !works_on_returned_node);
         ck_assert_int_eq(w.nodes[0].forwarding_warnings + w.nodes[1].forwarding_warnings, 0);
 }
-END_TEST
 
 /* ---- First use ---- */
 
-START_TEST(vip_without_endpoints_is_probed_but_not_announced)
+TEST(vip_without_endpoints_is_probed_but_not_announced, .rows = 4)
 {
         struct failover_blocked_vip blocked;
 
@@ -416,10 +393,9 @@ START_TEST(vip_without_endpoints_is_probed_but_not_announced)
         failover_fixture_run(&w, 500);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
-END_TEST
 
 /* The lookup of the MAC address is instant in case 0. */
-START_TEST(node_without_a_speaker_is_no_foreign_host)
+TEST(node_without_a_speaker_is_no_foreign_host, .rows = 2)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.foreign_ip = A;
@@ -429,40 +405,5 @@ START_TEST(node_without_a_speaker_is_no_foreign_host)
         ck_assert_int_eq(w.nodes[0].conflicts, 0);
         ck_assert_int_eq(w.nodes[0].node_warnings, 1);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_proof");
-        TCase *t = tcase_create("failover_proof");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_test(t, sigterm_without_a_deleted_pod_hands_over_at_once);
-        tcase_add_loop_test(t, silent_speaker_without_proof_is_replaced_after_m, 0, 4);
-        tcase_add_loop_test(t, only_a_higher_restart_count_of_the_same_pod_is_proof, 0, 2);
-        tcase_add_test(t, earlier_restart_is_no_proof);
-        tcase_add_test(t, pod_is_read_only_until_it_proves_a_restart);
-        tcase_add_test(t, cordon_ends_the_restart_grace);
-        tcase_add_loop_test(t, second_standby_proxies_if_the_first_lacks_the_lan, 0, 4);
-        tcase_add_test(t, owner_hands_over_if_no_standby_reaches_it);
-        tcase_add_test(t, node_that_never_answered_pings_is_not_declared_down);
-        tcase_add_loop_test(t, vip_stays_only_if_a_proxy_covers_its_clients, 0, 2 * ARRAY_LEN(coverage));
-        tcase_add_loop_test(t, restarted_standby_learns_the_absent_owner, 0, 2);
-        tcase_add_loop_test(t, side_without_the_gateway_loses_and_reports_no_move, 0, 2);
-        tcase_add_loop_test(t, move_without_the_gateway_is_reported_when_it_returns, 0, 2);
-        tcase_add_loop_test(t, short_loss_of_carrier_or_address_moves_nothing, 0, 2);
-        tcase_add_loop_test(t, ports_that_return_one_by_one_move_nothing, 0, 2);
-        tcase_add_loop_test(t, owner_without_the_api_server_yields_to_an_unlisted_node, 0, 2);
-        tcase_add_test(t, service_that_nodes_treat_differently_convicts_nobody);
-        tcase_add_test(t, changing_endpoints_convict_nobody);
-        tcase_add_test(t, rst_does_not_acquit);
-        tcase_add_test(t, node_that_never_forwarded_is_convicted);
-        tcase_add_loop_test(t, fault_that_follows_the_load_moves_the_vip_a_few_times_only, 0, 3);
-        tcase_add_test(t, conviction_ends_when_no_other_node_passes_either);
-        tcase_add_loop_test(t, any_service_corrects_the_failback_delay, 0, 2);
-        tcase_add_loop_test(t, vip_without_endpoints_is_probed_but_not_announced, 0, 4);
-        tcase_add_loop_test(t, node_without_a_speaker_is_no_foreign_host, 0, 2);
-        tcase_set_timeout(t, 60);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

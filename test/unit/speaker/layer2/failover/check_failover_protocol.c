@@ -54,7 +54,7 @@ static void start_recording(void)
 }
 
 /* The recording has offers and acceptances. In the second half of the cases all speakers have restarted. */
-START_TEST(replayed_handover_moves_nothing)
+TEST(replayed_handover_moves_nothing, .rows = 2 * N_REPLAYS)
 {
         start_recording();
         failover_fixture_set_all(&w, A "=n1,n2");
@@ -74,10 +74,9 @@ START_TEST(replayed_handover_moves_nothing)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_int_eq(w.moves[0] + w.silent_ms[0] + w.double_ms[0], 0);
 }
-END_TEST
 
 /* The recording has heartbeats, and the replies to the pings during a pause of the owner's speaker. */
-START_TEST(replay_keeps_no_dead_owner_alive)
+TEST(replay_keeps_no_dead_owner_alive, .rows = N_REPLAYS)
 {
         start_recording();
         failover_fixture_stop(&w, 0, true);
@@ -91,7 +90,6 @@ START_TEST(replay_keeps_no_dead_owner_alive)
         failover_fixture_run(&w, 10000);
         ck_assert_int_eq(w.moves[0], 1);
 }
-END_TEST
 
 static bool hold_back_n0(const struct failover_fixture_packet *p)
 {
@@ -99,7 +97,7 @@ static bool hold_back_n0(const struct failover_fixture_packet *p)
 }
 
 /* An offer is held back until the owner has withdrawn it. It arrives long after, or just after. */
-START_TEST(held_back_offer_moves_nothing)
+TEST(held_back_offer_moves_nothing, .rows = 2)
 {
         start_recording();
         w.tap = hold_back_n0;
@@ -113,10 +111,9 @@ START_TEST(held_back_offer_moves_nothing)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_int_eq(w.moves[0] + w.nodes[1].announced, 0);
 }
-END_TEST
 
 /* The owner's messages are held back for five seconds, and trickle in after it has died. */
-START_TEST(held_back_messages_keep_no_dead_owner_alive)
+TEST(held_back_messages_keep_no_dead_owner_alive)
 {
         start_recording();
         w.tap = hold_back_n0;
@@ -126,7 +123,6 @@ START_TEST(held_back_messages_keep_no_dead_owner_alive)
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
-END_TEST
 
 static void forge_replies(size_t as, uint64_t ms)
 {
@@ -140,7 +136,7 @@ static void forge_replies(size_t as, uint64_t ms)
         }
 }
 
-START_TEST(forged_ping_replies_keep_no_dead_owner_alive)
+TEST(forged_ping_replies_keep_no_dead_owner_alive)
 {
         failover_fixture_start_three(&w, A "=n0,n1,n2");
         failover_fixture_kill(&w, 0);
@@ -148,9 +144,8 @@ START_TEST(forged_ping_replies_keep_no_dead_owner_alive)
         failover_fixture_run(&w, 1000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
-END_TEST
 
-START_TEST(false_syn_acks_hide_no_forwarding_failure)
+TEST(false_syn_acks_hide_no_forwarding_failure, .rows = 2)
 {
         start_recording();
         failover_fixture_run(&w, 10000);
@@ -162,10 +157,9 @@ START_TEST(false_syn_acks_hide_no_forwarding_failure)
         failover_fixture_run(&w, 3000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
-END_TEST
 
 /* All Pods are dead, and the false replies suggest that another node still forwards. */
-START_TEST(false_syn_acks_fail_no_owner)
+TEST(false_syn_acks_fail_no_owner, .rows = 3)
 {
         start_recording();
         w.dead_pods_percent = 60;
@@ -179,7 +173,6 @@ START_TEST(false_syn_acks_fail_no_owner)
         failover_fixture_run(&w, 10000);
         ck_assert_int_eq(w.moves[0] + w.nodes[1].forwarding_warnings, 0);
 }
-END_TEST
 
 /* One row for each state, with an x for each state that may follow. */
 static const char *const transitions[FAILOVER_N_STATES] = {
@@ -244,7 +237,7 @@ static void tour(void (*run)(uint64_t ms))
         run(5000);
 }
 
-START_TEST(states_follow_the_transition_table)
+TEST(states_follow_the_transition_table)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
         tour(watch_states);
@@ -254,14 +247,13 @@ START_TEST(states_follow_the_transition_table)
                 for (unsigned b = 0; b < a; b++)
                         ck_assert_str_ne(failover_state_name(a), failover_state_name(b));
 }
-END_TEST
 
 static void run_plainly(uint64_t ms)
 {
         failover_fixture_run(&w, ms);
 }
 
-START_TEST(any_allocation_may_fail)
+TEST(any_allocation_may_fail)
 {
         for (unsigned n = 0;; n++) {
                 failover_fixture_init(&w, 3, A "=n0,n1,n2");
@@ -276,9 +268,8 @@ START_TEST(any_allocation_may_fail)
                 failover_fixture_fini(&w);
         }
 }
-END_TEST
 
-START_TEST(failed_set_update_changes_nothing)
+TEST(failed_set_update_changes_nothing, .rows = 2)
 {
         CLEANUP(desired_freep) struct desired *empty = NULL;
 
@@ -293,25 +284,5 @@ START_TEST(failed_set_update_changes_nothing)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
         ck_assert_int_eq(w.silent_ms[0], 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_protocol");
-        TCase *t = tcase_create("failover_protocol");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_loop_test(t, replayed_handover_moves_nothing, 0, 2 * N_REPLAYS);
-        tcase_add_loop_test(t, replay_keeps_no_dead_owner_alive, 0, N_REPLAYS);
-        tcase_add_loop_test(t, held_back_offer_moves_nothing, 0, 2);
-        tcase_add_test(t, held_back_messages_keep_no_dead_owner_alive);
-        tcase_add_test(t, forged_ping_replies_keep_no_dead_owner_alive);
-        tcase_add_loop_test(t, false_syn_acks_hide_no_forwarding_failure, 0, 2);
-        tcase_add_loop_test(t, false_syn_acks_fail_no_owner, 0, 3);
-        tcase_add_test(t, states_follow_the_transition_table);
-        tcase_add_test(t, any_allocation_may_fail);
-        tcase_add_loop_test(t, failed_set_update_changes_nothing, 0, 2);
-        tcase_set_timeout(t, 60);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

@@ -4,7 +4,7 @@
 #include "test/lib/speaker/failover_dual_stack.h"
 #include "test/lib/unit.h"
 
-START_TEST(rolling_restart_moves_nothing)
+TEST(rolling_restart_moves_nothing, .rows = 3)
 {
         static const char *const lists[] = { A "=n0,n1 " V6 "=n1,n0", A "=n0,n1,n2 " V6 "=n2,n0,n1",
                 A "=n0,n1,n2,n3,n4,n5,n6,n7 " V6 "=n5,n4,n3,n2,n1,n0,n7,n6" };
@@ -21,9 +21,8 @@ START_TEST(rolling_restart_moves_nothing)
         failover_fixture_run(&w, 2 * DELAY_MS);
         expect_no_move(49);
 }
-END_TEST
 
-START_TEST(killed_speaker_moves_nothing)
+TEST(killed_speaker_moves_nothing, .rows = 4)
 {
         static const uint64_t away_ms[] = { 10, 600, 3000, 50000 };
 
@@ -34,10 +33,9 @@ START_TEST(killed_speaker_moves_nothing)
         failover_fixture_run(&w, 2 * DELAY_MS);
         expect_no_move(999);
 }
-END_TEST
 
 /* Switches often allow only 15 ARP frames a second on a port. */
-START_TEST(standby_probes_a_killed_speaker_ten_times_a_second)
+TEST(standby_probes_a_killed_speaker_ten_times_a_second, .rows = 2)
 {
         failover_fixture_init(&w, 2, A "=n0,n1");
         w.nodes[0].no_pings = _i;
@@ -48,9 +46,8 @@ START_TEST(standby_probes_a_killed_speaker_ten_times_a_second)
         ck_assert_uint_gt(w.n_probes, 50);
         ck_assert_uint_le(w.n_probes, 100);
 }
-END_TEST
 
-START_TEST(standby_sends_no_probes_during_an_announced_restart)
+TEST(standby_sends_no_probes_during_an_announced_restart)
 {
         start_three();
         w.n_probes = 0;
@@ -61,9 +58,8 @@ START_TEST(standby_sends_no_probes_during_an_announced_restart)
         failover_fixture_run(&w, 1000);
         expect_no_move(49);
 }
-END_TEST
 
-START_TEST(speaker_paused_for_less_than_m_moves_nothing)
+TEST(speaker_paused_for_less_than_m_moves_nothing, .rows = 2)
 {
         start_three();
         failover_fixture_stop(&w, 0, true);
@@ -72,10 +68,9 @@ START_TEST(speaker_paused_for_less_than_m_moves_nothing)
         failover_fixture_run(&w, 2 * DELAY_MS);
         expect_no_move(999);
 }
-END_TEST
 
 /* The owner's firewall drops pings, so only a SYN for the VIP shows that its node is alive. */
-START_TEST(killed_speaker_behind_a_firewall_moves_nothing)
+TEST(killed_speaker_behind_a_firewall_moves_nothing)
 {
         failover_fixture_init(&w, 3, BOTH);
         w.nodes[0].no_pings = true;
@@ -86,9 +81,8 @@ START_TEST(killed_speaker_behind_a_firewall_moves_nothing)
         failover_fixture_run(&w, 1000);
         expect_no_move(999);
 }
-END_TEST
 
-START_TEST(half_a_second_of_loss_moves_nothing)
+TEST(half_a_second_of_loss_moves_nothing, .rows = 20)
 {
         start_three();
         failover_fixture_run(&w, 67 * (uint64_t)_i);
@@ -98,9 +92,8 @@ START_TEST(half_a_second_of_loss_moves_nothing)
         failover_fixture_run(&w, 10000);
         expect_no_move(500);
 }
-END_TEST
 
-START_TEST(isolated_standby_never_announces)
+TEST(isolated_standby_never_announces, .rows = 12)
 {
         start_three();
         for (int i = 0; i < 10; i++) {
@@ -112,9 +105,8 @@ START_TEST(isolated_standby_never_announces)
         expect_no_move(0);
         ck_assert_int_eq(w.nodes[1].announced + w.nodes[2].announced, 0);
 }
-END_TEST
 
-START_TEST(slow_link_moves_nothing)
+TEST(slow_link_moves_nothing, .rows = 20)
 {
         start_three();
         failover_fixture_run(&w, 131 * (uint64_t)(_i / 2));
@@ -122,9 +114,8 @@ START_TEST(slow_link_moves_nothing)
         failover_fixture_run(&w, 30000);
         expect_no_move(0);
 }
-END_TEST
 
-START_TEST(restart_grace_expires)
+TEST(restart_grace_expires, .rows = 2)
 {
         start_three();
         if (_i)
@@ -138,9 +129,8 @@ START_TEST(restart_grace_expires)
         expect_one_move(1, FAILOVER_MOVE_SPEAKER_DOWN, 0);
         ck_assert_uint_lt(w.silent_ms[0], 1000);
 }
-END_TEST
 
-START_TEST(no_restart_grace_hands_over)
+TEST(no_restart_grace_hands_over, .rows = 2)
 {
         failover_fixture_init(&w, 3, BOTH);
         w.conf.restart_grace_ms = 0;
@@ -153,9 +143,8 @@ START_TEST(no_restart_grace_hands_over)
         expect_one_move(1, _i ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_SPEAKER_DOWN, 0);
         ck_assert_uint_lt(w.silent_ms[0], _i ? 1 : 1000);
 }
-END_TEST
 
-START_TEST(shutdown_moves_once)
+TEST(shutdown_moves_once, .rows = 4)
 {
         bool draining = _i % 2;
 
@@ -168,9 +157,8 @@ START_TEST(shutdown_moves_once)
         failover_fixture_run(&w, 10000);
         expect_one_move(1, draining ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_NODE_DOWN, draining ? 0 : 999);
 }
-END_TEST
 
-START_TEST(standby_restarts_while_proxying)
+TEST(standby_restarts_while_proxying, .rows = 2)
 {
         start_three();
         failover_fixture_terminate(&w, 0);
@@ -188,9 +176,8 @@ START_TEST(standby_restarts_while_proxying)
         failover_fixture_run(&w, 2 * DELAY_MS);
         expect_no_move(999);
 }
-END_TEST
 
-START_TEST(label_change_moves_a_vip_whose_speaker_is_away)
+TEST(label_change_moves_a_vip_whose_speaker_is_away)
 {
         start_three();
         failover_fixture_terminate(&w, 0);
@@ -204,10 +191,9 @@ START_TEST(label_change_moves_a_vip_whose_speaker_is_away)
         expect_one_move(1, FAILOVER_MOVE_INELIGIBLE, 0);
         ck_assert_int_eq(w.silent_ms[0] + w.double_ms[0], 0);
 }
-END_TEST
 
 /* The restarted speaker has only its state file at first, which lacks a VIP. */
-START_TEST(incomplete_set_releases_nothing)
+TEST(incomplete_set_releases_nothing)
 {
         start_three();
         failover_fixture_terminate(&w, 0);
@@ -221,10 +207,9 @@ START_TEST(incomplete_set_releases_nothing)
         failover_fixture_run(&w, 1000);
         expect_no_move(49);
 }
-END_TEST
 
 /* An upgrade from a release without ownership messages, and a rollback to it. */
-START_TEST(upgrade_and_rollback_keep_every_vip_answered)
+TEST(upgrade_and_rollback_keep_every_vip_answered, .rows = 12)
 {
         static const uint64_t away_ms[] = { 100, 2000, 8000 };
 
@@ -250,31 +235,5 @@ START_TEST(upgrade_and_rollback_keep_every_vip_answered)
                 failover_fixture_measure(&w);
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("failover_restarts");
-        TCase *t = tcase_create("failover_restarts");
-
-        tcase_add_checked_fixture(t, NULL, teardown);
-        tcase_add_loop_test(t, rolling_restart_moves_nothing, 0, 3);
-        tcase_add_loop_test(t, killed_speaker_moves_nothing, 0, 4);
-        tcase_add_loop_test(t, standby_probes_a_killed_speaker_ten_times_a_second, 0, 2);
-        tcase_add_test(t, standby_sends_no_probes_during_an_announced_restart);
-        tcase_add_loop_test(t, speaker_paused_for_less_than_m_moves_nothing, 0, 2);
-        tcase_add_test(t, killed_speaker_behind_a_firewall_moves_nothing);
-        tcase_add_loop_test(t, half_a_second_of_loss_moves_nothing, 0, 20);
-        tcase_add_loop_test(t, isolated_standby_never_announces, 0, 12);
-        tcase_add_loop_test(t, slow_link_moves_nothing, 0, 20);
-        tcase_add_loop_test(t, restart_grace_expires, 0, 2);
-        tcase_add_loop_test(t, no_restart_grace_hands_over, 0, 2);
-        tcase_add_loop_test(t, shutdown_moves_once, 0, 4);
-        tcase_add_loop_test(t, standby_restarts_while_proxying, 0, 2);
-        tcase_add_test(t, label_change_moves_a_vip_whose_speaker_is_away);
-        tcase_add_test(t, incomplete_set_releases_nothing);
-        tcase_add_loop_test(t, upgrade_and_rollback_keep_every_vip_answered, 0, 12);
-        tcase_set_timeout(t, 60);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

@@ -24,7 +24,7 @@ static void fill_slots(void)
 
 /* ---- Peers and their MAC addresses ---- */
 
-START_TEST(peer_is_forgotten_when_nothing_refers_to_it)
+TEST(peer_is_forgotten_when_nothing_refers_to_it, .rows = 5)
 {
         t.hosts[3].meta.links = _i == 1 || _i == 4 ? &(struct node_meta_link){ 0 } : NULL;
         start(_i == 3 ? "n1,n3" : "n1");
@@ -36,9 +36,8 @@ START_TEST(peer_is_forgotten_when_nothing_refers_to_it)
         set_lists(_i == 3 ? "n1,n3" : "n1");
         EXPECT_EQ(peer(3) != NULL, _i == 0 || _i >= 3);
 }
-END_TEST
 
-START_TEST(vip_forgets_only_the_peer_that_is_forgotten)
+TEST(vip_forgets_only_the_peer_that_is_forgotten, .rows = 2)
 {
         struct failover_peer *p;
 
@@ -51,9 +50,8 @@ START_TEST(vip_forgets_only_the_peer_that_is_forgotten)
         p = _i ? NULL : p;
         ck_assert(vip()->last_owner == p && vip()->tenure.replaced == p && failover_successor(vip()) == p);
 }
-END_TEST
 
-START_TEST(metadata_replaces_the_mac_addresses_only_if_it_lists_all_links)
+TEST(metadata_replaces_the_mac_addresses_only_if_it_lists_all_links, .rows = 3)
 {
         struct node_meta_link links[40] = { 0 };
 
@@ -67,9 +65,8 @@ START_TEST(metadata_replaces_the_mac_addresses_only_if_it_lists_all_links)
         set_status(2, FAILOVER_PEER_ALIVE);
         EXPECT_EQ(failover_peer_by_mac(t.fo, t.hosts[2].mac) != NULL, _i != 1);
 }
-END_TEST
 
-START_TEST(mac_address_passes_to_another_peer_only_from_one_that_is_gone)
+TEST(mac_address_passes_to_another_peer_only_from_one_that_is_gone, .rows = 2)
 {
         start("");
         if (_i)
@@ -78,9 +75,8 @@ START_TEST(mac_address_passes_to_another_peer_only_from_one_that_is_gone)
         ck_assert(failover_peer_by_mac(t.fo, t.hosts[2].mac) == peer(_i ? 3 : 2));
         EXPECT_EQ(peer(2)->n_macs, !_i);
 }
-END_TEST
 
-START_TEST(peer_that_is_gone_keeps_its_other_mac_addresses)
+TEST(peer_that_is_gone_keeps_its_other_mac_addresses)
 {
         start("");
         set_status(2, FAILOVER_PEER_DEAD);
@@ -88,9 +84,8 @@ START_TEST(peer_that_is_gone_keeps_its_other_mac_addresses)
         failover_add_peer_macs(t.fo, "n2", &t.hosts[5].mac, 1);
         ck_assert(failover_peer_by_mac(t.fo, t.hosts[2].mac) == peer(2));
 }
-END_TEST
 
-START_TEST(mac_addresses_are_limited_and_belong_to_known_peers)
+TEST(mac_addresses_are_limited_and_belong_to_known_peers)
 {
         static const uint8_t none[1][6];
 
@@ -103,9 +98,8 @@ START_TEST(mac_addresses_are_limited_and_belong_to_known_peers)
                 failover_peer_add_mac(t.fo, peer(2), (const uint8_t[6]){ 6, i });
         EXPECT_EQ(peer(2)->n_macs, 128);
 }
-END_TEST
 
-START_TEST(number_of_peers_is_limited)
+TEST(number_of_peers_is_limited)
 {
         struct ownership_message m;
 
@@ -118,9 +112,8 @@ START_TEST(number_of_peers_is_limited)
                 -ENOMEM);
         t.fo->peers->hh.tbl->num_items -= 32768;
 }
-END_TEST
 
-START_TEST(news_about_this_node_itself_is_ignored)
+TEST(news_about_this_node_itself_is_ignored)
 {
         start_as_owner(OWNED);
         set_status(SELF, FAILOVER_PEER_DEAD);
@@ -130,16 +123,14 @@ START_TEST(news_about_this_node_itself_is_ignored)
         EXPECT_EQ(t.fo->self->status, FAILOVER_PEER_UNKNOWN);
         EXPECT_EQ(t.fo->self->silent_ms + t.fo->self->n_dirty + t.fo->n_slow, 0);
 }
-END_TEST
 
-START_TEST(watch_level_only_rises_until_all_vips_are_evaluated)
+TEST(watch_level_only_rises_until_all_vips_are_evaluated)
 {
         start_as_standby(FIRST " n0,n2,n3,n1");
         EXPECT_EQ(peer(0)->watch, WATCH_FAST);
 }
-END_TEST
 
-START_TEST(mute_speaker_may_run_until_shortly_after_it_has_gone)
+TEST(mute_speaker_may_run_until_shortly_after_it_has_gone, .rows = 4)
 {
         t.hosts[3].speaker = _i == 3 ? SPEAKER_CURRENT : SPEAKER_LEGACY;
         start("n1,n7");
@@ -151,11 +142,10 @@ START_TEST(mute_speaker_may_run_until_shortly_after_it_has_gone)
         run(_i == 2 ? FAILOVER_SKEW_MS : 1);
         EXPECT_EQ(failover_has_mute_peers(t.fo, t.now_ms), _i < 2);
 }
-END_TEST
 
 /* ---- Limits and lack of memory ---- */
 
-START_TEST(claim_of_a_peer_for_which_the_vip_has_no_room_changes_no_owner)
+TEST(claim_of_a_peer_for_which_the_vip_has_no_room_changes_no_owner, .rows = 4)
 {
         t.hosts[3].speaker = _i == 3 ? SPEAKER_CURRENT : SPEAKER_EARLIER;
         if (_i == 0)
@@ -176,9 +166,8 @@ START_TEST(claim_of_a_peer_for_which_the_vip_has_no_room_changes_no_owner)
         claim(3);
         EXPECT_EQ(owner(), _i == 1 ? 0 : -1);
 }
-END_TEST
 
-START_TEST(vip_keeps_its_old_list_while_memory_is_short)
+TEST(vip_keeps_its_old_list_while_memory_is_short, .rows = 2)
 {
         start_as_owner(OWNED);
         set_lists("n7,n0");
@@ -189,9 +178,8 @@ START_TEST(vip_keeps_its_old_list_while_memory_is_short)
         EXPECT_EQ(vip()->n_listed, 3);
         EXPECT_NEAR(run_until(FAILOVER_YIELDING, 3000), FAILOVER_RETRY_MS, 5);
 }
-END_TEST
 
-START_TEST(input_for_a_vip_without_memory_is_ignored)
+TEST(input_for_a_vip_without_memory_is_ignored, .rows = 2)
 {
         start(OWNED);
         alloc_fault_arm(0);
@@ -205,27 +193,24 @@ START_TEST(input_for_a_vip_without_memory_is_ignored)
                 say(2, OWNERSHIP_OWNER, 3, 0);
         ck_assert(!vip()->slots);
 }
-END_TEST
 
-START_TEST(slot_is_not_added_without_memory)
+TEST(slot_is_not_added_without_memory)
 {
         start_as_owner(OWNED);
         alloc_fault_arm(0);
         ck_assert(!failover_slot_get(t.fo, vip(), peer(3)));
         ck_assert(alloc_fault_disarm());
 }
-END_TEST
 
-START_TEST(unchanged_list_needs_no_memory)
+TEST(unchanged_list_needs_no_memory, .rows = 2)
 {
         start_as_owner(_i ? NO_LIST : OWNED);
         alloc_fault_arm(0);
         failover_evaluate(t.fo, vip(), t.now_ms);
         ck_assert(!alloc_fault_disarm());
 }
-END_TEST
 
-START_TEST(statements_survive_a_change_of_the_list)
+TEST(statements_survive_a_change_of_the_list)
 {
         start_as_standby(FIRST);
         set_lists("n0,n2,n1");
@@ -235,20 +220,18 @@ START_TEST(statements_survive_a_change_of_the_list)
         run(1);
         EXPECT_EQ(vip()->n_listed, 1);
 }
-END_TEST
 
-START_TEST(probes_are_limited_over_all_vips)
+TEST(probes_are_limited_over_all_vips)
 {
         start_as_owner("n1");
         for (int i = 0; i < 2 * PROBE_BURST; i++)
                 (void)failover_send_probe(t.fo, vip(), NULL, t.now_ms);
         EXPECT_EQ(t.seen.probes, PROBE_BURST);
 }
-END_TEST
 
 /* ---- Desired sets ---- */
 
-START_TEST(endpoints_count_as_changed_only_if_their_digest_changes)
+TEST(endpoints_count_as_changed_only_if_their_digest_changes, .rows = 4)
 {
         t.partial = _i / 2;
         start_as_standby(FIRST);
@@ -257,9 +240,8 @@ START_TEST(endpoints_count_as_changed_only_if_their_digest_changes)
         EXPECT_EQ(vip()->endpoints_ms == t.now_ms, _i % 2);
         EXPECT_EQ(owner(), 0);
 }
-END_TEST
 
-START_TEST(vip_from_a_partial_set_starts_anew_in_a_used_place)
+TEST(vip_from_a_partial_set_starts_anew_in_a_used_place, .rows = 2)
 {
         t.partial = true;
         start_as_owner("n1 n1");
@@ -271,9 +253,8 @@ START_TEST(vip_from_a_partial_set_starts_anew_in_a_used_place)
         EXPECT_EQ(vip()[1].since_ms, t.now_ms);
         EXPECT_EQ(t.seen.n_events, 0);
 }
-END_TEST
 
-START_TEST(peers_have_no_part_in_a_vip_that_is_only_probed)
+TEST(peers_have_no_part_in_a_vip_that_is_only_probed)
 {
         struct failover_fitness_entry unfit;
 
@@ -287,12 +268,11 @@ START_TEST(peers_have_no_part_in_a_vip_that_is_only_probed)
         run(5);
         EXPECT_EQ(failover_get_unfit(t.fo, &unfit, 1), 0);
 }
-END_TEST
 
 /* ---- Deadlines ---- */
 
 /* An evaluation resets the deadlines that the test has moved. */
-START_TEST(tick_evaluates_only_the_vips_that_are_due)
+TEST(tick_evaluates_only_the_vips_that_are_due, .rows = 2)
 {
         const size_t due = _i ? BLOCK_VIPS + 1 : 1, other_block = !_i;
 
@@ -312,9 +292,8 @@ START_TEST(tick_evaluates_only_the_vips_that_are_due)
         for (size_t v = 0; v < t.n_vips; v++)
                 ck_assert(vip()[v].due_ms == NEVER);
 }
-END_TEST
 
-START_TEST(idle_owner_has_no_deadline)
+TEST(idle_owner_has_no_deadline)
 {
         start_as_owner(OWNED);
         run(M_MS);
@@ -324,9 +303,8 @@ START_TEST(idle_owner_has_no_deadline)
         failover_tick(t.fo, t.now_ms);
         EXPECT_EQ(t.seen.requests[0], 0);
 }
-END_TEST
 
-START_TEST(watch_ends_soon_after_its_reason)
+TEST(watch_ends_soon_after_its_reason, .rows = 2)
 {
         start_as_standby(FIRST);
         if (_i)
@@ -336,14 +314,13 @@ START_TEST(watch_ends_soon_after_its_reason)
                 ck_assert(t.fo->sweep_ms <= t.now_ms + FAILOVER_SKEW_MS);
                 return;
         }
-        END_TEST
 
         say(2, OWNERSHIP_OWNER, 5, 0);
         run(FAILOVER_SKEW_MS + 1);
         EXPECT_EQ(peer(0)->watch, WATCH_NONE);
 }
 
-START_TEST(verdict_that_is_reached_during_a_tick_is_acted_on_at_once)
+TEST(verdict_that_is_reached_during_a_tick_is_acted_on_at_once)
 {
         start_as_owner("n1");
         t.hosts[0].no_forwarding = true;
@@ -351,11 +328,10 @@ START_TEST(verdict_that_is_reached_during_a_tick_is_acted_on_at_once)
         run(10);
         EXPECT_NEAR(run_until(FAILOVER_YIELDING, 3000), 1190, 10);
 }
-END_TEST
 
 /* ---- Queries ---- */
 
-START_TEST(proxy_answers_on_another_lan_with_the_owners_interface_in_that_subnet)
+TEST(proxy_answers_on_another_lan_with_the_owners_interface_in_that_subnet, .rows = 6)
 {
         static const struct ip_prefix subnets[] = { { { IP_V4, { 10 } }, 8 }, { { IP_V4, { 172 } }, 8 } };
         const struct ip own = { IP_V4, { _i == 1 ? 192 : 172, 0, 0, 1 } };
@@ -374,9 +350,8 @@ START_TEST(proxy_answers_on_another_lan_with_the_owners_interface_in_that_subnet
         mac = failover_get_proxied(t.fo, 0, 2, _i == 3 ? NULL : &own);
         EXPECT_EQ(mac ? mac[0] : 0, _i == 0 ? 6 : 0);
 }
-END_TEST
 
-START_TEST(foreign_host_is_one_that_no_peer_or_proxy_explains)
+TEST(foreign_host_is_one_that_no_peer_or_proxy_explains, .rows = 4)
 {
         const uint8_t *mac = t.hosts[_i == 1 ? 2 : FOREIGN].mac;
 
@@ -389,9 +364,8 @@ START_TEST(foreign_host_is_one_that_no_peer_or_proxy_explains)
         vip()->rival.foreign = _i == 3;
         EXPECT_EQ(failover_is_foreign_host(t.fo, 0, mac, t.now_ms), _i % 3 == 0);
 }
-END_TEST
 
-START_TEST(only_the_first_standby_of_a_running_owner_on_its_lan_runs_the_self_test)
+TEST(only_the_first_standby_of_a_running_owner_on_its_lan_runs_the_self_test, .rows = 8)
 {
         static const struct {
                 enum script_speaker speaker;
@@ -420,9 +394,8 @@ START_TEST(only_the_first_standby_of_a_running_owner_on_its_lan_runs_the_self_te
         run(100);
         EXPECT_EQ(failover_should_selftest(t.fo, 0, &name), rows[_i].runs);
 }
-END_TEST
 
-START_TEST(unknown_mac_address_may_be_the_owners_only_if_its_speaker_lists_none)
+TEST(unknown_mac_address_may_be_the_owners_only_if_its_speaker_lists_none, .rows = 6)
 {
         static const enum script_speaker speakers[] = { SPEAKER_CURRENT, SPEAKER_EARLIER, SPEAKER_LEGACY,
                 SPEAKER_LEGACY };
@@ -439,9 +412,8 @@ START_TEST(unknown_mac_address_may_be_the_owners_only_if_its_speaker_lists_none)
         EXPECT_EQ(failover_is_owner_mac(t.fo, 0, t.hosts[FOREIGN].mac), _i == 2 || _i == 3);
         EXPECT_EQ(failover_is_owner_mac(t.fo, 0, t.hosts[0].mac), _i < 4);
 }
-END_TEST
 
-START_TEST(dead_member_gets_fast_pings_if_it_may_be_back)
+TEST(dead_member_gets_fast_pings_if_it_may_be_back, .rows = 7)
 {
         static const struct {
                 enum script_speaker speaker;
@@ -467,9 +439,8 @@ START_TEST(dead_member_gets_fast_pings_if_it_may_be_back)
                 lose(3);
         EXPECT_EQ(is_on_list(FAILOVER_LIST_FAST_PING, 3), rows[_i].listed);
 }
-END_TEST
 
-START_TEST(absent_owner_is_awaited_once_it_is_no_member)
+TEST(absent_owner_is_awaited_once_it_is_no_member, .rows = 3)
 {
         static const enum failover_peer_status statuses[] = { FAILOVER_PEER_ALIVE, FAILOVER_PEER_DEAD,
                 FAILOVER_PEER_LEFT };
@@ -482,9 +453,8 @@ START_TEST(absent_owner_is_awaited_once_it_is_no_member)
         EXPECT_EQ(is_on_list(FAILOVER_LIST_AWAITED, 0), _i > 0);
         ck_assert(!is_on_list(FAILOVER_LIST_AWAITED, 3));
 }
-END_TEST
 
-START_TEST(unfit_vips_are_listed_once_each)
+TEST(unfit_vips_are_listed_once_each)
 {
         struct failover_fitness_entry unfit[8];
 
@@ -494,7 +464,6 @@ START_TEST(unfit_vips_are_listed_once_each)
         EXPECT_EQ(failover_get_unfit(t.fo, unfit, 8), 1);
         EXPECT_EQ(unfit[0].fitness, FITNESS_NO_LINK);
 }
-END_TEST
 
 /* ---- The encoding ---- */
 
@@ -507,7 +476,7 @@ static size_t encode_with_owner(uint8_t bytes[static OWNERSHIP_MESSAGE_MAX], siz
         return ownership_encode(bytes, &m);
 }
 
-START_TEST(trailer_is_read_only_in_its_own_format_and_within_its_limit)
+TEST(trailer_is_read_only_in_its_own_format_and_within_its_limit, .rows = 3)
 {
         enum { OWNER_LEN = 17 };
         uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
@@ -522,9 +491,8 @@ START_TEST(trailer_is_read_only_in_its_own_format_and_within_its_limit)
         EXPECT_EQ(ownership_decode(&m, bytes, n + OWNER_LEN), 0);
         EXPECT_EQ(m.n_owners, _i ? 0 : OWNERSHIP_OWNERS_MAX);
 }
-END_TEST
 
-START_TEST(message_with_a_long_name_or_an_entry_without_an_address_is_invalid)
+TEST(message_with_a_long_name_or_an_entry_without_an_address_is_invalid, .rows = 2)
 {
         enum { NAME_AT = 40 };
         uint8_t bytes[OWNERSHIP_MESSAGE_MAX] = { 0 };
@@ -537,51 +505,8 @@ START_TEST(message_with_a_long_name_or_an_entry_without_an_address_is_invalid)
                 bytes[NAME_AT] = OWNERSHIP_NAME_MAX + 1;
                 memset(bytes + NAME_AT + 1, 'a', OWNERSHIP_NAME_MAX + 1);
         }
-        END_TEST
 
         EXPECT_EQ(ownership_decode(&m, bytes, sizeof(bytes)), -EBADMSG);
 }
 
-int main(void)
-{
-        Suite *s = suite_create("failover_tables");
-        TCase *tc = tcase_create("failover_tables");
-
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, peer_is_forgotten_when_nothing_refers_to_it, 0, 5);
-        tcase_add_loop_test(tc, vip_forgets_only_the_peer_that_is_forgotten, 0, 2);
-        tcase_add_loop_test(tc, metadata_replaces_the_mac_addresses_only_if_it_lists_all_links, 0, 3);
-        tcase_add_loop_test(tc, mac_address_passes_to_another_peer_only_from_one_that_is_gone, 0, 2);
-        tcase_add_test(tc, peer_that_is_gone_keeps_its_other_mac_addresses);
-        tcase_add_test(tc, mac_addresses_are_limited_and_belong_to_known_peers);
-        tcase_add_test(tc, number_of_peers_is_limited);
-        tcase_add_test(tc, news_about_this_node_itself_is_ignored);
-        tcase_add_test(tc, watch_level_only_rises_until_all_vips_are_evaluated);
-        tcase_add_loop_test(tc, mute_speaker_may_run_until_shortly_after_it_has_gone, 0, 4);
-        tcase_add_loop_test(tc, claim_of_a_peer_for_which_the_vip_has_no_room_changes_no_owner, 0, 4);
-        tcase_add_loop_test(tc, vip_keeps_its_old_list_while_memory_is_short, 0, 2);
-        tcase_add_loop_test(tc, input_for_a_vip_without_memory_is_ignored, 0, 2);
-        tcase_add_test(tc, slot_is_not_added_without_memory);
-        tcase_add_loop_test(tc, unchanged_list_needs_no_memory, 0, 2);
-        tcase_add_test(tc, statements_survive_a_change_of_the_list);
-        tcase_add_test(tc, probes_are_limited_over_all_vips);
-        tcase_add_loop_test(tc, endpoints_count_as_changed_only_if_their_digest_changes, 0, 4);
-        tcase_add_loop_test(tc, vip_from_a_partial_set_starts_anew_in_a_used_place, 0, 2);
-        tcase_add_test(tc, peers_have_no_part_in_a_vip_that_is_only_probed);
-        tcase_add_loop_test(tc, tick_evaluates_only_the_vips_that_are_due, 0, 2);
-        tcase_add_test(tc, idle_owner_has_no_deadline);
-        tcase_add_loop_test(tc, watch_ends_soon_after_its_reason, 0, 2);
-        tcase_add_test(tc, verdict_that_is_reached_during_a_tick_is_acted_on_at_once);
-        tcase_add_loop_test(tc, proxy_answers_on_another_lan_with_the_owners_interface_in_that_subnet, 0, 6);
-        tcase_add_loop_test(tc, foreign_host_is_one_that_no_peer_or_proxy_explains, 0, 4);
-        tcase_add_loop_test(
-                tc, only_the_first_standby_of_a_running_owner_on_its_lan_runs_the_self_test, 0, 8);
-        tcase_add_loop_test(tc, unknown_mac_address_may_be_the_owners_only_if_its_speaker_lists_none, 0, 6);
-        tcase_add_loop_test(tc, dead_member_gets_fast_pings_if_it_may_be_back, 0, 7);
-        tcase_add_loop_test(tc, absent_owner_is_awaited_once_it_is_no_member, 0, 3);
-        tcase_add_test(tc, unfit_vips_are_listed_once_each);
-        tcase_add_loop_test(tc, trailer_is_read_only_in_its_own_format_and_within_its_limit, 0, 3);
-        tcase_add_loop_test(tc, message_with_a_long_name_or_an_entry_without_an_address_is_invalid, 0, 2);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup, .teardown = teardown);

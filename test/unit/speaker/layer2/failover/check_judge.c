@@ -16,7 +16,7 @@ static void setup(void)
         ms = failover_timing_of(FAILOVER_TIME_MS);
 }
 
-START_TEST(gap_starts_a_new_run_of_replies)
+TEST(gap_starts_a_new_run_of_replies)
 {
         struct failover_replies r = { 0 };
 
@@ -26,7 +26,6 @@ START_TEST(gap_starts_a_new_run_of_replies)
         failover_replies_add(&r, &ms, NOW + 801);
         ck_assert_uint_eq(r.first_ms, NOW + 801);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -42,12 +41,11 @@ static const struct {
         { "a host, and the gateway is just back", { STEADY, { NOW, NOW } }, WITNESS_PROVISIONAL },
 };
 
-START_TEST(witness)
+TEST(witness, .rows = ARRAY_LEN(witnesses))
 {
         ck_assert_msg(failover_witness(&witnesses[_i].lan, &ms, NOW) == witnesses[_i].want, "%s",
                 witnesses[_i].name);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -72,13 +70,12 @@ static const struct {
                 LIVENESS_DOWN },
 };
 
-START_TEST(owner_liveness)
+TEST(owner_liveness, .rows = ARRAY_LEN(livenesses))
 {
         ck_assert_msg(failover_owner_liveness(&livenesses[_i].e, livenesses[_i].silent_ms, &ms, NOW) ==
                         livenesses[_i].want,
                 "%s", livenesses[_i].name);
 }
-END_TEST
 
 #define CAN_STAY .eligible = true, .covered = true
 
@@ -100,14 +97,13 @@ static const struct {
         { "ineligible", { .covered = true, .restarted = true }, 60000, 800 },
 };
 
-START_TEST(restart_proof)
+TEST(restart_proof, .rows = ARRAY_LEN(restarts))
 {
         const uint64_t stay_ms =
                 failover_stay_ms(failover_restart_proof(&restarts[_i].e), restarts[_i].grace_ms, &ms);
 
         ck_assert_msg(stay_ms == restarts[_i].stay_ms, "%s: %d ms", restarts[_i].name, (int)stay_ms);
 }
-END_TEST
 
 #define ON_LAN .used_to_ping = true, .answers_pings = true
 #define MOST \
@@ -154,24 +150,10 @@ static const struct {
         { "convicted, and no other node passes", { ON_LAN, .convicted = true }, VERDICT_INCONCLUSIVE },
 };
 
-START_TEST(forwarding_verdict)
+TEST(forwarding_verdict, .rows = ARRAY_LEN(verdicts))
 {
         ck_assert_msg(
                 failover_forwarding_verdict(&verdicts[_i].e) == verdicts[_i].want, "%s", verdicts[_i].name);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("judge");
-        TCase *t = tcase_create("judge");
-
-        tcase_add_checked_fixture(t, setup, NULL);
-        tcase_add_test(t, gap_starts_a_new_run_of_replies);
-        tcase_add_loop_test(t, witness, 0, ARRAY_LEN(witnesses));
-        tcase_add_loop_test(t, owner_liveness, 0, ARRAY_LEN(livenesses));
-        tcase_add_loop_test(t, restart_proof, 0, ARRAY_LEN(restarts));
-        tcase_add_loop_test(t, forwarding_verdict, 0, ARRAY_LEN(verdicts));
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN(.setup = setup);

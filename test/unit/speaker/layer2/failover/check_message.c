@@ -30,7 +30,7 @@ static const char golden[] = "mlbO\1\x09"
                              "\6\xfd\0\0\0\0\0\0\0\0\0\0\0\0\0\0\1\4\7\x41\0\0\0\3\0\0\0\0\0\0";
 #define GOLDEN_LEN (sizeof(golden) - 1)
 
-START_TEST(encoding_is_stable)
+TEST(encoding_is_stable)
 {
         uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
         struct ownership_message m;
@@ -40,16 +40,14 @@ START_TEST(encoding_is_stable)
         ck_assert_int_eq(ownership_decode(&m, bytes, GOLDEN_LEN), 0);
         ck_assert_mem_eq(&m, &sample, sizeof(m));
 }
-END_TEST
 
-START_TEST(truncated_message_is_rejected)
+TEST(truncated_message_is_rejected)
 {
         struct ownership_message m;
 
         for (size_t n = 0; n < GOLDEN_LEN; n++)
                 ck_assert_int_eq(ownership_decode(&m, (const uint8_t *)golden, n), -EBADMSG);
 }
-END_TEST
 
 static const struct {
         const char *what;
@@ -71,7 +69,7 @@ static const struct {
         { "unknown entry flags", 51, 0xff, 0 },
 };
 
-START_TEST(fields_are_validated)
+TEST(fields_are_validated, .rows = ARRAY_LEN(edits))
 {
         uint8_t bytes[2 * OWNERSHIP_MESSAGE_MAX];
         struct ownership_message m;
@@ -81,9 +79,8 @@ START_TEST(fields_are_validated)
         bytes[edits[_i].at] = edits[_i].value;
         ck_assert_msg(ownership_decode(&m, bytes, sizeof(bytes)) == edits[_i].result, "%s", edits[_i].what);
 }
-END_TEST
 
-START_TEST(largest_message_fits)
+TEST(largest_message_fits)
 {
         struct ownership_message m = { .n_entries = OWNERSHIP_ENTRIES_MAX }, copy;
         uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
@@ -96,7 +93,6 @@ START_TEST(largest_message_fits)
         ck_assert_str_eq(copy.node, m.node);
         ck_assert_int_eq(copy.n_entries, OWNERSHIP_ENTRIES_MAX);
 }
-END_TEST
 
 static const struct ownership_owner owner = { .entries = 2,
         .flags = OWNERSHIP_OWNER_ANNOUNCED,
@@ -115,7 +111,7 @@ static size_t encode_with_owner(uint8_t bytes[static OWNERSHIP_MESSAGE_MAX])
         return ownership_encode(bytes, &m);
 }
 
-START_TEST(owners_follow_a_message_of_format_1)
+TEST(owners_follow_a_message_of_format_1)
 {
         uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
         struct ownership_message m;
@@ -127,9 +123,8 @@ START_TEST(owners_follow_a_message_of_format_1)
         ck_assert_int_eq(m.n_owners, 1);
         ck_assert_mem_eq(&m.owners[0], &owner, sizeof(owner));
 }
-END_TEST
 
-START_TEST(truncated_trailer_is_ignored)
+TEST(truncated_trailer_is_ignored)
 {
         uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
         struct ownership_message m;
@@ -139,9 +134,8 @@ START_TEST(truncated_trailer_is_ignored)
                 ck_assert_int_eq(m.n_owners, 0);
         }
 }
-END_TEST
 
-START_TEST(invalid_trailer_is_ignored)
+TEST(invalid_trailer_is_ignored, .rows = 4)
 {
         static const uint8_t changes[][2] = { { 0, 3 }, { 1, OWNERSHIP_OWNERS_MAX + 1 }, { 13, 5 },
                 { 20, 0 } };
@@ -153,9 +147,8 @@ START_TEST(invalid_trailer_is_ignored)
         ck_assert_int_eq(ownership_decode(&m, bytes, n), 0);
         ck_assert_int_eq(m.n_owners, 0);
 }
-END_TEST
 
-START_TEST(owners_without_room_are_left_out)
+TEST(owners_without_room_are_left_out)
 {
         struct ownership_message m = { .n_entries = OWNERSHIP_ENTRIES_MAX, .n_owners = 2, .node = "n1" };
         uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
@@ -167,22 +160,5 @@ START_TEST(owners_without_room_are_left_out)
         ck_assert_int_eq(ownership_decode(&m, bytes, ownership_encode(bytes, &m)), 0);
         ck_assert_int_eq(m.n_owners, 1);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("message");
-        TCase *t = tcase_create("message");
-
-        tcase_add_test(t, encoding_is_stable);
-        tcase_add_test(t, truncated_message_is_rejected);
-        tcase_add_loop_test(t, fields_are_validated, 0, ARRAY_LEN(edits));
-        tcase_add_test(t, largest_message_fits);
-        tcase_add_test(t, owners_follow_a_message_of_format_1);
-        tcase_add_test(t, truncated_trailer_is_ignored);
-        tcase_add_loop_test(t, invalid_trailer_is_ignored, 0, 4);
-        tcase_add_test(t, owners_without_room_are_left_out);
-        tcase_set_timeout(t, 60);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

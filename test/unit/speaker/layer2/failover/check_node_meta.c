@@ -23,7 +23,7 @@ static const struct node_meta_link links[] = {
 static const struct node_meta sample = { true, false, true, false, false, false, .links = links,
         ARRAY_LEN(links) };
 
-START_TEST(encode_decode_round_trip)
+TEST(encode_decode_round_trip)
 {
         uint8_t bytes[NODE_META_MAX];
         size_t n = node_meta_encode(bytes, &sample);
@@ -44,10 +44,9 @@ START_TEST(encode_decode_round_trip)
         }
         free(m);
 }
-END_TEST
 
 /* The encoding must not change, because speakers of different versions exchange metadata. */
-START_TEST(encoding_is_stable)
+TEST(encoding_is_stable)
 {
         static const uint8_t expected[] = { 'm', 'l', 'b', 'C', 1, 1, 1, 1, 2, 0, 0, 0, 0, 1, 4, 'e', 't',
                 'h', '0', 1, 4, 24, 192, 0, 2 };
@@ -64,9 +63,8 @@ START_TEST(encoding_is_stable)
         ck_assert_uint_eq(bytes[5], 1 | 8);
         ck_assert_uint_eq(bytes[7], 2); /* A speaker that does not know this flag treats the link as down. */
 }
-END_TEST
 
-START_TEST(truncated_or_corrupt_input_is_handled)
+TEST(truncated_or_corrupt_input_is_handled)
 {
         uint8_t bytes[NODE_META_MAX];
         size_t n = node_meta_encode(bytes, &sample);
@@ -89,9 +87,8 @@ START_TEST(truncated_or_corrupt_input_is_handled)
                         free(m);
                 }
 }
-END_TEST
 
-START_TEST(excess_links_are_omitted)
+TEST(excess_links_are_omitted)
 {
         static struct node_meta_link many[40];
         uint8_t bytes[NODE_META_MAX];
@@ -117,7 +114,6 @@ START_TEST(excess_links_are_omitted)
         ck_assert(got && got->truncated);
         free(got);
 }
-END_TEST
 
 static const struct {
         const char *what, *ip, *interface;
@@ -133,7 +129,7 @@ static const struct {
         { "IPv6 elsewhere", "2001:db8:1::1", "eth0", NODE_META_OFF_SUBNET },
 };
 
-START_TEST(reachability_depends_on_links_and_subnets)
+TEST(reachability_depends_on_links_and_subnets, .rows = ARRAY_LEN(reachability_cases))
 {
         const char *const names[] = { reachability_cases[_i].interface };
         size_t n = names[0] ? 1 : 0;
@@ -148,10 +144,9 @@ START_TEST(reachability_depends_on_links_and_subnets)
         m = (struct node_meta){ .native = false };
         ck_assert(node_meta_reachability(&m, &ip, names, n) == NODE_META_REACHABLE);
 }
-END_TEST
 
 /* The flag is an addition, so the metadata of an earlier release decodes as before. */
-START_TEST(ownership_flag_is_optional)
+TEST(ownership_flag_is_optional, .rows = 2)
 {
         uint8_t bytes[] = { 'm', 'l', 'b', 'C', 1, 15, 0 }, again[NODE_META_MAX];
         struct node_meta *m;
@@ -164,7 +159,6 @@ START_TEST(ownership_flag_is_optional)
         ck_assert_mem_eq(again, bytes, sizeof(bytes));
         free(m);
 }
-END_TEST
 
 /* ---- the control loop's member list ---- */
 
@@ -181,7 +175,7 @@ static void on_change(void *ctx, const char *node, const struct ip *ip, bool joi
                 joined ? "+" : "-", node);
 }
 
-START_TEST(members_reports_joins_and_leaves)
+TEST(members_reports_joins_and_leaves)
 {
         static const char *const eth1[] = { "eth1" };
         const struct node_meta_link eth0 = { .name = "eth0", .up = true };
@@ -233,11 +227,10 @@ START_TEST(members_reports_joins_and_leaves)
         /* An unknown node counts as reachable. */
         ck_assert_int_eq(control_members_reachability(&r, "b", &ip, eth1, 1), NODE_META_REACHABLE);
 }
-END_TEST
 
 /* Otherwise, after a switch restart, a truncated candidate list could omit the only nodes that are on the
  * VIP's LAN. */
-START_TEST(members_counts_dampened_link_as_reachable)
+TEST(members_counts_dampened_link_as_reachable, .rows = 2)
 {
         const struct ip ip = { IP_V4, { 10, 0, 0, 7 } };
         const struct ip_prefix lan = { { IP_V4, { 10 } }, 24 };
@@ -255,27 +248,5 @@ START_TEST(members_counts_dampened_link_as_reachable)
                 _i ? NODE_META_REACHABLE : NODE_META_UNREACHABLE);
         control_members_fini(&r);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("node_meta");
-        TCase *t = tcase_create("node_meta");
-
-        tcase_add_test(t, encode_decode_round_trip);
-        tcase_add_test(t, encoding_is_stable);
-        tcase_add_test(t, truncated_or_corrupt_input_is_handled);
-        tcase_add_test(t, excess_links_are_omitted);
-        tcase_add_loop_test(
-                t, reachability_depends_on_links_and_subnets, 0, (int)ARRAY_LEN(reachability_cases));
-        tcase_add_loop_test(t, ownership_flag_is_optional, 0, 2);
-        tcase_add_test(t, members_reports_joins_and_leaves);
-        tcase_add_loop_test(t, members_counts_dampened_link_as_reachable, 0, 2);
-        suite_add_tcase(s, t);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN();

@@ -108,7 +108,7 @@ static void run(struct fixture *w, uint64_t ms)
         }
 }
 
-START_TEST(probes_at_configured_interval)
+TEST(probes_at_configured_interval)
 {
         struct fixture w;
 
@@ -121,9 +121,8 @@ START_TEST(probes_at_configured_interval)
         ck_assert(!selftest_changed(w.t));
         fini(&w);
 }
-END_TEST
 
-START_TEST(probes_are_rate_limited)
+TEST(probes_are_rate_limited)
 {
         struct fixture w;
 
@@ -133,7 +132,6 @@ START_TEST(probes_are_rate_limited)
         ck_assert_uint_le(w.most_in_second, SELFTEST_PER_S + SELFTEST_PER_S / 2);
         fini(&w);
 }
-END_TEST
 
 static const struct {
         const char *what;
@@ -148,7 +146,7 @@ static const struct {
         { "of two others the same one", true, true, true, SELFTEST_EXTRA_HOST, third_mac, "eth2" },
 };
 
-START_TEST(failure_is_reported_once_confirmed)
+TEST(failure_is_reported_once_confirmed, .rows = ARRAY_LEN(failure_cases))
 {
         struct selftest_failure v[SELFTEST_FAILURES_MAX];
         struct fixture w;
@@ -177,9 +175,8 @@ START_TEST(failure_is_reported_once_confirmed)
         ck_assert_uint_eq(selftest_get_failures(w.t, v), 0);
         fini(&w);
 }
-END_TEST
 
-START_TEST(moved_vip_is_not_a_failure)
+TEST(moved_vip_is_not_a_failure)
 {
         struct selftest_failure v[SELFTEST_FAILURES_MAX];
         struct fixture w;
@@ -207,9 +204,8 @@ START_TEST(moved_vip_is_not_a_failure)
         ck_assert(selftest_deadline(w.t) == UINT64_MAX);
         fini(&w);
 }
-END_TEST
 
-START_TEST(no_socket_yields_no_result)
+TEST(no_socket_yields_no_result)
 {
         struct fixture w;
 
@@ -220,9 +216,8 @@ START_TEST(no_socket_yields_no_result)
                 ck_assert_uint_eq(w.results[i], 0);
         fini(&w);
 }
-END_TEST
 
-START_TEST(tracked_failures_are_bounded)
+TEST(tracked_failures_are_bounded)
 {
         struct selftest_failure v[SELFTEST_FAILURES_MAX];
         struct fixture w;
@@ -236,9 +231,8 @@ START_TEST(tracked_failures_are_bounded)
         ck_assert_uint_eq(selftest_get_failures(w.t, v), 0);
         fini(&w);
 }
-END_TEST
 
-START_TEST(rejects_short_interval_and_handles_no_memory)
+TEST(rejects_short_interval_and_handles_no_memory)
 {
         struct selftest_conf conf = { .interval_ms = 999 };
         struct selftest *t = NULL;
@@ -250,26 +244,5 @@ START_TEST(rejects_short_interval_and_handles_no_memory)
         ck_assert(alloc_fault_disarm());
         ck_assert_ptr_null(t);
 }
-END_TEST
 
-static Suite *suite(void)
-{
-        Suite *s = suite_create("selftest");
-        TCase *tc = tcase_create("selftest");
-
-        tcase_add_test(tc, probes_at_configured_interval);
-        tcase_add_test(tc, probes_are_rate_limited);
-        tcase_add_loop_test(tc, failure_is_reported_once_confirmed, 0, (int)ARRAY_LEN(failure_cases));
-        tcase_add_test(tc, moved_vip_is_not_a_failure);
-        tcase_add_test(tc, no_socket_yields_no_result);
-        tcase_add_test(tc, tracked_failures_are_bounded);
-        tcase_add_test(tc, rejects_short_interval_and_handles_no_memory);
-        tcase_set_timeout(tc, 30);
-        suite_add_tcase(s, tc);
-        return s;
-}
-
-int main(void)
-{
-        return unit_main(suite());
-}
+UNIT_MAIN(.timeout_s = 30);

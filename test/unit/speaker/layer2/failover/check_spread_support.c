@@ -34,7 +34,7 @@ static const char *next_peer(void *ctx, enum node_meta_spread *ret)
         return name;
 }
 
-START_TEST(waits_for_old_speakers)
+TEST(waits_for_old_speakers, .rows = ARRAY_LEN(histories))
 {
         struct spread_support s = { 0 };
         char got[8] = "";
@@ -47,9 +47,8 @@ START_TEST(waits_for_old_speakers)
         }
         ck_assert_msg(strcmp(got, histories[_i].stated) == 0, "%s: %s", histories[_i].name, got);
 }
-END_TEST
 
-START_TEST(statement_is_two_optional_flags)
+TEST(statement_is_two_optional_flags, .rows = 3)
 {
         static const uint8_t flags[] = { 0, 32 | 64, 32 };
         uint8_t bytes[NODE_META_MAX];
@@ -61,15 +60,5 @@ START_TEST(statement_is_two_optional_flags)
         ck_assert_int_eq(m->spread, _i);
         ck_assert_int_eq(node_meta_get_spread(bytes, 0), NODE_META_SPREAD_OFF);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("spread_support");
-        TCase *tc = tcase_create("spread_support");
-
-        tcase_add_loop_test(tc, waits_for_old_speakers, 0, ARRAY_LEN(histories));
-        tcase_add_loop_test(tc, statement_is_two_optional_flags, 0, 3);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -55,7 +55,7 @@ static void expect_dials(
         }
 }
 
-START_TEST(dials_peers_that_are_not_members)
+TEST(dials_peers_that_are_not_members)
 {
         struct join_list j;
 
@@ -75,7 +75,6 @@ START_TEST(dials_peers_that_are_not_members)
         expect_dials(&j, 6700, "d", "", "b"); /* b is no longer a member and is dialed at once */
         join_list_fini(&j);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -90,7 +89,7 @@ static const struct {
         { "says yes, and stays out", 3, JOIN_OK, 50, 80 },
 };
 
-START_TEST(retries_forever_at_expected_rate)
+TEST(retries_forever_at_expected_rate, .rows = ARRAY_LEN(retry_cases))
 {
         struct swim_addr list[1000], to;
         unsigned n = 0, peers = retry_cases[_i].peers;
@@ -110,9 +109,8 @@ START_TEST(retries_forever_at_expected_rate)
                 retry_cases[_i].name, n);
         join_list_fini(&j);
 }
-END_TEST
 
-START_TEST(peer_list_change_keeps_backoff)
+TEST(peer_list_change_keeps_backoff)
 {
         struct join_list j;
         struct swim_addr to;
@@ -134,9 +132,8 @@ START_TEST(peer_list_change_keeps_backoff)
         ck_assert(join_first_pass_done(&j) && j.n_dialing == 0);
         join_list_fini(&j);
 }
-END_TEST
 
-START_TEST(empty_list_completes_first_pass)
+TEST(empty_list_completes_first_pass)
 {
         struct join_list j;
 
@@ -145,9 +142,8 @@ START_TEST(empty_list_completes_first_pass)
         ck_assert(join_first_pass_done(&j));
         join_list_fini(&j);
 }
-END_TEST
 
-START_TEST(allocation_failure_keeps_list)
+TEST(allocation_failure_keeps_list)
 {
         struct join_list j;
         struct swim_addr one = peer_addr(1);
@@ -160,7 +156,6 @@ START_TEST(allocation_failure_keeps_list)
         ck_assert(j.n == 1 && j.has_list);
         join_list_fini(&j);
 }
-END_TEST
 
 /* ---- Configuration files ---- */
 
@@ -196,7 +191,7 @@ static void remove_dir(void)
         (void)rmdir(dir);
 }
 
-START_TEST(loads_secret_file)
+TEST(loads_secret_file)
 {
         struct keyring k = { .n = 0 };
         struct err e = { "" };
@@ -221,9 +216,8 @@ START_TEST(loads_secret_file)
         ck_assert_int_eq(config_files_load_key(&k, dir, &e), -E2BIG);
         remove_dir();
 }
-END_TEST
 
-START_TEST(loads_tuning_file)
+TEST(loads_tuning_file)
 {
         struct tuning t;
         struct err e = { "" };
@@ -242,9 +236,8 @@ START_TEST(loads_tuning_file)
         ck_assert_int_eq(config_files_load_tuning(&t, false, dir, &e), -EISDIR);
         remove_dir();
 }
-END_TEST
 
-START_TEST(peer_listens_until_a_connection_fails)
+TEST(peer_listens_until_a_connection_fails)
 {
         const struct swim_addr a = peer_addr('a'), unlisted = peer_addr('z');
         char no_members[] = "";
@@ -267,21 +260,5 @@ START_TEST(peer_listens_until_a_connection_fails)
         ck_assert(!join_is_listening(&j, &a));
         join_list_fini(&j);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("join");
-        TCase *tc = tcase_create("join");
-
-        tcase_add_test(tc, dials_peers_that_are_not_members);
-        tcase_add_test(tc, peer_listens_until_a_connection_fails);
-        tcase_add_loop_test(tc, retries_forever_at_expected_rate, 0, ARRAY_LEN(retry_cases));
-        tcase_add_test(tc, peer_list_change_keeps_backoff);
-        tcase_add_test(tc, empty_list_completes_first_pass);
-        tcase_add_test(tc, allocation_failure_keeps_list);
-        tcase_add_test(tc, loads_secret_file);
-        tcase_add_test(tc, loads_tuning_file);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -15,7 +15,7 @@ static struct packet_conf conf_of(const struct keyring *keys, const char *label,
         return (struct packet_conf){ label, keys, true, true, compress, 0 };
 }
 
-START_TEST(derives_both_key_variants)
+TEST(derives_both_key_variants)
 {
         static const struct {
                 const char *secret, *legacy, *sha256; /* sha256 is the output of sha256sum */
@@ -52,10 +52,9 @@ START_TEST(derives_both_key_variants)
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"", 0), -EINVAL);
         ck_assert_uint_eq(key.n, 99);
 }
-END_TEST
 
 /* The expected bytes are a datagram from a MetalLB 0.16.1 cluster. */
-START_TEST(encrypts_like_metallb)
+TEST(encrypts_like_metallb)
 {
         static const uint8_t a0[PACKET_NONCE_LEN] = { 0xa0, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6, 0xa7, 0xa8,
                 0xa9, 0xaa, 0xab };
@@ -74,7 +73,6 @@ START_TEST(encrypts_like_metallb)
                 "01a0a1a2a3a4a5a6a7a8a9aaab49f8af3d679be4cc8ff21b38e0e751cab25db47acbb18ce78c926b7ca73a5d5f15c7e6c44d3a2b51"
                 "4e0788333985ed");
 }
-END_TEST
 
 static struct keyring_key key_of(char c)
 {
@@ -93,7 +91,7 @@ static void expect_keys(const struct keyring *k, const char *want)
         ck_assert_str_eq(got, want);
 }
 
-START_TEST(use_add_and_remove_keep_key_order)
+TEST(use_add_and_remove_keep_key_order)
 {
         struct keyring keys = { .n = 0 };
         struct keyring_key k;
@@ -135,9 +133,8 @@ START_TEST(use_add_and_remove_keep_key_order)
         expect_keys(&keys, "");
         ck_assert_int_eq(keys.keys[3].bytes[7], 0);
 }
-END_TEST
 
-START_TEST(staging_replaces_secondary_keys)
+TEST(staging_replaces_secondary_keys)
 {
         static const struct {
                 char staged;
@@ -165,11 +162,10 @@ START_TEST(staging_replaces_secondary_keys)
         ck_assert_int_eq(keyring_stage(&keys, &k), -EINVAL);
         expect_keys(&keys, "bc");
 }
-END_TEST
 
 /* A key rotation has three stages: old key only, new key accepted (staged), and new key primary. Members can
  * decrypt each other's messages, except that the first stage cannot decrypt the third. */
-START_TEST(old_and_new_keys_interoperate)
+TEST(old_and_new_keys_interoperate)
 {
         struct keyring_key old = key_of('o'), new = key_of('n');
         struct keyring keyrings[3] = { { { old }, 1, false }, { { old, new }, 2, false },
@@ -190,11 +186,10 @@ START_TEST(old_and_new_keys_interoperate)
                         ck_assert_int_eq(r, from == 2 && to == 0 ? -EBADMSG : 0);
                 }
 }
-END_TEST
 
 /* A peer that started during a rotation knows only the new key, so replies to that peer use the new key even
  * before it is primary. After the new key becomes primary, replies must not switch to the old key. */
-START_TEST(replies_with_staged_key_until_it_is_primary)
+TEST(replies_with_staged_key_until_it_is_primary)
 {
         struct keyring local = { .n = 0 }, remote = { .n = 0 };
         struct keyring_key old = key_of('o'), new = key_of('n');
@@ -220,11 +215,10 @@ START_TEST(replies_with_staged_key_until_it_is_primary)
         keyring_remove(&local, &old);
         ck_assert(!local.has_next);
 }
-END_TEST
 
 /* One secret gives two key variants. metallb-c decrypts both and reports which one matched. A Go speaker
  * decrypts only its own. */
-START_TEST(decrypts_and_reports_both_variants)
+TEST(decrypts_and_reports_both_variants)
 {
         struct keyring local = { .n = 0 }, remote[2] = { { .n = 1 }, { .n = 1 } };
         struct keyring_key key;
@@ -262,9 +256,8 @@ START_TEST(decrypts_and_reports_both_variants)
                 }
         }
 }
-END_TEST
 
-START_TEST(key_hints_remember_last_variant)
+TEST(key_hints_remember_last_variant)
 {
         static struct key_hints d;
         struct ip ip = { IP_V4, { 10, 0, 0, 1 } };
@@ -296,22 +289,5 @@ START_TEST(key_hints_remember_last_variant)
         }
         ck_assert(!key_hints_lookup(&d, &(struct ip){ .family = IP_NONE }));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("keyring");
-        TCase *tc = tcase_create("keyring");
-
-        tcase_set_timeout(tc, 20);
-        tcase_add_test(tc, derives_both_key_variants);
-        tcase_add_test(tc, encrypts_like_metallb);
-        tcase_add_test(tc, use_add_and_remove_keep_key_order);
-        tcase_add_test(tc, staging_replaces_secondary_keys);
-        tcase_add_test(tc, old_and_new_keys_interoperate);
-        tcase_add_test(tc, replies_with_staged_key_until_it_is_primary);
-        tcase_add_test(tc, decrypts_and_reports_both_variants);
-        tcase_add_test(tc, key_hints_remember_last_variant);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 20);

@@ -46,7 +46,7 @@ static const struct {
                 "00a93c1152e48914274fa808246810a1c281050f265c18d16140" },
 };
 
-START_TEST(short_inputs_match_go)
+TEST(short_inputs_match_go, .rows = ARRAY_LEN(short_rows))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) uint8_t *plain = NULL, *lzw = NULL;
@@ -65,7 +65,6 @@ START_TEST(short_inputs_match_go)
                 ck_assert_int_eq(lzw_decode(&out, part, len, 1000), -EBADMSG);
         }
 }
-END_TEST
 
 enum pattern { MOD_251, ZEROS, LCG };
 
@@ -89,7 +88,7 @@ static const struct {
         { LCG, 20000, 0xcf663805, 27360, 0x4786a543 },
 };
 
-START_TEST(long_inputs_match_go)
+TEST(long_inputs_match_go, .rows = ARRAY_LEN(long_rows))
 {
         size_t n = long_rows[_i].n;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -109,7 +108,6 @@ START_TEST(long_inputs_match_go)
         ck_assert_uint_eq(crc_of(out.p, out.len), long_rows[_i].crc_lzw);
         expect_decodes_to((uint8_t *)out.p, out.len, plain, n);
 }
-END_TEST
 
 /* ---- Input that this encoder never produces ---- */
 
@@ -146,7 +144,7 @@ static const struct {
         { "nothing at all", { 0xffff }, -EBADMSG, "", 0 },
 };
 
-START_TEST(decodes_unusual_code_sequences)
+TEST(decodes_unusual_code_sequences, .rows = ARRAY_LEN(unusual_rows))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct bits b = { .n = 0 };
@@ -159,11 +157,10 @@ START_TEST(decodes_unusual_code_sequences)
         if (r == 0)
                 ck_assert_str_eq(buf_str(&out), unusual_rows[_i].plain);
 }
-END_TEST
 
 /* Simulates an encoder that never sends a clear code, so the table fills up and stops changing. The input is
  * literals only, followed by the table's last code. */
-START_TEST(decodes_with_full_table)
+TEST(decodes_with_full_table)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct bits b = { .n = 0 };
@@ -189,9 +186,8 @@ START_TEST(decodes_with_full_table)
         for (unsigned i = 0; i < 6000; i++)
                 ck_assert((uint8_t)out.p[i] == (i & 255));
 }
-END_TEST
 
-START_TEST(random_input_round_trips)
+TEST(random_input_round_trips, .rows = 30)
 {
         struct rng rng = { (uint64_t)_i };
         size_t n = rng_below(&rng, 30000);
@@ -205,9 +201,8 @@ START_TEST(random_input_round_trips)
         ck_assert_int_eq(lzw_encode(&out, plain, n), 0);
         expect_decodes_to((uint8_t *)out.p, out.len, plain, n);
 }
-END_TEST
 
-START_TEST(allocation_failure_returns_enomem)
+TEST(allocation_failure_returns_enomem)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT, back = BUF_INIT;
@@ -223,19 +218,5 @@ START_TEST(allocation_failure_returns_enomem)
                 ck_assert_int_eq(r, -ENOMEM);
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("lzw");
-        TCase *tc = tcase_create("lzw");
-
-        tcase_add_loop_test(tc, short_inputs_match_go, 0, (int)ARRAY_LEN(short_rows));
-        tcase_add_loop_test(tc, long_inputs_match_go, 0, (int)ARRAY_LEN(long_rows));
-        tcase_add_loop_test(tc, decodes_unusual_code_sequences, 0, (int)ARRAY_LEN(unusual_rows));
-        tcase_add_test(tc, decodes_with_full_table);
-        tcase_add_loop_test(tc, random_input_round_trips, 0, 30);
-        tcase_add_test(tc, allocation_failure_returns_enomem);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -156,16 +156,15 @@ static void expect_msg(const char *name, const struct memberlist_msg *got, const
                 same(got->payload, want->payload) && same(got->error, want->error), "%s: payload", name);
 }
 
-START_TEST(encodes_like_go)
+TEST(encodes_like_go, .rows = ARRAY_LEN(vectors))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
         ck_assert_int_eq(memberlist_msg_encode(&out, &vectors[_i].m), 0);
         hex_expect(vectors[_i].name, out.p, out.len, vectors[_i].hex);
 }
-END_TEST
 
-START_TEST(decodes_go_vectors)
+TEST(decodes_go_vectors, .rows = ARRAY_LEN(vectors))
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_msg m;
@@ -175,10 +174,9 @@ START_TEST(decodes_go_vectors)
         ck_assert_int_eq(memberlist_msg_decode(&m, bytes, n), 0);
         expect_msg(vectors[_i].name, &m, &vectors[_i].m);
 }
-END_TEST
 
 /* A message truncated at any point is malformed in a datagram and incomplete on a stream. */
-START_TEST(truncated_message_is_rejected)
+TEST(truncated_message_is_rejected, .rows = ARRAY_LEN(vectors))
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_msg m = { .type = 99 };
@@ -200,7 +198,6 @@ START_TEST(truncated_message_is_rejected)
         ck_assert_int_eq(memberlist_msg_decode_stream(&m, bytes, n, &used), 0);
         ck_assert_uint_eq(used, n);
 }
-END_TEST
 
 /* ---- Encodings that Go never writes ---- */
 
@@ -299,7 +296,7 @@ static const struct {
         { "type 255", "ff80", -ENOTSUP, { 0 } },
 };
 
-START_TEST(accepts_same_encodings_as_go)
+TEST(accepts_same_encodings_as_go, .rows = ARRAY_LEN(unusual_cases))
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_msg m = { .type = 99 };
@@ -314,9 +311,8 @@ START_TEST(accepts_same_encodings_as_go)
         else
                 ck_assert_msg(m.type == 99, "%s: output touched", unusual_cases[_i].name);
 }
-END_TEST
 
-START_TEST(limits_nesting_and_value_count)
+TEST(limits_nesting_and_value_count)
 {
         uint8_t bytes[5000];
         struct memberlist_msg m;
@@ -333,7 +329,6 @@ START_TEST(limits_nesting_and_value_count)
         bytes[5] = 0xc0;
         ck_assert_int_eq(memberlist_msg_decode(&m, bytes, sizeof(bytes)), 0);
 }
-END_TEST
 
 /* ---- Push/pull ---- */
 
@@ -363,7 +358,7 @@ static void expect_entry(const struct memberlist_entry *got, const struct member
         ck_assert(got->incarnation == want->incarnation && got->state == want->state);
 }
 
-START_TEST(push_pull_round_trips)
+TEST(push_pull_round_trips)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -389,7 +384,6 @@ START_TEST(push_pull_round_trips)
         hex_expect("push/pull", out.p, out.len,
                 "0683a44a6f696ec3a54e6f64657302ac5573657253746174654c656e00" PP_A PP_B);
 }
-END_TEST
 
 static const struct {
         const char *name, *hex;
@@ -418,7 +412,7 @@ static const struct {
         { "cut", "83a44a6f696ec2a54e6f646573", -EAGAIN, 0, 0, false, false },
 };
 
-START_TEST(push_pull_header_enforces_limits)
+TEST(push_pull_header_enforces_limits, .rows = ARRAY_LEN(head_cases))
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -441,10 +435,9 @@ START_TEST(push_pull_header_enforces_limits)
         ck_assert_int_eq(memberlist_push_pull_encode(&out, head.join, head.n_entries), 0);
         hex_expect(head_cases[_i].name, out.p + 1, out.len - 1, head_cases[_i].hex);
 }
-END_TEST
 
 /* An entry with an unknown state or an invalid version vector is decoded, with state -1 or an empty vsn. */
-START_TEST(invalid_state_or_version_is_marked)
+TEST(invalid_state_or_version_is_marked)
 {
         static const struct {
                 const char *hex;
@@ -471,9 +464,8 @@ START_TEST(invalid_state_or_version_is_marked)
                 ck_assert_msg(e.state == rows[i].state && e.vsn.n == rows[i].vsn, "row %zu", i);
         }
 }
-END_TEST
 
-START_TEST(truncated_entry_returns_eagain)
+TEST(truncated_entry_returns_eagain)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         struct memberlist_entry e;
@@ -487,9 +479,8 @@ START_TEST(truncated_entry_returns_eagain)
                 ck_assert_uint_eq(r.offset, 0);
         }
 }
-END_TEST
 
-START_TEST(user_header_enforces_limits)
+TEST(user_header_enforces_limits)
 {
         static const struct {
                 const char *hex;
@@ -516,9 +507,8 @@ START_TEST(user_header_enforces_limits)
                 ck_assert_uint_eq(len, rows[i].len);
         }
 }
-END_TEST
 
-START_TEST(compress_message_round_trips)
+TEST(compress_message_round_trips)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
@@ -534,9 +524,8 @@ START_TEST(compress_message_round_trips)
         bytes = hex_bytes("82a4416c676f01a3427566a300d194", &n);
         ck_assert_int_eq(memberlist_compress_decode(&back, bytes, n, &n), -EBADMSG);
 }
-END_TEST
 
-START_TEST(signed_integers_use_go_widths)
+TEST(signed_integers_use_go_widths)
 {
         static const struct {
                 int64_t v;
@@ -565,9 +554,8 @@ START_TEST(signed_integers_use_go_widths)
                 hex_expect(rows[i].hex, out.p, out.len, rows[i].hex);
         }
 }
-END_TEST
 
-START_TEST(allocation_failure_returns_enomem)
+TEST(allocation_failure_returns_enomem)
 {
         for (size_t i = 0; i < ARRAY_LEN(vectors); i++)
                 for (unsigned n = 0;; n++) {
@@ -595,26 +583,5 @@ START_TEST(allocation_failure_returns_enomem)
                 ck_assert_int_eq(r, -ENOMEM);
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("memberlist_msg");
-        TCase *tc = tcase_create("memberlist_msg");
-
-        tcase_add_loop_test(tc, encodes_like_go, 0, (int)ARRAY_LEN(vectors));
-        tcase_add_loop_test(tc, decodes_go_vectors, 0, (int)ARRAY_LEN(vectors));
-        tcase_add_loop_test(tc, truncated_message_is_rejected, 0, (int)ARRAY_LEN(vectors));
-        tcase_add_loop_test(tc, accepts_same_encodings_as_go, 0, (int)ARRAY_LEN(unusual_cases));
-        tcase_add_test(tc, limits_nesting_and_value_count);
-        tcase_add_test(tc, push_pull_round_trips);
-        tcase_add_loop_test(tc, push_pull_header_enforces_limits, 0, (int)ARRAY_LEN(head_cases));
-        tcase_add_test(tc, invalid_state_or_version_is_marked);
-        tcase_add_test(tc, truncated_entry_returns_eagain);
-        tcase_add_test(tc, user_header_enforces_limits);
-        tcase_add_test(tc, compress_message_round_trips);
-        tcase_add_test(tc, signed_integers_use_go_widths);
-        tcase_add_test(tc, allocation_failure_returns_enomem);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

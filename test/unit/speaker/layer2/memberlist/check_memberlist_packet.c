@@ -139,7 +139,7 @@ static void expect_decodes(const char *name, const struct packet_conf *c, const 
         hex_expect(name, plain.p, plain.n, want);
 }
 
-START_TEST(encryption_matches_go)
+TEST(encryption_matches_go, .rows = ARRAY_LEN(encrypted_rows))
 {
         struct packet_conf c = conf_of(encrypted_rows[_i].keys, encrypted_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -154,10 +154,9 @@ START_TEST(encryption_matches_go)
         hex_expect(encrypted_rows[_i].name, out.p, out.len, encrypted_rows[_i].hex);
         ck_assert_uint_eq(out.len, n + packet_overhead(&c));
 }
-END_TEST
 
 /* Flipping any single bit, or truncating at any point, makes decoding fail. */
-START_TEST(modified_ciphertext_is_rejected)
+TEST(modified_ciphertext_is_rejected, .rows = ARRAY_LEN(encrypted_rows))
 {
         struct packet_conf c = conf_of(encrypted_rows[_i].keys, encrypted_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
@@ -188,9 +187,8 @@ START_TEST(modified_ciphertext_is_rejected)
         }
         ck_assert_uint_eq(plain.n, 99);
 }
-END_TEST
 
-START_TEST(layer_combinations_match_go)
+TEST(layer_combinations_match_go)
 {
         static const struct {
                 const char *name;
@@ -220,7 +218,6 @@ START_TEST(layer_combinations_match_go)
                 hex_expect(rows[i].name, out.p, out.len, rows[i].hex);
         }
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -262,7 +259,7 @@ static const struct {
                 GOSSIP3_SEALED },
 };
 
-START_TEST(decode_reports_drop_reason)
+TEST(decode_reports_drop_reason, .rows = ARRAY_LEN(decode_rows))
 {
         struct packet_conf c = conf_of(decode_rows[_i].keys, decode_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
@@ -283,10 +280,9 @@ START_TEST(decode_reports_drop_reason)
         else if (r < 0)
                 ck_assert_uint_eq(plain.n, 99);
 }
-END_TEST
 
 /* Version 0 pads to whole blocks. Invalid padding is rejected even if the tag is correct. */
-START_TEST(version_0_padding_is_validated)
+TEST(version_0_padding_is_validated)
 {
         static const struct {
                 const char *plain; /* including the padding */
@@ -315,9 +311,8 @@ START_TEST(version_0_padding_is_validated)
                 ck_assert_int_eq(memberlist_decrypt(&back, &k16, &aad, (uint8_t *)out.p, 44), -EBADMSG);
         }
 }
-END_TEST
 
-START_TEST(empty_message_is_rejected)
+TEST(empty_message_is_rejected)
 {
         struct packet_conf c = conf_of(&k16, "", true);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -326,9 +321,8 @@ START_TEST(empty_message_is_rejected)
         ck_assert_int_eq(packet_encode_stream(&out, &c, true, nonce, 0, nonce), -EINVAL);
         ck_assert_uint_eq(out.len, 0);
 }
-END_TEST
 
-START_TEST(verify_outgoing_off_sends_plaintext)
+TEST(verify_outgoing_off_sends_plaintext)
 {
         struct packet_conf c = conf_of(&k16, "", false);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -339,7 +333,6 @@ START_TEST(verify_outgoing_off_sends_plaintext)
         hex_expect("plain", out.p, out.len, "086869086869");
         ck_assert_uint_eq(packet_overhead(&c), 0);
 }
-END_TEST
 
 /* ---- Messages inside a datagram ---- */
 
@@ -383,7 +376,7 @@ static const struct {
         { "compress cut", "0982a4416c676f00a3427566a600", "", 1 },
 };
 
-START_TEST(unpacks_compound_and_compressed_messages)
+TEST(unpacks_compound_and_compressed_messages, .rows = ARRAY_LEN(each_rows))
 {
         CLEANUP(buf_fini) struct buf seen = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
@@ -395,7 +388,6 @@ START_TEST(unpacks_compound_and_compressed_messages)
         ck_assert_str_eq(buf_str(&seen), each_rows[_i].seen);
         ck_assert_msg(bad == each_rows[_i].bad, "%s: %u bad", each_rows[_i].name, bad);
 }
-END_TEST
 
 static void count_bytes(void *ctx, const uint8_t *bytes, size_t n)
 {
@@ -414,7 +406,7 @@ static void add_compressed(struct buf *out, const void *plain, size_t n)
 
 /* A datagram may decompress to PACKET_PLAIN_MAX bytes over all its parts together. One byte more is
  * rejected. */
-START_TEST(datagram_decompression_is_limited)
+TEST(datagram_decompression_is_limited)
 {
         CLEANUP(freep) uint8_t *zeros = calloc(1, PACKET_PLAIN_MAX + 1);
         CLEANUP(buf_fini) struct buf one = BUF_INIT, two = BUF_INIT;
@@ -444,7 +436,6 @@ START_TEST(datagram_decompression_is_limited)
         ck_assert_int_eq(packet_for_each_message((uint8_t *)two.p, two.len, count_bytes, &seen, &bad), 0);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 1);
 }
-END_TEST
 
 /* ---- Streams ---- */
 
@@ -475,7 +466,7 @@ static const struct {
                 "0881aa557365724d73674c656e0568656c6c6f" },
 };
 
-START_TEST(stream_encoding_matches_go)
+TEST(stream_encoding_matches_go, .rows = ARRAY_LEN(streams))
 {
         struct packet_conf c = conf_of(streams[_i].keys, streams[_i].label, streams[_i].compress);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -486,11 +477,10 @@ START_TEST(stream_encoding_matches_go)
         ck_assert_int_eq(packet_encode_stream(&out, &c, streams[_i].outbound, plain, n, nonce), 0);
         hex_expect(streams[_i].name, out.p, out.len, streams[_i].hex);
 }
-END_TEST
 
 /* Feeds the stream byte by byte. The result is -EAGAIN until the message is complete, and then the whole
  * message, with or without trailing bytes. */
-START_TEST(stream_decodes_only_when_complete)
+TEST(stream_decodes_only_when_complete, .rows = ARRAY_LEN(streams))
 {
         struct packet_conf c = conf_of(streams[_i].keys, streams[_i].label, streams[_i].compress);
         struct packet_stream s = { .outbound = !streams[_i].outbound };
@@ -521,7 +511,6 @@ START_TEST(stream_decodes_only_when_complete)
         ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, more, n + 3, &scratch, &error), 0);
         hex_expect(streams[_i].name, plain.p, plain.n, streams[_i].plain);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -563,7 +552,7 @@ static const struct {
                 -EBADMSG, NULL },
 };
 
-START_TEST(invalid_stream_is_rejected)
+TEST(invalid_stream_is_rejected, .rows = ARRAY_LEN(stream_rows))
 {
         struct packet_conf c = conf_of(stream_rows[_i].keys, stream_rows[_i].label, false);
         struct packet_stream s = { .outbound = stream_rows[_i].outbound };
@@ -583,10 +572,9 @@ START_TEST(invalid_stream_is_rejected)
         else
                 ck_assert_msg(!error, "%s: %s", stream_rows[_i].name, error);
 }
-END_TEST
 
 /* A long push/pull that arrives in small pieces is not parsed from the start each time. */
-START_TEST(stream_parsing_is_incremental)
+TEST(stream_parsing_is_incremental)
 {
         struct packet_conf c = conf_of(NULL, "", false);
         struct packet_stream s = { 0 };
@@ -611,9 +599,8 @@ START_TEST(stream_parsing_is_incremental)
                 packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, all.len, &scratch, &error), 0);
         ck_assert_uint_eq(plain.n, all.len);
 }
-END_TEST
 
-START_TEST(stream_decompression_is_limited)
+TEST(stream_decompression_is_limited)
 {
         struct packet_conf c = conf_of(NULL, "", false);
         struct packet_stream s = { 0 };
@@ -633,9 +620,8 @@ START_TEST(stream_decompression_is_limited)
                 packet_decode_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &error), 0);
         ck_assert_uint_eq(plain.n, MEMBERLIST_PUSH_PULL_MAX);
 }
-END_TEST
 
-START_TEST(random_message_round_trips)
+TEST(random_message_round_trips, .rows = 60)
 {
         struct rng rng = { (uint64_t)_i };
         size_t n = 1 + rng_below(&rng, 5000);
@@ -661,7 +647,6 @@ START_TEST(random_message_round_trips)
                 packet_decode_stream(&back, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &error), 0);
         ck_assert(back.n == n && memcmp(back.p, plain, n) == 0);
 }
-END_TEST
 
 static int round_trip_all_layers(void)
 {
@@ -687,7 +672,7 @@ static int round_trip_all_layers(void)
         return r;
 }
 
-START_TEST(allocation_failure_returns_enomem)
+TEST(allocation_failure_returns_enomem)
 {
         for (unsigned n = 0;; n++) {
                 int r;
@@ -700,30 +685,5 @@ START_TEST(allocation_failure_returns_enomem)
         }
         ck_assert_int_eq(round_trip_all_layers(), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("memberlist_packet");
-        TCase *tc = tcase_create("memberlist_packet");
-
-        tcase_set_timeout(tc, 20);
-        tcase_add_loop_test(tc, encryption_matches_go, 0, (int)ARRAY_LEN(encrypted_rows));
-        tcase_add_loop_test(tc, modified_ciphertext_is_rejected, 0, (int)ARRAY_LEN(encrypted_rows));
-        tcase_add_test(tc, layer_combinations_match_go);
-        tcase_add_loop_test(tc, decode_reports_drop_reason, 0, (int)ARRAY_LEN(decode_rows));
-        tcase_add_test(tc, version_0_padding_is_validated);
-        tcase_add_test(tc, empty_message_is_rejected);
-        tcase_add_test(tc, verify_outgoing_off_sends_plaintext);
-        tcase_add_loop_test(tc, unpacks_compound_and_compressed_messages, 0, (int)ARRAY_LEN(each_rows));
-        tcase_add_test(tc, datagram_decompression_is_limited);
-        tcase_add_loop_test(tc, stream_encoding_matches_go, 0, (int)ARRAY_LEN(streams));
-        tcase_add_loop_test(tc, stream_decodes_only_when_complete, 0, (int)ARRAY_LEN(streams));
-        tcase_add_loop_test(tc, invalid_stream_is_rejected, 0, (int)ARRAY_LEN(stream_rows));
-        tcase_add_test(tc, stream_parsing_is_incremental);
-        tcase_add_test(tc, stream_decompression_is_limited);
-        tcase_add_loop_test(tc, random_message_round_trips, 0, 60);
-        tcase_add_test(tc, allocation_failure_returns_enomem);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 20);

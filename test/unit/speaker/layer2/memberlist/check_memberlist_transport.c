@@ -42,7 +42,7 @@ static const struct {
         { "label, encrypted", 'k', "lab1", true },
 };
 
-START_TEST(members_join_leave_and_fail)
+TEST(members_join_leave_and_fail, .rows = ARRAY_LEN(transport_configs))
 {
         struct loopback_members r;
 
@@ -75,11 +75,10 @@ START_TEST(members_join_leave_and_fail)
                 1);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* A restarted member that does not know its VIPs yet is paused. It answers neither pings nor connections and
  * dials no peer, so the others do not see it. */
-START_TEST(paused_member_is_invisible_until_started)
+TEST(paused_member_is_invisible_until_started)
 {
         struct loopback_members r;
 
@@ -104,9 +103,8 @@ START_TEST(paused_member_is_invisible_until_started)
         loopback_members_until_status(&r, 1, 0, SWIM_ALIVE);
         loopback_members_fini(&r);
 }
-END_TEST
 
-START_TEST(metadata_reaches_peers)
+TEST(metadata_reaches_peers)
 {
         struct loopback_members r;
         struct swim_member m;
@@ -126,7 +124,6 @@ START_TEST(metadata_reaches_peers)
         ck_assert(m.n_meta == sizeof(meta) && memcmp(m.meta, meta, sizeof(meta)) == 0);
         loopback_members_fini(&r);
 }
-END_TEST
 
 static void on_left(void *ctx)
 {
@@ -138,7 +135,7 @@ static bool has_left(struct loopback_members *r, const void *arg)
         return r->m[*(const unsigned *)arg].n_left == 1;
 }
 
-START_TEST(leave_calls_done_once)
+TEST(leave_calls_done_once)
 {
         struct loopback_members r;
         unsigned one = 1, two = 2;
@@ -158,11 +155,10 @@ START_TEST(leave_calls_done_once)
         loopback_members_until_status(&r, 0, 1, SWIM_LEFT);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* A peer that starts late is joined when it appears. A restarted peer rejoins at once, although its
  * incarnation starts at 1 again. */
-START_TEST(late_and_restarted_peers_join)
+TEST(late_and_restarted_peers_join)
 {
         struct loopback_members r;
 
@@ -183,7 +179,6 @@ START_TEST(late_and_restarted_peers_join)
                 (int)loopback_members_metric(&r, 0, "metallb_memberlist_joins_total{result=\"failed\"}"), 2);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* ---- User messages ---- */
 
@@ -212,7 +207,7 @@ static bool user_message_returned(struct loopback_members *r, const void *arg)
         return n_user_messages == 2;
 }
 
-START_TEST(user_message_is_delivered_and_counted)
+TEST(user_message_is_delivered_and_counted, .rows = ARRAY_LEN(transport_configs))
 {
         struct loopback_members r;
 
@@ -249,9 +244,8 @@ START_TEST(user_message_is_delivered_and_counted)
         ck_assert_uint_eq(r.m[1].g->metrics.last_synced.ignored, 0);
         loopback_members_fini(&r);
 }
-END_TEST
 
-START_TEST(unseal_accepts_only_encrypted_user_messages)
+TEST(unseal_accepts_only_encrypted_user_messages)
 {
         static const uint8_t nonce[PACKET_NONCE_LEN], ping[] = { MEMBERLIST_MSG_PING, 0x80 },
                                                       plaintext[] = { MEMBERLIST_MSG_USER, 'h', 'i' };
@@ -286,9 +280,8 @@ START_TEST(unseal_accepts_only_encrypted_user_messages)
         ck_assert_int_eq(memberlist_unseal(g, plaintext, sizeof(plaintext), &plain), -ENOKEY);
         loopback_members_fini(&r);
 }
-END_TEST
 
-START_TEST(nonces_are_not_reused)
+TEST(nonces_are_not_reused)
 {
         CLEANUP(buf_fini) struct buf sealed = BUF_INIT;
         struct loopback_members r;
@@ -304,7 +297,6 @@ START_TEST(nonces_are_not_reused)
         }
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* ---- Keys ---- */
 
@@ -313,7 +305,7 @@ static bool warned(struct loopback_members *r, const void *arg)
         return r->m[*(const unsigned *)arg].n_warnings > 0;
 }
 
-START_TEST(wrong_key_or_label_cannot_join)
+TEST(wrong_key_or_label_cannot_join, .rows = 5)
 {
         static const struct {
                 char a, b;
@@ -348,11 +340,10 @@ START_TEST(wrong_key_or_label_cannot_join)
         ck_assert(memberlist_initial_join_done(r.m[1].g)); /* the only peer was tried */
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* Models a cluster in which half of the nodes have another secret, and each of them causes several
  * warnings. */
-START_TEST(warnings_are_rate_limited_per_kind)
+TEST(warnings_are_rate_limited_per_kind)
 {
         struct loopback_members r;
         struct memberlist *g;
@@ -371,9 +362,8 @@ START_TEST(warnings_are_rate_limited_per_kind)
         ck_assert_uint_eq(r.m[0].n_warnings, 2);
         loopback_members_fini(&r);
 }
-END_TEST
 
-START_TEST(key_rotation_drops_no_packets)
+TEST(key_rotation_drops_no_packets)
 {
         struct keyring old = one_key('o'), new = one_key('n'), both = old;
         struct loopback_members r;
@@ -407,11 +397,10 @@ START_TEST(key_rotation_drops_no_packets)
         loopback_members_until_status(&r, 2, 3, SWIM_ALIVE);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* A new member has only the new secret, which the others have only staged. They must answer it with the new
  * key, whichever side dials. */
-START_TEST(member_joins_during_key_rotation)
+TEST(member_joins_during_key_rotation, .rows = 2)
 {
         struct keyring both = one_key('o'), new = one_key('n');
         struct loopback_members r;
@@ -451,12 +440,11 @@ START_TEST(member_joins_during_key_rotation)
                 0);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* Since 0.16.2, MetalLB derives a different key from the same secret. Whichever variant a peer uses and
  * whichever side dials, both stay members. Once the peer has sent a message, it can decrypt everything that
  * it receives. */
-START_TEST(interoperates_with_both_key_variants)
+TEST(interoperates_with_both_key_variants, .rows = 4)
 {
         struct keyring local = { .n = 0 }, legacy = { .n = 1 };
         bool use_sha256 = _i & 1, we_dial = _i & 2;
@@ -496,7 +484,6 @@ START_TEST(interoperates_with_both_key_variants)
                 lost);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* ---- Misbehaving peers ---- */
 
@@ -525,7 +512,7 @@ static bool is_closed_by_peer(struct loopback_members *r, const void *arg)
 
 /* One peer opens 1,000 connections and sends nothing. Only a few stay open, and other members can still
  * join. */
-START_TEST(connections_per_ip_are_limited)
+TEST(connections_per_ip_are_limited)
 {
         struct loopback_members r;
         int *fds = calloc(1000, sizeof(*fds)), n_open = 0;
@@ -554,9 +541,8 @@ START_TEST(connections_per_ip_are_limited)
         free(fds);
         loopback_members_fini(&r);
 }
-END_TEST
 
-START_TEST(idle_connection_times_out)
+TEST(idle_connection_times_out)
 {
         struct loopback_members r;
         int fd;
@@ -572,11 +558,10 @@ START_TEST(idle_connection_times_out)
         (void)close(fd);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* The streams together send more than the buffer limit. Streams that exceed it are closed, and all memory is
  * released. */
-START_TEST(total_buffered_bytes_are_limited)
+TEST(total_buffered_bytes_are_limited)
 {
         struct loopback_members r;
         int fds[4];
@@ -611,11 +596,10 @@ START_TEST(total_buffered_bytes_are_limited)
         free(zeros);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* Garbage, truncated and oversized messages and decompression bombs are counted, and the cluster keeps
  * working. */
-START_TEST(malformed_input_is_counted_and_ignored)
+TEST(malformed_input_is_counted_and_ignored)
 {
         static const char *const streams[] = { "\xf4", "\xff", "\x07", "\x0a\xff\xff\xff\xff", "\x06\xc1",
                 "\x09\x80", "GET /" };
@@ -660,7 +644,6 @@ START_TEST(malformed_input_is_counted_and_ignored)
         free(zeros);
         loopback_members_fini(&r);
 }
-END_TEST
 
 static bool has_member_count(struct loopback_members *r, const void *arg)
 {
@@ -669,7 +652,7 @@ static bool has_member_count(struct loopback_members *r, const void *arg)
 
 /* A peer reports 30,000 fake members. The table fills up to its limit, the caller is told that events were
  * lost, and the real member stays. */
-START_TEST(member_table_is_limited)
+TEST(member_table_is_limited)
 {
         CLEANUP(buf_fini) struct buf list = BUF_INIT;
         struct packet_conf plain = { .compress = true };
@@ -713,11 +696,10 @@ START_TEST(member_table_is_limited)
         (void)close(fd);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* ---- Lifecycle ---- */
 
-START_TEST(rejects_invalid_arguments)
+TEST(rejects_invalid_arguments)
 {
         struct loopback_members r;
         struct memberlist *g = NULL;
@@ -742,11 +724,10 @@ START_TEST(rejects_invalid_arguments)
         ck_assert_int_eq(memberlist_set_peers(r.m[0].g, &r.m[0].at, MEMBERLIST_PEERS_MAX + 1), -E2BIG);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* Closes the member after each possible number of loop iterations. The next test closes it inside each
  * event. */
-START_TEST(close_is_safe_at_any_loop_iteration)
+TEST(close_is_safe_at_any_loop_iteration, .rows = 24)
 {
         struct loopback_members r;
 
@@ -766,9 +747,8 @@ START_TEST(close_is_safe_at_any_loop_iteration)
         loopback_members_fini(&r);
         ck_assert_uint_eq(r.m[1].n_closed, 1);
 }
-END_TEST
 
-START_TEST(close_is_safe_inside_event_callback)
+TEST(close_is_safe_inside_event_callback, .first_row = 1, .rows = 4)
 {
         struct loopback_members r;
 
@@ -784,9 +764,8 @@ START_TEST(close_is_safe_inside_event_callback)
         loopback_members_fini(&r);
         ck_assert_uint_eq(r.m[0].n_closed, 1);
 }
-END_TEST
 
-START_TEST(survives_allocation_failure_at_startup)
+TEST(survives_allocation_failure_at_startup)
 {
         for (unsigned n = 0;; n++) {
                 struct loopback_members r;
@@ -806,11 +785,10 @@ START_TEST(survives_allocation_failure_at_startup)
                 loopback_members_fini(&r);
         }
 }
-END_TEST
 
 /* One allocation fails while two members join, and they must still join. The retry takes a second, so only
  * some iterations wait for it; the others check that everything can be closed. */
-START_TEST(survives_allocation_failure_during_join)
+TEST(survives_allocation_failure_during_join, .rows = 40)
 {
         struct loopback_members r;
 
@@ -830,7 +808,6 @@ START_TEST(survives_allocation_failure_during_join)
         }
         loopback_members_fini(&r);
 }
-END_TEST
 
 static void silence_log(void)
 {
@@ -843,7 +820,7 @@ static void save_warning(void *ctx, const char *message)
 }
 
 /* The address may belong to an interface that comes up later, or to another node by misconfiguration. */
-START_TEST(binds_to_unassigned_address)
+TEST(binds_to_unassigned_address)
 {
         struct loopback_members r;
         char warning[256] = "";
@@ -863,10 +840,9 @@ START_TEST(binds_to_unassigned_address)
         (void)uv_run(&r.loop, UV_RUN_DEFAULT);
         loopback_members_fini(&r);
 }
-END_TEST
 
 /* 0.0.0.0 cannot be advertised, so peers reach the member at its separate advertise address. */
-START_TEST(wildcard_bind_uses_advertise_address)
+TEST(wildcard_bind_uses_advertise_address)
 {
         struct loopback_members r;
         struct memberlist_conf c = {
@@ -886,40 +862,9 @@ START_TEST(wildcard_bind_uses_advertise_address)
         ck_assert(swim_find_member(memberlist_swim(r.m[1].g), "m0", &m) && ip_equal(&m.addr.ip, &at.ip));
         loopback_members_fini(&r);
 }
-END_TEST
 
 int main(void)
 {
-        Suite *s = suite_create("memberlist_transport");
-        TCase *tc = tcase_create("memberlist_transport");
-
         silence_log();
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, members_join_leave_and_fail, 0, (int)ARRAY_LEN(transport_configs));
-        tcase_add_test(tc, paused_member_is_invisible_until_started);
-        tcase_add_test(tc, metadata_reaches_peers);
-        tcase_add_test(tc, leave_calls_done_once);
-        tcase_add_test(tc, late_and_restarted_peers_join);
-        tcase_add_loop_test(tc, user_message_is_delivered_and_counted, 0, (int)ARRAY_LEN(transport_configs));
-        tcase_add_test(tc, unseal_accepts_only_encrypted_user_messages);
-        tcase_add_test(tc, nonces_are_not_reused);
-        tcase_add_loop_test(tc, wrong_key_or_label_cannot_join, 0, 5);
-        tcase_add_test(tc, warnings_are_rate_limited_per_kind);
-        tcase_add_test(tc, key_rotation_drops_no_packets);
-        tcase_add_loop_test(tc, member_joins_during_key_rotation, 0, 2);
-        tcase_add_loop_test(tc, interoperates_with_both_key_variants, 0, 4);
-        tcase_add_test(tc, connections_per_ip_are_limited);
-        tcase_add_test(tc, idle_connection_times_out);
-        tcase_add_test(tc, total_buffered_bytes_are_limited);
-        tcase_add_test(tc, malformed_input_is_counted_and_ignored);
-        tcase_add_test(tc, member_table_is_limited);
-        tcase_add_test(tc, rejects_invalid_arguments);
-        tcase_add_test(tc, binds_to_unassigned_address);
-        tcase_add_test(tc, wildcard_bind_uses_advertise_address);
-        tcase_add_loop_test(tc, close_is_safe_at_any_loop_iteration, 0, 24);
-        tcase_add_loop_test(tc, close_is_safe_inside_event_callback, 1, 4);
-        tcase_add_test(tc, survives_allocation_failure_at_startup);
-        tcase_add_loop_test(tc, survives_allocation_failure_during_join, 0, 40);
-        suite_add_tcase(s, tc);
-        return unit_main_virtual(s);
+        return unit_main((struct unit_options){ .virtual_clock = true, .timeout_s = 60 });
 }

@@ -84,7 +84,7 @@ static struct swim_fixture *cluster_of_five(int initial)
         return b;
 }
 
-START_TEST(message_updates_member_state)
+TEST(message_updates_member_state, .rows = ARRAY_LEN(rules))
 {
         const struct rule *t = &rules[_i];
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(t->initial);
@@ -109,7 +109,6 @@ START_TEST(message_updates_member_state)
                 ck_assert_uint_eq(
                         swim_fixture_find_sent(b, 0, t->type, "n1", -1)->m.incarnation, t->incarnation);
 }
-END_TEST
 
 /* A claim about the local member is refuted with a higher incarnation. */
 static const struct self_rule {
@@ -131,7 +130,7 @@ static const struct self_rule {
         { "alive, older, other meta", MEMBERLIST_MSG_ALIVE, 0, true, 1 },
 };
 
-START_TEST(claims_about_self_are_refuted)
+TEST(claims_about_self_are_refuted, .rows = ARRAY_LEN(self_rules))
 {
         const struct self_rule *t = &self_rules[_i];
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(-1);
@@ -161,9 +160,8 @@ START_TEST(claims_about_self_are_refuted)
                 ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1)->m.incarnation,
                         t->want_incarnation);
 }
-END_TEST
 
-START_TEST(unrefuted_suspect_is_declared_dead)
+TEST(unrefuted_suspect_is_declared_dead)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         const struct swim_fixture_event *dead;
@@ -192,9 +190,8 @@ START_TEST(unrefuted_suspect_is_declared_dead)
         ck_assert_int_eq(
                 memcmp(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_DEAD, "n1", -1)->m.from.p, "n0", 2), 0);
 }
-END_TEST
 
-START_TEST(refutation_ends_suspicion)
+TEST(refutation_ends_suspicion)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
@@ -209,7 +206,6 @@ START_TEST(refutation_ends_suspicion)
         ck_assert_int_eq(swim_fixture_member(b, 1).status, SWIM_ALIVE);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_LEAVE, "n1"), 0);
 }
-END_TEST
 
 static const struct validity_case {
         const char *name;
@@ -232,7 +228,7 @@ static const struct validity_case {
         { "name too long", { 1, 5, 2, 0, 0, 0 }, 4, 0, 256, false },
 };
 
-START_TEST(invalid_alive_is_ignored)
+TEST(invalid_alive_is_ignored, .rows = ARRAY_LEN(validity_cases))
 {
         const struct validity_case *t = &validity_cases[_i];
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
@@ -247,9 +243,8 @@ START_TEST(invalid_alive_is_ignored)
         swim_fixture_deliver(b, 1, &m);
         ck_assert_msg(swim_member_count(b->s) == (t->known ? 2 : 1), "%s", t->name);
 }
-END_TEST
 
-START_TEST(nul_in_name_is_rejected_and_port_defaults)
+TEST(nul_in_name_is_rejected_and_port_defaults)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
@@ -263,7 +258,6 @@ START_TEST(nul_in_name_is_rejected_and_port_defaults)
         swim_fixture_deliver(b, 1, &m);
         ck_assert_uint_eq(swim_fixture_member(b, 1).addr.port, 7946);
 }
-END_TEST
 
 /* ---- Names and addresses ---- */
 
@@ -280,7 +274,7 @@ static const struct address_case {
         { "the same, mapped", SWIM_ALIVE, true, false },
 };
 
-START_TEST(address_change_conflicts_unless_left)
+TEST(address_change_conflicts_unless_left, .rows = ARRAY_LEN(address_cases))
 {
         const struct address_case *t = &address_cases[_i];
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(t->initial);
@@ -308,9 +302,8 @@ START_TEST(address_change_conflicts_unless_left)
         swim_fixture_deliver(b, 2, &m);
         ck_assert_uint_eq(b->n_events, 2);
 }
-END_TEST
 
-START_TEST(claim_of_local_name_is_a_conflict)
+TEST(claim_of_local_name_is_a_conflict)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(-1);
         struct memberlist_msg m = swim_fixture_alive_msg(0, 9);
@@ -321,9 +314,8 @@ START_TEST(claim_of_local_name_is_a_conflict)
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_CONFLICT, "n0"), 1);
         ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 1);
 }
-END_TEST
 
-START_TEST(dead_members_are_reaped)
+TEST(dead_members_are_reaped)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
@@ -343,11 +335,10 @@ START_TEST(dead_members_are_reaped)
         now = swim_fixture_member(b, 1);
         ck_assert(ip_equal(&now.addr.ip, &other.ip));
 }
-END_TEST
 
 /* ---- Metadata ---- */
 
-START_TEST(peer_metadata_needs_newer_incarnation)
+TEST(peer_metadata_needs_newer_incarnation)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg m = swim_fixture_alive_msg(1, 1);
@@ -369,9 +360,8 @@ START_TEST(peer_metadata_needs_newer_incarnation)
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_UPDATE, "n1"), 2);
         ck_assert_uint_eq(swim_fixture_member(b, 1).n_meta, 0);
 }
-END_TEST
 
-START_TEST(local_metadata_change_raises_incarnation)
+TEST(local_metadata_change_raises_incarnation)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         uint8_t long_meta[513] = { 1 };
@@ -391,9 +381,8 @@ START_TEST(local_metadata_change_raises_incarnation)
         ck_assert_int_eq(swim_set_meta(b->s, long_meta, 512, b->now_ms), 0);
         ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 4);
 }
-END_TEST
 
-START_TEST(small_cluster_gets_metadata_directly)
+TEST(small_cluster_gets_metadata_directly)
 {
         static const struct {
                 unsigned members, forwarded;
@@ -411,9 +400,8 @@ START_TEST(small_cluster_gets_metadata_directly)
                         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", (int)k), 1);
         }
 }
-END_TEST
 
-START_TEST(alive_is_sent_to_named_members)
+TEST(alive_is_sent_to_named_members)
 {
         static const char *const names[] = { "n1", "n9", "n0", "n3", "n2" };
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
@@ -433,11 +421,10 @@ START_TEST(alive_is_sent_to_named_members)
         swim_send_alive_to(b->s, names, ARRAY_LEN(names), b->now_ms);
         ck_assert_uint_eq(b->n_datagrams, 0);
 }
-END_TEST
 
 /* ---- Leave ---- */
 
-START_TEST(leave_is_broadcast_and_final)
+TEST(leave_is_broadcast_and_final)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         const struct swim_fixture_msg *m;
@@ -466,9 +453,8 @@ START_TEST(leave_is_broadcast_and_final)
         /* Pings are still answered until the process exits. */
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
 }
-END_TEST
 
-START_TEST(leave_without_peers_completes_at_once)
+TEST(leave_without_peers_completes_at_once)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
@@ -476,7 +462,6 @@ START_TEST(leave_without_peers_completes_at_once)
         ck_assert(swim_leave_done(b->s)); /* there is no member to notify */
         ck_assert_uint_eq(b->n_events, 0);
 }
-END_TEST
 
 /* ---- Push/pull ---- */
 
@@ -520,7 +505,7 @@ static const struct merge_rule {
         { "some other state", SWIM_ALIVE, 7, 9, SWIM_ALIVE },
 };
 
-START_TEST(merged_entry_updates_member_state)
+TEST(merged_entry_updates_member_state, .rows = ARRAY_LEN(merge_rules))
 {
         const struct merge_rule *t = &merge_rules[_i];
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = cluster_of_five(t->initial);
@@ -538,10 +523,9 @@ START_TEST(merged_entry_updates_member_state)
                         0);
         }
 }
-END_TEST
 
 /* A restarted member learns from a push/pull what the cluster knows about it, and refutes that. */
-START_TEST(merge_refutes_stale_local_state)
+TEST(merge_refutes_stale_local_state)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_entry e[] = { entry(0, 7, MEMBERLIST_STATE_LEFT),
@@ -551,7 +535,6 @@ START_TEST(merge_refutes_stale_local_state)
         ck_assert_uint_eq(swim_fixture_member(b, 0).incarnation, 8);
         ck_assert_int_eq(swim_fixture_member(b, 0).status, SWIM_ALIVE);
 }
-END_TEST
 
 static const struct versions {
         const char *name;
@@ -568,7 +551,7 @@ static const struct versions {
         { "none at all is passed over", { 0, 0, 0, 0, 0, 0 }, MEMBERLIST_STATE_ALIVE, 0 },
 };
 
-START_TEST(merge_requires_compatible_versions)
+TEST(merge_requires_compatible_versions, .rows = ARRAY_LEN(versions))
 {
         const struct versions *t = &versions[_i];
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
@@ -581,9 +564,8 @@ START_TEST(merge_requires_compatible_versions)
         if (t->vsn[0] == 0)
                 ck_assert_ptr_null(swim_fixture_member(b, 2).name);
 }
-END_TEST
 
-START_TEST(local_state_lists_all_members)
+TEST(local_state_lists_all_members)
 {
         CLEANUP(swim_fixture_freep)
         struct swim_fixture *a = cluster_of_five(SWIM_LEFT), *b = swim_fixture_new(NULL, 0);
@@ -613,14 +595,13 @@ START_TEST(local_state_lists_all_members)
         for (size_t n = 0; n < out.len; n++) /* truncated at every length */
                 ck_assert_int_eq(swim_merge(b->s, (const uint8_t *)out.p, n, b->now_ms), -EBADMSG);
 }
-END_TEST
 
 /* ---- Property: message order does not matter ---- */
 
 /* Alive and dead messages arrive in any order and with duplicates. A member's highest incarnation wins, and
  * dead wins over alive at the same incarnation. Suspicion depends on time, and dead versus left depends on
  * order, so neither is tested here. */
-START_TEST(any_message_order_converges)
+TEST(any_message_order_converges, .rows = 50)
 {
         struct rng rng = { .state = (uint64_t)_i + 1 };
         struct {
@@ -672,11 +653,10 @@ START_TEST(any_message_order_converges)
                         ck_assert_uint_eq(m.incarnation, a);
         }
 }
-END_TEST
 
 /* ---- Limits ---- */
 
-START_TEST(full_table_evicts_only_dead_members)
+TEST(full_table_evicts_only_dead_members, .timeout_s = 60)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 50);
         struct swim_stats c;
@@ -697,11 +677,10 @@ START_TEST(full_table_evicts_only_dead_members)
         ck_assert_ptr_nonnull(swim_fixture_member(b, 8).name);
         ck_assert_ptr_nonnull(swim_fixture_member(b, 100).name);
 }
-END_TEST
 
 /* An attacker announces 10,000 names. The broadcast queue stays bounded, and a refutation is still sent at
  * once. */
-START_TEST(refutation_is_sent_despite_flood)
+TEST(refutation_is_sent_despite_flood, .timeout_s = 60)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_stats c;
@@ -718,9 +697,8 @@ START_TEST(refutation_is_sent_despite_flood)
         /* The refutation is in every packet of the gossip round. */
         ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1), 3);
 }
-END_TEST
 
-START_TEST(malformed_packets_are_counted)
+TEST(malformed_packets_are_counted, .timeout_s = 60)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         static const struct {
@@ -738,11 +716,10 @@ START_TEST(malformed_packets_are_counted)
         ck_assert_uint_eq(swim_member_count(b->s), 1);
         ck_assert_uint_eq(b->n_datagrams, 0);
 }
-END_TEST
 
 /* ---- Construction and allocation failures ---- */
 
-START_TEST(new_validates_config)
+TEST(new_validates_config, .timeout_s = 60)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_conf ok = swim_fixture_conf(b, "n9", 0), c;
@@ -777,7 +754,6 @@ START_TEST(new_validates_config)
         ck_assert_ptr_null(swim_free(s));
         ck_assert_ptr_null(swim_free(NULL));
 }
-END_TEST
 
 static void exercise_all_paths(struct swim_fixture *b, int *r)
 {
@@ -808,7 +784,7 @@ static void exercise_all_paths(struct swim_fixture *b, int *r)
 
 /* Whichever allocation fails, the state stays consistent, and the members are learned when the messages are
  * repeated. */
-START_TEST(recovers_from_allocation_failure)
+TEST(recovers_from_allocation_failure, .timeout_s = 60)
 {
         for (unsigned n = 0;; n++) {
                 CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
@@ -834,41 +810,5 @@ START_TEST(recovers_from_allocation_failure)
                 ck_assert(alloc_fault_disarm());
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("swim");
-        TCase *r = tcase_create("rules"), *m = tcase_create("merge"), *l = tcase_create("limits");
-
-        tcase_add_loop_test(r, message_updates_member_state, 0, (int)ARRAY_LEN(rules));
-        tcase_add_loop_test(r, claims_about_self_are_refuted, 0, (int)ARRAY_LEN(self_rules));
-        tcase_add_test(r, unrefuted_suspect_is_declared_dead);
-        tcase_add_test(r, refutation_ends_suspicion);
-        tcase_add_loop_test(r, invalid_alive_is_ignored, 0, (int)ARRAY_LEN(validity_cases));
-        tcase_add_test(r, nul_in_name_is_rejected_and_port_defaults);
-        tcase_add_loop_test(r, address_change_conflicts_unless_left, 0, (int)ARRAY_LEN(address_cases));
-        tcase_add_test(r, claim_of_local_name_is_a_conflict);
-        tcase_add_test(r, dead_members_are_reaped);
-        tcase_add_test(r, peer_metadata_needs_newer_incarnation);
-        tcase_add_test(r, local_metadata_change_raises_incarnation);
-        tcase_add_test(r, small_cluster_gets_metadata_directly);
-        tcase_add_test(r, alive_is_sent_to_named_members);
-        tcase_add_test(r, leave_is_broadcast_and_final);
-        tcase_add_test(r, leave_without_peers_completes_at_once);
-        tcase_add_loop_test(r, any_message_order_converges, 0, 50);
-        suite_add_tcase(s, r);
-        tcase_add_loop_test(m, merged_entry_updates_member_state, 0, (int)ARRAY_LEN(merge_rules));
-        tcase_add_test(m, merge_refutes_stale_local_state);
-        tcase_add_loop_test(m, merge_requires_compatible_versions, 0, (int)ARRAY_LEN(versions));
-        tcase_add_test(m, local_state_lists_all_members);
-        suite_add_tcase(s, m);
-        tcase_add_test(l, full_table_evicts_only_dead_members);
-        tcase_add_test(l, refutation_is_sent_despite_flood);
-        tcase_add_test(l, malformed_packets_are_counted);
-        tcase_add_test(l, new_validates_config);
-        tcase_add_test(l, recovers_from_allocation_failure);
-        tcase_set_timeout(l, 60);
-        suite_add_tcase(s, l);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -61,7 +61,7 @@ static void ack_pings_for(struct swim_fixture *b, uint64_t ms, uint64_t rtt)
         }
 }
 
-START_TEST(pings_at_configured_interval)
+TEST(pings_at_configured_interval)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         struct swim_stats c;
@@ -75,9 +75,8 @@ START_TEST(pings_at_configured_interval)
         ck_assert_uint_eq(c.probes, 0);
         ck_assert_uint_eq(b->n_events, 0);
 }
-END_TEST
 
-START_TEST(first_miss_triggers_indirect_pings_and_probe)
+TEST(first_miss_triggers_indirect_pings_and_probe)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(6);
         const struct swim_fixture_event *e;
@@ -106,10 +105,9 @@ START_TEST(first_miss_triggers_indirect_pings_and_probe)
         ack_pings_for(b, 300, 1);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
 }
-END_TEST
 
 /* Three pings are missed within the time that a LAN probe takes. Later pings use the normal interval. */
-START_TEST(first_misses_are_retried_quickly)
+TEST(first_misses_are_retried_quickly)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(6);
         uint64_t sent;
@@ -128,9 +126,8 @@ START_TEST(first_misses_are_retried_quickly)
         ck_assert_uint_ge(n, 9);
         ck_assert_uint_le(n, 11);
 }
-END_TEST
 
-START_TEST(silent_target_is_declared_dead)
+TEST(silent_target_is_declared_dead)
 {
         struct tuning t = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(&t, 0);
@@ -160,10 +157,9 @@ START_TEST(silent_target_is_declared_dead)
         ck_assert_uint_le(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1), 1);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 0);
 }
-END_TEST
 
 /* Only the direct path to the target is broken. That causes misses once at the start, and none afterwards. */
-START_TEST(indirect_acks_prevent_repeated_misses)
+TEST(indirect_acks_prevent_repeated_misses)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(6);
         size_t misses, recoveries;
@@ -194,10 +190,9 @@ START_TEST(indirect_acks_prevent_repeated_misses)
         (void)wait_ping(b);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 0);
 }
-END_TEST
 
 /* The round-trip time exceeds the timeout. After a few misses, the timeout grows to fit it. */
-START_TEST(timeout_adapts_to_round_trip_time)
+TEST(timeout_adapts_to_round_trip_time)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(2);
         uint32_t seqs[2] = { 0 };
@@ -210,9 +205,8 @@ START_TEST(timeout_adapts_to_round_trip_time)
                         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
         }
 }
-END_TEST
 
-START_TEST(miss_overrides_stretched_interval)
+TEST(miss_overrides_stretched_interval)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         static char names[100][8];
@@ -237,9 +231,8 @@ START_TEST(miss_overrides_stretched_interval)
         swim_fixture_ack(b, 1, wait_ping(b)->m.seq);
         ck_assert_uint_le(b->now_ms - at, INTERVAL);
 }
-END_TEST
 
-START_TEST(suspect_target_gets_suspect_message)
+TEST(suspect_target_gets_suspect_message)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(3);
 
@@ -248,11 +241,10 @@ START_TEST(suspect_target_gets_suspect_message)
         (void)wait_ping(b);
         ck_assert_ptr_nonnull(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1));
 }
-END_TEST
 
 /* ---- Recovery of dead targets ---- */
 
-START_TEST(ack_from_dead_target_starts_push_pull)
+TEST(ack_from_dead_target_starts_push_pull)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         const struct swim_fixture_msg *ping, *suspect;
@@ -279,10 +271,9 @@ START_TEST(ack_from_dead_target_starts_push_pull)
         ack_pings_for(b, 300, 1);
         ck_assert_uint_eq(b->n_push_pulls, 0);
 }
-END_TEST
 
 /* The target acks, but its refutations keep getting lost. The push/pulls must be spaced out. */
-START_TEST(push_pulls_with_dead_target_are_rate_limited)
+TEST(push_pulls_with_dead_target_are_rate_limited)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         size_t push_pulls = 0, pings = 0;
@@ -299,9 +290,8 @@ START_TEST(push_pulls_with_dead_target_are_rate_limited)
         ck_assert_uint_le(push_pulls, 10);
         ck_assert_uint_le(pings, 60);
 }
-END_TEST
 
-START_TEST(reaped_target_is_still_pinged)
+TEST(reaped_target_is_still_pinged)
 {
         struct tuning t = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(&t, 0);
@@ -320,11 +310,10 @@ START_TEST(reaped_target_is_still_pinged)
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), 1);
         ack_pings_for(b, 300, 1);
 }
-END_TEST
 
 /* Dead targets are pinged less often. A target that rejoins is pinged at the fast interval from that moment
  * on. */
-START_TEST(rejoined_target_returns_to_fast_interval)
+TEST(rejoined_target_returns_to_fast_interval, .rows = 18)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         uint64_t begun;
@@ -341,11 +330,10 @@ START_TEST(rejoined_target_returns_to_fast_interval)
         ack_pings_for(b, 300, 1);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
 }
-END_TEST
 
 /* A member that takes over the fast pings from another member must also be able to ping a target that it has
  * already reaped. */
-START_TEST(reaped_member_can_become_target)
+TEST(reaped_member_can_become_target, .rows = 2)
 {
         struct tuning t = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(&t, 0);
@@ -368,9 +356,8 @@ START_TEST(reaped_member_can_become_target)
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_JOIN, "n1"), 1);
         ack_pings_for(b, 300, 1);
 }
-END_TEST
 
-START_TEST(left_target_is_not_pinged)
+TEST(left_target_is_not_pinged)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
 
@@ -384,11 +371,10 @@ START_TEST(left_target_is_not_pinged)
         swim_fixture_alive(b, 1, 2);
         ack_pings_for(b, 300, 1);
 }
-END_TEST
 
 /* ---- The target list ---- */
 
-START_TEST(unknown_target_is_pinged_once_known)
+TEST(unknown_target_is_pinged_once_known)
 {
         static const char *const names[] = { "n7", "n0", "n7" };
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(2);
@@ -401,9 +387,8 @@ START_TEST(unknown_target_is_pinged_once_known)
         swim_fixture_run(b, 1000);
         ck_assert_uint_ge(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n7", 7), 9);
 }
-END_TEST
 
-START_TEST(new_target_list_replaces_old)
+TEST(new_target_list_replaces_old)
 {
         static const char *const two[] = { "n2", "n1" };
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
@@ -431,9 +416,8 @@ START_TEST(new_target_list_replaces_old)
                 swim_fast_ping_set(b->s, &(struct swim_fast_ping_conf){ two, 2, 0, 60, 0 }, b->now_ms),
                 -EINVAL);
 }
-END_TEST
 
-START_TEST(allocation_failure_keeps_target_list)
+TEST(allocation_failure_keeps_target_list)
 {
         static const char *const two[] = { "n1", "n2" };
 
@@ -452,10 +436,9 @@ START_TEST(allocation_failure_keeps_target_list)
                 ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
         }
 }
-END_TEST
 
 /* The process stalls for several seconds. The ping in flight must not count as a miss. */
-START_TEST(local_stall_causes_no_miss)
+TEST(local_stall_causes_no_miss)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
         uint32_t seq;
@@ -469,10 +452,9 @@ START_TEST(local_stall_causes_no_miss)
         swim_fixture_run(b, 45);
         ck_assert_uint_eq(b->n_events, 0);
 }
-END_TEST
 
 /* Without the limit, 99 targets at 100 ms each would take 990 pings per second. */
-START_TEST(total_ping_rate_is_limited)
+TEST(total_ping_rate_is_limited)
 {
         static char names[99][8];
         const char *all[99];
@@ -500,34 +482,5 @@ START_TEST(total_ping_rate_is_limited)
         swim_fixture_run(b, 1000);
         ck_assert_uint_le(b->n_datagrams, 1300);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("swim_fast_ping");
-        TCase *w = tcase_create("fast_ping"), *h = tcase_create("recovery"), *l = tcase_create("list");
-
-        tcase_add_test(w, pings_at_configured_interval);
-        tcase_add_test(w, first_miss_triggers_indirect_pings_and_probe);
-        tcase_add_test(w, first_misses_are_retried_quickly);
-        tcase_add_test(w, silent_target_is_declared_dead);
-        tcase_add_test(w, indirect_acks_prevent_repeated_misses);
-        tcase_add_test(w, timeout_adapts_to_round_trip_time);
-        tcase_add_test(w, miss_overrides_stretched_interval);
-        tcase_add_test(w, suspect_target_gets_suspect_message);
-        tcase_add_test(w, local_stall_causes_no_miss);
-        tcase_add_test(w, total_ping_rate_is_limited);
-        suite_add_tcase(s, w);
-        tcase_add_test(h, ack_from_dead_target_starts_push_pull);
-        tcase_add_test(h, push_pulls_with_dead_target_are_rate_limited);
-        tcase_add_test(h, reaped_target_is_still_pinged);
-        tcase_add_loop_test(h, rejoined_target_returns_to_fast_interval, 0, 18);
-        tcase_add_loop_test(h, reaped_member_can_become_target, 0, 2);
-        tcase_add_test(h, left_target_is_not_pinged);
-        suite_add_tcase(s, h);
-        tcase_add_test(l, unknown_target_is_pinged_once_known);
-        tcase_add_test(l, new_target_list_replaces_old);
-        tcase_add_test(l, allocation_failure_keeps_target_list);
-        suite_add_tcase(s, l);
-        return unit_main(s);
-}
+UNIT_MAIN();

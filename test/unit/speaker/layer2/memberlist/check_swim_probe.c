@@ -36,7 +36,7 @@ static size_t health(const struct swim_fixture *b)
         return c.health;
 }
 
-START_TEST(acks_pings_addressed_to_self)
+TEST(acks_pings_addressed_to_self)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_addr source = swim_fixture_addr(7);
@@ -66,11 +66,10 @@ START_TEST(acks_pings_addressed_to_self)
         swim_fixture_deliver(b, 1, &ping);
         ck_assert_uint_eq(b->n_msgs, 0);
 }
-END_TEST
 
 /* A member that is marked dead or left and pings us gets a suspect message, at most once per second, so that
  * it can refute. */
-START_TEST(dead_or_left_sender_gets_suspect_message)
+TEST(dead_or_left_sender_gets_suspect_message, .rows = 2)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg ping = { .type = MEMBERLIST_MSG_PING,
@@ -93,9 +92,8 @@ START_TEST(dead_or_left_sender_gets_suspect_message)
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", 1), 2);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 3);
 }
-END_TEST
 
-START_TEST(probes_each_live_member_once_per_pass)
+TEST(probes_each_live_member_once_per_pass)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
@@ -121,9 +119,8 @@ START_TEST(probes_each_live_member_once_per_pass)
         ck_assert_uint_eq(b->n_events, 0);
         ck_assert_uint_eq(health(b), 0);
 }
-END_TEST
 
-START_TEST(indirect_ack_completes_probe)
+TEST(indirect_ack_completes_probe)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_fixture_msg m;
@@ -154,7 +151,6 @@ START_TEST(indirect_ack_completes_probe)
         ck_assert_uint_eq(b->n_events, 0);
         ck_assert_uint_eq(health(b), 0);
 }
-END_TEST
 
 /* Each case gives the responses in the second half of a probe, and the expected outcome. */
 static const struct probe_case {
@@ -174,7 +170,7 @@ static const struct probe_case {
         { "TCP pings are off", 0, 0, false, true, 1, true },
 };
 
-START_TEST(probe_outcome_sets_health_and_suspicion)
+TEST(probe_outcome_sets_health_and_suspicion, .rows = ARRAY_LEN(probe_cases))
 {
         const struct probe_case *t = &probe_cases[_i];
         struct tuning tuning = tuning_lan;
@@ -206,11 +202,10 @@ START_TEST(probe_outcome_sets_health_and_suspicion)
         if (e)
                 ck_assert_uint_eq(e->at_ms - began, 1000);
 }
-END_TEST
 
 /* A worse health score lengthens the probe. The next probe, which became due meanwhile, starts immediately
  * afterwards and only once. */
-START_TEST(poor_health_lengthens_probes)
+TEST(poor_health_lengthens_probes)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_fixture_msg m;
@@ -239,9 +234,8 @@ START_TEST(poor_health_lengthens_probes)
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
         (void)m; /* this ping is never acked */
 }
-END_TEST
 
-START_TEST(probe_of_suspect_includes_suspect_message)
+TEST(probe_of_suspect_includes_suspect_message)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         const struct swim_fixture_msg *ping, *suspect;
@@ -260,11 +254,10 @@ START_TEST(probe_of_suspect_includes_suspect_message)
         ck_assert_int_eq(memcmp(suspect->m.from.p, "n0", 2), 0);
         ck_assert_uint_eq(suspect->m.incarnation, 1);
 }
-END_TEST
 
 /* A member that we suspect is pinged again at growing intervals, because the earlier messages may have been
  * lost, for example in a short partition. */
-START_TEST(own_suspects_are_pinged_with_backoff)
+TEST(own_suspects_are_pinged_with_backoff)
 {
         static const uint64_t after[] = { 1000, 3000, 7000, 11000 };
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
@@ -297,7 +290,6 @@ START_TEST(own_suspects_are_pinged_with_backoff)
         swim_fixture_run(b, 60);
         ck_assert_int_eq(swim_fixture_member(b, 1).status, SWIM_DEAD);
 }
-END_TEST
 
 /* ---- Pings relayed for other members ---- */
 
@@ -314,7 +306,7 @@ static struct memberlist_msg indirect_ping_for(unsigned k, bool nack)
                 .nack = nack };
 }
 
-START_TEST(indirect_ping_is_relayed)
+TEST(indirect_ping_is_relayed)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg request = indirect_ping_for(2, true);
@@ -353,9 +345,8 @@ START_TEST(indirect_ping_is_relayed)
         swim_fixture_run(b, 600);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
 }
-END_TEST
 
-START_TEST(relayed_pings_are_limited)
+TEST(relayed_pings_are_limited)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct memberlist_msg request = indirect_ping_for(2, false);
@@ -373,9 +364,8 @@ START_TEST(relayed_pings_are_limited)
         swim_fixture_deliver(b, 1, &request);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1);
 }
-END_TEST
 
-START_TEST(unknown_sequence_numbers_are_ignored)
+TEST(unknown_sequence_numbers_are_ignored)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
@@ -388,7 +378,6 @@ START_TEST(unknown_sequence_numbers_are_ignored)
         }
         ck_assert_uint_eq(b->n_msgs, 0);
 }
-END_TEST
 
 /* ---- Gossip ---- */
 
@@ -401,7 +390,7 @@ static size_t longest_datagram(const struct swim_fixture *b)
         return max;
 }
 
-START_TEST(gossip_fills_packets_up_to_retransmit_limit)
+TEST(gossip_fills_packets_up_to_retransmit_limit)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         bool to[64] = { false };
@@ -427,9 +416,8 @@ START_TEST(gossip_fills_packets_up_to_retransmit_limit)
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n5", -1), 0);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_DEAD, "n5", -1), 8);
 }
-END_TEST
 
-START_TEST(packets_leave_room_for_overhead)
+TEST(packets_leave_room_for_overhead)
 {
         struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_conf c = swim_fixture_conf(b, "n0", 0);
@@ -444,9 +432,8 @@ START_TEST(packets_leave_room_for_overhead)
         ck_assert_uint_ge(longest_datagram(b), 1100);
         swim_fixture_free(b);
 }
-END_TEST
 
-START_TEST(acks_piggyback_broadcasts)
+TEST(acks_piggyback_broadcasts)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
@@ -461,9 +448,8 @@ START_TEST(acks_piggyback_broadcasts)
         ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->datagram, 0);
         ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 1)->datagram, 0);
 }
-END_TEST
 
-START_TEST(dead_members_get_gossip_for_limited_time)
+TEST(dead_members_get_gossip_for_limited_time)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
@@ -479,9 +465,8 @@ START_TEST(dead_members_get_gossip_for_limited_time)
         swim_fixture_run(b, 600);
         ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1), 0);
 }
-END_TEST
 
-START_TEST(left_members_get_no_gossip)
+TEST(left_members_get_no_gossip)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
 
@@ -491,7 +476,6 @@ START_TEST(left_members_get_no_gossip)
         swim_fixture_run(b, 3000);
         ck_assert_uint_eq(b->n_datagrams, 0);
 }
-END_TEST
 
 /* ---- Push/pull ---- */
 
@@ -501,7 +485,7 @@ static const struct push_pull_case {
 } push_pull_cases[] = { { 2, 30000 }, { 32, 30000 }, { 33, 60000 }, { 64, 60000 }, { 65, 90000 },
         { 128, 90000 }, { 1000, 180000 } };
 
-START_TEST(push_pull_interval_scales_with_cluster_size)
+TEST(push_pull_interval_scales_with_cluster_size, .rows = ARRAY_LEN(push_pull_cases))
 {
         const struct push_pull_case *t = &push_pull_cases[_i];
         struct tuning tuning = tuning_lan;
@@ -521,9 +505,8 @@ START_TEST(push_pull_interval_scales_with_cluster_size)
         ck_assert_uint_le(b->now_ms - first, t->interval_ms + 10);
         ck_assert_uint_ge(b->now_ms - first, t->interval_ms - 10);
 }
-END_TEST
 
-START_TEST(no_push_pull_when_alone_or_disabled)
+TEST(no_push_pull_when_alone_or_disabled)
 {
         struct tuning tuning = tuning_lan;
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = NULL, *none = NULL;
@@ -537,13 +520,12 @@ START_TEST(no_push_pull_when_alone_or_disabled)
         swim_fixture_run(none, 200000);
         ck_assert_uint_eq(none->n_push_pulls, 0); /* push/pull is disabled */
 }
-END_TEST
 
 /* ---- Stalls ---- */
 
 /* The process was stalled while the acks waited in the socket. No member may be suspected before they are
  * read. */
-START_TEST(local_stall_causes_no_suspicion)
+TEST(local_stall_causes_no_suspicion)
 {
         CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
         struct swim_fixture_msg m;
@@ -571,35 +553,5 @@ START_TEST(local_stall_causes_no_suspicion)
         swim_fixture_run(b, 400);
         ck_assert_uint_eq(swim_fixture_n_events(b, SWIM_LEAVE, "n1"), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("swim_probe");
-        TCase *p = tcase_create("probe"), *r = tcase_create("relay"), *g = tcase_create("gossip");
-
-        tcase_add_test(p, acks_pings_addressed_to_self);
-        tcase_add_loop_test(p, dead_or_left_sender_gets_suspect_message, 0, 2);
-        tcase_add_test(p, probes_each_live_member_once_per_pass);
-        tcase_add_test(p, indirect_ack_completes_probe);
-        tcase_add_loop_test(p, probe_outcome_sets_health_and_suspicion, 0, (int)ARRAY_LEN(probe_cases));
-        tcase_add_test(p, poor_health_lengthens_probes);
-        tcase_add_test(p, probe_of_suspect_includes_suspect_message);
-        tcase_add_test(p, own_suspects_are_pinged_with_backoff);
-        tcase_add_test(p, local_stall_causes_no_suspicion);
-        suite_add_tcase(s, p);
-        tcase_add_test(r, indirect_ping_is_relayed);
-        tcase_add_test(r, relayed_pings_are_limited);
-        tcase_add_test(r, unknown_sequence_numbers_are_ignored);
-        suite_add_tcase(s, r);
-        tcase_add_test(g, gossip_fills_packets_up_to_retransmit_limit);
-        tcase_add_test(g, packets_leave_room_for_overhead);
-        tcase_add_test(g, acks_piggyback_broadcasts);
-        tcase_add_test(g, dead_members_get_gossip_for_limited_time);
-        tcase_add_test(g, left_members_get_no_gossip);
-        tcase_add_loop_test(
-                g, push_pull_interval_scales_with_cluster_size, 0, (int)ARRAY_LEN(push_pull_cases));
-        tcase_add_test(g, no_push_pull_when_alone_or_disabled);
-        suite_add_tcase(s, g);
-        return unit_main(s);
-}
+UNIT_MAIN();

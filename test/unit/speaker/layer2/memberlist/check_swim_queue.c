@@ -26,12 +26,11 @@ static const struct {
         { 0, 1000, 0 },
 };
 
-START_TEST(retransmit_limit_grows_with_cluster_size)
+TEST(retransmit_limit_grows_with_cluster_size, .rows = ARRAY_LEN(limit_cases))
 {
         ck_assert_uint_eq(swim_queue_retransmit_limit(limit_cases[_i].mult, limit_cases[_i].members),
                 limit_cases[_i].want);
 }
-END_TEST
 
 #define SLOTS 16
 static struct swim_queue q;
@@ -67,7 +66,7 @@ static void expect_packet(size_t budget, unsigned limit, const char *want)
         ck_assert_str_eq(text, want);
 }
 
-START_TEST(takes_least_sent_then_longest_first)
+TEST(takes_least_sent_then_longest_first)
 {
         reset_queue();
         enqueue(0, 10, false);
@@ -86,9 +85,8 @@ START_TEST(takes_least_sent_then_longest_first)
         for (unsigned i = 0; i < SLOTS; i++)
                 ck_assert_ptr_null(slots[i]);
 }
-END_TEST
 
-START_TEST(item_is_dropped_at_retransmit_limit)
+TEST(item_is_dropped_at_retransmit_limit)
 {
         reset_queue();
         enqueue(0, 10, false);
@@ -101,9 +99,8 @@ START_TEST(item_is_dropped_at_retransmit_limit)
         expect_packet(100, 0, "");
         swim_queue_fini(&q);
 }
-END_TEST
 
-START_TEST(newer_item_replaces_older)
+TEST(newer_item_replaces_older)
 {
         reset_queue();
         enqueue(0, 10, false);
@@ -119,9 +116,8 @@ START_TEST(newer_item_replaces_older)
         expect_packet(100, 9, "b");
         swim_queue_fini(&q);
 }
-END_TEST
 
-START_TEST(urgent_item_is_first_and_never_evicted)
+TEST(urgent_item_is_first_and_never_evicted)
 {
         reset_queue();
         q.max = 4;
@@ -139,9 +135,8 @@ START_TEST(urgent_item_is_first_and_never_evicted)
         ck_assert_ptr_null(slots[7]);
         swim_queue_fini(&q);
 }
-END_TEST
 
-START_TEST(allocation_failure_keeps_old_item)
+TEST(allocation_failure_keeps_old_item)
 {
         reset_queue();
         enqueue(0, 10, false);
@@ -151,10 +146,9 @@ START_TEST(allocation_failure_keeps_old_item)
         expect_packet(100, 9, "a"); /* the old item is still queued */
         swim_queue_fini(&q);
 }
-END_TEST
 
 /* Compares the queue with a reference model that uses a linear search over an array. */
-START_TEST(matches_reference_model)
+TEST(matches_reference_model)
 {
         struct {
                 bool in;
@@ -206,7 +200,6 @@ START_TEST(matches_reference_model)
         }
         swim_queue_fini(&q);
 }
-END_TEST
 
 static const struct {
         size_t members;
@@ -225,7 +218,7 @@ static const struct {
         { 1000, 12000, 72000, 2 },
 };
 
-START_TEST(suspicion_bounds_scale_with_cluster_size)
+TEST(suspicion_bounds_scale_with_cluster_size, .rows = ARRAY_LEN(init_cases))
 {
         struct swim_suspicion s;
 
@@ -236,7 +229,6 @@ START_TEST(suspicion_bounds_scale_with_cluster_size)
         ck_assert_uint_eq(swim_suspicion_deadline(&s),
                 500 + (s.expected ? init_cases[_i].max_ms : init_cases[_i].min_ms));
 }
-END_TEST
 
 static const struct {
         uint32_t min_ms, max_ms;
@@ -255,15 +247,14 @@ static const struct {
         { 2000, 30000, 3, 9, 2000 },
 };
 
-START_TEST(confirmations_shorten_suspicion)
+TEST(confirmations_shorten_suspicion, .rows = ARRAY_LEN(ms_cases))
 {
         ck_assert_uint_eq(swim_suspicion_timeout_ms(ms_cases[_i].min_ms, ms_cases[_i].max_ms,
                                   ms_cases[_i].wanted, ms_cases[_i].confirmed),
                 ms_cases[_i].want_ms);
 }
-END_TEST
 
-START_TEST(each_confirmer_counts_once)
+TEST(each_confirmer_counts_once)
 {
         struct swim_suspicion s;
 
@@ -278,24 +269,5 @@ START_TEST(each_confirmer_counts_once)
         swim_suspicion_init(&s, &tuning_lan, 3, 7, 0);
         ck_assert(!swim_suspicion_confirm(&s, 8)); /* a cluster of three expects no confirmations */
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("swim_queue");
-        TCase *tc = tcase_create("queue"), *su = tcase_create("suspicion");
-
-        tcase_add_loop_test(tc, retransmit_limit_grows_with_cluster_size, 0, (int)ARRAY_LEN(limit_cases));
-        tcase_add_test(tc, takes_least_sent_then_longest_first);
-        tcase_add_test(tc, item_is_dropped_at_retransmit_limit);
-        tcase_add_test(tc, newer_item_replaces_older);
-        tcase_add_test(tc, urgent_item_is_first_and_never_evicted);
-        tcase_add_test(tc, allocation_failure_keeps_old_item);
-        tcase_add_test(tc, matches_reference_model);
-        suite_add_tcase(s, tc);
-        tcase_add_loop_test(su, suspicion_bounds_scale_with_cluster_size, 0, (int)ARRAY_LEN(init_cases));
-        tcase_add_loop_test(su, confirmations_shorten_suspicion, 0, (int)ARRAY_LEN(ms_cases));
-        tcase_add_test(su, each_confirmer_counts_once);
-        suite_add_tcase(s, su);
-        return unit_main(s);
-}
+UNIT_MAIN();

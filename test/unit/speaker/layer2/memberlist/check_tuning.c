@@ -16,7 +16,7 @@ static const char full[] =
         "\"GossipVerifyOutgoing\":false,\"EnableCompression\":false,\"HandoffQueueDepth\":2048,"
         "\"UDPBufferSize\":1200,\"QueueCheckInterval\":\"30s\"}";
 
-START_TEST(parses_all_keys)
+TEST(parses_all_keys)
 {
         struct tuning t;
         struct err e = { "" };
@@ -29,7 +29,6 @@ START_TEST(parses_all_keys)
         ck_assert_uint_eq(t.udp_buffer, 1200);
         ck_assert(t.no_tcp_pings && !t.verify_incoming && !t.verify_outgoing && !t.compress);
 }
-END_TEST
 
 static bool same(const struct tuning *a, const struct tuning *b)
 {
@@ -44,7 +43,7 @@ static bool same(const struct tuning *a, const struct tuning *b)
                 a->compress == b->compress;
 }
 
-START_TEST(missing_keys_keep_the_profile)
+TEST(missing_keys_keep_the_profile)
 {
         static const char *const rows[] = { "{}", " { } \n", "{\"Unknown\":[1,{}]}",
                 "{\"GossipNodes\":null}" };
@@ -56,7 +55,6 @@ START_TEST(missing_keys_keep_the_profile)
                 ck_assert_msg(same(&t, &tuning_lan), "%s", rows[i]);
         }
 }
-END_TEST
 
 static const struct {
         const char *text;
@@ -97,7 +95,7 @@ static const struct {
         { "1e3s", -1 },
 };
 
-START_TEST(parses_go_durations)
+TEST(parses_go_durations, .rows = ARRAY_LEN(durations))
 {
         char json[100];
         struct tuning t = { .probe_interval = 7 };
@@ -110,7 +108,6 @@ START_TEST(parses_go_durations)
         ck_assert_uint_eq(t.probe_interval, r < 0 ? 7 : durations[_i].want);
         ck_assert_msg(r == 0 || strstr(e.text, "ProbeInterval"), "%s", e.text);
 }
-END_TEST
 
 static const struct {
         const char *json, *message; /* message is NULL if the input is valid */
@@ -142,7 +139,7 @@ static const struct {
         { "{\n  \"ProbeInterval\": \"2s\"\n}\n}\n", "line 4: invalid JSON" },
 };
 
-START_TEST(error_message_names_the_problem)
+TEST(error_message_names_the_problem, .rows = ARRAY_LEN(values))
 {
         struct tuning t = { .udp_buffer = 7 };
         struct err e = { "" };
@@ -156,9 +153,8 @@ START_TEST(error_message_names_the_problem)
         ck_assert_str_eq(e.text, values[_i].message);
         ck_assert_uint_eq(t.udp_buffer, 7);
 }
-END_TEST
 
-START_TEST(profiles_match_memberlist)
+TEST(profiles_match_memberlist)
 {
         ck_assert(tuning_lan.probe_interval == 1000 && tuning_lan.probe_timeout == 500);
         ck_assert(tuning_lan.suspicion_mult == 4 && tuning_lan.gossip_nodes == 3);
@@ -167,18 +163,5 @@ START_TEST(profiles_match_memberlist)
         ck_assert(tuning_wan.tcp_timeout == 30000 && tuning_wan.push_pull_interval == 60000);
         ck_assert(tuning_wan.gossip_interval == 500 && tuning_wan.gossip_to_dead == 60000);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("tuning");
-        TCase *tc = tcase_create("tuning");
-
-        tcase_add_test(tc, parses_all_keys);
-        tcase_add_test(tc, missing_keys_keep_the_profile);
-        tcase_add_loop_test(tc, parses_go_durations, 0, (int)ARRAY_LEN(durations));
-        tcase_add_loop_test(tc, error_message_names_the_problem, 0, (int)ARRAY_LEN(values));
-        tcase_add_test(tc, profiles_match_memberlist);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -166,7 +166,7 @@ static const struct {
         { "too slow", 30000, 9, -EINVAL },
 };
 
-START_TEST(new_validates_config)
+TEST(new_validates_config, .rows = ARRAY_LEN(new_cases))
 {
         struct rng rng = { 1 };
         struct announce_conf conf = { new_cases[_i].refresh_ms, new_cases[_i].rate_s, &rng, may_announce,
@@ -178,9 +178,8 @@ START_TEST(new_validates_config)
         ck_assert_msg((a != NULL) == (r == 0), "%s: output touched on failure", new_cases[_i].name);
         (void)announce_free(a);
 }
-END_TEST
 
-START_TEST(burst_has_five_rounds)
+TEST(burst_has_five_rounds)
 {
         static const uint64_t at[] = { 0, 1100, 2200, 3300, 4400 };
         struct fixture fx;
@@ -200,11 +199,10 @@ START_TEST(burst_has_five_rounds)
         ck_assert(announce_deadline(fx.a) == UINT64_MAX);
         fixture_fini(&fx);
 }
-END_TEST
 
 /* Whether the interface or the VIP comes first, or both come at once, each pair is sent five times, not
  * ten. */
-START_TEST(new_pair_is_sent_once_per_round)
+TEST(new_pair_is_sent_once_per_round, .rows = 3)
 {
         struct fixture fx;
         struct ip ip = vip(1);
@@ -223,10 +221,9 @@ START_TEST(new_pair_is_sent_once_per_round)
         ck_assert_uint_eq(count(&fx, &ip, 3), 5);
         fixture_fini(&fx);
 }
-END_TEST
 
 /* A VIP that is lost and regained during its burst is announced at once, with five new rounds. */
-START_TEST(regained_vip_restarts_burst)
+TEST(regained_vip_restarts_burst)
 {
         struct fixture fx;
         uint64_t retake;
@@ -246,9 +243,8 @@ START_TEST(regained_vip_restarts_burst)
         ck_assert(fx.log[2].first);
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(removed_vip_is_not_announced)
+TEST(removed_vip_is_not_announced)
 {
         struct fixture fx;
 
@@ -264,9 +260,8 @@ START_TEST(removed_vip_is_not_announced)
                 ck_assert_int_eq(fx.log[i].ip.b[3], 2);
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(adding_known_vip_starts_no_burst)
+TEST(adding_known_vip_starts_no_burst)
 {
         struct fixture fx;
 
@@ -279,9 +274,8 @@ START_TEST(adding_known_vip_starts_no_burst)
         ck_assert_uint_eq(fx.n, 15);
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(refreshes_are_jittered)
+TEST(refreshes_are_jittered)
 {
         struct fixture fx;
         uint64_t least = UINT64_MAX, most = 0;
@@ -304,10 +298,9 @@ START_TEST(refreshes_are_jittered)
         ck_assert_uint_gt(most - least, 3000);
         fixture_fini(&fx);
 }
-END_TEST
 
 /* An interface added after the VIP gets its own burst, and is then included in the VIP's refreshes. */
-START_TEST(refreshes_cover_later_interfaces)
+TEST(refreshes_cover_later_interfaces)
 {
         const struct ip ip = vip(1);
         struct fixture fx;
@@ -326,9 +319,8 @@ START_TEST(refreshes_cover_later_interfaces)
         ck_assert_uint_eq(count(&fx, &ip, 8) - ANNOUNCE_ROUNDS, count(&fx, &ip, 7) - before);
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(readded_interface_restarts_burst)
+TEST(readded_interface_restarts_burst)
 {
         struct fixture fx;
         uint64_t up;
@@ -350,9 +342,8 @@ START_TEST(readded_interface_restarts_burst)
         ck_assert_uint_eq(fx.log[21].at_ms, up);
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(removed_interface_is_not_used)
+TEST(removed_interface_is_not_used)
 {
         struct fixture fx;
 
@@ -370,9 +361,8 @@ START_TEST(removed_interface_is_not_used)
         ck_assert_uint_gt(count(&fx, NULL, 4), 8);
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(denied_pair_is_not_announced)
+TEST(denied_pair_is_not_announced)
 {
         struct fixture fx;
         struct ip ip = vip(1);
@@ -387,9 +377,8 @@ START_TEST(denied_pair_is_not_announced)
         ck_assert_uint_eq(count(&fx, &ip, 4), 5);
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(families_do_not_mix)
+TEST(families_do_not_mix)
 {
         struct ip ips[] = { { IP_V4, { 10, 0, 0, 1 } }, { IP_V6, { 0x20, [15] = 1 } } };
         struct fixture fx;
@@ -409,7 +398,6 @@ START_TEST(families_do_not_mix)
         ck_assert_uint_eq(fx.n, 15);
         fixture_fini(&fx);
 }
-END_TEST
 
 /* Checks the rate limits, both in every one-second window and over the whole run. */
 static void check_rate(const struct fixture *fx, uint32_t rate_s)
@@ -430,7 +418,7 @@ static void check_rate(const struct fixture *fx, uint32_t rate_s)
 
 /* Every VIP gets one frame on its primary interface before any VIP gets a second frame. After that the rate
  * limit holds, and no VIP is skipped. */
-START_TEST(thousand_vips_follow_priority_and_rate)
+TEST(thousand_vips_follow_priority_and_rate, .rows = 4)
 {
         unsigned n_ifaces = 1 + (unsigned)_i / 2, n = 1000;
         bool ifaces_first = _i % 2 == 0;
@@ -467,11 +455,10 @@ START_TEST(thousand_vips_follow_priority_and_rate)
         }
         fixture_fini(&fx);
 }
-END_TEST
 
 /* However many interfaces there are, each VIP is announced on its primary interface as early as on a node
  * with only that interface. The slow round has no fixed order, so its frames are compared by position. */
-START_TEST(other_interfaces_do_not_delay_primary)
+TEST(other_interfaces_do_not_delay_primary, .rows = 4)
 {
         static const unsigned iface_counts[] = { 20, 100 };
         enum { N = 200, FRAMES = 2 * ANNOUNCE_ROUNDS };
@@ -508,11 +495,10 @@ START_TEST(other_interfaces_do_not_delay_primary)
                 fixture_fini(&fx);
         }
 }
-END_TEST
 
 /* 200 VIPs are added and removed continuously for a minute. Apart from the saved tokens, the frame count
  * stays within the base rate. A VIP added afterwards is announced at once. */
-START_TEST(flapping_stays_within_rate_limit)
+TEST(flapping_stays_within_rate_limit)
 {
         const struct ip late = vip(5000);
         struct fixture fx;
@@ -531,7 +517,6 @@ START_TEST(flapping_stays_within_rate_limit)
         ck_assert_uint_eq(count(&fx, &late, 3), 1);
         fixture_fini(&fx);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -547,7 +532,7 @@ static const struct {
 
 /* One interface accepts no frames for a while. Its announcements are retried, and the other interface gets
  * all of its own. */
-START_TEST(blocked_interface_is_retried)
+TEST(blocked_interface_is_retried, .rows = ARRAY_LEN(queue_cases))
 {
         struct fixture fx;
         size_t n;
@@ -571,10 +556,9 @@ START_TEST(blocked_interface_is_retried)
         ck_assert_msg(n >= queue_cases[_i].min_sent && n <= 500, "%s: %zu", queue_cases[_i].name, n);
         fixture_fini(&fx);
 }
-END_TEST
 
 /* Refreshes use a fifth of the rate at most, however short the configured interval is. */
-START_TEST(refresh_interval_stretches_to_rate_limit)
+TEST(refresh_interval_stretches_to_rate_limit)
 {
         const struct ip ip = vip(1);
         struct fixture fx;
@@ -590,10 +574,9 @@ START_TEST(refresh_interval_stretches_to_rate_limit)
         ck_assert_uint_ge(count(&fx, &ip, 3), 7);
         fixture_fini(&fx);
 }
-END_TEST
 
 /* A VIP that is taken over while other VIPs send their repeats does not wait behind them. */
-START_TEST(new_vip_goes_before_repeats)
+TEST(new_vip_goes_before_repeats)
 {
         struct fixture fx;
         size_t before;
@@ -609,10 +592,9 @@ START_TEST(new_vip_goes_before_repeats)
         ck_assert(fx.log[before].first);
         fixture_fini(&fx);
 }
-END_TEST
 
 /* 300 interfaces and 300 VIPs make 90,000 pairs. The work per call stays bounded, and no pair is skipped. */
-START_TEST(work_per_call_is_bounded)
+TEST(work_per_call_is_bounded)
 {
         struct fixture fx;
         struct announce_item item;
@@ -630,11 +612,10 @@ START_TEST(work_per_call_is_bounded)
         ck_assert_uint_ge(fx.n + 1, 299 * 300);
         fixture_fini(&fx);
 }
-END_TEST
 
 /* Interfaces and VIPs are added and removed in the middle of rounds. Removed ones are never announced, and
  * all remaining ones are. */
-START_TEST(survives_vip_and_interface_churn)
+TEST(survives_vip_and_interface_churn)
 {
         struct fixture fx;
         struct rng rng = { 7 };
@@ -666,7 +647,6 @@ START_TEST(survives_vip_and_interface_churn)
         ck_assert_uint_ge(fx.n, 12);
         fixture_fini(&fx);
 }
-END_TEST
 
 #define SWITCH_LIMIT 15 /* ARP frames per second */
 
@@ -695,7 +675,7 @@ static unsigned heard_through_switch(const struct fixture *fx, unsigned n, bool 
 }
 
 /* The burst is started by the VIPs in even iterations, and by the interface in odd ones. */
-START_TEST(twenty_vips_pass_a_limiting_switch)
+TEST(twenty_vips_pass_a_limiting_switch, .rows = 20)
 {
         struct fixture fx;
 
@@ -711,9 +691,8 @@ START_TEST(twenty_vips_pass_a_limiting_switch)
                 ck_assert_uint_eq(heard_through_switch(&fx, 20, false, offset_ms), 20);
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(repeats_vary_their_order)
+TEST(repeats_vary_their_order)
 {
         struct fixture fx;
 
@@ -731,9 +710,8 @@ START_TEST(repeats_vary_their_order)
         }
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(probes_postpone_the_slow_round)
+TEST(probes_postpone_the_slow_round)
 {
         const struct ip other = vip(9);
         struct fixture fx;
@@ -747,10 +725,9 @@ START_TEST(probes_postpone_the_slow_round)
         ck_assert_uint_eq(fx.log[4].at_ms - fx.log[0].at_ms, 5300);
         fixture_fini(&fx);
 }
-END_TEST
 
 /* Probes compete with the bursts and refreshes of 40 VIPs on two interfaces. */
-START_TEST(limit_holds_in_every_second)
+TEST(limit_holds_in_every_second, .rows = 3)
 {
         static const uint32_t limits[] = { FRAME_LIMIT_MIN, 15, 100 };
         const uint32_t limit = limits[_i];
@@ -784,9 +761,8 @@ START_TEST(limit_holds_in_every_second)
         }
         fixture_fini(&fx);
 }
-END_TEST
 
-START_TEST(survives_allocation_failure)
+TEST(survives_allocation_failure)
 {
         struct fixture fx;
 
@@ -808,39 +784,5 @@ START_TEST(survives_allocation_failure)
                 fixture_fini(&fx);
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("announce");
-        TCase *tc = tcase_create("announce");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, new_validates_config, 0, (int)ARRAY_LEN(new_cases));
-        tcase_add_loop_test(tc, new_pair_is_sent_once_per_round, 0, 3);
-        tcase_add_test(tc, burst_has_five_rounds);
-        tcase_add_test(tc, regained_vip_restarts_burst);
-        tcase_add_test(tc, removed_vip_is_not_announced);
-        tcase_add_test(tc, adding_known_vip_starts_no_burst);
-        tcase_add_test(tc, refreshes_are_jittered);
-        tcase_add_test(tc, refreshes_cover_later_interfaces);
-        tcase_add_test(tc, readded_interface_restarts_burst);
-        tcase_add_test(tc, removed_interface_is_not_used);
-        tcase_add_test(tc, denied_pair_is_not_announced);
-        tcase_add_test(tc, families_do_not_mix);
-        tcase_add_loop_test(tc, thousand_vips_follow_priority_and_rate, 0, 4);
-        tcase_add_loop_test(tc, other_interfaces_do_not_delay_primary, 0, 4);
-        tcase_add_test(tc, flapping_stays_within_rate_limit);
-        tcase_add_loop_test(tc, blocked_interface_is_retried, 0, (int)ARRAY_LEN(queue_cases));
-        tcase_add_test(tc, refresh_interval_stretches_to_rate_limit);
-        tcase_add_test(tc, new_vip_goes_before_repeats);
-        tcase_add_test(tc, work_per_call_is_bounded);
-        tcase_add_test(tc, survives_vip_and_interface_churn);
-        tcase_add_loop_test(tc, twenty_vips_pass_a_limiting_switch, 0, 20);
-        tcase_add_test(tc, repeats_vary_their_order);
-        tcase_add_test(tc, probes_postpone_the_slow_round);
-        tcase_add_loop_test(tc, limit_holds_in_every_second, 0, 3);
-        tcase_add_test(tc, survives_allocation_failure);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

@@ -65,7 +65,7 @@ static const struct {
         { "padding is ignored", 42, 8, { 1, 2, 3, 4, 5, 6, 7, 8 }, FRAME_OK, true, true },
 };
 
-START_TEST(classifies_frames)
+TEST(classifies_frames, .rows = ARRAY_LEN(classify_cases))
 {
         uint8_t frame[60];
         struct frame_info h = { .target = { .family = 99 } };
@@ -89,9 +89,8 @@ START_TEST(classifies_frames)
         if (classify_cases[_i].is_request)
                 ck_assert_mem_eq(h.target.b, frame + 38, 4);
 }
-END_TEST
 
-START_TEST(reply_from_zero_address_is_irrelevant)
+TEST(reply_from_zero_address_is_irrelevant)
 {
         uint8_t frame[60];
         struct frame_info h;
@@ -101,10 +100,9 @@ START_TEST(reply_from_zero_address_is_irrelevant)
         frame[21] = ARP_REPLY;
         ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), local_mac), FRAME_IRRELEVANT);
 }
-END_TEST
 
 /* A Pod on an ipvlan has the interface's MAC address. */
-START_TEST(only_an_ordinary_request_may_come_from_own_mac)
+TEST(only_an_ordinary_request_may_come_from_own_mac)
 {
         uint8_t frame[60];
         struct frame_info h;
@@ -120,9 +118,8 @@ START_TEST(only_an_ordinary_request_may_come_from_own_mac)
         memset(frame + 28, 0, 4);
         ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), local_mac), FRAME_BAD_SENDER);
 }
-END_TEST
 
-START_TEST(truncated_frame_is_rejected)
+TEST(truncated_frame_is_rejected)
 {
         for (size_t len = 0; len <= sizeof(request); len++) {
                 /* An exact-size allocation lets ASan detect reads past the end. */
@@ -135,9 +132,8 @@ START_TEST(truncated_frame_is_rejected)
                 free(exact);
         }
 }
-END_TEST
 
-START_TEST(builds_reply)
+TEST(builds_reply)
 {
         static const uint8_t want[ARP_FRAME_LEN] = {
                 2,
@@ -192,11 +188,10 @@ START_TEST(builds_reply)
         arp_build_reply(out, &h, local_mac);
         ck_assert_mem_eq(out, want, sizeof(out));
 }
-END_TEST
 
 /* The reply goes to the sender hardware address in the request, which for a proxy differs from the Ethernet
  * source. A probe's sender IP is zero. */
-START_TEST(reply_to_proxied_probe_uses_sender_mac)
+TEST(reply_to_proxied_probe_uses_sender_mac)
 {
         uint8_t frame[60], out[ARP_FRAME_LEN];
         struct frame_info h;
@@ -209,10 +204,9 @@ START_TEST(reply_to_proxied_probe_uses_sender_mac)
         ck_assert_mem_eq(out, "\x02\0\0\0\0\x07", 6);
         ck_assert_mem_eq(out + 32, "\x02\0\0\0\0\x07\0\0\0\0", 10);
 }
-END_TEST
 
 /* The expected frame was captured from MetalLB. */
-START_TEST(announcement_matches_metallb)
+TEST(announcement_matches_metallb)
 {
         uint8_t want[ARP_FRAME_LEN] = {
                 0xff,
@@ -268,9 +262,8 @@ START_TEST(announcement_matches_metallb)
         arp_build_announcement(out, &vip, local_mac, ARP_REPLY);
         ck_assert_mem_eq(out, want, sizeof(out));
 }
-END_TEST
 
-START_TEST(frame_round_trips)
+TEST(frame_round_trips)
 {
         uint8_t out[ARP_FRAME_LEN];
         struct arp_msg m;
@@ -279,21 +272,5 @@ START_TEST(frame_round_trips)
         arp_build(out, &m);
         ck_assert_mem_eq(out, request, sizeof(out));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("arp");
-        TCase *tc = tcase_create("arp");
-
-        tcase_add_loop_test(tc, classifies_frames, 0, (int)ARRAY_LEN(classify_cases));
-        tcase_add_test(tc, reply_from_zero_address_is_irrelevant);
-        tcase_add_test(tc, only_an_ordinary_request_may_come_from_own_mac);
-        tcase_add_test(tc, truncated_frame_is_rejected);
-        tcase_add_test(tc, builds_reply);
-        tcase_add_test(tc, reply_to_proxied_probe_uses_sender_mac);
-        tcase_add_test(tc, announcement_matches_metallb);
-        tcase_add_test(tc, frame_round_trips);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

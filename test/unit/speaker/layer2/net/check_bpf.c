@@ -162,7 +162,7 @@ static const struct {
         { MANY, 16, false },
 };
 
-START_TEST(arp_filter_accepts_every_vip)
+TEST(arp_filter_accepts_every_vip, .rows = ARRAY_LEN(sets))
 {
         struct ip *ips = calloc(MANY, sizeof(*ips)), none = { IP_V4, { 0 } }, far = { IP_V4, { 9, 9, 9, 9 } };
         struct rng rng = { (uint64_t)_i + 1 };
@@ -195,9 +195,8 @@ START_TEST(arp_filter_accepts_every_vip)
                 ck_assert(!passes_arp(&f, ARP_REPLY, &far, &far, PACKET_BROADCAST));
         free(ips);
 }
-END_TEST
 
-START_TEST(ndp_filter_accepts_every_vip)
+TEST(ndp_filter_accepts_every_vip, .rows = ARRAY_LEN(sets))
 {
         struct ip *ips = calloc(MANY, sizeof(*ips));
         struct rng rng = { (uint64_t)_i + 99 };
@@ -232,11 +231,10 @@ START_TEST(ndp_filter_accepts_every_vip)
                 ck_assert_uint_eq(leaks, 0);
         free(ips);
 }
-END_TEST
 
 /* 500 addresses are in ten pools that lie far apart. No range spans two pools, so addresses between the pools
  * are dropped. */
-START_TEST(range_merging_keeps_widest_gaps)
+TEST(range_merging_keeps_widest_gaps)
 {
         struct ip ips[500], far = { IP_V4, { 9, 9, 9, 9 } };
         struct bpf_socket_filter f;
@@ -250,9 +248,8 @@ START_TEST(range_merging_keeps_widest_gaps)
                 ck_assert(!passes_arp(&f, ARP_REQUEST, &far, &outside, PACKET_BROADCAST));
         }
 }
-END_TEST
 
-START_TEST(boundary_addresses_match_exactly)
+TEST(boundary_addresses_match_exactly)
 {
         struct ip ips[] = { { IP_V4, { 0, 0, 0, 0 } }, { IP_V4, { 127, 255, 255, 255 } },
                 { IP_V4, { 128, 0, 0, 0 } }, { IP_V4, { 255, 255, 255, 255 } } };
@@ -267,10 +264,9 @@ START_TEST(boundary_addresses_match_exactly)
                 ck_assert(!passes_arp(&f, ARP_REQUEST, &far, &near[i], PACKET_BROADCAST));
         }
 }
-END_TEST
 
 /* A request for a VIP wakes only its owner. A claim or probe wakes every node that may have to react. */
-START_TEST(arp_requests_pass_only_for_active_vips)
+TEST(arp_requests_pass_only_for_active_vips)
 {
         struct ip ips[] = { { IP_V4, { 10, 0, 0, 1 } }, { IP_V4, { 10, 0, 0, 9 } } };
         struct ip far = { IP_V4, { 9, 9, 9, 9 } }, none = { IP_V4, { 0 } };
@@ -287,9 +283,8 @@ START_TEST(arp_requests_pass_only_for_active_vips)
                 ck_assert(passes_arp(&f, ARP_REPLY, &ips[i], &far, PACKET_HOST));
         }
 }
-END_TEST
 
-START_TEST(solicitations_pass_only_for_active_vips)
+TEST(solicitations_pass_only_for_active_vips, .rows = 3)
 {
         struct ip ips[] = { { IP_V6, { 0x20, [15] = 1 } }, { IP_V6, { 0x20, [15] = 9 } },
                 { IP_V6, { 0x20, [15] = 5 } } };
@@ -307,9 +302,8 @@ START_TEST(solicitations_pass_only_for_active_vips)
                 ck_assert_int_eq(interpret(&f, frame, ndp_build(frame, &probe), PACKET_MULTICAST) > 0, i < 2);
         }
 }
-END_TEST
 
-START_TEST(other_family_is_ignored)
+TEST(other_family_is_ignored)
 {
         struct ip ips[] = { { IP_V4, { 192, 0, 2, 1 } }, { IP_V6, { 0x20, [15] = 1 } } };
         struct bpf_socket_filter f;
@@ -319,9 +313,8 @@ START_TEST(other_family_is_ignored)
         build(&f, IP_V6, ips, 1, 1);
         ck_assert(!passes_ndp(&f, NDP_SOLICIT, &ips[1], PACKET_MULTICAST));
 }
-END_TEST
 
-START_TEST(fallback_accepts_all_arp_and_ndp)
+TEST(fallback_accepts_all_arp_and_ndp)
 {
         struct ip a = { IP_V4, { 192, 0, 2, 1 } }, b = { IP_V6, { 0x20, [15] = 1 } };
         uint8_t frame[NDP_FRAME_LEN] = { 0 };
@@ -340,10 +333,9 @@ START_TEST(fallback_accepts_all_arp_and_ndp)
         ck_assert(!passes_ndp(&f, NDP_SOLICIT, &b, PACKET_OTHERHOST));
         ck_assert_uint_eq(interpret(&f, frame, sizeof(frame), PACKET_HOST), 0);
 }
-END_TEST
 
 /* The kernel drops a frame if the filter loads from beyond its end. */
-START_TEST(short_frames_are_dropped)
+TEST(short_frames_are_dropped)
 {
         struct ip ip = { IP_V4, { 192, 0, 2, 1 } };
         uint8_t frame[ARP_FRAME_LEN];
@@ -355,23 +347,5 @@ START_TEST(short_frames_are_dropped)
                 ck_assert_uint_eq(interpret(&f, frame, len, PACKET_BROADCAST), 0);
         ck_assert_uint_gt(interpret(&f, frame, sizeof(frame), PACKET_BROADCAST), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("bpf");
-        TCase *tc = tcase_create("bpf");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, arp_filter_accepts_every_vip, 0, (int)ARRAY_LEN(sets));
-        tcase_add_loop_test(tc, ndp_filter_accepts_every_vip, 0, (int)ARRAY_LEN(sets));
-        tcase_add_test(tc, range_merging_keeps_widest_gaps);
-        tcase_add_test(tc, boundary_addresses_match_exactly);
-        tcase_add_test(tc, arp_requests_pass_only_for_active_vips);
-        tcase_add_loop_test(tc, solicitations_pass_only_for_active_vips, 0, 3);
-        tcase_add_test(tc, other_family_is_ignored);
-        tcase_add_test(tc, fallback_accepts_all_arp_and_ndp);
-        tcase_add_test(tc, short_frames_are_dropped);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

@@ -133,7 +133,7 @@ static struct exclude *exclude_of(const char *pattern, struct err *e)
         return exclude_parse(&x, text, strlen(text), e) == 0 ? x : NULL;
 }
 
-START_TEST(patterns_match_like_go)
+TEST(patterns_match_like_go, .rows = ARRAY_LEN(match_cases))
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
         struct err e = { "" };
@@ -146,7 +146,6 @@ START_TEST(patterns_match_like_go)
                 ck_assert_msg(!exclude_matches(x, match_cases[_i].no), "%s: %s", match_cases[_i].pattern,
                         match_cases[_i].no);
 }
-END_TEST
 
 static const char *const bad_patterns[] = {
         "a(b",
@@ -169,7 +168,7 @@ static const char *const bad_patterns[] = {
         "(?P<n>a)(?P=n)",
 };
 
-START_TEST(invalid_pattern_is_rejected)
+TEST(invalid_pattern_is_rejected, .rows = ARRAY_LEN(bad_patterns))
 {
         struct err e = { "" };
         struct exclude *x = exclude_of(bad_patterns[_i], &e);
@@ -178,10 +177,9 @@ START_TEST(invalid_pattern_is_rejected)
         ck_assert_msg(
                 strstr(e.text, "announcedInterfacesToExclude[0]"), "%s: \"%s\"", bad_patterns[_i], e.text);
 }
-END_TEST
 
 /* Uses the default list that MetalLB ships. */
-START_TEST(default_list_excludes_virtual_interfaces)
+TEST(default_list_excludes_virtual_interfaces)
 {
         static const char yaml[] =
                 "announcedInterfacesToExclude:\n"
@@ -200,7 +198,6 @@ START_TEST(default_list_excludes_virtual_interfaces)
         for (size_t i = 0; i < ARRAY_LEN(out); i++)
                 ck_assert_msg(!exclude_matches(x, out[i]), "%s", out[i]);
 }
-END_TEST
 
 static const struct {
         const char *yaml;
@@ -221,7 +218,7 @@ static const struct {
         { "announcedInterfacesToExclude: [a\n", ERR_MALFORMED },
 };
 
-START_TEST(validates_file_structure)
+TEST(validates_file_structure, .rows = ARRAY_LEN(file_cases))
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
         struct err e = { "" };
@@ -232,9 +229,8 @@ START_TEST(validates_file_structure)
         ck_assert((e.text[0] != '\0') == (r < 0));
         ck_assert(!exclude_matches(NULL, "lo"));
 }
-END_TEST
 
-START_TEST(enforces_count_and_length_limits)
+TEST(enforces_count_and_length_limits)
 {
         static char yaml[EXCLUDE_COUNT_MAX * 8 + EXCLUDE_PATTERN_MAX * 2];
         CLEANUP(exclude_freep) struct exclude *x = NULL;
@@ -256,10 +252,9 @@ START_TEST(enforces_count_and_length_limits)
         x = exclude_free(x);
         ck_assert_int_eq(exclude_parse(&x, yaml, len + EXCLUDE_PATTERN_MAX + 1, &e), ERR_TOO_BIG);
 }
-END_TEST
 
 /* A name that exceeds the matcher's memory counts as excluded. The next name is matched normally. */
-START_TEST(match_limit_counts_as_excluded)
+TEST(match_limit_counts_as_excluded)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
         char full[EXCLUDE_PATTERN_MAX + 1];
@@ -276,9 +271,8 @@ START_TEST(match_limit_counts_as_excluded)
         ck_assert_msg(x != NULL, "%s", e.text);
         ck_assert(exclude_matches(x, "a!") && !exclude_matches(x, "eth0"));
 }
-END_TEST
 
-START_TEST(allocation_failure_returns_enomem)
+TEST(allocation_failure_returns_enomem)
 {
         static const char yaml[] = "announcedInterfacesToExclude: [\"^lo$\", \"^eth\\\\d\"]\n";
 
@@ -298,10 +292,9 @@ START_TEST(allocation_failure_returns_enomem)
                 ck_assert_ptr_null(x);
         }
 }
-END_TEST
 
 /* MetalLB's YAML parser accepts a key in any case, and unquoted numbers and booleans as patterns. */
-START_TEST(accepts_same_yaml_as_metallb)
+TEST(accepts_same_yaml_as_metallb)
 {
         static const char yaml[] = "announcedinterfacestoExclude: ['^lo$', 57, true, '^[[:word:]]+x$']\n";
         static const char *const names[] = { "lo", "eth57", "istrue", "a_x" };
@@ -314,21 +307,5 @@ START_TEST(accepts_same_yaml_as_metallb)
         ck_assert(!exclude_matches(x, "eth0") && !exclude_matches(x, "a-x"));
         exclude_free(x);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("exclude");
-        TCase *tc = tcase_create("exclude");
-
-        tcase_add_test(tc, accepts_same_yaml_as_metallb);
-        tcase_add_loop_test(tc, patterns_match_like_go, 0, (int)ARRAY_LEN(match_cases));
-        tcase_add_loop_test(tc, invalid_pattern_is_rejected, 0, (int)ARRAY_LEN(bad_patterns));
-        tcase_add_loop_test(tc, validates_file_structure, 0, (int)ARRAY_LEN(file_cases));
-        tcase_add_test(tc, default_list_excludes_virtual_interfaces);
-        tcase_add_test(tc, enforces_count_and_length_limits);
-        tcase_add_test(tc, match_limit_counts_as_excluded);
-        tcase_add_test(tc, allocation_failure_returns_enomem);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

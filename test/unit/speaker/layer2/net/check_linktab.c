@@ -170,7 +170,7 @@ static struct linktab_result apply(struct linktab *t, struct nl_builder *n)
         return result;
 }
 
-START_TEST(tracks_added_changed_and_deleted_links)
+TEST(tracks_added_changed_and_deleted_links)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
@@ -210,11 +210,10 @@ START_TEST(tracks_added_changed_and_deleted_links)
         ck_assert_ptr_null(linktab_find(t, 2));
         (void)linktab_free(t);
 }
-END_TEST
 
 /* A link that goes down and up between two messages ends in the same state, but the LAN may have lost track
  * of its MAC. */
-START_TEST(carrier_flap_and_notify_change_notify_seq)
+TEST(carrier_flap_and_notify_change_notify_seq)
 {
         static const struct {
                 uint32_t ups, event;
@@ -241,7 +240,6 @@ START_TEST(carrier_flap_and_notify_change_notify_seq)
         }
         (void)linktab_free(t);
 }
-END_TEST
 
 /* A bridge on top of a bond. After a bond failover, switches still forward the bridge's MAC to the old
  * port. */
@@ -274,7 +272,7 @@ static const struct {
         { "odd0", IFLA_EVENT_NOTIFY_PEERS, " odd0 odd1 odd2" },
 };
 
-START_TEST(notify_propagates_to_bridge_and_upper_links)
+TEST(notify_propagates_to_bridge_and_upper_links, .rows = ARRAY_LEN(stack_cases))
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
@@ -304,7 +302,6 @@ START_TEST(notify_propagates_to_bridge_and_upper_links)
         ck_assert_str_eq(notified, stack_cases[_i].notified);
         (void)linktab_free(t);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -335,7 +332,7 @@ static const struct {
         { "veth", { .flags = UP, .kind = "veth", .parent = 2 }, true, false, 0 },
 };
 
-START_TEST(classifies_link_kinds)
+TEST(classifies_link_kinds, .rows = ARRAY_LEN(kind_cases))
 {
         struct linktab *t = new_table();
         struct iface f = kind_cases[_i].f;
@@ -355,10 +352,9 @@ START_TEST(classifies_link_kinds)
         ck_assert_uint_eq(l->master, f.master);
         (void)linktab_free(t);
 }
-END_TEST
 
 /* In balance-alb mode, a bond sends each reply with the MAC of the member that transmits it. */
-START_TEST(detects_bond_member_with_own_mac)
+TEST(detects_bond_member_with_own_mac)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
@@ -385,9 +381,8 @@ START_TEST(detects_bond_member_with_own_mac)
         ck_assert(!linktab_bond_may_use_mac(t, linktab_find(t, 2)));
         (void)linktab_free(t);
 }
-END_TEST
 
-START_TEST(tracks_addresses_and_subnets)
+TEST(tracks_addresses_and_subnets)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
@@ -427,7 +422,6 @@ START_TEST(tracks_addresses_and_subnets)
         ck_assert(linktab_link_has_ip(linktab_find(t, 2), &six));
         (void)linktab_free(t);
 }
-END_TEST
 
 static void put_route(struct nl_builder *n, uint8_t type, uint32_t oif)
 {
@@ -440,7 +434,7 @@ static void put_route(struct nl_builder *n, uint8_t type, uint32_t oif)
         end(n);
 }
 
-START_TEST(local_route_gives_ifindex)
+TEST(local_route_gives_ifindex)
 {
         struct nl_builder n = { .len = 0 };
 
@@ -460,11 +454,10 @@ START_TEST(local_route_gives_ifindex)
         put_done(&n, NLMSG_ERROR, 0, -ENETUNREACH);
         ck_assert_uint_eq(linktab_local_route(n.b, n.len), 0);
 }
-END_TEST
 
 /* IPVS keeps thousands of addresses on an interface that cannot announce. Those addresses must not be
  * stored. */
-START_TEST(addresses_are_stored_only_for_usable_links)
+TEST(addresses_are_stored_only_for_usable_links)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
@@ -486,9 +479,8 @@ START_TEST(addresses_are_stored_only_for_usable_links)
         ck_assert(!linktab_link_has_ip(linktab_find(t, 2), &ip));
         (void)linktab_free(t);
 }
-END_TEST
 
-START_TEST(addresses_are_bounded)
+TEST(addresses_are_bounded)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
@@ -507,9 +499,8 @@ START_TEST(addresses_are_bounded)
         ck_assert_msg(apply(t, &n).needs_dump, "one that was left out fits now");
         (void)linktab_free(t);
 }
-END_TEST
 
-START_TEST(sweep_removes_entries_missing_from_dump)
+TEST(sweep_removes_entries_missing_from_dump)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
@@ -536,7 +527,6 @@ START_TEST(sweep_removes_entries_missing_from_dump)
         ck_assert(!linktab_sweep(t));
         (void)linktab_free(t);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -555,7 +545,7 @@ static const struct {
         { "other", RTM_NEWROUTE, 0, 0, { .dump_done = false } },
 };
 
-START_TEST(reports_dump_end_and_errors)
+TEST(reports_dump_end_and_errors, .rows = ARRAY_LEN(result_cases))
 {
         struct linktab *t = new_table();
         struct linktab_result got, want = result_cases[_i].want;
@@ -568,11 +558,10 @@ START_TEST(reports_dump_end_and_errors)
                 "%s", result_cases[_i].name);
         (void)linktab_free(t);
 }
-END_TEST
 
 /* A bridge reports its members with the same message types but another family. Removing a member does not
  * delete the interface. */
-START_TEST(bridge_messages_are_ignored)
+TEST(bridge_messages_are_ignored)
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
@@ -585,11 +574,10 @@ START_TEST(bridge_messages_are_ignored)
         ck_assert_uint_eq(linktab_count(t), 1);
         (void)linktab_free(t);
 }
-END_TEST
 
 /* A wireless NIC reports a finished scan with the same message type, but without the other link
  * attributes. */
-START_TEST(wireless_messages_are_ignored)
+TEST(wireless_messages_are_ignored)
 {
         struct ifinfomsg body = { .ifi_index = 2, .ifi_flags = UP, .ifi_type = ARPHRD_ETHER };
         struct linktab *t = new_table();
@@ -605,7 +593,6 @@ START_TEST(wireless_messages_are_ignored)
         ck_assert(linktab_link_can_announce(linktab_find(t, 2)));
         (void)linktab_free(t);
 }
-END_TEST
 
 static size_t put_typical_dump(struct nl_builder *n)
 {
@@ -623,7 +610,7 @@ static size_t put_typical_dump(struct nl_builder *n)
 
 /* Tries every length, and every byte with several edge values. ASan checks that nothing is read past the
  * end. */
-START_TEST(corrupt_messages_stay_in_bounds)
+TEST(corrupt_messages_stay_in_bounds)
 {
         static const uint8_t edge_values[] = { 0, 1, 3, 4, 15, 16, 0x7f, 0xff };
         struct nl_builder n = { .len = 0 };
@@ -648,7 +635,6 @@ START_TEST(corrupt_messages_stay_in_bounds)
                 }
         }
 }
-END_TEST
 
 static const struct {
         const char *name, *interface;
@@ -659,7 +645,7 @@ static const struct {
         { "empty", "", false },
 };
 
-START_TEST(validates_name_length)
+TEST(validates_name_length, .rows = ARRAY_LEN(name_cases))
 {
         struct linktab *t = new_table();
         struct nl_builder n = { .len = 0 };
@@ -671,9 +657,8 @@ START_TEST(validates_name_length)
                 ck_assert_str_eq(linktab_find(t, 2)->name, name_cases[_i].interface);
         (void)linktab_free(t);
 }
-END_TEST
 
-START_TEST(recovers_from_allocation_failure)
+TEST(recovers_from_allocation_failure)
 {
         struct nl_builder n = { .len = 0 };
 
@@ -702,30 +687,5 @@ START_TEST(recovers_from_allocation_failure)
                         break;
         }
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("linktab");
-        TCase *tc = tcase_create("linktab");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, classifies_link_kinds, 0, (int)ARRAY_LEN(kind_cases));
-        tcase_add_loop_test(tc, notify_propagates_to_bridge_and_upper_links, 0, (int)ARRAY_LEN(stack_cases));
-        tcase_add_loop_test(tc, reports_dump_end_and_errors, 0, (int)ARRAY_LEN(result_cases));
-        tcase_add_loop_test(tc, validates_name_length, 0, (int)ARRAY_LEN(name_cases));
-        tcase_add_test(tc, tracks_added_changed_and_deleted_links);
-        tcase_add_test(tc, carrier_flap_and_notify_change_notify_seq);
-        tcase_add_test(tc, detects_bond_member_with_own_mac);
-        tcase_add_test(tc, tracks_addresses_and_subnets);
-        tcase_add_test(tc, local_route_gives_ifindex);
-        tcase_add_test(tc, addresses_are_stored_only_for_usable_links);
-        tcase_add_test(tc, addresses_are_bounded);
-        tcase_add_test(tc, sweep_removes_entries_missing_from_dump);
-        tcase_add_test(tc, bridge_messages_are_ignored);
-        tcase_add_test(tc, wireless_messages_are_ignored);
-        tcase_add_test(tc, corrupt_messages_stay_in_bounds);
-        tcase_add_test(tc, recovers_from_allocation_failure);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

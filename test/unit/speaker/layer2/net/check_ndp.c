@@ -85,7 +85,7 @@ static const struct {
         { "probe with a source link-layer address", 22, 16, { 0 }, false, FRAME_MALFORMED },
 };
 
-START_TEST(classifies_solicitations)
+TEST(classifies_solicitations, .rows = ARRAY_LEN(classify_cases))
 {
         uint8_t frame[ROOM] = { 0 };
         struct frame_info h = { .target = { .family = 99 } };
@@ -107,7 +107,6 @@ START_TEST(classifies_solicitations)
         ck_assert(ip_equal(&h.claimed, &h.sender));
         ck_assert_mem_eq(h.sender_mac, "\x02\0\0\0\0\x07", 6);
 }
-END_TEST
 
 /* Builds a duplicate address detection probe: source ::, sent to the solicited-node group, without options
  * (RFC 4862 section 5.4.2). */
@@ -120,7 +119,7 @@ static size_t build_probe(uint8_t *frame)
         return 78;
 }
 
-START_TEST(classifies_dad_probe)
+TEST(classifies_dad_probe)
 {
         uint8_t frame[ROOM];
         struct frame_info h;
@@ -138,11 +137,10 @@ START_TEST(classifies_dad_probe)
         fix_checksum(frame);
         ck_assert_int_eq(ndp_classify(&h, frame, len, local_mac), FRAME_MALFORMED);
 }
-END_TEST
 
 /* A unicast solicitation may omit the link-layer address option. The reply then goes to the Ethernet
  * source. */
-START_TEST(sender_mac_defaults_to_ethernet_source)
+TEST(sender_mac_defaults_to_ethernet_source)
 {
         uint8_t frame[ROOM];
         struct frame_info h;
@@ -154,7 +152,6 @@ START_TEST(sender_mac_defaults_to_ethernet_source)
         ck_assert_int_eq(ndp_classify(&h, frame, 78, local_mac), FRAME_OK);
         ck_assert_mem_eq(h.sender_mac, "\x02\0\0\0\0\x08", 6);
 }
-END_TEST
 
 static const struct {
         const char *name;
@@ -168,7 +165,7 @@ static const struct {
         { "other option", NDP_OVERRIDE, 0xff, 1, FRAME_OK },
 };
 
-START_TEST(classifies_advertisements)
+TEST(classifies_advertisements, .rows = ARRAY_LEN(advert_cases))
 {
         uint8_t frame[ROOM];
         struct frame_info h;
@@ -190,10 +187,9 @@ START_TEST(classifies_advertisements)
         ck_assert_int_eq(h.target.family, IP_NONE);
         ck_assert_mem_eq(h.claimed.b, frame + 62, 16);
 }
-END_TEST
 
 /* A Pod on an ipvlan has the interface's MAC address. */
-START_TEST(only_an_ordinary_solicitation_may_come_from_own_mac)
+TEST(only_an_ordinary_solicitation_may_come_from_own_mac)
 {
         const struct ip vip = { IP_V6, { 0xfd, [15] = 1 } };
         uint8_t frame[ROOM];
@@ -211,9 +207,8 @@ START_TEST(only_an_ordinary_solicitation_may_come_from_own_mac)
         ck_assert_int_eq(ndp_classify(&h, frame, sizeof(solicit), local_mac), FRAME_OK);
         ck_assert_mem_eq(h.target.b, frame + 62, 16);
 }
-END_TEST
 
-START_TEST(truncated_frame_is_rejected)
+TEST(truncated_frame_is_rejected)
 {
         uint8_t frame[sizeof(solicit)];
 
@@ -229,10 +224,9 @@ START_TEST(truncated_frame_is_rejected)
                 free(exact);
         }
 }
-END_TEST
 
 /* Tries 0 to 32 option bytes after the 24 fixed bytes. Only whole options are valid. */
-START_TEST(options_must_fill_payload_exactly)
+TEST(options_must_fill_payload_exactly)
 {
         for (unsigned extra = 0; extra <= 32; extra++) {
                 uint8_t frame[ROOM] = { 0 };
@@ -250,9 +244,8 @@ START_TEST(options_must_fill_payload_exactly)
                         extra);
         }
 }
-END_TEST
 
-START_TEST(padding_is_ignored)
+TEST(padding_is_ignored)
 {
         uint8_t frame[ROOM];
         struct frame_info h;
@@ -262,9 +255,8 @@ START_TEST(padding_is_ignored)
         fix_checksum(frame);
         ck_assert_int_eq(ndp_classify(&h, frame, sizeof(frame), local_mac), FRAME_OK);
 }
-END_TEST
 
-START_TEST(long_link_layer_address_is_rejected)
+TEST(long_link_layer_address_is_rejected)
 {
         uint8_t frame[ROOM] = { 0 };
         struct ndp_msg m;
@@ -276,7 +268,6 @@ START_TEST(long_link_layer_address_is_rejected)
         fix_checksum(frame);
         ck_assert_int_eq(ndp_parse(&m, frame, sizeof(solicit) + 8), ERR_MALFORMED);
 }
-END_TEST
 
 static void expect_valid_checksum(uint8_t *frame)
 {
@@ -287,7 +278,7 @@ static void expect_valid_checksum(uint8_t *frame)
         ck_assert_mem_eq(before, frame + 56, 2);
 }
 
-START_TEST(builds_solicited_reply)
+TEST(builds_solicited_reply)
 {
         static const uint8_t body[] = { 136, 0 };
         uint8_t frame[ROOM], out[NDP_FRAME_LEN];
@@ -307,9 +298,8 @@ START_TEST(builds_solicited_reply)
         ck_assert_mem_eq(out + 78, "\x02\x01\x02\0\0\0\0\x01", 8);
         expect_valid_checksum(out);
 }
-END_TEST
 
-START_TEST(reply_to_probe_goes_to_all_nodes)
+TEST(reply_to_probe_goes_to_all_nodes)
 {
         uint8_t frame[ROOM], out[NDP_FRAME_LEN];
         struct frame_info h;
@@ -321,10 +311,9 @@ START_TEST(reply_to_probe_goes_to_all_nodes)
         ck_assert_int_eq(out[58], NDP_OVERRIDE); /* RFC 4861 section 7.2.4: Solicited must be zero */
         expect_valid_checksum(out);
 }
-END_TEST
 
 /* The ICMPv6 body is identical to the one that MetalLB sends. */
-START_TEST(announcement_matches_metallb)
+TEST(announcement_matches_metallb)
 {
         static const uint8_t body[] = {
                 0x20,
@@ -369,9 +358,8 @@ START_TEST(announcement_matches_metallb)
         ck_assert_mem_eq(out + 58, body, sizeof(body));
         expect_valid_checksum(out);
 }
-END_TEST
 
-START_TEST(announcement_round_trips)
+TEST(announcement_round_trips)
 {
         uint8_t out[NDP_FRAME_LEN], again[NDP_FRAME_LEN];
         struct ip vip;
@@ -383,7 +371,6 @@ START_TEST(announcement_round_trips)
         ck_assert_uint_eq(ndp_build(again, &m), sizeof(again));
         ck_assert_mem_eq(out, again, sizeof(again));
 }
-END_TEST
 
 static const struct {
         const char *ip, *group;
@@ -394,7 +381,7 @@ static const struct {
         { "::", "ff02::1:ff00:0" },
 };
 
-START_TEST(computes_solicited_node_group)
+TEST(computes_solicited_node_group, .rows = ARRAY_LEN(group_cases))
 {
         struct ip ip, want, got;
 
@@ -403,27 +390,5 @@ START_TEST(computes_solicited_node_group)
         got = ndp_solicited_node_group(&ip);
         ck_assert(ip_equal(&got, &want));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("ndp");
-        TCase *tc = tcase_create("ndp");
-
-        tcase_add_loop_test(tc, classifies_solicitations, 0, (int)ARRAY_LEN(classify_cases));
-        tcase_add_loop_test(tc, classifies_advertisements, 0, (int)ARRAY_LEN(advert_cases));
-        tcase_add_loop_test(tc, computes_solicited_node_group, 0, (int)ARRAY_LEN(group_cases));
-        tcase_add_test(tc, classifies_dad_probe);
-        tcase_add_test(tc, sender_mac_defaults_to_ethernet_source);
-        tcase_add_test(tc, only_an_ordinary_solicitation_may_come_from_own_mac);
-        tcase_add_test(tc, truncated_frame_is_rejected);
-        tcase_add_test(tc, options_must_fill_payload_exactly);
-        tcase_add_test(tc, padding_is_ignored);
-        tcase_add_test(tc, long_link_layer_address_is_rejected);
-        tcase_add_test(tc, builds_solicited_reply);
-        tcase_add_test(tc, reply_to_probe_goes_to_all_nodes);
-        tcase_add_test(tc, announcement_matches_metallb);
-        tcase_add_test(tc, announcement_round_trips);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

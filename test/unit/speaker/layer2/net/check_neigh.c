@@ -84,7 +84,7 @@ static const struct {
         { NUD_NOARP, "10.0.0.1", 6, false },
 };
 
-START_TEST(reports_only_resolved_entries)
+TEST(reports_only_resolved_entries, .rows = ARRAY_LEN(entries))
 {
         struct ip ip;
 
@@ -98,9 +98,8 @@ START_TEST(reports_only_resolved_entries)
         ck_assert(ip_equal(&found.ip, &ip));
         ck_assert_mem_eq(found.mac, mac, 6);
 }
-END_TEST
 
-START_TEST(dump_ends_at_done_or_error)
+TEST(dump_ends_at_done_or_error)
 {
         clear();
         add_neighbor(NUD_REACHABLE, "10.0.0.1", 6);
@@ -116,10 +115,9 @@ START_TEST(dump_ends_at_done_or_error)
         (void)begin(NLMSG_ERROR, 0);
         ck_assert_int_eq(neigh_parse(message.bytes, message.n, on_found, &found), -EPROTO);
 }
-END_TEST
 
 /* Tries every input length with every declared message length, in an allocation of exactly that size. */
-START_TEST(truncated_messages_stay_in_bounds)
+TEST(truncated_messages_stay_in_bounds)
 {
         clear();
         add_neighbor(NUD_REACHABLE, "fd00::1", 6);
@@ -136,24 +134,11 @@ START_TEST(truncated_messages_stay_in_bounds)
                         free(copy);
                 }
 }
-END_TEST
 
 /* The real neighbor table can be read, whatever it contains. */
-START_TEST(reads_kernel_table)
+TEST(reads_kernel_table)
 {
         ck_assert_int_eq(neigh_read(on_found, &found), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("neigh");
-        TCase *t = tcase_create("neigh");
-
-        tcase_add_loop_test(t, reports_only_resolved_entries, 0, (int)ARRAY_LEN(entries));
-        tcase_add_test(t, dump_ends_at_done_or_error);
-        tcase_add_test(t, truncated_messages_stay_in_bounds);
-        tcase_add_test(t, reads_kernel_table);
-        suite_add_tcase(s, t);
-        return unit_main(s);
-}
+UNIT_MAIN();

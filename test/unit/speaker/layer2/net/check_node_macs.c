@@ -98,7 +98,7 @@ static const struct {
         { { NEAR(200) }, "" },
 };
 
-START_TEST(mac_must_answer_for_exactly_one_node)
+TEST(mac_must_answer_for_exactly_one_node, .rows = ARRAY_LEN(hosts))
 {
         CLEANUP(fixture_fini) struct fixture f;
 
@@ -111,9 +111,8 @@ START_TEST(mac_must_answer_for_exactly_one_node)
         ck_assert_str_eq(f.asked, "9465");
         ck_assert(!node_macs_is_sweeping(f.m));
 }
-END_TEST
 
-START_TEST(nothing_is_asked_if_every_node_has_a_speaker)
+TEST(nothing_is_asked_if_every_node_has_a_speaker)
 {
         CLEANUP(fixture_fini) struct fixture f;
 
@@ -124,9 +123,8 @@ START_TEST(nothing_is_asked_if_every_node_has_a_speaker)
         ck_assert(!node_macs_has_address(f.m, "a", &addresses[2].ip));
         ck_assert_uint_eq(f.n_asked, 0);
 }
-END_TEST
 
-START_TEST(result_is_cached_refreshed_and_expires)
+TEST(result_is_cached_refreshed_and_expires)
 {
         CLEANUP(fixture_fini) struct fixture f;
 
@@ -143,9 +141,8 @@ START_TEST(result_is_cached_refreshed_and_expires)
         f.now_ms += NODE_MACS_KEEP_MS / 2;
         ck_assert_str_eq(find(&f, 2), "");
 }
-END_TEST
 
-START_TEST(foreign_host_is_retried_with_a_backoff_until_the_nodes_change)
+TEST(foreign_host_is_retried_with_a_backoff_until_the_nodes_change)
 {
         CLEANUP(fixture_fini) struct fixture f;
 
@@ -157,9 +154,8 @@ START_TEST(foreign_host_is_retried_with_a_backoff_until_the_nodes_change)
         (void)find(&f, 1);
         ck_assert_uint_eq(f.n_asked, 7 * 4);
 }
-END_TEST
 
-START_TEST(each_interface_has_one_sweep_which_waits_for_the_rate_limit)
+TEST(each_interface_has_one_sweep_which_waits_for_the_rate_limit)
 {
         CLEANUP(fixture_fini) struct fixture f;
 
@@ -177,9 +173,8 @@ START_TEST(each_interface_has_one_sweep_which_waits_for_the_rate_limit)
         send_due(&f);
         ck_assert_uint_eq(f.n_asked, 4 + 4 * NODE_MACS_SWEEPS);
 }
-END_TEST
 
-START_TEST(frames_and_memory_are_bounded)
+TEST(frames_and_memory_are_bounded)
 {
         const size_t n = NODE_MACS_ADDRESSES_MAX + 1;
         CLEANUP(freep) struct node_macs_address *v = calloc(n, sizeof(*v));
@@ -209,19 +204,5 @@ START_TEST(frames_and_memory_are_bounded)
         f.now_ms += NODE_MACS_KEEP_MS;
         ck_assert_str_eq(find(&f, 60000), "?");
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("node_macs");
-        TCase *tc = tcase_create("node_macs");
-
-        tcase_add_loop_test(tc, mac_must_answer_for_exactly_one_node, 0, (int)ARRAY_LEN(hosts));
-        tcase_add_test(tc, nothing_is_asked_if_every_node_has_a_speaker);
-        tcase_add_test(tc, result_is_cached_refreshed_and_expires);
-        tcase_add_test(tc, foreign_host_is_retried_with_a_backoff_until_the_nodes_change);
-        tcase_add_test(tc, each_interface_has_one_sweep_which_waits_for_the_rate_limit);
-        tcase_add_test(tc, frames_and_memory_are_bounded);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

@@ -27,7 +27,7 @@ static void on_closed(void *ctx)
 }
 
 /* A node with many interfaces asks for 16 KiB, which is a quarter of a page on some arm64 kernels. */
-START_TEST(opens_with_buffer_smaller_than_a_page)
+TEST(opens_with_buffer_smaller_than_a_page, .rows = 2)
 {
         struct packet_socket_batcher batcher = { .opens = NULL };
         struct bpf_socket_filter filter;
@@ -55,15 +55,5 @@ START_TEST(opens_with_buffer_smaller_than_a_page)
         (void)uv_run(&loop, UV_RUN_DEFAULT);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("packet_socket");
-        TCase *tc = tcase_create("packet_socket");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_loop_test(tc, opens_with_buffer_smaller_than_a_page, 0, 2);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60);

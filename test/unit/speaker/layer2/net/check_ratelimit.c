@@ -16,7 +16,7 @@ static void mac_of(uint8_t mac[6], unsigned n)
         memcpy(mac, v, 6);
 }
 
-START_TEST(enforces_rate)
+TEST(enforces_rate)
 {
         CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
         unsigned passed = 0;
@@ -28,9 +28,8 @@ START_TEST(enforces_rate)
         ck_assert_uint_ge(passed, 10000 * 10);
         ck_assert_uint_le(passed, 10000 * 11);
 }
-END_TEST
 
-START_TEST(flood_does_not_limit_other_senders)
+TEST(flood_does_not_limit_other_senders)
 {
         CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
         uint8_t mac[6];
@@ -42,10 +41,9 @@ START_TEST(flood_does_not_limit_other_senders)
                 ck_assert(ratelimit_allow(l, mac, 1000));
         }
 }
-END_TEST
 
 /* A sender that stays within the rate is never limited, however late the loop processes its requests. */
-START_TEST(sender_within_rate_is_never_limited)
+TEST(sender_within_rate_is_never_limited)
 {
         CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
 
@@ -58,9 +56,8 @@ START_TEST(sender_within_rate_is_never_limited)
         ck_assert(!ratelimit_allow(l, flooder_mac, 200009));
         ck_assert(ratelimit_allow(l, flooder_mac, 200010));
 }
-END_TEST
 
-START_TEST(table_is_bounded)
+TEST(table_is_bounded)
 {
         CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
         uint8_t mac[6];
@@ -77,10 +74,9 @@ START_TEST(table_is_bounded)
         }
         ck_assert_uint_ge(limited, 8);
 }
-END_TEST
 
 /* A sender that keeps sending is never evicted, so forging other addresses does not get it more replies. */
-START_TEST(evicts_least_recently_seen_sender)
+TEST(evicts_least_recently_seen_sender)
 {
         CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
         unsigned passed = 0;
@@ -96,9 +92,8 @@ START_TEST(evicts_least_recently_seen_sender)
         }
         ck_assert_uint_le(passed, 2);
 }
-END_TEST
 
-START_TEST(new_reports_errors)
+TEST(new_reports_errors)
 {
         struct ratelimit *l = NULL;
         int r;
@@ -112,19 +107,5 @@ START_TEST(new_reports_errors)
         ck_assert_ptr_null(l);
         ck_assert_ptr_null(ratelimit_free(NULL));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("ratelimit");
-        TCase *tc = tcase_create("ratelimit");
-
-        tcase_add_test(tc, enforces_rate);
-        tcase_add_test(tc, flood_does_not_limit_other_senders);
-        tcase_add_test(tc, sender_within_rate_is_never_limited);
-        tcase_add_test(tc, table_is_bounded);
-        tcase_add_test(tc, evicts_least_recently_seen_sender);
-        tcase_add_test(tc, new_reports_errors);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

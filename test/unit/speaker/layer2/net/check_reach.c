@@ -163,7 +163,7 @@ static void listen_remote(uint16_t port)
         enter_namespace(here);
 }
 
-START_TEST(syn_is_answered_and_reset)
+TEST(syn_is_answered_and_reset, .rows = 2)
 {
         const struct ip ip = host(_i, 2);
 
@@ -180,9 +180,8 @@ START_TEST(syn_is_answered_and_reset)
         local.n_addrs = 0;
         ck_assert(!reach_syn(reach, &local, remote_mac, &ip, 80, 7));
 }
-END_TEST
 
-START_TEST(resets_are_limited_to_sent_syns)
+TEST(resets_are_limited_to_sent_syns)
 {
         const struct ip ip = host(0, 2);
         int fd = lan_socket("b0", true);
@@ -206,9 +205,8 @@ START_TEST(resets_are_limited_to_sent_syns)
                 n_resets += eth_get_be16(frame + 12) == REACH_ETH_IPV4 && frame[47] == 0x04;
         ck_assert_uint_eq(n_resets, 2);
 }
-END_TEST
 
-START_TEST(echo_is_answered)
+TEST(echo_is_answered, .rows = 2)
 {
         const struct ip ip = host(_i, 2);
 
@@ -219,9 +217,8 @@ START_TEST(echo_is_answered)
         ck_assert(reach_echo(reach, &local, absent_mac, NULL, 3));
         ck_assert_uint_eq(run(QUIET_MS), 0);
 }
-END_TEST
 
-START_TEST(resolve_reports_the_mac)
+TEST(resolve_reports_the_mac, .rows = 4)
 {
         const struct ip ip = host(_i % 2, 2), absent = host(_i % 2, 9);
 
@@ -234,17 +231,15 @@ START_TEST(resolve_reports_the_mac)
         ck_assert(reach_resolve(reach, &local, &ip, 3));
         expect_reply(3);
 }
-END_TEST
 
-START_TEST(gateway_is_a_witness)
+TEST(gateway_is_a_witness, .rows = 2)
 {
         lan_ip("route add default via %s2", prefix[_i]);
         ck_assert(reach_witnesses(reach, &local, 1));
         expect_reply(1);
 }
-END_TEST
 
-START_TEST(live_neighbor_is_found_among_dead_ones)
+TEST(live_neighbor_is_found_among_dead_ones, .rows = 2)
 {
         uint32_t token = 0;
 
@@ -264,7 +259,6 @@ START_TEST(live_neighbor_is_found_among_dead_ones)
         ck_assert_uint_eq(seen.token, 9);
         ck_assert_mem_eq(seen.mac, remote_mac, 6);
 }
-END_TEST
 
 /* Calls reach_witnesses() @n times, and advances the loop's clock by at least @gap_ms after each call. Returns the
  * number of calls that got a reply. */
@@ -281,7 +275,7 @@ static unsigned ask_witnesses(unsigned n, unsigned gap_ms)
         return answered;
 }
 
-START_TEST(gateway_that_answers_pings_gets_one_query)
+TEST(gateway_that_answers_pings_gets_one_query, .rows = 2)
 {
         lan_ip("route add default via %s2", prefix[_i]);
         ck_assert(reach_witnesses(reach, &local, 1)); /* The query finds the gateway's MAC. */
@@ -297,9 +291,8 @@ START_TEST(gateway_that_answers_pings_gets_one_query)
                 ck_assert_uint_gt(run(WAIT_MS), 0);
         }
 }
-END_TEST
 
-START_TEST(queries_for_dead_hosts_are_paced)
+TEST(queries_for_dead_hosts_are_paced)
 {
         uint64_t start_ms;
 
@@ -311,9 +304,8 @@ START_TEST(queries_for_dead_hosts_are_paced)
         ck_assert_uint_ge(seen.n_queries, 2);
         ck_assert_uint_le(seen.n_queries, 1 + (uv_now(&loop) - start_ms) / QUERY_MS);
 }
-END_TEST
 
-START_TEST(neighbor_that_ignores_pings_is_found_behind_a_dead_gateway)
+TEST(neighbor_that_ignores_pings_is_found_behind_a_dead_gateway)
 {
         lan_ip("route add default via 192.0.2.9");
         lan_ip("neigh add 192.0.2.2 lladdr 02:00:00:00:01:0b dev a0 nud stale");
@@ -326,9 +318,8 @@ START_TEST(neighbor_that_ignores_pings_is_found_behind_a_dead_gateway)
                 expect_reply(token);
         }
 }
-END_TEST
 
-START_TEST(refused_queries_are_not_sent)
+TEST(refused_queries_are_not_sent)
 {
         const struct ip remote = host(0, 2);
 
@@ -338,9 +329,8 @@ START_TEST(refused_queries_are_not_sent)
         ck_assert(!reach_resolve(reach, &local, &remote, 2));
         ck_assert_uint_eq(run(QUIET_MS), 0);
 }
-END_TEST
 
-START_TEST(gateway_mac_is_resolved)
+TEST(gateway_mac_is_resolved, .rows = 2)
 {
         const struct ip gateway = host(_i, 2), vip = host(_i, 9);
 
@@ -352,9 +342,8 @@ START_TEST(gateway_mac_is_resolved)
         ck_assert(!reach_is_gateway(reach, &local, remote_mac, &gateway));
         ck_assert(!reach_is_gateway(reach, &local, absent_mac, &vip));
 }
-END_TEST
 
-START_TEST(hosts_are_read_for_one_interface)
+TEST(hosts_are_read_for_one_interface)
 {
         const struct ip second = host(0, 5), recent = host(0, 7);
         const struct reach_host *gateway;
@@ -376,9 +365,8 @@ START_TEST(hosts_are_read_for_one_interface)
         ck_assert_uint_eq(h.n_neighbors, 2);
         ck_assert(ip_equal(&h.neighbors[0].ip, &recent));
 }
-END_TEST
 
-START_TEST(message_arrives_without_padding)
+TEST(message_arrives_without_padding, .rows = 2)
 {
         static const uint8_t bytes[REACH_MESSAGE_MAX + 1] = { 1, 2, 3, [REACH_MESSAGE_MAX - 1] = 4 };
         const size_t n = _i ? REACH_MESSAGE_MAX : 3;
@@ -396,9 +384,8 @@ START_TEST(message_arrives_without_padding)
         ck_assert_uint_eq(seen.n_message, n);
         ck_assert_mem_eq(seen.message, bytes, n);
 }
-END_TEST
 
-START_TEST(sockets_are_opened_later)
+TEST(sockets_are_opened_later)
 {
         struct rlimit limit;
 
@@ -412,9 +399,8 @@ START_TEST(sockets_are_opened_later)
         ck_assert(reach_echo(reach, &local, remote_mac, NULL, 2));
         expect_reply(2);
 }
-END_TEST
 
-START_TEST(no_callback_follows_close)
+TEST(no_callback_follows_close)
 {
         const struct ip ip = host(0, 2);
 
@@ -423,30 +409,5 @@ START_TEST(no_callback_follows_close)
                 ck_assert(reach_resolve(reach, &local, &ip, token));
         expect_reply(1);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("reach");
-        TCase *tc = tcase_create("reach");
-
-        tcase_set_timeout(tc, 60);
-        tcase_add_checked_fixture(tc, setup, teardown);
-        tcase_add_loop_test(tc, syn_is_answered_and_reset, 0, 2);
-        tcase_add_test(tc, resets_are_limited_to_sent_syns);
-        tcase_add_loop_test(tc, echo_is_answered, 0, 2);
-        tcase_add_loop_test(tc, resolve_reports_the_mac, 0, 4);
-        tcase_add_loop_test(tc, gateway_is_a_witness, 0, 2);
-        tcase_add_loop_test(tc, live_neighbor_is_found_among_dead_ones, 0, 2);
-        tcase_add_loop_test(tc, gateway_that_answers_pings_gets_one_query, 0, 2);
-        tcase_add_test(tc, queries_for_dead_hosts_are_paced);
-        tcase_add_test(tc, neighbor_that_ignores_pings_is_found_behind_a_dead_gateway);
-        tcase_add_test(tc, refused_queries_are_not_sent);
-        tcase_add_loop_test(tc, gateway_mac_is_resolved, 0, 2);
-        tcase_add_test(tc, hosts_are_read_for_one_interface);
-        tcase_add_loop_test(tc, message_arrives_without_padding, 0, 2);
-        tcase_add_test(tc, sockets_are_opened_later);
-        tcase_add_test(tc, no_callback_follows_close);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN(.timeout_s = 60, .setup = setup, .teardown = teardown);

@@ -138,7 +138,7 @@ static bool passes(const uint8_t *frame, size_t len, unsigned pkttype, unsigned 
         return pcap_offline_filter(&(struct bpf_program){ f.n, v }, &header, frame) != 0;
 }
 
-START_TEST(filter_accepts_only_replies_to_this_host)
+TEST(filter_accepts_only_replies_to_this_host, .rows = ARRAY_LEN(frames))
 {
         size_t len;
         CLEANUP(freep) uint8_t *frame = hex_bytes(frames[_i].hex, &len);
@@ -149,9 +149,8 @@ START_TEST(filter_accepts_only_replies_to_this_host)
         ck_assert(!passes(frame, len, PACKET_BROADCAST, ARPHRD_ETHER));
         ck_assert(!passes(frame, len, PACKET_HOST, ARPHRD_LOOPBACK));
 }
-END_TEST
 
-START_TEST(parser_accepts_only_complete_replies)
+TEST(parser_accepts_only_complete_replies, .rows = ARRAY_LEN(frames))
 {
         struct reach_input in;
         size_t len;
@@ -166,7 +165,6 @@ START_TEST(parser_accepts_only_complete_replies)
         ck_assert_uint_eq(in.token, frames[_i].token);
         ck_assert_uint_eq(in.mac[5], frames[_i].mac);
 }
-END_TEST
 
 static const struct {
         const char *addrs[3], *to;
@@ -181,7 +179,7 @@ static const struct {
         { { "2001:db8::/64", "fe80::/64" }, "ff02::1", 1 },
 };
 
-START_TEST(source_fits_the_destination)
+TEST(source_fits_the_destination, .rows = ARRAY_LEN(sources))
 {
         struct linktab_addr addrs[3];
         struct linktab_link l = { .addrs = addrs };
@@ -196,16 +194,5 @@ START_TEST(source_fits_the_destination)
         ck_assert_ptr_eq(
                 reach_source(&l, &to), sources[_i].source < 0 ? NULL : &addrs[sources[_i].source].ip);
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("reach_frame");
-        TCase *tc = tcase_create("reach_frame");
-
-        tcase_add_loop_test(tc, filter_accepts_only_replies_to_this_host, 0, (int)ARRAY_LEN(frames));
-        tcase_add_loop_test(tc, parser_accepts_only_complete_replies, 0, (int)ARRAY_LEN(frames));
-        tcase_add_loop_test(tc, source_fits_the_destination, 0, (int)ARRAY_LEN(sources));
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();

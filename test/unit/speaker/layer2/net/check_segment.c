@@ -14,7 +14,7 @@ static struct segment *new_segment(void)
         return s;
 }
 
-START_TEST(learns_and_resets_pairs)
+TEST(learns_and_resets_pairs)
 {
         CLEANUP(segment_freep) struct segment *s = new_segment();
 
@@ -27,9 +27,8 @@ START_TEST(learns_and_resets_pairs)
         ck_assert(segment_reset(s, 2));
         ck_assert(!segment_is_shared(s, 1) && !segment_same(s, 1, 2));
 }
-END_TEST
 
-START_TEST(sharing_is_transitive)
+TEST(sharing_is_transitive)
 {
         CLEANUP(segment_freep) struct segment *s = new_segment();
 
@@ -46,11 +45,10 @@ START_TEST(sharing_is_transitive)
         ck_assert(!segment_same(s, 5, 8));
         ck_assert(segment_same(s, 5, 7));
 }
-END_TEST
 
 /* Both directions were learned while both interfaces announced. Now only one announces, so only its direction
  * can expire, and that must remove the other direction too. */
-START_TEST(expiry_removes_both_directions)
+TEST(expiry_removes_both_directions)
 {
         CLEANUP(segment_freep) struct segment *s = new_segment();
         bool removed = false;
@@ -61,18 +59,16 @@ START_TEST(expiry_removes_both_directions)
                 removed |= segment_record_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS, NULL, NULL);
         ck_assert(removed && !segment_same(s, 1, 2) && !segment_is_shared(s, 2));
 }
-END_TEST
 
-START_TEST(own_frame_on_same_interface_is_ignored)
+TEST(own_frame_on_same_interface_is_ignored)
 {
         CLEANUP(segment_freep) struct segment *s = new_segment();
 
         ck_assert(!segment_record_received(s, 4, 4));
         ck_assert(!segment_is_shared(s, 4));
 }
-END_TEST
 
-START_TEST(stacked_pairs_never_expire)
+TEST(stacked_pairs_never_expire)
 {
         CLEANUP(segment_freep) struct segment *s = new_segment();
 
@@ -88,11 +84,10 @@ START_TEST(stacked_pairs_never_expire)
         segment_clear_stacked(s);
         ck_assert(!segment_same(s, 10, 11) && segment_same(s, 2, 3));
 }
-END_TEST
 
 /* After a cable is moved, announcements no longer arrive on the other interface, so both interfaces must
  * answer again. */
-START_TEST(pair_expires_after_missed_announcements)
+TEST(pair_expires_after_missed_announcements)
 {
         CLEANUP(segment_freep) struct segment *s = new_segment();
         uint64_t now = 5000;
@@ -109,10 +104,9 @@ START_TEST(pair_expires_after_missed_announcements)
         ck_assert(segment_record_sent(s, 1, now += 30000, NULL, NULL));
         ck_assert(!segment_is_shared(s, 1) && !segment_is_shared(s, 2));
 }
-END_TEST
 
 /* 1,000 announcements that are sent before the other socket is read must not expire the pair. */
-START_TEST(burst_within_grace_period_keeps_pair)
+TEST(burst_within_grace_period_keeps_pair)
 {
         CLEANUP(segment_freep) struct segment *s = new_segment();
 
@@ -121,9 +115,8 @@ START_TEST(burst_within_grace_period_keeps_pair)
                 ck_assert(!segment_record_sent(s, 1, 5000 + i, NULL, NULL));
         ck_assert(segment_same(s, 1, 2));
 }
-END_TEST
 
-START_TEST(pair_count_is_limited)
+TEST(pair_count_is_limited)
 {
         CLEANUP(segment_freep) struct segment *s = new_segment();
 
@@ -134,9 +127,8 @@ START_TEST(pair_count_is_limited)
         ck_assert(segment_reset(s, 1));
         ck_assert(segment_record_received(s, 9001, 9002));
 }
-END_TEST
 
-START_TEST(allocation_failure_returns_enomem)
+TEST(allocation_failure_returns_enomem)
 {
         struct segment *s = NULL;
         int r;
@@ -147,22 +139,5 @@ START_TEST(allocation_failure_returns_enomem)
         ck_assert_int_eq(r, -ENOMEM);
         ck_assert_ptr_null(segment_free(s));
 }
-END_TEST
 
-int main(void)
-{
-        Suite *s = suite_create("segment");
-        TCase *tc = tcase_create("segment");
-
-        tcase_add_test(tc, learns_and_resets_pairs);
-        tcase_add_test(tc, sharing_is_transitive);
-        tcase_add_test(tc, own_frame_on_same_interface_is_ignored);
-        tcase_add_test(tc, expiry_removes_both_directions);
-        tcase_add_test(tc, stacked_pairs_never_expire);
-        tcase_add_test(tc, pair_expires_after_missed_announcements);
-        tcase_add_test(tc, burst_within_grace_period_keeps_pair);
-        tcase_add_test(tc, pair_count_is_limited);
-        tcase_add_test(tc, allocation_failure_returns_enomem);
-        suite_add_tcase(s, tc);
-        return unit_main(s);
-}
+UNIT_MAIN();
