@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "common/base/alloc.h"
 
 int main(int argc, char **argv)
 {
@@ -14,11 +15,10 @@ int main(int argc, char **argv)
         char **args;
         int r;
 
+        alloc_init(NULL);
         if (strcmp(name, "kubectl_complete-metallb") != 0)
                 return cli_main("kubectl metallb", argc, argv);
-        args = calloc((size_t)argc + 2, sizeof(*args));
-        if (!args)
-                return 1;
+        args = xcalloc((size_t)argc + 2, sizeof(*args));
         args[0] = argv[0];
         args[1] = complete;
         memcpy(args + 2, argv + 1, (size_t)(argc - 1) * sizeof(*args));

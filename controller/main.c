@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "common/base/alloc.h"
 #include "common/http/telemetry.h"
 #include "common/kube/ownpod.h"
 #include "common/runtime/log.h"
@@ -578,6 +579,7 @@ int main(int argc, char **argv)
         struct err e = { "" };
         int status;
 
+        alloc_init(log_fatal);
         if (argc > 1 && strcmp(argv[1], "explain") == 0)
                 return cli_main_in_controller(argc - 1, argv + 1);
         if (controller_options_parse(&c.opt, &found, argc, argv, getenv, &e) < 0)

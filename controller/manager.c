@@ -14,6 +14,7 @@
 
 #include "common/api/misc.h"
 #include "common/api/node.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/ipam/ipam.h"
 #include "common/kube/informer.h"
@@ -122,7 +123,7 @@ static int collect_pool(void *ctx, const struct object *o)
 static int apply_pools(struct manager *mgr)
 {
         const struct informer *inf = mgr->resources[POOLS].inf;
-        CLEANUP(freep) const struct pool **v = calloc(informer_count(inf) + 1, sizeof(const struct pool *));
+        CLEANUP(freep) const struct pool **v = xcalloc(informer_count(inf) + 1, sizeof(const struct pool *));
         struct collected_pools g = { .v = v };
         size_t n_namespaces;
         CLEANUP(freep)
@@ -172,7 +173,7 @@ static int apply_nodes(struct manager *mgr)
 
         if (inf && informer_is_synced(inf)) {
                 (void)informer_each(inf, count_ips, &n); /* Both callbacks always return 0. */
-                g.v = calloc(n + 1, sizeof(*g.v));
+                g.v = xcalloc(n + 1, sizeof(*g.v));
                 if (!g.v)
                         return -ENOMEM;
                 (void)informer_each(inf, collect_ips, &g);
@@ -826,7 +827,7 @@ static void register_metrics(struct manager *mgr, struct metrics *reg)
 
 int manager_new(struct manager **ret, const struct manager_conf *conf)
 {
-        struct manager *mgr = calloc(1, sizeof(*mgr));
+        struct manager *mgr = xcalloc(1, sizeof(*mgr));
         int code;
 
         if (!mgr)

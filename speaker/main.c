@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/http/telemetry.h"
 #include "common/runtime/log.h"
 #include "common/runtime/memtrim.h"
@@ -521,6 +522,7 @@ int main(int argc, char **argv)
         struct err e = { "" };
         int status;
 
+        alloc_init(log_fatal);
         if (speaker_options_parse(&s.opt, &found, argc, argv, getenv, &e) < 0)
                 return usage(e.text);
         if (found.help)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/progflags.h"
 #include "speaker/layer2/net/frame_limit.h"
 
@@ -125,7 +126,7 @@ int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_
         struct speaker_options o = { .port = 0 };
         const char *bgp = env ? env("METALLB_BGP_TYPE") : NULL, *host = env ? env("METALLB_HOST") : NULL;
         struct flags_result found;
-        CLEANUP(freep) char **args = calloc((size_t)argc + 1, sizeof(*args));
+        CLEANUP(freep) char **args = xcalloc((size_t)argc + 1, sizeof(*args));
         bool never;
         int r;
 

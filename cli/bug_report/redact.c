@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
 
@@ -155,7 +156,7 @@ static bool redact_configmap(cJSON *json)
                 if (yaml_parse(&conf, item->valuestring, strlen(item->valuestring), NULL) == -ENOMEM)
                         return false;
                 keep_only(conf, "mode ipvs networking");
-                text = cJSON_IsObject(conf) ? cJSON_PrintUnformatted(conf) : strdup("");
+                text = cJSON_IsObject(conf) ? cJSON_PrintUnformatted(conf) : xstrdup("");
                 if (!text || !cJSON_SetValuestring(item, text))
                         return false;
         }

@@ -10,6 +10,7 @@
 
 #include "common/api/l2adv.h"
 #include "common/api/order.h"
+#include "common/base/alloc.h"
 #include "common/diagnose/l2adv.h"
 #include "common/diagnose/namespace.h"
 #include "common/election/spread_group.h"
@@ -170,7 +171,7 @@ static size_t collect_ranges(
 static int group_pools(struct plan_apply *apply)
 {
         size_t n = collect_ranges(apply, apply->files, NULL, collect_ranges(apply, apply->current, NULL, 0));
-        CLEANUP(freep) struct plan_apply_range *v = calloc(n + 1, sizeof(*v));
+        CLEANUP(freep) struct plan_apply_range *v = xcalloc(n + 1, sizeof(*v));
         size_t farthest = 0; /* The range that ends last so far. */
 
         if (!v)
@@ -196,7 +197,7 @@ static int check_group(struct overlap *ret, const struct plan_apply *apply, cons
 
         for (x = first->next_in_group; x != first; x = x->next_in_group)
                 size++;
-        v = calloc(size, sizeof(const struct object *));
+        v = xcalloc(size, sizeof(const struct object *));
         if (!v)
                 return -ENOMEM;
         for (size_t i = 0; i < size; i++, x = x->next_in_group)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 
 #define SERVICE_NAME_LABEL "kubernetes.io/service-name"
@@ -117,7 +118,7 @@ static int fill_endpointslice(struct object *o, const cJSON *json)
                 return 0;
         s->api_servers = decode_api_servers(o, json, list);
         fill_digest(s, json, list);
-        endpoints = calloc((size_t)cJSON_GetArraySize(list), sizeof(*endpoints));
+        endpoints = xcalloc((size_t)cJSON_GetArraySize(list), sizeof(*endpoints));
         if (!endpoints)
                 return -ENOMEM;
         cJSON_ArrayForEach (item, list) {

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/api/service.h"
+#include "common/base/alloc.h"
 
 struct pool_range_entry { /* A parsed range and its index in spec.addresses. */
         struct ip_range range;
@@ -87,7 +88,7 @@ static int fill_ranges(struct pool *p, const cJSON *list)
         if (!arena_ok(p->meta.arena))
                 return -ENOMEM;
         drop_empty_ranges(p);
-        entries = calloc(p->addresses.n, sizeof(*entries));
+        entries = xcalloc(p->addresses.n, sizeof(*entries));
         p->ranges = arena_calloc(p->meta.arena, p->addresses.n, sizeof(*p->ranges));
         if (!entries || !p->ranges)
                 return -ENOMEM;
@@ -125,7 +126,7 @@ static int fill_reserved(struct pool *p)
 
         if (!text)
                 return 0;
-        copy = cursor = strdup(text);
+        copy = cursor = xstrdup(text);
         for (const char *c = text; *c; c++)
                 capacity += *c == ',' || *c == '\n';
         p->reserved = arena_calloc(p->meta.arena, capacity, sizeof(*p->reserved));

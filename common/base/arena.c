@@ -7,12 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define ALIGN     _Alignof(max_align_t)
 #define BLOCK_MIN 512
 /* New blocks grow up to this size. A larger allocation gets a block of its own size. */
-#define BLOCK_MAX   65536
-#define TOTAL_MAX   ((size_t)1 << 30) /* Size limit of one arena, in bytes. */
-#define USED_FAILED UINT32_MAX
+#define BLOCK_MAX 65536
+#define TOTAL_MAX ((size_t)1 << 30) /* Size limit of one arena, in bytes. */
 
 /* A block after the first. All allocations of an arena are numbered as one contiguous byte range, regardless
  * of their block. An "offset" in this file is a position in that range. */
@@ -27,17 +28,19 @@ struct arena_block {
 struct arena {
         /* All blocks except the first, newest first. Allocations go to the newest. */
         struct arena_block *blocks;
-        uint32_t used; /* Offset of the next free byte, or USED_FAILED after a failed allocation. */
+        uint32_t used; /* Offset of the next free byte. */
         uint32_t end; /* Offset at which the current block ends. */
         _Alignas(max_align_t) char data[]; /* The first block. */
 };
 
 struct arena *arena_new(size_t first_size)
 {
-        struct arena *a = first_size <= TOTAL_MAX ? malloc(sizeof(*a) + first_size) : NULL;
+        struct arena *a;
 
-        if (a)
-                *a = (struct arena){ .end = (uint32_t)first_size };
+        if (first_size > TOTAL_MAX)
+                alloc_failed();
+        a = xmalloc(sizeof(*a) + first_size);
+        *a = (struct arena){ .end = (uint32_t)first_size };
         return a;
 }
 
@@ -57,7 +60,7 @@ struct arena *arena_free(struct arena *a)
 
 bool arena_ok(const struct arena *a)
 {
-        return a->used != USED_FAILED;
+        return a != NULL;
 }
 
 size_t arena_size(const struct arena *a)
@@ -70,27 +73,21 @@ size_t arena_used(const struct arena *a)
         return a->used;
 }
 
-static void *mark_failed(struct arena *a)
-{
-        a->used = USED_FAILED;
-        return NULL;
-}
-
 /* Adds a block that has room for @size bytes at @offset. */
-static bool add_block(struct arena *a, size_t offset, size_t size)
+static void add_block(struct arena *a, size_t offset, size_t size)
 {
         size_t total = arena_size(a), start_offset = offset - offset % ALIGN;
         size_t cap = MAX(offset - start_offset + size, MIN(MAX(total, (size_t)BLOCK_MIN), (size_t)BLOCK_MAX));
-        struct arena_block *b = size <= TOTAL_MAX && total <= TOTAL_MAX ? malloc(sizeof(*b) + cap) : NULL;
+        struct arena_block *b;
 
-        if (!b)
-                return false;
+        if (MAX(size, total) > TOTAL_MAX)
+                alloc_failed();
+        b = xmalloc(sizeof(*b) + cap);
         b->next = a->blocks;
         b->start_offset = (uint32_t)start_offset;
         b->total = (uint32_t)(total + sizeof(*b) + cap);
         a->blocks = b;
         a->end = (uint32_t)(start_offset + cap);
-        return true;
 }
 
 /* Allocates @size bytes. @align must be a power of two. Aligning the offset is enough, because every block
@@ -98,11 +95,10 @@ static bool add_block(struct arena *a, size_t offset, size_t size)
 static void *alloc_aligned(struct arena *a, size_t size, size_t align)
 {
         size_t offset = (a->used + align - 1) & -align;
+        bool fits = offset <= a->end && size <= a->end - offset;
 
-        if (!arena_ok(a))
-                return NULL;
-        if ((offset > a->end || size > a->end - offset) && !add_block(a, offset, size))
-                return mark_failed(a);
+        if (!fits)
+                add_block(a, offset, size);
         assert(offset + size <= a->end);
         a->used = (uint32_t)(offset + size);
         return a->blocks ? a->blocks->data + (offset - a->blocks->start_offset) : a->data + offset;
@@ -115,20 +111,18 @@ void *arena_calloc(struct arena *a, size_t n, size_t size)
 
         if (n == 0)
                 return NULL;
-        if (size == 0 || size > SIZE_MAX / n)
-                return mark_failed(a);
+        assert(size > 0);
+        if (size > SIZE_MAX / n)
+                alloc_failed();
         p = alloc_aligned(a, n * size, MIN(align, ALIGN));
-        if (p)
-                memset(p, 0, n * size);
+        memset(p, 0, n * size);
         return p;
 }
 
 const char *arena_dup_n(struct arena *a, const char *text, size_t len)
 {
-        char *p = len < SIZE_MAX ? alloc_aligned(a, len + 1, 1) : mark_failed(a);
+        char *p = alloc_aligned(a, len + 1, 1);
 
-        if (!p)
-                return "";
         if (len > 0)
                 memcpy(p, text, len);
         p[len] = '\0';
@@ -143,22 +137,19 @@ const char *arena_dup(struct arena *a, const char *text)
 const char *arena_printf(struct arena *a, const char *fmt, ...)
 {
         va_list ap, ap_copy;
-        char *p = NULL;
+        char *p;
         int n;
 
         va_start(ap, fmt);
         va_copy(ap_copy, ap);
         n = vsnprintf(NULL, 0, fmt, ap);
-        if (n >= 0)
-                p = alloc_aligned(a, (size_t)n + 1, 1);
-        if (p)
-                /* Cannot truncate: the length was measured above. */
-                (void)vsnprintf(p, (size_t)n + 1, fmt, ap_copy);
-        else
-                (void)mark_failed(a);
+        if (n < 0) /* The text would exceed INT_MAX bytes. */
+                alloc_failed();
+        p = alloc_aligned(a, (size_t)n + 1, 1);
+        (void)vsnprintf(p, (size_t)n + 1, fmt, ap_copy); /* Cannot truncate: the length was measured above. */
         va_end(ap_copy);
         va_end(ap);
-        return p ? p : "";
+        return p;
 }
 
 static int compare_strings(const void *a, const void *b)

@@ -2,9 +2,10 @@
 /* Implements array.h. */
 #include "common/base/array.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "common/base/alloc.h"
 
 int array_reserve(void *array_ptr, size_t *cap, size_t n, size_t size)
 {
@@ -14,13 +15,11 @@ int array_reserve(void *array_ptr, size_t *cap, size_t n, size_t size)
         if (n <= *cap)
                 return 0;
         if (n > SIZE_MAX / 2 / size)
-                return -ENOMEM;
+                alloc_failed();
         while (next < n)
                 next *= 2;
         memcpy(&array, array_ptr, sizeof(array)); /* The pointer's type is not void *, so copy its bytes. */
-        array = realloc(array, next * size);
-        if (!array)
-                return -ENOMEM;
+        array = xrealloc(array, next * size);
         memcpy(array_ptr, &array, sizeof(array));
         *cap = next;
         return 0;

@@ -4,6 +4,6 @@
 #include "common/base/base.h"
 
 /* Makes room for at least @n elements of @size bytes. @array_ptr is the address of the pointer to the array,
- * which may move. The capacity starts at 16 and doubles. Returns 0, or -ENOMEM and changes nothing. */
-int array_reserve(void *array_ptr, size_t *cap, size_t n, size_t size) MUST_CHECK;
+ * which may move. The capacity starts at 16 and doubles. */
+int array_reserve(void *array_ptr, size_t *cap, size_t n, size_t size);
 #define ARRAY_RESERVE(array, cap, n) array_reserve(&(array), &(cap), (n), sizeof(__typeof__(*(array))))

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 void buf_fini(struct buf *b)
 {
         free(b->p);
@@ -47,26 +49,23 @@ char *buf_take(struct buf *b)
 static bool buf_reserve(struct buf *b, size_t extra)
 {
         size_t need, cap;
-        char *p;
+        bool exceeds_max = b->max && extra > b->max - MIN(b->len, b->max);
 
         if (b->failed)
                 return false;
-        if (extra > SIZE_MAX / 2 - b->len - 1 || (b->max && b->len + extra > b->max)) {
+        if (exceeds_max) {
                 b->failed = true;
                 return false;
         }
+        if (extra > SIZE_MAX / 2 - b->len - 1)
+                alloc_failed();
         need = b->len + extra + 1;
         if (need <= b->cap)
                 return true;
         cap = b->cap ? b->cap : 64;
         while (cap < need)
                 cap *= 2;
-        p = realloc(b->p, cap);
-        if (!p) {
-                b->failed = true;
-                return false;
-        }
-        b->p = p;
+        b->p = xrealloc(b->p, cap);
         b->cap = cap;
         return true;
 }

@@ -3,9 +3,9 @@
 /* buf - a growable string buffer for building paths, HTTP bodies and other output. Pure: no I/O, clock or
  * logging.
  *
- * Errors are sticky. After an allocation fails or an append would exceed @max, buf_ok() is false and further
- * appends do nothing. A caller can therefore append everything and check for failure once. The content
- * written before the error stays readable. */
+ * Only a buffer with a @max can fail, and the error is sticky. After an append would have exceeded @max,
+ * buf_ok() is false and further appends do nothing. A caller can therefore append everything and check for
+ * failure once. The content written before the error stays readable. */
 #include "common/base/base.h"
 
 struct buf {

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/err.h"
 
 /* 2^53 - 1. Adjacent integers above this limit map to the same double. */
@@ -60,7 +61,7 @@ static int prescan(struct json_scanner *s, const char *p, size_t len)
 /* Returns a copy of the input with each \u0000 replaced by \ufffd, or NULL if out of memory. */
 static char *without_nul_escapes(const char *bytes, size_t len)
 {
-        char *copy = malloc(len);
+        char *copy = xmalloc(len);
 
         if (!copy)
                 return NULL;

@@ -2,12 +2,9 @@
 #pragma once
 /* table - includes uthash with this project's settings. Pure: no I/O, clock or logging.
  *
- * Running out of memory is not fatal: if an element's hh.tbl is NULL after HASH_ADD*, the element was not
- * added.
- *
  * The hash function is FNV-1a followed by MurmurHash3's finalizer, which is needed because uthash uses only
  * the low bits. uthash's default hash is not used because its switch fall-throughs trigger clang warnings. */
-#include "common/base/base.h"
+#include "common/base/alloc.h"
 
 static inline UNUSED unsigned table_hash(const void *key, size_t len)
 {
@@ -21,6 +18,6 @@ static inline UNUSED unsigned table_hash(const void *key, size_t len)
         return h ^ (h >> 16);
 }
 
-#define HASH_NONFATAL_OOM              1
+#define uthash_fatal(message)          alloc_failed()
 #define HASH_FUNCTION(key, len, value) ((value) = table_hash((key), (len)))
 #include <uthash.h>

@@ -11,6 +11,8 @@
 #include <string.h>
 #include <yaml.h>
 
+#include "common/base/alloc.h"
+
 #define ANCHORS_MAX 256
 #define NODE_COST   (sizeof(cJSON) + 16) /* Bytes per node, including malloc overhead. */
 #define CORE_TAG    "tag:yaml.org,2002:"
@@ -150,7 +152,7 @@ static int resolve_number(const char *text, double *ret)
 
         if (!strchr("+-.0123456789", text[0]))
                 return TYPE_STR;
-        plain = malloc(strlen(text) + 1);
+        plain = xmalloc(strlen(text) + 1);
         if (!plain)
                 return -ENOMEM;
         for (const char *p = text; *p; p++)
@@ -243,7 +245,7 @@ static int add_anchor(
         if (r->n_anchors == ANCHORS_MAX)
                 return err_set(r->e, ERR_TOO_BIG, "line %zu: more than %d anchors", ev->start_mark.line + 1,
                         ANCHORS_MAX);
-        a->name = strdup((const char *)name);
+        a->name = xstrdup((const char *)name);
         if (!a->name)
                 return -ENOMEM;
         a->node = node;
@@ -360,7 +362,7 @@ static int check_duplicate_keys(struct yaml_reader *r, const yaml_event_t *at, c
 
         if (!map->child || !map->child->next)
                 return 0;
-        keys = calloc((size_t)cJSON_GetArraySize(map), sizeof(*keys));
+        keys = xcalloc((size_t)cJSON_GetArraySize(map), sizeof(*keys));
         if (!keys)
                 return -ENOMEM;
         cJSON_ArrayForEach (item, map)
@@ -497,7 +499,7 @@ int yaml_parse_large(cJSON **ret, const char *bytes, size_t len, size_t max, str
         if (len > max)
                 return err_set(e, ERR_TOO_BIG, "more than %zu bytes", max);
         docs = cJSON_CreateArray();
-        r = calloc(1, sizeof(*r)); /* On the heap, because the anchor table makes the reader 6 KiB large. */
+        r = xcalloc(1, sizeof(*r)); /* On the heap, because the anchor table makes the reader 6 KiB large. */
         if (!docs || !r || !yaml_parser_initialize(&r->parser))
                 return -ENOMEM;
         r->e = e;

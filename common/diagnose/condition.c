@@ -11,6 +11,7 @@
 
 #include "common/api/l2adv.h"
 #include "common/api/pool.h"
+#include "common/base/alloc.h"
 #include "common/diagnose/service.h"
 #include "common/diagnose/spare_pool.h"
 
@@ -28,7 +29,7 @@ static void borrow_list(struct announced_context *a, enum snapshot_kind kind, co
 
 int announced_new(struct announced_context **ret, const struct announced_lists *l)
 {
-        CLEANUP(announced_freep) struct announced_context *a = calloc(1, sizeof(*a));
+        CLEANUP(announced_freep) struct announced_context *a = xcalloc(1, sizeof(*a));
         size_t n = MIN(strlen(l->ns), sizeof(a->snap.ns) - 1);
         int r;
 

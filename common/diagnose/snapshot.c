@@ -13,6 +13,7 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
+#include "common/base/alloc.h"
 #include "common/base/array.h"
 #include "common/diagnose/internal.h"
 
@@ -193,7 +194,7 @@ int snapshot_seal(struct snapshot *s)
 {
         for (size_t k = 0; k < SNAP_KINDS; k++) {
                 struct snapshot_list *l = &s->lists[k];
-                CLEANUP(freep) struct snapshot_sort_entry *sorted = calloc(l->n + 1, sizeof(*sorted));
+                CLEANUP(freep) struct snapshot_sort_entry *sorted = xcalloc(l->n + 1, sizeof(*sorted));
                 size_t n = 0;
 
                 if (!sorted)

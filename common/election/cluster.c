@@ -12,6 +12,7 @@
 #include <sys/queue.h>
 
 #include "common/api/order.h"
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 
 #define OLD_POOL_GRACE_MS 10000
@@ -75,12 +76,12 @@ struct cluster {
 int cluster_new(struct cluster **ret, const char *self, bool ignore_exclude, uint32_t grace_ms,
         const struct members *members)
 {
-        CLEANUP(cluster_freep) struct cluster *c = calloc(1, sizeof(*c));
+        CLEANUP(cluster_freep) struct cluster *c = xcalloc(1, sizeof(*c));
 
         if (!c)
                 return -ENOMEM;
         TAILQ_INIT(&c->old_pools);
-        c->self = strdup(self);
+        c->self = xstrdup(self);
         if (!c->self)
                 return -ENOMEM;
         c->ignore_exclude = ignore_exclude;
@@ -215,7 +216,7 @@ static int entry_update(
                 entry_replace(c, table, entry, cur);
                 return 0;
         }
-        entry = calloc(1, sizeof(*entry) + strlen(name) + 1);
+        entry = xcalloc(1, sizeof(*entry) + strlen(name) + 1);
         if (!entry)
                 return -ENOMEM;
         memcpy(entry->name, name, strlen(name) + 1);
@@ -234,7 +235,7 @@ static int entry_update(
  * during that time. */
 static void keep_old_pool(struct cluster *c, const struct object *old, uint64_t now_ms)
 {
-        struct cluster_old_pool *old_pool = pool_of(old)->n_ranges > 0 ? malloc(sizeof(*old_pool)) : NULL;
+        struct cluster_old_pool *old_pool = pool_of(old)->n_ranges > 0 ? xmalloc(sizeof(*old_pool)) : NULL;
 
         if (!old_pool)
                 return;
@@ -326,7 +327,7 @@ static bool addresses_equal(const struct cluster_node_entry *n, const struct nod
 
 static int node_new(struct cluster_node_entry **ret, const struct node *from)
 {
-        CLEANUP(node_freep) struct cluster_node_entry *n = calloc(1, sizeof(*n));
+        CLEANUP(node_freep) struct cluster_node_entry *n = xcalloc(1, sizeof(*n));
 
         if (!n)
                 return -ENOMEM;

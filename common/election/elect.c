@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 struct elect {
         EVP_MD *sha256; /* Fetched once, because OpenSSL's implicit fetch costs more than the digest. */
         EVP_MD_CTX *ctx;
@@ -84,7 +86,7 @@ const char *elect_node_status_message(enum elect_node_status status)
 
 int elect_new(struct elect **ret)
 {
-        CLEANUP(elect_freep) struct elect *e = calloc(1, sizeof(*e));
+        CLEANUP(elect_freep) struct elect *e = xcalloc(1, sizeof(*e));
 
         if (!e)
                 return -ENOMEM;
@@ -335,7 +337,7 @@ int elect_candidate_list(struct elect *e, const struct elect_input *in,
 int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results)
 {
         CLEANUP(freep)
-        struct elect_node_result **order = calloc(in->n_nodes + 1, sizeof(struct elect_node_result *));
+        struct elect_node_result **order = xcalloc(in->n_nodes + 1, sizeof(struct elect_node_result *));
         size_t n = 0;
         int r;
 

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/election/claim.h"
 
 struct spread_load { /* The older members on one node. */
@@ -107,7 +108,7 @@ static int rank_nodes(struct elect_node_result *results, const struct spread_mem
         const struct service *service = m->service;
         const struct cluster_pool *pool = claim_find_pool(c, &m->key, take_service, &service);
         CLEANUP(freep)
-        const struct elect_l2adv **l2advs = calloc(pool ? pool->n_l2advs + 1 : 1, sizeof(*l2advs));
+        const struct elect_l2adv **l2advs = xcalloc(pool ? pool->n_l2advs + 1 : 1, sizeof(*l2advs));
         struct elect_claim claim = { 0 };
         char text[IP_TEXT_MAX];
         const struct elect_input in = { .key = ip_format(&m->key, text),
@@ -131,9 +132,9 @@ int spread_place(struct elect_order *ret, size_t n, const struct spread_group *g
         struct elect *e)
 {
         const size_t n_nodes = cluster_tables(c)->n_nodes;
-        CLEANUP(freep) struct elect_node *nodes = calloc(n_nodes + 1, sizeof(*nodes));
-        CLEANUP(freep) struct elect_node_result *results = calloc(n_nodes + 1, sizeof(*results));
-        CLEANUP(freep) struct spread_load *loads = calloc(n_nodes + 1, sizeof(*loads));
+        CLEANUP(freep) struct elect_node *nodes = xcalloc(n_nodes + 1, sizeof(*nodes));
+        CLEANUP(freep) struct elect_node_result *results = xcalloc(n_nodes + 1, sizeof(*results));
+        CLEANUP(freep) struct spread_load *loads = xcalloc(n_nodes + 1, sizeof(*loads));
 
         assert(n <= group->n);
         if (!nodes || !results || !loads)

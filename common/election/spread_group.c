@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define GROUP_NAME_MAX 63
 #define IGNORED        "the annotation metallb.io/" SPREAD_ANNOTATION " is ignored, because "
 
@@ -131,7 +133,7 @@ int spread_groups_update(
         if (!now || !entry_init(&wanted, now) || !now->is_load_balancer ||
                 !service_class_matches(now, lb_class))
                 return 0;
-        e = malloc(sizeof(*e));
+        e = xmalloc(sizeof(*e));
         if (!e)
                 return -ENOMEM;
         *e = wanted;

@@ -10,6 +10,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/runtime/log.h"
@@ -121,7 +122,7 @@ static uint64_t now(const struct authz *a)
 
 int authz_new(struct authz **ret, const struct authz_conf *conf)
 {
-        struct authz *a = calloc(1, sizeof(*a));
+        struct authz *a = xcalloc(1, sizeof(*a));
 
         if (!a)
                 return -ENOMEM;
@@ -331,7 +332,7 @@ static void on_token_review(void *ctx, const struct kube_response *res)
                 finish(req, AUTHZ_FAILED);
                 return;
         }
-        req->user = user ? strdup(user) : NULL;
+        req->user = user ? xstrdup(user) : NULL;
         if (!user)
                 result = AUTHZ_UNAUTHENTICATED;
         cache_put(&req->a->tokens, req->key, now(req->a) + TOKEN_TTL_MS, user != NULL, user);
@@ -361,7 +362,7 @@ enum authz_result authz_check(struct authz *a, struct authz_request **ret, const
         const struct authz_cache_entry *cached;
         enum authz_result result;
 
-        req = calloc(1, sizeof(*req));
+        req = xcalloc(1, sizeof(*req));
         if (!req || !hash_strings(req->key, &token, 1))
                 return AUTHZ_FAILED;
         cached = cache_get(&a->tokens, req->key, now(a));
@@ -370,9 +371,9 @@ enum authz_result authz_check(struct authz *a, struct authz_request **ret, const
         req->a = a;
         req->done = done;
         req->ctx = ctx;
-        req->user = cached ? strdup(cached->user) : NULL;
-        req->verb = strdup(verb);
-        req->path = strdup(path);
+        req->user = cached ? xstrdup(cached->user) : NULL;
+        req->verb = xstrdup(verb);
+        req->path = xstrdup(path);
         if ((cached && !req->user) || !req->verb || !req->path)
                 return AUTHZ_FAILED;
         result = cached ? review_access(req) : review_token(req, token);

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/http/internal.h"
 #include "common/runtime/log.h"
 
@@ -242,7 +243,7 @@ static void on_cert_checked(uv_work_t *w, int status)
 
 static void start_cert_check(struct http_server *s)
 {
-        struct http_server_cert_check *check = calloc(1, sizeof(*check));
+        struct http_server_cert_check *check = xcalloc(1, sizeof(*check));
 
         assert(!s->checking && !s->closer.closing);
         s->next_check_ms = uv_now(s->loop) + CERT_CHECK_INTERVAL_MS;
@@ -359,7 +360,7 @@ static void register_metrics(struct http_server *s, struct metrics *reg, bool wi
 int http_server_new(
         struct http_server **ret, uv_loop_t *loop, const struct http_server_conf *conf, struct err *e)
 {
-        CLEANUP(http_server_freep) struct http_server *s = calloc(1, sizeof(*s));
+        CLEANUP(http_server_freep) struct http_server *s = xcalloc(1, sizeof(*s));
         int r;
 
         if (!s)

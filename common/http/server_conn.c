@@ -14,6 +14,8 @@
 
 #include <openssl/err.h>
 
+#include "common/base/alloc.h"
+
 /* A connection is a small state machine. conn_run() executes steps until a step would block, STEPS_PER_RUN
  * steps (the step budget) have run, or the request is waiting for the handler's reply. A reply given inside
  * on_request is sent in the same run. A later reply is sent in the next loop iteration, so that no call into
@@ -155,7 +157,7 @@ static int conn_open(struct http_server_request *c)
 
 int http_server_conn_new(struct http_server *s, int fd)
 {
-        struct http_server_request *c = calloc(1, sizeof(*c));
+        struct http_server_request *c = xcalloc(1, sizeof(*c));
         int r = -ENOMEM, on = 1;
 
         assert(!s->closer.closing && s->n_conns < s->max_connections);
@@ -354,7 +356,7 @@ static int step_head(struct http_server_request *c)
         int r;
 
         if (!c->in) {
-                c->in = malloc(IN_SIZE);
+                c->in = xmalloc(IN_SIZE);
                 if (!c->in)
                         return -ENOMEM;
         }

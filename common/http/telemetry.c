@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/http/authz.h"
 #include "common/http/server.h"
 #include "common/http/tlsctx.h"
@@ -171,7 +172,7 @@ static void on_metrics_abort(void *ctx UNUSED, struct http_server_request *r)
 
 static void authorize_scrape(struct telemetry *t, struct http_server_request *r)
 {
-        struct telemetry_scrape *scrape = calloc(1, sizeof(*scrape));
+        struct telemetry_scrape *scrape = xcalloc(1, sizeof(*scrape));
         enum authz_result result = AUTHZ_FAILED;
 
         if (scrape) {
@@ -324,7 +325,7 @@ static int start_metrics(struct telemetry *t, const struct telemetry_conf *conf,
 
 int telemetry_new(struct telemetry **ret, uv_loop_t *loop, const struct telemetry_conf *conf, struct err *e)
 {
-        struct telemetry *t = calloc(1, sizeof(*t));
+        struct telemetry *t = xcalloc(1, sizeof(*t));
         int r = 0;
 
         if (!t)

@@ -14,6 +14,7 @@
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/read_file.h"
 
 #define PEM_MAX ((size_t)256 * 1024) /* Size limit of a PEM file. Real chains have a few KiB. */
@@ -26,13 +27,13 @@ struct tlsctx_config {
 
 static bool copy_string(char **ret, const char *text)
 {
-        *ret = text ? strdup(text) : NULL;
+        *ret = text ? xstrdup(text) : NULL;
         return !text || *ret;
 }
 
 int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls)
 {
-        struct tlsctx_config *config = calloc(1, sizeof(*config));
+        struct tlsctx_config *config = xcalloc(1, sizeof(*config));
 
         if (!config)
                 return -ENOMEM;
@@ -309,7 +310,7 @@ static char *bio_text(BIO *bio)
         char *p;
         long n = BIO_get_mem_data(bio, &p);
 
-        return n > 0 ? strndup(p, (size_t)n) : NULL;
+        return n > 0 ? xstrndup(p, (size_t)n) : NULL;
 }
 
 int tlsctx_self_signed(char **ret_cert, char **ret_key)

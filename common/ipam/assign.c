@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 #include "common/ipam/internal.h"
 
@@ -139,7 +140,7 @@ static int prepare_service(struct ipam *m, struct svc_update *update, const stru
                 ipam_svc_table_grow(m);
         if (m->n_buckets == 0)
                 return -ENOMEM;
-        s = calloc(1, sizeof(*s) + len);
+        s = xcalloc(1, sizeof(*s) + len);
         if (!s)
                 return -ENOMEM;
         memcpy(s->key, q->key, len);
@@ -168,7 +169,7 @@ static int prepare_sharing(struct ipam *m, struct svc_update *update, const stru
         update->has_group = true;
         if (!update->group || q->n_ports == 0)
                 return 0;
-        update->ports = malloc(q->n_ports * sizeof(*update->ports));
+        update->ports = xmalloc(q->n_ports * sizeof(*update->ports));
         if (!update->ports)
                 return -ENOMEM;
         memcpy(update->ports, q->ports, q->n_ports * sizeof(*update->ports));
@@ -181,12 +182,12 @@ static int prepare_cells(struct ipam *m, struct svc_update *update, const struct
                 update->alloc[i] = to[i].is_first_free ? NULL : ipam_alloc_find(m, &to[i].ip);
                 if (update->alloc[i])
                         continue;
-                update->cell[i] = malloc(sizeof(*update->cell[i]));
+                update->cell[i] = xmalloc(sizeof(*update->cell[i]));
                 if (!update->cell[i])
                         return -ENOMEM;
                 if (to[i].is_first_free || !ipam_free_ranges_would_split(m, to[i].pool, &to[i].ip))
                         continue;
-                update->spare[i] = malloc(sizeof(*update->spare[i]));
+                update->spare[i] = xmalloc(sizeof(*update->spare[i]));
                 if (!update->spare[i])
                         return -ENOMEM;
         }
@@ -418,7 +419,7 @@ static void swap_release_old(struct ipam *m, struct swap_update *x, size_t n, ui
 
 int ipam_svc_swap(struct ipam *m, const struct ipam_swap_member *v, size_t n, uint64_t now_ms)
 {
-        CLEANUP(freep) struct swap_update *x = calloc(n, sizeof(*x));
+        CLEANUP(freep) struct swap_update *x = xcalloc(n, sizeof(*x));
         int r = x ? 0 : -ENOMEM;
 
         for (size_t i = 0; r == 0 && i < n; i++)

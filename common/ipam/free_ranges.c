@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
 struct free_range_key {
@@ -152,7 +153,7 @@ static int add_free_range(const struct ipam_pool_spec *spec, const struct ipam_r
 
         if (!trim_buggy_ends(spec, r->family, &first, &last))
                 return 0;
-        c = malloc(sizeof(*c));
+        c = xmalloc(sizeof(*c));
         if (!c)
                 return -ENOMEM;
         c->free_range = (struct ipam_free_range){ .first = first, .last = last, .order = r->order };

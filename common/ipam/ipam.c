@@ -6,11 +6,12 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
 int ipam_new(struct ipam **ret, const struct ipam_conf *conf)
 {
-        struct ipam *m = calloc(1, sizeof(*m));
+        struct ipam *m = xcalloc(1, sizeof(*m));
 
         if (!m)
                 return -ENOMEM;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
 /* Marks the valid pools that contain an address which is in only one of the old and new node address lists.
@@ -52,8 +53,8 @@ static int build_marked_pools(
 
 int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n)
 {
-        CLEANUP(freep) struct ip *sorted_ips = calloc(n ? n : 1, sizeof(*sorted_ips));
-        CLEANUP(freep) struct staged_free_ranges *v = calloc(m->n_pools ? m->n_pools : 1, sizeof(*v));
+        CLEANUP(freep) struct ip *sorted_ips = xcalloc(n ? n : 1, sizeof(*sorted_ips));
+        CLEANUP(freep) struct staged_free_ranges *v = xcalloc(m->n_pools ? m->n_pools : 1, sizeof(*v));
         size_t kept = 0, n_affected;
         int r;
 

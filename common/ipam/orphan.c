@@ -8,12 +8,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
 struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms)
 {
         size_t len = strlen(name) + 1;
-        struct ipam_orphan_pool *orphan = calloc(1, sizeof(*orphan) + len);
+        struct ipam_orphan_pool *orphan = xcalloc(1, sizeof(*orphan) + len);
 
         if (!orphan)
                 return NULL;

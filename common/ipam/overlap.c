@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 struct pool_range_ref {
         const struct ip_range *range;
         size_t pool_index; /* 0 for the checked pool, otherwise 1 + the index among the stored pools. */
@@ -56,13 +58,13 @@ static void union_overlapping(size_t *parent, struct pool_range_ref *v, size_t n
 static int collect_related_pools(const struct pool **v, size_t *ret_n, const struct object *const *stored,
         size_t n, const struct pool *const p[static 2])
 {
-        CLEANUP(freep) size_t *parent = calloc(n + 1, sizeof(*parent));
+        CLEANUP(freep) size_t *parent = xcalloc(n + 1, sizeof(*parent));
         CLEANUP(freep) struct pool_range_ref *refs = NULL;
         size_t capacity = (p[0] ? p[0]->n_ranges : 0) + (p[1] ? p[1]->n_ranges : 0), n_refs = 0;
 
         for (size_t i = 0; i < n; i++)
                 capacity += pool_of(stored[i])->n_ranges;
-        refs = calloc(capacity + 1, sizeof(*refs));
+        refs = xcalloc(capacity + 1, sizeof(*refs));
         if (!parent || !refs)
                 return -ENOMEM;
         for (size_t i = 0; i < 2; i++)
@@ -85,7 +87,7 @@ static int collect_related_pools(const struct pool **v, size_t *ret_n, const str
 static int make_ipam(
         struct ipam **ret, const struct pool *const *v, size_t n, const char *except, const struct pool *with)
 {
-        CLEANUP(freep) const struct pool **all = calloc(n + 1, sizeof(const struct pool *));
+        CLEANUP(freep) const struct pool **all = xcalloc(n + 1, sizeof(const struct pool *));
         CLEANUP(ipam_freep) struct ipam *m = NULL;
         const struct ipam_conf conf = { 0 };
         size_t kept = 0;
@@ -110,7 +112,7 @@ static int make_ipam(
 int overlap_build_ipam(struct ipam **ret, const struct object *const *stored, size_t n,
         const struct pool *old, const struct pool *p)
 {
-        CLEANUP(freep) const struct pool **v = calloc(n + 1, sizeof(const struct pool *));
+        CLEANUP(freep) const struct pool **v = xcalloc(n + 1, sizeof(const struct pool *));
         size_t n_related = 0;
         int r = v ? collect_related_pools(v, &n_related, stored, n, (const struct pool *const[2]){ old, p })
                   : -ENOMEM;
@@ -165,7 +167,7 @@ static bool overlaps_only_single_ips(const struct ip_range *ranges, size_t n, co
 
 static int carves_out_single_ips(const struct pool *const *v, size_t n, const struct pool *p)
 {
-        CLEANUP(freep) struct ip_range *ranges = calloc(p->n_ranges + 1, sizeof(*ranges));
+        CLEANUP(freep) struct ip_range *ranges = xcalloc(p->n_ranges + 1, sizeof(*ranges));
 
         if (!ranges)
                 return -ENOMEM;
@@ -208,7 +210,7 @@ static bool find_invalidated_pool(struct overlap *o, const char *except)
 
 int overlap_check(struct overlap *ret, const struct object *const *stored, size_t n, const struct pool *p)
 {
-        CLEANUP(freep) const struct pool **v = calloc(n + 1, sizeof(const struct pool *));
+        CLEANUP(freep) const struct pool **v = xcalloc(n + 1, sizeof(const struct pool *));
         const struct pool *old = NULL;
         struct ipam_pool_info info, was;
         size_t n_v = 0;

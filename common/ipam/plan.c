@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 #include "common/ipam/condition_ips.h"
 
@@ -973,7 +974,7 @@ static int reserve_for_service(struct ipam *m, const struct plan_conf *conf, con
  * queues; see plan_foreign(). */
 static int put_foreign_last(const struct ipam *m, struct plan_input *v, size_t n)
 {
-        CLEANUP(freep) struct plan_input *last = calloc(n + 1, sizeof(*last));
+        CLEANUP(freep) struct plan_input *last = xcalloc(n + 1, sizeof(*last));
         size_t n_first = 0, n_last = 0;
 
         if (!last)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/api/order.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/ipam/internal.h"
 
@@ -104,14 +105,14 @@ static int stage_pool(struct pool_update *update, struct staged_pool *x)
                 return r;
         x->spec_is_new = true;
         update->is_changed = true;
-        x->pool = old ? old : calloc(1, sizeof(*x->pool));
+        x->pool = old ? old : xcalloc(1, sizeof(*x->pool));
         x->is_new = !old;
         return x->pool ? 0 : -ENOMEM;
 }
 
 static int stage_pools(struct pool_update *update, const struct pool *const *pools, size_t n)
 {
-        update->v = calloc(n ? n : 1, sizeof(*update->v));
+        update->v = xcalloc(n ? n : 1, sizeof(*update->v));
         if (!update->v)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++)
@@ -222,7 +223,7 @@ static int accept_all(struct pool_update *update)
 
         for (size_t i = 0; i < update->n; i++)
                 n += update->v[i].spec->n_ranges;
-        update->accepted = calloc(n ? n : 1, sizeof(*update->accepted));
+        update->accepted = xcalloc(n ? n : 1, sizeof(*update->accepted));
         if (!update->accepted)
                 return -ENOMEM;
         for (size_t i = 0; i < update->n; i++) {
@@ -259,8 +260,8 @@ static int by_order_cmp(const void *a, const void *b)
 static int sort_pools(
         struct ipam_pool ***ret, const struct pool_update *update, int (*cmp)(const void *, const void *))
 {
-        CLEANUP(freep) const struct staged_pool **v = calloc(update->n ? update->n : 1, sizeof(*v));
-        struct ipam_pool **out = calloc(update->n ? update->n : 1, sizeof(*out));
+        CLEANUP(freep) const struct staged_pool **v = xcalloc(update->n ? update->n : 1, sizeof(*v));
+        struct ipam_pool **out = xcalloc(update->n ? update->n : 1, sizeof(*out));
 
         if (!v || !out) {
                 free(out);
@@ -282,7 +283,7 @@ static int prepare_orphan_pools(struct pool_update *update, uint64_t now_ms)
 {
         const struct ipam *m = update->m;
 
-        update->orphan_pools = calloc(m->n_pools + 1, sizeof(struct ipam_orphan_pool *));
+        update->orphan_pools = xcalloc(m->n_pools + 1, sizeof(struct ipam_orphan_pool *));
         if (!update->orphan_pools)
                 return -ENOMEM;
         update->n_old = m->n_pools;
@@ -303,7 +304,7 @@ static int prepare(struct pool_update *update)
 
         if (r == 0)
                 r = sort_pools(&update->by_order, update, by_order_cmp);
-        update->freed_pools = calloc(update->n / 64 + 1, sizeof(*update->freed_pools));
+        update->freed_pools = xcalloc(update->n / 64 + 1, sizeof(*update->freed_pools));
         if (!update->freed_pools)
                 r = -ENOMEM;
         for (size_t i = 0; r == 0 && i < update->n; i++) {

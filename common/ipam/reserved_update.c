@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
 static void reservation_free(struct ipam_reservation *reservation)
@@ -26,9 +27,10 @@ static int reservation_new(struct ipam_reservation **ret, const struct ipam_rese
         const struct ip *ips, size_t n, const struct request *q)
 {
         size_t len = strlen(k->key) + 1, n_ports = q ? q->n_ports : 0;
-        CLEANUP(freep) struct ip *sorted = calloc(n, sizeof(*sorted));
-        struct ipam_reservation *reservation =
-                sorted ? calloc(1, sizeof(*reservation) + n_ports * sizeof(*reservation->ports) + len) : NULL;
+        CLEANUP(freep) struct ip *sorted = xcalloc(n, sizeof(*sorted));
+        struct ipam_reservation *reservation = sorted
+                ? xcalloc(1, sizeof(*reservation) + n_ports * sizeof(*reservation->ports) + len)
+                : NULL;
 
         if (!reservation)
                 return -ENOMEM;
@@ -44,8 +46,8 @@ static int reservation_new(struct ipam_reservation **ret, const struct ipam_rese
 
                 if (i > 0 && ip_equal(&sorted[i], &sorted[i - 1]))
                         continue; /* Skip duplicates. */
-                c = malloc(sizeof(*c));
-                spare = malloc(sizeof(*spare));
+                c = xmalloc(sizeof(*c));
+                spare = xmalloc(sizeof(*spare));
                 if (!c || !spare) {
                         free(c);
                         free(spare);

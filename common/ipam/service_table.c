@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
 /* Keys that differ only in their last digits hash to adjacent buckets, which improves cache locality. */
@@ -29,7 +30,7 @@ struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key)
 void ipam_svc_table_grow(struct ipam *m)
 {
         size_t n = m->n_buckets ? m->n_buckets * 4 : 64;
-        struct ipam_svc **buckets = calloc(n, sizeof(struct ipam_svc *));
+        struct ipam_svc **buckets = xcalloc(n, sizeof(struct ipam_svc *));
 
         if (!buckets)
                 return;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
 struct share_group_key {
@@ -49,7 +50,7 @@ int ipam_group_get(struct ipam_share_group **ret, struct ipam *m, const struct r
         struct ipam_share_group *g = ipam_group_find(m, q);
 
         if (!g && *q->share_key) {
-                g = calloc(1, sizeof(*g) + share_len + backend_len);
+                g = xcalloc(1, sizeof(*g) + share_len + backend_len);
                 if (!g)
                         return -ENOMEM;
                 memcpy(g->text, q->share_key, share_len);

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
 /* Maximum number of Services that are planned after one event (see ipam.event_seq) only because their
@@ -183,8 +184,8 @@ static void wake_queue(struct ipam *m, struct ipam_waitqueue *queue, enum ipam_w
 
 int ipam_waiter_new(struct ipam_waiter **ret, const struct ipam *m, const struct ipam_need *need)
 {
-        CLEANUP(ipam_waiter_freep) struct ipam_waiter *w = calloc(1, sizeof(*w));
-        struct ipam_waitqueue *queue = calloc(1, sizeof(*queue) + m->bitmap_len * sizeof(*queue->pools));
+        CLEANUP(ipam_waiter_freep) struct ipam_waiter *w = xcalloc(1, sizeof(*w));
+        struct ipam_waitqueue *queue = xcalloc(1, sizeof(*queue) + m->bitmap_len * sizeof(*queue->pools));
 
         if (!w || !queue) {
                 free(queue);

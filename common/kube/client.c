@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/kube/curl_uv.h"
 #include "common/kube/internal.h"
 #include "common/runtime/closer.h"
@@ -594,7 +595,7 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
         const struct kube_limits *limits, struct metrics *reg, struct err *e)
 {
         static uv_once_t once = UV_ONCE_INIT;
-        CLEANUP(kube_discardp) struct kube *k = calloc(1, sizeof(*k));
+        CLEANUP(kube_discardp) struct kube *k = xcalloc(1, sizeof(*k));
         int r;
 
         uv_once(&once, global_init);

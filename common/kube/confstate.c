@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "common/api/label.h"
+#include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/kube/denied.h"
@@ -446,9 +447,9 @@ static int init_names(struct confstate *c, const struct confstate_conf *conf)
         buf_adds(&name, conf->node ? "speaker-" : "controller");
         buf_adds(&name, conf->node ? conf->node : "");
         c->name = buf_take(&name);
-        c->ns = strdup(conf->ns);
-        c->message = strdup("");
-        c->node = conf->node ? strdup(conf->node) : NULL;
+        c->ns = xstrdup(conf->ns);
+        c->message = xstrdup("");
+        c->node = conf->node ? xstrdup(conf->node) : NULL;
         return c->name && c->ns && c->message && (c->node || !conf->node) ? 0 : -ENOMEM;
 }
 
@@ -459,7 +460,7 @@ static void destroy(void *object)
 
 int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstate_conf *conf)
 {
-        CLEANUP(confstate_freep) struct confstate *c = calloc(1, sizeof(*c));
+        CLEANUP(confstate_freep) struct confstate *c = xcalloc(1, sizeof(*c));
         int r;
 
         if (!c)
@@ -513,7 +514,7 @@ static void on_desired_changed(struct confstate *c)
 
 void confstate_set_owner(struct confstate *c, const char *pod, const char *uid)
 {
-        char *own_pod = strdup(pod), *own_uid = strdup(uid);
+        char *own_pod = xstrdup(pod), *own_uid = xstrdup(uid);
 
         if (!own_pod || !own_uid) { /* Out of memory: continue without setting the owner. */
                 free(own_pod);
@@ -530,7 +531,7 @@ void confstate_set_owner(struct confstate *c, const char *pod, const char *uid)
 void confstate_annotate(struct confstate *c, const char *key, const char *text)
 {
         bool is_same = c->annotation && strcmp(c->annotation, text) == 0;
-        char *copy = is_same ? NULL : strdup(text);
+        char *copy = is_same ? NULL : xstrdup(text);
 
         assert(!c->annotation_key || strcmp(c->annotation_key, key) == 0); /* Only one key is supported. */
         if (!copy)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/kube/config/file.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
@@ -71,11 +72,11 @@ DEFINE_CLEANUP(struct creds, creds_free);
 static int part_init(struct creds_source *p, const char *path, const char *text, struct err *e)
 {
         if (path) {
-                p->path = strdup(path);
+                p->path = xstrdup(path);
                 return p->path ? file_read(&p->text, path, &p->stamp, e) : -ENOMEM;
         }
         if (text) {
-                p->text = strdup(text);
+                p->text = xstrdup(text);
                 return p->text ? 0 : -ENOMEM;
         }
         return 0;
@@ -89,7 +90,7 @@ static void destroy(void *object)
 int creds_new(struct creds **ret, uv_loop_t *loop, const struct kube_conf *conf,
         void (*on_checked)(void *ctx, bool changed), void *ctx, struct err *e)
 {
-        CLEANUP(creds_freep) struct creds *c = calloc(1, sizeof(*c));
+        CLEANUP(creds_freep) struct creds *c = xcalloc(1, sizeof(*c));
         int r;
 
         if (!c)

@@ -23,6 +23,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
 
@@ -180,7 +181,7 @@ static int on_curl_timer(CURLM *multi UNUSED, long timeout_ms, void *ctx)
 
 static struct curl_uv_socket *sock_open(struct curl_uv *cu, curl_socket_t fd)
 {
-        struct curl_uv_socket *s = calloc(1, sizeof(*s));
+        struct curl_uv_socket *s = xcalloc(1, sizeof(*s));
 
         if (!s)
                 return NULL;
@@ -279,7 +280,7 @@ static CURLM *multi_new(struct curl_uv *cu)
 int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx, CURL *easy, CURLcode code),
         void *ctx)
 {
-        struct curl_uv *cu = calloc(1, sizeof(*cu));
+        struct curl_uv *cu = xcalloc(1, sizeof(*cu));
 
         if (!cu)
                 return -ENOMEM;

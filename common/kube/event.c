@@ -10,6 +10,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/alloc.h"
 #include "common/kube/denied.h"
 #include "common/kube/event_correlator.h"
 #include "common/runtime/closer.h"
@@ -240,14 +241,14 @@ static void destroy(void *object)
 int events_new(
         struct events **ret, struct kube *k, const char *component, const char *host, struct metrics *reg)
 {
-        CLEANUP(events_freep) struct events *ev = calloc(1, sizeof(*ev));
+        CLEANUP(events_freep) struct events *ev = xcalloc(1, sizeof(*ev));
         int r;
 
         if (!ev)
                 return -ENOMEM;
         ev->k = k;
-        ev->component = strdup(component);
-        ev->host = strdup(host);
+        ev->component = xstrdup(component);
+        ev->host = xstrdup(host);
         r = ev->component && ev->host ? event_correlator_new(&ev->correlator) : -ENOMEM;
         if (r == 0)
                 r = init_metrics(ev, reg);

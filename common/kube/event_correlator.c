@@ -18,6 +18,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 #include "common/base/json.h"
 #include "common/base/tree.h"
@@ -96,7 +97,7 @@ struct event_correlator {
 
 int event_correlator_new(struct event_correlator **ret)
 {
-        struct event_correlator *c = calloc(1, sizeof(*c));
+        struct event_correlator *c = xcalloc(1, sizeof(*c));
 
         if (!c)
                 return -ENOMEM;
@@ -203,7 +204,7 @@ static int window_take(struct event_correlator *c, uint64_t now_ms, const char *
                 w = container_of(node, struct event_window, object.node);
                 return w->n < WINDOW_EVENTS ? (int)(w->n++, 0) : ERR_FULL;
         }
-        w = calloc(1, sizeof(*w));
+        w = xcalloc(1, sizeof(*w));
         if (!w)
                 return -ENOMEM;
         w->object.value = object;
@@ -264,7 +265,7 @@ static void build_key(struct buf *key, const struct event_spec *spec, size_t *re
 
 static int copy_fields(struct event_entry *e, const struct buf *key)
 {
-        e->fields = malloc(key->len);
+        e->fields = xmalloc(key->len);
         if (!e->fields)
                 return -ENOMEM;
         memcpy(e->fields, key->p, key->len);
@@ -312,7 +313,7 @@ static int count_repeat(struct event_correlator *c, struct event_entry *e, uint6
 static int add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns,
         const struct event_spec *spec, const struct buf *key, uint64_t digest)
 {
-        struct event_entry *e = calloc(1, sizeof(*e));
+        struct event_entry *e = xcalloc(1, sizeof(*e));
 
         if (!e || copy_fields(e, key) < 0) {
                 free(e);

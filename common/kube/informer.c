@@ -42,6 +42,7 @@
 #include <time.h>
 
 #include "common/api/order.h"
+#include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
@@ -621,7 +622,7 @@ static int page_done(struct informer *inf)
         free(TAKE(inf->continue_token));
         if (continue_token[0] == '\0')
                 return 0;
-        inf->continue_token = strdup(continue_token);
+        inf->continue_token = xstrdup(continue_token);
         return inf->continue_token ? 1 : -ENOMEM;
 }
 
@@ -845,7 +846,7 @@ static void destroy(void *object)
 
 int informer_new(struct informer **ret, struct kube *k, const struct informer_conf *conf)
 {
-        CLEANUP(informer_freep) struct informer *inf = calloc(1, sizeof(*inf));
+        CLEANUP(informer_freep) struct informer *inf = xcalloc(1, sizeof(*inf));
         int r;
 
         if (!inf)
@@ -940,7 +941,7 @@ static int append_object(void *ctx, const struct object *o)
 const struct object **informer_list(const struct informer *inf, size_t *ret_n)
 {
         size_t n = inf ? informer_count(inf) : 0;
-        const struct object **v = calloc(n + 1, sizeof(const struct object *)), **end = v;
+        const struct object **v = xcalloc(n + 1, sizeof(const struct object *)), **end = v;
 
         *ret_n = v ? n : 0;
         if (*ret_n > 0)

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
 
@@ -97,7 +98,7 @@ static int start_informer(struct list_once_collection *coll, const struct list_o
 int list_once_new(struct list_once **ret, struct kube *k, const struct list_once_spec *specs, size_t n,
         unsigned timeout_ms, void (*done)(void *ctx, bool ok), void *ctx)
 {
-        struct list_once *l = calloc(1, sizeof(*l));
+        struct list_once *l = xcalloc(1, sizeof(*l));
         int r;
 
         assert(n <= LIST_ONCE_MAX);

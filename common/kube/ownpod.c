@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
@@ -111,7 +112,7 @@ static void destroy(void *object)
 
 int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
 {
-        CLEANUP(ownpod_freep) struct ownpod *p = calloc(1, sizeof(*p));
+        CLEANUP(ownpod_freep) struct ownpod *p = xcalloc(1, sizeof(*p));
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
 
         if (!p)
@@ -123,7 +124,7 @@ int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
         p->rng.state = uv_hrtime() ^ (uint64_t)getpid();
         kube_path(&path, "", "v1", conf->ns, "pods", conf->pod, NULL);
         p->path = buf_take(&path);
-        p->pod = strdup(conf->pod);
+        p->pod = xstrdup(conf->pod);
         if (!p->path || !p->pod)
                 return -ENOMEM;
         (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Cannot fail. */

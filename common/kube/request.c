@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/kube/internal.h"
 
@@ -16,7 +17,7 @@ struct kube_request *kube_request_new(struct kube *k, const struct kube_call *ca
 {
         const char *type = call->content_type ? call->content_type : "application/json";
         size_t method = strlen(call->method) + 1, path = strlen(call->path) + 1, content = strlen(type) + 1;
-        struct kube_request *r = calloc(1, sizeof(*r) + method + path + content + call->body_len);
+        struct kube_request *r = xcalloc(1, sizeof(*r) + method + path + content + call->body_len);
         char *at;
 
         if (!r)
@@ -129,7 +130,7 @@ static bool add_header(struct kube_request *r, const char *name, const char *val
 /* Adds newline-separated headers, as found in kube_conf.impersonate_headers. @lines may be NULL. */
 static bool add_header_lines(struct kube_request *r, const char *lines)
 {
-        CLEANUP(freep) char *copy = lines ? strdup(lines) : NULL;
+        CLEANUP(freep) char *copy = lines ? xstrdup(lines) : NULL;
         char *rest = copy, *line;
         bool ok = !lines == !copy;
 

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 
 #define SLOTS_MIN 16u
@@ -33,7 +34,7 @@ static uint32_t hash_of(const char *ns, const char *name)
 
 int store_new(struct store **ret)
 {
-        struct store *s = calloc(1, sizeof(*s));
+        struct store *s = xcalloc(1, sizeof(*s));
 
         if (!s)
                 return -ENOMEM;
@@ -86,7 +87,7 @@ static int make_room(struct store *s)
                 n_slots *= 2;
         if (n_slots == s->n_slots)
                 return 0;
-        slots = calloc(n_slots, sizeof(*slots));
+        slots = xcalloc(n_slots, sizeof(*slots));
         if (!slots)
                 return -ENOMEM;
         for (size_t i = 0; i < s->n_slots; i++) {

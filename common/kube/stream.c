@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 
@@ -61,7 +62,7 @@ struct stream {
 int stream_new(struct stream **ret, enum stream_mode mode, size_t max_object,
         int (*on_object)(void *ctx, const char *bytes, size_t len, bool truncated), void *ctx)
 {
-        struct stream *s = calloc(1, sizeof(*s));
+        struct stream *s = xcalloc(1, sizeof(*s));
 
         if (!s)
                 return -ENOMEM;

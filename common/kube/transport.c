@@ -7,13 +7,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/kube/internal.h"
 
 /* ---- server address and lifecycle ---- */
 
 static int dup_optional(char **ret, const char *text)
 {
-        *ret = text ? strdup(text) : NULL;
+        *ret = text ? xstrdup(text) : NULL;
         return text && !*ret ? -ENOMEM : 0;
 }
 
@@ -75,7 +76,7 @@ static int set_proxy(struct kube_transport *t, CURLU *u, struct err *e)
                 return r;
         (void)snprintf(t->proxy_note, sizeof(t->proxy_note), " (via proxy %.90s from %.11s)", t->proxy.url,
                 t->proxy.source);
-        if (t->proxy.userinfo && !(t->proxy_userinfo = strndup(t->proxy.userinfo, t->proxy.userinfo_len)))
+        if (t->proxy.userinfo && !(t->proxy_userinfo = xstrndup(t->proxy.userinfo, t->proxy.userinfo_len)))
                 return -ENOMEM;
         return 0;
 }

@@ -177,3 +177,8 @@ bool log_limit_ok(struct log_limit *state, uint64_t now_ms, uint64_t period_ms, 
         state->next_ms = now_ms + period_ms;
         return true;
 }
+
+void log_fatal(const char *message)
+{
+        log_write(LOG_ERROR, __FILE__, __LINE__, message, NULL, 0);
+}

@@ -49,6 +49,9 @@ void log_set_fd(int fd);
 void log_write(enum log_level level, const char *file, int line, const char *msg,
         const struct log_field *fields, size_t n_fields);
 
+/* Logs @message as an error without allocating memory. Pass this function to alloc_init(). */
+void log_fatal(const char *message);
+
 #define log_at(level, msg, ...) \
         do { \
                 if (log_enabled(level)) { \

@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 /* Locking: the registry's lock protects the list of families, which only grows. Each family's lock protects
  * its table of series. Values are atomic and need no lock. Printing holds a family's lock for only
  * PRINT_BATCH series at a time and then resumes after the label values that it printed last, so a thread that
@@ -54,7 +56,7 @@ struct metrics {
 
 int metrics_new(struct metrics **ret)
 {
-        struct metrics *m = calloc(1, sizeof(*m));
+        struct metrics *m = xcalloc(1, sizeof(*m));
 
         if (!m)
                 return -ENOMEM;
@@ -94,7 +96,7 @@ struct metrics *metrics_free(struct metrics *m)
 static struct metrics_family *family_new(
         enum metric_type type, const char *name, const char *help, const char *const *labels)
 {
-        struct metrics_family *f = calloc(1, sizeof(*f));
+        struct metrics_family *f = xcalloc(1, sizeof(*f));
 
         if (!f)
                 return NULL;
@@ -248,7 +250,7 @@ static bool table_grow(struct metrics_family *f)
                 return false;
         if (f->n_series < f->cap)
                 return true;
-        p = realloc(f->table, cap * sizeof(struct series *));
+        p = xrealloc(f->table, cap * sizeof(struct series *));
         if (!p)
                 return false;
         f->table = p;
@@ -292,7 +294,7 @@ static struct series *series_new(struct metrics_family *f, const char *const *va
                 len += strlen(values[n]) + 1;
         if (n != f->n_labels)
                 return NULL;
-        s = calloc(1, series_size(f) + len);
+        s = xcalloc(1, series_size(f) + len);
         if (!s)
                 return NULL;
         s->family = f;

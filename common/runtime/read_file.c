@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/err.h"
 
 /* Reads until @size bytes have arrived or the file ends. Returns the length or -errno. */
@@ -41,7 +42,7 @@ int read_file_fd(struct buf *out, int fd, size_t max)
                 return ERR_TOO_BIG;
         /* Ask for one byte more than expected, so that a regular file needs only one allocation. */
         for (size_t want = (size_t)st.st_size + 1;; want = MIN(2 * want + 4096, max + 1)) {
-                char *grown = realloc(out->p, want + 1);
+                char *grown = xrealloc(out->p, want + 1);
                 ssize_t n;
 
                 if (!grown)

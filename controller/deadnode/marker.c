@@ -11,6 +11,7 @@
 
 #include "common/api/misc.h"
 #include "common/api/node.h"
+#include "common/base/alloc.h"
 #include "common/kube/list_once.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
@@ -435,7 +436,7 @@ static void destroy(void *object)
 
 int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *conf)
 {
-        struct dead_marker *m = calloc(1, sizeof(*m));
+        struct dead_marker *m = xcalloc(1, sizeof(*m));
         int r;
 
         if (!m)

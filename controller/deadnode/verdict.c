@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 struct dead_node *dead_nodes_find(struct dead_node *table, const char *name)
 {
         struct dead_node *node;
@@ -20,7 +22,7 @@ static void add_report(struct dead_node **table, const char *name, const char *r
         if (strlen(name) >= DEAD_NAME_MAX || strlen(reporter) >= DEAD_NAME_MAX || strcmp(name, reporter) == 0)
                 return;
         if (!node) {
-                node = HASH_COUNT(*table) < DEAD_NODES_MAX ? calloc(1, sizeof(*node)) : NULL;
+                node = HASH_COUNT(*table) < DEAD_NODES_MAX ? xcalloc(1, sizeof(*node)) : NULL;
                 if (!node)
                         return;
                 memcpy(node->name, name, strlen(name));

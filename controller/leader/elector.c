@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/kube/informer.h"
 #include "common/kube/permission.h"
@@ -283,7 +284,7 @@ static void register_metrics(struct elector *el, struct metrics *reg)
 
 int elector_new(struct elector **ret, const struct elector_conf *conf)
 {
-        struct elector *el = calloc(1, sizeof(*el));
+        struct elector *el = xcalloc(1, sizeof(*el));
         int r;
 
         if (!el)
@@ -291,8 +292,8 @@ int elector_new(struct elector **ret, const struct elector_conf *conf)
         el->k = conf->kube;
         el->on_change = conf->on_change;
         el->ctx = conf->ctx;
-        el->ns = strdup(conf->ns);
-        el->identity = strdup(conf->identity);
+        el->ns = xstrdup(conf->ns);
+        el->identity = xstrdup(conf->identity);
         r = el->ns && el->identity ? leader_lock_init(&el->lock, conf->identity, now(el)) : -ENOMEM;
         if (r == 0)
                 r = uv_timer_init(kube_loop(el->k), &el->timer);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "controller/service/internal.h"
 
 static struct reconciler_item *first_waiting(const struct tree *list)
@@ -122,7 +123,7 @@ struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *k
 struct reconciler_item *reconciler_item_get(struct reconciler *s, const char *ns, const char *name)
 {
         size_t n_ns = strlen(ns) + 1, n_name = strlen(name) + 1;
-        struct reconciler_item *item = calloc(1, sizeof(*item) + n_ns + n_name + n_ns);
+        struct reconciler_item *item = xcalloc(1, sizeof(*item) + n_ns + n_name + n_ns);
         struct tree_node *old;
         char *copy;
 

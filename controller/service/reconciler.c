@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
@@ -475,7 +476,7 @@ int reconciler_start(struct reconciler *s)
 {
         const struct plan_conf conf = plan_conf_of(s);
         size_t n = informer_count(s->conf.services);
-        CLEANUP(freep) struct plan_input *v = calloc(n + 1, sizeof(*v));
+        CLEANUP(freep) struct plan_input *v = xcalloc(n + 1, sizeof(*v));
         struct collected_services g = { .s = s, .v = v };
         int r;
 
@@ -523,7 +524,7 @@ static void destroy(void *object)
 
 int reconciler_new(struct reconciler **ret, const struct reconciler_conf *conf)
 {
-        struct reconciler *s = calloc(1, sizeof(*s));
+        struct reconciler *s = xcalloc(1, sizeof(*s));
 
         if (!s)
                 return -ENOMEM;

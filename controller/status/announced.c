@@ -16,6 +16,7 @@
 
 #include "common/api/endpointslice.h"
 #include "common/api/misc.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
@@ -184,7 +185,7 @@ static struct announced_entry *entry_get_or_create(
 
         if (entry)
                 return entry;
-        entry = calloc(1, sizeof(*entry) + 2 * n_ns + n_name);
+        entry = xcalloc(1, sizeof(*entry) + 2 * n_ns + n_name);
         if (!entry)
                 return NULL;
         memcpy(entry->key, ns, n_ns);
@@ -518,7 +519,7 @@ static bool diagnose_entry(
                 strcmp(entry->diagnosis->message, diagnosis.message) == 0)
                 return false;
         if (!entry->diagnosis)
-                entry->diagnosis = malloc(sizeof(*entry->diagnosis));
+                entry->diagnosis = xmalloc(sizeof(*entry->diagnosis));
         if (!entry->diagnosis)
                 return false;
         *entry->diagnosis = diagnosis;
@@ -714,7 +715,7 @@ static void add_ref(struct announced_status *a, const struct object *o)
         if (s->node[0] == '\0' || s->service_name[0] == '\0')
                 return; /* The speaker writes the status in a second request. */
         entry = entry_get_or_create(a, s->service_ns, s->service_name);
-        ref = entry ? calloc(1, sizeof(*ref)) : NULL;
+        ref = entry ? xcalloc(1, sizeof(*ref)) : NULL;
         if (!ref)
                 return; /* Out of memory: the condition will not name this node. */
         ref->o = o;
@@ -1037,7 +1038,7 @@ void announced_status_mark_dirty(struct announced_status *a, bool config_changed
 
 int announced_status_new(struct announced_status **ret, const struct announced_status_conf *conf)
 {
-        struct announced_status *a = calloc(1, sizeof(*a));
+        struct announced_status *a = xcalloc(1, sizeof(*a));
         int r;
 
         if (!a)

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 struct announced_spread_entry {
         struct tree_node node;
         struct object *o;
@@ -61,7 +63,7 @@ void announced_spread_update(
         CLEANUP(object_freep) struct object *old = e ? e->o : NULL;
         struct announced_spread_members affected = { .n = 0 };
 
-        if (!e && (!now || !(e = calloc(1, sizeof(*e)))))
+        if (!e && (!now || !(e = xcalloc(1, sizeof(*e)))))
                 return;
         spread_groups_each_dependent(&s->groups, service_of(old), collect, &affected);
         if (old)

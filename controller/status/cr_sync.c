@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/tree.h"
@@ -270,7 +271,7 @@ static void on_written(void *ctx, const struct writer_response *response)
 
 static int send_status(struct cr_sync_item *item, const struct object *o, struct buf *body)
 {
-        CLEANUP(freep) char *rv = strdup(o->resource_version);
+        CLEANUP(freep) char *rv = xstrdup(o->resource_version);
         struct cr_sync *sync = item->sync;
         struct writer_call call = { .group = "metallb.io",
                 .version = "v1beta1",
@@ -374,7 +375,7 @@ static struct cr_sync_item *item_get_or_create(struct cr_sync *sync, const char 
 
         if (n)
                 return item_of(n);
-        item = calloc(1, sizeof(*item) + len);
+        item = xcalloc(1, sizeof(*item) + len);
         if (!item)
                 return NULL;
         memcpy(item->name, name, len);
@@ -419,7 +420,7 @@ static void destroy(void *object)
 
 int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf)
 {
-        struct cr_sync *sync = calloc(1, sizeof(*sync));
+        struct cr_sync *sync = xcalloc(1, sizeof(*sync));
 
         if (!sync)
                 return -ENOMEM;

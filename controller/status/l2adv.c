@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
@@ -114,7 +115,7 @@ static bool is_new_problem(struct l2adv_status *s, const char *kind, const char 
                 return false;
         }
         if (!problem) {
-                problem = calloc(1, sizeof(*problem) + key.len + 1);
+                problem = xcalloc(1, sizeof(*problem) + key.len + 1);
                 if (!problem)
                         return false; /* Out of memory. The next reconcile tries again. */
                 memcpy(problem->key, key.p, key.len + 1);
@@ -306,7 +307,7 @@ static void destroy(void *object)
 
 int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *conf)
 {
-        struct l2adv_status *s = calloc(1, sizeof(*s));
+        struct l2adv_status *s = xcalloc(1, sizeof(*s));
         const struct cr_sync_conf sync_conf = { .kube = conf->kube,
                 .writer = conf->writer,
                 .ns = conf->ns,

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/tree.h"
 #include "common/runtime/closer.h"
@@ -105,7 +106,7 @@ static int find_namespace(void *ctx, const struct object *o)
 static int add_unmatched_selectors(
         struct diagnose_l2adv_result *result, const struct pool_status *p, const struct pool *pool)
 {
-        CLEANUP(freep) const char **missing = calloc(pool->namespaces.n + 1, sizeof(*missing));
+        CLEANUP(freep) const char **missing = xcalloc(pool->namespaces.n + 1, sizeof(*missing));
         const struct selector_list *by_label = &pool->ns_selectors;
         struct diagnose_l2adv_unmatched unmatched = { .namespaces = { .v = missing } };
 
@@ -207,7 +208,7 @@ static void report_error(struct pool_status_entry *entry, const struct ipam_pool
         if (entry->logged_error && strcmp(entry->logged_error, info->error) == 0)
                 return;
         free(entry->logged_error);
-        entry->logged_error = strdup(info->error); /* If out of memory, the error is logged again later. */
+        entry->logged_error = xstrdup(info->error); /* If out of memory, the error is logged again later. */
         log_error(
                 "failed to parse the configuration of a pool; no new IPs are assigned from it until it is corrected",
                 F_STR("pool", entry->name), F_STR("error", info->error));
@@ -222,7 +223,7 @@ static void report_error(struct pool_status_entry *entry, const struct ipam_pool
 static struct pool_status_entry *entry_new(struct pool_status *p, const char *name)
 {
         size_t n = strlen(name) + 1;
-        struct pool_status_entry *entry = calloc(1, sizeof(*entry) + n);
+        struct pool_status_entry *entry = xcalloc(1, sizeof(*entry) + n);
 
         if (!entry)
                 return NULL;
@@ -347,7 +348,7 @@ static void register_metrics(struct pool_status *p, struct metrics *reg)
 
 int pool_status_new(struct pool_status **ret, const struct pool_status_conf *conf)
 {
-        struct pool_status *p = calloc(1, sizeof(*p));
+        struct pool_status *p = xcalloc(1, sizeof(*p));
         const struct cr_sync_conf sync_conf = { .kube = conf->kube,
                 .writer = conf->writer,
                 .ns = conf->ns,

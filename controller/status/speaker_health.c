@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "common/api/misc.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
@@ -188,7 +189,7 @@ static void destroy(void *object)
 
 int speaker_health_new(struct speaker_health **ret, const struct speaker_health_conf *conf)
 {
-        struct speaker_health *s = calloc(1, sizeof(*s));
+        struct speaker_health *s = xcalloc(1, sizeof(*s));
         int r;
 
         if (!s)

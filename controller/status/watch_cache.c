@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 
 void watch_cache_fini(struct watch_cache *cache)
@@ -18,7 +19,7 @@ void watch_cache_put(struct watch_cache *cache, const char *rv, const char *even
         if (len > WATCH_CACHE_EVENT_BYTES)
                 return;
         free(cache->v[cache->next].text);
-        cache->v[cache->next].text = strndup(event, len);
+        cache->v[cache->next].text = xstrndup(event, len);
         cache->v[cache->next].rv_hash = fnv_text(FNV_BASIS, rv);
         cache->next = (cache->next + 1) % WATCH_CACHE_EVENTS;
 }

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/kube/permission.h"
@@ -428,7 +429,7 @@ static void register_metrics(struct writer *w, struct metrics *reg)
 
 int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *conf)
 {
-        struct writer *w = calloc(1, sizeof(*w));
+        struct writer *w = xcalloc(1, sizeof(*w));
 
         if (!w)
                 return -ENOMEM;
@@ -472,7 +473,7 @@ int writer_send(struct writer *w, struct writer_job **ret, const struct writer_c
         if (w->stopped)
                 return -ECANCELED;
         kube_path(&path, call->group, call->version, call->ns, call->resource, call->name, NULL);
-        j = calloc(1, sizeof(*j));
+        j = xcalloc(1, sizeof(*j));
         if (!j)
                 return -ENOMEM;
         *j = (struct writer_job){ .w = w,
@@ -483,8 +484,8 @@ int writer_send(struct writer *w, struct writer_job **ret, const struct writer_c
                 .on_done = call->on_done,
                 .ctx = call->ctx,
                 .path = buf_ok(&path) ? buf_take(&path) : NULL,
-                .rv = strdup(call->rv),
-                .body = strndup(call->body, call->body_len),
+                .rv = xstrdup(call->rv),
+                .body = xstrndup(call->body, call->body_len),
                 .body_len = call->body_len };
         if (!j->path || !j->rv || !j->body) {
                 job_free(j);

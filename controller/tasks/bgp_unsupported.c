@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/api/misc.h"
+#include "common/base/alloc.h"
 #include "common/kube/list_once.h"
 #include "common/runtime/closer.h"
 
@@ -73,7 +74,7 @@ static void report_kind(struct bgp_unsupported *task, size_t kind, const struct 
         size_t n = informer_count(inf);
 
         if (n > 0) {
-                pass.current.v = calloc(n, UID_TEXT);
+                pass.current.v = xcalloc(n, UID_TEXT);
                 if (!pass.current.v)
                         return; /* Out of memory. The next list tries again. */
                 (void)informer_each(inf, report_object, &pass); /* report_object() never fails. */
@@ -125,7 +126,7 @@ static void destroy(void *object)
 int bgp_unsupported_new(struct bgp_unsupported **ret, struct kube *k, struct events *ev, const char *ns,
         unsigned initial_delay_ms)
 {
-        struct bgp_unsupported *task = calloc(1, sizeof(*task));
+        struct bgp_unsupported *task = xcalloc(1, sizeof(*task));
 
         if (!task)
                 return -ENOMEM;

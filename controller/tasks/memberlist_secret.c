@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
@@ -186,7 +187,7 @@ static void on_deployment(void *ctx, const struct kube_response *res)
         } else {
                 free(s->owner_uid);
                 s->owner_uid = json_str_at(object, "metadata.uid", NULL)
-                        ? strdup(json_str_at(object, "metadata.uid", ""))
+                        ? xstrdup(json_str_at(object, "metadata.uid", ""))
                         : NULL;
         }
         r = create_secret(s);
@@ -266,15 +267,15 @@ static void destroy(void *object)
 
 int memberlist_secret_new(struct memberlist_secret **ret, const struct memberlist_secret_conf *conf)
 {
-        struct memberlist_secret *s = calloc(1, sizeof(*s));
+        struct memberlist_secret *s = xcalloc(1, sizeof(*s));
         int r = -ENOMEM;
 
         if (!s)
                 return r;
         s->k = conf->kube;
-        s->ns = strdup(conf->ns);
-        s->name = strdup(conf->name);
-        s->deployment = strdup(conf->deployment);
+        s->ns = xstrdup(conf->ns);
+        s->name = xstrdup(conf->name);
+        s->deployment = xstrdup(conf->deployment);
         s->backoff = (struct backoff){ .base_ms = 500, .cap_ms = 30000 };
         s->rng.state = uv_hrtime();
         if (s->ns && s->name && s->deployment)

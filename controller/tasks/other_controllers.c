@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/api/misc.h"
+#include "common/base/alloc.h"
 #include "common/kube/list_once.h"
 #include "common/kube/permission.h"
 #include "common/runtime/closer.h"
@@ -92,7 +93,7 @@ static void report_controller(struct other_controllers *task, const struct objec
         if (task->logged_pod && strcmp(task->logged_pod, buf_str(&name)) == 0)
                 return;
         free(task->logged_pod);
-        task->logged_pod = strdup(buf_str(&name)); /* If out of memory, the warning is logged again later. */
+        task->logged_pod = xstrdup(buf_str(&name)); /* If out of memory, the warning is logged again later. */
         log_warn(
                 "another controller also assigns IPs in this cluster, so IPs may be assigned twice or change: " REMEDY,
                 F_STR("whose", origin), F_STR("pod", o->name), F_STR("namespace", o->ns));
@@ -217,7 +218,7 @@ static void register_metrics(struct other_controllers *task, struct metrics *reg
 
 int other_controllers_new(struct other_controllers **ret, const struct other_controllers_conf *conf)
 {
-        struct other_controllers *task = calloc(1, sizeof(*task));
+        struct other_controllers *task = xcalloc(1, sizeof(*task));
 
         if (!task)
                 return -ENOMEM;

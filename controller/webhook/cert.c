@@ -14,6 +14,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/alloc.h"
+
 #define KEY_BITS           2048
 #define BACKDATE_S         3600 /* notBefore is backdated for clients whose clocks are behind. */
 #define CA_LIFETIME_FACTOR 10 /* Lifetime of a CA, as a multiple of the leaf lifetime. */
@@ -54,7 +56,7 @@ void cert_set_fini(struct cert_set *s)
 
 static bool copy_text(char **ret, const char *from)
 {
-        *ret = from ? strdup(from) : NULL;
+        *ret = from ? xstrdup(from) : NULL;
         return !from || *ret;
 }
 
@@ -328,7 +330,7 @@ static char *bio_text(BIO *bio)
         char *p;
         long n = BIO_get_mem_data(bio, &p);
 
-        return n > 0 ? strndup(p, (size_t)n) : NULL;
+        return n > 0 ? xstrndup(p, (size_t)n) : NULL;
 }
 
 static char *cert_to_pem(X509 *x)
@@ -363,7 +365,7 @@ static char *build_ca_bundle(X509 *ca, const struct cert_set *old, int64_t now_s
         if (!first || !second)
                 return NULL;
         n = strlen(first) + strlen(second) + 1;
-        both = malloc(n);
+        both = xmalloc(n);
         if (both)
                 (void)snprintf(both, n, "%s%s", first, second);
         return both;

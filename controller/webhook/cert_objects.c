@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define PEM_MAX ((size_t)64 * 1024) /* Size limit of one key or certificate chain. */
 
 /* ---- base64 ---- */
@@ -24,7 +26,7 @@ static const char *decode_base64_field(struct arena *a, const cJSON *data, const
         len = strlen(text);
         if (len == 0 || len > 2 * PEM_MAX)
                 return NULL;
-        out = malloc(len / 4 * 3 + 4);
+        out = xmalloc(len / 4 * 3 + 4);
         n = out ? EVP_DecodeBlock(out, (const unsigned char *)text, (int)len) : -1;
         while (n > 0 && len > 0 && text[len - 1] == '=') {
                 /* EVP_DecodeBlock() counts one byte for each padding character. */
@@ -39,7 +41,7 @@ static const char *decode_base64_field(struct arena *a, const cJSON *data, const
 static void add_base64(struct buf *b, const char *text)
 {
         size_t len = text ? strlen(text) : 0;
-        CLEANUP(freep) unsigned char *out = malloc(len / 3 * 4 + 8);
+        CLEANUP(freep) unsigned char *out = xmalloc(len / 3 * 4 + 8);
 
         if (!out || len > PEM_MAX) {
                 b->failed = true;

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/kube/informer.h"
@@ -304,7 +305,7 @@ static void on_generated(uv_work_t *w, int status)
 static int start_job(struct cert_rotator *rotator, const struct cert_set *set, enum cert_renewal renewal,
         const struct cert_params *params)
 {
-        struct cert_job *j = calloc(1, sizeof(*j));
+        struct cert_job *j = xcalloc(1, sizeof(*j));
         int r;
 
         assert(!rotator->job);
@@ -403,7 +404,7 @@ static void deliver_cert(struct cert_rotator *rotator, const struct cert_set *se
         if (!rotator->published_ca || strcmp(rotator->published_ca, set->ca_crt) != 0) {
                 free(rotator->published_ca);
                 /* If out of memory, the wait restarts on the next call, which is harmless. */
-                rotator->published_ca = strdup(set->ca_crt);
+                rotator->published_ca = xstrdup(set->ca_crt);
                 rotator->published_ms = now(rotator);
         }
         if (rotator->served && strcmp(rotator->served, set->tls_crt) == 0)
@@ -418,7 +419,7 @@ static void deliver_cert(struct cert_rotator *rotator, const struct cert_set *se
                 return;
         }
         free(rotator->served);
-        rotator->served = strdup(set->tls_crt);
+        rotator->served = xstrdup(set->tls_crt);
         rotator->served_not_after_s = result->not_after_s;
         series_set(rotator->expiry, (double)result->not_after_s);
         rotator->conf.on_cert(rotator->conf.ctx, set->tls_crt, set->tls_key);
@@ -581,15 +582,15 @@ static void register_metrics(struct cert_rotator *rotator, struct metrics *reg)
 
 int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *conf)
 {
-        struct cert_rotator *rotator = calloc(1, sizeof(*rotator));
+        struct cert_rotator *rotator = xcalloc(1, sizeof(*rotator));
         int r = -ENOMEM;
 
         if (!rotator)
                 return r;
         rotator->conf = *conf;
-        rotator->ns = strdup(conf->ns);
-        rotator->secret = strdup(conf->secret);
-        rotator->dns = strdup(conf->dns);
+        rotator->ns = xstrdup(conf->ns);
+        rotator->secret = xstrdup(conf->secret);
+        rotator->dns = xstrdup(conf->dns);
         rotator->backoff = (struct backoff){ .base_ms = 500, .cap_ms = RETRY_CAP_MS };
         rotator->rng.state = uv_hrtime();
         rotator->not_ready_reason = "the webhook Secret and configuration have not been read yet";

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/api/order.h"
+#include "common/base/alloc.h"
 #include "common/ipam/overlap.h"
 #include "controller/webhook/internal.h"
 
@@ -45,7 +46,7 @@ static int compare_range_starts(const void *a, const void *b)
  * invalid pool may overlap. */
 static int copy_ranges(struct pool_impact *impact, const struct pool *old)
 {
-        impact->ranges = calloc(old->n_ranges + 1, sizeof(*impact->ranges));
+        impact->ranges = xcalloc(old->n_ranges + 1, sizeof(*impact->ranges));
         if (!impact->ranges)
                 return -ENOMEM;
         if (old->n_ranges > 0)
@@ -102,7 +103,7 @@ static int collect_services(struct pool_impact *impact)
                 impact->n_services += uses_old_pool(impact, service_of(all->v[i]));
         if (impact->n_services == 0)
                 return 0;
-        impact->services = calloc(impact->n_services, sizeof(*impact->services));
+        impact->services = xcalloc(impact->n_services, sizeof(*impact->services));
         if (!impact->services)
                 return -ENOMEM;
         impact->n_services = 0;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/api/order.h"
+#include "common/base/alloc.h"
 #include "controller/webhook/internal.h"
 
 /* ---- denials and warnings ---- */
@@ -107,7 +108,7 @@ const char *webhook_review_denial(const struct webhook_review *review)
 
 const struct object **webhook_sort_by_name(const struct webhook_object_list *list)
 {
-        const struct object **v = calloc(list->n + 1, sizeof(const struct object *));
+        const struct object **v = xcalloc(list->n + 1, sizeof(const struct object *));
 
         for (size_t i = 0; v && i < list->n; i++)
                 v[i] = list->v[i];

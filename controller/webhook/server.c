@@ -17,6 +17,7 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
+#include "common/base/alloc.h"
 #include "common/http/server.h"
 #include "common/kube/list_once.h"
 #include "common/runtime/closer.h"
@@ -352,7 +353,7 @@ static void on_request(void *ctx, struct http_server_request *r)
                 handle_conversion(w, r, body, len, started_ns);
                 return;
         }
-        req = calloc(1, sizeof(*req));
+        req = xcalloc(1, sizeof(*req));
         if (req)
                 code = webhook_review_new(&req->review, http_server_path(r), body, len, &e);
         if (code < 0) {
@@ -450,8 +451,8 @@ static void on_cert(void *ctx, const char *crt, const char *key)
 
         wipe(&w->crt);
         wipe(&w->key);
-        w->crt = strdup(crt);
-        w->key = strdup(key);
+        w->crt = xstrdup(crt);
+        w->key = xstrdup(key);
         if (!w->crt || !w->key) {
                 wipe(&w->crt);
                 wipe(&w->key);
@@ -588,7 +589,7 @@ static void register_metrics(struct webhook_server *w, struct metrics *reg)
 
 int webhook_server_new(struct webhook_server **ret, const struct webhook_server_conf *conf)
 {
-        struct webhook_server *w = calloc(1, sizeof(*w));
+        struct webhook_server *w = xcalloc(1, sizeof(*w));
         int r;
 
         if (!w)

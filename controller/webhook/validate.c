@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "controller/webhook/internal.h"
 
 #define REVIEW_VERSION "admission.k8s.io/v1"
@@ -131,7 +132,7 @@ static int decode_objects(struct webhook_review *review)
 int webhook_review_new(
         struct webhook_review **ret, const char *path, const char *body, size_t len, struct err *e)
 {
-        CLEANUP(webhook_review_freep) struct webhook_review *review = calloc(1, sizeof(*review));
+        CLEANUP(webhook_review_freep) struct webhook_review *review = xcalloc(1, sizeof(*review));
         int r;
 
         if (!review)

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/closer.h"
 
 /* An overloaded API server does not queue requests for /livez. Excluding etcd keeps a slow etcd from delaying
@@ -68,7 +69,7 @@ void api_check_start(struct api_check *a)
 int api_check_new(
         struct api_check **ret, struct kube *kube, void (*on_result)(void *ctx, bool reachable), void *ctx)
 {
-        struct api_check *a = calloc(1, sizeof(*a));
+        struct api_check *a = xcalloc(1, sizeof(*a));
 
         if (!a)
                 return -ENOMEM;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/api/order.h"
+#include "common/base/alloc.h"
 #include "common/diagnose/l2adv.h"
 #include "common/runtime/log.h"
 
@@ -104,12 +105,12 @@ void config_errors_logged_free(struct config_errors_logged **state)
 /* Records a logged warning. If allocation fails, the warning is not recorded and may be logged again. */
 static void remember(struct config_errors_logged **state, const char *name, const char *message)
 {
-        struct config_errors_logged *s = calloc(1, sizeof(*s));
+        struct config_errors_logged *s = xcalloc(1, sizeof(*s));
 
         if (!s)
                 return;
         *s = (struct config_errors_logged){
-                .next = *state, .name = strdup(name), .message = strdup(message)
+                .next = *state, .name = xstrdup(name), .message = xstrdup(message)
         };
         if (s->name && s->message) {
                 *state = s;

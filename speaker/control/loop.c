@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "common/api/nodereport.h"
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 #include "common/base/mac.h"
 #include "common/kube/confstate.h"
@@ -980,7 +981,7 @@ static int open_components(struct control *c, const struct control_conf *conf)
 
 int control_new(struct control **ret, const struct control_conf *conf)
 {
-        struct control *c = calloc(1, sizeof(*c));
+        struct control *c = xcalloc(1, sizeof(*c));
         int r = -ENOMEM;
 
         *ret = NULL;
@@ -995,9 +996,9 @@ int control_new(struct control **ret, const struct control_conf *conf)
         c->use_memberlist = conf->use_memberlist;
         c->alive.known = !conf->use_memberlist;
         c->members = (struct members){ control_members_has, &c->alive, speaker_nodes_has, &c->speaker_nodes };
-        c->ns = strdup(conf->ns);
-        c->node = strdup(conf->node);
-        c->pod = strdup(conf->pod);
+        c->ns = xstrdup(conf->ns);
+        c->node = xstrdup(conf->node);
+        c->pod = xstrdup(conf->pod);
         if (c->ns && c->node && c->pod)
                 r = view_new(&c->view,
                         &(struct view_conf){ .node = conf->node,

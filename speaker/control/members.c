@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 
 void control_members_fini(struct control_members *list)
@@ -31,15 +32,15 @@ static int by_name(const void *a, const void *b)
 
 static int copy_members(struct control_members *list, const struct dataplane_member **sorted, size_t n)
 {
-        list->names = calloc(n + 1, sizeof(*list->names));
-        list->alive = calloc(n + 1, sizeof(*list->alive));
-        list->ips = calloc(n + 1, sizeof(*list->ips));
-        list->metas = calloc(n + 1, sizeof(*list->metas));
+        list->names = xcalloc(n + 1, sizeof(*list->names));
+        list->alive = xcalloc(n + 1, sizeof(*list->alive));
+        list->ips = xcalloc(n + 1, sizeof(*list->ips));
+        list->metas = xcalloc(n + 1, sizeof(*list->metas));
         if (!list->names || !list->alive || !list->ips || !list->metas)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
                 list->n++;
-                list->names[i] = strdup(sorted[i]->name);
+                list->names[i] = xstrdup(sorted[i]->name);
                 list->metas[i] = node_meta_decode(sorted[i]->meta, sorted[i]->n_meta);
                 if (!list->names[i] || !list->metas[i])
                         return -ENOMEM;
@@ -74,7 +75,7 @@ static void notify_changes(const struct control_members *old, const struct contr
 int control_members_set(struct control_members *list, const struct dataplane_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx)
 {
-        CLEANUP(freep) const struct dataplane_member **sorted = calloc(n + 1, sizeof(*sorted));
+        CLEANUP(freep) const struct dataplane_member **sorted = xcalloc(n + 1, sizeof(*sorted));
         struct control_members next = { .known = true };
         size_t n_present = 0;
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/api/node.h"
+#include "common/base/alloc.h"
 #include "common/base/array.h"
 #include "common/base/fnv.h"
 #include "speaker/control/pod_proof.h"
@@ -80,7 +81,7 @@ int node_addresses_update(struct node_addresses *a, const struct informer *nodes
 
         if (!informer_is_synced(pods))
                 return 0;
-        b.running = calloc(informer_count(pods) + 1, sizeof(*b.running));
+        b.running = xcalloc(informer_count(pods) + 1, sizeof(*b.running));
         if (!b.running)
                 return -ENOMEM;
         (void)informer_each(pods, add_pod, &b); /* add_pod() never fails. */

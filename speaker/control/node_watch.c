@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/node_probe.h"
@@ -60,7 +61,7 @@ static void remove_target(struct node_watch *w, size_t i)
 /* A node that stays a target keeps its probe, and with it the knowledge that it has answered before. */
 static void update_targets(struct node_watch *w)
 {
-        CLEANUP(freep) struct watch_candidate *v = calloc(informer_count(w->conf.nodes) + 1, sizeof(*v));
+        CLEANUP(freep) struct watch_candidate *v = xcalloc(informer_count(w->conf.nodes) + 1, sizeof(*v));
         struct node_watch_candidates all = { w->conf.speakers, v, 0 };
         bool exists[NODEREPORT_WATCHED_MAX] = { false };
         size_t n;
@@ -126,7 +127,7 @@ void node_watch_mark_dirty(struct node_watch *w)
 int node_watch_new(struct node_watch **ret, const struct node_watch_conf *conf)
 {
         uint64_t round_ms = MAX(conf->failover_ms, (uint32_t)FAILOVER_TIME_MS) / SILENT_ROUNDS;
-        struct node_watch *w = calloc(1, sizeof(*w));
+        struct node_watch *w = xcalloc(1, sizeof(*w));
 
         if (!w)
                 return -ENOMEM;

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "common/api/misc.h"
+#include "common/base/alloc.h"
 #include "common/kube/informer.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
@@ -70,7 +71,7 @@ static void on_timer(uv_timer_t *t)
 
         if (p->closer.closing || !informer_is_synced(p->informer))
                 return;
-        l.ips = calloc(informer_count(p->informer) + 1, sizeof(*l.ips));
+        l.ips = xcalloc(informer_count(p->informer) + 1, sizeof(*l.ips));
         if (!l.ips) {
                 schedule_notify(p, 1000);
                 return;
@@ -165,7 +166,7 @@ void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx)
 
 int peers_new(struct peers **ret, const struct peers_conf *conf)
 {
-        struct peers *p = calloc(1, sizeof(*p));
+        struct peers *p = xcalloc(1, sizeof(*p));
         const struct informer_conf informer = { .type = &resource_pods,
                 .ns = conf->ns,
                 .query = INFORMER_BY_LABELS,

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/closer.h"
 #include "speaker/control/pod_proof.h"
 
@@ -116,7 +117,7 @@ static void on_last_read(uv_timer_t *t)
 static bool start_read(struct pod_reader *r, const char *node, struct buf *path, unsigned timeout_ms)
 {
         const size_t size = strlen(node) + 1;
-        CLEANUP(freep) struct pod_read *read = calloc(1, sizeof(*read) + size);
+        CLEANUP(freep) struct pod_read *read = xcalloc(1, sizeof(*read) + size);
         const struct kube_call call = { .method = "GET",
                 .path = buf_str(path),
                 .on_done = on_done,
@@ -201,7 +202,7 @@ void pod_reader_read_node(struct pod_reader *r, const char *node)
 void pod_reader_set_own_uid(struct pod_reader *r, const char *uid)
 {
         if (!r->own_uid)
-                r->own_uid = strdup(uid); /* After a failure, the UID stays unknown. */
+                r->own_uid = xstrdup(uid); /* After a failure, the UID stays unknown. */
 }
 
 static void destroy(void *object)
@@ -217,7 +218,7 @@ static void destroy(void *object)
 int pod_reader_new(struct pod_reader **ret, const struct pod_reader_conf *conf)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        CLEANUP(freep) struct pod_reader *r = a ? calloc(1, sizeof(*r)) : NULL;
+        CLEANUP(freep) struct pod_reader *r = a ? xcalloc(1, sizeof(*r)) : NULL;
 
         if (!r)
                 return -ENOMEM;

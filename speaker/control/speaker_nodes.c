@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 
 #define NEVER UINT64_MAX
@@ -35,7 +36,7 @@ static struct speaker_nodes_entry *find_or_add(struct speaker_nodes *s, const ch
 
         if (e)
                 return e;
-        e = calloc(1, sizeof(*e) + size);
+        e = xcalloc(1, sizeof(*e) + size);
         if (!e)
                 return NULL;
         memcpy(e->name, node, size);

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define MAGIC      "metallb-speaker-announces "
 #define VERSION_1  "1\n"
 #define END        "end "
@@ -268,7 +270,7 @@ int state_file_parse(struct state_file **ret, const char *text, size_t len, stru
         text += strlen(MAGIC);
         if ((size_t)(end - text) < strlen(VERSION_1) || memcmp(text, VERSION_1, strlen(VERSION_1)) != 0)
                 return err_set(e, ERR_REJECTED, "the file has the format of another speaker version");
-        s = calloc(1, sizeof(*s));
+        s = xcalloc(1, sizeof(*s));
         if (!s)
                 return err_set(e, -ENOMEM, "out of memory");
         s->arena = arena_new(256);

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/mac.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
@@ -107,7 +108,7 @@ static void activate_saved_vips(struct warm_start *ws)
         struct desired *d = NULL;
 
         assert(ws->phase == WAITING && !ws->outcome);
-        ws->outcome = calloc(ws->saved->n, sizeof(*ws->outcome)); /* Zero means PROBING. */
+        ws->outcome = xcalloc(ws->saved->n, sizeof(*ws->outcome)); /* Zero means PROBING. */
         if (!ws->outcome || build_desired(ws->saved, &d) < 0) {
                 log_error("out of memory; nothing is announced until the API server is available");
                 forget_saved(ws);
@@ -409,7 +410,7 @@ static void register_metrics(struct warm_start *ws, struct metrics *reg)
 
 int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
 {
-        struct warm_start *ws = calloc(1, sizeof(*ws));
+        struct warm_start *ws = xcalloc(1, sizeof(*ws));
         size_t size = strlen(conf->path) + sizeof(".new");
 
         if (!ws)
@@ -417,9 +418,9 @@ int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
         ws->conf = *conf;
         ws->conf.wait_ms = conf->wait_ms ? conf->wait_ms : WARM_START_WAIT_MS;
         ws->conf.save_ms = conf->save_ms ? conf->save_ms : WARM_START_SAVE_MS;
-        ws->path = strdup(conf->path);
-        ws->tmp_path = malloc(size);
-        ws->node = strdup(conf->node);
+        ws->path = xstrdup(conf->path);
+        ws->tmp_path = xmalloc(size);
+        ws->node = xstrdup(conf->node);
         if (!ws->path || !ws->tmp_path || !ws->node) {
                 warm_start_free(ws);
                 return -ENOMEM;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/mac.h"
 #include "common/runtime/log.h"
 
@@ -192,7 +193,7 @@ static const char *node_label_of(struct failover_events *fe, const char *node)
         for (size_t i = 0; i < fe->n_label_nodes; i++)
                 if (strcmp(fe->label_nodes[i], node) == 0)
                         return node;
-        copy = fe->n_label_nodes < FAILOVER_EVENTS_NODES_MAX ? strdup(node) : NULL;
+        copy = fe->n_label_nodes < FAILOVER_EVENTS_NODES_MAX ? xstrdup(node) : NULL;
         if (!copy)
                 return "(other)";
         fe->label_nodes[fe->n_label_nodes++] = copy;
@@ -241,7 +242,7 @@ static void report_move(struct failover_events *fe, const struct failover_event 
         const char *from = ev->node ? ev->node : "unknown", *cause = failover_move_name(ev->move);
         size_t size = strlen(from) + 1;
         struct failover_pending_move *m =
-                fe->n_pending_moves < PENDING_MOVES_MAX ? malloc(sizeof(*m) + size) : NULL;
+                fe->n_pending_moves < PENDING_MOVES_MAX ? xmalloc(sizeof(*m) + size) : NULL;
         char ip[IP_TEXT_MAX];
 
         series_add(metrics_with(fe->moves, node_label_of(fe, from), fe->node, cause), 1);
@@ -385,7 +386,7 @@ static void report_selftest_failure(
 void failover_events_report_selftest(
         struct failover_events *fe, struct view *view, const struct selftest_failure *failures, size_t n)
 {
-        struct ip *ips = calloc(n + 1, sizeof(*ips));
+        struct ip *ips = xcalloc(n + 1, sizeof(*ips));
         char ip[IP_TEXT_MAX];
 
         if (!ips)

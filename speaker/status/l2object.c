@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/api/label.h"
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 
 /* A 64-bit hash is enough to distinguish the Services that one node announces. */
@@ -40,7 +41,7 @@ int l2object_copy_names(char ***ret, const char *const *names, size_t n)
                 return 0;
         for (size_t i = 0; i < n; i++)
                 size += strlen(names[i]) + 1;
-        block = malloc(size);
+        block = xmalloc(size);
         if (!block)
                 return -ENOMEM;
         p = (char *)(block + n);

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "common/api/label.h"
+#include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/tree.h"
 #include "common/kube/denied.h"
@@ -172,7 +173,7 @@ static struct l2status_entry *entry_get_or_create(struct l2status_writer *w, con
 
         if (e)
                 return e;
-        e = calloc(1, sizeof(*e) + ns_len + name_len);
+        e = xcalloc(1, sizeof(*e) + ns_len + name_len);
         if (!e)
                 return NULL;
         e->w = w;
@@ -563,7 +564,7 @@ static void process_queue(struct l2status_writer *w)
 static void add_stale(struct l2status_writer *w, const char *name)
 {
         size_t len = strlen(name) + 1;
-        struct l2status_stale *s = malloc(sizeof(*s) + len);
+        struct l2status_stale *s = xmalloc(sizeof(*s) + len);
 
         if (!s)
                 /* Out of memory. The object stays until a later sweep or the next speaker finds it. */
@@ -818,14 +819,14 @@ static void destroy(void *object)
 
 int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
 {
-        CLEANUP(writer_freep) struct l2status_writer *w = calloc(1, sizeof(*w));
+        CLEANUP(writer_freep) struct l2status_writer *w = xcalloc(1, sizeof(*w));
         char label[LABEL_VALUE_MAX];
         int r;
 
         if (!w)
                 return -ENOMEM;
-        w->ns = strdup(conf->ns);
-        w->node = strdup(conf->node);
+        w->ns = xstrdup(conf->ns);
+        w->node = xstrdup(conf->node);
         w->kube = conf->kube;
         w->on_new_announcement = conf->on_new_announcement;
         w->ctx = conf->ctx;
@@ -876,7 +877,7 @@ void l2status_close(struct l2status_writer *w, void (*closed)(void *ctx), void *
 
 void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *uid)
 {
-        char *own_pod = strdup(pod), *own_uid = strdup(uid);
+        char *own_pod = xstrdup(pod), *own_uid = xstrdup(uid);
 
         if (!own_pod || !own_uid) { /* Out of memory. Continue without setting the owner. */
                 free(own_pod);

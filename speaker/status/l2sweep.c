@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/api/label.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/kube/stream.h"
@@ -91,7 +92,7 @@ static void add_query(struct buf *b, const struct l2sweep_conf *conf, const char
 
 int l2sweep_start(struct l2sweep **ret, const struct l2sweep_conf *conf)
 {
-        CLEANUP(l2sweep_freep) struct l2sweep *s = calloc(1, sizeof(*s));
+        CLEANUP(l2sweep_freep) struct l2sweep *s = xcalloc(1, sizeof(*s));
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         int r;
 

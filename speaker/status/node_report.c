@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/rng.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
@@ -396,7 +397,7 @@ static void register_metrics(struct node_reporter *nr, struct metrics *reg)
 
 int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf)
 {
-        struct node_reporter *nr = calloc(1, sizeof(*nr));
+        struct node_reporter *nr = xcalloc(1, sizeof(*nr));
 
         if (!nr)
                 return -ENOMEM;

@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
+
 static bool has_usable_endpoint(const struct view_service *s)
 {
         for (const struct view_endpointslice_ref *ref = s->endpointslices; ref; ref = ref->next)
@@ -84,7 +86,7 @@ static struct view_claim *claim_for(struct view *v, struct view_service *s, cons
         view_mark_vip(v, vip);
         c = take_claim(&s->dropped, ip);
         if (!c) {
-                c = calloc(1, sizeof(*c));
+                c = xcalloc(1, sizeof(*c));
                 if (!c)
                         return NULL;
                 c->s = s;

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "speaker/view/internal.h"
 
 struct view_draining_node {
@@ -29,7 +30,7 @@ static int compare_nodes(struct tree_node *a, struct tree_node *b)
 static int add(struct view *v, const char *name)
 {
         const size_t size = strlen(name) + 1;
-        struct view_draining_node *n = calloc(1, sizeof(*n) + size);
+        struct view_draining_node *n = xcalloc(1, sizeof(*n) + size);
 
         if (!n)
                 return -ENOMEM;

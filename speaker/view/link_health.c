@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define REMOVED_MAX 32
 
 struct link_health_entry {
@@ -98,7 +100,7 @@ int link_health_set(
         }
         for (size_t i = 0; i < health->n; i++)
                 subnets += health->links[i].link.n_subnets;
-        now.links = calloc(1, size + subnets * sizeof(*subnet_buf));
+        now.links = xcalloc(1, size + subnets * sizeof(*subnet_buf));
         if (!now.links) {
                 link_health_fini(health);
                 return -ENOMEM;

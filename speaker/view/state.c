@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "speaker/view/internal.h"
 
 size_t view_vip_position(const struct view *v, const struct ip *ip)
@@ -37,7 +38,7 @@ int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size)
                 return 0;
         /* Always allocate, so that pointer arithmetic on the buffer is valid. */
         need = MAX(2 * need, (size_t)64);
-        p = realloc(s->p, need);
+        p = xrealloc(s->p, need);
         if (!p)
                 return -ENOMEM;
         s->p = p;

@@ -15,6 +15,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 /* Size limit of a key: a namespace plus a name. The API server allows 63 and 253 characters. */
 #define KEY_MAX 1024
 
@@ -22,7 +24,7 @@
 
 int view_new(struct view **ret, const struct view_conf *conf)
 {
-        CLEANUP(view_freep) struct view *v = calloc(1, sizeof(*v));
+        CLEANUP(view_freep) struct view *v = xcalloc(1, sizeof(*v));
         int r;
 
         if (!v)
@@ -34,8 +36,8 @@ int view_new(struct view **ret, const struct view_conf *conf)
         v->probe_new_vips = conf->probe_new_vips;
         v->reachability = conf->reachability;
         v->reachability_ctx = conf->reachability_ctx;
-        v->lb_class = strdup(conf->lb_class);
-        v->node = strdup(conf->node);
+        v->lb_class = xstrdup(conf->lb_class);
+        v->node = xstrdup(conf->node);
         if (!v->lb_class || !v->node)
                 return -ENOMEM;
         r = elect_new(&v->elect);
@@ -135,7 +137,7 @@ static struct view_service *get_service(struct view *v, const char *ns, const ch
 
         if (node || !create)
                 return node ? container_of(node, struct view_service, node) : NULL;
-        s = calloc(1, sizeof(*s) + ns_size + name_size);
+        s = xcalloc(1, sizeof(*s) + ns_size + name_size);
         if (!s)
                 return NULL;
         memcpy(s->key, ns, ns_size);
@@ -216,7 +218,7 @@ int view_update_endpointslice(struct view *v, const struct object *old, const st
         if (!to)
                 return wanted ? -ENOMEM : 0;
         if (!ref)
-                ref = to->embedded_ref.o ? malloc(sizeof(*ref)) : &to->embedded_ref;
+                ref = to->embedded_ref.o ? xmalloc(sizeof(*ref)) : &to->embedded_ref;
         view_mark_service(v, to);
         if (!ref)
                 return -ENOMEM;

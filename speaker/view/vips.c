@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/array.h"
 #include "speaker/view/internal.h"
 
@@ -37,7 +38,7 @@ struct view_vip *view_get_vip(struct view *v, const struct ip *ip)
 
         if (vip)
                 return vip;
-        vip = calloc(1, sizeof(*vip));
+        vip = xcalloc(1, sizeof(*vip));
         if (!vip)
                 return NULL;
         vip->ip = *ip;

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
 #include "common/kube/config/file.h"
@@ -102,10 +103,10 @@ static int read_files(struct conf_files *f, const char *path, struct err *e)
         char *rest;
 
         if (is_set(path))
-                f->paths = strdup(path);
+                f->paths = xstrdup(path);
         else
-                f->paths = is_list ? strdup(env) : join_path(home ? home : "", ".kube/config");
-        f->v = calloc(is_list ? KUBE_CONF_FILES_MAX : 1, sizeof(*f->v));
+                f->paths = is_list ? xstrdup(env) : join_path(home ? home : "", ".kube/config");
+        f->v = xcalloc(is_list ? KUBE_CONF_FILES_MAX : 1, sizeof(*f->v));
         if (!f->paths || !f->v)
                 return -ENOMEM;
         rest = f->paths;
@@ -166,7 +167,7 @@ static int use_pod_namespace(struct kube_conf *c, const char *dir)
         free(TAKE(c->ns));
         if (!is_set(env))
                 return !file || file_read(&c->ns, file, &stamp, NULL) == -ENOMEM ? -ENOMEM : 0;
-        c->ns = strdup(env);
+        c->ns = xstrdup(env);
         return c->ns ? 0 : -ENOMEM;
 }
 

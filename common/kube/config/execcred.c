@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define LIST_MAX 256 /* Maximum number of entries in args and in env. */
 
 static int set_invalid(const struct kube_conf *conf, struct err *e, const char *message, const char *detail)
@@ -181,7 +183,7 @@ static int dup_status_field(char **ret, const cJSON *status, const char *key)
         *ret = NULL;
         if (text[0] == '\0')
                 return 0;
-        *ret = strdup(text);
+        *ret = xstrdup(text);
         return *ret ? 0 : -ENOMEM;
 }
 

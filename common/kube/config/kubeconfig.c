@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 
 struct kubeconfig_entry { /* A context, cluster or user entry, and the path of the file that defines it. */
@@ -52,7 +53,7 @@ int kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
         string_fields(&copy, dst);
         string_fields(&original, src);
         for (size_t i = 0; i < N_STRING_FIELDS; i++) {
-                *dst[i] = *src[i] ? strdup(*src[i]) : NULL;
+                *dst[i] = *src[i] ? xstrdup(*src[i]) : NULL;
                 ok &= !*src[i] == !*dst[i];
         }
         if (!ok) {
@@ -69,7 +70,7 @@ int kubeconfig_decode_base64(char **ret, const char *text)
         size_t n = 0, pad = 0;
         int len;
 
-        clean = malloc(strlen(text) + 1);
+        clean = xmalloc(strlen(text) + 1);
         if (!clean)
                 return -ENOMEM;
         for (const char *p = text; *p; p++) {
@@ -81,7 +82,7 @@ int kubeconfig_decode_base64(char **ret, const char *text)
         if (n % 4 != 0 || n > INT_MAX || pad > 2 || (pad > 0 && clean[n - 1] != '=') ||
                 (pad == 2 && clean[n - 2] != '='))
                 return ERR_MALFORMED;
-        out = calloc(1, n / 4 * 3 + 1);
+        out = xcalloc(1, n / 4 * 3 + 1);
         if (!out)
                 return -ENOMEM;
         len = EVP_DecodeBlock((unsigned char *)out, (const unsigned char *)clean, (int)n);
@@ -125,7 +126,7 @@ static int copy_text(char **ret, const char *text)
 {
         if (!text)
                 return 0;
-        *ret = strdup(text);
+        *ret = xstrdup(text);
         return *ret ? 0 : -ENOMEM;
 }
 
@@ -189,7 +190,7 @@ static int copy_exec(struct kube_conf *c, const struct kubeconfig_entry *at)
         if (json_obj(at->node, "exec", &program) < 0)
                 return 0;
         c->exec = cJSON_PrintUnformatted(program);
-        c->exec_kubeconfig = strdup(at->path);
+        c->exec_kubeconfig = xstrdup(at->path);
         return c->exec && c->exec_kubeconfig ? 0 : -ENOMEM;
 }
 

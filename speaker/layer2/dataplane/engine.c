@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/dataplane/internal.h"
 
 #define HOUSEKEEPING_MS              10000
@@ -138,7 +139,7 @@ static void destroy(void *object)
 int engine_new(struct engine **ret, uv_loop_t *loop, const struct dataplane_conf *conf,
         struct exclude *exclude, struct err *err)
 {
-        CLEANUP(engine_freep) struct engine *e = calloc(1, sizeof(*e));
+        CLEANUP(engine_freep) struct engine *e = xcalloc(1, sizeof(*e));
         int r;
 
         if (!e)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/dataplane/internal.h"
 #include "speaker/layer2/net/ndp.h"
 
@@ -39,7 +40,7 @@ void engine_sync_groups(struct engine *e)
                 return;
         for (size_t i = 0; i < e->n_ifaces; i++)
                 room += e->ifaces[i]->family[ENGINE_V6].socket ? e->n_vips[ENGINE_V6] : 0;
-        v = calloc(room + 1, sizeof(*v));
+        v = xcalloc(room + 1, sizeof(*v));
         if (!v) {
                 engine_retry_later(e);
                 return;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/array.h"
 #include "speaker/layer2/dataplane/internal.h"
 #include "speaker/layer2/net/eth.h"
@@ -113,7 +114,7 @@ static int iface_new(struct engine *e, const struct linktab_link *l, struct engi
 
         if (ARRAY_RESERVE(e->ifaces, e->cap_ifaces, e->n_ifaces + 1) < 0)
                 return -ENOMEM;
-        iface = calloc(1, sizeof(*iface));
+        iface = xcalloc(1, sizeof(*iface));
         if (!iface)
                 return -ENOMEM;
         iface->engine = e;

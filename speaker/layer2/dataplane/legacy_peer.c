@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/net/neigh.h"
 
 #define NEIGH_MS      5000
@@ -40,7 +41,7 @@ static void on_neighbour(void *ctx, const struct ip *ip, const uint8_t mac[stati
 
 uint64_t legacy_peer_learn_macs(const struct swim *s, struct failover *failover)
 {
-        CLEANUP(freep) struct legacy_peer *v = calloc(swim_member_count(s) + 1, sizeof(*v));
+        CLEANUP(freep) struct legacy_peer *v = xcalloc(swim_member_count(s) + 1, sizeof(*v));
         struct legacy_peer_list all = { .v = v };
         uint64_t again = NEIGH_MS;
         struct swim_member m;

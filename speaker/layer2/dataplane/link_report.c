@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/dataplane/internal.h"
 #include "speaker/layer2/net/eth.h"
 
@@ -76,7 +77,7 @@ struct engine_link_list *engine_get_links(const struct engine *e)
         for (size_t i = 0; tab && i < linktab_count(tab); i++)
                 n += linktab_bond_may_use_mac(tab, linktab_at(tab, i));
         size = sizeof(*list) + n * sizeof(struct link_state_iface);
-        list = calloc(1, size + subnets * sizeof(struct ip_prefix));
+        list = xcalloc(1, size + subnets * sizeof(struct ip_prefix));
         if (!list)
                 return NULL;
         list->v = (struct link_state_iface *)(void *)(list + 1);

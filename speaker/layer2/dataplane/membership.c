@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 #include "common/runtime/closer.h"
 #include "speaker/layer2/dataplane/join_wait.h"
@@ -232,7 +233,7 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
         n = MIN(n, (size_t)LINKS_MAX);
         for (size_t i = 0; i < n; i++)
                 n_subnets += links[i].n_subnets;
-        subnets = calloc(n_subnets + 1, sizeof(*subnets));
+        subnets = xcalloc(n_subnets + 1, sizeof(*subnets));
         if (!subnets) {
                 ms->conf.on_warning(
                         ms->conf.ctx, "out of memory for the interfaces in this node's memberlist metadata");
@@ -404,7 +405,7 @@ struct dataplane_member *membership_get_members(const struct membership *ms, siz
 
         for (size_t i = 0; i < n; i++)
                 text += member_at(s, i, awaited, &m) ? strlen(m.name) + 1 + m.n_meta : 0;
-        all = calloc(1, (n + 1) * sizeof(*all) + text);
+        all = xcalloc(1, (n + 1) * sizeof(*all) + text);
         if (!all)
                 return NULL;
         names = (char *)(all + n + 1);
@@ -446,7 +447,7 @@ static int by_address(const void *a, const void *b)
  * After an allocation failure, the previous peers stay. */
 static void keep_peers(struct membership *ms, const struct ip *ips, size_t n, size_t n_starting)
 {
-        struct membership_peer *peers = calloc(n + ms->n_peers + 1, sizeof(*peers));
+        struct membership_peer *peers = xcalloc(n + ms->n_peers + 1, sizeof(*peers));
         size_t n_all = n, kept = 0;
 
         if (!peers)
@@ -567,7 +568,7 @@ void membership_join(struct membership *ms)
 
 void membership_set_peers(struct membership *ms, const struct ip *peers, size_t n, size_t n_starting)
 {
-        struct swim_addr *list = calloc(n + 1, sizeof(*list));
+        struct swim_addr *list = xcalloc(n + 1, sizeof(*list));
 
         assert(!ms->closer.closing);
         for (size_t i = 0; list && i < n; i++)
@@ -607,7 +608,7 @@ static void destroy(void *object)
 int membership_new(
         struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf, struct err *e)
 {
-        struct membership *ms = calloc(1, sizeof(*ms));
+        struct membership *ms = xcalloc(1, sizeof(*ms));
         struct memberlist_conf gossip = conf->gossip;
         int code;
 

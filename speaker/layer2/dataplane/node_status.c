@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/dataplane/internal.h"
 
 /* Maximum number of blocked VIPs in a snapshot. A VIP is blocked if this node would own it, but another host
@@ -29,7 +30,7 @@ void engine_notify_node_status(struct engine *e)
 
 struct dataplane_node_status *engine_get_node_status(const struct engine *e)
 {
-        CLEANUP(freep) struct failover_blocked_vip *blocked = calloc(BLOCKED_MAX, sizeof(*blocked));
+        CLEANUP(freep) struct failover_blocked_vip *blocked = xcalloc(BLOCKED_MAX, sizeof(*blocked));
         size_t n = blocked ? failover_get_blocked(e->failover, blocked, BLOCKED_MAX) : 0, names_size = 1;
         struct failover_blocked_vip *copy;
         struct dataplane_node_status *s;
@@ -38,7 +39,7 @@ struct dataplane_node_status *engine_get_node_status(const struct engine *e)
         assert(engine_on_own_thread(e));
         for (size_t i = 0; i < n; i++)
                 names_size += blocked[i].node ? strlen(blocked[i].node) + 1 : 0;
-        s = blocked ? calloc(1, sizeof(*s) + n * sizeof(*blocked) + names_size) : NULL;
+        s = blocked ? xcalloc(1, sizeof(*s) + n * sizeof(*blocked) + names_size) : NULL;
         if (!s)
                 return NULL;
         if (e->selftest)

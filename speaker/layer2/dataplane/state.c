@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/dataplane/internal.h"
 
 /* A warning with the same reason (the text after the interface name) is not repeated within this time. */
@@ -24,7 +25,8 @@ void engine_warn(struct engine *e, const char *message)
         if (e->last_warning && strcmp(e->last_warning, reason) == 0 && now - e->warned_ms < WARN_REPEAT_MS)
                 return;
         free(e->last_warning);
-        e->last_warning = strdup(reason); /* If the copy fails, the warning may be repeated once too often. */
+        e->last_warning =
+                xstrdup(reason); /* If the copy fails, the warning may be repeated once too often. */
         e->warned_ms = now;
         engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_WARNING, .message = message });
 }

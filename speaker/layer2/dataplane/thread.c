@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/dataplane/exclude_file.h"
 #include "speaker/layer2/dataplane/thread_internal.h"
 
@@ -208,7 +209,7 @@ int dataplane_new(
         struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf, struct err *e)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
-        struct dataplane *dp = calloc(1, sizeof(*dp));
+        struct dataplane *dp = xcalloc(1, sizeof(*dp));
         struct err read_error = { "" }; /* The reason why the exclusion file could not be read. */
         int r = 0;
 
@@ -219,7 +220,7 @@ int dataplane_new(
         dp->conf = *conf;
         dp->control_thread = uv_thread_self();
         if (conf->exclude_file) {
-                dp->exclude_file = strdup(conf->exclude_file);
+                dp->exclude_file = xstrdup(conf->exclude_file);
                 r = dp->exclude_file ? exclude_file_load(&x, dp->exclude_file, &read_error) : -ENOMEM;
                 if (r == -EACCES)
                         r = exclude_parse(
@@ -278,7 +279,7 @@ void dataplane_join(struct dataplane *dp)
 
 int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n, size_t n_starting)
 {
-        struct dataplane_peer_list *p = malloc(sizeof(*p) + n * sizeof(*ips));
+        struct dataplane_peer_list *p = xmalloc(sizeof(*p) + n * sizeof(*ips));
 
         assert(dataplane_on_control_thread(dp));
         assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */
@@ -308,7 +309,7 @@ int dataplane_set_nodes(struct dataplane *dp, const struct node_macs_address *v,
 
 int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
 {
-        struct keyring *copy = malloc(sizeof(*copy)), *old;
+        struct keyring *copy = xmalloc(sizeof(*copy)), *old;
 
         assert(dataplane_on_control_thread(dp));
         assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/dataplane/internal.h"
 
 /* ---- updating one VIP ---- */
@@ -102,7 +103,7 @@ static void drop_vip(struct engine *e, const struct ip *ip)
  * which is harmless because the whole partial set is retried. */
 static int apply_partial_set(struct engine *e, struct desired *d)
 {
-        struct engine_vip *vips = realloc(e->vips, (e->desired->n + d->n + 1) * sizeof(*vips));
+        struct engine_vip *vips = xrealloc(e->vips, (e->desired->n + d->n + 1) * sizeof(*vips));
         int r;
 
         if (!vips)
@@ -131,7 +132,7 @@ static int apply_partial_set(struct engine *e, struct desired *d)
 /* Replaces the current desired set. All steps that can fail come first, so a failure changes nothing. */
 static int apply_full_set(struct engine *e, struct desired *d)
 {
-        CLEANUP(freep) struct engine_vip *vips = calloc(d->n + 1, sizeof(*vips));
+        CLEANUP(freep) struct engine_vip *vips = xcalloc(d->n + 1, sizeof(*vips));
 
         if (!vips || engine_failover_set_desired(e, d) < 0)
                 return -ENOMEM;

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 #include "common/base/table.h"
 
@@ -54,7 +55,7 @@ static struct interned_list *list_new(const struct candidate_list_entry *entries
                 for (size_t k = 0; k < entries[i].n_interfaces; k++)
                         key_len += text_len(entries[i].interfaces[k]);
         }
-        l = calloc(1, sizeof(*l) + n * sizeof(*entries) + n_names * sizeof(*names) + key_len);
+        l = xcalloc(1, sizeof(*l) + n * sizeof(*entries) + n_names * sizeof(*names) + key_len);
         if (!l)
                 return NULL;
         names = (const char **)(void *)(l->pub.entries + n);

@@ -3,6 +3,7 @@
  * I/O, clock or logging. */
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/failover/internal.h"
 
 #define UNLISTED_MAX (CANDIDATE_LIST_MAX + 4) /* Slots of one VIP for nodes outside its candidate list. */
@@ -76,7 +77,7 @@ struct failover_slot *failover_slot_get(struct failover *fo, struct failover_vip
                 return s;
         if (v->n_slots - v->n_listed >= UNLISTED_MAX)
                 return NULL;
-        s = realloc(v->slots, (v->n_slots + 1u) * sizeof(*s));
+        s = xrealloc(v->slots, (v->n_slots + 1u) * sizeof(*s));
         if (!s)
                 return NULL;
         v->slots = s;
@@ -130,7 +131,7 @@ static bool is_promotion(struct failover_lead before, struct failover_lead after
 static struct failover_slot *new_slots(
         struct failover *fo, const struct failover_vip *v, const struct candidate_list *list, size_t n)
 {
-        struct failover_slot *slots = calloc(n + v->n_slots, sizeof(*slots));
+        struct failover_slot *slots = xcalloc(n + v->n_slots, sizeof(*slots));
 
         for (size_t i = 0; slots && i < n; i++) {
                 slots[i].peer = list ? failover_peer_get(fo, list->entries[i].node) : fo->self;

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/failover/internal.h"
 
 /* A dead peer is remembered for a while, so that it is not taken for a foreign host. */
@@ -74,7 +75,7 @@ static void withdraw(struct failover *fo, struct failover_vip *v, uint64_t now_m
 
 int failover_set_desired(struct failover *fo, const struct desired *set, uint64_t now_ms)
 {
-        struct failover_vip *vips = calloc(set->n + 1, sizeof(*vips));
+        struct failover_vip *vips = xcalloc(set->n + 1, sizeof(*vips));
 
         if (!vips)
                 return -ENOMEM;
@@ -102,7 +103,7 @@ int failover_set_desired(struct failover *fo, const struct desired *set, uint64_
 
 int failover_begin_partial(struct failover *fo, const struct desired *partial)
 {
-        struct failover_vip *vips = realloc(fo->vips, (fo->set->n + partial->n + 1) * sizeof(*vips));
+        struct failover_vip *vips = xrealloc(fo->vips, (fo->set->n + partial->n + 1) * sizeof(*vips));
 
         if (!vips)
                 return -ENOMEM;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 #include "speaker/layer2/failover/ifset.h"
 
@@ -54,11 +55,11 @@ static int set_grow(struct desired_impl *s, size_t cap)
                 return -ENOMEM;
         while (n_slots < cap * 2)
                 n_slots *= 2;
-        vips = realloc(s->pub.vips, cap * sizeof(*vips));
+        vips = xrealloc(s->pub.vips, cap * sizeof(*vips));
         if (!vips)
                 return -ENOMEM;
         s->pub.vips = vips;
-        slots = realloc(s->slots, n_slots * sizeof(*slots));
+        slots = xrealloc(s->slots, n_slots * sizeof(*slots));
         if (!slots)
                 return -ENOMEM;
         s->cap = cap;
@@ -70,7 +71,7 @@ static int set_grow(struct desired_impl *s, size_t cap)
 
 int desired_new(struct desired **ret, size_t max_vips)
 {
-        struct desired_impl *s = calloc(1, sizeof(*s));
+        struct desired_impl *s = xcalloc(1, sizeof(*s));
         struct desired *d;
 
         if (!s)
@@ -115,7 +116,7 @@ struct desired *desired_queue(struct desired *waiting, struct desired *d)
 static int merge_interfaces(struct desired_impl *s, struct desired_vip *v, const char *const *more, size_t n)
 {
         size_t total = v->n_interfaces + n;
-        CLEANUP(freep) const char **all = calloc(total, sizeof(*all));
+        CLEANUP(freep) const char **all = xcalloc(total, sizeof(*all));
         struct ifset *names;
 
         if (!all)

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/failover/internal.h"
 
 static const struct desired empty_set;
@@ -26,7 +27,7 @@ static void start_failback_delay(struct failover *fo, uint64_t now_ms)
 
 int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms)
 {
-        CLEANUP(failover_freep) struct failover *fo = calloc(1, sizeof(*fo));
+        CLEANUP(failover_freep) struct failover *fo = xcalloc(1, sizeof(*fo));
 
         if (!fo)
                 return -ENOMEM;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 
 struct ifset {
@@ -29,7 +30,7 @@ static struct ifset *ifset_make(const char *const *names, size_t n, size_t *ret_
 
         for (size_t i = 0; i < n; i++)
                 key_len += strlen(names[i]) + 1;
-        s = calloc(1, sizeof(*s) + n * sizeof(s->names[0]) + key_len);
+        s = xcalloc(1, sizeof(*s) + n * sizeof(s->names[0]) + key_len);
         if (!s)
                 return NULL;
         key = (char *)(s->names + n);

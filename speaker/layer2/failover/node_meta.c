@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 
 enum {
@@ -183,7 +184,7 @@ struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n)
                 n_links = bytes[COUNT_AT];
         else
                 n_subnets = 0;
-        m = calloc(1, sizeof(*m) + n_links * sizeof(*links) + n_subnets * sizeof(*subnets));
+        m = xcalloc(1, sizeof(*m) + n_links * sizeof(*links) + n_subnets * sizeof(*subnets));
         if (!m || !native)
                 return m;
         links = (void *)(m + 1);

@@ -3,6 +3,7 @@
  * connectivity. Pure: no I/O, clock or logging. */
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/fnv.h"
 #include "speaker/layer2/failover/internal.h"
 
@@ -35,7 +36,7 @@ struct failover_peer *failover_peer_get(struct failover *fo, const char *name)
                 return p;
         if (HASH_COUNT(fo->peers) >= PEERS_MAX)
                 return NULL;
-        p = calloc(1, sizeof(*p) + len + 1);
+        p = xcalloc(1, sizeof(*p) + len + 1);
         if (!p)
                 return NULL;
         memcpy(p->name, name, len + 1);
@@ -90,7 +91,7 @@ void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const u
                 return;
         if (known)
                 failover_peer_forget_macs(fo, known);
-        m = calloc(1, sizeof(*m));
+        m = xcalloc(1, sizeof(*m));
         if (!m)
                 return; /* The next statement of the peer adds the address. */
         memcpy(m->mac, mac, 6);

@@ -3,6 +3,7 @@
  * and reads its speaker's Pod. Pure: no I/O, clock or logging. */
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/failover/internal.h"
 
 #define DECOY_SCORE_MAX 8
@@ -22,7 +23,7 @@ static struct failover_path *get_path(struct failover *fo, struct failover_peer 
 
         if (path)
                 return path;
-        path = calloc(1, sizeof(*path));
+        path = xcalloc(1, sizeof(*path));
         if (!path)
                 return NULL;
         path->sent = path->acked = (uint32_t)rng_next(&fo->rng) * PING_N_KINDS;

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define NEVER           UINT64_MAX
 #define PROBES_PER_TEST 3
 #define PROBE_GAP_MS    400 /* Interval between probes, and the time to wait for replies to the last probe. */
@@ -273,7 +275,7 @@ int selftest_new(struct selftest **ret, const struct selftest_conf *conf)
 
         if (conf->interval_ms < 1000)
                 return -EINVAL;
-        t = calloc(1, sizeof(*t));
+        t = xcalloc(1, sizeof(*t));
         if (!t)
                 return -ENOMEM;
         t->conf = *conf;

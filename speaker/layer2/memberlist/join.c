@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 struct join_peer {
         struct swim_addr addr;
         uint64_t due_ms;
@@ -51,7 +53,7 @@ static bool all_tried(const struct join_list *j)
 
 int join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n, uint64_t now_ms)
 {
-        struct join_peer *list = calloc(n + 1, sizeof(*list));
+        struct join_peer *list = xcalloc(n + 1, sizeof(*list));
         size_t kept = 0, n_dialing = 0;
 
         if (!list)

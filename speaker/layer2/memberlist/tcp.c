@@ -10,6 +10,7 @@
 
 #include <openssl/rand.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/transport_internal.h"
 
 #define LINGER_MS            1000
@@ -119,7 +120,7 @@ static void set_deadline(struct memberlist_conn *c, uint64_t ms)
 
 static struct memberlist_conn *conn_new(struct memberlist *ml, enum memberlist_conn_role role)
 {
-        struct memberlist_conn *c = calloc(1, sizeof(*c));
+        struct memberlist_conn *c = xcalloc(1, sizeof(*c));
 
         assert(!ml->closer.closing); /* Nothing would close the connection before its deadline. */
         if (!c)
@@ -440,7 +441,7 @@ int memberlist_tcp_open(struct memberlist *ml)
         struct sockaddr_storage sa;
         int r;
 
-        ml->tcp_in = malloc(READ_SIZE);
+        ml->tcp_in = xmalloc(READ_SIZE);
         if (!ml->tcp_in)
                 return -ENOMEM;
         r = uv_tcp_init_ex(ml->loop, &ml->server, at.ip.family == IP_V6 ? AF_INET6 : AF_INET);

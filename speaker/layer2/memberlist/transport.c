@@ -7,6 +7,7 @@
 
 #include <openssl/rand.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/transport_internal.h"
 #include "speaker/layer2/memberlist/wire/crypto.h"
 
@@ -105,14 +106,14 @@ int memberlist_new(
 
         if (r < 0)
                 return r;
-        ml = calloc(1, sizeof(*ml));
+        ml = xcalloc(1, sizeof(*ml));
         if (!ml)
                 return err_set(e, -ENOMEM, "memberlist: out of memory");
         ml->loop = loop;
         ml->conf = *conf;
         ml->events_end = &ml->events;
-        ml->name = strdup(conf->name);
-        ml->label = strdup(conf->label ? conf->label : "");
+        ml->name = xstrdup(conf->name);
+        ml->label = xstrdup(conf->label ? conf->label : "");
         if (!ml->name || !ml->label)
                 return err_set(e, -ENOMEM, "memberlist: out of memory");
         ml->conf.name = ml->name;
@@ -164,7 +165,7 @@ int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, s
 
         if (n > MEMBERLIST_PEERS_MAX)
                 return -E2BIG;
-        list = calloc(n + 1, sizeof(*list));
+        list = xcalloc(n + 1, sizeof(*list));
         if (!list)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++) {

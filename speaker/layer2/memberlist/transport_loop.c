@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/timer.h"
 #include "speaker/layer2/memberlist/transport_internal.h"
 
@@ -31,7 +32,7 @@ void memberlist_queue_event(void *ctx, const struct swim_event *ev)
         struct memberlist_queued_event *q = NULL;
 
         if (ml->n_events < EVENTS_MAX)
-                q = malloc(sizeof(*q) + n_name + n_message + n_meta);
+                q = xmalloc(sizeof(*q) + n_name + n_message + n_meta);
         if (!q) {
                 ml->events_lost = true;
                 return;
@@ -171,7 +172,7 @@ static void run_joins(struct memberlist *ml)
 
         if (now < join_deadline(&ml->joins) || ml->leaving || ml->conf.paused)
                 return;
-        a.list = calloc(swim_member_count(ml->swim) + 1, sizeof(*a.list));
+        a.list = xcalloc(swim_member_count(ml->swim) + 1, sizeof(*a.list));
         if (!a.list) {
                 ml->joins.next_scan_ms = now + JOIN_SCAN_INTERVAL_MS;
                 return;

@@ -11,6 +11,7 @@
 
 #include <openssl/rand.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/transport_internal.h"
 
 #define DATAGRAM_MAX 65536
@@ -97,7 +98,7 @@ int memberlist_udp_open(struct memberlist *ml)
         char text[IP_TEXT_MAX];
         int r, size = RCVBUF;
 
-        ml->udp_in = malloc((size_t)DATAGRAM_MAX * BATCH);
+        ml->udp_in = xmalloc((size_t)DATAGRAM_MAX * BATCH);
         if (!ml->udp_in)
                 return -ENOMEM;
         r = uv_udp_init_ex(

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/array.h"
 
 #define SCAN_MAX 1024 /* maximum pairs examined in one announce_pop() call */
@@ -116,7 +117,7 @@ int announce_new(struct announce **ret, const struct announce_conf *conf)
                 !conf->primary_iface || conf->limit_s > FRAME_LIMIT_MAX ||
                 (conf->limit_s > 0 && conf->limit_s < FRAME_LIMIT_MIN))
                 return -EINVAL;
-        a = calloc(1, sizeof(*a));
+        a = xcalloc(1, sizeof(*a));
         if (!a)
                 return -ENOMEM;
         a->conf = *conf;
@@ -244,7 +245,7 @@ static void start_burst(struct announce *a, struct announce_job both[static 2])
 /* @ifindex is 0 for the jobs of a VIP. */
 static struct announce_job *jobs_new(const struct ip *ip, unsigned ifindex)
 {
-        struct announce_job *both = calloc(2, sizeof(*both));
+        struct announce_job *both = xcalloc(2, sizeof(*both));
 
         for (unsigned i = 0; both && i < 2; i++)
                 both[i] = (struct announce_job){

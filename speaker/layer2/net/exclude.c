@@ -11,6 +11,7 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
 
@@ -134,7 +135,7 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
         n = list ? cJSON_GetArraySize(list) : 0;
         if (n > EXCLUDE_COUNT_MAX)
                 return err_set(e, ERR_TOO_BIG, KEY " has more than %d patterns", EXCLUDE_COUNT_MAX);
-        x = calloc(1, sizeof(*x) + (size_t)n * sizeof(x->v[0]));
+        x = xcalloc(1, sizeof(*x) + (size_t)n * sizeof(x->v[0]));
         if (!x)
                 return -ENOMEM;
         x->data = pcre2_match_data_create(1, NULL);

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/array.h"
 #include "speaker/layer2/net/eth.h"
 
@@ -62,7 +63,7 @@ DEFINE_CLEANUP(struct linktab_link, link_free);
 
 int linktab_new(struct linktab **ret)
 {
-        struct linktab *t = calloc(1, sizeof(*t));
+        struct linktab *t = xcalloc(1, sizeof(*t));
 
         if (!t)
                 return -ENOMEM;
@@ -354,7 +355,7 @@ void linktab_propagate_notify(struct linktab *t)
 
 static int new_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
 {
-        CLEANUP(link_freep) struct linktab_link *updated = calloc(1, sizeof(*updated));
+        CLEANUP(link_freep) struct linktab_link *updated = xcalloc(1, sizeof(*updated));
         struct linktab_link *old;
 
         if (!updated)
@@ -483,7 +484,7 @@ static int new_addr(struct linktab *t, const uint8_t *p, size_t len, struct link
         }
         if (l->n_addrs == LINKTAB_ADDRS_MAX)
                 return 0;
-        v = realloc(l->addrs, (l->n_addrs + 1) * sizeof(*v));
+        v = xrealloc(l->addrs, (l->n_addrs + 1) * sizeof(*v));
         if (!v)
                 return -ENOMEM;
         l->addrs = v;

@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/closer.h"
 
 #define NO_SOCKET SIZE_MAX
@@ -80,7 +81,7 @@ static int get_free_socket(struct mcast *g, size_t *ret)
                         return 0;
                 }
         }
-        v = realloc(g->sockets, (g->n_sockets + 1) * sizeof(*v));
+        v = xrealloc(g->sockets, (g->n_sockets + 1) * sizeof(*v));
         if (!v)
                 return -ENOMEM;
         g->sockets = v;
@@ -173,7 +174,7 @@ static size_t sort_and_trim(struct mcast *g, struct mcast_membership *v, size_t 
 static void sync_work(uv_work_t *w)
 {
         struct mcast *g = container_of(w, struct mcast, work);
-        struct mcast_entry *v = calloc(g->n_desired + 1, sizeof(*v));
+        struct mcast_entry *v = xcalloc(g->n_desired + 1, sizeof(*v));
         size_t old = 0, i = 0;
 
         g->n_failed = 0;
@@ -263,7 +264,7 @@ static void destroy(void *object)
 int mcast_new(
         struct mcast **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code), void *ctx)
 {
-        struct mcast *g = calloc(1, sizeof(*g));
+        struct mcast *g = xcalloc(1, sizeof(*g));
 
         if (!g)
                 return -ENOMEM;

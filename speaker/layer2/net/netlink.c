@@ -16,6 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/closer.h"
 
 #define RETRY_MS 100
@@ -191,7 +192,7 @@ static void destroy(void *object)
 int netlink_monitor_new(
         struct netlink_monitor **ret, uv_loop_t *loop, void (*on_change)(void *ctx), void *ctx, struct err *e)
 {
-        CLEANUP(monitor_freep) struct netlink_monitor *l = calloc(1, sizeof(*l));
+        CLEANUP(monitor_freep) struct netlink_monitor *l = xcalloc(1, sizeof(*l));
         struct sockaddr_nl local = { .nl_family = AF_NETLINK,
                 .nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR };
         int r;

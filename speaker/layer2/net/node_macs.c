@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/tree.h"
 
 #define RETRY_MS          1000 /* Delay before the second sweep for a MAC address. It doubles up to REFRESH_MS. */
@@ -83,7 +84,7 @@ struct node_macs_table *node_macs_table_new(const struct node_macs_address *v, s
         n = MIN(n, (size_t)NODE_MACS_ADDRESSES_MAX);
         for (size_t i = 0; i < n; i++)
                 names_size += strlen(v[i].node) + 1;
-        t = calloc(1, sizeof(*t) + n * sizeof(*v) + names_size);
+        t = xcalloc(1, sizeof(*t) + n * sizeof(*v) + names_size);
         if (!t)
                 return NULL;
         names = (char *)(t->v + n);
@@ -148,7 +149,7 @@ static struct node_macs_entry *add_entry(struct node_macs *m, const uint8_t mac[
         purge(m, now_ms);
         if (m->cache.n >= 2 * m->table->n + NODE_MACS_OTHERS)
                 return NULL;
-        e = calloc(1, sizeof(*e));
+        e = xcalloc(1, sizeof(*e));
         if (!e)
                 return NULL;
         memcpy(e->mac, mac, 6);
@@ -313,7 +314,7 @@ void node_macs_set_table(struct node_macs *m, struct node_macs_table *table)
 
 int node_macs_new(struct node_macs **ret)
 {
-        *ret = calloc(1, sizeof(**ret));
+        *ret = xcalloc(1, sizeof(**ret));
         return *ret ? 0 : -ENOMEM;
 }
 

@@ -19,6 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/err.h"
 #include "common/runtime/closer.h"
 #include "speaker/layer2/net/eth.h"
@@ -437,7 +438,7 @@ static void start_close(struct packet_socket *ps)
 
 int packet_socket_new(struct packet_socket **ret, uv_loop_t *loop, const struct packet_socket_conf *conf)
 {
-        struct packet_socket *ps = calloc(1, sizeof(*ps));
+        struct packet_socket *ps = xcalloc(1, sizeof(*ps));
 
         if (!ps)
                 return -ENOMEM;

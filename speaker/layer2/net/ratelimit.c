@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define ROWS 256 /* must be a power of two */
 #define WAYS 4
 
@@ -28,7 +30,7 @@ int ratelimit_new(struct ratelimit **ret, uint32_t rate_s, uint64_t salt)
 
         if (rate_s == 0)
                 return -EINVAL;
-        l = calloc(1, sizeof(*l));
+        l = xcalloc(1, sizeof(*l));
         if (!l)
                 return -ENOMEM;
         l->rate_s = rate_s;

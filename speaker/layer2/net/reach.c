@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/runtime/closer.h"
 #include "speaker/layer2/net/reach_hosts.h"
 
@@ -436,7 +437,7 @@ static void open_sockets(struct reach *r)
 
 int reach_new(struct reach **ret, uv_loop_t *loop, const struct reach_conf *conf)
 {
-        struct reach *r = calloc(1, sizeof(*r));
+        struct reach *r = xcalloc(1, sizeof(*r));
 
         if (!r)
                 return -ENOMEM;

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 struct segment_pair {
         unsigned from, on;
         unsigned label; /* Identifies the LAN by its lowest ifindex; equal for all pairs on that LAN. */
@@ -22,7 +24,7 @@ struct segment {
 
 int segment_new(struct segment **ret)
 {
-        struct segment *s = calloc(1, sizeof(*s));
+        struct segment *s = xcalloc(1, sizeof(*s));
 
         if (!s)
                 return -ENOMEM;

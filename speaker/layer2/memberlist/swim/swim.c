@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
 #define MEMBERS_MAX        20000
@@ -120,7 +121,7 @@ int swim_new(struct swim **ret, const struct swim_conf *conf, uint64_t now_ms)
 
         if (!conf_is_valid(conf))
                 return -EINVAL;
-        s = calloc(1, sizeof(*s));
+        s = xcalloc(1, sizeof(*s));
         if (!s)
                 return -ENOMEM;
         s->conf = *conf;

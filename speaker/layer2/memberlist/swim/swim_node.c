@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
 uint64_t swim_hash(const struct swim *s, const void *name, size_t n)
@@ -139,7 +140,7 @@ int swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len)
         uint8_t *copy = NULL;
 
         if (len > 0) {
-                copy = malloc(len);
+                copy = xmalloc(len);
                 if (!copy)
                         return -ENOMEM;
                 memcpy(copy, meta, len);
@@ -175,7 +176,7 @@ static bool make_room(struct swim *s)
         }
         if (s->n_nodes < s->cap_nodes)
                 return true;
-        bigger = realloc(s->nodes, (s->cap_nodes * 2 + 8) * sizeof(struct swim_node *));
+        bigger = xrealloc(s->nodes, (s->cap_nodes * 2 + 8) * sizeof(struct swim_node *));
         if (!bigger)
                 return false;
         s->nodes = bigger;
@@ -200,7 +201,7 @@ struct swim_node *swim_node_new(struct swim *s, const struct memberlist_msg *m)
 
         if (m->node.n == 0 || m->node.n > SWIM_NAME_MAX || memchr(m->node.p, 0, m->node.n) || !make_room(s))
                 return NULL;
-        n = calloc(1, sizeof(*n) + m->node.n + 1);
+        n = xcalloc(1, sizeof(*n) + m->node.n + 1);
         if (!n)
                 return NULL;
         memcpy(n->name, m->node.p, m->node.n);

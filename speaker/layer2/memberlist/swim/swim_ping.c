@@ -5,6 +5,7 @@
  * table. */
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
 static struct swim_ping **slot_of(struct swim *s, uint32_t seq)
@@ -23,7 +24,7 @@ struct swim_ping *swim_ping_find(struct swim *s, uint32_t seq)
 
 struct swim_ping *swim_ping_new(struct swim *s, enum swim_ping_kind kind, uint64_t due_ms)
 {
-        struct swim_ping *p = calloc(1, sizeof(*p)), **slot;
+        struct swim_ping *p = xcalloc(1, sizeof(*p)), **slot;
 
         if (!p)
                 return NULL;

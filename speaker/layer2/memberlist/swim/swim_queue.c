@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define RANK_NORMAL (UINT32_C(1) << 16) /* added to the transmit count of a non-urgent item */
 
 struct swim_queue_key {
@@ -65,7 +67,7 @@ void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot)
 int swim_queue_add(
         struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes, size_t n)
 {
-        struct swim_queue_item *i = n > UINT16_MAX ? NULL : malloc(sizeof(*i) + n);
+        struct swim_queue_item *i = n > UINT16_MAX ? NULL : xmalloc(sizeof(*i) + n);
         struct tree_node *last;
 
         if (!i)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
 /* Minimum time between conflict events. The conflicting messages arrive with every gossip round. */
@@ -194,7 +195,7 @@ void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m)
                 refute(s, m->incarnation);
                 return;
         }
-        suspect = calloc(1, sizeof(*suspect));
+        suspect = xcalloc(1, sizeof(*suspect));
         if (!suspect)
                 return;
         suspect->timer.kind = SWIM_TIMER_SUSPICION;

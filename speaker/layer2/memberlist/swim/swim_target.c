@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 
 #define DEAD_INTERVAL_MIN_MS 200 /* minimum time between two pings to a dead target */
@@ -145,7 +146,7 @@ static struct swim_fast_ping_target *find_or_add_target(struct swim *s, const ch
         HASH_FIND_BYHASHVALUE(hh, s->targets, name, (unsigned)len, hash, target);
         if (target)
                 return target;
-        target = calloc(1, sizeof(*target) + len + 1);
+        target = xcalloc(1, sizeof(*target) + len + 1);
         if (!target)
                 return NULL;
         memcpy(target->name, name, len);
