@@ -16,7 +16,7 @@
 #include "common/kube/kube.h"
 #include "common/runtime/metrics.h"
 #include "speaker/layer2/dataplane/thread.h"
-#include "speaker/layer2/failover/desired.h"
+#include "speaker/layer2/shared/desired.h"
 
 struct control;
 

@@ -4,7 +4,7 @@
  * which links each node advertises. A node takes part if its speaker is alive or awaited (see dataplane_member). Pure: no I/O, clock or logging. */
 #include "common/election/members.h"
 #include "speaker/layer2/dataplane/thread.h"
-#include "speaker/layer2/failover/node_meta.h"
+#include "speaker/layer2/shared/node_meta.h"
 
 struct control_members {
         char **names; /* Node names of the alive and the awaited members, sorted; owned. */

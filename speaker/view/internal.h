@@ -24,7 +24,7 @@
 #include "common/base/tree.h"
 #include "common/election/claim.h"
 #include "common/election/spread.h"
-#include "speaker/layer2/failover/ifset.h"
+#include "speaker/layer2/shared/ifset.h"
 #include "speaker/view/view.h"
 
 #define VIEW_UNCOUNTED      ELECT_N_REASONS /* In place of a reason: not counted in view_counts.reasons. */

@@ -9,7 +9,7 @@
  * LINK_HEALTH_RETAIN_MS; the interface may come back or may have been replaced. When an interface is renamed,
  * the old name counts as removed and keeps no subnets. */
 #include "common/base/ip.h"
-#include "speaker/layer2/failover/link_state.h"
+#include "speaker/layer2/shared/link_state.h"
 
 #define LINK_HEALTH_DEBOUNCE_MS 3000
 #define LINK_HEALTH_RETAIN_MS   300000

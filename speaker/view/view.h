@@ -20,8 +20,8 @@
 #include "common/api/service.h"
 #include "common/election/elect.h"
 #include "common/election/members.h"
-#include "speaker/layer2/failover/desired.h"
-#include "speaker/layer2/failover/node_meta.h"
+#include "speaker/layer2/shared/desired.h"
+#include "speaker/layer2/shared/node_meta.h"
 #include "speaker/view/link_health.h"
 
 struct view;
@@ -135,7 +135,7 @@ uint64_t view_deadline(const struct view *v);
 
 /* True if the result of view_desired() may have changed since the last call to this function. */
 bool view_desired_changed(struct view *v);
-/* Builds a new, sealed desired set (failover/desired.h) with all VIPs of this node. VIPs whose interfaces do
+/* Builds a new, sealed desired set (shared/desired.h) with all VIPs of this node. VIPs whose interfaces do
  * not exist are included, because the interfaces may appear later. */
 int view_desired(const struct view *v, struct desired **ret) MUST_CHECK;
 /* Builds the next set to publish: either a full set, or a partial set with the changes since the previous

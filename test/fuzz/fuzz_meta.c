@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/layer2/failover/node_meta.h"
+#include "speaker/layer2/shared/node_meta.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

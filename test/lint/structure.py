@@ -20,7 +20,8 @@ CONTROLLER = ("controller/service", "controller/status", "controller/webhook", "
               "controller/deadnode")
 L2 = "speaker/layer2"
 MEMBERLIST = (f"{L2}/memberlist", f"{L2}/memberlist/swim", f"{L2}/memberlist/wire")
-SPEAKER = ("speaker/control", "speaker/status", "speaker/view", f"{L2}/dataplane", f"{L2}/failover", f"{L2}/net", *MEMBERLIST)
+SPEAKER = ("speaker/control", "speaker/status", "speaker/view", f"{L2}/dataplane",
+           f"{L2}/shared", f"{L2}/failover", f"{L2}/net", *MEMBERLIST)
 DATAPLANE_API = f"{L2}/dataplane/thread.h"
 
 # The folders and single headers that each folder may include, besides itself and common/base. A key that names a file adds to
@@ -52,12 +53,13 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
 
     "speaker": (*CORE, "common/http", *SPEAKER),
     "speaker/control": (*CORE, *KUBE, "common/election", "common/diagnose", "speaker/status", "speaker/view",
-                        f"{L2}/failover", DATAPLANE_API),
-    "speaker/status": (*CORE, *KUBE, "speaker/view", f"{L2}/failover", f"{L2}/net", DATAPLANE_API),
-    "speaker/view": (*CORE, "common/election", f"{L2}/failover"),
+                        f"{L2}/shared", f"{L2}/failover", DATAPLANE_API),
+    "speaker/status": (*CORE, *KUBE, "speaker/view", f"{L2}/shared", f"{L2}/failover", f"{L2}/net", DATAPLANE_API),
+    "speaker/view": (*CORE, "common/election", f"{L2}/shared"),
 
-    f"{L2}/dataplane": (*CORE, f"{L2}/failover", f"{L2}/net", *MEMBERLIST),
-    f"{L2}/failover": (*CORE, "common/election/fitness.h"),
+    f"{L2}/dataplane": (*CORE, f"{L2}/shared", f"{L2}/failover", f"{L2}/net", *MEMBERLIST),
+    f"{L2}/failover": (*CORE, "common/election/fitness.h", f"{L2}/shared"),
+    f"{L2}/shared": (*CORE, "common/election/fitness.h"),
     f"{L2}/net": CORE,
     f"{L2}/memberlist": (*CORE, *MEMBERLIST),
     f"{L2}/memberlist/swim": (*CORE, f"{L2}/memberlist/wire"),

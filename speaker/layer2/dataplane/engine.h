@@ -48,7 +48,7 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct dataplane_conf
 void engine_adopt(struct engine *e);
 void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx);
 
-/* Takes ownership of @d. The first desired set must be full, not partial (see failover/desired.h). */
+/* Takes ownership of @d. The first desired set must be full, not partial (see shared/desired.h). */
 void engine_set_desired(struct engine *e, struct desired *d);
 /* Memberlist operations. The following three functions do nothing if memberlist is disabled. */
 void engine_join(struct engine *e); /* See dataplane_join(). */

@@ -15,11 +15,11 @@
 #include "common/base/err.h"
 #include "common/runtime/metrics.h"
 #include "speaker/layer2/failover/failover.h"
-#include "speaker/layer2/failover/link_state.h"
-#include "speaker/layer2/failover/node_meta.h"
 #include "speaker/layer2/failover/selftest.h"
 #include "speaker/layer2/memberlist/transport.h"
 #include "speaker/layer2/net/node_macs.h"
+#include "speaker/layer2/shared/link_state.h"
+#include "speaker/layer2/shared/node_meta.h"
 
 struct dataplane;
 
@@ -155,7 +155,7 @@ struct dataplane_conf {
 int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf,
         struct err *e) MUST_CHECK;
 /* Publishes the next desired set, and takes ownership of @d. Never blocks. A set is full or partial (see
- * failover/desired.h). A full set replaces earlier sets that the thread has not applied yet. */
+ * shared/desired.h). A full set replaces earlier sets that the thread has not applied yet. */
 void dataplane_publish(struct dataplane *dp, struct desired *d);
 /* Starts joining the memberlist cluster. Call when the first lists are complete; membership_join() explains
  * why. The first desired set, even one restored from the state file, also starts the join. */

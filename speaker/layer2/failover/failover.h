@@ -14,10 +14,10 @@
  *
  * All times are monotonic milliseconds and are never 0. Callbacks run inside the call that causes them, and
  * may call only the queries of this module. */
-#include "speaker/layer2/failover/desired.h"
 #include "speaker/layer2/failover/event.h"
-#include "speaker/layer2/failover/node_meta.h"
 #include "speaker/layer2/failover/timing.h"
+#include "speaker/layer2/shared/desired.h"
+#include "speaker/layer2/shared/node_meta.h"
 
 #define FAILOVER_NO_FAILBACK     UINT32_MAX /* The failback delay for --failback-delay=never. */
 #define FAILOVER_CONFLICT_PROBES 3 /* Number of conflict probes before the first use of a VIP. */

@@ -9,7 +9,7 @@
  * the same result for the same owner. A failing VIP is tested more often until it passes. All times are
  * monotonic milliseconds. */
 #include "common/base/rng.h"
-#include "speaker/layer2/failover/desired.h"
+#include "speaker/layer2/shared/desired.h"
 
 #define SELFTEST_PER_S 50
 /* Maximum number of failing VIPs that are tracked. Further failures are only counted. */

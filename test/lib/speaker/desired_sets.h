@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* desired_sets - helpers for full and partial desired sets (speaker/layer2/failover/desired.h), for tests that stand
+/* desired_sets - helpers for full and partial desired sets (speaker/layer2/shared/desired.h), for tests that stand
  * in for the control loop or the dataplane thread. */
 #include "speaker/layer2/failover/failover.h"
 

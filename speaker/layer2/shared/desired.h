@@ -7,7 +7,7 @@
  * alive (failover.h). A set is either full or partial. A partial set contains only the changes since the
  * previous set, and the dataplane thread merges these changes into its full set. */
 #include "common/base/ip.h"
-#include "speaker/layer2/failover/candidate_list.h"
+#include "speaker/layer2/shared/candidate_list.h"
 
 struct desired_vip {
         struct ip ip;

@@ -2,7 +2,7 @@
 /* Implements desired.h as an array with a hash index. The index detects duplicates while the set is built.
  * After desired_seal(), the dataplane thread uses the index for the lookup that every received frame needs.
  * Pure: no I/O, clock or logging. */
-#include "speaker/layer2/failover/desired.h"
+#include "speaker/layer2/shared/desired.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 
 #include "common/base/alloc.h"
 #include "common/base/fnv.h"
-#include "speaker/layer2/failover/ifset.h"
+#include "speaker/layer2/shared/ifset.h"
 
 struct desired_impl {
         struct desired pub; /* The public part. Must be first, so that both structs have the same address. */

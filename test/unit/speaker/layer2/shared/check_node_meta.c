@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "speaker/control/members.h"
-#include "speaker/layer2/failover/node_meta.h"
+#include "speaker/layer2/shared/node_meta.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 

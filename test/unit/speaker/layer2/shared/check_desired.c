@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "speaker/layer2/failover/desired.h"
+#include "speaker/layer2/shared/desired.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/literal.h"
 #include "test/lib/unit.h"

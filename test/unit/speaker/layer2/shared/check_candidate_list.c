@@ -8,7 +8,7 @@
 #include <string.h>
 #include <uv.h>
 
-#include "speaker/layer2/failover/candidate_list.h"
+#include "speaker/layer2/shared/candidate_list.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements ifset.h with a hash table. Each set is a single allocation. */
-#include "speaker/layer2/failover/ifset.h"
+#include "speaker/layer2/shared/ifset.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes and decodes node metadata. The decoder makes one pass to count and a second pass to copy, so that
  * the result fits in a single allocation. Pure: no I/O, clock or logging. */
-#include "speaker/layer2/failover/node_meta.h"
+#include "speaker/layer2/shared/node_meta.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 /* Implements candidate_list.h. A table holds one reference to each of its lists. Whenever the table has grown
  * by a quarter, lists with no other reference are freed. That is safe because only the table's own thread can
  * create a new reference to such a list. */
-#include "speaker/layer2/failover/candidate_list.h"
+#include "speaker/layer2/shared/candidate_list.h"
 
 #include <errno.h>
 #include <stdatomic.h>
