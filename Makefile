@@ -135,10 +135,10 @@ test-all: deps-all ## run all tests, which takes hours; PART=failover runs one p
 	$(Q)$(if $(filter all versions,$(or $(PART),all)),test/deps --versions)
 	$(Q)$(if $(filter all compilers,$(or $(PART),all)),test/deps --compilers)
 	$(Q)$(PY) -m test.run $(or $(PART),all)
-unit: $(if $(T),$(T:%=$(BIN)/unit/%),$(UNITS)) ## run the unit tests; T=check_ip runs one, VARIANT=asan adds sanitizers
+unit: $(if $(T),$(T:%=$(BIN)/unit/%),$(UNITS)) ## run the unit tests; T=check_ip runs one file and CASE=name one of its tests, VARIANT=asan adds sanitizers
 	$(Q)for t in $^; do $$t || exit 1; done
-lint: ## check formatting, includes, names, types and compiler warnings
-	$(Q)$(PY) -m test.lint
+lint: ## check formatting, includes, complexity, types and compiler warnings; CHECKS='format includes' runs some
+	$(Q)$(PY) -m test.lint $(CHECKS)
 fuzz: ## fuzz every target for FUZZ_SECONDS each (default 60); findings go to build/finds
 	$(Q)test/fuzz/run $(or $(FUZZ_SECONDS),60)
 replay: $(FUZZERS) ## run the fuzz corpora through their targets (not with VARIANT=fuzz)

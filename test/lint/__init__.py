@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Static checks. Each check returns one line per finding. `make lint` prints the findings; `make test` counts each check as a test."""
 
-from test.lint import c_rules, structure, tools
+from test.lint import c_rules, calls, decisions, structure, tools
 from test.lint.files import ROOT, tool
 
 __all__ = ["CHECKS", "ROOT", "tool"]
@@ -12,7 +12,8 @@ CHECKS = [
     c_rules.check_timers,
     c_rules.check_pure,
     c_rules.check_function_length,
-    c_rules.check_failover_complexity,
+    decisions.check_complexity,
+    decisions.check_nested_conditionals,
     structure.check_includes,
     structure.check_folder_sizes,
     structure.check_file_headers,
@@ -23,6 +24,7 @@ CHECKS = [
     tools.check_python,
     tools.check_python_types,
     tools.check_gcc,
+    calls.check_call_circles,
     tools.check_clang,
     tools.check_tidy,
 ]

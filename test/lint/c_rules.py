@@ -1,15 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Rules for C code that no compiler checks: banned functions, zero-delay timers, purity, function length and complexity."""
+"""Rules for C code that no compiler checks: banned functions, zero-delay timers, purity and function length."""
 
 import re
 import subprocess
-import sys
 from pathlib import Path
 
-from test.lint.files import ROOT, code_of, rel, sources
+from test.lint.files import code_of, rel, sources
 
 FUNCTION_LINES = 120
-FAILOVER_COMPLEXITY = 15
 BANNED = re.compile(
     r"(?<![A-Za-z0-9_.>])(gets|strcpy|strcat|sprintf|vsprintf|strtok|strncpy|atoi|atol|atof|alloca|asprintf|vasprintf|"
     r"inet_ntoa|inet_addr|gethostbyname|localtime|gmtime|ctime|system|popen|rand|srand|mktemp|tmpnam)\s*\("
@@ -86,13 +84,3 @@ def check_function_length() -> list[str]:
             n = int(m.group(4)) - int(m.group(3)) + 1
             bad.append(f"{rel(Path(m.group(2)))}:{m.group(3)}: {m.group(1)} has {n} lines, at most {FUNCTION_LINES}")
     return bad
-
-
-def check_failover_complexity() -> list[str]:
-    """Limits the cyclomatic complexity of each function in speaker/layer2/failover. A switch counts once, whatever its number of cases."""
-    files = [rel(p) for p in sources(".c", ".h") if rel(p).startswith("speaker/layer2/failover/")]
-    r = subprocess.run([sys.executable, "-m", "lizard", "--modified", "--warnings_only", f"--CCN={FAILOVER_COMPLEXITY}", *files],
-                       cwd=ROOT, capture_output=True, text=True)
-    bad = [f"{place}: {name} has a cyclomatic complexity of {n}, at most {FAILOVER_COMPLEXITY}"
-           for place, name, n in re.findall(r"^(\S+): warning: (\S+) has .* (\d+) CCN", r.stdout, re.M)]
-    return bad if bad or r.returncode == 0 else [f"lizard: {(r.stdout + r.stderr).strip()[-200:]}"]
