@@ -4,11 +4,14 @@
 Binds the Pod's own addresses rather than the wildcard, because a UDP reply from a wildcard socket would have the node's source address and
 never reach the client.
 
-Run as `python3 podserver.py NAME PORT ADDRESS...`."""
+Run as `python3 podserver.py NAME PORT ADDRESS...`. SIGUSR1 aborts all connections."""
 from __future__ import annotations
 
+import contextlib
 import selectors
+import signal
 import socket
+import struct
 import sys
 
 
@@ -26,6 +29,7 @@ def main() -> None:
         datagrams.bind((address, port))
         waiting.register(datagrams, selectors.EVENT_READ, "udp")
     pending: dict[socket.socket, bytes] = {}
+    signal.signal(signal.SIGUSR1, lambda *_: abort(list(pending)))
     while True:
         for key, _ in waiting.select():
             s = key.fileobj
@@ -43,6 +47,14 @@ def main() -> None:
             except OSError:
                 if key.data == "tcp":
                     forget(waiting, pending, s)
+
+
+def abort(connections: list[socket.socket]) -> None:
+    """Makes the main loop close the connections, without waiting for their peers."""
+    for s in connections:
+        with contextlib.suppress(OSError):  # the peer has reset it
+            s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            s.shutdown(socket.SHUT_RD)
 
 
 def forget(waiting: selectors.BaseSelector, pending: dict[socket.socket, bytes], s: socket.socket) -> None:

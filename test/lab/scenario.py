@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import ipaddress
 import re
+import signal
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -231,6 +232,7 @@ class Scenario:
             hung = {ip: connections.stop(patience) for ip, connections in established.items()}
             for prober in probers.values():
                 prober.stop()
+            self._abort_pod_connections()
         names = {n.mac: n.name for n in lab.nodes}
         outcome = Outcome(self, {})
         for ip, seen in lan.items():
@@ -243,6 +245,13 @@ class Scenario:
             outcome.ips[ip] = Measurement(seen["moves"], seen["longest_silence_ms"] / 1000, seen["longest_double_ms"] / 1000, responders,
                                           final, *clients)
         return outcome
+
+    def _abort_pod_connections(self) -> None:
+        """A Pod never sees the end of a connection that has moved. Its socket would reject the SYN of a later connection that the old
+        owner masquerades with the same port, and the next measurement could count that as an outage."""
+        for pod in self.lab.pods:
+            if pod.process.alive:
+                pod.process.signal(signal.SIGUSR1)
 
     def events(self, reason: str, ip: str) -> list[dict[str, Any]]:
         """Returns the events with this reason that name the IP. An event that was repeated is returned once for each occurrence."""
