@@ -59,13 +59,14 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "scrape": scrape.bench,
     "cli": cli.bench,
     "images": images.bench,
-    "boards": platforms.bench,
+    "platforms": platforms.bench,
     "cluster": cluster.bench,
     "dead-pods": dead_pods.bench,
     "placement": placement.bench,
     "migrate": migrate.bench,
     "soak": soak.bench,
 }
+OLD_NAMES = {"boards": "platforms"}
 IN_SCALE = ("scrape", "cli")  # part of the "scale" benchmark; run separately only when named
 
 
@@ -73,6 +74,7 @@ def main() -> int:
     ap = argparse.ArgumentParser(description=__doc__)
     ap.add_argument("names", nargs="*", help=f"of {', '.join(BENCHES)}")
     names = ap.parse_args().names or [name for name in BENCHES if name not in IN_SCALE]
+    names = [OLD_NAMES.get(name, name) for name in names]
     root.ensure("test.bench")
     if unknown := set(names) - set(BENCHES):
         ap.error(f"unknown benchmark: {', '.join(sorted(unknown))}")

@@ -72,6 +72,6 @@ def test_multi_platform_index(name: str, tmp_path: Path) -> None:
 
 
 def test_build_is_reproducible(tmp_path: Path) -> None:
-    sbom.rebuild(tmp_path, IMAGES / "controller-armv7.tar", "--platforms", BOARDS="armv7")
+    sbom.rebuild(tmp_path, IMAGES / "controller-armv7.tar", "--platforms", PLATFORMS="armv7")
     for name in LINKED:
         sbom.check_same(IMAGES / f"{name}-armv7.tar", tmp_path / f"{name}-armv7.tar")

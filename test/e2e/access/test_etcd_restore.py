@@ -42,12 +42,12 @@ def test_programs_relist_after_an_etcd_restore(lab: Lab, pool: str) -> None:
     for i in range(500):
         lab.api.create("/api/v1/namespaces/default/configmaps", {"metadata": {"name": f"filler-{i}"}})
     lab.delete_service("returns")
-    lab.service("heir", lab.web, loadBalancerIP=returns)
-    assert lab.wait_address("heir", timeout=60) == returns
+    lab.service("successor", lab.web, loadBalancerIP=returns)
+    assert lab.wait_address("successor", timeout=60) == returns
     lab.service("lost", lab.web, loadBalancerIP=kept.rsplit(".", 1)[0] + ".9")
     lost = lab.wait_address("lost")
     lab.client.wait_owner(lost, tails=lab.tails)
-    lab.delete_service("heir")  # The controller now considers the IP of "returns" free.
+    lab.delete_service("successor")  # The controller now considers the IP of "returns" free.
     assert not any(restore_logs(lab).values()), "a restart of the control plane is not a restore"
 
     with_control_plane_stopped(lab, lambda: shell(lab, "rm -r data; mv backup data"))
