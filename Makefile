@@ -89,17 +89,20 @@ FIXTURES := $(filter-out $(HOOKS),$(patsubst %.c,$(O)/%.o,$(wildcard test/lib/*.
 WRAP    := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=strndup,--wrap=EVP_PKEY_Q_keygen \
            -Wl,--wrap=_mark_point
 
+# clangd finds this file in build/. Only the default build writes it, so that the editor's flags do not change with each test run.
+COMPILE_COMMANDS := $(if $(STATIC)$(filter-out $(BUILD),$(BIN)),,$(BUILD)/compile_commands.json)
+
 # The Python interpreter for the tests, created by test/deps.
 PY      = $(shell test/deps --python)
 
 # `make install` copies the plugin to $(DESTDIR)$(PREFIX)/bin.
 PREFIX  ?= /usr/local
 
-.PHONY: all plugin install uninstall deploy demo images images-multiarch boards chart dist publish github-release test test-all unit \
+.PHONY: all plugin install uninstall deploy demo images images-multiarch boards chart dist publish github-release test test-all unit e2e \
 	replay fuzzers labtools sim fuzz bench lint format manifests docs picture deps deps-all list-parts check-deps check-prefix \
 	check-tag help clean FORCE
 .SECONDARY:
-all: $(BINS) ## build the controller, the speaker and the kubectl plugin in build/
+all: $(BINS) $(COMPILE_COMMANDS) ## build the controller, the speaker and the kubectl plugin in build/
 
 ##@ Build and install
 plugin: $(BIN)/kubectl-metallb ## build only the kubectl plugin, which needs fewer libraries
@@ -137,6 +140,8 @@ test-all: deps-all ## run all tests, which takes hours; PART=failover runs one p
 	$(Q)$(PY) -m test.run $(or $(PART),all)
 unit: $(if $(T),$(T:%=$(BIN)/unit/%),$(UNITS)) ## run the unit tests; T=check_ip runs one file and CASE=name one of its tests, VARIANT=asan adds sanitizers
 	$(Q)for t in $^; do $$t || exit 1; done
+e2e: ## run the Python test file T=test_webhook, or with CASE=name some of its tests
+	$(Q)$(PY) -m test.one "$(CASE)" $(T)
 lint: ## check formatting, includes, complexity, types and compiler warnings; CHECKS='format includes' runs some
 	$(Q)$(PY) -m test.lint $(CHECKS)
 fuzz: ## fuzz every target for FUZZ_SECONDS each (default 60); findings go to build/finds
@@ -159,7 +164,7 @@ list-parts: # for the matrix of the nightly workflow
 
 ##@ Generate and release
 format: ## format the C files with clang-format
-	$(Q)clang-format-14 -i $$(git ls-files -co --exclude-standard '*.c' '*.h')
+	$(Q)python3 -m test.lint.format
 manifests: deps ## generate manifests/metallb.yaml and the table of values in the chart's README
 	$(Q)$(PY) manifests/generate
 docs: all ## generate docs/flags.md from the output of --help
@@ -256,6 +261,14 @@ endif
 # Record the compiler command line, so that changing it rebuilds everything. It is recorded with -Werror, for clang-tidy.
 $(O)/flags: FORCE | $(if $(STATIC),,check-deps)
 	@mkdir -p $(@D); line='$(subst ','\'',$(CC) -Werror $(CCALL))'; echo "$$line" | cmp -s - $@ || echo "$$line" >$@
+
+json_text = sed 's/["\\]/\\&/g'
+$(BUILD)/compile_commands.json: $(O)/flags FORCE
+	@dir=$$(pwd | $(json_text)); command=$$($(json_text) $<); separator='['; { \
+		for f in $(SRC) $$(find test -name '*.c' 2>/dev/null | sort); do \
+			printf '%s\n{"directory": "%s", "file": "%s", "command": "%s -Wno-error -Wno-unknown-warning-option -c %s"}' \
+				"$$separator" "$$dir" $$f "$$command" $$f; separator=,; \
+		done; printf '\n]\n'; } >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
 
 $(O)/lean: FORCE
 	@mkdir -p $(@D); echo '$(LEANLIBS)' | cmp -s - $@ || echo '$(LEANLIBS)' >$@

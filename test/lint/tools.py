@@ -21,14 +21,18 @@ TIDY_CACHE_DAYS = 30
 FINDING = re.compile(r": (warning|error): ")
 
 
-def check_format() -> list[str]:
+def clang_format(*options: str) -> list[str]:
+    """Runs clang-format on all C files, and returns the places of its errors."""
     fmt = tool("clang-format-14", "clang-format")
     if not fmt:
-        return ["clang-format is missing"]
-    r = subprocess.run(
-        [fmt, "--dry-run", "-Werror", *map(str, sources(".c", ".h"))], capture_output=True, text=True
-    )
-    return sorted({ln.split(": error")[0] for ln in r.stderr.split("\n") if ": error" in ln})
+        return ["clang-format is missing; install it with make deps"]
+    r = subprocess.run([fmt, *options, *map(str, sources(".c", ".h"))], capture_output=True, text=True)
+    places = sorted({ln.split(": error")[0] for ln in r.stderr.split("\n") if ": error" in ln})
+    return places if places or r.returncode == 0 else [f"{fmt} failed: {r.stderr[-500:]}"]
+
+
+def check_format() -> list[str]:
+    return clang_format("--dry-run", "-Werror")
 
 
 def check_shell() -> list[str]:

@@ -2,6 +2,7 @@
 """Runs make as a user would: on a machine that lacks packages, to install the plugin, and to release a tagged commit."""
 from __future__ import annotations
 
+import json
 import os
 import re
 import shutil
@@ -109,6 +110,29 @@ def test_the_plugin_builds_without_the_libraries_of_the_speaker(tmp_path: Path) 
              **only_libraries(tmp_path, *PLUGIN_LIBRARIES))
     assert r.returncode == 0, r.stderr
     assert output(tmp_path / "out/kubectl-metallb", "version").split()[-1] == VERSION
+
+
+def test_make_leaves_a_compilation_database() -> None:
+    assert make("-s").returncode == 0
+    entries = {e["file"]: e for e in json.loads((ROOT / "build/compile_commands.json").read_text())}
+    for name in ("speaker/main.c", "test/unit/common/base/check_ip.c"):
+        subprocess.run(f"{entries[name]['command']} -fsyntax-only", shell=True, cwd=entries[name]["directory"], check=True)
+
+
+def test_one_unit_test_runs_by_name() -> None:
+    rows = re.findall(r"^case (\w+):", make("-s", "unit", "T=check_ip", "CASE=list").stdout, re.M)
+    table = max(rows, key=rows.count)
+    for case, checks in ((table, rows.count(table)), (f"{table}:1", 1)):
+        assert f"100%: Checks: {checks}," in make("-s", "unit", "T=check_ip", f"CASE={case}").stdout
+    for case in (table[:-1], f"{table}:{rows.count(table)}", f"{table}:x"):
+        r = make("-s", "unit", "T=check_ip", f"CASE={case}")
+        assert r.returncode != 0 and "has no test" in r.stderr
+
+
+def test_one_python_test_runs_by_name() -> None:
+    assert " 1 passed" in make("-s", "e2e", "T=test_makefile", "CASE=test_a_missing_header_is_named").stdout
+    r = make("-s", "e2e", "T=test_nothing")
+    assert r.returncode != 0 and "test_webhook" in r.stderr
 
 
 def test_the_plugin_links_only_libraries_that_it_uses() -> None:

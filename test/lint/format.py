@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`make format`: formats the C files with the clang-format that lint uses."""
+
+import sys
+
+from test.lint.tools import clang_format
+
+if __name__ == "__main__":
+    sys.exit("\n".join(clang_format("-i")) or 0)
