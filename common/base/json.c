@@ -58,13 +58,11 @@ static int prescan(struct json_scanner *s, const char *p, size_t len)
         return s->in_string || s->depth > 0 ? ERR_MALFORMED : 0;
 }
 
-/* Returns a copy of the input with each \u0000 replaced by \ufffd, or NULL if out of memory. */
+/* Returns a copy of the input with each \u0000 replaced by \ufffd. */
 static char *without_nul_escapes(const char *bytes, size_t len)
 {
         char *copy = xmalloc(len);
 
-        if (!copy)
-                return NULL;
         memcpy(copy, bytes, len);
         for (size_t i = 0; i + 6 <= len; i++) {
                 if (copy[i] != '\\')
@@ -89,12 +87,9 @@ static int parse_document(cJSON **ret, const char **p, const char *end)
         const char *next = NULL;
         cJSON *tree;
 
-        /* cJSON returns NULL for both a syntax error and a failed allocation. Only errno distinguishes the
-         * two cases. */
-        errno = 0;
         tree = cJSON_ParseWithLengthOpts(*p, (size_t)(end - *p), &next, false);
         if (!tree)
-                return errno == ENOMEM ? -ENOMEM : ERR_MALFORMED;
+                return ERR_MALFORMED;
         *p = skip_whitespace(next, end);
         *ret = tree;
         return 0;
@@ -113,13 +108,9 @@ static int parse_documents(cJSON **ret, const char *bytes, size_t len, size_t ma
                 return r;
         if (s.nul_escape) {
                 copy = without_nul_escapes(bytes, len);
-                if (!copy)
-                        return -ENOMEM;
                 bytes = copy;
         }
         all = cJSON_CreateArray();
-        if (!all)
-                return -ENOMEM;
         end = bytes + len;
         for (size_t n = 0; n == 0 || bytes < end; n++) {
                 cJSON *document;

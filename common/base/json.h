@@ -14,7 +14,7 @@
 #define JSON_DEPTH_MAX 64 /* Deepest nesting that json_parse() accepts. */
 
 /* Parses exactly @len bytes, which need not be NUL-terminated. Free the tree with cJSON_Delete(). Returns 0,
- * ERR_MALFORMED, ERR_TOO_BIG (nested too deeply) or -ENOMEM.
+ * ERR_MALFORMED or ERR_TOO_BIG (nested too deeply).
  *
  * Trailing whitespace is allowed; trailing text and NUL bytes are not. An escaped NUL (\u0000) is replaced by
  * U+FFFD, because a NUL would end the C string. */

@@ -5,7 +5,6 @@
  * depends on the length of the input, so a small file cannot expand to the size allowed for a large one. */
 #include "common/base/yaml.h"
 
-#include <errno.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,7 +47,7 @@ static int next_event(struct yaml_reader *r, yaml_event_t *ret)
         if (yaml_parser_parse(&r->parser, ret))
                 return 0;
         if (p->error == YAML_MEMORY_ERROR)
-                return -ENOMEM;
+                alloc_failed();
         return err_set(r->e, ERR_MALFORMED, "line %zu: %s%s%s", p->problem_mark.line + 1,
                 p->context ? p->context : "", p->context ? ", " : "", p->problem ? p->problem : "not YAML");
 }
@@ -143,7 +142,7 @@ static bool parse_float(const char *text, double *ret)
 enum yaml_scalar_kind { TYPE_STR, TYPE_NULL, TYPE_TRUE, TYPE_FALSE, TYPE_INT, TYPE_FLOAT, TYPE_NOT_FINITE };
 
 /* Resolves a plain scalar that may be a number. Underscores in the number are dropped, as in YAML 1.1. A
- * number that is too large for a double stays a string. Returns a TYPE_* value or -ENOMEM. */
+ * number that is too large for a double stays a string. Returns a TYPE_* value. */
 static int resolve_number(const char *text, double *ret)
 {
         CLEANUP(freep) char *plain = NULL;
@@ -153,8 +152,6 @@ static int resolve_number(const char *text, double *ret)
         if (!strchr("+-.0123456789", text[0]))
                 return TYPE_STR;
         plain = xmalloc(strlen(text) + 1);
-        if (!plain)
-                return -ENOMEM;
         for (const char *p = text; *p; p++)
                 if (*p != '_' || text[0] == '.')
                         plain[n++] = *p;
@@ -163,7 +160,7 @@ static int resolve_number(const char *text, double *ret)
         return type != TYPE_STR && !isfinite(*ret) ? TYPE_STR : type;
 }
 
-/* Determines the type of a plain scalar. Returns a TYPE_* value or -ENOMEM. */
+/* Determines the type of a plain scalar. Returns a TYPE_* value. */
 static int resolve_scalar(const char *text, double *ret_number)
 {
         static const char *const nulls[] = { "", "~", "null", "Null", "NULL" };
@@ -197,7 +194,6 @@ static bool tag_fits(const char *tag, int type)
         return strcmp(tag, CORE_TAG "float") == 0 && (type == TYPE_INT || type == TYPE_FLOAT);
 }
 
-/* Creates a cJSON item of @type. Returns NULL if out of memory. */
 static cJSON *make_scalar(int type, const char *text, double number)
 {
         if (type == TYPE_STR)
@@ -223,14 +219,12 @@ static int read_scalar(struct yaml_reader *r, const yaml_event_t *ev, cJSON **re
                 return err;
         if (!as_text)
                 type = resolve_scalar(text, &number);
-        if (type < 0)
-                return type;
         if (type == TYPE_NOT_FINITE)
                 return syntax_error(r, ev, "a number that is not finite");
         if (tag && !as_text && !tag_fits(tag, type))
                 return syntax_error(r, ev, "the tag is unsupported or does not match the value; remove it");
         *ret = make_scalar(type, text, number);
-        return *ret ? 0 : -ENOMEM;
+        return 0;
 }
 
 /* ---- Anchors and aliases ---- */
@@ -246,8 +240,6 @@ static int add_anchor(
                 return err_set(r->e, ERR_TOO_BIG, "line %zu: more than %d anchors", ev->start_mark.line + 1,
                         ANCHORS_MAX);
         a->name = xstrdup((const char *)name);
-        if (!a->name)
-                return -ENOMEM;
         a->node = node;
         r->n_anchors++;
         return 0;
@@ -304,7 +296,7 @@ static int read_alias(struct yaml_reader *r, const yaml_event_t *ev, unsigned de
                 if (err < 0)
                         return err;
                 *ret = cJSON_Duplicate(r->anchors[i].node, true);
-                return *ret ? 0 : -ENOMEM;
+                return 0;
         }
         return err_set(r->e, ERR_MALFORMED, "line %zu: alias \"%.60s\" refers to an undefined anchor",
                 ev->start_mark.line + 1, name);
@@ -326,8 +318,8 @@ static int read_sequence(struct yaml_reader *r, const yaml_event_t *start, unsig
         CLEANUP(json_deletep) cJSON *list = cJSON_CreateArray();
         int err = check_tag(r, start, start->data.sequence_start.tag, CORE_TAG "seq");
 
-        if (err < 0 || !list)
-                return err < 0 ? err : -ENOMEM;
+        if (err < 0)
+                return err;
         for (;;) {
                 CLEANUP(event_fini) yaml_event_t ev = { 0 };
                 cJSON *item = NULL;
@@ -363,8 +355,6 @@ static int check_duplicate_keys(struct yaml_reader *r, const yaml_event_t *at, c
         if (!map->child || !map->child->next)
                 return 0;
         keys = xcalloc((size_t)cJSON_GetArraySize(map), sizeof(*keys));
-        if (!keys)
-                return -ENOMEM;
         cJSON_ArrayForEach (item, map)
                 keys[n++] = item->string;
         qsort(keys, n, sizeof(*keys), compare_strings);
@@ -403,10 +393,7 @@ static int read_member(struct yaml_reader *r, const yaml_event_t *key, unsigned 
         err = read_node(r, &ev, depth, &item);
         if (err < 0)
                 return err;
-        if (!cJSON_AddItemToObject(map, (const char *)key->data.scalar.value, item)) {
-                cJSON_Delete(item);
-                return -ENOMEM;
-        }
+        (void)cJSON_AddItemToObject(map, (const char *)key->data.scalar.value, item);
         return 0;
 }
 
@@ -415,8 +402,8 @@ static int read_mapping(struct yaml_reader *r, const yaml_event_t *start, unsign
         CLEANUP(json_deletep) cJSON *map = cJSON_CreateObject();
         int err = check_tag(r, start, start->data.mapping_start.tag, CORE_TAG "map");
 
-        if (err < 0 || !map)
-                return err < 0 ? err : -ENOMEM;
+        if (err < 0)
+                return err;
         for (;;) {
                 CLEANUP(event_fini) yaml_event_t ev = { 0 };
 
@@ -500,8 +487,8 @@ int yaml_parse_large(cJSON **ret, const char *bytes, size_t len, size_t max, str
                 return err_set(e, ERR_TOO_BIG, "more than %zu bytes", max);
         docs = cJSON_CreateArray();
         r = xcalloc(1, sizeof(*r)); /* On the heap, because the anchor table makes the reader 6 KiB large. */
-        if (!docs || !r || !yaml_parser_initialize(&r->parser))
-                return -ENOMEM;
+        if (!yaml_parser_initialize(&r->parser))
+                alloc_failed();
         r->e = e;
         r->cost_max = max * (YAML_TREE_MAX / YAML_BYTES_MAX);
         r->alias_cost_max = YAML_ALIAS_MAX + len * (YAML_TREE_MAX / YAML_BYTES_MAX);
@@ -522,16 +509,12 @@ int yaml_parse_all(cJSON **ret, const char *bytes, size_t len, struct err *e)
 int yaml_parse(cJSON **ret, const char *bytes, size_t len, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *docs = NULL;
-        cJSON *document;
         int err = yaml_parse_all(&docs, bytes, len, e);
 
         if (err < 0)
                 return err;
         if (cJSON_GetArraySize(docs) > 1)
                 return err_set(e, ERR_MALFORMED, "more than one document");
-        document = docs->child ? cJSON_DetachItemFromArray(docs, 0) : cJSON_CreateNull();
-        if (!document)
-                return -ENOMEM;
-        *ret = document;
+        *ret = docs->child ? cJSON_DetachItemFromArray(docs, 0) : cJSON_CreateNull();
         return 0;
 }

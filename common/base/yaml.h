@@ -19,8 +19,7 @@
 #define YAML_ALIAS_MAX (8 << 20)
 
 /* Parses input that holds a single document; empty input gives a JSON null. Free the tree with
- * cJSON_Delete(). Returns 0, -ENOMEM, or ERR_MALFORMED or ERR_TOO_BIG with a message that includes the line
- * number. */
+ * cJSON_Delete(). Returns 0, or ERR_MALFORMED or ERR_TOO_BIG with a message that includes the line number. */
 int yaml_parse(cJSON **ret, const char *bytes, size_t len, struct err *e) MUST_CHECK;
 /* Parses any number of documents into a JSON array. Empty documents are skipped, as kubectl does. */
 int yaml_parse_all(cJSON **ret, const char *bytes, size_t len, struct err *e) MUST_CHECK;

@@ -2,7 +2,6 @@
 /* Implements token authentication and authorization through the API server, with two small result caches. */
 #include "common/http/authz.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -101,8 +100,7 @@ static void cache_put(struct authz_cache *c, const unsigned char key[static 32],
         slot->user = user;
 }
 
-/* Computes the SHA-256 of the strings, including their terminating NULs. Returns false if OpenSSL runs out of
- * memory. */
+/* Computes the SHA-256 of the strings, including their terminating NULs. Returns false if OpenSSL fails. */
 static bool hash_strings(unsigned char ret[static 32], const char *const *parts, size_t n)
 {
         EVP_MD_CTX *md = EVP_MD_CTX_new();
@@ -120,16 +118,13 @@ static uint64_t now(const struct authz *a)
         return a->conf.now_ms(a->conf.ctx);
 }
 
-int authz_new(struct authz **ret, const struct authz_conf *conf)
+struct authz *authz_new(const struct authz_conf *conf)
 {
         struct authz *a = xcalloc(1, sizeof(*a));
 
-        if (!a)
-                return -ENOMEM;
         a->conf = *conf;
         TAILQ_INIT(&a->pending);
-        *ret = a;
-        return 0;
+        return a;
 }
 
 static struct authz_request *request_free(struct authz_request *req)
@@ -202,14 +197,12 @@ static enum authz_result post_review(struct authz_request *req, const char *path
                 .ctx = req,
                 .verb = "create",
                 .resource = resource };
-        int r = buf_ok(body) ? 0 : -ENOMEM;
+        int r;
 
         if (!req->is_pending && req->a->n_pending >= PENDING_MAX)
                 return AUTHZ_BUSY;
-        if (r == 0)
-                r = req->a->conf.send(req->a->conf.ctx, NULL, &call);
-        if (body->p)
-                OPENSSL_cleanse(body->p, body->cap); /* The body may contain the token. */
+        r = req->a->conf.send(req->a->conf.ctx, NULL, &call);
+        OPENSSL_cleanse(body->p, body->cap); /* The body may contain the token. */
         if (r == 0)
                 return AUTHZ_PENDING;
         warn_failure(req->a, resource, err_name(r));
@@ -274,8 +267,6 @@ static bool build_access_review(struct buf *out, const struct authz_request *req
                 const cJSON *member = json_at(user, members[i].from);
                 CLEANUP(freep) char *text = member ? cJSON_PrintUnformatted(member) : NULL;
 
-                if (member && !text)
-                        return false;
                 if (member)
                         buf_addf(out, "\"%s\":%s,", members[i].to, text);
         }
@@ -306,38 +297,35 @@ static enum authz_result review_access(struct authz_request *req)
         return post_review(req, path, "subjectaccessreviews", &body, on_access_review);
 }
 
-/* Sets *@ret to the JSON text of status.user, or to NULL if the token is unauthenticated or anonymous. */
-static int serialize_user(char **ret, const cJSON *status)
+/* Returns the JSON text of status.user, or NULL if the token is unauthenticated or anonymous. */
+static char *serialize_user(const cJSON *status)
 {
         const char *name = json_str_at(status, "user.username", "");
         bool authenticated = false;
 
-        *ret = NULL;
         (void)json_bool(status, "authenticated", &authenticated);
         if (!authenticated || !*name || strcmp(name, "system:anonymous") == 0)
-                return 0;
-        *ret = cJSON_PrintUnformatted(json_at(status, "user"));
-        return *ret ? 0 : -ENOMEM;
+                return NULL;
+        return cJSON_PrintUnformatted(json_at(status, "user"));
 }
 
 static void on_token_review(void *ctx, const struct kube_response *res)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
-        CLEANUP(freep) char *user = NULL;
         struct authz_request *req = ctx;
         const cJSON *status = req->a ? parse_review_status(req, "tokenreviews", &tree, res) : NULL;
         enum authz_result result = AUTHZ_FAILED;
 
-        if (!status || serialize_user(&user, status) < 0) {
+        if (!status) {
                 finish(req, AUTHZ_FAILED);
                 return;
         }
-        req->user = user ? xstrdup(user) : NULL;
-        if (!user)
+        req->user = serialize_user(status);
+        cache_put(&req->a->tokens, req->key, now(req->a) + TOKEN_TTL_MS, req->user != NULL,
+                req->user ? xstrdup(req->user) : NULL);
+        if (!req->user)
                 result = AUTHZ_UNAUTHENTICATED;
-        cache_put(&req->a->tokens, req->key, now(req->a) + TOKEN_TTL_MS, user != NULL, user);
-        user = NULL;
-        if (req->user && req->done)
+        else if (req->done)
                 result = review_access(req);
         if (result != AUTHZ_PENDING)
                 finish(req, result);
@@ -363,7 +351,7 @@ enum authz_result authz_check(struct authz *a, struct authz_request **ret, const
         enum authz_result result;
 
         req = xcalloc(1, sizeof(*req));
-        if (!req || !hash_strings(req->key, &token, 1))
+        if (!hash_strings(req->key, &token, 1))
                 return AUTHZ_FAILED;
         cached = cache_get(&a->tokens, req->key, now(a));
         if (cached && !cached->user)
@@ -374,8 +362,6 @@ enum authz_result authz_check(struct authz *a, struct authz_request **ret, const
         req->user = cached ? xstrdup(cached->user) : NULL;
         req->verb = xstrdup(verb);
         req->path = xstrdup(path);
-        if ((cached && !req->user) || !req->verb || !req->path)
-                return AUTHZ_FAILED;
         result = cached ? review_access(req) : review_token(req, token);
         if (result != AUTHZ_PENDING)
                 return result;

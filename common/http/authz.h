@@ -31,7 +31,7 @@ struct authz_conf {
         void *ctx;
 };
 
-int authz_new(struct authz **ret, const struct authz_conf *conf) MUST_CHECK;
+struct authz *authz_new(const struct authz_conf *conf) MUST_CHECK;
 /* Frees @a. The done callbacks of pending checks are never called, but API requests that were already sent
  * still run to completion. Accepts NULL. */
 struct authz *authz_free(struct authz *a);

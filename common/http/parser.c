@@ -3,7 +3,6 @@
  * response heads. */
 #include "common/http/parser.h"
 
-#include <errno.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
@@ -351,8 +350,7 @@ int http_chunks_read(struct http_chunks *c, struct buf *body, const char *bytes,
                         continue;
                 }
                 buf_add(body, bytes + at, n);
-                if (!buf_ok(body))
-                        return -ENOMEM;
+                assert(buf_ok(body)); /* The chunk's size was checked against the limit. */
                 at += n;
                 c->left -= n;
                 if (c->left == 0)

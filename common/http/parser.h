@@ -49,7 +49,7 @@ struct http_chunks {
 
 /* Decodes up to @len bytes and appends the chunk data to @body, whose max must be set. Returns the number of
  * bytes consumed. That is less than @len only if the body has ended; the remaining bytes belong to the next
- * request. On failure returns ERR_MALFORMED, ERR_TOO_BIG (the data exceeds body->max) or -ENOMEM. */
+ * request. On failure returns ERR_MALFORMED or ERR_TOO_BIG (the data exceeds body->max). */
 int http_chunks_read(struct http_chunks *c, struct buf *body, const char *bytes, size_t len);
 bool http_chunks_done(const struct http_chunks *c);
 

@@ -247,8 +247,6 @@ static void start_cert_check(struct http_server *s)
 
         assert(!s->checking && !s->closer.closing);
         s->next_check_ms = uv_now(s->loop) + CERT_CHECK_INTERVAL_MS;
-        if (!check)
-                return; /* The next check retries. */
         check->s = s;
         check->config = tlsctx_config_ref(s->tls_config);
         check->stamp = s->stamp;
@@ -270,9 +268,7 @@ int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls
 
         if (!s->tls_config)
                 return err_set(e, -EINVAL, "a plain HTTP server cannot use a certificate");
-        r = tlsctx_config_new(&config, tls);
-        if (r < 0)
-                return err_set(e, r, "out of memory");
+        (void)tlsctx_config_new(&config, tls);
         tlsctx_config_stamp(config, &stamp);
         r = tlsctx_new(&ctx, config, e);
         if (r < 0) {
@@ -348,13 +344,13 @@ static void register_metrics(struct http_server *s, struct metrics *reg, bool wi
                         .labels = { "listener" }, .values = { s->name }, .series = &s->m_good },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
         for (int i = 0; i < HTTP_N_DROPS; i++)
                 s->m_drops[i] = metrics_with(f, drops[i]);
         if (with_tls)
-                (void)metrics_register(reg, tls_defs, ARRAY_LEN(tls_defs));
+                metrics_register(reg, tls_defs, ARRAY_LEN(tls_defs));
         if (with_tls && s->name)
-                (void)metrics_register(reg, named_tls_defs, ARRAY_LEN(named_tls_defs));
+                metrics_register(reg, named_tls_defs, ARRAY_LEN(named_tls_defs));
 }
 
 int http_server_new(
@@ -363,8 +359,6 @@ int http_server_new(
         CLEANUP(http_server_freep) struct http_server *s = xcalloc(1, sizeof(*s));
         int r;
 
-        if (!s)
-                return err_set(e, -ENOMEM, "out of memory");
         *s = (struct http_server){ .loop = loop,
                 .fd = -1,
                 .on_request = conf->on_request,

@@ -61,17 +61,16 @@ int http_server_load_tls(struct http_server *s, const struct http_server_tls *tl
 {
         struct err *reason = &s->tls_error;
         SSL_CTX *ctx;
-        int r = tlsctx_config_new(&s->tls_config, tls);
+        int r;
 
-        if (r < 0)
-                return err_set(e, r, "out of memory");
+        (void)tlsctx_config_new(&s->tls_config, tls);
         tlsctx_config_stamp(s->tls_config, &s->stamp);
         r = tlsctx_new(&ctx, s->tls_config, reason);
         if (r == 0) {
                 http_server_install_tls(s, ctx, &s->stamp);
                 return 0;
         }
-        if (!tlsctx_config_has_files(s->tls_config) || r == -EINVAL || r == -ENOMEM)
+        if (!tlsctx_config_has_files(s->tls_config) || r == -EINVAL)
                 return err_set(e, r, "%s", reason->text);
         /* Missing or invalid files are not fatal. The files may appear or be fixed later, and a speaker must
          * be able to announce in the meantime. */

@@ -148,7 +148,7 @@ static int conn_open(struct http_server_request *c)
                 ERR_clear_error();
                 c->ssl = SSL_new(c->s->tls);
                 if (!c->ssl || SSL_set_fd(c->ssl, c->fd) != 1)
-                        return -ENOMEM;
+                        alloc_failed();
                 SSL_set_accept_state(c->ssl);
                 c->state = HTTP_CONN_HANDSHAKE;
         }
@@ -158,18 +158,15 @@ static int conn_open(struct http_server_request *c)
 int http_server_conn_new(struct http_server *s, int fd)
 {
         struct http_server_request *c = xcalloc(1, sizeof(*c));
-        int r = -ENOMEM, on = 1;
+        int r, on = 1;
 
         assert(!s->closer.closing && s->n_conns < s->max_connections);
-        if (c) {
-                c->s = s;
-                c->fd = fd;
-                c->state = HTTP_CONN_HEAD;
-                r = conn_open(c);
-        }
+        c->s = s;
+        c->fd = fd;
+        c->state = HTTP_CONN_HEAD;
+        r = conn_open(c);
         if (r < 0) {
-                if (c)
-                        SSL_free(c->ssl);
+                SSL_free(c->ssl);
                 free(c);
                 (void)close(fd);
                 return r;
@@ -206,12 +203,6 @@ static void queue_response(
                 buf_fini(&c->out_body);
         else
                 buf_add(&c->out, body, len);
-        if (!buf_ok(&c->out)) {
-                /* Mark the request as replied to, so that on_abort is not called. */
-                c->state = HTTP_CONN_WRITING;
-                http_server_conn_close(c, -1);
-                return;
-        }
         c->out_pos = 0;
         c->state = HTTP_CONN_WRITING;
         c->wanted_events = UV_WRITABLE;
@@ -355,11 +346,8 @@ static int step_head(struct http_server_request *c)
 {
         int r;
 
-        if (!c->in) {
+        if (!c->in)
                 c->in = xmalloc(IN_SIZE);
-                if (!c->in)
-                        return -ENOMEM;
-        }
         c->head_len = http_head_end(c->in, MIN(c->in_len, (size_t)HTTP_HEAD_MAX), c->scanned);
         if (c->head_len > 0)
                 return head_complete(c);
@@ -384,19 +372,17 @@ static int step_body(struct http_server_request *c)
         if (c->head.body == HTTP_BODY_LENGTH) {
                 n = (size_t)MIN((uint64_t)n, c->head.length - c->body.len);
                 buf_add(&c->body, c->in + c->in_pos, n);
-                r = buf_ok(&c->body) ? (int)n : -ENOMEM;
+                r = (int)n;
                 done = c->body.len == c->head.length;
         } else {
                 r = http_chunks_read(&c->chunks, &c->body, c->in + c->in_pos, n);
                 done = http_chunks_done(&c->chunks);
         }
         c->s->total_body += c->body.len - before;
-        if (r == ERR_TOO_BIG || r == ERR_MALFORMED) {
+        if (r < 0) {
                 reject_request(c, r == ERR_TOO_BIG ? 413 : 400);
                 return 0;
         }
-        if (r < 0)
-                return r;
         if (c->s->max_total_body > 0 && c->s->total_body > c->s->max_total_body && c->body.len > SMALL_BODY) {
                 reject_request(c, 503);
                 return 0;

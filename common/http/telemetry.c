@@ -124,7 +124,7 @@ static void reply_metrics(struct telemetry *t, struct http_server_request *r)
         if (buf_ok(&body))
                 http_server_reply_take(r, 200, CONTENT_TYPE_PROMETHEUS, &body);
         else
-                reply_text(r, 500, "out of memory\n");
+                reply_text(r, 500, "the metrics exceed the limit of 32 MiB\n");
 }
 
 static void reply_authz_result(struct telemetry *t, struct http_server_request *r, enum authz_result result)
@@ -173,14 +173,12 @@ static void on_metrics_abort(void *ctx UNUSED, struct http_server_request *r)
 static void authorize_scrape(struct telemetry *t, struct http_server_request *r)
 {
         struct telemetry_scrape *scrape = xcalloc(1, sizeof(*scrape));
-        enum authz_result result = AUTHZ_FAILED;
+        enum authz_result result;
 
-        if (scrape) {
-                *scrape = (struct telemetry_scrape){ .t = t, .r = r };
-                result = authz_check(t->authz, &scrape->authz_request, http_server_bearer(r),
-                        http_server_method(r)[0] == 'G' ? "get" : "head", http_server_path(r),
-                        on_authz_result, scrape);
-        }
+        *scrape = (struct telemetry_scrape){ .t = t, .r = r };
+        result = authz_check(t->authz, &scrape->authz_request, http_server_bearer(r),
+                http_server_method(r)[0] == 'G' ? "get" : "head", http_server_path(r), on_authz_result,
+                scrape);
         if (result == AUTHZ_PENDING) {
                 http_server_set_user_data(r, scrape);
                 return;
@@ -280,8 +278,6 @@ static int start_metrics_on_files(struct telemetry *t, const struct telemetry_co
 
         buf_addf(&cert, "%s/tls.crt", dir);
         buf_addf(&key, "%s/tls.key", dir);
-        if (!buf_ok(&cert) || !buf_ok(&key))
-                return err_set(e, -ENOMEM, "out of memory");
         tls->cert_file = cert.p;
         tls->key_file = key.p;
         return start_metrics_server(t, conf, tls, e);
@@ -309,13 +305,10 @@ static int start_metrics(struct telemetry *t, const struct telemetry_conf *conf,
         struct http_server_tls tls = { .min_version = conf->tls->min_version,
                 .ciphers = conf->tls->ciphers,
                 .groups = conf->tls->groups };
-        int r;
 
         if (conf->metrics_plain)
                 return start_metrics_server(t, conf, NULL, e);
-        r = authz_new(&t->authz, &ac);
-        if (r < 0)
-                return err_set(e, r, "out of memory");
+        t->authz = authz_new(&ac);
         if (conf->cert_dir && *conf->cert_dir)
                 return start_metrics_on_files(t, conf, &tls, conf->cert_dir, e);
         if (access(DEFAULT_CERT_DIR "/tls.crt", R_OK) == 0 && access(DEFAULT_CERT_DIR "/tls.key", R_OK) == 0)
@@ -328,8 +321,6 @@ int telemetry_new(struct telemetry **ret, uv_loop_t *loop, const struct telemetr
         struct telemetry *t = xcalloc(1, sizeof(*t));
         int r = 0;
 
-        if (!t)
-                return err_set(e, -ENOMEM, "out of memory");
         *t = (struct telemetry){ .loop = loop,
                 .is_alive = conf->is_alive,
                 .is_ready = conf->is_ready,

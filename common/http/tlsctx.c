@@ -25,28 +25,23 @@ struct tlsctx_config {
         int min_version;
 };
 
-static bool copy_string(char **ret, const char *text)
+static char *copy_optional(const char *text)
 {
-        *ret = text ? xstrdup(text) : NULL;
-        return !text || *ret;
+        return text ? xstrdup(text) : NULL;
 }
 
 int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls)
 {
         struct tlsctx_config *config = xcalloc(1, sizeof(*config));
 
-        if (!config)
-                return -ENOMEM;
         config->refs = 1;
         config->min_version = tls->min_version;
-        if (!copy_string(&config->cert_file, tls->cert_file) ||
-                !copy_string(&config->key_file, tls->key_file) ||
-                !copy_string(&config->cert_pem, tls->cert_pem) ||
-                !copy_string(&config->key_pem, tls->key_pem) ||
-                !copy_string(&config->ciphers, tls->ciphers) || !copy_string(&config->groups, tls->groups)) {
-                tlsctx_config_unref(config);
-                return -ENOMEM;
-        }
+        config->cert_file = copy_optional(tls->cert_file);
+        config->key_file = copy_optional(tls->key_file);
+        config->cert_pem = copy_optional(tls->cert_pem);
+        config->key_pem = copy_optional(tls->key_pem);
+        config->ciphers = copy_optional(tls->ciphers);
+        config->groups = copy_optional(tls->groups);
         *ret = config;
         return 0;
 }
@@ -103,7 +98,7 @@ static int read_pem(struct buf *out, const char *path, struct err *e)
 {
         int r = read_file(out, path, O_NONBLOCK, PEM_MAX);
 
-        if (r == ERR_TOO_BIG || r == -ENOMEM)
+        if (r == ERR_TOO_BIG)
                 return err_set(e, ERR_TOO_BIG, "%s: too long for a PEM file", path);
         return r < 0 ? err_set(e, r, "%s: %s", path, strerror(-r)) : 0;
 }
@@ -114,7 +109,7 @@ static int openssl_error(struct err *e, int code, const char *context)
         const char *reason = ERR_reason_error_string(ERR_peek_last_error());
 
         ERR_clear_error();
-        return err_set(e, code, "%s: %s", context, reason ? reason : "out of memory");
+        return err_set(e, code, "%s: %s", context, reason ? reason : "OpenSSL gave no reason");
 }
 
 /* Passphrase callback that rejects encrypted keys. Without the callback, OpenSSL would prompt on the
@@ -146,7 +141,11 @@ static void ctx_freep(SSL_CTX **c)
 
 static BIO *text_bio(const char *text)
 {
-        return BIO_new_mem_buf(text, -1);
+        BIO *bio = BIO_new_mem_buf(text, -1);
+
+        if (!bio)
+                alloc_failed();
+        return bio;
 }
 
 static int use_chain(SSL_CTX *ctx, const char *pem, struct err *e)
@@ -155,8 +154,6 @@ static int use_chain(SSL_CTX *ctx, const char *pem, struct err *e)
         CLEANUP(x509_freep) X509 *leaf = NULL;
         X509 *intermediate;
 
-        if (!bio)
-                return -ENOMEM;
         leaf = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL);
         if (!leaf)
                 return openssl_error(e, ERR_MALFORMED, "certificate");
@@ -179,8 +176,6 @@ static int use_key(SSL_CTX *ctx, const char *pem, struct err *e)
         CLEANUP(bio_freep) BIO *bio = text_bio(pem);
         CLEANUP(pkey_freep) EVP_PKEY *key = NULL;
 
-        if (!bio)
-                return -ENOMEM;
         key = PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, NULL);
         if (!key)
                 return openssl_error(e, ERR_MALFORMED, "private key");
@@ -250,7 +245,7 @@ int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e)
                 return r;
         ctx = SSL_CTX_new(TLS_server_method());
         if (!ctx)
-                return openssl_error(e, -ENOMEM, "TLS");
+                return openssl_error(e, -EINVAL, "TLS");
         r = configure_context(ctx, config, e);
         if (r == 0)
                 r = use_chain(ctx, cert.p ? cert.p : config->cert_pem ? config->cert_pem : "", e);
@@ -310,7 +305,7 @@ static char *bio_text(BIO *bio)
         char *p;
         long n = BIO_get_mem_data(bio, &p);
 
-        return n > 0 ? xstrndup(p, (size_t)n) : NULL;
+        return xstrndup(p, (size_t)n);
 }
 
 int tlsctx_self_signed(char **ret_cert, char **ret_key)
@@ -318,22 +313,14 @@ int tlsctx_self_signed(char **ret_cert, char **ret_key)
         CLEANUP(pkey_freep) EVP_PKEY *key = EVP_EC_gen("P-256");
         CLEANUP(x509_freep) X509 *x = X509_new();
         CLEANUP(bio_freep) BIO *cert_bio = BIO_new(BIO_s_mem()), *key_bio = BIO_new(BIO_s_secmem());
-        CLEANUP(freep) char *cert = NULL;
-        char *text;
 
         if (!key || !x || !cert_bio || !key_bio || !fill_self_signed(x, key) ||
                 PEM_write_bio_X509(cert_bio, x) != 1 ||
                 PEM_write_bio_PrivateKey(key_bio, key, NULL, NULL, 0, NULL, NULL) != 1) {
                 ERR_clear_error();
-                return -ENOMEM;
+                return -EIO;
         }
-        cert = bio_text(cert_bio);
-        text = bio_text(key_bio);
-        if (!cert || !text) {
-                free(text);
-                return -ENOMEM;
-        }
-        *ret_cert = TAKE(cert);
-        *ret_key = text;
+        *ret_cert = bio_text(cert_bio);
+        *ret_key = bio_text(key_bio);
         return 0;
 }

@@ -13,7 +13,7 @@
  * reference count. */
 struct tlsctx_config;
 
-int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls) MUST_CHECK;
+int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls); /* CANNOT_FAIL */
 struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *config);
 /* Accepts NULL. Always returns NULL. */
 struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *config);
@@ -28,12 +28,13 @@ void tlsctx_config_stamp(const struct tlsctx_config *config, struct tlsctx_stamp
 
 /* Creates a context, reading the certificate and key files if @config has files. Returns 0, -ENOENT (a file
  * is missing), ERR_MALFORMED, ERR_CONFLICT (the key does not match the certificate), ERR_TOO_BIG, -EINVAL (no
- * certificate is given, or OpenSSL does not know a setting), -ENOMEM, or the -errno of a failed read. */
+ * certificate is given, or OpenSSL rejects a setting), or the -errno of a failed read. */
 int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e) MUST_CHECK;
 
 /* Returns the validity period of the certificate in @ctx as Unix times. A time that is not available is 0. */
 void tlsctx_validity(SSL_CTX *ctx, int64_t *ret_not_before, int64_t *ret_not_after);
 
 /* Generates a P-256 key and a self-signed certificate for localhost, 127.0.0.1 and ::1, valid for ten years,
- * both as PEM. Intended for endpoints whose clients cannot verify a host name. */
+ * both as PEM. Intended for endpoints whose clients cannot verify a host name. Returns 0, or -EIO if OpenSSL
+ * fails. */
 int tlsctx_self_signed(char **ret_cert, char **ret_key) MUST_CHECK;

@@ -122,7 +122,7 @@ static int parse_ciphers(
                 else if (!suites[i].tls13)
                         append_item(skipped, ',', it.p, it.len);
         }
-        if (buf_ok(ret) && ret->len == 0 && !any13)
+        if (ret->len == 0 && !any13)
                 return err_set(e, -EINVAL, "none of these cipher suites is available: %s", buf_str(skipped));
         *ret_only13 = ret->len == 0;
         return 0;
@@ -165,7 +165,7 @@ static int parse_curves(struct buf *ret, struct buf *skipped, const char *list, 
                 else
                         append_item(skipped, ',', it.p, it.len);
         }
-        if (buf_ok(ret) && ret->len == 0)
+        if (ret->len == 0)
                 return err_set(e, -EINVAL, "none of these curves is available: %s", buf_str(skipped));
         return 0;
 }
@@ -186,7 +186,7 @@ int tlsopt_parse(
         struct tlsopt *ret, const char *min_version, const char *ciphers, const char *curves, struct err *e)
 {
         CLEANUP(buf_fini) struct buf suite_list = BUF_INIT, group_list = BUF_INIT, skipped = BUF_INIT;
-        CLEANUP(tlsopt_fini) struct tlsopt o = { 0 };
+        struct tlsopt o = { 0 };
         bool only13 = false;
         int r = parse_version(&o.min_version, min_version, e);
 
@@ -205,10 +205,7 @@ int tlsopt_parse(
         o.ciphers = suite_list.len > 0 ? buf_take(&suite_list) : NULL;
         o.groups = group_list.len > 0 ? buf_take(&group_list) : NULL;
         o.skipped = skipped.len > 0 ? buf_take(&skipped) : NULL;
-        if (!buf_ok(&suite_list) || !buf_ok(&group_list) || !buf_ok(&skipped))
-                return err_set(e, -ENOMEM, "out of memory");
         *ret = o;
-        o = (struct tlsopt){ 0 };
         return 0;
 }
 

@@ -13,7 +13,7 @@ struct tlsopt { /* The settings, in the form that struct http_server_tls expects
         char *skipped;
 };
 
-/* Parses the three TLS flags. Returns 0, -ENOMEM, or -EINVAL with a message.
+/* Parses the three TLS flags. Returns 0, or -EINVAL with a message.
  * - @min_version: "VersionTLS10" to "VersionTLS13", or "" for TLS 1.3.
  * - @ciphers: comma-separated IANA names, or "" for the default. Must be "" if the minimum is TLS 1.3, whose
  *   suites are not configurable in Go.

@@ -168,7 +168,7 @@ static void count_connections(struct kube *k)
         k->connections_reported = n;
 }
 
-static int metrics_init(struct kube *k)
+static void metrics_init(struct kube *k)
 {
         const struct metric_def defs[] = {
                 { METRIC_COUNTER, "metallb_k8s_api_requests_total",
@@ -184,7 +184,7 @@ static int metrics_init(struct kube *k)
                         "Connection attempts to the Kubernetes API.", .series = &k->connections },
         };
 
-        return metrics_register(k->reg, defs, ARRAY_LEN(defs));
+        metrics_register(k->reg, defs, ARRAY_LEN(defs));
 }
 
 /* ---- request state transitions ---- */
@@ -257,7 +257,7 @@ static void start_request(struct kube_request *r)
         int code = kube_request_prepare(r, &k->transport);
 
         if (code == 0 && !(set_receive_callbacks(r) && curl_uv_prepare(k->cu, r->easy)))
-                code = -ENOMEM;
+                code = -EIO;
         if (code == 0)
                 code = curl_uv_add(k->cu, r->easy);
         if (code < 0) {
@@ -378,8 +378,6 @@ static void probe_start(struct kube *k)
 
         assert(!k->probe);
         k->probe_sent_ms = uv_now(k->loop);
-        if (!r)
-                return; /* Try again after the next period of silence. */
         r->is_probe = true;
         k->probe = r;
         enter_state(r, KUBE_REQUEST_WAITING);
@@ -421,7 +419,7 @@ static void on_timeout_timer(uv_timer_t *t)
         if (k->closer.closing)
                 return;
         if (curl_uv_is_broken(k->cu))
-                drop_connections(k, -ENOMEM, err_name(-ENOMEM));
+                drop_connections(k, -EIO, "libcurl cannot use its connections");
         check_liveness(k, now);
         for (r = TAILQ_FIRST(&k->running); r; r = next) {
                 next = TAILQ_NEXT(r, link);
@@ -530,7 +528,7 @@ static void on_dispatch(uv_timer_t *t)
                 cancel_all(&k->running);
         }
         if (curl_uv_is_broken(k->cu))
-                drop_connections(k, -ENOMEM, err_name(-ENOMEM));
+                drop_connections(k, -EIO, "libcurl cannot use its connections");
         for (r = TAILQ_FIRST(&k->running); r; r = next) {
                 next = TAILQ_NEXT(r, link);
                 if (r->cancelled)
@@ -599,8 +597,6 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
         int r;
 
         uv_once(&once, global_init);
-        if (!k)
-                return -ENOMEM;
         TAILQ_INIT(&k->waiting);
         TAILQ_INIT(&k->waiting_streams);
         TAILQ_INIT(&k->running);
@@ -617,17 +613,16 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
                 return err_set(e, -ENOTSUP,
                         "%s: exec credential plugins are only supported by kubectl metallb: use a token, a token file or a client certificate",
                         conf->exec_kubeconfig);
-        r = kube_conf_copy(&k->conf, conf);
-        if (r == 0)
-                r = metrics_init(k);
-        if (r == 0)
-                r = creds_new(&k->creds, loop, &k->conf, on_creds_checked, k, e);
+        kube_conf_copy(&k->conf, conf);
+        metrics_init(k);
+        r = creds_new(&k->creds, loop, &k->conf, on_creds_checked, k, e);
         if (r == 0)
                 r = kube_transport_init(&k->transport, &k->conf, k->creds, &k->limits, e);
-        if (r == 0)
-                r = curl_uv_new(&k->cu, loop, on_transfer_done, k);
         if (r < 0)
                 return r;
+        r = curl_uv_new(&k->cu, loop, on_transfer_done, k);
+        if (r < 0)
+                return err_set(e, r, "cannot initialize libcurl");
         curl_uv_start(k->cu);
         creds_start(k->creds);
         (void)uv_timer_init(loop, &k->dispatch_timer); /* Cannot fail. */
@@ -719,8 +714,6 @@ int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call 
         if (!call->stream && k->n_waiting >= k->limits.max_queued)
                 return -ENOBUFS;
         r = kube_request_new(k, call);
-        if (!r)
-                return -ENOMEM;
         enter_state(r, KUBE_REQUEST_WAITING);
         if (ret)
                 *ret = r;

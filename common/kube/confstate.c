@@ -14,7 +14,6 @@
  * is retried with the same backoff. That backoff ends early when the desired state changes. */
 #include "common/kube/confstate.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,7 +78,7 @@ struct confstate_cached { /* A decoded ConfigurationState, as cached by the info
         const char *owners;
 };
 
-static int fill_owners(struct confstate_cached *cached, const cJSON *list)
+static void fill_owners(struct confstate_cached *cached, const cJSON *list)
 {
         struct arena *a = cached->meta.arena;
         const cJSON *item;
@@ -87,18 +86,14 @@ static int fill_owners(struct confstate_cached *cached, const cJSON *list)
 
         cached->owners = "";
         if (!cJSON_IsArray(list) || !list->child)
-                return 0;
+                return;
         cached->owner_uids.v =
                 arena_calloc(a, (size_t)cJSON_GetArraySize(list), sizeof(*cached->owner_uids.v));
         cJSON_ArrayForEach (item, list)
-                if (cached->owner_uids.v)
-                        cached->owner_uids.v[cached->owner_uids.n++] = object_text(a, item, "uid");
+                cached->owner_uids.v[cached->owner_uids.n++] = object_text(a, item, "uid");
         text = cJSON_PrintUnformatted(list);
-        if (!text)
-                return -ENOMEM;
         cached->owners = arena_dup_n(a, text + 1, strlen(text) - 2);
         cJSON_free(text);
-        return 0;
 }
 
 static int fill_object(struct object *o, const cJSON *json)
@@ -109,7 +104,8 @@ static int fill_object(struct object *o, const cJSON *json)
         cached->result = object_text(o->arena, status, "result");
         cached->summary = object_text(o->arena, status, "errorSummary");
         cached->conditions = condition_list_from(o->arena, json_at(status, "conditions"));
-        return fill_owners(cached, json_at(json, "metadata.ownerReferences"));
+        fill_owners(cached, json_at(json, "metadata.ownerReferences"));
+        return 0;
 }
 
 static int decode(struct object **ret, const cJSON *json)
@@ -341,7 +337,7 @@ static void send_write(
         assert(!c->request);
         kube_resource_path(&path, &resource_confstates, c->ns, name, sub);
         with_path.path = buf_str(&path);
-        if (!buf_ok(body) || !buf_ok(&path) || kube_send(c->kube, &c->request, &with_path) < 0) {
+        if (kube_send(c->kube, &c->request, &with_path) < 0) {
                 c->last_action = ACTION_NONE;
                 wait_in_phase(c, PHASE_BACKOFF_FAILED, backoff_next(&c->backoff, &c->rng));
                 return;
@@ -440,7 +436,7 @@ static struct confstate *confstate_free(struct confstate *c)
 }
 DEFINE_CLEANUP(struct confstate, confstate_free);
 
-static int init_names(struct confstate *c, const struct confstate_conf *conf)
+static void init_names(struct confstate *c, const struct confstate_conf *conf)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
@@ -450,7 +446,6 @@ static int init_names(struct confstate *c, const struct confstate_conf *conf)
         c->ns = xstrdup(conf->ns);
         c->message = xstrdup("");
         c->node = conf->node ? xstrdup(conf->node) : NULL;
-        return c->name && c->ns && c->message && (c->node || !conf->node) ? 0 : -ENOMEM;
 }
 
 static void destroy(void *object)
@@ -463,11 +458,7 @@ int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstat
         CLEANUP(confstate_freep) struct confstate *c = xcalloc(1, sizeof(*c));
         int r;
 
-        if (!c)
-                return -ENOMEM;
-        r = init_names(c, conf);
-        if (r < 0)
-                return r;
+        init_names(c, conf);
         c->kube = conf->kube;
         c->skips_validation = conf->skips_validation;
         c->backoff = (struct backoff){ .base_ms = 1000, .cap_ms = 300000 };
@@ -516,11 +507,6 @@ void confstate_set_owner(struct confstate *c, const char *pod, const char *uid)
 {
         char *own_pod = xstrdup(pod), *own_uid = xstrdup(uid);
 
-        if (!own_pod || !own_uid) { /* Out of memory: continue without setting the owner. */
-                free(own_pod);
-                free(own_uid);
-                return;
-        }
         free(c->pod);
         free(c->uid);
         c->pod = own_pod;
@@ -530,14 +516,12 @@ void confstate_set_owner(struct confstate *c, const char *pod, const char *uid)
 
 void confstate_annotate(struct confstate *c, const char *key, const char *text)
 {
-        bool is_same = c->annotation && strcmp(c->annotation, text) == 0;
-        char *copy = is_same ? NULL : xstrdup(text);
+        char *copy;
 
         assert(!c->annotation_key || strcmp(c->annotation_key, key) == 0); /* Only one key is supported. */
-        if (!copy)
-                /* The text is unchanged or memory ran out. In the latter case, a later call sets the
-                 * annotation. */
+        if (c->annotation && strcmp(c->annotation, text) == 0)
                 return;
+        copy = xstrdup(text);
         free(c->annotation);
         c->annotation = copy;
         c->annotation_key = key;
@@ -567,8 +551,6 @@ void confstate_report(struct confstate *c, enum confstate_result result, const c
 {
         char *message = format_message(result, errors ? errors : "");
 
-        if (!message)
-                return; /* Out of memory: a later confstate_report() updates the status. */
         if (c->has_result && c->result == result && strcmp(c->message, message) == 0) {
                 free(message);
                 return;

@@ -3,7 +3,6 @@
  * The loop thread accesses that struct only before uv_queue_work() and after the work has completed. */
 #include "common/kube/creds.h"
 
-#include <errno.h>
 #include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,12 +72,10 @@ static int part_init(struct creds_source *p, const char *path, const char *text,
 {
         if (path) {
                 p->path = xstrdup(path);
-                return p->path ? file_read(&p->text, path, &p->stamp, e) : -ENOMEM;
+                return file_read(&p->text, path, &p->stamp, e);
         }
-        if (text) {
+        if (text)
                 p->text = xstrdup(text);
-                return p->text ? 0 : -ENOMEM;
-        }
         return 0;
 }
 
@@ -93,8 +90,6 @@ int creds_new(struct creds **ret, uv_loop_t *loop, const struct kube_conf *conf,
         CLEANUP(creds_freep) struct creds *c = xcalloc(1, sizeof(*c));
         int r;
 
-        if (!c)
-                return -ENOMEM;
         closer_init(&c->closer, destroy, c);
         c->loop = loop;
         c->on_checked = on_checked;
@@ -145,7 +140,7 @@ static void check_files(uv_work_t *work)
                         file_stamp_equal(&now, &check->stamp[i]))
                         continue;
                 if (file_read(&check->text[i], check->path[i], &check->stamp[i], NULL) < 0)
-                        /* The file is being replaced or memory ran out; the next check tries again. */
+                        /* The file is being replaced; the next check tries again. */
                         check->text[i] = NULL;
         }
 }

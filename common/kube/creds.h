@@ -15,8 +15,8 @@ struct creds;
 enum creds_part { CREDS_TOKEN, CREDS_CA, CREDS_CERT, CREDS_KEY, CREDS_PARTS };
 
 /* Reads all credential files synchronously. @on_checked is called from the event loop when a check started by
- * creds_refresh() has finished; @changed is true if any credential has new content. Returns 0, -ENOMEM, or
- * another negative code with a message in @e. */
+ * creds_refresh() has finished; @changed is true if any credential has new content. Returns 0, or a negative
+ * code with a message in @e. */
 int creds_new(struct creds **ret, uv_loop_t *loop, const struct kube_conf *conf,
         void (*on_checked)(void *ctx, bool changed), void *ctx, struct err *e) MUST_CHECK;
 /* Adds the module's handle to the event loop. Release @c with creds_close() after this call, and with

@@ -183,8 +183,6 @@ static struct curl_uv_socket *sock_open(struct curl_uv *cu, curl_socket_t fd)
 {
         struct curl_uv_socket *s = xcalloc(1, sizeof(*s));
 
-        if (!s)
-                return NULL;
         if (uv_poll_init_socket(cu->loop, &s->poll, fd) < 0) {
                 free(s);
                 return NULL;
@@ -282,15 +280,13 @@ int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx
 {
         struct curl_uv *cu = xcalloc(1, sizeof(*cu));
 
-        if (!cu)
-                return -ENOMEM;
         cu->loop = loop;
         cu->on_done = on_done;
         cu->ctx = ctx;
         cu->multi = multi_new(cu);
         if (!cu->multi) {
                 free(cu);
-                return -ENOMEM;
+                return -EIO;
         }
         *ret = cu;
         return 0;
@@ -363,7 +359,7 @@ int curl_uv_add(struct curl_uv *cu, CURL *easy)
         if (!cu->multi)
                 cu->multi = multi_new(cu);
         if (!cu->multi || curl_multi_add_handle(cu->multi, easy) != CURLM_OK)
-                return -ENOMEM;
+                return -EIO;
         return 0;
 }
 

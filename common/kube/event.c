@@ -57,18 +57,6 @@ struct events {
 
 static void send_due_events(struct events *ev);
 
-static struct events *events_free(struct events *ev) /* Only valid when no timer or request is open. */
-{
-        if (!ev)
-                return NULL;
-        (void)event_correlator_free(ev->correlator);
-        free(ev->component);
-        free(ev->host);
-        free(ev);
-        return NULL;
-}
-DEFINE_CLEANUP(struct events, events_free);
-
 static uint64_t now_ms(const struct events *ev)
 {
         return uv_now(kube_loop(ev->k));
@@ -182,8 +170,6 @@ static int send_write(struct events *ev, struct events_write *w)
                 event_entry_name(e, &name);
         kube_path(&path, "", "v1", event_entry_ns(e), "events", buf_str(&name), NULL);
         event_entry_body(e, ev->component, ev->host, &body);
-        if (!buf_ok(&name) || !buf_ok(&path) || !buf_ok(&body))
-                return -ENOMEM;
         call.path = buf_str(&path);
         call.body = buf_str(&body);
         call.body_len = body.len;
@@ -215,7 +201,7 @@ static void send_due_events(struct events *ev)
         arm_timer(ev);
 }
 
-static int init_metrics(struct events *ev, struct metrics *reg)
+static void init_metrics(struct events *ev, struct metrics *reg)
 {
         struct metrics_family *f = NULL;
         const struct metric_def defs[] = {
@@ -224,43 +210,39 @@ static int init_metrics(struct events *ev, struct metrics *reg)
                         .labels = { "result" }, .family = &f },
         };
 
-        if (!reg)
-                return 0;
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
         ev->counters.written = metrics_with(f, "written");
         ev->counters.dropped = metrics_with(f, "dropped");
         ev->counters.failed = metrics_with(f, "failed");
-        return ev->counters.written && ev->counters.dropped && ev->counters.failed ? 0 : -ENOMEM;
 }
 
 static void destroy(void *object)
 {
-        (void)events_free(object);
+        struct events *ev = object;
+
+        (void)event_correlator_free(ev->correlator);
+        free(ev->component);
+        free(ev->host);
+        free(ev);
 }
 
 int events_new(
         struct events **ret, struct kube *k, const char *component, const char *host, struct metrics *reg)
 {
-        CLEANUP(events_freep) struct events *ev = xcalloc(1, sizeof(*ev));
-        int r;
+        struct events *ev = xcalloc(1, sizeof(*ev));
 
-        if (!ev)
-                return -ENOMEM;
         ev->k = k;
         ev->component = xstrdup(component);
         ev->host = xstrdup(host);
-        r = ev->component && ev->host ? event_correlator_new(&ev->correlator) : -ENOMEM;
-        if (r == 0)
-                r = init_metrics(ev, reg);
-        if (r < 0)
-                return r;
+        ev->correlator = event_correlator_new();
+        init_metrics(ev, reg);
         for (size_t i = 0; i < MAX_IN_FLIGHT; i++)
                 ev->writes[i].ev = ev;
         (void)uv_timer_init(kube_loop(k), &ev->timer); /* Cannot fail. */
         ev->timer.data = ev;
         ev->waiter = (struct kube_waiter){ .on_reachable = on_reachable, .ctx = ev };
         closer_init(&ev->closer, destroy, ev);
-        *ret = TAKE(ev);
+        *ret = ev;
         return 0;
 }
 
@@ -346,7 +328,7 @@ void events_record(struct events *ev, const struct event_object *object, enum ev
         r = event_correlator_record(ev->correlator, now_ms(ev),
                 (uint64_t)wall.tv_sec * 1000000000u + (uint64_t)wall.tv_nsec, &spec);
         if (r < 0)
-                report_lost(ev, ev->counters.dropped, r == ERR_FULL ? "rate limit exceeded" : err_name(r));
+                report_lost(ev, ev->counters.dropped, "rate limit exceeded");
         else
                 arm_timer(ev);
 }

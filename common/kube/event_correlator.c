@@ -11,7 +11,6 @@
  * Pure: no I/O, clock or logging. */
 #include "common/kube/event_correlator.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -95,19 +94,16 @@ struct event_correlator {
         uint64_t last_ns;
 };
 
-int event_correlator_new(struct event_correlator **ret)
+struct event_correlator *event_correlator_new(void)
 {
         struct event_correlator *c = xcalloc(1, sizeof(*c));
 
-        if (!c)
-                return -ENOMEM;
         TAILQ_INIT(&c->cached);
         TAILQ_INIT(&c->new_entries);
         TAILQ_INIT(&c->delayed);
         STAILQ_INIT(&c->windows_by_start);
         c->tokens_ms = BURST * TOKEN_MS;
-        *ret = c;
-        return 0;
+        return c;
 }
 
 static int value_cmp(const void *value, struct tree_node *n)
@@ -188,8 +184,8 @@ static void fill_tokens(struct event_correlator *c, uint64_t now_ms)
         c->filled_ms = MAX(now_ms, c->filled_ms);
 }
 
-/* Counts one new event against the limit of the object that @key identifies. Returns 0, ERR_FULL if the limit
- * is reached, or -ENOMEM. */
+/* Counts one new event against the limit of the object that @key identifies. Returns 0, or ERR_FULL if the
+ * limit is reached. */
 static int window_take(struct event_correlator *c, uint64_t now_ms, const char *key, size_t len)
 {
         uint64_t object = fnv_bytes(FNV_BASIS, key, len);
@@ -205,8 +201,6 @@ static int window_take(struct event_correlator *c, uint64_t now_ms, const char *
                 return w->n < WINDOW_EVENTS ? (int)(w->n++, 0) : ERR_FULL;
         }
         w = xcalloc(1, sizeof(*w));
-        if (!w)
-                return -ENOMEM;
         w->object.value = object;
         w->start_ms = now_ms;
         w->n = 1;
@@ -263,13 +257,10 @@ static void build_key(struct buf *key, const struct event_spec *spec, size_t *re
         buf_addc(key, (char)spec->type);
 }
 
-static int copy_fields(struct event_entry *e, const struct buf *key)
+static void copy_fields(struct event_entry *e, const struct buf *key)
 {
         e->fields = xmalloc(key->len);
-        if (!e->fields)
-                return -ENOMEM;
         memcpy(e->fields, key->p, key->len);
-        return 0;
 }
 
 static const char *get_field(const struct event_entry *e, enum event_field which)
@@ -295,30 +286,25 @@ static void charge_writes(struct event_entry *e, uint64_t now_ms, uint64_t write
         e->bucket_empty_ms = MAX(e->bucket_empty_ms, now_ms) + writes * REPEAT_MS;
 }
 
-static int count_repeat(struct event_correlator *c, struct event_entry *e, uint64_t now_ms, uint64_t wall_ns,
+static void count_repeat(struct event_correlator *c, struct event_entry *e, uint64_t now_ms, uint64_t wall_ns,
         const struct buf *key)
 {
-        if (e->state == ENTRY_CACHED && copy_fields(e, key) < 0)
-                return -ENOMEM;
         e->count += e->count < UINT32_MAX;
         e->recorded_ms = now_ms;
         e->last_ns = MAX(wall_ns, e->last_ns);
         if (e->state == ENTRY_CACHED) {
+                copy_fields(e, key);
                 leave_list(c, e);
                 schedule_repeat(c, e);
         }
-        return 0;
 }
 
-static int add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns,
+static void add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns,
         const struct event_spec *spec, const struct buf *key, uint64_t digest)
 {
         struct event_entry *e = xcalloc(1, sizeof(*e));
 
-        if (!e || copy_fields(e, key) < 0) {
-                free(e);
-                return -ENOMEM;
-        }
+        copy_fields(e, key);
         e->key.value = digest;
         /* Cannot fail: the caller has checked that the key is new. */
         (void)tree_insert(&c->all, &e->key.node, digest_cmp);
@@ -330,7 +316,6 @@ static int add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall_
         e->state = ENTRY_NEW;
         c->n_pending++;
         TAILQ_INSERT_TAIL(&c->new_entries, e, link);
-        return 0;
 }
 
 int event_correlator_record(
@@ -344,19 +329,21 @@ int event_correlator_record(
         int r;
 
         build_key(&key, spec, &object_len);
-        if (!buf_ok(&key))
-                return -ENOMEM;
         digest = fnv_bytes(FNV_BASIS, key.p, key.len);
         node = tree_find(&c->all, &digest, value_cmp);
         e = node ? container_of(node, struct event_entry, key.node) : NULL;
-        if (e && (e->state != ENTRY_CACHED || now_ms - e->recorded_ms < FORGET_MS))
-                return count_repeat(c, e, now_ms, wall_ns, &key);
+        if (e && (e->state != ENTRY_CACHED || now_ms - e->recorded_ms < FORGET_MS)) {
+                count_repeat(c, e, now_ms, wall_ns, &key);
+                return 0;
+        }
         if (e)
                 remove_entry(c, e); /* The entry has expired, so start a new Event with its own count. */
         r = make_room(c, now_ms);
         if (r == 0)
                 r = window_take(c, now_ms, key.p, object_len);
-        return r == 0 ? add_entry(c, now_ms, wall_ns, spec, &key, digest) : r;
+        if (r == 0)
+                add_entry(c, now_ms, wall_ns, spec, &key, digest);
+        return r;
 }
 
 /* ---- scheduling writes ---- */
@@ -509,7 +496,6 @@ void event_entry_body(const struct event_entry *e, const char *component, const 
                 return;
         }
         event_entry_name(e, &name);
-        out->failed |= !buf_ok(&name);
         add_text(out, "{\"apiVersion\":\"v1\",\"kind\":\"Event\",\"metadata\":{\"name\":", buf_str(&name));
         add_text(out, ",\"namespace\":", event_entry_ns(e));
         add_text(out, "},\"involvedObject\":{\"kind\":", get_field(e, FIELD_KIND));

@@ -50,12 +50,12 @@ enum event_outcome {
         EVENT_REJECTED, /* A permanent failure; the write is not retried. */
 };
 
-int event_correlator_new(struct event_correlator **ret) MUST_CHECK;
+struct event_correlator *event_correlator_new(void) MUST_CHECK;
 struct event_correlator *event_correlator_free(struct event_correlator *c); /* Accepts NULL; returns NULL. */
 DEFINE_CLEANUP(struct event_correlator, event_correlator_free);
 
 /* Records one occurrence of an event. @now_ms is monotonic time and @wall_ns is Unix time. Returns 0 if the
- * event was added or counted as a repeat, ERR_FULL if a limit dropped the event, or -ENOMEM. */
+ * event was added or counted as a repeat, or ERR_FULL if a limit dropped the event. */
 int event_correlator_record(struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns,
         const struct event_spec *spec) MUST_CHECK;
 /* Returns the time at which event_correlator_next() will return an entry if nothing changes, or UINT64_MAX if

@@ -238,9 +238,7 @@ static int upsert(struct informer *inf, const cJSON *json)
         const char *name = json_str_at(json, "metadata.name", "");
         const char *rv = json_str_at(json, "metadata.resourceVersion", "");
         const struct object *known = store_get(inf->store, ns, name);
-        CLEANUP(object_freep) struct object *o = NULL;
-        struct object *old = NULL;
-        const struct object *now;
+        struct object *o = NULL;
         int r;
 
         if (inf->phase == LISTING && detect_restore(inf, rv, min_listed_revision(inf, known)))
@@ -250,17 +248,11 @@ static int upsert(struct informer *inf, const cJSON *json)
                 return 0;
         }
         r = inf->conf.decode(&o, json);
-        if (r == -ENOMEM)
-                return r;
         if (r < 0) {
                 report_bad_object(inf, ns, name, rv, err_name(r));
                 return 0;
         }
-        r = store_put(inf->store, o, &old);
-        if (r < 0)
-                return r;
-        now = TAKE(o);
-        notify_change(inf, old, now);
+        notify_change(inf, store_put(inf->store, o), o);
         return 0;
 }
 
@@ -284,8 +276,6 @@ static int on_list_item(void *ctx, const char *bytes, size_t len, bool truncated
         CLEANUP(json_deletep) cJSON *json = NULL;
         int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
 
-        if (r == -ENOMEM)
-                return r;
         if (r < 0) {
                 struct peek p;
 
@@ -367,8 +357,6 @@ static int on_watch_item(void *ctx, const char *bytes, size_t len, bool truncate
         CLEANUP(json_deletep) cJSON *json = NULL;
         int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
 
-        if (r == -ENOMEM)
-                return r;
         if (r < 0) {
                 on_unreadable_event(inf, bytes, len, r);
                 return cancel_if_closing(inf, 0);
@@ -451,13 +439,11 @@ static int send_request(struct informer *inf)
         /* A watch without the list's resourceVersion would miss deletions. */
         assert(!watch || (inf->rv[0] != '\0' && !inf->continue_token));
         inf->stream = stream_free(inf->stream);
-        r = stream_new(&inf->stream, watch ? STREAM_WATCH : STREAM_LIST, inf->conf.max_object,
+        (void)stream_new(&inf->stream, watch ? STREAM_WATCH : STREAM_LIST, inf->conf.max_object,
                 watch                      ? on_watch_item
                         : phase == LISTING ? on_list_item
                                            : skip_item,
                 inf);
-        if (r < 0)
-                return r;
         if (phase == LISTING && !inf->continue_token)
                 begin_list(inf);
         if (watch)
@@ -466,8 +452,6 @@ static int send_request(struct informer *inf)
                 check_url(inf, &url);
         else
                 list_url(inf, &url);
-        if (!buf_ok(&url))
-                return -ENOMEM;
         call.path = buf_str(&url);
         r = kube_send(inf->k, &inf->request, &call);
         if (r < 0)
@@ -623,7 +607,7 @@ static int page_done(struct informer *inf)
         if (continue_token[0] == '\0')
                 return 0;
         inf->continue_token = xstrdup(continue_token);
-        return inf->continue_token ? 1 : -ENOMEM;
+        return 1;
 }
 
 /* True if the next list must be a consistent read from etcd. Repeating the request would either fail in the
@@ -770,7 +754,7 @@ static void on_done(void *ctx, const struct kube_response *res)
 
 /* ---- public functions ---- */
 
-static int init_metrics(struct informer *inf)
+static void init_metrics(struct informer *inf)
 {
         const struct metric_def defs[] = {
                 { METRIC_COUNTER, "metallb_k8s_informer_lists_total", "Completed list requests.",
@@ -794,10 +778,10 @@ static int init_metrics(struct informer *inf)
                         .series = &inf->metrics.last_contact },
         };
 
-        return metrics_register(kube_metrics(inf->k), defs, ARRAY_LEN(defs));
+        metrics_register(kube_metrics(inf->k), defs, ARRAY_LEN(defs));
 }
 
-static int conf_copy(struct informer *inf, const struct informer_conf *conf)
+static void conf_copy(struct informer *inf, const struct informer_conf *conf)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT, query = BUF_INIT;
 
@@ -807,8 +791,6 @@ static int conf_copy(struct informer *inf, const struct informer_conf *conf)
         inf->conf = *conf;
         inf->path = buf_take(&path);
         inf->query = conf->query ? buf_take(&query) : NULL;
-        if (!inf->path || (conf->query && !inf->query))
-                return -ENOMEM;
         if (inf->conf.page_size == 0)
                 inf->conf.page_size = DEFAULT_PAGE_SIZE;
         if (inf->conf.stall_timeout_ms == 0)
@@ -818,7 +800,6 @@ static int conf_copy(struct informer *inf, const struct informer_conf *conf)
         inf->idle_timeout_ms = inf->conf.idle_timeout_ms;
         if (inf->conf.max_object == 0)
                 inf->conf.max_object = OBJECT_MAX;
-        return 0;
 }
 
 static struct informer *informer_free(struct informer *inf)
@@ -849,19 +830,14 @@ int informer_new(struct informer **ret, struct kube *k, const struct informer_co
         CLEANUP(informer_freep) struct informer *inf = xcalloc(1, sizeof(*inf));
         int r;
 
-        if (!inf)
-                return -ENOMEM;
         inf->k = k;
         closer_init(&inf->closer, destroy, inf);
         inf->backoff = (struct backoff){ .base_ms = BACKOFF_BASE_MS,
                 .cap_ms = conf->retry_cap_ms > 0 ? conf->retry_cap_ms : BACKOFF_CAP_MS };
-        r = conf_copy(inf, conf);
-        if (r == 0)
-                r = store_new(&inf->store);
-        if (r == 0)
-                r = init_metrics(inf);
-        if (r == 0)
-                r = uv_random(NULL, NULL, &inf->rng.state, sizeof(inf->rng.state), 0, NULL);
+        conf_copy(inf, conf);
+        inf->store = store_new();
+        init_metrics(inf);
+        r = uv_random(NULL, NULL, &inf->rng.state, sizeof(inf->rng.state), 0, NULL);
         if (r == 0)
                 r = send_request(inf);
         if (r < 0)
@@ -943,8 +919,8 @@ const struct object **informer_list(const struct informer *inf, size_t *ret_n)
         size_t n = inf ? informer_count(inf) : 0;
         const struct object **v = xcalloc(n + 1, sizeof(const struct object *)), **end = v;
 
-        *ret_n = v ? n : 0;
-        if (*ret_n > 0)
+        *ret_n = n;
+        if (n > 0)
                 (void)informer_each(inf, append_object, &end); /* append_object() never fails. */
         return v;
 }

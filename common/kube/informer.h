@@ -76,6 +76,7 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
         void *ctx;
 };
 
+/* Starts the first list. Returns 0, -ECANCELED if @k is closing, or the error of uv_random(). */
 int informer_new(struct informer **ret, struct kube *k, const struct informer_conf *conf) MUST_CHECK;
 /* Closes asynchronously: @closed, which must not be NULL, is called once after @inf has been freed. The
  * cached objects are freed without calls to on_change(), so the owner must drop all pointers to them,
@@ -95,8 +96,8 @@ size_t informer_count(const struct informer *inf);
 /* Calls @fn for each cached object in unspecified order. The cache must not change during the iteration. A
  * non-zero result from @fn stops the iteration and is returned. */
 int informer_each(const struct informer *inf, int (*fn)(void *ctx, const struct object *o), void *ctx);
-/* Returns an array of the cached objects in unspecified order, or NULL if out of memory. The caller frees the
- * array but not the objects. The array is empty if @inf is NULL. */
+/* Returns an array of the cached objects in unspecified order. The caller frees the array but not the
+ * objects. The array is empty if @inf is NULL. */
 const struct object **informer_list(const struct informer *inf, size_t *ret_n) MUST_CHECK;
 /* Like informer_list(), sorted by name. */
 const struct object **informer_list_by_name(const struct informer *inf, size_t *ret_n) MUST_CHECK;

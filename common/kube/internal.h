@@ -54,8 +54,8 @@ struct kube_transport {
         /* Incremented whenever the credentials change, because handles hold copies of the credentials. */
         unsigned creds_gen;
 };
-/* Initializes a transport, which must outlive every transfer that uses it. Returns 0, -EINVAL with a message
- * in @e, or -ENOMEM. */
+/* Initializes a transport, which must outlive every transfer that uses it. Returns 0, or -EINVAL with a
+ * message in @e. */
 int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
         const struct kube_limits *limits, struct err *e) MUST_CHECK;
 void kube_transport_fini(struct kube_transport *t);
@@ -104,12 +104,13 @@ struct kube_request {
 };
 TAILQ_HEAD(kube_request_list, kube_request);
 
-/* Allocates a request with a copy of @call and its strings. Returns NULL if out of memory. */
+/* Allocates a request with a copy of @call and its strings. */
 struct kube_request *kube_request_new(struct kube *k, const struct kube_call *call) MUST_CHECK;
 /* @r must already have been removed from its list and from curl. */
 struct kube_request *kube_request_free(struct kube_request *r);
 
-/* Sets up r->easy for sending and discards any earlier response. Returns 0 or -ENOMEM. */
+/* Sets up r->easy for sending and discards any earlier response. Returns 0, or -EIO if libcurl rejects an
+ * option. */
 int kube_request_prepare(struct kube_request *r, struct kube_transport *t) MUST_CHECK;
 /* Records the status, error code and error message of a finished transfer, and releases the curl handle. The
  * handle must already have been removed from the multi handle. */

@@ -140,8 +140,8 @@ struct kube_call { /* Describes a request. kube_send() copies the contents. */
         const char *verb, *resource;
 };
 
-/* Queues a request. Returns 0, -ENOBUFS, -ENOMEM, or -ECANCELED if the client is closing. @ret may be NULL;
- * the handle in *ret is valid until on_done is called. */
+/* Queues a request. Returns 0, -ENOBUFS, or -ECANCELED if the client is closing. @ret may be NULL; the handle
+ * in *ret is valid until on_done is called. */
 int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call *call) MUST_CHECK;
 /* Aborts a request whose on_done has not been called yet. on_done is still called, with -ECANCELED. A write
  * that was already sent may still be applied by the server. */

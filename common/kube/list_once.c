@@ -2,7 +2,6 @@
 /* Implements list_once.h with short-lived informers, which provide pagination, decoding and retries. */
 #include "common/kube/list_once.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
@@ -102,8 +101,6 @@ int list_once_new(struct list_once **ret, struct kube *k, const struct list_once
         int r;
 
         assert(n <= LIST_ONCE_MAX);
-        if (!l)
-                return -ENOMEM;
         *l = (struct list_once){ .k = k, .done = done, .ctx = ctx };
         r = uv_timer_init(kube_loop(k), &l->timer);
         if (r < 0) {

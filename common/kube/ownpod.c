@@ -32,17 +32,6 @@ struct ownpod {
 
 static void send_get(struct ownpod *p);
 
-static struct ownpod *ownpod_free(struct ownpod *p)
-{
-        if (!p)
-                return NULL;
-        free(p->path);
-        free(p->pod);
-        free(p);
-        return NULL;
-}
-DEFINE_CLEANUP(struct ownpod, ownpod_free);
-
 static void on_timer(uv_timer_t *t)
 {
         struct ownpod *p = container_of(t, struct ownpod, timer);
@@ -107,16 +96,18 @@ static void send_get(struct ownpod *p)
 
 static void destroy(void *object)
 {
-        (void)ownpod_free(object);
+        struct ownpod *p = object;
+
+        free(p->path);
+        free(p->pod);
+        free(p);
 }
 
 int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
 {
-        CLEANUP(ownpod_freep) struct ownpod *p = xcalloc(1, sizeof(*p));
+        struct ownpod *p = xcalloc(1, sizeof(*p));
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
 
-        if (!p)
-                return -ENOMEM;
         p->kube = conf->kube;
         p->on_uid = conf->on_uid;
         p->ctx = conf->ctx;
@@ -125,13 +116,11 @@ int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
         kube_path(&path, "", "v1", conf->ns, "pods", conf->pod, NULL);
         p->path = buf_take(&path);
         p->pod = xstrdup(conf->pod);
-        if (!p->path || !p->pod)
-                return -ENOMEM;
         (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Cannot fail. */
         closer_init(&p->closer, destroy, p);
         send_get(p);
 
-        *ret = TAKE(p);
+        *ret = p;
         return 0;
 }
 

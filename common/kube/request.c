@@ -20,8 +20,6 @@ struct kube_request *kube_request_new(struct kube *k, const struct kube_call *ca
         struct kube_request *r = xcalloc(1, sizeof(*r) + method + path + content + call->body_len);
         char *at;
 
-        if (!r)
-                return NULL;
         r->k = k;
         r->call = *call;
         r->deadline_ms = UINT64_MAX;
@@ -107,36 +105,35 @@ size_t kube_request_receive_body(struct kube_request *r, const char *bytes, size
         }
         /* An oversized error body is truncated, because only the beginning matters. */
         buf_add(&r->body, bytes, MIN(len, room));
-        return buf_ok(&r->body) ? len : len + 1;
+        return len;
 }
 
 /* ---- curl handle setup ---- */
 
-static bool add_header(struct kube_request *r, const char *name, const char *value)
+static void append_line(struct curl_slist **list, const char *line)
 {
-        struct buf b = BUF_INIT;
-        struct curl_slist *list = NULL;
+        *list = curl_slist_append(*list, line);
+        if (!*list)
+                alloc_failed();
+}
+
+static void add_header(struct kube_request *r, const char *name, const char *value)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         buf_adds(&b, name);
         buf_adds(&b, value);
-        if (buf_ok(&b))
-                list = curl_slist_append(r->headers, b.p);
-        if (list)
-                r->headers = list;
-        buf_fini(&b);
-        return list != NULL;
+        append_line(&r->headers, b.p);
 }
 
-/* Adds newline-separated headers, as found in kube_conf.impersonate_headers. @lines may be NULL. */
-static bool add_header_lines(struct kube_request *r, const char *lines)
+/* Adds newline-separated headers, as found in kube_conf.impersonate_headers. */
+static void add_header_lines(struct kube_request *r, const char *lines)
 {
-        CLEANUP(freep) char *copy = lines ? xstrdup(lines) : NULL;
+        CLEANUP(freep) char *copy = xstrdup(lines);
         char *rest = copy, *line;
-        bool ok = !lines == !copy;
 
-        while (ok && (line = strsep(&rest, "\n")))
-                ok = add_header(r, line, "");
-        return ok;
+        while ((line = strsep(&rest, "\n")))
+                append_line(&r->headers, line);
 }
 
 static bool build_headers(struct kube_request *r, const struct kube_transport *t)
@@ -145,12 +142,17 @@ static bool build_headers(struct kube_request *r, const struct kube_transport *t
 
         /* Accept-Encoding is not sent: on a cluster network, the memory needed for decompression outweighs
          * the transfer time saved. */
-        return add_header(r, "Accept: ", "application/json") && add_header(r, "Expect:", "") &&
-                (!r->call.body || add_header(r, "Content-Type: ", r->call.content_type)) &&
-                (!t->host_header || add_header(r, t->host_header, "")) &&
-                (!token || add_header(r, "Authorization: Bearer ", token)) &&
-                add_header_lines(r, t->conf->impersonate_headers) &&
-                curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
+        add_header(r, "Accept: ", "application/json");
+        add_header(r, "Expect:", "");
+        if (r->call.body)
+                add_header(r, "Content-Type: ", r->call.content_type);
+        if (t->host_header)
+                append_line(&r->headers, t->host_header);
+        if (token)
+                add_header(r, "Authorization: Bearer ", token);
+        if (t->conf->impersonate_headers)
+                add_header_lines(r, t->conf->impersonate_headers);
+        return curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
 }
 
 static bool build_target(struct kube_request *r, const struct kube_transport *t)
@@ -160,7 +162,7 @@ static bool build_target(struct kube_request *r, const struct kube_transport *t)
 
         buf_adds(&url, t->base_url);
         buf_adds(&url, r->call.path);
-        ok = buf_ok(&url) && curl_easy_setopt(r->easy, CURLOPT_URL, url.p) == CURLE_OK;
+        ok = curl_easy_setopt(r->easy, CURLOPT_URL, url.p) == CURLE_OK;
         buf_fini(&url);
         if (ok && r->call.body)
                 ok = curl_easy_setopt(r->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->call.body_len) ==
@@ -185,8 +187,8 @@ static bool build_connect_to(struct kube_request *r, const struct kube_transport
         /* CURLOPT_CONNECT_TO takes "host:port:address:port". The empty first two fields match any host and
          * port. */
         (void)snprintf(to, sizeof(to), "::%s", t->fallback_addr);
-        r->connect_to = curl_slist_append(NULL, to);
-        return r->connect_to && curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to) == CURLE_OK;
+        append_line(&r->connect_to, to);
+        return curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to) == CURLE_OK;
 }
 
 /* Clears every option that points into the finished request. Returns false on failure. */
@@ -226,11 +228,11 @@ int kube_request_prepare(struct kube_request *r, struct kube_transport *t)
         r->handle_gen = t->creds_gen;
         r->easy = t->n_idle > 0 ? t->idle[--t->n_idle] : kube_transport_new_handle(t);
         if (!r->easy)
-                return -ENOMEM;
+                return -EIO;
         if (build_target(r, t) && build_connect_to(r, t) && build_headers(r, t))
                 return 0;
         free_handle(r);
-        return -ENOMEM;
+        return -EIO;
 }
 
 /* ---- response ---- */
@@ -241,7 +243,6 @@ static int error_from_curl(CURLcode code, CURL *easy)
 
         switch (code) {
         case CURLE_OK: return 0;
-        case CURLE_OUT_OF_MEMORY: return -ENOMEM;
         case CURLE_OPERATION_TIMEDOUT: return -ETIMEDOUT;
         case CURLE_COULDNT_RESOLVE_HOST:
         case CURLE_COULDNT_RESOLVE_PROXY: return -EHOSTUNREACH;
@@ -262,7 +263,10 @@ static int error_from_curl(CURLcode code, CURL *easy)
         case CURLE_SSL_ISSUER_ERROR:
         case CURLE_UNSUPPORTED_PROTOCOL:
         case CURLE_WEIRD_SERVER_REPLY: return -EPROTO;
-        default: return -EIO;
+        default:
+                /* CURLE_OUT_OF_MEMORY must not end the process, because libcurl also reports it for a
+                 * response header that is too long. */
+                return -EIO;
         }
 }
 
@@ -304,8 +308,6 @@ void kube_request_finish(struct kube_request *r, CURLcode code)
                 kube_request_fail(r, r->abort_code, err_name(r->abort_code));
         else if (r->too_big)
                 kube_request_fail(r, ERR_TOO_BIG, "the response is too large");
-        else if (!buf_ok(&r->body))
-                kube_request_fail(r, -ENOMEM, err_name(-ENOMEM));
         else if (r->code == 0 && !kube_status_is_2xx(r->status))
                 read_error_message(r);
         else if (r->code == 0)

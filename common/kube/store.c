@@ -5,7 +5,6 @@
  * logging. */
 #include "common/kube/store.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,14 +31,9 @@ static uint32_t hash_of(const char *ns, const char *name)
         return table_hash(ns, strlen(ns)) * 31 + table_hash(name, strlen(name));
 }
 
-int store_new(struct store **ret)
+struct store *store_new(void)
 {
-        struct store *s = xcalloc(1, sizeof(*s));
-
-        if (!s)
-                return -ENOMEM;
-        *ret = s;
-        return 0;
+        return xcalloc(1, sizeof(struct store));
 }
 
 struct store *store_free(struct store *s)
@@ -78,7 +72,7 @@ static struct store_slot *find(const struct store *s, const char *ns, const char
 }
 
 /* Grows the table if needed, so that one more object fits. */
-static int make_room(struct store *s)
+static void make_room(struct store *s)
 {
         size_t n_slots = MAX(s->n_slots, (size_t)SLOTS_MIN);
         struct store_slot *slots;
@@ -86,10 +80,8 @@ static int make_room(struct store *s)
         while ((s->n + 1) * 4 > n_slots * 3)
                 n_slots *= 2;
         if (n_slots == s->n_slots)
-                return 0;
+                return;
         slots = xcalloc(n_slots, sizeof(*slots));
-        if (!slots)
-                return -ENOMEM;
         for (size_t i = 0; i < s->n_slots; i++) {
                 size_t at = s->slots[i].hash & (n_slots - 1);
 
@@ -102,23 +94,21 @@ static int make_room(struct store *s)
         free(s->slots);
         s->slots = slots;
         s->n_slots = n_slots;
-        return 0;
 }
 
-int store_put(struct store *s, struct object *o, struct object **ret_old)
+struct object *store_put(struct store *s, struct object *o)
 {
         uint32_t hash = hash_of(o->ns, o->name);
         struct store_slot *e = probe_slot(s, o->ns, o->name, hash);
+        struct object *old = e ? e->o : NULL;
 
-        if (!e || !e->o) {
-                if (make_room(s) < 0)
-                        return -ENOMEM;
+        if (!old) {
+                make_room(s);
                 e = probe_slot(s, o->ns, o->name, hash);
                 s->n++;
         }
-        *ret_old = e->o;
         *e = (struct store_slot){ o, hash, s->generation };
-        return 0;
+        return old;
 }
 
 const struct object *store_get(const struct store *s, const char *ns, const char *name)

@@ -8,14 +8,14 @@
 
 struct store;
 
-int store_new(struct store **ret) MUST_CHECK;
+struct store *store_new(void) MUST_CHECK;
 /* Frees the store and all its objects. Accepts NULL; returns NULL. */
 struct store *store_free(struct store *s);
 DEFINE_CLEANUP(struct store, store_free);
 
-/* Adds or replaces an object and marks it as seen. On success, the store owns @o, and *ret_old is the
- * replaced object (now owned by the caller) or NULL. Returns 0 or -ENOMEM. */
-int store_put(struct store *s, struct object *o, struct object **ret_old) MUST_CHECK;
+/* Adds or replaces an object and marks it as seen. The store then owns @o. Returns the replaced object, which
+ * the caller now owns, or NULL. */
+struct object *store_put(struct store *s, struct object *o) MUST_CHECK;
 /* Returns NULL if not found. */
 const struct object *store_get(const struct store *s, const char *ns, const char *name);
 /* Removes an object and passes its ownership to the caller. Returns NULL if not found. */

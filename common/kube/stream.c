@@ -6,7 +6,6 @@
  * the list's metadata). Pure: no I/O, clock or logging. */
 #include "common/kube/stream.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -64,8 +63,6 @@ int stream_new(struct stream **ret, enum stream_mode mode, size_t max_object,
 {
         struct stream *s = xcalloc(1, sizeof(*s));
 
-        if (!s)
-                return -ENOMEM;
         s->mode = mode;
         s->max_object = max_object;
         s->on_object = on_object;
@@ -120,7 +117,7 @@ static int value_append(struct stream *s, const char *bytes, size_t len)
                 len = room;
         }
         buf_add(b, bytes, len);
-        return buf_ok(b) ? 0 : -ENOMEM;
+        return 0;
 }
 
 /* Advances the value scanner over @bytes. Returns how many of the bytes belong to the value, and sets

@@ -30,14 +30,14 @@ enum stream_mode { STREAM_LIST, STREAM_WATCH };
  *
  * metadata.managedFields makes up half of many objects. It is delivered as an empty list, unless it shows
  * that another load balancer wrote the Service's ingress IPs. */
+/* CANNOT_FAIL */
 int stream_new(struct stream **ret, enum stream_mode mode, size_t max_object,
-        int (*on_object)(void *ctx, const char *bytes, size_t len, bool truncated), void *ctx) MUST_CHECK;
+        int (*on_object)(void *ctx, const char *bytes, size_t len, bool truncated), void *ctx);
 struct stream *stream_free(struct stream *s);
 DEFINE_CLEANUP(struct stream, stream_free);
 
 /* Parses the next chunk of the response; chunks may be split at any byte. Returns 0 or a sticky error:
- * ERR_MALFORMED, ERR_TOO_BIG if a list's metadata is too big, -ENOMEM, or a negative code returned by
- * on_object. */
+ * ERR_MALFORMED, ERR_TOO_BIG if a list's metadata is too big, or a negative code returned by on_object. */
 int stream_write(struct stream *s, const char *bytes, size_t len) MUST_CHECK;
 /* Checks whether the input may end here. Returns 0 if no object is partly read and, in list mode, the
  * document is complete. Otherwise returns the sticky error or ERR_MALFORMED. */

@@ -12,72 +12,77 @@
 
 /* ---- server address and lifecycle ---- */
 
-static int dup_optional(char **ret, const char *text)
+/* Returns a part of @u, or NULL if @u does not have it. Free the result with free(). */
+static char *url_part(CURLU *u, CURLUPart part, unsigned flags)
 {
-        *ret = text ? xstrdup(text) : NULL;
-        return text && !*ret ? -ENOMEM : 0;
-}
+        char *text = NULL, *copy;
 
-static char *url_part(CURLU *u, CURLUPart part)
-{
-        char *text = NULL;
-
-        return curl_url_get(u, part, &text, CURLU_DEFAULT_PORT) == CURLUE_OK ? text : NULL;
-}
-
-static char *host_and_port(CURLU *u) /* Returns "host:port", or NULL if out of memory. */
-{
-        CLEANUP(buf_fini) struct buf both = BUF_INIT;
-        char *host = url_part(u, CURLUPART_HOST), *port = url_part(u, CURLUPART_PORT);
-
-        if (host && port)
-                buf_addf(&both, "%s:%s", host, port);
-        curl_free(host);
-        curl_free(port);
-        return both.len > 0 ? buf_take(&both) : NULL;
+        if (curl_url_get(u, part, &text, flags) != CURLUE_OK)
+                return NULL;
+        copy = xstrdup(text);
+        curl_free(text);
+        return copy;
 }
 
 /* Implements tls-server-name of the kubeconfig: curl connects to the server's real host, while the URL, SNI
- * and certificate verification use @name. */
-static int set_tls_server_name(struct kube_transport *t, CURLU *u, const char *name)
+ * and certificate verification use that name. */
+static int set_tls_server_name(struct kube_transport *t, CURLU *u, const char *port, struct err *e)
 {
-        struct buf to = BUF_INIT, host_header = BUF_INIT;
-        char *port = url_part(u, CURLUPART_PORT), *url = NULL;
-        int r = -ENOMEM;
+        CLEANUP(buf_fini) struct buf to = BUF_INIT, host_header = BUF_INIT;
+        const char *name = t->conf->tls_server_name;
 
-        if (port && curl_url_set(u, CURLUPART_HOST, name, 0) == CURLUE_OK &&
-                curl_url_get(u, CURLUPART_URL, &url, 0) == CURLUE_OK) {
-                buf_addf(&to, "%s:%s:%s", name, port, t->host);
-                buf_addf(&host_header, "Host: %s", t->host);
-                t->connect_to = buf_ok(&to) ? curl_slist_append(NULL, buf_str(&to)) : NULL;
-                t->host_header = buf_take(&host_header);
-                r = t->connect_to && t->host_header ? dup_optional(&t->base_url, url) : -ENOMEM;
-        }
-        buf_fini(&to);
-        buf_fini(&host_header);
-        curl_free(port);
-        curl_free(url);
-        return r;
+        if (curl_url_set(u, CURLUPART_HOST, name, 0) == CURLUE_OK)
+                t->base_url = url_part(u, CURLUPART_URL, 0);
+        if (!t->base_url)
+                return err_set(e, -EINVAL, "tls-server-name \"%.100s\" is not a valid host name", name);
+        buf_addf(&to, "%s:%s:%s", name, port, t->host);
+        t->connect_to = curl_slist_append(NULL, buf_str(&to));
+        if (!t->connect_to)
+                alloc_failed();
+        buf_addf(&host_header, "Host: %s", t->host);
+        t->host_header = buf_take(&host_header);
+        return 0;
 }
 
-static int set_proxy(struct kube_transport *t, CURLU *u, struct err *e)
+static int set_proxy(struct kube_transport *t, const char *host, const char *port, struct err *e)
 {
-        char *host = url_part(u, CURLUPART_HOST), *port = url_part(u, CURLUPART_PORT);
         const struct proxy_query q = { .host = host,
                 .port = port,
                 .is_tls = t->is_tls,
                 .proxy_url = t->conf->proxy_url,
                 .env = environ };
-        int r = host && port ? proxy_select(&t->proxy, &q, e) : -ENOMEM;
+        int r = proxy_select(&t->proxy, &q, e);
 
-        curl_free(host);
-        curl_free(port);
         if (r < 0 || !t->proxy.source)
                 return r;
         (void)snprintf(t->proxy_note, sizeof(t->proxy_note), " (via proxy %.90s from %.11s)", t->proxy.url,
                 t->proxy.source);
-        if (t->proxy.userinfo && !(t->proxy_userinfo = xstrndup(t->proxy.userinfo, t->proxy.userinfo_len)))
-                return -ENOMEM;
+        if (t->proxy.userinfo)
+                t->proxy_userinfo = xstrndup(t->proxy.userinfo, t->proxy.userinfo_len);
+        return 0;
+}
+
+/* Sets the host, the proxy and the base URL. @u is an empty URL handle. */
+static int set_server(struct kube_transport *t, CURLU *u, struct err *e)
+{
+        CLEANUP(freep) char *host = NULL, *port = NULL;
+        struct buf both = BUF_INIT;
+        int r;
+
+        if (curl_url_set(u, CURLUPART_URL, t->conf->server, 0) == CURLUE_OK) {
+                host = url_part(u, CURLUPART_HOST, 0);
+                port = url_part(u, CURLUPART_PORT, CURLU_DEFAULT_PORT);
+        }
+        if (!host || !port)
+                return err_set(e, -EINVAL, "server \"%s\" is not a valid URL", t->conf->server);
+        buf_addf(&both, "%s:%s", host, port);
+        t->host = buf_take(&both);
+        r = set_proxy(t, host, port, e);
+        if (r < 0)
+                return r;
+        if (t->conf->tls_server_name)
+                return set_tls_server_name(t, u, port, e);
+        t->base_url = xstrdup(t->conf->server);
         return 0;
 }
 
@@ -104,35 +109,22 @@ int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf
                 .max_response = limits->max_response };
         struct buf agent = BUF_INIT;
         CURLU *u = curl_url();
-        CURLUcode code = u ? curl_url_set(u, CURLUPART_URL, conf->server, 0) : CURLUE_OUT_OF_MEMORY;
-        int r = 0;
+        int r;
 
-        if (code == CURLUE_OUT_OF_MEMORY)
-                r = -ENOMEM;
-        else if (code != CURLUE_OK)
-                r = err_set(e, -EINVAL, "server \"%s\" is not a valid URL", conf->server);
-        if (r == 0 && !(t.host = host_and_port(u)))
-                r = -ENOMEM;
+        if (!u)
+                alloc_failed();
         t.is_tls = strncmp(conf->server, "https:", 6) == 0;
-        set_system_cas(&t);
-        if (r == 0) /* The proxy depends on the real host, which set_tls_server_name() replaces in @u. */
-                r = set_proxy(&t, u, e);
-        if (r == 0 && conf->tls_server_name)
-                r = set_tls_server_name(&t, u, conf->tls_server_name);
-        else if (r == 0)
-                r = dup_optional(&t.base_url, conf->server);
-        for (size_t len = r == 0 ? strlen(t.base_url) : 0; len > 0 && t.base_url[len - 1] == '/'; len--)
-                t.base_url[len - 1] = '\0';
-        buf_addf(&agent, "%s/%s (linux)", program_invocation_short_name, VERSION);
-        t.user_agent = buf_take(&agent);
-        buf_fini(&agent);
+        r = set_server(&t, u, e);
         curl_url_cleanup(u);
-        if (r == 0 && !t.user_agent)
-                r = -ENOMEM;
         if (r < 0) {
                 kube_transport_fini(&t);
                 return r;
         }
+        for (size_t len = strlen(t.base_url); len > 0 && t.base_url[len - 1] == '/'; len--)
+                t.base_url[len - 1] = '\0';
+        set_system_cas(&t);
+        buf_addf(&agent, "%s/%s (linux)", program_invocation_short_name, VERSION);
+        t.user_agent = buf_take(&agent);
         *ret = t;
         return 0;
 }

@@ -4,7 +4,6 @@
  * values. */
 #include "common/runtime/metrics.h"
 
-#include <errno.h>
 #include <math.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -58,8 +57,6 @@ int metrics_new(struct metrics **ret)
 {
         struct metrics *m = xcalloc(1, sizeof(*m));
 
-        if (!m)
-                return -ENOMEM;
         pthread_mutex_init(&m->lock, NULL); /* Cannot fail on Linux with default attributes. */
         *ret = m;
         return 0;
@@ -98,8 +95,6 @@ static struct metrics_family *family_new(
 {
         struct metrics_family *f = xcalloc(1, sizeof(*f));
 
-        if (!f)
-                return NULL;
         pthread_mutex_init(&f->lock, NULL);
         f->type = type;
         f->name = name;
@@ -141,8 +136,6 @@ struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, 
         struct metrics_family *registered;
 
         f = family_new(type, name, help, labels);
-        if (!f)
-                return NULL;
         if (type == METRIC_HISTOGRAM) {
                 for (size_t i = 1; i < n_bounds; i++)
                         assert(bounds[i - 1] < bounds[i]);
@@ -152,8 +145,8 @@ struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, 
         }
         /* A family without labels has exactly one series. Create the series now, so that alerts see 0 before
          * the first event. */
-        if (f->n_labels == 0 && !metrics_series(f, NULL))
-                return NULL;
+        if (f->n_labels == 0)
+                (void)metrics_series(f, NULL);
         registered = family_insert(m, f);
         if (registered == f)
                 f = NULL;
@@ -171,8 +164,6 @@ struct metrics_family *metrics_counter_group(struct metrics *m, const struct met
                         family_new(METRIC_COUNTER, defs[i].name, defs[i].help, defs[0].labels);
                 struct metrics_family *registered;
 
-                if (!f)
-                        return NULL;
                 f->n_buckets = n - 1;
                 f->group = group;
                 f->index = i;
@@ -240,26 +231,17 @@ static size_t table_find(const struct metrics_family *f, const char *key, bool *
         return lo;
 }
 
-/* Makes room in the table for one more series. */
-static bool table_grow(struct metrics_family *f)
+/* Makes room for one more series. The capacity starts at 1, because most families have a single series. */
+static void table_make_room(struct metrics_family *f)
 {
-        size_t cap = f->cap ? f->cap * 2 : 1;
-        struct series **p;
-
-        if (f->n_series >= SERIES_MAX)
-                return false;
         if (f->n_series < f->cap)
-                return true;
-        p = xrealloc(f->table, cap * sizeof(struct series *));
-        if (!p)
-                return false;
-        f->table = p;
-        f->cap = cap;
-        return true;
+                return;
+        f->cap = f->cap ? f->cap * 2 : 1;
+        f->table = xreallocarray(f->table, f->cap, sizeof(struct series *));
 }
 
 /* Inserts @s and returns @s, or returns the existing series with the same key. Returns NULL if the table is
- * full or cannot grow. */
+ * full. */
 static struct series *table_get_or_insert(struct metrics_family *f, struct series *s)
 {
         bool equal;
@@ -269,10 +251,10 @@ static struct series *table_get_or_insert(struct metrics_family *f, struct serie
         at = table_find(f, key_of(s), &equal);
         if (equal) {
                 s = f->table[at];
-        } else if (!table_grow(f)) {
+        } else if (f->n_series >= SERIES_MAX) {
                 s = NULL;
         } else {
-                assert(f->n_series < f->cap);
+                table_make_room(f);
                 memmove(f->table + at + 1, f->table + at, (f->n_series - at) * sizeof(struct series *));
                 f->table[at] = s;
                 f->n_series++;
@@ -281,8 +263,8 @@ static struct series *table_get_or_insert(struct metrics_family *f, struct serie
         return s;
 }
 
-/* Allocates a series without adding it to the table. Returns NULL if out of memory or if the number of values
- * differs from the number of labels. */
+/* Allocates a series without adding it to the table. Returns NULL if the number of values differs from the
+ * number of labels. */
 static struct series *series_new(struct metrics_family *f, const char *const *values)
 {
         size_t n = 0, len = 0;
@@ -295,8 +277,6 @@ static struct series *series_new(struct metrics_family *f, const char *const *va
         if (n != f->n_labels)
                 return NULL;
         s = xcalloc(1, series_size(f) + len);
-        if (!s)
-                return NULL;
         s->family = f;
         p = (char *)s + series_size(f);
         for (size_t i = 0; i < n; i++)
@@ -314,10 +294,8 @@ struct series *metrics_series(struct metrics_family *f, const char *const *value
         return registered;
 }
 
-int metrics_register(struct metrics *m, const struct metric_def *defs, size_t n)
+void metrics_register(struct metrics *m, const struct metric_def *defs, size_t n)
 {
-        int r = 0;
-
         for (const struct metric_def *d = defs; m && d < defs + n; d++) {
                 struct metrics_family *f =
                         metrics_family(m, d->type, d->name, d->help, d->labels, d->bounds, d->n_bounds);
@@ -326,10 +304,7 @@ int metrics_register(struct metrics *m, const struct metric_def *defs, size_t n)
                         *d->family = f;
                 if (d->series)
                         *d->series = metrics_series(f, d->values);
-                if (!f || (d->series && !*d->series))
-                        r = -ENOMEM;
         }
-        return r;
 }
 
 void metrics_remove(struct metrics_family *f, const char *const *values)
@@ -571,8 +546,7 @@ static bool print_batch(struct buf *out, struct metrics_family *printed, struct 
         if (more) {
                 buf_reset(last);
                 buf_add(last, key_of(f->table[end - 1]), key_size(f->table[end - 1]));
-                more = buf_ok(last) && buf_ok(out);
-                out->failed |= last->failed;
+                more = buf_ok(out);
         }
         pthread_mutex_unlock(&f->lock);
         return more;

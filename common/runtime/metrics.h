@@ -16,7 +16,7 @@ struct series;
 
 enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
 
-int metrics_new(struct metrics **ret) MUST_CHECK;
+int metrics_new(struct metrics **ret); /* CANNOT_FAIL */
 struct metrics *metrics_free(struct metrics *m);
 DEFINE_CLEANUP(struct metrics, metrics_free);
 
@@ -24,8 +24,8 @@ DEFINE_CLEANUP(struct metrics, metrics_free);
 
 /* Registers a metric family, or returns the existing family with that name. @labels is a NULL-terminated list
  * of label names in output order, or NULL for no labels. @bounds holds the ascending bucket upper bounds of a
- * histogram, without +Inf. All strings and @bounds must be static. Returns NULL if out of memory or if the name is
- * already registered with another type. */
+ * histogram, without +Inf. All strings and @bounds must be static. Returns NULL if the name is already
+ * registered with another type. */
 struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name,
         const char *help, const char *const *labels, const double *bounds, size_t n_bounds);
 
@@ -41,18 +41,18 @@ struct metric_def { /* One row of a module's table of metrics. See metrics_famil
 };
 #define METRIC_BOUNDS(array) .bounds = (array), .n_bounds = ARRAY_LEN(array)
 
-/* Registers a table of metrics. Does nothing if @m is NULL. Returns 0, or -ENOMEM if a family or series was set
- * to NULL; a module that works without its metrics can ignore that. */
-int metrics_register(struct metrics *m, const struct metric_def *defs, size_t n);
+/* Registers a table of metrics. Does nothing if @m is NULL. */
+void metrics_register(struct metrics *m, const struct metric_def *defs, size_t n);
 
-/* Registers @n counters that always have the same label values, such as those of one IP address. A single series
- * holds all @n values, which saves memory. Only the names and help texts are taken from the rows after the first.
- * Returns the family for metrics_series() and metrics_remove(), or NULL if @m is NULL or memory is short. */
+/* Registers @n counters that always have the same label values, such as those of one IP address. A single
+ * series holds all @n values, which saves memory. Only the names and help texts are taken from the rows after
+ * the first. Returns the family for metrics_series() and metrics_remove(), or NULL if @m is NULL or a name is
+ * already registered as another kind of metric. */
 struct metrics_family *metrics_counter_group(struct metrics *m, const struct metric_def *defs, size_t n);
 
 /* Returns the series with the given label values, and creates the series if needed. @values is
- * NULL-terminated, has one entry per label name, and is copied. Returns NULL if out of memory, if the family
- * would exceed 20,000 series, if the number of values is wrong, or if @f is NULL. */
+ * NULL-terminated, has one entry per label name, and is copied. Returns NULL if the family would exceed
+ * 20,000 series, if the number of values is wrong, or if @f is NULL. */
 struct series *metrics_series(struct metrics_family *f, const char *const *values);
 /* Removes the series with the given label values. Does nothing if there is no such series. */
 void metrics_remove(struct metrics_family *f, const char *const *values);

@@ -64,7 +64,7 @@ void procstat_init(struct procstat *p, struct metrics *reg)
         };
         char text[1024];
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
         series_set(metrics_with(p->build_info, VERSION), 1);
         if (read_file_head(text, sizeof(text), "/proc/self/stat") > 0)
                 series_set(p->start,

@@ -4,7 +4,7 @@
  * and metallb_build_info. */
 #include "common/runtime/metrics.h"
 
-struct procstat { /* A series that could not be created stays NULL and is not exported. */
+struct procstat {
         struct series *resident, *virtual, *open_fds, *max_fds, *cpu, *start;
         struct metrics_family *build_info;
 };

@@ -42,12 +42,9 @@ int read_file_fd(struct buf *out, int fd, size_t max)
                 return ERR_TOO_BIG;
         /* Ask for one byte more than expected, so that a regular file needs only one allocation. */
         for (size_t want = (size_t)st.st_size + 1;; want = MIN(2 * want + 4096, max + 1)) {
-                char *grown = xrealloc(out->p, want + 1);
                 ssize_t n;
 
-                if (!grown)
-                        return -ENOMEM;
-                out->p = grown;
+                out->p = xrealloc(out->p, want + 1);
                 out->cap = want + 1;
                 n = read_full(fd, out->p + out->len, want - out->len);
                 out->len += n > 0 ? (size_t)n : 0;

@@ -21,8 +21,6 @@ static void check_exec_plugin(struct kube_conf *conf, const char *bytes, size_t 
         struct execcred x;
         int64_t until;
 
-        if (!a)
-                return;
         if (execcred_parse_config(&x, a, conf, &e) < 0) {
                 if (e.text[0] == '\0')
                         abort();
@@ -52,8 +50,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                         abort(); /* A failure must leave the output unchanged and set a message. */
                 if (r == 0 && (!conf.server || strncmp(conf.server, "http", 4) != 0))
                         abort();
-                if (r == 0 && kube_conf_copy(&copy, &conf) < 0)
-                        abort();
+                if (r == 0)
+                        kube_conf_copy(&copy, &conf);
                 if (r == 0 && copy.exec)
                         check_exec_plugin(&copy, exact, size);
                 kube_conf_fini(&copy);

@@ -24,8 +24,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (out.len > LIMIT || (r != 0 && r != -EBADMSG && r != -E2BIG))
                 abort();
         buf_reset(&out);
-        if (lzw_encode(&compressed, exact, size) < 0 ||
-                lzw_decode(&out, (uint8_t *)compressed.p, compressed.len, size) < 0 || out.len != size ||
+        lzw_encode(&compressed, exact, size);
+        if (lzw_decode(&out, (uint8_t *)compressed.p, compressed.len, size) < 0 || out.len != size ||
                 memcmp(buf_str(&out), exact, size) != 0)
                 abort();
         free(exact);

@@ -10,14 +10,6 @@
 #include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
 
-/* An assertion for use in callbacks. libcheck's assertions allocate memory and would consume injected
- * allocation failures. */
-static void require(bool condition)
-{
-        if (!condition)
-                abort();
-}
-
 void http_handler_on_closed(void *ctx)
 {
         struct http_handler *h = ctx;
@@ -34,7 +26,7 @@ static void remove_pending(struct http_handler *h, struct http_server_request *r
                         return;
                 }
         }
-        require(false); /* on_abort was called for a request that was not pending. */
+        ck_assert(false); /* on_abort was called for a request that was not pending. */
 }
 
 void http_handler_on_request(void *ctx, struct http_server_request *r)
@@ -45,12 +37,12 @@ void http_handler_on_request(void *ctx, struct http_server_request *r)
         size_t len;
 
         h->n_requests++;
-        require(http_server_user_data(r) == NULL);
+        ck_assert(http_server_user_data(r) == NULL);
         http_server_set_user_data(r, h);
         if (h->close_in_request)
                 http_server_close(h->s, http_handler_on_closed, h);
         if (strcmp(http_server_path(r), "/later") == 0 || strcmp(http_server_path(r), "/never") == 0) {
-                require(h->n_pending < ARRAY_LEN(h->pending));
+                ck_assert(h->n_pending < ARRAY_LEN(h->pending));
                 h->pending[h->n_pending++] = r;
                 return;
         }
@@ -61,7 +53,7 @@ void http_handler_on_request(void *ctx, struct http_server_request *r)
         if (strcmp(http_server_path(r), "/taken") == 0) {
                 buf_add(&text, h->big, HTTP_HANDLER_BIG_SIZE);
                 http_server_reply_take(r, 200, "text/plain", &text);
-                require(text.len == 0);
+                ck_assert(text.len == 0);
                 return;
         }
         body = http_server_body(r, &len);
@@ -75,7 +67,7 @@ static void on_abort(void *ctx, struct http_server_request *r)
 {
         struct http_handler *h = ctx;
 
-        require(http_server_user_data(r) == h);
+        ck_assert(http_server_user_data(r) == h);
         h->n_aborted++;
         remove_pending(h, r);
         if (h->close_in_abort)

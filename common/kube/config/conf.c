@@ -23,12 +23,9 @@ struct conf_files { /* The kubeconfig files that exist, in order of precedence. 
 static char *join_path(const char *dir, const char *name)
 {
         struct buf b = BUF_INIT;
-        char *p;
 
         buf_addf(&b, "%s/%s", dir, name);
-        p = buf_take(&b);
-        buf_fini(&b);
-        return p;
+        return buf_take(&b);
 }
 
 /* Uses the environment and mounted files that the kubelet gives every Pod. @dir is a parameter so that tests
@@ -49,20 +46,14 @@ int kube_conf_in_cluster(
         c.is_service = service && strcmp(service, host) == 0;
         buf_addf(&server, strchr(host, ':') ? "https://[%s]:%s" : "https://%s:%s", host, port);
         c.server = buf_take(&server);
-        buf_fini(&server);
         c.token_file = join_path(dir, "token");
         c.ca_file = join_path(dir, "ca.crt");
-        if (!c.server || !c.token_file || !c.ca_file || !ns_file)
-                return -ENOMEM;
         r = file_read(&token, c.token_file, &stamp, e);
         if (r < 0)
                 return err_wrap(e, r, "service account token");
         OPENSSL_cleanse(token, strlen(token));
-        r = file_read(&c.ns, ns_file, &stamp, NULL);
-        /* A failure to read the namespace file is ignored unless memory ran out, because a Pod can be given
-         * its namespace in other ways. */
-        if (r == -ENOMEM)
-                return r;
+        /* The namespace file is optional, because a Pod can be given its namespace in other ways. */
+        (void)!file_read(&c.ns, ns_file, &stamp, NULL);
         *ret = c;
         c = (struct kube_conf){ .server = NULL };
         return 0;
@@ -107,8 +98,6 @@ static int read_files(struct conf_files *f, const char *path, struct err *e)
         else
                 f->paths = is_list ? xstrdup(env) : join_path(home ? home : "", ".kube/config");
         f->v = xcalloc(is_list ? KUBE_CONF_FILES_MAX : 1, sizeof(*f->v));
-        if (!f->paths || !f->v)
-                return -ENOMEM;
         rest = f->paths;
         for (const char *name; (name = strsep(&rest, is_list ? ":" : ""));) {
                 int r;
@@ -158,17 +147,17 @@ int kube_conf_load(struct kube_conf *ret, const char *path, const char *context,
 }
 
 /* Sets c->ns to $POD_NAMESPACE, or else to the namespace of the service account in @dir, if there is one. */
-static int use_pod_namespace(struct kube_conf *c, const char *dir)
+static void use_pod_namespace(struct kube_conf *c, const char *dir)
 {
         const char *env = getenv("POD_NAMESPACE");
         CLEANUP(freep) char *file = join_path(dir, "namespace");
         struct file_stamp stamp;
 
         free(TAKE(c->ns));
-        if (!is_set(env))
-                return !file || file_read(&c->ns, file, &stamp, NULL) == -ENOMEM ? -ENOMEM : 0;
-        c->ns = xstrdup(env);
-        return c->ns ? 0 : -ENOMEM;
+        if (is_set(env))
+                c->ns = xstrdup(env);
+        else
+                (void)!file_read(&c->ns, file, &stamp, NULL);
 }
 
 int kube_conf_load_as_kubectl(
@@ -179,7 +168,7 @@ int kube_conf_load_as_kubectl(
         CLEANUP(files_fini) struct conf_files f = { .v = NULL };
         CLEANUP(freep) char *token = join_path(pod_dir, "token");
         bool in_pod, use_account;
-        int r = token ? read_files(&f, path, e) : -ENOMEM;
+        int r = read_files(&f, path, e);
 
         if (r < 0)
                 return r;
@@ -187,10 +176,10 @@ int kube_conf_load_as_kubectl(
         use_account = in_pod && !context && !kubeconfig_current_context(f.v, f.n);
         r = use_account ? kube_conf_in_cluster(&c, pod_dir, host, port, e)
                         : resolve_files(&c, &f, context, e);
-        if (r == 0 && in_pod && (use_account || !c.ns))
-                r = use_pod_namespace(&c, pod_dir);
         if (r < 0)
                 return r;
+        if (in_pod && (use_account || !c.ns))
+                use_pod_namespace(&c, pod_dir);
         *ret = c;
         c = (struct kube_conf){ .server = NULL };
         return 0;

@@ -43,8 +43,7 @@ int kube_conf_load(struct kube_conf *ret, const char *path, const char *context,
  * service account's. @pod_dir is KUBE_CONF_POD_DIR, except in tests. */
 int kube_conf_load_as_kubectl(struct kube_conf *ret, const char *path, const char *context,
         const char *pod_dir, struct err *e) MUST_CHECK;
-/* Returns 0 or -ENOMEM. */
-int kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from) MUST_CHECK;
+void kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from);
 void kube_conf_fini(struct kube_conf *c); /* Wipes and frees all strings. Idempotent. */
 /* Loads only the in-cluster configuration: the files that the kubelet mounts in @dir, and the server at
  * @host:@port. An IPv6 @host is enclosed in brackets automatically. */

@@ -29,8 +29,6 @@ static int read_args(
         if (n > LIST_MAX)
                 return set_invalid(conf, e, "too many args", "");
         args = arena_calloc(a, (size_t)n + 2, sizeof(*args));
-        if (!args)
-                return -ENOMEM;
         args[at++] = x->command;
         cJSON_ArrayForEach (item, list) {
                 if (!cJSON_IsString(item))
@@ -52,8 +50,6 @@ static int read_env(
         if (n > LIST_MAX)
                 return set_invalid(conf, e, "env has too many entries", "");
         env = arena_calloc(a, (size_t)n + 1, sizeof(*env));
-        if (!env)
-                return -ENOMEM;
         cJSON_ArrayForEach (item, list) {
                 const char *name = json_str_at(item, "name", "");
 
@@ -99,7 +95,7 @@ int execcred_parse_config(struct execcred *ret, struct arena *a, const struct ku
         int r = json_parse(&tree, conf->exec, strlen(conf->exec));
 
         if (r < 0)
-                return r == -ENOMEM ? r : set_invalid(conf, e, "the configuration cannot be parsed", "");
+                return set_invalid(conf, e, "the configuration cannot be parsed", "");
         command = json_str_at(tree, "command", "");
         version = json_str_at(tree, "apiVersion", "");
         if (command[0] == '\0')
@@ -120,8 +116,6 @@ int execcred_parse_config(struct execcred *ret, struct arena *a, const struct ku
                 r = read_env(&x, a, tree, conf, e);
         if (r == 0)
                 r = read_interactive_mode(&x, tree, conf, e);
-        if (r == 0 && !arena_ok(a))
-                r = -ENOMEM;
         if (r == 0)
                 *ret = x;
         return r;
@@ -140,8 +134,6 @@ static void add_ca_data(struct buf *out, struct arena *a, const char *ca)
         size_t len = MIN(strlen(ca), (size_t)INT_MAX / 2);
         char *text = arena_calloc(a, len / 3 * 4 + 5, 1);
 
-        if (!text)
-                return;
         /* Returns the encoded length, which is not needed. */
         (void)EVP_EncodeBlock((unsigned char *)text, (const unsigned char *)ca, (int)len);
         add_optional_string(out, "certificate-authority-data", text);
@@ -174,17 +166,13 @@ static char *wipe_and_free(char *text)
         return NULL;
 }
 
-/* Copies the string field @key of the status in the plugin's response. Sets *ret to NULL if the field is
+/* Returns a copy of the string field @key of the status in the plugin's response, or NULL if the field is
  * absent or empty. */
-static int dup_status_field(char **ret, const cJSON *status, const char *key)
+static char *dup_status_field(const cJSON *status, const char *key)
 {
         const char *text = json_str_at(status, key, "");
 
-        *ret = NULL;
-        if (text[0] == '\0')
-                return 0;
-        *ret = xstrdup(text);
-        return *ret ? 0 : -ENOMEM;
+        return text[0] != '\0' ? xstrdup(text) : NULL;
 }
 
 int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x,
@@ -192,12 +180,10 @@ int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const cJSON *status = NULL;
-        char *token = NULL, *cert = NULL, *key = NULL;
+        char *token, *cert, *key;
         int64_t expiry_s = INT64_MAX;
         int r = json_parse(&tree, response, len);
 
-        if (r == -ENOMEM)
-                return r;
         if (r < 0)
                 return set_invalid(conf, e, "invalid JSON in the output of ", x->command);
         if (strcmp(json_str_at(tree, "kind", ""), "ExecCredential") != 0 ||
@@ -208,15 +194,13 @@ int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const
                 return set_invalid(conf, e, "no status in the output of ", x->command);
         if (json_time(json_str_at(status, "expirationTimestamp", ""), &expiry_s) < 0)
                 expiry_s = INT64_MAX;
-        r = dup_status_field(&token, status, "token");
-        if (r == 0)
-                r = dup_status_field(&cert, status, "clientCertificateData");
-        if (r == 0)
-                r = dup_status_field(&key, status, "clientKeyData");
-        if (r == 0 && !cert != !key)
+        token = dup_status_field(status, "token");
+        cert = dup_status_field(status, "clientCertificateData");
+        key = dup_status_field(status, "clientKeyData");
+        if (!cert != !key)
                 r = set_invalid(conf, e, "a client certificate or a key, but not both, in the output of ",
                         x->command);
-        if (r == 0 && !token && !cert)
+        else if (!token && !cert)
                 r = set_invalid(conf, e, "neither a token nor a certificate in the output of ", x->command);
         if (r < 0) {
                 (void)wipe_and_free(token), (void)wipe_and_free(cert), (void)wipe_and_free(key);

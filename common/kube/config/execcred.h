@@ -23,17 +23,17 @@ struct execcred {
 };
 
 /* Parses the exec configuration that kubeconfig_resolve() stored in @conf. All results are allocated in @a.
- * Returns 0, -EINVAL or -ENOTSUP with a message in @e, or -ENOMEM. */
+ * Returns 0, or -EINVAL or -ENOTSUP with a message in @e. */
 int execcred_parse_config(
         struct execcred *ret, struct arena *a, const struct kube_conf *conf, struct err *e) MUST_CHECK;
 
 /* Appends the value of $KUBERNETES_EXEC_INFO to @out. @ca is the API server's CA bundle in PEM format, or
- * NULL. @a provides scratch memory. Allocation failures are recorded in @out and @a. */
+ * NULL. @a provides scratch memory. */
 void execcred_format_request(struct buf *out, struct arena *a, const struct execcred *x,
         const struct kube_conf *conf, const char *ca, bool is_interactive);
 
 /* Parses the plugin's @response and replaces the token, client certificate and key in @conf. *ret_expiry_s
- * receives the expiry as Unix time, or INT64_MAX if the response has none. Returns 0, -EINVAL with a message
- * in @e, or -ENOMEM. On failure, @conf is unchanged. */
+ * receives the expiry as Unix time, or INT64_MAX if the response has none. Returns 0, or -EINVAL with a
+ * message in @e. On failure, @conf is unchanged. */
 int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x,
         const char *response, size_t len, struct err *e) MUST_CHECK;

@@ -45,12 +45,10 @@ static char **build_env(struct arena *a, const struct execcred *x, const char *i
         while (x->env[n_configured])
                 n_configured++;
         env = arena_calloc(a, n_inherited + n_configured + 2, sizeof(*env));
-        if (!env)
-                return NULL;
         env[n++] = arena_printf(a, "%s=%s", INFO_ENV, info);
         for (size_t i = 0; i < n_configured; i++)
                 env[n++] = x->env[i];
-        for (size_t i = 0, n_overrides = n; i < n_inherited && arena_ok(a); i++) {
+        for (size_t i = 0, n_overrides = n; i < n_inherited; i++) {
                 bool is_set = false;
 
                 for (size_t k = 0; k < n_overrides; k++)
@@ -117,7 +115,7 @@ static int read_output(struct buf *ret, int in, int64_t deadline_ms)
                 if (n < 0)
                         return -errno;
                 if (n == 0)
-                        return buf_ok(ret) ? 0 : -ENOMEM;
+                        return 0;
                 buf_add(ret, part, (size_t)n);
                 OPENSSL_cleanse(part, sizeof(part));
                 if (ret->len > OUTPUT_MAX)
@@ -199,9 +197,7 @@ static int fetch_credentials(struct kube_conf *conf, int64_t *ret_expiry_s, cons
                 return r;
         execcred_format_request(&info, a, x, conf, ca ? ca : conf->ca_data, is_interactive);
         env = build_env(a, x, buf_str(&info));
-        r = env && arena_ok(a) && buf_ok(&info)
-                ? run_and_capture(&response, conf, x, env, is_interactive, timeout_s, e)
-                : -ENOMEM;
+        r = run_and_capture(&response, conf, x, env, is_interactive, timeout_s, e);
         if (r == 0)
                 r = execcred_apply_response(conf, ret_expiry_s, x, buf_str(&response), response.len, e);
         buf_fini(&info);
@@ -213,7 +209,7 @@ int execrun(struct kube_conf *conf, int64_t *ret_expiry_s, unsigned timeout_s, s
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         struct execcred x;
-        int r = a ? execcred_parse_config(&x, a, conf, e) : -ENOMEM;
+        int r = execcred_parse_config(&x, a, conf, e);
 
         return r < 0 ? r : fetch_credentials(conf, ret_expiry_s, &x, a, timeout_s, e);
 }

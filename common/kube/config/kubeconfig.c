@@ -44,24 +44,16 @@ void kube_conf_fini(struct kube_conf *c)
         *c = (struct kube_conf){ .server = NULL };
 }
 
-int kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
+void kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
 {
         struct kube_conf copy = *from, original = *from;
         char **dst[N_STRING_FIELDS], **src[N_STRING_FIELDS];
-        bool ok = true;
 
         string_fields(&copy, dst);
         string_fields(&original, src);
-        for (size_t i = 0; i < N_STRING_FIELDS; i++) {
+        for (size_t i = 0; i < N_STRING_FIELDS; i++)
                 *dst[i] = *src[i] ? xstrdup(*src[i]) : NULL;
-                ok &= !*src[i] == !*dst[i];
-        }
-        if (!ok) {
-                kube_conf_fini(&copy);
-                return -ENOMEM;
-        }
         *ret = copy;
-        return 0;
 }
 
 int kubeconfig_decode_base64(char **ret, const char *text)
@@ -71,8 +63,6 @@ int kubeconfig_decode_base64(char **ret, const char *text)
         int len;
 
         clean = xmalloc(strlen(text) + 1);
-        if (!clean)
-                return -ENOMEM;
         for (const char *p = text; *p; p++) {
                 if (strchr(" \t\r\n", *p))
                         continue;
@@ -83,8 +73,6 @@ int kubeconfig_decode_base64(char **ret, const char *text)
                 (pad == 2 && clean[n - 2] != '='))
                 return ERR_MALFORMED;
         out = xcalloc(1, n / 4 * 3 + 1);
-        if (!out)
-                return -ENOMEM;
         len = EVP_DecodeBlock((unsigned char *)out, (const unsigned char *)clean, (int)n);
         /* Rejects embedded NUL bytes. EVP_DecodeBlock() decodes padding as zero bytes and includes them in
          * len. */
@@ -122,30 +110,26 @@ static struct kubeconfig_entry find_entry(
         return (struct kubeconfig_entry){ NULL, NULL };
 }
 
-static int copy_text(char **ret, const char *text)
+static char *copy_text(const struct kubeconfig_entry *at, const char *key)
 {
-        if (!text)
-                return 0;
-        *ret = xstrdup(text);
-        return *ret ? 0 : -ENOMEM;
+        const char *text = text_at(at->node, key);
+
+        return text ? xstrdup(text) : NULL;
 }
 
 /* Copies the file name in the field @key. A relative name is resolved against the directory of the kubeconfig
  * that contains it. */
-static int copy_path(char **ret, const struct kubeconfig_entry *at, const char *key)
+static char *copy_path(const struct kubeconfig_entry *at, const char *key)
 {
         const char *text = text_at(at->node, key), *slash = strrchr(at->path, '/');
         struct buf b = BUF_INIT;
 
         if (!text)
-                return 0;
+                return NULL;
         if (text[0] != '/' && slash)
                 buf_add(&b, at->path, (size_t)(slash - at->path) + 1);
         buf_adds(&b, text);
-        *ret = buf_take(&b);
-        if (!*ret)
-                buf_fini(&b);
-        return *ret ? 0 : -ENOMEM;
+        return buf_take(&b);
 }
 
 static int copy_data(char **ret, const struct kubeconfig_entry *at, const char *key, struct err *e)
@@ -166,36 +150,31 @@ static int load_cluster(struct kube_conf *c, const struct kubeconfig_entry *at, 
         if (strncmp(server, "https://", 8) != 0 && strncmp(server, "http://", 7) != 0)
                 return err_set(
                         e, -EINVAL, "%s: server \"%s\" is neither https:// nor http://", at->path, server);
-        r = copy_text(&c->server, server);
-        if (r < 0)
-                return r;
+        c->server = xstrdup(server);
         for (size_t len = strlen(c->server); len > 0 && c->server[len - 1] == '/'; len--)
                 c->server[len - 1] = '\0';
         /* c->insecure stays false if the field is absent. */
         (void)json_bool(at->node, "insecure-skip-tls-verify", &c->insecure);
-        r = copy_text(&c->tls_server_name, text_at(at->node, "tls-server-name"));
-        if (r == 0)
-                r = copy_text(&c->proxy_url, text_at(at->node, "proxy-url"));
-        if (r == 0)
-                r = copy_data(&c->ca_data, at, "certificate-authority-data", e);
+        c->tls_server_name = copy_text(at, "tls-server-name");
+        c->proxy_url = copy_text(at, "proxy-url");
+        r = copy_data(&c->ca_data, at, "certificate-authority-data", e);
         if (r == 0 && !c->ca_data) /* Inline data takes precedence over the file, as in client-go. */
-                r = copy_path(&c->ca_file, at, "certificate-authority");
+                c->ca_file = copy_path(at, "certificate-authority");
         return r;
 }
 
-static int copy_exec(struct kube_conf *c, const struct kubeconfig_entry *at)
+static void copy_exec(struct kube_conf *c, const struct kubeconfig_entry *at)
 {
         const cJSON *program;
 
         if (json_obj(at->node, "exec", &program) < 0)
-                return 0;
+                return;
         c->exec = cJSON_PrintUnformatted(program);
         c->exec_kubeconfig = xstrdup(at->path);
-        return c->exec && c->exec_kubeconfig ? 0 : -ENOMEM;
 }
 
 /* Copies the cluster's settings for the exec credential plugin, such as an audience or a cluster name. */
-static int copy_exec_extension(struct kube_conf *c, const struct kubeconfig_entry *cluster)
+static void copy_exec_extension(struct kube_conf *c, const struct kubeconfig_entry *cluster)
 {
         const cJSON *item;
 
@@ -205,9 +184,8 @@ static int copy_exec_extension(struct kube_conf *c, const struct kubeconfig_entr
                 if (!value || strcmp(json_str_at(item, "name", ""), "client.authentication.k8s.io/exec") != 0)
                         continue;
                 c->exec_cluster_config = cJSON_PrintUnformatted(value);
-                return c->exec_cluster_config ? 0 : -ENOMEM;
+                return;
         }
-        return 0;
 }
 
 /* Appends a header line, unless @value is absent or empty. Returns false if @value contains a line break,
@@ -244,19 +222,43 @@ static int copy_impersonation(
                 buf_add_url(&header, extra->string ? extra->string : "");
                 cJSON_ArrayForEach (v, extra)
                         ok &= add_header(&b, buf_str(&header), v);
-                b.failed |= header.failed;
         }
         if (!ok)
                 return err_set(e, -EINVAL,
                         "%s: user \"%s\": an impersonation field contains a line break; remove it", at->path,
                         name);
         c->impersonate_headers = buf_take(&b);
-        return c->impersonate_headers ? 0 : -ENOMEM;
+        return 0;
+}
+
+/* Copies the client certificate and its key. Inline data takes precedence over a file, as in client-go. */
+static int load_client_certificate(
+        struct kube_conf *c, const struct kubeconfig_entry *at, const char *name, struct err *e)
+{
+        int r = copy_data(&c->cert_data, at, "client-certificate-data", e);
+        bool has_cert, has_key;
+
+        if (r < 0)
+                return r;
+        r = copy_data(&c->key_data, at, "client-key-data", e);
+        if (r < 0)
+                return r;
+        if (!c->cert_data)
+                c->cert_file = copy_path(at, "client-certificate");
+        if (!c->key_data)
+                c->key_file = copy_path(at, "client-key");
+        has_cert = c->cert_data || c->cert_file;
+        has_key = c->key_data || c->key_file;
+        if (has_cert != has_key)
+                return err_set(e, -EINVAL, "%s: user \"%s\" has a client certificate or a key, but not both",
+                        at->path, name);
+        return 0;
 }
 
 static int load_user(struct kube_conf *c, const struct kubeconfig_entry *at, const char *name, struct err *e)
 {
         const cJSON *plugin;
+        bool has_credentials;
         int r;
 
         if (json_obj(at->node, "auth-provider", &plugin) == 0)
@@ -268,25 +270,15 @@ static int load_user(struct kube_conf *c, const struct kubeconfig_entry *at, con
                 return err_set(e, -ENOTSUP,
                         "%s: user \"%s\" has a password, which Kubernetes has not accepted since 1.19: use a token or a client certificate",
                         at->path, name);
-        r = copy_text(&c->token, text_at(at->node, "token"));
-        if (r == 0)
-                r = copy_path(&c->token_file, at, "tokenFile");
-        if (r == 0)
-                r = copy_data(&c->cert_data, at, "client-certificate-data", e);
-        if (r == 0 && !c->cert_data)
-                r = copy_path(&c->cert_file, at, "client-certificate");
-        if (r == 0)
-                r = copy_data(&c->key_data, at, "client-key-data", e);
-        if (r == 0 && !c->key_data)
-                r = copy_path(&c->key_file, at, "client-key");
-        if (r == 0 && !(c->cert_data || c->cert_file) != !(c->key_data || c->key_file))
-                r = err_set(e, -EINVAL, "%s: user \"%s\" has a client certificate or a key, but not both",
-                        at->path, name);
-        if (r == 0 && !c->token && !c->token_file && !c->cert_data && !c->cert_file)
-                r = copy_exec(c, at);
-        if (r == 0)
-                r = copy_impersonation(c, at, name, e);
-        return r;
+        c->token = copy_text(at, "token");
+        c->token_file = copy_path(at, "tokenFile");
+        r = load_client_certificate(c, at, name, e);
+        if (r < 0)
+                return r;
+        has_credentials = c->token || c->token_file || c->cert_data || c->cert_file;
+        if (!has_credentials)
+                copy_exec(c, at);
+        return copy_impersonation(c, at, name, e);
 }
 
 const char *kubeconfig_current_context(const struct kubeconfig_file *files, size_t n)
@@ -328,15 +320,14 @@ int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *file
                 return err_set(e, -ENOENT, "%s: user \"%s\" does not exist; see kubectl config get-users",
                         at.path, user_name);
 
-        r = copy_text(&c.ns, text_at(at.node, "namespace"));
-        if (r == 0)
-                r = load_cluster(&c, &cluster, e);
+        c.ns = copy_text(&at, "namespace");
+        r = load_cluster(&c, &cluster, e);
         if (r == 0 && user.node)
                 r = load_user(&c, &user, user_name, e);
-        if (r == 0 && c.exec)
-                r = copy_exec_extension(&c, &cluster);
         if (r < 0)
                 return r;
+        if (c.exec)
+                copy_exec_extension(&c, &cluster);
         *ret = c;
         c = (struct kube_conf){ .server = NULL };
         return 0;

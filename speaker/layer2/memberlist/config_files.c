@@ -32,8 +32,6 @@ int config_files_load_key(struct keyring *k, const char *dir, struct err *e)
         if (!dir[0])
                 return 0;
         buf_addf(&path, "%s/secretkey", dir);
-        if (!buf_ok(&path))
-                return err_set(e, -ENOMEM, "out of memory");
         n = read_config(buf_str(&path), bytes);
         if (n < 0)
                 return err_set(e, (int)n, "memberlist: %s: %s", buf_str(&path), strerror((int)-n));

@@ -2,7 +2,6 @@
 /* Implements the join schedule as a sorted array of peers that is scanned once per second. */
 #include "speaker/layer2/memberlist/join.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,8 +55,6 @@ int join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n,
         struct join_peer *list = xcalloc(n + 1, sizeof(*list));
         size_t kept = 0, n_dialing = 0;
 
-        if (!list)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
                 const struct join_peer *old = find(j, &peers[i]);
 

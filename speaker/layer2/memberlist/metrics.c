@@ -38,7 +38,7 @@ static void init_traffic(struct memberlist *ml)
                         .family = &dropped },
         };
 
-        (void)metrics_register(s->reg, defs, ARRAY_LEN(defs));
+        metrics_register(s->reg, defs, ARRAY_LEN(defs));
         for (int d = 0; d < 2; d++)
                 for (int t = 0; t < MEMBERLIST_N_MSG_TYPES; t++)
                         if (type_names[t])
@@ -82,7 +82,7 @@ void memberlist_metrics_init(struct memberlist *ml)
         };
 
         s->reg = ml->conf.reg;
-        (void)metrics_register(s->reg, defs, ARRAY_LEN(defs));
+        metrics_register(s->reg, defs, ARRAY_LEN(defs));
         for (int i = 0; i < 4; i++)
                 s->members[i] = metrics_with(members, states[i]);
         s->joins[MEMBERLIST_JOIN_OK] = metrics_with(joins, "ok");

@@ -16,7 +16,6 @@
 #define LINGER_MS            1000
 #define READ_SIZE            65536
 #define BACKLOG              128
-#define ACCEPT_RETRY_MS      100 /* delay before accepting again after running out of memory */
 #define JOIN_LOG_INTERVAL_MS 60000 /* minimum time between "partial join" log messages */
 
 enum memberlist_conn_role { ROLE_INBOUND, ROLE_OUTBOUND_PUSH_PULL, ROLE_OUTBOUND_PING };
@@ -123,8 +122,6 @@ static struct memberlist_conn *conn_new(struct memberlist *ml, enum memberlist_c
         struct memberlist_conn *c = xcalloc(1, sizeof(*c));
 
         assert(!ml->closer.closing); /* Nothing would close the connection before its deadline. */
-        if (!c)
-                return NULL;
         c->ml = ml;
         c->role = role;
         c->stream.outbound = role != ROLE_INBOUND;
@@ -207,17 +204,17 @@ static int send_plain(struct memberlist_conn *c, const struct buf *plain)
 static int send_msg(struct memberlist_conn *c, const struct memberlist_msg *m)
 {
         CLEANUP(buf_fini) struct buf plain = BUF_INIT;
-        int r = memberlist_msg_encode(&plain, m);
 
-        return r < 0 ? r : send_plain(c, &plain);
+        (void)memberlist_msg_encode(&plain, m);
+        return send_plain(c, &plain);
 }
 
 static int send_local_state(struct memberlist_conn *c, bool join)
 {
         CLEANUP(buf_fini) struct buf plain = BUF_INIT;
-        int r = swim_local_state(c->ml->swim, join, &plain);
 
-        return r < 0 ? r : send_plain(c, &plain);
+        (void)swim_local_state(c->ml->swim, join, &plain);
+        return send_plain(c, &plain);
 }
 
 /* ---- Receiving ---- */
@@ -370,10 +367,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
                 reject_stream(c, NULL);
         } else {
                 buf_add(&c->in, b->base, (size_t)n);
-                if (buf_ok(&c->in))
-                        process_input(c);
-                else
-                        conn_close(c);
+                process_input(c);
         }
         memberlist_finish_callback(ml);
 }
@@ -400,15 +394,10 @@ static bool may_accept(struct memberlist_conn *c)
                 count_inbound_from(c->ml, &c->peer.ip) <= MEMBERLIST_CONNS_PER_IP;
 }
 
-void memberlist_tcp_accept(struct memberlist *ml)
+static void accept_connection(struct memberlist *ml)
 {
         struct memberlist_conn *c = conn_new(ml, ROLE_INBOUND);
 
-        if (!c) { /* libuv keeps the connection pending until it is accepted, so retry later. */
-                ml->accept_due_ms = uv_now(ml->loop) + ACCEPT_RETRY_MS;
-                return;
-        }
-        ml->accept_due_ms = 0;
         if (uv_accept((uv_stream_t *)&ml->server, (uv_stream_t *)&c->tcp) < 0) {
                 conn_close(c);
                 return;
@@ -431,7 +420,7 @@ static void on_connection(uv_stream_t *s, int status)
                 /* A negative status means, for example, that no file descriptors are left. The peer will
                  * retry. */
                 return;
-        memberlist_tcp_accept(ml);
+        accept_connection(ml);
         memberlist_finish_callback(ml);
 }
 
@@ -442,8 +431,6 @@ int memberlist_tcp_open(struct memberlist *ml)
         int r;
 
         ml->tcp_in = xmalloc(READ_SIZE);
-        if (!ml->tcp_in)
-                return -ENOMEM;
         r = uv_tcp_init_ex(ml->loop, &ml->server, at.ip.family == IP_V6 ? AF_INET6 : AF_INET);
         if (r < 0)
                 return r;
@@ -508,8 +495,6 @@ int memberlist_tcp_push_pull(
         if (to->ip.family != ml->conf.bind.family)
                 return -EAFNOSUPPORT;
         c = conn_new(ml, ROLE_OUTBOUND_PUSH_PULL);
-        if (!c)
-                return -ENOMEM;
         r = dial(c, to, timeout_ms);
         if (r < 0)
                 conn_close(c);
@@ -536,12 +521,10 @@ int memberlist_tcp_ping(struct memberlist *ml, const struct swim_addr *to, const
                 return -ENOBUFS;
         if (to->ip.family != ml->conf.bind.family)
                 return -EAFNOSUPPORT;
-        r = memberlist_msg_encode(&plain, &m);
-        if (r < 0 || RAND_bytes(nonce, sizeof(nonce)) != 1)
-                return r < 0 ? r : -EIO;
+        (void)memberlist_msg_encode(&plain, &m);
+        if (RAND_bytes(nonce, sizeof(nonce)) != 1)
+                return -EIO;
         c = conn_new(ml, ROLE_OUTBOUND_PING);
-        if (!c)
-                return -ENOMEM;
         c->seq = seq;
         r = packet_encode_stream(&c->out, &layers, true, (uint8_t *)plain.p, plain.len, nonce);
         if (r == 0)

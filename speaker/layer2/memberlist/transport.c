@@ -107,15 +107,11 @@ int memberlist_new(
         if (r < 0)
                 return r;
         ml = xcalloc(1, sizeof(*ml));
-        if (!ml)
-                return err_set(e, -ENOMEM, "memberlist: out of memory");
         ml->loop = loop;
         ml->conf = *conf;
         ml->events_end = &ml->events;
         ml->name = xstrdup(conf->name);
         ml->label = xstrdup(conf->label ? conf->label : "");
-        if (!ml->name || !ml->label)
-                return err_set(e, -ENOMEM, "memberlist: out of memory");
         ml->conf.name = ml->name;
         ml->conf.label = ml->label;
         if (ml->conf.advertise.family == IP_NONE)
@@ -161,22 +157,19 @@ void memberlist_start(struct memberlist *ml)
 int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, size_t n)
 {
         CLEANUP(freep) struct swim_addr *list = NULL;
-        int r;
 
         if (n > MEMBERLIST_PEERS_MAX)
                 return -E2BIG;
         list = xcalloc(n + 1, sizeof(*list));
-        if (!list)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
                 list[i] = peers[i];
                 if (list[i].port == 0)
                         list[i].port = ml->conf.port;
         }
-        r = join_set_peers(&ml->joins, list, n, uv_now(ml->loop));
-        if (r == 0 && !ml->closer.closing)
+        (void)join_set_peers(&ml->joins, list, n, uv_now(ml->loop));
+        if (!ml->closer.closing)
                 memberlist_arm_timer(ml);
-        return r;
+        return 0;
 }
 
 bool memberlist_peer_is_listening(const struct memberlist *ml, const struct ip *ip)

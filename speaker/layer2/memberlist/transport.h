@@ -37,8 +37,8 @@ struct memberlist_conf { /* memberlist_new() copies this struct. */
         struct tuning tuning;
         struct keyring keys;
         struct metrics *reg; /* metrics registry; may be NULL */
-        /* A SWIM_UPDATE event with a NULL member means that events were lost to a full queue or lack of
-         * memory. The caller must then re-read all members. */
+        /* A SWIM_UPDATE event with a NULL member means that events were lost to a full queue. The caller must
+         * then re-read all members. */
         void (*event)(void *ctx, const struct swim_event *ev); /* may be NULL */
         /* Called at most once per minute for each kind of warning. May be NULL. */
         void (*warning)(void *ctx, const char *message);
@@ -48,8 +48,8 @@ struct memberlist_conf { /* memberlist_new() copies this struct. */
         void *ctx;
 };
 
-/* Creates the member and binds its sockets. Returns 0, or -EINVAL, -ENOMEM or a socket error, with a message
- * in @e. After a failure, run the loop once more before closing it. */
+/* Creates the member and binds its sockets. Returns 0, or -EINVAL, -EIO or a socket error, with a message in
+ * @e. After a failure, run the loop once more before closing it. */
 int memberlist_new(struct memberlist **ret, uv_loop_t *loop, const struct memberlist_conf *conf,
         struct err *e) MUST_CHECK;
 /* Starts a member that was created paused. Messages received before this call were discarded. A second call
@@ -63,8 +63,8 @@ void memberlist_close(struct memberlist *ml, void (*closed)(void *ctx), void *ct
  * local one. Port 0 stands for the configured port.
  *
  * Addresses that do not belong to a live member are dialed at once and in parallel, each with a timeout of a
- * fifth of tcp_timeout. They are retried every 1 to 10 s until they are members. Returns 0, or -E2BIG or
- * -ENOMEM and keeps the previous list. */
+ * fifth of tcp_timeout. They are retried every 1 to 10 s until they are members. Returns 0, or -E2BIG and
+ * keeps the previous list. */
 int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, size_t n) MUST_CHECK;
 /* True if the listed peer at @ip, with the default port, accepted the last connection. A paused member does so. */
 bool memberlist_peer_is_listening(const struct memberlist *ml, const struct ip *ip);
@@ -87,9 +87,9 @@ void memberlist_leave(struct memberlist *ml, uint32_t timeout_ms, void (*done)(v
 /* Sends a user message in one datagram, like SendBestEffort in Go's memberlist. The datagram is encrypted like
  * all others, but not compressed. Nothing is sent while the member is paused or closing. */
 void memberlist_send_user(struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n);
-/* Appends an encrypted user message to @out, for a carrier other than UDP. It always encrypts with the primary
- * key, regardless of GossipVerifyOutgoing. Returns 0, -ENOKEY if there is no key or the member is paused, -ENOMEM
- * or -EIO. */
+/* Appends an encrypted user message to @out, for a carrier other than UDP. It always encrypts with the
+ * primary key, regardless of GossipVerifyOutgoing. Returns 0, -ENOKEY if there is no key or the member is
+ * paused, or -EIO. */
 int memberlist_seal(struct memberlist *ml, const uint8_t *bytes, size_t n, struct buf *out) MUST_CHECK;
 /* Decrypts the result of memberlist_seal() with any key of the keyring. It never accepts plaintext. *ret is valid
  * until the next call. Returns 0, -ENOKEY as above, or -EBADMSG. */

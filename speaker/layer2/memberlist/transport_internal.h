@@ -10,8 +10,8 @@
  * - udp.c: datagrams and user messages.
  * - transport.c: lifecycle and commands.
  *
- * transport_loop.c and tcp.c call each other, because the timer opens connections (joins and accept retries)
- * and every callback of a connection rearms the timer. All other calls go downwards. */
+ * transport_loop.c and tcp.c call each other, because the timer opens connections (for joins) and every
+ * callback of a connection rearms the timer. All other calls go downwards. */
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "speaker/layer2/memberlist/join.h"
@@ -82,7 +82,6 @@ struct memberlist {
         struct memberlist_conn *conns;
         size_t n_inbound, n_outbound;
         size_t buffered; /* total bytes in the connections' buffers */
-        uint64_t accept_due_ms; /* When to retry accepting a pending connection; 0: none is pending. */
         char *tcp_in; /* read buffer shared by all connections */
         struct memberlist_metrics metrics;
 };
@@ -129,7 +128,6 @@ int memberlist_tcp_push_pull(
         struct memberlist *ml, const struct swim_addr *to, bool join, uint64_t timeout_ms) MUST_CHECK;
 int memberlist_tcp_ping(struct memberlist *ml, const struct swim_addr *to, const char *node, uint32_t seq,
         uint64_t timeout_ms) MUST_CHECK;
-void memberlist_tcp_accept(struct memberlist *ml); /* accepts the pending connection */
 void memberlist_tcp_close_all(struct memberlist *ml);
 
 /* udp.c */

@@ -29,14 +29,13 @@ void memberlist_queue_event(void *ctx, const struct swim_event *ev)
         size_t n_name = ev->member ? strlen(ev->member->name) + 1 : 0;
         size_t n_message = ev->message ? strlen(ev->message) + 1 : 0;
         size_t n_meta = ev->member ? ev->member->n_meta : 0;
-        struct memberlist_queued_event *q = NULL;
+        struct memberlist_queued_event *q;
 
-        if (ml->n_events < EVENTS_MAX)
-                q = xmalloc(sizeof(*q) + n_name + n_message + n_meta);
-        if (!q) {
+        if (ml->n_events >= EVENTS_MAX) {
                 ml->events_lost = true;
                 return;
         }
+        q = xmalloc(sizeof(*q) + n_name + n_message + n_meta);
         q->next = NULL;
         q->ev = *ev;
         if (n_message > 0)
@@ -106,8 +105,6 @@ void memberlist_arm_timer(struct memberlist *ml)
                 due = swim_leave_done(ml->swim) ? now : MIN(due, ml->leave_due_ms);
         if (ml->metrics.reg)
                 due = MIN(due, ml->metrics.next_sync_ms);
-        if (ml->accept_due_ms > 0)
-                due = MIN(due, ml->accept_due_ms);
         if (ml->events || ml->events_lost || ml->metrics.pending_warning[0])
                 due = now;
         if (due == UINT64_MAX)
@@ -162,7 +159,7 @@ static bool is_member(void *ctx, const struct swim_addr *at)
         return a->n > 0 && bsearch(at, a->list, a->n, sizeof(*at), compare_by_address) != NULL;
 }
 
-/* Dials the peers that are not members. If memory runs out, they are dialed one second later. */
+/* Dials the peers that are not members. */
 static void run_joins(struct memberlist *ml)
 {
         uint64_t now = uv_now(ml->loop), timeout = MAX(ml->conf.tuning.tcp_timeout / 5, 1u);
@@ -173,10 +170,6 @@ static void run_joins(struct memberlist *ml)
         if (now < join_deadline(&ml->joins) || ml->leaving || ml->conf.paused)
                 return;
         a.list = xcalloc(swim_member_count(ml->swim) + 1, sizeof(*a.list));
-        if (!a.list) {
-                ml->joins.next_scan_ms = now + JOIN_SCAN_INTERVAL_MS;
-                return;
-        }
         for (size_t i = 0; swim_member_at(ml->swim, i, &m); i++)
                 if (m.self || m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT)
                         a.list[a.n++] = m.addr;
@@ -199,8 +192,6 @@ static void on_timer(uv_timer_t *t)
         if (uv_now(ml->loop) >= swim_deadline(ml->swim))
                 swim_tick(ml->swim, uv_now(ml->loop));
         run_joins(ml);
-        if (ml->accept_due_ms > 0 && ml->accept_due_ms <= uv_now(ml->loop))
-                memberlist_tcp_accept(ml);
         memberlist_metrics_sync(ml);
         memberlist_finish_callback(ml);
 }

@@ -58,8 +58,7 @@ static void handle_datagram(
                 return;
         }
         key_hints_record(&ml->key_hints, &from->ip, (unsigned)r);
-        if (packet_for_each_message(plain.p, plain.n, on_message, &rx, &n_malformed) < 0)
-                n_malformed++;
+        (void)packet_for_each_message(plain.p, plain.n, on_message, &rx, &n_malformed);
         series_add(ml->metrics.malformed, n_malformed);
 }
 
@@ -99,8 +98,6 @@ int memberlist_udp_open(struct memberlist *ml)
         int r, size = RCVBUF;
 
         ml->udp_in = xmalloc((size_t)DATAGRAM_MAX * BATCH);
-        if (!ml->udp_in)
-                return -ENOMEM;
         r = uv_udp_init_ex(
                 ml->loop, &ml->udp, (at.ip.family == IP_V6 ? AF_INET6 : AF_INET) | UV_UDP_RECVMMSG);
         if (r < 0)
@@ -165,30 +162,25 @@ void memberlist_udp_send(
                 return;
         }
         series_add(ml->metrics.bytes[1][0], (double)ml->udp_out.len);
-        if (packet_for_each_message(bytes, n, count_message, ml, &n_malformed) < 0)
-                return;
+        (void)packet_for_each_message(bytes, n, count_message, ml, &n_malformed);
 }
 
 /* ---- User messages ---- */
 
-/* Builds the message in ml->user_out. Returns false if out of memory. */
-static bool build_user_message(struct memberlist *ml, const uint8_t *bytes, size_t n)
+/* Builds the message in ml->user_out. */
+static void build_user_message(struct memberlist *ml, const uint8_t *bytes, size_t n)
 {
         buf_reset(&ml->user_out);
         buf_addc(&ml->user_out, MEMBERLIST_MSG_USER);
-        if (n > 0)
-                buf_add(&ml->user_out, bytes, n);
-        return buf_ok(&ml->user_out);
+        buf_add(&ml->user_out, bytes, n);
 }
 
 void memberlist_send_user(struct memberlist *ml, const struct swim_addr *to, const uint8_t *bytes, size_t n)
 {
         if (ml->closer.closing || ml->conf.paused)
                 return;
-        if (build_user_message(ml, bytes, n))
-                memberlist_udp_send(ml, to, (const uint8_t *)ml->user_out.p, ml->user_out.len, false);
-        else
-                series_add(ml->metrics.unsent, 1);
+        build_user_message(ml, bytes, n);
+        memberlist_udp_send(ml, to, (const uint8_t *)ml->user_out.p, ml->user_out.len, false);
 }
 
 static bool can_seal(const struct memberlist *ml)
@@ -210,8 +202,7 @@ int memberlist_seal(struct memberlist *ml, const uint8_t *bytes, size_t n, struc
 
         if (!can_seal(ml))
                 return -ENOKEY;
-        if (!build_user_message(ml, bytes, n))
-                return -ENOMEM;
+        build_user_message(ml, bytes, n);
         nonce = next_nonce(ml);
         if (!nonce)
                 return -EIO;

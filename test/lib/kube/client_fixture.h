@@ -2,7 +2,6 @@
 #pragma once
 /* client_fixture - an API client connected to a fake HTTP server, for the tests of common/kube/kube.h. */
 #include "common/kube/kube.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 #include <curl/curl.h>
@@ -65,7 +64,6 @@ static inline UNUSED void handler_reply(void *ctx, struct fake_conn *c, const st
 static inline UNUSED void on_done(void *ctx, const struct kube_response *res)
 {
         struct request_result *s = ctx;
-        bool paused = alloc_fault_pause();
 
         ck_assert(!s->inside_send);
         s->req = NULL;
@@ -76,7 +74,6 @@ static inline UNUSED void on_done(void *ctx, const struct kube_response *res)
         ck_assert_uint_eq(strlen(res->body), res->len);
         buf_adds(&s->body, res->body);
         buf_adds(&s->error, res->error);
-        alloc_fault_resume(paused);
 }
 
 static inline UNUSED int on_data(void *ctx, const char *bytes, size_t len)

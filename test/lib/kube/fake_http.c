@@ -10,7 +10,6 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "test/lib/alloc_fault.h"
 #include "test/lib/clock.h"
 
 #define TIMEOUT_MS 20000
@@ -216,23 +215,19 @@ static void on_alloc(uv_handle_t *h, size_t suggested UNUSED, uv_buf_t *buf)
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
 {
         struct fake_conn *c = container_of(s, struct fake_conn, tcp);
-        bool paused;
 
         if (n < 0) {
                 conn_close(c);
                 return;
         }
-        paused = alloc_fault_pause();
         buf_add(&c->in, buf->base, (size_t)n);
         while (!c->closing && take_request(c))
                 ;
-        alloc_fault_resume(paused);
 }
 
 static void on_connection(uv_stream_t *server, int status)
 {
         struct fake_http *f = server->data;
-        bool paused = alloc_fault_pause();
         struct fake_conn *c = calloc(1, sizeof(*c));
 
         ck_assert_int_eq(status, 0);
@@ -248,7 +243,6 @@ static void on_connection(uv_stream_t *server, int status)
         f->n_connections++;
         if (!f->frozen)
                 ck_assert_int_eq(uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read), 0);
-        alloc_fault_resume(paused);
 }
 
 void fake_http_freeze(struct fake_http *f, bool frozen)
@@ -353,8 +347,6 @@ static bool run_until(uv_loop_t *loop, bool (*cond)(void *ctx), void *ctx, uint6
         uv_timer_t tick;
         bool ok;
 
-        /* Do not use ck_assert here: it allocates memory, and the caller may be injecting allocation
-         * failures. */
         uv_update_time(loop);
         (void)uv_timer_init(loop, &tick);
         (void)uv_timer_start(&tick, on_tick, MIN(every, end_ms > now ? end_ms - now + 1 : 0), every);

@@ -5,7 +5,6 @@
 #include "common/api/misc.h"
 #include "common/base/rng.h"
 #include "common/kube/informer.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 #include <errno.h>
@@ -355,7 +354,6 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
 {
         struct model *m = ctx;
         const struct object *o = now ? now : old;
-        bool paused = alloc_fault_pause();
         int name = (int)strtol(o->name + 1, NULL, 10);
 
         ck_assert(!m->closing);
@@ -384,26 +382,22 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
                 m->reported_rv[name], sizeof(m->reported_rv[name]), "%s", now ? now->resource_version : "");
         if (m->close_when == CLOSE_IN_CHANGE)
                 close_informer(m);
-        alloc_fault_resume(paused);
 }
 
 static inline UNUSED void on_synced(void *ctx)
 {
         struct model *m = ctx;
-        bool paused = alloc_fault_pause();
 
         ck_assert(!m->closing);
         ck_assert(informer_is_synced(m->inf));
         m->n_synced++;
         if (m->close_when == CLOSE_IN_SYNCED)
                 close_informer(m);
-        alloc_fault_resume(paused);
 }
 
 static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *message)
 {
         struct model *m = ctx;
-        bool paused = alloc_fault_pause();
 
         ck_assert(!m->closing);
         /* on_state() may only be called when the state changes, except that a denial may follow a different
@@ -418,13 +412,11 @@ static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *mes
         m->n_states++;
         if (m->close_when == CLOSE_IN_STATE)
                 close_informer(m);
-        alloc_fault_resume(paused);
 }
 
 static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *name, const char *message)
 {
         struct model *m = ctx;
-        bool paused = alloc_fault_pause();
 
         ck_assert(!m->closing);
         ck_assert_str_ne(message, "");
@@ -432,7 +424,6 @@ static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *n
         m->n_bad++;
         if (m->close_when == CLOSE_IN_BAD)
                 close_informer(m);
-        alloc_fault_resume(paused);
 }
 
 /* The model that decode() consults, in order to reject the object named broken_name. */

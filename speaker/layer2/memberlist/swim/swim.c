@@ -78,7 +78,7 @@ static bool conf_is_valid(const struct swim_conf *c)
                 c->tuning->probe_interval > 0;
 }
 
-static int self_new(struct swim *s)
+static void self_new(struct swim *s)
 {
         const struct swim_addr *addr = &s->conf.advertise;
         const uint8_t *delegate_vsn = s->conf.delegate_vsn;
@@ -89,13 +89,11 @@ static int self_new(struct swim *s)
                 &(struct memberlist_msg){ .node = { (const uint8_t *)s->conf.name, strlen(s->conf.name) },
                         .addr = { addr->ip.b, addr->ip.family == IP_V4 ? 4 : 16 },
                         .port = addr->port });
-        if (!s->self)
-                return -ENOMEM;
+        assert(s->self); /* The name was validated, and the table is empty. */
         memcpy(s->self->vsn, vsn, sizeof(vsn));
         swim_node_set_state(s, s->self, SWIM_ALIVE);
         s->incarnation = 1;
         swim_self_changed(s);
-        return s->self->broadcast ? 0 : -ENOMEM;
 }
 
 /* Starts the periodic timers at random phases, so that members that start together do not send in
@@ -116,14 +114,11 @@ static void start_periodic_timers(struct swim *s)
 
 int swim_new(struct swim **ret, const struct swim_conf *conf, uint64_t now_ms)
 {
-        CLEANUP(swim_freep) struct swim *s = NULL;
-        int err;
+        struct swim *s;
 
         if (!conf_is_valid(conf))
                 return -EINVAL;
         s = xcalloc(1, sizeof(*s));
-        if (!s)
-                return -ENOMEM;
         s->conf = *conf;
         if (s->conf.max_members == 0)
                 s->conf.max_members = MEMBERS_MAX;
@@ -134,11 +129,9 @@ int swim_new(struct swim **ret, const struct swim_conf *conf, uint64_t now_ms)
         s->seq = (uint32_t)(rng_next(&s->rng) & INITIAL_SEQ_MASK);
         s->queue.max = SWIM_QUEUE_MAX;
         start_periodic_timers(s);
-        err = self_new(s);
-        if (err < 0)
-                return err;
+        self_new(s);
         s->conf.name = s->self->name;
-        *ret = TAKE(s);
+        *ret = s;
         return 0;
 }
 
@@ -177,16 +170,12 @@ static void send_alive(struct swim *s, const struct swim_node *to)
 
 int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms)
 {
-        int err;
-
         s->now_ms = MAX(s->now_ms, now_ms);
         if (n > MEMBERLIST_META_MAX)
                 return -E2BIG;
         if (n == s->self->n_meta && (n == 0 || memcmp(meta, s->self->meta, n) == 0))
                 return 0;
-        err = swim_node_set_meta(s->self, meta, n);
-        if (err < 0)
-                return err;
+        swim_node_set_meta(s->self, meta, n);
         s->incarnation++;
         if (!s->leaving)
                 swim_self_changed(s);

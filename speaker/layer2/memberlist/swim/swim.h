@@ -91,14 +91,14 @@ struct swim_conf { /* swim_new() copies this struct. */
 struct swim_stats {
         uint64_t suspicions, refutations, conflicts, acks, nacks, probes, probe_failures, fast_pings,
                 fast_ping_misses, bad_messages, ignored;
-        uint64_t dropped_broadcasts; /* broadcasts lost to a full queue or lack of memory */
+        uint64_t dropped_broadcasts; /* broadcasts lost to a full queue, or too large to queue */
         uint64_t rejected_members; /* New members rejected because the table held max_members live members. */
         size_t members, alive; /* alive includes suspect members */
         size_t health; /* Lifeguard awareness score. 0 is healthy; higher values lengthen probe timeouts. */
         size_t broadcasts, fast_ping_targets; /* current numbers, not running totals */
 };
 
-/* Returns 0, -EINVAL or -ENOMEM. */
+/* Returns 0 or -EINVAL. */
 int swim_new(struct swim **ret, const struct swim_conf *conf, uint64_t now_ms) MUST_CHECK;
 struct swim *swim_free(struct swim *s);
 DEFINE_CLEANUP(struct swim, swim_free);
@@ -113,8 +113,9 @@ void swim_handle_packet(
  * or -EPROTO if the protocol versions are incompatible, in which case nothing is merged. */
 int swim_merge(struct swim *s, const uint8_t *bytes, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Appends the local state as a push/pull message, starting with the type byte. Call this before merging the
- * peer's state. Returns 0 or -ENOMEM. */
-int swim_local_state(const struct swim *s, bool join, struct buf *out) MUST_CHECK;
+ * peer's state. */
+/* CANNOT_FAIL */
+int swim_local_state(const struct swim *s, bool join, struct buf *out);
 /* Reports that the TCP ping with sequence number @seq was acked. */
 void swim_stream_acked(struct swim *s, uint32_t seq, uint64_t now_ms);
 /* Runs all timers that are due. Call this at swim_deadline(). One call is enough after a stall, because
@@ -125,7 +126,7 @@ uint64_t swim_deadline(const struct swim *s); /* monotonic milliseconds; UINT64_
 /* ---- Commands ---- */
 
 /* Sets the local member's metadata. A change is gossiped to the cluster, and in a small cluster it is also
- * sent directly to every member at once. Returns 0, -E2BIG or -ENOMEM. */
+ * sent directly to every member at once. Returns 0 or -E2BIG. */
 int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Sends the local member's alive message, including its metadata, directly to the named members, so that a
  * VIP handover need not wait for a gossip round. Gossip still carries the message to all members. Unknown,
@@ -137,8 +138,7 @@ void swim_leave(struct swim *s, uint64_t now_ms);
  * exists. */
 bool swim_leave_done(const struct swim *s);
 
-/* Arguments of swim_fast_ping_set(), which replaces the list of fast ping targets and returns 0, -EINVAL or
- * -ENOMEM.
+/* Arguments of swim_fast_ping_set(), which replaces the list of fast ping targets and returns 0 or -EINVAL.
  *
  * Each named member is pinged every @interval_ms, in addition to regular probing, and must ack within
  * @timeout_ms. After a miss, indirect pings through tuning->indirect_checks other members are sent at once,

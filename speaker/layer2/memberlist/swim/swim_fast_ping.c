@@ -46,8 +46,6 @@ static struct swim_ping *ping_new(
         if (s->n_fast_pings >= IN_FLIGHT_MAX)
                 return NULL;
         p = swim_ping_new(s, kind, s->now_ms + wait_ms);
-        if (!p)
-                return NULL;
         s->n_fast_pings++;
         p->target = target;
         p->round = target->round;

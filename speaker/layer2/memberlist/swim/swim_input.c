@@ -104,8 +104,7 @@ void swim_handle_packet(
         s->now_ms = MAX(s->now_ms, now_ms);
         if (n == 0)
                 return;
-        if (packet_for_each_message(bytes, n, on_message, &rx, &bad) < 0)
-                bad++;
+        (void)packet_for_each_message(bytes, n, on_message, &rx, &bad);
         s->stats.bad_messages += bad;
 }
 
@@ -226,8 +225,7 @@ int swim_merge(struct swim *s, const uint8_t *bytes, size_t n, uint64_t now_ms)
 
 int swim_local_state(const struct swim *s, bool join, struct buf *out)
 {
-        if (memberlist_push_pull_encode(out, join, s->n_nodes) < 0)
-                return -ENOMEM;
+        (void)memberlist_push_pull_encode(out, join, s->n_nodes);
         for (size_t i = 0; i < s->n_nodes; i++) {
                 const struct swim_node *n = s->nodes[i];
                 const struct memberlist_entry e = {
@@ -240,8 +238,7 @@ int swim_local_state(const struct swim *s, bool join, struct buf *out)
                         .state = n->state,
                 };
 
-                if (memberlist_entry_encode(out, &e) < 0)
-                        return -ENOMEM;
+                (void)memberlist_entry_encode(out, &e);
         }
         return 0;
 }

@@ -118,9 +118,7 @@ struct swim_fast_ping_target {
         bool has_addr;
         bool unresponsive; /* A ping was missed, and none has been acked since. */
         bool indirect_only; /* The last ack came through another member. */
-        /* Used while swim_fast_ping_set() replaces the target list. listed: the target is in the new list.
-         * is_new: it was not in the old list. */
-        bool listed, is_new;
+        bool listed; /* While swim_fast_ping_set() replaces the target list: the target is in the new list. */
         uint32_t incarnation; /* last known incarnation */
         unsigned n_missed, n_acks_while_dead;
         uint32_t rtt_scaled; /* smoothed round-trip time, in eighths of a millisecond */
@@ -182,12 +180,12 @@ void swim_timer_disarm(struct swim *s, struct swim_timer *t);
 
 /* swim_node.c */
 struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t n);
-/* Adds a member in state dead with incarnation 0. Returns NULL if out of memory, if the name is invalid, or
- * if the table is full of live members. */
+/* Adds a member in state dead with incarnation 0. Returns NULL if the name is invalid or if the table is full
+ * of live members. */
 struct swim_node *swim_node_new(struct swim *s, const struct memberlist_msg *alive);
 void swim_node_drop(struct swim *s, struct swim_node *n);
 void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status state);
-int swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len);
+void swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len);
 void swim_node_set_addr(struct swim_node *n, struct memberlist_bytes addr, uint16_t port);
 /* Removes members that have been dead or left for longer than gossip_to_dead. */
 void swim_nodes_reap(struct swim *s);

@@ -4,7 +4,6 @@
  * table), and emits events about members. Pure: no I/O, clock or logging.
  *
  * Names are hashed with a random seed, so that an attacker cannot choose colliding names. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -135,20 +134,17 @@ void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status s
                 dead_list_append(s, n);
 }
 
-int swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len)
+void swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len)
 {
         uint8_t *copy = NULL;
 
         if (len > 0) {
                 copy = xmalloc(len);
-                if (!copy)
-                        return -ENOMEM;
                 memcpy(copy, meta, len);
         }
         free(n->meta);
         n->meta = copy;
         n->n_meta = (uint32_t)len;
-        return 0;
 }
 
 void swim_node_set_addr(struct swim_node *n, struct memberlist_bytes addr, uint16_t port)
@@ -163,7 +159,7 @@ void swim_node_set_addr(struct swim_node *n, struct memberlist_bytes addr, uint1
 /* Makes room for one more member. Live members are never evicted, however many names an attacker invents. */
 static bool make_room(struct swim *s)
 {
-        struct swim_node **bigger, *n = s->oldest_dead;
+        struct swim_node *n = s->oldest_dead;
 
         if (s->n_nodes >= s->conf.max_members) {
                 while (n && (n->refs > 0 || n == s->self))
@@ -176,11 +172,8 @@ static bool make_room(struct swim *s)
         }
         if (s->n_nodes < s->cap_nodes)
                 return true;
-        bigger = xrealloc(s->nodes, (s->cap_nodes * 2 + 8) * sizeof(struct swim_node *));
-        if (!bigger)
-                return false;
-        s->nodes = bigger;
         s->cap_nodes = s->cap_nodes * 2 + 8;
+        s->nodes = xreallocarray(s->nodes, s->cap_nodes, sizeof(struct swim_node *));
         return true;
 }
 
@@ -202,15 +195,9 @@ struct swim_node *swim_node_new(struct swim *s, const struct memberlist_msg *m)
         if (m->node.n == 0 || m->node.n > SWIM_NAME_MAX || memchr(m->node.p, 0, m->node.n) || !make_room(s))
                 return NULL;
         n = xcalloc(1, sizeof(*n) + m->node.n + 1);
-        if (!n)
-                return NULL;
         memcpy(n->name, m->node.p, m->node.n);
         hash = (unsigned)swim_hash(s, n->name, m->node.n);
         HASH_ADD_KEYPTR_BYHASHVALUE(hh, s->by_name, n->name, (unsigned)m->node.n, hash, n);
-        if (!n->hh.tbl) {
-                free(n);
-                return NULL;
-        }
         swim_node_set_addr(n, m->addr, m->port);
         n->index = s->n_nodes;
         s->nodes[s->n_nodes++] = n;

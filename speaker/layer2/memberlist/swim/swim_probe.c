@@ -21,8 +21,6 @@ void swim_probe(struct swim *s, struct swim_node *n, bool periodic)
 
         assert(n != s->self);
         assert(!periodic || !s->periodic_probe);
-        if (!p)
-                return;
         p->node = n;
         n->refs++;
         p->ends_ms = ends;
@@ -136,8 +134,6 @@ void swim_handle_indirect_ping(struct swim *s, const struct swim_addr *from, con
                 /* If the source address in the message is invalid, reply to the datagram's sender. */
                 (void)swim_addr_of(&requester, m->source_addr, m->source_port);
         p = swim_ping_new(s, SWIM_PING_RELAY, s->now_ms + s->tuning->probe_timeout);
-        if (!p)
-                return;
         s->n_relays++;
         p->requester = requester;
         p->requester_seq = m->seq;

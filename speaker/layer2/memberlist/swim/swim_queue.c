@@ -67,11 +67,12 @@ void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot)
 int swim_queue_add(
         struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes, size_t n)
 {
-        struct swim_queue_item *i = n > UINT16_MAX ? NULL : xmalloc(sizeof(*i) + n);
+        struct swim_queue_item *i;
         struct tree_node *last;
 
-        if (!i)
-                return -ENOMEM;
+        if (n > UINT16_MAX)
+                return -E2BIG;
+        i = xmalloc(sizeof(*i) + n);
         swim_queue_drop(q, slot);
         while (q->max && q->order.n >= q->max && (last = tree_last(&q->order))) {
                 if (item_of(last)->rank < RANK_NORMAL)

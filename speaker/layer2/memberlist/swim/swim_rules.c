@@ -3,8 +3,7 @@
  * memberlist's state.go (aliveNode, suspectNode, deadNode, refute).
  *
  * Incarnation numbers order the messages. Only a member itself raises its incarnation, and a message with an
- * older incarnation is ignored. No function here fails: if memory runs out, the message is treated as lost,
- * which the protocol tolerates. */
+ * older incarnation is ignored. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -86,14 +85,14 @@ static bool alive_is_valid(const struct memberlist_msg *m, struct swim_addr *at)
                 m->port != 0 && swim_addr_of(at, m->addr, m->port);
 }
 
-/* Applies the alive message @m to @n. Returns false, with nothing changed, if out of memory. */
-static bool apply_alive(struct swim *s, struct swim_node *n, const struct memberlist_msg *m)
+/* Applies the alive message @m to @n. */
+static void apply_alive(struct swim *s, struct swim_node *n, const struct memberlist_msg *m)
 {
         bool same_meta = bytes_equal(m->meta, n->meta, n->n_meta);
 
         assert(n != s->self);
-        if (!same_meta && swim_node_set_meta(n, m->meta.p, m->meta.n) < 0)
-                return false;
+        if (!same_meta)
+                swim_node_set_meta(n, m->meta.p, m->meta.n);
         suspicion_drop(s, n);
         swim_node_set_addr(n, m->addr, m->port);
         memcpy(n->vsn, m->vsn.p, sizeof(n->vsn));
@@ -111,13 +110,12 @@ static bool apply_alive(struct swim *s, struct swim_node *n, const struct member
         } else if (!same_meta) {
                 swim_emit(s, SWIM_UPDATE, n, 0, NULL);
         }
-        return true;
 }
 
 void swim_handle_alive(struct swim *s, const struct memberlist_msg *m)
 {
         struct swim_node *n = swim_node_find(s, m->node.p, m->node.n);
-        bool created = false, override = false;
+        bool override = false;
         struct swim_addr at;
 
         if ((n == s->self && s->leaving) || !alive_is_valid(m, &at)) {
@@ -132,7 +130,6 @@ void swim_handle_alive(struct swim *s, const struct memberlist_msg *m)
                 n = swim_node_new(s, m);
                 if (!n)
                         return;
-                created = true;
         } else if (m->port != n->port || !bytes_equal(m->addr, n->addr, n->n_addr)) {
                 if (n->state != SWIM_LEFT) {
                         report_conflict(s, n, &at);
@@ -155,8 +152,7 @@ void swim_handle_alive(struct swim *s, const struct memberlist_msg *m)
                 s->stats.ignored++;
                 return;
         }
-        if (!apply_alive(s, n, m) && created)
-                swim_node_drop(s, n);
+        apply_alive(s, n, m);
 }
 
 /* Arms the timer for the end of the suspicion or the next ping to the suspect, whichever comes first. A
@@ -196,8 +192,6 @@ void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m)
                 return;
         }
         suspect = xcalloc(1, sizeof(*suspect));
-        if (!suspect)
-                return;
         suspect->timer.kind = SWIM_TIMER_SUSPICION;
         suspect->node = n;
         swim_suspicion_init(

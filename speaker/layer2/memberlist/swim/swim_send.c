@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Builds outgoing datagrams with piggybacked broadcasts, and runs the gossip rounds and periodic push/pulls.
  * Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <string.h>
 
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
@@ -49,16 +48,13 @@ static void compound_begin(struct swim *s, size_t n)
 static void compound_add(struct swim *s, size_t at, const void *bytes, size_t n)
 {
         buf_add(&s->out, bytes, n);
-        if (!buf_ok(&s->out))
-                return;
         s->out.p[COMPOUND_HEADER_LEN + COMPOUND_LEN_SIZE * at] = (char)(n >> 8);
         s->out.p[COMPOUND_HEADER_LEN + COMPOUND_LEN_SIZE * at + 1] = (char)n;
 }
 
 static void transmit(struct swim *s, const struct swim_addr *to, const struct buf *b, bool crc)
 {
-        if (buf_ok(b) && b->len > 0)
-                s->conf.send(s->conf.ctx, to, (const uint8_t *)b->p, b->len, crc);
+        s->conf.send(s->conf.ctx, to, (const uint8_t *)b->p, b->len, crc);
 }
 
 /* Sends @first (which may be NULL), followed by as many queued broadcasts as fit into @budget bytes. Returns
@@ -101,8 +97,7 @@ static size_t remaining_budget(const struct swim *s, size_t used)
 void swim_send(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *m, bool piggyback)
 {
         buf_reset(&s->msg);
-        if (memberlist_msg_encode(&s->msg, m) < 0)
-                return;
+        (void)memberlist_msg_encode(&s->msg, m);
         if (piggyback)
                 (void)send_with_broadcasts(s, to, &s->msg, remaining_budget(s, s->msg.len), false);
         else
@@ -117,8 +112,7 @@ void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct mem
         compound_begin(s, ARRAY_LEN(both));
         for (size_t i = 0; i < ARRAY_LEN(both); i++) {
                 buf_reset(&s->msg);
-                if (memberlist_msg_encode(&s->msg, both[i]) < 0)
-                        return;
+                (void)memberlist_msg_encode(&s->msg, both[i]);
                 compound_add(s, i, s->msg.p, s->msg.len);
         }
         transmit(s, to, &s->out, crc);
@@ -172,9 +166,9 @@ static void schedule_gossip(struct swim *s)
 void swim_broadcast(struct swim *s, struct swim_node *about, const struct memberlist_msg *m)
 {
         buf_reset(&s->msg);
-        if (memberlist_msg_encode(&s->msg, m) < 0 ||
-                swim_queue_add(&s->queue, &about->broadcast, about == s->self, (const uint8_t *)s->msg.p,
-                        s->msg.len) < 0)
+        (void)memberlist_msg_encode(&s->msg, m);
+        if (swim_queue_add(&s->queue, &about->broadcast, about == s->self, (const uint8_t *)s->msg.p,
+                    s->msg.len) < 0)
                 s->queue.dropped++;
         schedule_gossip(s);
 }

@@ -147,16 +147,9 @@ static struct swim_fast_ping_target *find_or_add_target(struct swim *s, const ch
         if (target)
                 return target;
         target = xcalloc(1, sizeof(*target) + len + 1);
-        if (!target)
-                return NULL;
         memcpy(target->name, name, len);
-        target->is_new = true;
         target->timer.kind = SWIM_TIMER_FAST_PING;
         HASH_ADD_KEYPTR_BYHASHVALUE(hh, s->targets, target->name, (unsigned)len, hash, target);
-        if (!target->hh.tbl) {
-                free(target);
-                return NULL;
-        }
         s->n_targets++;
         return target;
 }
@@ -165,7 +158,6 @@ int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *conf, u
 {
         struct swim_fast_ping_target *target, *next;
         uint64_t stretched = conf->interval_ms;
-        int err = 0;
 
         if (conf->interval_ms == 0 || conf->timeout_ms == 0)
                 return -EINVAL;
@@ -173,22 +165,12 @@ int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *conf, u
         HASH_ITER (hh, s->targets, target, next) {
                 target->listed = false;
         }
-        for (size_t i = 0; i < conf->n && err == 0; i++) {
+        for (size_t i = 0; i < conf->n; i++) {
                 target = find_or_add_target(
                         s, conf->names[i], (unsigned)swim_hash(s, conf->names[i], strlen(conf->names[i])));
-                if (target)
-                        target->listed = true;
-                else
-                        err = -ENOMEM;
-        }
-        HASH_ITER (hh, s->targets, target, next) {
-                if (err < 0) /* On failure, keep exactly the previous targets. */
-                        target->listed = !target->is_new;
-                target->is_new = false;
+                target->listed = true;
         }
         drop_unlisted_targets(s);
-        if (err < 0)
-                return err;
         if (conf->max_per_s > 0)
                 stretched = MAX(stretched, (s->n_targets * 1000 + conf->max_per_s - 1) / conf->max_per_s);
         s->fast_ping_interval_ms = conf->interval_ms;

@@ -187,8 +187,6 @@ int tuning_parse(struct tuning *ret, const char *json, size_t n, struct err *e)
         int r = json_parse(&root, json, n);
 
         static_assert(sizeof(unsigned) == sizeof(uint32_t), "counts and times are stored alike");
-        if (r == -ENOMEM)
-                return err_set(e, r, "out of memory");
         if (r == ERR_MALFORMED)
                 return err_set(e, -EINVAL, "line %u: invalid JSON", syntax_error_line(json, n));
         if (r < 0 || !cJSON_IsObject(root))

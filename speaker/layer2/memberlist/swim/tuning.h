@@ -23,6 +23,5 @@ extern const struct tuning tuning_lan, tuning_wan;
  * A missing or null key keeps the profile's value. (MetalLB instead uses 0 for a missing count and refuses to
  * start for a missing duration.) An invalid value is an error whose message names the key. Keys are
  * case-insensitive, as in Go, and unknown keys are ignored. The only durations that may be 0 are
- * push_pull_interval (meaning never) and gossip_to_dead. Returns 0, -EINVAL with a message in @e, or
- * -ENOMEM. */
+ * push_pull_interval (meaning never) and gossip_to_dead. Returns 0, or -EINVAL with a message in @e. */
 int tuning_parse(struct tuning *ret, const char *json, size_t n, struct err *e) MUST_CHECK;

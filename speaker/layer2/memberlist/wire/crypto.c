@@ -9,6 +9,8 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
+#include "common/base/alloc.h"
+
 #define PAD_BLOCK_LEN 16 /* Encryption version 0 pads to whole blocks, always adding 1 to 16 bytes. */
 
 static void ctx_freep(EVP_CIPHER_CTX **ctx)
@@ -59,16 +61,17 @@ static bool init_cipher(EVP_CIPHER_CTX *ctx, struct aes_key aes, const uint8_t *
                 (aad->n_label == 0 || EVP_CipherUpdate(ctx, NULL, &n, aad->label, (int)aad->n_label) == 1);
 }
 
-/* Extends @out by @n zero bytes and returns a pointer to them, or NULL if out of memory. */
+/* Extends @out by @n zero bytes and returns a pointer to them. @out must not have a size limit. */
 static uint8_t *grow(struct buf *out, size_t n)
 {
         static const uint8_t zeros[4096];
 
         /* Allocate the buffer even if @n is 0, so that the returned pointer is valid. */
         buf_add(out, zeros, 0);
-        for (size_t left = n; left > 0 && buf_ok(out); left -= MIN(left, sizeof(zeros)))
+        for (size_t left = n; left > 0; left -= MIN(left, sizeof(zeros)))
                 buf_add(out, zeros, MIN(left, sizeof(zeros)));
-        return buf_ok(out) ? (uint8_t *)out->p + out->len - n : NULL;
+        assert(buf_ok(out));
+        return (uint8_t *)out->p + out->len - n;
 }
 
 static void shrink(struct buf *out, size_t len)
@@ -90,7 +93,7 @@ int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_
         int done, final_len;
 
         if (!ctx)
-                return -ENOMEM;
+                alloc_failed();
         if (n == 0 || n > INT_MAX - MEMBERLIST_CRYPTO_OVERHEAD || aad->n_head > sizeof(head))
                 return -EINVAL;
         if (aad->n_head > 0)
@@ -99,8 +102,6 @@ int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_
         buf_addc(out, 1);
         buf_add(out, nonce, MEMBERLIST_NONCE_LEN);
         dst = grow(out, n + MEMBERLIST_TAG_LEN);
-        if (!dst)
-                return -ENOMEM;
         if (!init_cipher(ctx, select_variant(key, use_sha256), nonce, &aad_copy, 1) ||
                 EVP_CipherUpdate(ctx, dst, &done, plain, (int)n) != 1 ||
                 EVP_CipherFinal_ex(ctx, dst + done, &final_len) != 1 ||
@@ -153,10 +154,8 @@ int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct
         len = n - MEMBERLIST_CRYPTO_OVERHEAD;
         ctx = EVP_CIPHER_CTX_new();
         dst = grow(out, len);
-        if (!ctx || !dst) {
-                shrink(out, before);
-                return -ENOMEM;
-        }
+        if (!ctx)
+                alloc_failed();
         for (size_t i = 0; i < keys->n && r == -EBADMSG; i++) {
                 r = decrypt_with_either_variant(ctx, dst, &keys->keys[i], aad, bytes, len);
                 if (r >= 0 && i == 1 && keys->has_next)

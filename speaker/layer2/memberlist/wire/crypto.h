@@ -22,14 +22,14 @@ struct memberlist_aad {
 };
 
 /* Encrypts @plain and appends the result to @out. With @use_sha256, the SHA-256 variant of @key (see
- * keyring_derive()) is used if the key has one. Returns 0, -ENOMEM, -EIO, or -EINVAL if @plain is empty or
- * too long. */
+ * keyring_derive()) is used if the key has one. Returns 0, -EIO if OpenSSL fails, or -EINVAL if @plain is
+ * empty or too long. */
 int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_sha256,
         const struct memberlist_aad *aad, const uint8_t nonce[static MEMBERLIST_NONCE_LEN],
         const uint8_t *plain, size_t n) MUST_CHECK;
 /* Decrypts @bytes with the first matching key of @keys and appends the plaintext to @out. Returns the
  * KEYRING_VARIANT_SHA256 and KEYRING_VARIANT_NEXT flags that describe that key (0 if neither applies).
- * Returns -EBADMSG if no key matches or the format is invalid, -ENOMEM or -EIO. On failure @out is
+ * Returns -EBADMSG if no key matches or the format is invalid, or -EIO if OpenSSL fails. On failure @out is
  * unchanged. */
 int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct memberlist_aad *aad,
         const uint8_t *bytes, size_t n) MUST_CHECK;

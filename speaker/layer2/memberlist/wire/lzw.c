@@ -64,7 +64,7 @@ static uint32_t *find_slot(struct lzw_encoder *e, uint32_t pair)
         return &e->slots[at];
 }
 
-int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
+void lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
 {
         struct lzw_encoder e = { .out = out };
         unsigned code = n > 0 ? bytes[0] : END;
@@ -94,7 +94,6 @@ int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
         }
         if (e.n_bits > 0)
                 buf_addc(out, (char)e.bits);
-        return buf_ok(out) ? 0 : -ENOMEM;
 }
 
 /* ---- Decoder ---- */
@@ -179,7 +178,7 @@ int lzw_decode(struct buf *out, const uint8_t *bytes, size_t n, size_t max)
                 if (get_code(&d, &code) < 0)
                         return -EBADMSG;
                 if (code == END)
-                        return buf_ok(out) ? 0 : -ENOMEM;
+                        return 0;
                 if (code == CLEAR) {
                         d.width = WIDTH_MIN;
                         d.hi = END;
@@ -193,8 +192,6 @@ int lzw_decode(struct buf *out, const uint8_t *bytes, size_t n, size_t max)
                 if (len > max - (out->len - from))
                         return -E2BIG;
                 buf_add(out, at, len);
-                if (!buf_ok(out))
-                        return -ENOMEM;
                 add_table_entry(&d, code, *at);
         }
 }

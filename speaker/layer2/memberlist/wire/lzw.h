@@ -7,10 +7,9 @@
 #include "common/base/base.h"
 #include "common/base/buf.h"
 
-/* Compresses @bytes and appends the result, which is identical to the output of Go's encoder. Returns 0 or
- * -ENOMEM. */
-int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n) MUST_CHECK;
+/* Compresses @bytes and appends the result, which is identical to the output of Go's encoder. */
+void lzw_encode(struct buf *out, const uint8_t *bytes, size_t n);
 /* Decompresses @bytes and appends at most @max bytes to @out. Input after the end code is ignored. Returns 0,
- * -EBADMSG for a missing end code or an undefined code, -E2BIG if the output exceeds @max, or -ENOMEM. On
- * failure @out contains partial output. */
+ * -EBADMSG for a missing end code or an undefined code, or -E2BIG if the output exceeds @max. On failure @out
+ * contains partial output. */
 int lzw_decode(struct buf *out, const uint8_t *bytes, size_t n, size_t max) MUST_CHECK;

@@ -206,7 +206,7 @@ int memberlist_msg_encode(struct buf *out, const struct memberlist_msg *m)
         case MEMBERLIST_MSG_HAS_CRC:
         case MEMBERLIST_MSG_HAS_LABEL: assert(!"this message type is encoded by packet.c");
         }
-        return buf_ok(out) ? 0 : -ENOMEM;
+        return 0;
 }
 
 /* ---- Push/pull ---- */
@@ -221,7 +221,7 @@ int memberlist_push_pull_encode(struct buf *out, bool join, size_t n)
         memberlist_pack_int(out, (int64_t)n);
         memberlist_pack_key(out, "UserStateLen");
         memberlist_pack_int(out, 0);
-        return buf_ok(out) ? 0 : -ENOMEM;
+        return 0;
 }
 
 int memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e)
@@ -235,7 +235,7 @@ int memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e)
         memberlist_pack_key(out, "State");
         memberlist_pack_int(out, e->state);
         put_bytes(out, "Vsn", e->vsn);
-        return buf_ok(out) ? 0 : -ENOMEM;
+        return 0;
 }
 
 /* Decodes a struct at the reader's position. The reader advances only on success. */
@@ -340,11 +340,10 @@ int memberlist_compress_decode(struct memberlist_bytes *ret, const uint8_t *byte
         return 0;
 }
 
-int memberlist_compress_encode(struct buf *out, struct memberlist_bytes lzw)
+void memberlist_compress_encode(struct buf *out, struct memberlist_bytes lzw)
 {
         buf_addc(out, (char)MEMBERLIST_MSG_COMPRESS);
         memberlist_pack_map(out, 2);
         put_uint(out, "Algo", 0);
         put_bytes(out, "Buf", lzw);
-        return buf_ok(out) ? 0 : -ENOMEM;
 }

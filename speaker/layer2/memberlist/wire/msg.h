@@ -64,9 +64,8 @@ struct memberlist_msg {
         struct memberlist_bytes error; /* err: the error message */
 };
 
-/* Appends the type byte and body of @m. Does not handle push/pull, compound or compress messages. Returns 0
- * or -ENOMEM. */
-int memberlist_msg_encode(struct buf *out, const struct memberlist_msg *m) MUST_CHECK;
+/* Appends the type byte and body of @m. Does not handle push/pull, compound or compress messages. */
+int memberlist_msg_encode(struct buf *out, const struct memberlist_msg *m); /* CANNOT_FAIL */
 /* Decodes one complete message from a datagram, ignoring trailing bytes. Returns 0, -EBADMSG if the message
  * is malformed or a value is out of range, or -ENOTSUP for a type that this function does not handle. For
  * compound and compress messages, see packet.h. */
@@ -95,9 +94,9 @@ struct memberlist_entry { /* The state of one node in a push/pull message. */
 };
 
 /* Appends the header of a push/pull message with @n entries and no user state. Call memberlist_entry_encode()
- * @n times to complete the message. Returns 0 or -ENOMEM. */
-int memberlist_push_pull_encode(struct buf *out, bool join, size_t n) MUST_CHECK;
-int memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e) MUST_CHECK;
+ * @n times to complete the message. */
+int memberlist_push_pull_encode(struct buf *out, bool join, size_t n); /* CANNOT_FAIL */
+int memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e); /* CANNOT_FAIL */
 
 struct memberlist_reader { /* A read cursor over the bytes of one stream message. */
         const uint8_t *p;
@@ -119,6 +118,6 @@ int memberlist_user_header_decode(size_t *ret_len, struct memberlist_reader *r) 
 /* Encode and decode a compress message, which wraps LZW data (see lzw.h). For decoding, @bytes starts after
  * the type byte, *ret_used receives the length of the msgpack map, and the return codes are those of
  * memberlist_push_pull_decode(). */
-int memberlist_compress_encode(struct buf *out, struct memberlist_bytes lzw) MUST_CHECK;
+void memberlist_compress_encode(struct buf *out, struct memberlist_bytes lzw);
 int memberlist_compress_decode(
         struct memberlist_bytes *ret, const uint8_t *bytes, size_t n, size_t *ret_used) MUST_CHECK;

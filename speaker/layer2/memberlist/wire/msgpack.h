@@ -37,7 +37,7 @@ struct memberlist_field {
 int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n_fields, const uint8_t *bytes,
         size_t n, size_t *ret_used) MUST_CHECK;
 
-/* These functions append to @out. An allocation failure is recorded in @out; check it with buf_ok(). */
+/* These functions append to @out. */
 void memberlist_pack_map(struct buf *out, unsigned n); /* must be followed by @n key/value pairs */
 void memberlist_pack_key(struct buf *out, const char *name);
 void memberlist_pack_str(struct buf *out, struct memberlist_bytes text); /* never writes nil */

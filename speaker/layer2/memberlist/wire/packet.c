@@ -113,14 +113,12 @@ static int parse_label(const struct packet_conf *c, const uint8_t *bytes, size_t
 }
 
 /* Compresses @plain and appends it to @out as a compress message. */
-static int compress(struct buf *out, const uint8_t *plain, size_t n)
+static void compress(struct buf *out, const uint8_t *plain, size_t n)
 {
         CLEANUP(buf_fini) struct buf lzw = BUF_INIT;
-        int r = lzw_encode(&lzw, plain, n);
 
-        return r < 0
-                ? r
-                : memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len });
+        lzw_encode(&lzw, plain, n);
+        memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len });
 }
 
 /* ---- Datagrams ---- */
@@ -130,14 +128,11 @@ int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *p
 {
         CLEANUP(buf_fini) struct buf compressed = BUF_INIT, with_crc = BUF_INIT;
         struct memberlist_aad aad = { .label = c->label, .n_label = label_len(c) };
-        int r;
 
         if (n == 0)
                 return -EINVAL;
         if (c->compress) {
-                r = compress(&compressed, plain, n);
-                if (r < 0)
-                        return r;
+                compress(&compressed, plain, n);
                 if (compressed.len < n) {
                         plain = (uint8_t *)compressed.p;
                         n = compressed.len;
@@ -147,8 +142,6 @@ int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *p
                 buf_addc(&with_crc, (char)MEMBERLIST_MSG_HAS_CRC);
                 put_u32(&with_crc, crc32_of(plain, n));
                 buf_add(&with_crc, plain, n);
-                if (!buf_ok(&with_crc))
-                        return -ENOMEM;
                 plain = (uint8_t *)with_crc.p;
                 n = with_crc.len;
         }
@@ -157,7 +150,7 @@ int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *p
                 return memberlist_encrypt(
                         out, key_for(c), c->key_variant & KEYRING_VARIANT_SHA256, &aad, nonce, plain, n);
         buf_add(out, plain, n);
-        return buf_ok(out) ? 0 : -ENOMEM;
+        return 0;
 }
 
 static int drop(enum packet_drop_reason *ret_reason, enum packet_drop_reason reason)
@@ -207,33 +200,31 @@ struct message_walker {
         size_t budget; /* bytes that decompression may still produce */
 };
 
-static int walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth);
+static void walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth);
 
-static int walk_compound(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
+static void walk_compound(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
 {
         size_t n_parts = n > 0 ? bytes[0] : 0, at = 1 + n_parts * COMPOUND_LEN_SIZE;
-        int r = 0;
 
         if (n < at) {
                 ++*w->n_malformed;
-                return 0;
+                return;
         }
-        for (size_t i = 0; i < n_parts && r == 0; i++) {
+        for (size_t i = 0; i < n_parts; i++) {
                 const uint8_t *field = bytes + 1 + i * COMPOUND_LEN_SIZE;
                 size_t len = (size_t)field[0] << 8 | field[1];
 
                 /* The part of the compound message is truncated, so it and all later parts are dropped. */
                 if (len > n - at) {
                         ++*w->n_malformed;
-                        return 0;
+                        return;
                 }
-                r = walk(w, bytes + at, len, depth);
+                walk(w, bytes + at, len, depth);
                 at += len;
         }
-        return r;
 }
 
-static int walk_compressed(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
+static void walk_compressed(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
 {
         CLEANUP(buf_fini) struct buf plain = BUF_INIT;
         struct memberlist_bytes lzw;
@@ -242,30 +233,25 @@ static int walk_compressed(struct message_walker *w, const uint8_t *bytes, size_
 
         if (r == 0)
                 r = lzw_decode(&plain, lzw.p, lzw.n, w->budget);
-        if (r == -ENOMEM)
-                return r;
         w->budget -= MIN(plain.len, w->budget);
-        if (r < 0) {
+        if (r < 0)
                 ++*w->n_malformed;
-                return 0;
-        }
-        return walk(w, (uint8_t *)plain.p, plain.len, depth);
+        else
+                walk(w, (uint8_t *)plain.p, plain.len, depth);
 }
 
-static int walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
+static void walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
 {
         bool nests = n > 0 && (bytes[0] == MEMBERLIST_MSG_COMPOUND || bytes[0] == MEMBERLIST_MSG_COMPRESS);
 
-        if (n == 0 || (nests && depth == PACKET_NESTING_MAX)) {
+        if (n == 0 || (nests && depth == PACKET_NESTING_MAX))
                 ++*w->n_malformed;
-                return 0;
-        }
-        if (!nests) {
+        else if (!nests)
                 w->on_message(w->ctx, bytes, n);
-                return 0;
-        }
-        return (bytes[0] == MEMBERLIST_MSG_COMPOUND ? walk_compound : walk_compressed)(
-                w, bytes + 1, n - 1, depth + 1);
+        else if (bytes[0] == MEMBERLIST_MSG_COMPOUND)
+                walk_compound(w, bytes + 1, n - 1, depth + 1);
+        else
+                walk_compressed(w, bytes + 1, n - 1, depth + 1);
 }
 
 int packet_for_each_message(const uint8_t *plain, size_t n,
@@ -273,7 +259,8 @@ int packet_for_each_message(const uint8_t *plain, size_t n,
 {
         struct message_walker w = { on_message, ctx, n_malformed, PACKET_PLAIN_MAX };
 
-        return walk(&w, plain, n, 0);
+        walk(&w, plain, n, 0);
+        return 0;
 }
 
 /* ---- Streams ---- */
@@ -283,14 +270,11 @@ int packet_encode_stream(struct buf *out, const struct packet_conf *c, bool outb
 {
         CLEANUP(buf_fini) struct buf compressed = BUF_INIT;
         size_t head;
-        int r;
 
         if (n == 0)
                 return -EINVAL;
         if (c->compress) { /* Like Go's memberlist, compress a stream message even if that makes it larger. */
-                r = compress(&compressed, plain, n);
-                if (r < 0)
-                        return r;
+                compress(&compressed, plain, n);
                 plain = (uint8_t *)compressed.p;
                 n = compressed.len;
         }
@@ -298,13 +282,11 @@ int packet_encode_stream(struct buf *out, const struct packet_conf *c, bool outb
                 put_label(out, c);
         if (!encrypts(c)) {
                 buf_add(out, plain, n);
-                return buf_ok(out) ? 0 : -ENOMEM;
+                return 0;
         }
         head = out->len;
         buf_addc(out, (char)MEMBERLIST_MSG_ENCRYPT);
         put_u32(out, (uint32_t)(n + MEMBERLIST_CRYPTO_OVERHEAD));
-        if (!buf_ok(out))
-                return -ENOMEM;
         return memberlist_encrypt(out, key_for(c), c->key_variant & KEYRING_VARIANT_SHA256,
                 &(struct memberlist_aad){ .head = out->p + head,
                         .n_head = STREAM_HEADER_LEN,
@@ -368,7 +350,7 @@ static int decompress(struct memberlist_bytes *plain, struct buf *scratch)
         if (r == 0 && out.len == 0)
                 r = -EBADMSG;
         if (r < 0)
-                return r == -ENOMEM ? r : -EBADMSG;
+                return -EBADMSG;
         buf_fini(scratch); /* plain and lzw may point into scratch, so they are invalid from here on. */
         *scratch = out;
         out = (struct buf)BUF_INIT;

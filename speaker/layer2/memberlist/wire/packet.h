@@ -40,20 +40,21 @@ const char *packet_drop_reason_name(enum packet_drop_reason d); /* returns a sta
 unsigned packet_overhead(const struct packet_conf *c);
 
 /* Wraps a plaintext datagram in the configured layers and appends it to @out. Returns 0, -EINVAL if @n is 0,
- * -ENOMEM, or -EIO if OpenSSL fails. */
+ * or -EIO if OpenSSL fails. */
 int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *plain, size_t n, bool crc,
         const uint8_t nonce[static PACKET_NONCE_LEN]) MUST_CHECK;
 /* Removes the label, encryption and CRC layers from a datagram. *ret_plain is never empty and points into
  * @scratch or @bytes. Compress and compound messages are left to packet_for_each_message(). Returns the key
- * variant (0 or more) as memberlist_decrypt() does, -EBADMSG with the reason in *ret_reason, -ENOMEM, or -EIO if OpenSSL fails. */
+ * variant (0 or more) as memberlist_decrypt() does, -EBADMSG with the reason in *ret_reason, or -EIO if
+ * OpenSSL fails. */
 int packet_decode(struct memberlist_bytes *ret_plain, const struct packet_conf *c, const uint8_t *bytes,
         size_t n, struct buf *scratch, enum packet_drop_reason *ret_reason) MUST_CHECK;
 /* Calls @on_message for each message in a plaintext datagram, in order, unpacking compound and compress
  * messages. The message bytes are valid only during the call. A malformed part is counted in *n_malformed and
- * skipped. Returns 0 or -ENOMEM. */
+ * skipped. */
+/* CANNOT_FAIL */
 int packet_for_each_message(const uint8_t *plain, size_t n,
-        void (*on_message)(void *ctx, const uint8_t *bytes, size_t n), void *ctx,
-        unsigned *n_malformed) MUST_CHECK;
+        void (*on_message)(void *ctx, const uint8_t *bytes, size_t n), void *ctx, unsigned *n_malformed);
 
 /* Like packet_encode(), for a stream message. The label is included only if @outbound, meaning that this side
  * opened the connection. */
@@ -73,9 +74,9 @@ struct packet_stream { /* Parser state of one stream. Initialise it to zero, exc
  * decompressed message, starting with its type byte. It is never empty and points into @scratch or @bytes.
  * The content of an encrypted or compressed message is not validated.
  *
- * Returns -EAGAIN if more bytes are needed (never beyond PACKET_STREAM_MAX), -ENOMEM, or -EBADMSG if the
- * stream is rejected. In that case *ret_error is the text for an error reply, or NULL to close without a
- * reply. */
+ * Returns -EAGAIN if more bytes are needed (never beyond PACKET_STREAM_MAX), -EIO if OpenSSL fails, or
+ * -EBADMSG if the stream is rejected. In that case *ret_error is the text for an error reply, or NULL to
+ * close without a reply. */
 int packet_decode_stream(struct memberlist_bytes *ret_plain, const struct packet_conf *c,
         struct packet_stream *s, const uint8_t *bytes, size_t n, struct buf *scratch,
         const char **ret_error) MUST_CHECK;

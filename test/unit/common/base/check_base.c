@@ -16,7 +16,6 @@
 #include "common/base/json.h"
 #include "common/base/rng.h"
 #include "common/runtime/log.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 /* ---- Ownership macros ---- */
@@ -164,29 +163,6 @@ TEST(buf_limit_is_sticky)
         ck_assert_str_eq(buf_str(&b), "");
 }
 
-TEST(buf_survives_failing_allocations)
-{
-        unsigned n;
-
-        for (n = 0;; n++) {
-                CLEANUP(buf_fini) struct buf b = BUF_INIT;
-
-                alloc_fault_arm(n);
-                for (int i = 0; i < 100; i++)
-                        buf_addf(&b, "%03d", i);
-                buf_add_json(&b, "x\n");
-                buf_add_url(&b, "x y");
-                if (!alloc_fault_disarm()) {
-                        ck_assert(buf_ok(&b));
-                        break;
-                }
-                ck_assert(!buf_ok(&b));
-                ck_assert_uint_le(b.len, b.cap);
-                ck_assert_uint_eq(strlen(buf_str(&b)), b.len);
-        }
-        ck_assert_uint_ge(n, 3);
-}
-
 #define FFFD "\xef\xbf\xbd"
 
 static const struct {
@@ -277,7 +253,6 @@ TEST(arena_aligns_and_zeroes)
                 ck_assert_uint_eq((uintptr_t)narrow % alignof(uint16_t), 0);
                 memset(narrow, 0xff, 5 * sizeof(*narrow));
         }
-        ck_assert(arena_ok(a));
         ck_assert_uint_gt(arena_size(a), arena_used(a));
         ck_assert_uint_lt(arena_size(a), 3 * arena_used(a));
 }
@@ -292,7 +267,6 @@ TEST(arena_handles_edge_cases)
         ck_assert_ptr_null(arena_calloc(a, 0, 8));
         ck_assert_ptr_null(arena_sort(a, NULL, 0));
         ck_assert_ptr_null(arena_dup(a, NULL));
-        ck_assert(arena_ok(a));
         ck_assert_str_eq(arena_dup_n(a, NULL, 0), "");
         ck_assert_str_eq(arena_dup_n(a, "abc", 2), "ab");
         ck_assert_str_eq(arena_printf(a, "%d%s", 5, "x"), "5x");
@@ -305,49 +279,7 @@ TEST(arena_handles_edge_cases)
         ck_assert_str_eq(sorted[2], "a");
         ck_assert_str_eq(sorted[3], "ab");
         ck_assert_str_eq(sorted[4], "b");
-        ck_assert(arena_ok(a));
         ck_assert_ptr_null(arena_free(NULL));
-}
-
-TEST(arena_failure_is_sticky)
-{
-        for (int i = 0; i < 3; i++) {
-                CLEANUP(arena_freep) struct arena *a = arena_new(16);
-
-                if (i == 0)
-                        ck_assert_ptr_null(arena_calloc(a, SIZE_MAX / 2, 4)); /* The total size overflows. */
-                /* The size exceeds the arena's limit. */
-                else if (i == 1)
-                        ck_assert_ptr_null(arena_calloc(a, 1, SIZE_MAX / 2));
-                else
-                        ck_assert_ptr_null(arena_calloc(a, 1, 0)); /* An element size of 0 is invalid. */
-                ck_assert(!arena_ok(a));
-                ck_assert_ptr_null(arena_calloc(a, 1, 1));
-                ck_assert_str_eq(arena_dup(a, "x"), "");
-                ck_assert_str_eq(arena_printf(a, "x"), "");
-                ck_assert(!arena_ok(a));
-        }
-        ck_assert_ptr_null(arena_new(SIZE_MAX - 8));
-}
-
-TEST(arena_survives_failing_allocations)
-{
-        unsigned n;
-
-        for (n = 0;; n++) {
-                CLEANUP(arena_freep) struct arena *a = NULL;
-
-                alloc_fault_arm(n);
-                a = arena_new(8);
-                for (int i = 0; a && i < 500; i++)
-                        (void)arena_printf(a, "%d", i);
-                if (!alloc_fault_disarm()) {
-                        ck_assert(arena_ok(a));
-                        break;
-                }
-                ck_assert(!a || !arena_ok(a));
-        }
-        ck_assert_uint_ge(n, 3);
 }
 
 TEST(arena_used_is_size_for_single_block)
@@ -560,27 +492,6 @@ TEST(log_drops_excess_fields)
         ck_assert_int_eq(cJSON_GetArraySize(tree), 28);
         ck_assert_ptr_nonnull(json_at(tree, "k23"));
         ck_assert_ptr_null(json_at(tree, "k24"));
-}
-
-TEST(log_survives_failing_allocations)
-{
-        for (unsigned n = 0;; n++) {
-                const char *text;
-
-                alloc_fault_arm(n);
-                log_info("message",
-                        F_STR("pool", "a text of some length that makes the buffer grow at least once"));
-                if (!alloc_fault_disarm())
-                        break;
-                text = read_log();
-                if (text[0] != '\0') {
-                        cJSON *tree = NULL;
-
-                        ck_assert_msg(json_parse(&tree, text, strlen(text)) == 0, "%s", text);
-                        cJSON_Delete(tree);
-                }
-        }
-        ck_assert_ptr_nonnull(strstr(read_log(), "\"msg\":\"message\""));
 }
 
 static void *log_long_lines(void *ctx)

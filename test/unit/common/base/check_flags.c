@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/base/flags.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 struct options {
@@ -80,9 +79,9 @@ static const struct {
         { "flag beats environment", { "--port=1" }, "X_PORT=2", { "metallb-system", false, 1, 0, true }, "" },
         { "flag hides environment", { "--port=1" }, "X_PORT=nonsense",
                 { "metallb-system", false, 1, 0, true }, "" },
-        { "inert", { "--host=x", "--enable-pprof", "--ho", "y", "-host", "x", "--ho=2" }, NULL,
+        { "ignored flags", { "--host=x", "--enable-pprof", "--ho", "y", "-host", "x", "--ho=2" }, NULL,
                 { "metallb-system", false, 9120, 0, true }, "--host, --enable-pprof, --ho" },
-        { "inert, and the end", { "--host=x", "--wan", "true", "--port=1" }, NULL,
+        { "ignored flags and arguments", { "--host=x", "--wan", "true", "--port=1" }, NULL,
                 { "metallb-system", true, 9120, 0, true }, "--host, all from 'true' on" },
 };
 
@@ -206,19 +205,6 @@ TEST(prints_usage)
                 "  --level int\n        how much\n"
                 "  --on\n        a bool that is on [$X_ON] (default true)\n"
                 "\nAccepted for compatibility, without effect: --host, --ho, --enable-pprof\n");
-}
-
-TEST(usage_reports_allocation_failure)
-{
-        for (unsigned n = 0;; n++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
-
-                alloc_fault_arm(n);
-                flags_usage(&out, &set, "speaker");
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert(!buf_ok(&out));
-        }
 }
 
 UNIT_MAIN();

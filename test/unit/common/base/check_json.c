@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "common/base/json.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define STR16(x) x x x x x x x x x x x x x x x x
@@ -119,28 +118,14 @@ TEST(nul_escape_becomes_replacement_character, .rows = ARRAY_LEN(nul_escapes))
         ck_assert_str_eq(text, nul_escapes[_i].want);
 }
 
-TEST(parse_survives_failing_allocations)
+TEST(syntax_error_is_malformed_whatever_errno_holds)
 {
-        static const char text[] = "{\"a\":[1,\"two\",{\"three\":\"x\\u0000\"}],\"b\":null}";
-        cJSON_Hooks hooks = { alloc_fault_malloc, free };
         cJSON *tree = NULL;
-        unsigned n;
-        int r;
 
-        cJSON_InitHooks(&hooks);
-        for (n = 0;; n++) {
-                alloc_fault_arm(n);
-                r = json_parse(&tree, text, strlen(text));
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_ptr_null(tree);
-        }
-        ck_assert_int_eq(r, 0);
-        ck_assert_uint_gt(n, 8);
-        cJSON_Delete(tree);
-        /* A syntax error must not be reported as -ENOMEM. */
+        errno = ENOMEM;
         ck_assert_int_eq(json_parse(&tree, "{\"a\":[}", 7), ERR_MALFORMED);
+        ck_assert_int_eq(json_parse(&tree, "{\"a\":}", 6), ERR_MALFORMED);
+        ck_assert_ptr_null(tree);
 }
 
 static const char fields[] =

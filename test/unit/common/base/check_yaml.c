@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the YAML parser. The expected values of plain scalars were compared with sigs.k8s.io/yaml, which
  * kubectl and MetalLB use. */
-#include <errno.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +8,6 @@
 
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const struct {
@@ -326,28 +324,6 @@ TEST(many_keys_are_fast)
                 buf_addf(&b, "k%d: v\n", i);
         ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, NULL), 0);
         ck_assert_int_eq(cJSON_GetArraySize(tree), 60000);
-}
-
-TEST(survives_failing_allocations, .timeout_s = 30)
-{
-        static const char yaml[] = "a: &x [1, yes, 'q', ~]\nb: *x\nc: {d: !!int 5, e: {f: 1.5}}\n";
-        cJSON_Hooks hooks = { alloc_fault_malloc, free };
-        cJSON *tree = NULL;
-        unsigned n;
-        int r;
-
-        cJSON_InitHooks(&hooks);
-        for (n = 0;; n++) {
-                alloc_fault_arm(n);
-                r = yaml_parse(&tree, yaml, strlen(yaml), NULL);
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_ptr_null(tree);
-        }
-        ck_assert_int_eq(r, 0);
-        ck_assert_uint_gt(n, 25);
-        cJSON_Delete(tree);
 }
 
 UNIT_MAIN(.timeout_s = 60);

@@ -10,7 +10,6 @@
 
 #include "common/base/buf.h"
 #include "common/runtime/log.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define TOKEN_PATH  "/apis/authentication.k8s.io/v1/tokenreviews"
@@ -92,7 +91,7 @@ static void start(struct fake_api *api)
         memset(api, 0, sizeof(*api));
         api->now_ms = 1000;
         ck_assert_int_eq(log_set_level("none"), 0);
-        ck_assert_int_eq(authz_new(&api->a, &conf), 0);
+        api->a = authz_new(&conf);
 }
 
 static enum authz_result check_verb(
@@ -354,30 +353,6 @@ TEST(callback_may_free_authz)
         respond(&api, 0, 201, TOKEN_VALID);
         ck_assert_uint_eq(api.n_results, 1);
         ck_assert_uint_eq(api.n_calls, 2);
-}
-
-TEST(survives_failing_allocations)
-{
-        for (unsigned n = 0;; n++) {
-                enum authz_result v;
-                struct fake_api api;
-                bool failed;
-
-                start(&api);
-                alloc_fault_arm(n);
-                v = check_get(&api, "t");
-                if (v == AUTHZ_PENDING) {
-                        respond(&api, 0, 201, TOKEN_VALID);
-                        if (api.n_calls == 2)
-                                respond(&api, 0, 201, ACCESS_ALLOWED);
-                        v = api.results[0];
-                }
-                failed = alloc_fault_disarm();
-                ck_assert_int_eq(v, failed ? AUTHZ_FAILED : AUTHZ_ALLOWED);
-                authz_free(api.a);
-                if (!failed)
-                        break;
-        }
 }
 
 UNIT_MAIN();

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the HTTP parser: request heads, chunked bodies and response heads. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/http/parser.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define HOST "Host: x\r\n"
@@ -238,21 +236,6 @@ TEST(limits_chunk_line_length)
         c = (struct http_chunks){ 0 };
         ck_assert_int_eq(http_chunks_read(&c, &body, "0\r\n", 3), 3);
         ck_assert_int_eq(http_chunks_read(&c, &body, line, sizeof(line)), ERR_MALFORMED);
-}
-
-TEST(chunks_survive_failing_allocations)
-{
-        for (unsigned n = 0;; n++) {
-                CLEANUP(buf_fini) struct buf body = { .max = 1000 };
-                struct http_chunks c = { 0 };
-                int r;
-
-                alloc_fault_arm(n);
-                r = http_chunks_read(&c, &body, "5\r\nhello\r\n0\r\n\r\n", 15);
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert_int_eq(r, -ENOMEM);
-        }
 }
 
 static const struct {

@@ -12,7 +12,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "test/lib/alloc_fault.h"
 #include "test/lib/files.h"
 #include "test/lib/http_handler.h"
 #include "test/lib/tcp_client.h"
@@ -339,63 +338,6 @@ TEST(reply_after_close_is_safe)
         metrics_free(h.reg);
         free(h.big);
         tcp_client_close(&c);
-}
-
-TEST(start_survives_failing_allocations, .rows = 2)
-{
-        struct http_handler_keypair p = http_handler_keypair_new();
-        struct http_server_tls tls = { .cert_pem = p.cert, .key_pem = p.key };
-        struct http_server_conf conf = {
-                .address = "127.0.0.1", .tls = _i ? &tls : NULL, .on_request = http_handler_on_request
-        };
-        struct http_handler h = { 0 };
-        unsigned n;
-
-        ck_assert_int_eq(uv_loop_init(&h.loop), 0);
-        for (n = 0;; n++) {
-                struct http_server *s = NULL;
-                struct err e;
-                int r;
-
-                alloc_fault_arm(n);
-                r = http_server_new(&s, &h.loop, &conf, &e);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        http_server_close(s, http_handler_on_closed, &h);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-        }
-        ck_assert_uint_ge(n, _i ? 4 : 1);
-        (void)uv_run(&h.loop, UV_RUN_DEFAULT);
-        ck_assert_int_eq(uv_loop_close(&h.loop), 0);
-        http_handler_keypair_free(&p);
-}
-
-/* If the n-th allocation fails during a request, the client either gets the response or loses its connection.
- * Nothing else is affected. */
-TEST(requests_survive_failing_allocations)
-{
-        struct http_handler h;
-        bool failed = true;
-
-        http_handler_start(&h, (struct http_server_conf){ 0 });
-        for (unsigned n = 0; failed; n++) {
-                CLEANUP(freep) char *got = NULL;
-                struct tcp_client c;
-
-                tcp_client_open(&c, &h.loop, http_server_port(h.s));
-                tcp_client_send_text(&c,
-                        "POST /v HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nhel\r\n0\r\n\r\n");
-                alloc_fault_arm(n);
-                for (int i = 0; i < 50; i++)
-                        (void)uv_run(&h.loop, UV_RUN_NOWAIT);
-                failed = alloc_fault_disarm();
-                got = tcp_client_read_response(&c, false);
-                ck_assert(failed || got);
-                tcp_client_close(&c);
-        }
-        http_handler_stop(&h);
 }
 
 /* ---- Interoperability with libcurl ---- */

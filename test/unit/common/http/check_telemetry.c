@@ -16,7 +16,6 @@
 #include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
 #include "common/runtime/procstat.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/files.h"
 #include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
@@ -554,35 +553,6 @@ TEST(error_names_the_failed_listener, .timeout_s = 120)
         ck_assert_int_eq(telemetry_new(&second, &fx.loop, &conf, &e), -EADDRINUSE);
         ck_assert_int_eq(strncmp(e.text, "health probes: listen on 127.0.0.1 port ", 40), 0);
         stop(&fx);
-}
-
-TEST(start_survives_failing_allocations, .timeout_s = 120)
-{
-        unsigned n;
-
-        for (n = 0;; n++) {
-                struct telemetry_conf conf;
-                struct fixture fx;
-                bool failed;
-                int r;
-
-                prepare(&fx);
-                conf = default_conf(&fx);
-                alloc_fault_arm(n);
-                r = telemetry_new(&fx.t, &fx.loop, &conf, NULL);
-                failed = alloc_fault_disarm();
-                ck_assert(r == 0 || (failed && r == -ENOMEM));
-                if (r == 0) {
-                        /* Startup can succeed despite a failed allocation, because metrics that cannot be
-                         * registered are omitted. */
-                        stop(&fx);
-                        if (!failed)
-                                break;
-                } else {
-                        finish(&fx);
-                }
-        }
-        ck_assert_uint_ge(n, 10);
 }
 
 UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <openssl/ssl.h>
 
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define ECDSA_AES128 "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
@@ -101,27 +100,6 @@ TEST(rejects_invalid_flags, .rows = ARRAY_LEN(bad_cases))
                 -EINVAL);
         ck_assert_str_eq(e.text, bad_cases[_i].message);
         ck_assert_int_eq(o.min_version, 42);
-}
-
-TEST(survives_failing_allocations)
-{
-        unsigned n;
-
-        for (n = 0;; n++) {
-                struct tlsopt o = { 0 };
-                int r;
-
-                alloc_fault_arm(n);
-                r = tlsopt_parse(&o, "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," RSA_AES256 "," ECDSA_AES128,
-                        "4588,29", NULL);
-                if (!alloc_fault_disarm()) {
-                        tlsopt_fini(&o);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_int_eq(o.min_version, 0);
-        }
-        ck_assert_uint_ge(n, 3);
 }
 
 UNIT_MAIN();

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests of common/kube/confstate.h against a fake API server: which writes are sent, and how failures are
  * handled. */
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +9,6 @@
 #include "common/base/json.h"
 #include "common/kube/confstate.h"
 #include "common/runtime/log.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/fake_kube.h"
@@ -250,34 +248,6 @@ TEST(slow_watch_causes_no_duplicate_write)
         expect_writes(&r, "");
         fake_kube_pause_watches(r.api, false);
         expect_writes(&r, "PATCH configurationstates/status; ");
-        fixture_fini(&r);
-}
-
-TEST(new_handles_allocation_failure)
-{
-        struct fixture r;
-        unsigned n;
-
-        fixture_init(&r, "n1");
-        for (n = 0;; n++) {
-                struct confstate *c = NULL;
-                bool failed;
-                int code;
-
-                alloc_fault_arm(n);
-                code = confstate_new(
-                        &c, &r.loop, &(struct confstate_conf){ .kube = r.kube, .ns = "lb", .node = "n1" });
-                failed = alloc_fault_disarm();
-                ck_assert_int_eq(code, failed ? -ENOMEM : 0);
-                if (!failed) {
-                        confstate_close(r.state, on_closed, &r);
-                        ck_assert(fake_run_until(&r.loop, state_closed, &r));
-                        r.n_closed = 0;
-                        r.state = c;
-                        break;
-                }
-        }
-        ck_assert_uint_gt(n, 3);
         fixture_fini(&r);
 }
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests of Event recording: first the pure correlator (event_correlator.h), then the recorder (event.h)
  * against a fake server. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +8,6 @@
 
 #include "common/base/json.h"
 #include "common/kube/event.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
@@ -71,7 +69,7 @@ TEST(new_event_is_written_immediately)
         };
         int64_t count;
 
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         ck_assert(event_correlator_deadline(b, 0) == UINT64_MAX);
         ck_assert_ptr_null(event_correlator_next(b, 0));
         ck_assert_int_eq(event_correlator_record(b, 5, WALL, &t), 0);
@@ -102,7 +100,7 @@ TEST(cluster_scoped_objects_go_to_default)
         const struct event_spec t = { .object = &node, .reason = "R", .message = "m" };
         struct event_entry *e;
 
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         ck_assert_int_eq(event_correlator_record(b, 0, WALL, &t), 0);
         e = event_correlator_next(b, 0);
         ck_assert_str_eq(event_entry_ns(e), "default");
@@ -118,7 +116,7 @@ static struct event_entry *written_once(struct event_correlator **ret)
 {
         struct event_entry *e;
 
-        ck_assert_int_eq(event_correlator_new(ret), 0);
+        *ret = event_correlator_new();
         ck_assert_int_eq(record_event(*ret, 0, "web", "m"), 0);
         e = event_correlator_next(*ret, 0);
         ck_assert(event_correlator_done(*ret, e, 0, EVENT_WRITTEN, 0));
@@ -218,7 +216,7 @@ TEST(writes_are_rate_limited)
         unsigned n = 0;
         uint64_t now = 5000;
 
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         for (unsigned i = 0; i < 190; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
                 ck_assert_int_eq(record_event(b, now, name, "m"), 0);
@@ -246,7 +244,7 @@ TEST(events_per_object_are_limited)
         char message[32];
         unsigned n = 0;
 
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         for (unsigned i = 0; i < 100; i++) {
                 (void)snprintf(message, sizeof(message), "message %u", i);
                 n += record_event(b, i * 1000, "web", message) == 0;
@@ -265,7 +263,7 @@ TEST(entry_count_is_bounded)
         struct event_entry *e;
         char name[16];
 
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         for (unsigned i = 0; i < EVENT_MAX_ENTRIES + 1000; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
                 ck_assert_int_eq(record_event(b, 0, name, "m"), i < EVENT_MAX_ENTRIES ? 0 : ERR_FULL);
@@ -288,7 +286,7 @@ TEST(burst_on_many_objects_is_written_once_each)
         uint64_t now = 0;
         char name[16];
 
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         for (unsigned i = 0; i < 10000; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
                 ck_assert_int_eq(record_event(b, 0, name, "m"), 0);
@@ -324,7 +322,7 @@ TEST(failed_write_is_retried_with_backoff)
         uint64_t now = 0;
         struct event_entry *e;
 
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         ck_assert_int_eq(record_event(b, 0, "web", "m"), 0);
         e = event_correlator_next(b, 0);
         for (size_t i = 0; i < ARRAY_LEN(pauses); i++) {
@@ -347,7 +345,7 @@ TEST(handles_retry_after_expiry_and_rejection)
         CLEANUP(json_deletep) cJSON *json = NULL;
         struct event_entry *e;
 
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         ck_assert_int_eq(record_event(b, 0, "web", "m"), 0);
         e = event_correlator_next(b, 0);
         ck_assert(event_correlator_done(b, e, 0, EVENT_RETRY, 20)); /* Retry-After is honored. */
@@ -383,7 +381,7 @@ TEST(names_and_messages_are_truncated)
         object[235] = object[234] = '-'; /* Put dashes at the position where the name is truncated. */
         memset(message, 'm', sizeof(message));
         message[sizeof(message) - 1] = '\0';
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         ck_assert_int_eq(record_event(b, 0, object, message), 0);
         e = event_correlator_next(b, 0);
         event_entry_name(e, &name);
@@ -399,43 +397,12 @@ TEST(names_are_unique)
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(buf_fini) struct buf one = BUF_INIT, two = BUF_INIT;
 
-        ck_assert_int_eq(event_correlator_new(&b), 0);
+        b = event_correlator_new();
         ck_assert_int_eq(record_event(b, 0, "web", "m1"), 0);
         ck_assert_int_eq(record_event(b, 0, "web", "m2"), 0); /* Recorded in the same nanosecond. */
         event_entry_name(event_correlator_next(b, 0), &one);
         event_entry_name(event_correlator_next(b, 0), &two);
         ck_assert_str_ne(buf_str(&one), buf_str(&two));
-}
-
-TEST(correlator_handles_allocation_failure)
-{
-        for (unsigned n = 0;; n++) {
-                struct event_correlator *b = NULL;
-                int r;
-
-                alloc_fault_arm(n);
-                r = event_correlator_new(&b);
-                if (r == 0)
-                        r = record_event(b, 0, "web", "m");
-                if (r == 0)
-                        r = record_event(b, 0, "web", "m2");
-                if (r == 0) {
-                        (void)event_correlator_done(b, event_correlator_next(b, 0), 0, EVENT_WRITTEN, 0);
-                        /* A cached entry has no strings, so the repeat must allocate them again. */
-                        r = record_event(b, 0, "web", "m");
-                }
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        (void)event_correlator_free(b);
-                        return;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                if (b) {
-                        ck_assert_int_eq(record_event(b, 0, "web", "again"), 0);
-                        ck_assert_ptr_nonnull(event_correlator_next(b, 0));
-                }
-                (void)event_correlator_free(b);
-        }
 }
 
 /* ---- recorder ---- */
@@ -737,39 +704,6 @@ TEST(closing_recorder_does_not_read_freed_client)
         ck_assert_int_eq(uv_timer_start(&timer, close_recorder, 0, 0), 0);
         kube_close(w.k, defer_on_kube_closed, &w);
         fake_run_for(&w.loop, 100);
-        fixture_close(&w);
-}
-
-TEST(any_allocation_may_fail)
-{
-        struct fixture w = { .status = 0 };
-
-        fixture_open(&w, 201);
-        for (unsigned n = 0;; n++) {
-                struct events *ev = NULL;
-                unsigned closed = 0;
-                int r;
-
-                alloc_fault_arm(n);
-                r = events_new(&ev, w.k, "c", "h", NULL);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        events_close(ev, on_closed, &closed);
-                        fake_run_for(&w.loop, 5);
-                        ck_assert_uint_eq(closed, 1);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_ptr_null(ev);
-        }
-        for (unsigned n = 0; n < 100;
-                n++) { /* Recording never fails; at worst, the event is dropped or retried. */
-                alloc_fault_arm(n);
-                events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", n % 20);
-                for (unsigned i = 0; i < 4; i++)
-                        (void)uv_run(&w.loop, UV_RUN_NOWAIT);
-                (void)alloc_fault_disarm();
-        }
         fixture_close(&w);
 }
 

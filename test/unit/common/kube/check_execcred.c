@@ -10,7 +10,6 @@
 
 #include "common/kube/config/execcred.h"
 #include "common/kube/config/execrun.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define V1  "client.authentication.k8s.io/v1"
@@ -136,36 +135,6 @@ TEST(response_is_applied, .rows = ARRAY_LEN(responses))
         ck_assert_pstr_eq(conf.cert_data, responses[_i].cert);
         ck_assert(!conf.key_data == !responses[_i].cert);
         ck_assert_int_eq(until, responses[_i].until_s);
-}
-
-TEST(any_allocation_may_fail)
-{
-        for (unsigned n = 0;; n++) {
-                CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with(exec_configs[1].exec);
-                CLEANUP(buf_fini) struct buf b = BUF_INIT;
-                struct execcred x;
-                struct arena *a;
-                int64_t until;
-                int r;
-
-                alloc_fault_arm(n);
-                a = arena_new(16);
-                r = a ? execcred_parse_config(&x, a, &conf, NULL) : -ENOMEM;
-                if (r == 0)
-                        execcred_format_request(&b, a, &x, &conf, "PEM", true);
-                if (r == 0 && (!buf_ok(&b) || !arena_ok(a)))
-                        r = -ENOMEM;
-                if (r == 0)
-                        r = execcred_apply_response(&conf, &until, &x, responses[3].response,
-                                strlen(responses[3].response), NULL);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        (void)arena_free(a);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                (void)arena_free(a);
-        }
 }
 
 /* ---- running a real plugin ---- */

@@ -6,7 +6,6 @@
 #include "common/base/rng.h"
 #include "common/kube/denied.h"
 #include "common/kube/informer.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/informer_model.h"
 #include "test/lib/unit.h"

@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests of informer shutdown and memory handling: closing at any time, closing from a callback, and
- * allocation failures. */
+/* Tests of informer shutdown: closing at any time, and closing from a callback. */
 #include "common/api/misc.h"
 #include "common/base/rng.h"
 #include "common/kube/informer.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/informer_model.h"
 #include "test/lib/unit.h"
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,46 +55,4 @@ TEST(close_from_a_callback, .rows = 4)
         finish(&m);
 }
 
-TEST(any_allocation_may_fail)
-{
-        for (unsigned n = 0;; n++) {
-                struct model m = { .rng = { 1 } };
-                struct informer_conf conf;
-                bool hit;
-                int r;
-
-                open_client(&m);
-                create_all_objects(&m);
-                conf = informer_conf(&m);
-                alloc_fault_arm(n);
-                r = informer_new(&m.inf, m.k, &conf);
-                hit = alloc_fault_disarm();
-                ck_assert_int_eq(r, hit ? -ENOMEM : 0);
-                ck_assert_int_eq(m.inf != NULL, !hit);
-                finish(&m);
-                if (!hit)
-                        break;
-        }
-        /* Fail allocations, including cJSON's, while the informer runs. The failed operation must be
-         * retried. */
-        for (unsigned n = 0; n < 400; n += 1 + n / 8) {
-                struct model m = { .rng = { 1 } };
-                const cJSON_Hooks hooks = { alloc_fault_malloc, free };
-                cJSON_Hooks set = hooks;
-
-                cJSON_InitHooks(&set);
-                open_client(&m);
-                create_all_objects(&m);
-                start(&m);
-                alloc_fault_arm(n);
-                for (unsigned i = 0; i < 100 && !m.n_synced; i++) {
-                        (void)uv_run(&m.loop, UV_RUN_NOWAIT);
-                        (void)usleep(100);
-                }
-                (void)alloc_fault_disarm();
-                wait_for(&m, is_watching);
-                ck_assert_uint_eq(m.n_synced, 1);
-                finish(&m);
-        }
-}
 UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -2,7 +2,6 @@
 /* Tests of the API client (common/kube/kube.h) against a fake HTTP server: responses, the request queue,
  * transport failures and streams. */
 #include "common/kube/kube.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/client_fixture.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"

@@ -14,7 +14,6 @@
 #include "common/kube/config/file.h"
 #include "common/kube/config/kubeconfig.h"
 #include "common/kube/path.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/files.h"
 #include "test/lib/unit.h"
 
@@ -184,40 +183,11 @@ TEST(context_is_resolved, .rows = ARRAY_LEN(configs))
         ck_assert_msg(r == configs[_i].want, "%s: %d %s", configs[_i].name, r, e.text);
         ck_assert_msg(strstr(e.text, configs[_i].message), "%s: %s", configs[_i].name, e.text);
         conf_equal(&conf, &configs[_i].conf);
-        ck_assert_int_eq(kube_conf_copy(&again, &conf), 0);
+        kube_conf_copy(&again, &conf);
         conf_equal(&again, &configs[_i].conf);
         kube_conf_fini(&again);
         kube_conf_fini(&conf);
         kube_conf_fini(&conf); /* Calling this twice must be harmless. */
-}
-
-TEST(resolve_handles_allocation_failure)
-{
-        static const char text[] = CONTEXTS CLUSTER("certificate-authority: ca.crt, tls-server-name: x") USER(
-                "token: t, client-certificate-data: Q0VSVA==, client-key: k, as: a, as-user-extra: {b: [c]}");
-        struct kubeconfig_file file = { .path = "/etc/k/config" };
-
-        ck_assert_int_eq(yaml_parse(&file.tree, text, strlen(text), NULL), 0);
-        for (unsigned n = 0;; n++) {
-                struct kube_conf conf = { .server = NULL }, copy = { .server = NULL };
-                int r;
-
-                alloc_fault_arm(n);
-                r = kubeconfig_resolve(&conf, &file, 1, NULL, NULL);
-                if (r == 0)
-                        r = kube_conf_copy(&copy, &conf);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        ck_assert_uint_ge(n, 10);
-                        kube_conf_fini(&conf);
-                        kube_conf_fini(&copy);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_ptr_null(copy.server);
-                kube_conf_fini(&conf);
-        }
-        cJSON_Delete(file.tree);
 }
 
 /* ---- files and environment ---- */

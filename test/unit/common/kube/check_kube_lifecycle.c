@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests of the API client over its lifetime: a frozen server, token rotation, cancellation, closing and
- * allocation failures. */
+/* Tests of the API client over its lifetime: a frozen server, token rotation, cancellation and closing. */
 #include "common/kube/kube.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/files.h"
 #include "test/lib/kube/client_fixture.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
-#include <curl/curl.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -315,97 +312,19 @@ TEST(close_from_a_callback)
         ck_assert_uint_eq(w.results[2].n_done, 1);
 }
 
-static char *fault_strdup(const char *text)
-{
-        char *p = alloc_fault_malloc(strlen(text) + 1);
-
-        return p ? memcpy(p, text, strlen(text) + 1) : NULL;
-}
-
-/* Fails each allocation of kube_new() in turn, including curl's allocations. */
-TEST(any_allocation_of_new_may_fail)
+TEST(invalid_tls_server_name_is_reported)
 {
         const struct kube_conf conf = { .server = (char[]){ "https://127.0.0.1:1" },
-                .token = (char[]){ "x" },
-                .tls_server_name = (char[]){ "kubernetes" } };
+                .tls_server_name = (char[]){ "not a host" } };
+        struct kube *k = NULL;
+        struct err e = { "" };
+        uv_loop_t loop;
 
-        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, alloc_fault_malloc, free,
-                                 alloc_fault_realloc, fault_strdup, alloc_fault_calloc),
-                0);
-        for (unsigned n = 0;; n++) {
-                struct kube *k = NULL;
-                unsigned closed = 0;
-                struct err e;
-                uv_loop_t loop;
-                int r;
-
-                ck_assert_int_eq(uv_loop_init(&loop), 0);
-                alloc_fault_arm(n);
-                r = kube_new(&k, &loop, &conf, NULL, NULL, &e);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        kube_close(k, on_closed, &closed);
-                        fake_finish_loop(&loop);
-                        ck_assert_uint_eq(closed, 1);
-                        return;
-                }
-                if (r == 0) { /* curl tolerated the failed allocation. */
-                        kube_close(k, on_closed, &closed);
-                } else {
-                        ck_assert_int_eq(r, -ENOMEM);
-                        ck_assert_ptr_null(k);
-                }
-                fake_finish_loop(&loop);
-        }
+        ck_assert_int_eq(uv_loop_init(&loop), 0);
+        ck_assert_int_eq(kube_new(&k, &loop, &conf, NULL, NULL, &e), -EINVAL);
+        ck_assert_ptr_null(k);
+        ck_assert_ptr_nonnull(strstr(e.text, "tls-server-name"));
+        fake_finish_loop(&loop);
 }
 
-/* Fails each allocation during a request in turn. The request always completes exactly once, and the next
- * request works. */
-TEST(any_allocation_of_a_request_may_fail)
-{
-        unsigned n_failed = 0;
-
-        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, alloc_fault_malloc, free,
-                                 alloc_fault_realloc, fault_strdup, alloc_fault_calloc),
-                0);
-        for (unsigned n = 0;; n++) {
-                const struct kube_limits limits = { .request_ms = 2000, .silence_ms = 300 };
-                const struct kube_call call = { .method = "PATCH",
-                        .path = "/p",
-                        .content_type = KUBE_MERGE_PATCH,
-                        .body = "{}",
-                        .body_len = 2 };
-                struct client_fixture w = { .status = 0 };
-                bool hit;
-                int r;
-
-                client_fixture_open(&w, handler_reply, &limits);
-                w.body = "{\"a\":1}";
-                alloc_fault_arm(n);
-                r = send_call(&w, 0, call);
-                if (r == 0)
-                        (void)fake_run_until(&w.loop, is_done, &w.results[0]);
-                hit = alloc_fault_disarm();
-                ck_assert_uint_eq(w.results[0].n_done, r == 0);
-                ck_assert(r == 0 || r == -ENOMEM);
-                n_failed += r < 0 || w.results[0].code < 0;
-                if (!hit)
-                        ck_assert_int_eq(w.results[0].status, 200);
-                get(&w, 1, "/next");
-                wait_done(&w, 1);
-                ck_assert_msg(w.results[1].status == 200, "after %u: %d %s", n, w.results[1].code,
-                        buf_str(&w.results[1].error));
-                client_fixture_close(&w);
-                if (!hit)
-                        break;
-        }
-        ck_assert_uint_ge(n_failed, 20);
-}
-
-int main(void)
-{
-        /* Each test needs its own process, because libcurl accepts a custom allocator only once per
-         * process. */
-        (void)setenv("CK_FORK", "yes", 1);
-        return unit_main((struct unit_options){ .virtual_clock = true, .timeout_s = 60 });
-}
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -1,46 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests of common/kube/store.h: lookup, iteration, sweeping after a relist, and allocation failures. */
+/* Tests of common/kube/store.h: lookup, iteration, and sweeping after a relist. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/kube/store.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static struct object *make(const char *ns, const char *name, const char *rv)
 {
         struct arena *a = arena_new(128);
-        struct object *o = a ? arena_calloc(a, 1, sizeof(*o)) : NULL;
+        struct object *o = arena_calloc(a, 1, sizeof(*o));
 
-        if (!o) {
-                (void)arena_free(a);
-                return NULL;
-        }
         o->arena = a;
         o->ns = arena_dup(a, ns);
         o->name = arena_dup(a, name);
         o->resource_version = arena_dup(a, rv);
         o->uid = "";
-        if (!arena_ok(a)) {
-                (void)arena_free(a);
-                return NULL;
-        }
         return o;
 }
 
 /* Adds an object and frees the object that it replaces. */
-static int put(struct store *s, const char *ns, const char *name, const char *rv, bool *ret_replaced)
+static void put(struct store *s, const char *ns, const char *name, const char *rv, bool *ret_replaced)
 {
-        struct object *o = make(ns, name, rv), *old = NULL;
-        int r = o ? store_put(s, o, &old) : -ENOMEM;
+        struct object *old = store_put(s, make(ns, name, rv));
 
-        if (r < 0)
-                (void)object_free(o);
         *ret_replaced = old != NULL;
         (void)object_free(old);
-        return r;
 }
 
 TEST(finds_by_namespace_and_name)
@@ -49,15 +36,15 @@ TEST(finds_by_namespace_and_name)
         struct object *taken;
         bool replaced;
 
-        ck_assert_int_eq(store_new(&s), 0);
+        s = store_new();
         ck_assert_ptr_null(store_get(s, "a", "b"));
         ck_assert_ptr_null(store_remove(s, "a", "b"));
-        ck_assert_int_eq(put(s, "a", "b", "1", &replaced), 0);
+        put(s, "a", "b", "1", &replaced);
         ck_assert(!replaced);
         /* Looks the same when namespace and name are joined, but is a different key. */
-        ck_assert_int_eq(put(s, "", "a/b", "2", &replaced), 0);
-        ck_assert_int_eq(put(s, "b", "a", "3", &replaced), 0);
-        ck_assert_int_eq(put(s, "a", "b", "4", &replaced), 0);
+        put(s, "", "a/b", "2", &replaced);
+        put(s, "b", "a", "3", &replaced);
+        put(s, "a", "b", "4", &replaced);
         ck_assert(replaced);
         ck_assert_uint_eq(store_count(s), 3);
         ck_assert_str_eq(store_get(s, "a", "b")->resource_version, "4");
@@ -80,12 +67,12 @@ TEST(each_stops_on_nonzero_result)
         bool replaced;
         int left = 100;
 
-        ck_assert_int_eq(store_new(&s), 0);
+        s = store_new();
         for (int i = 0; i < 10; i++) {
                 char name[16];
 
                 (void)snprintf(name, sizeof(name), "n%d", i);
-                ck_assert_int_eq(put(s, "x", name, "1", &replaced), 0);
+                put(s, "x", name, "1", &replaced);
         }
         ck_assert_int_eq(store_each(s, count_until, &left), 0);
         ck_assert_int_eq(left, 90);
@@ -103,9 +90,9 @@ TEST(sweep_removes_unseen_objects)
                 struct object *o;
                 bool replaced;
 
-                ck_assert_int_eq(store_new(&s), 0);
+                s = store_new();
                 for (unsigned i = 0; i < 6; i++)
-                        ck_assert_int_eq(put(s, "n", (char[]){ (char)('a' + i), 0 }, "1", &replaced), 0);
+                        put(s, "n", (char[]){ (char)('a' + i), 0 }, "1", &replaced);
                 store_begin_list(s);
                 for (unsigned i = 0; i < 6; i++) {
                         const char name[] = { (char)('a' + i), 0 };
@@ -116,9 +103,9 @@ TEST(sweep_removes_unseen_objects)
                         else if (what == 1)
                                 ck_assert(store_mark_seen(s, "n", name));
                         else
-                                ck_assert_int_eq(put(s, "n", name, "2", &replaced), 0);
+                                put(s, "n", name, "2", &replaced);
                 }
-                ck_assert_int_eq(put(s, "n", "new", "1", &replaced), 0);
+                put(s, "n", "new", "1", &replaced);
                 while ((o = store_sweep(s))) {
                         swept |= 1u << (o->name[0] - 'a');
                         (void)object_free(o);
@@ -135,11 +122,11 @@ TEST(handles_many_objects)
         char name[32];
         bool replaced;
 
-        ck_assert_int_eq(store_new(&s), 0);
+        s = store_new();
         for (unsigned round = 0; round < 2; round++) {
                 for (unsigned i = 0; i < 20000; i++) {
                         (void)snprintf(name, sizeof(name), "object-%u", i);
-                        ck_assert_int_eq(put(s, "some-namespace", name, "1", &replaced), 0);
+                        put(s, "some-namespace", name, "1", &replaced);
                         ck_assert(replaced == (round > 0));
                 }
         }
@@ -151,38 +138,6 @@ TEST(handles_many_objects)
         ck_assert_uint_eq(store_count(s), 10000);
         ck_assert_ptr_null(store_get(s, "some-namespace", "object-2"));
         ck_assert_ptr_nonnull(store_get(s, "some-namespace", "object-3"));
-}
-
-/* Adds enough objects for the table to grow several times. */
-TEST(any_allocation_may_fail)
-{
-        for (unsigned n = 0;; n++) {
-                struct store *s = NULL;
-                unsigned i = 0;
-                char name[16];
-                bool replaced;
-                int r;
-
-                alloc_fault_arm(n);
-                r = store_new(&s);
-                for (; r == 0 && i < 400; i++) {
-                        (void)snprintf(name, sizeof(name), "n%u", i);
-                        r = put(s, "x", name, "1", &replaced);
-                }
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        (void)store_free(s);
-                        return;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                if (s) {
-                        ck_assert_uint_eq(store_count(s), i - 1);
-                        /* The store is still usable after the failure. */
-                        ck_assert_int_eq(put(s, "x", "again", "1", &replaced), 0);
-                        ck_assert_ptr_nonnull(store_get(s, "x", "again"));
-                }
-                (void)store_free(s);
-        }
 }
 
 UNIT_MAIN(.timeout_s = 20);

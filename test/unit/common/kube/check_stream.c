@@ -7,7 +7,6 @@
 #include "common/base/buf.h"
 #include "common/kube/peek.h"
 #include "common/kube/stream.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 struct collected {
@@ -242,37 +241,6 @@ TEST(memory_is_bounded_by_the_limit)
         ck_assert_uint_eq(seen.n, 2);
         ck_assert_uint_eq(seen.text.len, 10000 + 2 + 3);
         buf_fini(&seen.text);
-}
-
-static int count_object(void *ctx, const char *bytes UNUSED, size_t len UNUSED, bool truncated UNUSED)
-{
-        ++*(unsigned *)ctx;
-        return 0;
-}
-
-TEST(any_allocation_may_fail)
-{
-        static const char text[] = "{\"metadata\":" META ",\"items\":[{\"a\":1},{\"b\":1}]}";
-
-        for (unsigned n = 0;; n++) {
-                struct stream *s = NULL;
-                unsigned seen = 0;
-                int r;
-
-                alloc_fault_arm(n);
-                r = stream_new(&s, STREAM_LIST, 100, count_object, &seen);
-                if (r == 0)
-                        r = stream_write(s, text, sizeof(text) - 1);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        ck_assert_uint_ge(n, 3);
-                        (void)stream_free(s);
-                        return;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert(!s || stream_end(s) == -ENOMEM);
-                (void)stream_free(s);
-        }
 }
 
 static const struct {

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the metrics registry: output format, ordering, limits and concurrent updates. */
-#include <errno.h>
 #include <math.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -8,7 +7,6 @@
 #include <string.h>
 
 #include "common/runtime/metrics.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const char *const one_label[] = { "pool", NULL };
@@ -281,40 +279,6 @@ TEST(output_limit_is_reported)
         out.max = 2000;
         metrics_print(m, &out);
         ck_assert(!buf_ok(&out));
-}
-
-static int exercise_registry(void)
-{
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct metrics_family *f;
-        int r = metrics_new(&m);
-
-        if (r < 0)
-                return r;
-        if (!metrics_family(m, METRIC_COUNTER, "c", "C.", NULL, NULL, 0))
-                return -ENOMEM;
-        f = metrics_family(m, METRIC_HISTOGRAM, "h", "H.", two_labels, bounds, ARRAY_LEN(bounds));
-        if (!f || !metrics_with(f, "a", "b") || !metrics_with(f, "a", "c"))
-                return -ENOMEM;
-        metrics_print(m, &out);
-        return buf_ok(&out) ? 0 : -ENOMEM;
-}
-
-TEST(survives_failing_allocations)
-{
-        unsigned n;
-
-        for (n = 0;; n++) {
-                int r;
-
-                alloc_fault_arm(n);
-                r = exercise_registry();
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert_int_eq(r, -ENOMEM);
-        }
-        ck_assert_uint_gt(n, 8);
 }
 
 struct shared {

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the registration of a table of metrics. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/runtime/metrics.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 struct handles {
@@ -14,7 +12,7 @@ struct handles {
 };
 
 /* The table is gone when this function returns, so the registry must have copied the list of labels. */
-static int register_table(struct metrics *m, struct handles *h)
+static void register_table(struct metrics *m, struct handles *h)
 {
         static const double bounds[] = { 1, 2 };
         const struct metric_def defs[] = {
@@ -23,7 +21,7 @@ static int register_table(struct metrics *m, struct handles *h)
                 { METRIC_COUNTER, "family", "G.", .labels = { "a", "b", "c", "d" }, .family = &h->family },
         };
 
-        return metrics_register(m, defs, ARRAY_LEN(defs));
+        metrics_register(m, defs, ARRAY_LEN(defs));
 }
 
 TEST(table_fills_the_handles)
@@ -32,9 +30,10 @@ TEST(table_fills_the_handles)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct handles h = { .plain = NULL };
 
-        ck_assert(register_table(NULL, &h) == 0 && !h.plain && !h.fixed && !h.family);
+        register_table(NULL, &h);
+        ck_assert(!h.plain && !h.fixed && !h.family);
         ck_assert_int_eq(metrics_new(&m), 0);
-        ck_assert_int_eq(register_table(m, &h), 0);
+        register_table(m, &h);
         series_observe(h.plain, 2);
         series_set(h.fixed, 7);
         series_add(metrics_with(h.family, "1", "2", "3", "4"), 3);
@@ -42,24 +41,6 @@ TEST(table_fills_the_handles)
         ck_assert_ptr_nonnull(strstr(buf_str(&out), "plain_bucket{le=\"2\"} 1\n"));
         ck_assert_ptr_nonnull(strstr(buf_str(&out), "fixed{a=\"x\"} 7\n"));
         ck_assert_ptr_nonnull(strstr(buf_str(&out), "family{a=\"1\",b=\"2\",c=\"3\",d=\"4\"} 3\n"));
-}
-
-TEST(every_failed_allocation_is_reported)
-{
-        bool failed = true;
-
-        for (unsigned n = 0; failed; n++) {
-                CLEANUP(metrics_freep) struct metrics *m = NULL;
-                struct handles h = { .plain = NULL };
-                int r;
-
-                ck_assert_int_eq(metrics_new(&m), 0);
-                alloc_fault_arm(n);
-                r = register_table(m, &h);
-                failed = alloc_fault_disarm();
-                ck_assert_int_eq(r, failed ? -ENOMEM : 0);
-                ck_assert_int_eq(!h.plain + !h.fixed + !h.family, failed);
-        }
 }
 
 static const struct metric_def group_defs[] = {
@@ -100,22 +81,10 @@ TEST(counter_group_prints_like_separate_counters)
         ck_assert(strcmp(buf_str(&got), buf_str(&want)) == 0);
 }
 
-TEST(counter_group_is_null_after_a_failed_allocation)
+TEST(counter_group_is_null_without_a_registry)
 {
-        bool failed = true;
-
         ck_assert_ptr_null(metrics_counter_group(NULL, group_defs, ARRAY_LEN(group_defs)));
         series_count(NULL, 1);
-        for (unsigned n = 0; failed; n++) {
-                CLEANUP(metrics_freep) struct metrics *m = NULL;
-                struct metrics_family *group;
-
-                ck_assert_int_eq(metrics_new(&m), 0);
-                alloc_fault_arm(n);
-                group = metrics_counter_group(m, group_defs, ARRAY_LEN(group_defs));
-                failed = alloc_fault_disarm();
-                ck_assert_int_eq(!group, failed);
-        }
 }
 
 UNIT_MAIN();

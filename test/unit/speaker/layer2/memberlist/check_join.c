@@ -10,7 +10,6 @@
 
 #include "speaker/layer2/memberlist/config_files.h"
 #include "speaker/layer2/memberlist/join.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 
@@ -140,20 +139,6 @@ TEST(empty_list_completes_first_pass)
         join_list_init(&j, 4);
         set_peers(&j, "", 0);
         ck_assert(join_first_pass_done(&j));
-        join_list_fini(&j);
-}
-
-TEST(allocation_failure_keeps_list)
-{
-        struct join_list j;
-        struct swim_addr one = peer_addr(1);
-
-        join_list_init(&j, 5);
-        set_peers(&j, "a", 0);
-        alloc_fault_arm(0);
-        ck_assert_int_eq(join_set_peers(&j, &one, 1, 0), -ENOMEM);
-        ck_assert(alloc_fault_disarm());
-        ck_assert(j.n == 1 && j.has_list);
         join_list_fini(&j);
 }
 

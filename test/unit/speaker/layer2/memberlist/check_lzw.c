@@ -7,7 +7,6 @@
 
 #include "common/base/rng.h"
 #include "speaker/layer2/memberlist/wire/lzw.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 
@@ -54,7 +53,7 @@ TEST(short_inputs_match_go, .rows = ARRAY_LEN(short_rows))
 
         plain = hex_bytes(short_rows[_i].plain, &n);
         lzw = hex_bytes(short_rows[_i].lzw, &n_lzw);
-        ck_assert_int_eq(lzw_encode(&out, plain, n), 0);
+        lzw_encode(&out, plain, n);
         hex_expect(short_rows[_i].plain, out.p, out.len, short_rows[_i].lzw);
         expect_decodes_to(lzw, n_lzw, plain, n);
         for (size_t len = 0; len < n_lzw; len++) {
@@ -103,7 +102,7 @@ TEST(long_inputs_match_go, .rows = ARRAY_LEN(long_rows))
                                                             : (uint8_t)(x >> 24);
         }
         ck_assert_uint_eq(crc_of(plain, n), long_rows[_i].crc);
-        ck_assert_int_eq(lzw_encode(&out, plain, n), 0);
+        lzw_encode(&out, plain, n);
         ck_assert_uint_eq(out.len, long_rows[_i].n_lzw);
         ck_assert_uint_eq(crc_of(out.p, out.len), long_rows[_i].crc_lzw);
         expect_decodes_to((uint8_t *)out.p, out.len, plain, n);
@@ -198,25 +197,8 @@ TEST(random_input_round_trips, .rows = 30)
         ck_assert_ptr_nonnull(plain);
         for (size_t i = 0; i < n; i++)
                 plain[i] = (uint8_t)rng_below(&rng, letters);
-        ck_assert_int_eq(lzw_encode(&out, plain, n), 0);
+        lzw_encode(&out, plain, n);
         expect_decodes_to((uint8_t *)out.p, out.len, plain, n);
-}
-
-TEST(allocation_failure_returns_enomem)
-{
-        for (unsigned n = 0;; n++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT, back = BUF_INIT;
-                uint8_t zeros[1000] = { 0 };
-                int r;
-
-                alloc_fault_arm(n);
-                r = lzw_encode(&out, zeros, sizeof(zeros));
-                if (r == 0)
-                        r = lzw_decode(&back, (uint8_t *)out.p, out.len, sizeof(zeros));
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert_int_eq(r, -ENOMEM);
-        }
 }
 
 UNIT_MAIN();

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
@@ -717,7 +716,7 @@ TEST(malformed_packets_are_counted, .timeout_s = 60)
         ck_assert_uint_eq(b->n_datagrams, 0);
 }
 
-/* ---- Construction and allocation failures ---- */
+/* ---- Construction ---- */
 
 TEST(new_validates_config, .timeout_s = 60)
 {
@@ -739,76 +738,9 @@ TEST(new_validates_config, .timeout_s = 60)
         c = ok, c.tuning = NULL;
         ck_assert_int_eq(swim_new(&s, &c, 0), -EINVAL);
         ck_assert_ptr_null(s);
-        for (unsigned n = 0;; n++) {
-                int r;
-
-                alloc_fault_arm(n);
-                r = swim_new(&s, &ok, 0);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_ptr_null(s);
-        }
+        ck_assert_int_eq(swim_new(&s, &ok, 0), 0);
         ck_assert_ptr_null(swim_free(s));
         ck_assert_ptr_null(swim_free(NULL));
-}
-
-static void exercise_all_paths(struct swim_fixture *b, int *r)
-{
-        static const char *const names[] = { "n1", "n2", "n3" };
-        struct memberlist_msg m = swim_fixture_alive_msg(2, 3);
-
-        *r = 0;
-        for (unsigned k = 1; k < 4; k++)
-                swim_fixture_alive(b, k, 1);
-        m.meta = swim_fixture_bytes("meta");
-        swim_fixture_deliver(b, 1, &m);
-        swim_fixture_suspect(b, 1, 1, 2);
-        *r |= swim_fast_ping_set(b->s, &(struct swim_fast_ping_conf){ names, 3, 100, 80, 200 }, b->now_ms);
-        swim_fixture_run(b, 700);
-        swim_fixture_deliver(b, 1,
-                &(struct memberlist_msg){ .type = MEMBERLIST_MSG_INDIRECT_PING,
-                        .seq = 5,
-                        .node = swim_fixture_bytes("n3"),
-                        .addr = { m.addr.p, 4 },
-                        .nack = true });
-        swim_fixture_run(b, 600);
-        *r |= swim_set_meta(b->s, (const uint8_t *)"mine", 4, b->now_ms);
-        swim_fixture_dead(b, 1, 1, 2);
-        swim_fixture_run(b, 300);
-        swim_leave(b->s, b->now_ms);
-        swim_fixture_run(b, 300);
-}
-
-/* Whichever allocation fails, the state stays consistent, and the members are learned when the messages are
- * repeated. */
-TEST(recovers_from_allocation_failure, .timeout_s = 60)
-{
-        for (unsigned n = 0;; n++) {
-                CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
-                bool failed;
-                int r;
-
-                alloc_fault_arm(n);
-                exercise_all_paths(b, &r);
-                failed = alloc_fault_disarm();
-                if (!failed) {
-                        ck_assert_int_eq(r, 0);
-                        ck_assert_uint_gt(n, 20);
-                        break;
-                }
-                ck_assert(r == 0 || r == -ENOMEM);
-                for (unsigned k = 1; k < 4; k++)
-                        swim_fixture_alive(b, k, 9);
-                for (unsigned k = 1; k < 4; k++)
-                        ck_assert_int_eq(swim_fixture_member(b, k).status, SWIM_ALIVE);
-                alloc_fault_arm(0);
-                ck_assert_int_eq(swim_local_state(b->s, false, &out), -ENOMEM);
-                ck_assert(alloc_fault_disarm());
-        }
 }
 
 UNIT_MAIN();

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
@@ -415,26 +414,6 @@ TEST(new_target_list_replaces_old)
         ck_assert_int_eq(
                 swim_fast_ping_set(b->s, &(struct swim_fast_ping_conf){ two, 2, 0, 60, 0 }, b->now_ms),
                 -EINVAL);
-}
-
-TEST(allocation_failure_keeps_target_list)
-{
-        static const char *const two[] = { "n1", "n2" };
-
-        for (unsigned n = 0;; n++) {
-                CLEANUP(swim_fixture_freep) struct swim_fixture *b = fast_pinging_cluster(4);
-                int r;
-
-                alloc_fault_arm(n);
-                r = set_targets(b, two, 2);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ack_pings_for(b, 300, 1); /* the previous list is still in effect */
-                ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
-        }
 }
 
 /* The process stalls for several seconds. The ping in flight must not count as a miss. */

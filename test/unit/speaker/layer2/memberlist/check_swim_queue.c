@@ -5,7 +5,6 @@
 
 #include "speaker/layer2/memberlist/swim/swim_queue.h"
 #include "speaker/layer2/memberlist/swim/swim_suspicion.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const struct {
@@ -136,13 +135,13 @@ TEST(urgent_item_is_first_and_never_evicted)
         swim_queue_fini(&q);
 }
 
-TEST(allocation_failure_keeps_old_item)
+TEST(oversized_message_keeps_old_item)
 {
+        static const uint8_t large[UINT16_MAX + 1];
+
         reset_queue();
         enqueue(0, 10, false);
-        alloc_fault_arm(0);
-        ck_assert_int_eq(swim_queue_add(&q, &slots[0], false, (const uint8_t *)"x", 1), -ENOMEM);
-        ck_assert(alloc_fault_disarm());
+        ck_assert_int_eq(swim_queue_add(&q, &slots[0], false, large, sizeof(large)), -E2BIG);
         expect_packet(100, 9, "a"); /* the old item is still queued */
         swim_queue_fini(&q);
 }
