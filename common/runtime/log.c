@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements the logger. Each line is built in a size-limited buffer and written with one write(2). */
+/* Implements the logger. Each line is built on the stack and written with one write(2). Nothing here
+ * allocates memory, because log_fatal() reports a failed allocation. */
 #include "common/runtime/log.h"
 
 #include <errno.h>
@@ -134,7 +135,9 @@ static void write_all(int fd, const char *p, size_t remaining)
 void log_write(enum log_level level, const char *file, int line, const char *msg,
         const struct log_field *fields, size_t n_fields)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        char storage[LOG_LINE_MAX + 1];
+        /* The buffer never tries to grow, because its max stays below its capacity. */
+        struct buf out = { .p = storage, .cap = sizeof(storage) };
         char ts[32], caller[128];
         const char *base = strrchr(file, '/');
         struct log_field all[N_STANDARD_FIELDS + MAX_FIELDS];
@@ -159,10 +162,9 @@ void log_write(enum log_level level, const char *file, int line, const char *msg
                 if (out.len <= out.max)
                         add_field(&out, &all[i], standard ? STANDARD_FIELDS_ROOM / 2 : VALUE_MAX);
         }
-        out.max = 0;
+        out.max = LOG_LINE_MAX;
         buf_adds(&out, "}\n");
-        if (buf_ok(&out) && out.len > 2)
-                write_all(atomic_load(&out_fd), out.p, out.len);
+        write_all(atomic_load(&out_fd), out.p, out.len);
 }
 
 bool log_limit_ok(struct log_limit *state, uint64_t now_ms, uint64_t period_ms, uint64_t *ret_suppressed)
