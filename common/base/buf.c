@@ -109,24 +109,44 @@ void buf_addf(struct buf *b, const char *fmt, ...)
         va_end(ap);
 }
 
+/* The well-formed multi-byte sequences, as in the syntax of RFC 3629 section 4. The range of the second byte
+ * excludes overlong forms, surrogates and code points above U+10FFFF. */
+static const struct utf8_form {
+        unsigned char first_min, first_max, second_min, second_max, len;
+} utf8_forms[] = {
+        { 0xc2, 0xdf, 0x80, 0xbf, 2 },
+        { 0xe0, 0xe0, 0xa0, 0xbf, 3 },
+        { 0xe1, 0xec, 0x80, 0xbf, 3 },
+        { 0xed, 0xed, 0x80, 0x9f, 3 },
+        { 0xee, 0xef, 0x80, 0xbf, 3 },
+        { 0xf0, 0xf0, 0x90, 0xbf, 4 },
+        { 0xf1, 0xf3, 0x80, 0xbf, 4 },
+        { 0xf4, 0xf4, 0x80, 0x8f, 4 },
+};
+
+static const struct utf8_form *utf8_form_of(unsigned char first)
+{
+        for (size_t i = 0; i < ARRAY_LEN(utf8_forms); i++)
+                if (first >= utf8_forms[i].first_min && first <= utf8_forms[i].first_max)
+                        return &utf8_forms[i];
+        return NULL;
+}
+
 size_t buf_utf8_len(const unsigned char *p, size_t remaining)
 {
-        size_t n = p[0] < 0x80 ? 1
-                : p[0] < 0xc2  ? 0
-                : p[0] < 0xe0  ? 2
-                : p[0] < 0xf0  ? 3
-                : p[0] < 0xf5  ? 4
-                               : 0;
+        const struct utf8_form *form;
 
-        if (n == 0 || n > remaining)
+        if (p[0] < 0x80)
+                return 1;
+        form = utf8_form_of(p[0]);
+        if (!form || form->len > remaining)
                 return 0;
-        for (size_t i = 1; i < n; i++)
+        if (p[1] < form->second_min || p[1] > form->second_max)
+                return 0;
+        for (size_t i = 2; i < form->len; i++)
                 if ((p[i] & 0xc0) != 0x80)
                         return 0;
-        if ((p[0] == 0xe0 && p[1] < 0xa0) || (p[0] == 0xed && p[1] > 0x9f) || (p[0] == 0xf0 && p[1] < 0x90) ||
-                (p[0] == 0xf4 && p[1] > 0x8f))
-                return 0;
-        return n;
+        return form->len;
 }
 
 void buf_add_json_n(struct buf *b, const char *text, size_t len)

@@ -28,6 +28,13 @@ static const struct {
         { -4095, "end of file" },
 };
 
+static size_t utf8_sequence_len(unsigned char lead)
+{
+        if (lead >= 0xf0)
+                return 4;
+        return lead >= 0xe0 ? 3 : 2;
+}
+
 /* Removes an incomplete UTF-8 sequence that truncation left at the end of @text, so that JSON encoders pass
  * the message through unchanged. */
 static void drop_truncated_utf8(char *text)
@@ -37,8 +44,7 @@ static void drop_truncated_utf8(char *text)
         while (at > 0 && len - at < 3 && ((unsigned char)text[at - 1] & 0xc0) == 0x80)
                 at--;
         if (at > 0 && (unsigned char)text[at - 1] >= 0xc0) {
-                unsigned char lead = (unsigned char)text[at - 1];
-                size_t want = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
+                size_t want = utf8_sequence_len((unsigned char)text[at - 1]);
 
                 if (len - at + 1 < want)
                         text[at - 1] = '\0';

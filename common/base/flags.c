@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/radix.h"
+
 /* Exactly the spellings that Go's strconv.ParseBool accepts. */
 static const struct {
         const char *text;
@@ -51,16 +53,11 @@ static unsigned digit_value(char c)
 static bool parse_int(int *ret, const char *text)
 {
         bool negative = *text == '-';
-        unsigned base = 10;
+        unsigned base;
         int64_t n = 0;
 
         text += *text == '-' || *text == '+';
-        if (text[0] == '0' && text[1] != '\0') {
-                char kind = (char)(text[1] | 0x20);
-
-                base = kind == 'x' ? 16 : kind == 'b' ? 2 : 8;
-                text += kind == 'x' || kind == 'b' || kind == 'o' ? 2 : 1;
-        }
+        base = radix_take_prefix(&text);
         if (*text == '\0')
                 return false;
         for (; *text; text++) {
@@ -139,6 +136,24 @@ struct flags_parser {
         uint64_t seen; /* Bit i is set if flag i of the table was on the command line. */
 };
 
+static bool is_help(const char *name, size_t len)
+{
+        return (len == 4 && memcmp(name, "help", 4) == 0) || (len == 1 && *name == 'h');
+}
+
+/* Returns the value of the flag @d, or NULL if it is missing. @rest is the text that follows the flag's
+ * name. */
+static const char *take_value(struct flags_parser *parser, const struct flag_def *d, const char *rest)
+{
+        if (*rest == '=')
+                return rest + 1;
+        if (d->type == FLAG_TYPE_BOOL)
+                return "true";
+        if (parser->next == parser->argc)
+                return NULL;
+        return parser->argv[parser->next++];
+}
+
 /* Parses the flag at argv[next] and advances past the flag and its value. */
 static int parse_flag(struct flags_parser *parser, struct flags_result *result, void *options,
         const struct flag_set *set, struct err *e)
@@ -151,20 +166,16 @@ static int parse_flag(struct flags_parser *parser, struct flags_result *result, 
 
         if (len == 0 || *name == '-')
                 return err_set(e, -EINVAL, "bad flag syntax: %s", arg);
-        if (!d && ((len == 4 && memcmp(name, "help", 4) == 0) || (len == 1 && *name == 'h'))) {
+        if (!d && is_help(name, len)) {
                 result->help = true;
                 return 0;
         }
         if (!d)
                 return err_set(
                         e, -EINVAL, "flag provided but not defined: -%.*s", (int)MIN(len, (size_t)100), name);
-        value = name[len] == '=' ? name + len + 1 : NULL;
-        if (!value && d->type == FLAG_TYPE_BOOL)
-                value = "true";
-        if (!value && parser->next == parser->argc)
-                return err_set(e, -EINVAL, "flag needs an argument: -%s", d->name);
+        value = take_value(parser, d, name + len);
         if (!value)
-                value = parser->argv[parser->next++];
+                return err_set(e, -EINVAL, "flag needs an argument: -%s", d->name);
         repeated = parser->seen >> (d - set->defs) & 1;
         parser->seen |= UINT64_C(1) << (d - set->defs);
         if (d->ignored) {

@@ -52,56 +52,66 @@ static bool parse_v4(uint8_t out[static 4], struct ip_substring t)
         return pos == t.len;
 }
 
+/* Parses one to four hexadecimal digits. */
+static bool parse_group(uint8_t out[static 2], struct ip_substring t)
+{
+        unsigned value = 0;
+
+        if (t.len == 0 || t.len > 4)
+                return false;
+        for (size_t i = 0; i < t.len; i++) {
+                int digit = hex_value(t.p[i]);
+
+                if (digit < 0)
+                        return false;
+                value = value * 16 + (unsigned)digit;
+        }
+        out[0] = (uint8_t)(value >> 8);
+        out[1] = (uint8_t)(value & 0xff);
+        return true;
+}
+
+/* Parses groups that are separated by single colons. Returns the number of bytes, or -1. If the groups end
+ * the address (@is_end), the last two may be written as a dotted quad. */
+static int parse_groups(uint8_t out[static 16], struct ip_substring t, bool is_end)
+{
+        if (t.len == 0)
+                return 0;
+        for (int n = 0; n < 16; n += 2) {
+                const char *colon = memchr(t.p, ':', t.len);
+                struct ip_substring group = { t.p, colon ? (size_t)(colon - t.p) : t.len };
+                bool may_be_quad = is_end && !colon && n <= 12;
+
+                if (may_be_quad && parse_v4(out + n, group))
+                        return n + 4;
+                if (!parse_group(out + n, group))
+                        return -1;
+                if (!colon)
+                        return n + 2;
+                t = (struct ip_substring){ colon + 1, t.len - group.len - 1 };
+        }
+        return -1;
+}
+
 /* Parses text forms 1 to 3 of RFC 4291 section 2.2. "::" must replace at least one group. */
 static bool parse_v6(uint8_t out[static 16], struct ip_substring t)
 {
-        uint8_t b[16] = { 0 };
-        size_t pos = 0, n = 0, gap = SIZE_MAX;
+        const char *gap = memmem(t.p, t.len, "::", 2);
+        uint8_t tail[16];
+        size_t head_len;
+        int n_head, n_tail;
 
-        if (t.len >= 2 && t.p[0] == ':' && t.p[1] == ':') {
-                gap = 0;
-                pos = 2;
-        }
-        while (pos < t.len) {
-                size_t start = pos;
-                unsigned value = 0;
-
-                for (; pos < t.len && hex_value(t.p[pos]) >= 0; pos++) {
-                        if (pos - start == 4)
-                                return false;
-                        value = value * 16 + (unsigned)hex_value(t.p[pos]);
-                }
-                if (pos == start)
-                        return false;
-                /* The last two groups may be written as a dotted quad. */
-                if (pos < t.len && t.p[pos] == '.') {
-                        if (n > 12 || !parse_v4(b + n, (struct ip_substring){ t.p + start, t.len - start }))
-                                return false;
-                        n += 4;
-                        break;
-                }
-                if (n > 14)
-                        return false;
-                b[n++] = (uint8_t)(value >> 8);
-                b[n++] = (uint8_t)(value & 0xff);
-                if (pos == t.len)
-                        break;
-                if (t.p[pos++] != ':' || pos == t.len)
-                        return false;
-                if (t.p[pos] == ':') {
-                        if (gap != SIZE_MAX)
-                                return false;
-                        gap = n;
-                        pos++;
-                }
-        }
-        if (gap == SIZE_MAX ? n != 16 : n == 16)
-                return false;
+        if (!gap)
+                return parse_groups(out, t, true) == 16;
+        head_len = (size_t)(gap - t.p);
         memset(out, 0, 16);
-        if (gap == SIZE_MAX)
-                gap = n;
-        memcpy(out, b, gap);
-        memcpy(out + 16 - (n - gap), b + gap, n - gap);
+        n_head = parse_groups(out, (struct ip_substring){ t.p, head_len }, false);
+        n_tail = parse_groups(tail, (struct ip_substring){ gap + 2, t.len - head_len - 2 }, true);
+        if (n_head < 0 || n_tail < 0)
+                return false;
+        if (n_head + n_tail >= 16)
+                return false;
+        memcpy(out + 16 - n_tail, tail, (size_t)n_tail);
         return true;
 }
 

@@ -69,41 +69,61 @@ static bool parse_zone(const char *p, int64_t *ret)
         return true;
 }
 
+/* Parses "yyyy-mm-dd" into days since 1970-01-01, and advances *@p. */
+static bool parse_date(const char **p, int64_t *ret)
+{
+        int year = read_digits(p, 4), month, day;
+
+        if (year < 0 || !skip_char(p, '-'))
+                return false;
+        month = read_digits(p, 2);
+        if (month < 1 || month > 12 || !skip_char(p, '-'))
+                return false;
+        day = read_digits(p, 2);
+        if (day < 1 || day > month_days(year, month))
+                return false;
+        *ret = year_start(year) + day - 1;
+        for (int i = 1; i < month; i++)
+                *ret += month_days(year, i);
+        return true;
+}
+
+/* Parses "hh:mm:ss" into seconds since midnight, and advances *@p. A fraction of a second is skipped. */
+static bool parse_time_of_day(const char **p, int64_t *ret)
+{
+        int h = read_digits(p, 2), m, s;
+
+        if (h < 0 || h > 23 || !skip_char(p, ':'))
+                return false;
+        m = read_digits(p, 2);
+        if (m < 0 || m > 59 || !skip_char(p, ':'))
+                return false;
+        s = read_digits(p, 2);
+        if (s < 0 || s > 60) /* 60 is a leap second (RFC 3339 section 5.7). */
+                return false;
+        if (skip_char(p, '.')) {
+                if (read_digits(p, 1) < 0)
+                        return false;
+                *p += strspn(*p, "0123456789");
+        }
+        *ret = h * 3600 + m * 60 + s;
+        return true;
+}
+
 int json_time(const char *text, int64_t *ret)
 {
-        int64_t days, zone;
+        int64_t days, seconds, zone;
         const char *p = text;
-        int year, month, day, h, m, s;
 
-        year = read_digits(&p, 4);
-        if (year < 0 || !skip_char(&p, '-'))
+        if (!parse_date(&p, &days))
                 return ERR_MALFORMED;
-        month = read_digits(&p, 2);
-        if (month < 1 || month > 12 || !skip_char(&p, '-'))
+        if (!skip_char(&p, 'T') && !skip_char(&p, 't'))
                 return ERR_MALFORMED;
-        day = read_digits(&p, 2);
-        if (day < 1 || day > month_days(year, month) || (!skip_char(&p, 'T') && !skip_char(&p, 't')))
+        if (!parse_time_of_day(&p, &seconds))
                 return ERR_MALFORMED;
-        h = read_digits(&p, 2);
-        if (h < 0 || h > 23 || !skip_char(&p, ':'))
-                return ERR_MALFORMED;
-        m = read_digits(&p, 2);
-        if (m < 0 || m > 59 || !skip_char(&p, ':'))
-                return ERR_MALFORMED;
-        s = read_digits(&p, 2);
-        if (s < 0 || s > 60) /* 60 is a leap second (RFC 3339 section 5.7). */
-                return ERR_MALFORMED;
-        if (skip_char(&p, '.')) {
-                if (read_digits(&p, 1) < 0)
-                        return ERR_MALFORMED;
-                p += strspn(p, "0123456789");
-        }
         if (!parse_zone(p, &zone))
                 return ERR_MALFORMED;
-        days = year_start(year) + day - 1;
-        for (int i = 1; i < month; i++)
-                days += month_days(year, i);
-        *ret = days * 86400 + h * 3600 + m * 60 + s - zone;
+        *ret = days * 86400 + seconds - zone;
         return 0;
 }
 

@@ -11,6 +11,7 @@
 #include <yaml.h>
 
 #include "common/base/alloc.h"
+#include "common/base/radix.h"
 
 #define ANCHORS_MAX 256
 #define NODE_COST   (sizeof(cJSON) + 16) /* Bytes per node, including malloc overhead. */
@@ -88,15 +89,12 @@ static size_t span_digits(const char *p, unsigned base)
 static bool parse_int(const char *p, double *ret)
 {
         bool negative = *p == '-';
-        unsigned base = 10;
+        unsigned base;
         double value = 0;
 
         if (*p == '-' || *p == '+')
                 p++;
-        if (p[0] == '0' && p[1] != '\0') {
-                base = p[1] == 'x' || p[1] == 'X' ? 16 : p[1] == 'b' || p[1] == 'B' ? 2 : 8;
-                p += base != 8 || p[1] == 'o' || p[1] == 'O' ? 2 : 1;
-        }
+        base = radix_take_prefix(&p);
         if (*p == '\0' || p[span_digits(p, base)] != '\0')
                 return false;
         for (; *p; p++) {
@@ -156,8 +154,13 @@ static int resolve_number(const char *text, double *ret)
                 if (*p != '_' || text[0] == '.')
                         plain[n++] = *p;
         plain[n] = '\0';
-        type = parse_int(plain, ret) ? TYPE_INT : parse_float(plain, ret) ? TYPE_FLOAT : TYPE_STR;
-        return type != TYPE_STR && !isfinite(*ret) ? TYPE_STR : type;
+        if (parse_int(plain, ret))
+                type = TYPE_INT;
+        else if (parse_float(plain, ret))
+                type = TYPE_FLOAT;
+        else
+                return TYPE_STR;
+        return isfinite(*ret) ? type : TYPE_STR;
 }
 
 /* Determines the type of a plain scalar. Returns a TYPE_* value. */

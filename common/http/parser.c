@@ -232,6 +232,26 @@ static int parse_field(struct http_head *h, struct http_seen_fields *seen, struc
         return parse_value(h, seen, field_of(l.p, (size_t)(colon - l.p)), v);
 }
 
+/* Checks the fields as a whole, and derives the framing of the body and whether the connection stays open
+ * (RFC 9112 sections 3.2, 6.1 and 9.3). */
+static int finish_head(struct http_head *h, const struct http_seen_fields *seen, bool is_http10)
+{
+        bool has_ambiguous_framing = seen->transfer_encoding && (seen->length || is_http10);
+
+        if (!is_http10 && !seen->host)
+                return ERR_MALFORMED;
+        if (has_ambiguous_framing)
+                return ERR_MALFORMED;
+        if (seen->transfer_encoding)
+                h->body = HTTP_BODY_CHUNKED;
+        else if (seen->length)
+                h->body = HTTP_BODY_LENGTH;
+        else
+                h->body = HTTP_BODY_NONE;
+        h->keep_alive = !seen->close && (seen->keep_alive || !is_http10);
+        return 0;
+}
+
 int http_head_parse(struct http_head *ret, char *bytes, size_t len)
 {
         char *p = bytes, *end = bytes + len;
@@ -257,12 +277,11 @@ int http_head_parse(struct http_head *ret, char *bytes, size_t len)
                 if (r < 0)
                         return r;
         }
-        /* Reject a request that lacks the required Host field or has ambiguous body framing (RFC 9112
-         * sections 3.2 and 6.1). */
-        if (p != end || (!is_http10 && !seen.host) || (seen.transfer_encoding && (seen.length || is_http10)))
+        if (p != end)
                 return ERR_MALFORMED;
-        h.body = seen.transfer_encoding ? HTTP_BODY_CHUNKED : seen.length ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
-        h.keep_alive = is_http10 ? seen.keep_alive && !seen.close : !seen.close;
+        r = finish_head(&h, &seen, is_http10);
+        if (r < 0)
+                return r;
         *ret = h;
         return 0;
 }
@@ -284,7 +303,9 @@ static int hex_value(char c)
 {
         char low = (char)(c | 0x20);
 
-        return c >= '0' && c <= '9' ? c - '0' : low >= 'a' && low <= 'f' ? low - 'a' + 10 : -1;
+        if (c >= '0' && c <= '9')
+                return c - '0';
+        return low >= 'a' && low <= 'f' ? low - 'a' + 10 : -1;
 }
 
 /* Moves the decoder to state @next if the current byte is acceptable (@ok). Returns @ok. */

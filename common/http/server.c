@@ -206,32 +206,41 @@ static void check_cert_files(uv_work_t *w)
         check->r = tlsctx_new(&check->tls, check->config, &check->err);
 }
 
+/* Installs the certificate that @check has loaded, or reports why the files cannot be used. */
+static void apply_cert_check(struct http_server *s, struct http_server_cert_check *check)
+{
+        const char *listener = s->name ? s->name : "";
+
+        if (!check->changed) {
+                s->tls_error.text[0] = '\0'; /* The files match the certificate in use again. */
+                return;
+        }
+        if (check->r == 0) {
+                http_server_install_tls(s, TAKE(check->tls), &check->stamp);
+                log_info("certificate loaded", F_STR("listener", listener));
+                return;
+        }
+        s->tls_error = check->err;
+        if (!s->tls && check->r == -ENOENT)
+                return; /* Files that do not exist yet were already logged at startup. */
+        series_add(s->m_read_errors, 1);
+        if (log_limit_ok(&s->read_errors, uv_now(s->loop), 60000, NULL))
+                log_warn("cannot load the certificate, retrying", F_STR("listener", listener),
+                        F_STR("error", check->err.text));
+}
+
 static void on_cert_checked(uv_work_t *w, int status)
 {
         struct http_server_cert_check *check = container_of(w, struct http_server_cert_check, work);
         struct http_server *s = check->s;
+        /* http_server_set_tls() may have replaced the settings during the check. */
+        bool is_current = !s->closer.closing && check->config == s->tls_config;
 
         assert(s->checking);
         s->checking = false;
-        if (status == 0 && check->changed && !s->closer.closing && check->config == s->tls_config) {
-                if (check->r == 0) {
-                        http_server_install_tls(s, TAKE(check->tls), &check->stamp);
-                        log_info("certificate loaded", F_STR("listener", s->name ? s->name : ""));
-                } else {
-                        s->tls_error = check->err;
-                        if (s->tls || check->r != -ENOENT) {
-                                /* Files that do not exist yet were already logged at startup. */
-                                series_add(s->m_read_errors, 1);
-                                if (log_limit_ok(&s->read_errors, uv_now(s->loop), 60000, NULL))
-                                        log_warn("cannot load the certificate, retrying",
-                                                F_STR("listener", s->name ? s->name : ""),
-                                                F_STR("error", check->err.text));
-                        }
-                }
-        } else if (status == 0 && !check->changed && check->config == s->tls_config) {
-                s->tls_error.text[0] = '\0'; /* The files match the certificate in use again. */
-        }
-        if (!s->closer.closing && check->config == s->tls_config)
+        if (is_current && status == 0)
+                apply_cert_check(s, check);
+        if (is_current)
                 http_server_report_cert_state(s);
         if (!s->closer.closing)
                 arm_timer(s);

@@ -461,7 +461,9 @@ static int step_linger(struct http_server_request *c)
         ssize_t n = recv(c->fd, discard, sizeof(discard), 0);
 
         c->wanted_events = UV_READABLE;
-        return n > 0 ? 0 : n == 0 ? -ECONNRESET : -errno;
+        if (n > 0)
+                return 0;
+        return n == 0 ? -ECONNRESET : -errno;
 }
 
 static void conn_run(struct http_server_request *c)

@@ -71,9 +71,11 @@ static bool has_verbose_param(const char *query)
  * warning. */
 static void reply_check(struct http_server_request *r, const char *name, bool ok, const struct buf *detail)
 {
-        const char *reason = detail->len > 0 ? buf_str(detail) : ok ? "" : "not yet";
+        const char *reason = buf_str(detail);
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
+        if (!ok && detail->len == 0)
+                reason = "not yet";
         if (!has_verbose_param(http_server_query(r)))
                 buf_addf(&text, "%s%s%s", ok ? "ok" : "", ok && *reason ? ", but " : "", reason);
         else if (ok)

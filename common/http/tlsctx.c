@@ -232,9 +232,10 @@ int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e)
 {
         CLEANUP(buf_wipe) struct buf cert = BUF_INIT, key = BUF_INIT;
         CLEANUP(ctx_freep) SSL_CTX *ctx = NULL;
+        bool has_files = tlsctx_config_has_files(config);
         int r = 0;
 
-        if (tlsctx_config_has_files(config)) {
+        if (has_files) {
                 r = read_pem(&cert, config->cert_file, e);
                 if (r == 0)
                         r = read_pem(&key, config->key_file, e);
@@ -248,9 +249,9 @@ int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *config, struct err *e)
                 return openssl_error(e, -EINVAL, "TLS");
         r = configure_context(ctx, config, e);
         if (r == 0)
-                r = use_chain(ctx, cert.p ? cert.p : config->cert_pem ? config->cert_pem : "", e);
+                r = use_chain(ctx, has_files ? buf_str(&cert) : config->cert_pem, e);
         if (r == 0)
-                r = use_key(ctx, key.p ? key.p : config->key_pem ? config->key_pem : "", e);
+                r = use_key(ctx, has_files ? buf_str(&key) : config->key_pem, e);
         if (r < 0)
                 return r;
         *ret = TAKE(ctx);

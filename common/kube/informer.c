@@ -421,10 +421,39 @@ static void begin_list(struct informer *inf)
         store_begin_list(inf->store);
 }
 
+static enum informer_phase next_phase(const struct informer *inf)
+{
+        if (!inf->listed)
+                return LISTING;
+        return inf->needs_check ? CHECKING : WATCHING;
+}
+
+/* Builds the URL of the request for @phase, and creates the parser for its response. */
+static void prepare_request(struct informer *inf, enum informer_phase phase, struct buf *url)
+{
+        inf->stream = stream_free(inf->stream);
+        switch (phase) {
+        case LISTING:
+                (void)stream_new(&inf->stream, STREAM_LIST, inf->conf.max_object, on_list_item, inf);
+                if (!inf->continue_token)
+                        begin_list(inf);
+                list_url(inf, url);
+                break;
+        case CHECKING:
+                (void)stream_new(&inf->stream, STREAM_LIST, inf->conf.max_object, skip_item, inf);
+                check_url(inf, url);
+                break;
+        case WATCHING:
+                (void)stream_new(&inf->stream, STREAM_WATCH, inf->conf.max_object, on_watch_item, inf);
+                watch_url(inf, url);
+                break;
+        }
+}
+
 static int send_request(struct informer *inf)
 {
         CLEANUP(buf_fini) struct buf url = BUF_INIT;
-        enum informer_phase phase = !inf->listed ? LISTING : inf->needs_check ? CHECKING : WATCHING;
+        enum informer_phase phase = next_phase(inf);
         bool watch = phase == WATCHING;
         struct kube_call call = { .method = "GET",
                 .stream = true,
@@ -438,20 +467,7 @@ static int send_request(struct informer *inf)
         assert(!inf->request && !inf->closer.closing);
         /* A watch without the list's resourceVersion would miss deletions. */
         assert(!watch || (inf->rv[0] != '\0' && !inf->continue_token));
-        inf->stream = stream_free(inf->stream);
-        (void)stream_new(&inf->stream, watch ? STREAM_WATCH : STREAM_LIST, inf->conf.max_object,
-                watch                      ? on_watch_item
-                        : phase == LISTING ? on_list_item
-                                           : skip_item,
-                inf);
-        if (phase == LISTING && !inf->continue_token)
-                begin_list(inf);
-        if (watch)
-                watch_url(inf, &url);
-        else if (phase == CHECKING)
-                check_url(inf, &url);
-        else
-                list_url(inf, &url);
+        prepare_request(inf, phase, &url);
         call.path = buf_str(&url);
         r = kube_send(inf->k, &inf->request, &call);
         if (r < 0)

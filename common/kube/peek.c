@@ -17,6 +17,7 @@ struct peek_scanner {
         size_t left;
         size_t depth; /* Number of open brackets and braces. */
         struct peek_span path[MAX_DEPTH + 1]; /* path[d] is the most recent member name at depth d. */
+        bool after_colon; /* The next string is a member's value. */
 };
 
 static bool span_equals(struct peek_span span, const char *word)
@@ -76,41 +77,48 @@ static bool is_complete(const struct peek *p, const struct peek_scanner *scan)
         return p->rv[0] && p->name[0] && p->ns[0] && (p->type[0] || span_equals(scan->path[1], "metadata"));
 }
 
+/* Reads a member name or a string value. Returns false if the input ends inside the string. */
+static bool take_string(struct peek *ret, struct peek_scanner *scan)
+{
+        struct peek_span span;
+
+        if (!scan_string(scan, &span))
+                return false;
+        if (scan->after_colon)
+                on_value(ret, scan, span);
+        else if (scan->depth <= MAX_DEPTH)
+                scan->path[scan->depth] = span;
+        scan->after_colon = false;
+        return true;
+}
+
+/* Reads one byte outside of strings. Returns false at the end of the outermost object. */
+static bool take_byte(struct peek_scanner *scan)
+{
+        char c = *scan->p++;
+
+        scan->left--;
+        if (c == ' ' || c == '\n' || c == '\r' || c == '\t')
+                return true;
+        scan->after_colon = c == ':';
+        if (c == '}' || c == ']')
+                return scan->depth-- > 1;
+        if (c == '{' || c == '[') {
+                scan->depth++;
+                if (scan->depth <= MAX_DEPTH)
+                        scan->path[scan->depth] = (struct peek_span){ "", 0 };
+        }
+        return true;
+}
+
 void peek_names(struct peek *ret, const char *bytes, size_t len)
 {
         struct peek_scanner scan = { .p = bytes, .left = len };
-        bool after_colon = false;
+        bool more = true;
 
         *ret = (struct peek){ .type = "" };
         for (size_t i = 0; i <= MAX_DEPTH; i++)
                 scan.path[i] = (struct peek_span){ "", 0 };
-        while (scan.left > 0 && !is_complete(ret, &scan)) {
-                char c = *scan.p;
-                struct peek_span span;
-
-                if (c == '"') {
-                        if (!scan_string(&scan, &span))
-                                return;
-                        if (after_colon)
-                                on_value(ret, &scan, span);
-                        else if (scan.depth <= MAX_DEPTH)
-                                scan.path[scan.depth] = span;
-                        after_colon = false;
-                        continue;
-                }
-                if (c == '{' || c == '[') {
-                        scan.depth++;
-                        if (scan.depth <= MAX_DEPTH)
-                                scan.path[scan.depth] = (struct peek_span){ "", 0 };
-                } else if (c == '}' || c == ']') {
-                        if (scan.depth-- <= 1)
-                                return;
-                }
-                if (c == ':')
-                        after_colon = true;
-                else if (c != ' ' && c != '\n' && c != '\r' && c != '\t')
-                        after_colon = false;
-                scan.p++;
-                scan.left--;
-        }
+        while (more && scan.left > 0 && !is_complete(ret, &scan))
+                more = *scan.p == '"' ? take_string(ret, &scan) : take_byte(&scan);
 }

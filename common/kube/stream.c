@@ -120,47 +120,55 @@ static int value_append(struct stream *s, const char *bytes, size_t len)
         return 0;
 }
 
+enum stream_value_end {
+        VALUE_CONTINUES,
+        VALUE_ENDS_AFTER, /* The byte is the last of the value. */
+        VALUE_ENDS_BEFORE, /* The byte follows a bare number or literal, and is not part of the value. */
+};
+
+static enum stream_value_end string_step(struct stream_value *v, char c)
+{
+        if (v->escaped)
+                v->escaped = false;
+        else if (c == '\\')
+                v->escaped = true;
+        else if (c == '"')
+                v->in_string = false;
+        return v->depth == 0 && !v->in_string ? VALUE_ENDS_AFTER : VALUE_CONTINUES;
+}
+
+static enum stream_value_end value_step(struct stream_value *v, char c)
+{
+        if (v->in_string)
+                return string_step(v, c);
+        switch (c) {
+        case '"': v->in_string = true; return VALUE_CONTINUES;
+        case '{':
+        case '[': v->depth++; return VALUE_CONTINUES;
+        case '}':
+        case ']':
+                if (v->depth == 0)
+                        return VALUE_ENDS_BEFORE;
+                return --v->depth == 0 ? VALUE_ENDS_AFTER : VALUE_CONTINUES;
+        default: return v->depth == 0 && (is_whitespace(c) || c == ',') ? VALUE_ENDS_BEFORE : VALUE_CONTINUES;
+        }
+}
+
 /* Advances the value scanner over @bytes. Returns how many of the bytes belong to the value, and sets
  * *ret_done if the value has ended. */
 static size_t value_scan(struct stream_value *v, const char *bytes, size_t len, bool *ret_done)
 {
         for (size_t i = 0; i < len; i++) {
-                char c;
+                enum stream_value_end end;
 
                 if (v->depth > 0 && !v->escaped)
                         i = json_next_delimiter(bytes, i, len);
                 if (i == len)
                         break;
-                c = bytes[i];
-                if (v->in_string) {
-                        if (v->escaped)
-                                v->escaped = false;
-                        else if (c == '\\')
-                                v->escaped = true;
-                        else if (c == '"')
-                                v->in_string = false;
-                } else if (c == '"') {
-                        v->in_string = true;
-                } else if (c == '{' || c == '[') {
-                        v->depth++;
-                        continue;
-                } else if (c == '}' || c == ']') {
-                        if (v->depth == 0) {
-                                /* This bracket closes the container around a bare number or literal, so it is
-                                 * not part of the value. */
-                                *ret_done = true;
-                                return i;
-                        }
-                        v->depth--;
-                } else if (v->depth == 0 && (is_whitespace(c) || c == ',')) {
+                end = value_step(v, bytes[i]);
+                if (end != VALUE_CONTINUES) {
                         *ret_done = true;
-                        return i;
-                } else {
-                        continue;
-                }
-                if (v->depth == 0 && !v->in_string) {
-                        *ret_done = true;
-                        return i + 1;
+                        return end == VALUE_ENDS_AFTER ? i + 1 : i;
                 }
         }
         *ret_done = false;
@@ -276,6 +284,19 @@ static int begin_key(struct stream *s)
         return 0;
 }
 
+/* Processes the byte after a member or an item: a comma leads to the state @more, and @bracket to @done. */
+static int after_element(
+        struct stream *s, char c, char bracket, enum stream_state more, enum stream_state done)
+{
+        if (c == ',')
+                s->state = more;
+        else if (c == bracket)
+                s->state = done;
+        else
+                return ERR_MALFORMED;
+        return 0;
+}
+
 /* Processes one byte of the document outside of values. Sets the state to IN_VALUE if @c is the first byte of
  * a value. */
 static int outer_step(struct stream *s, char c)
@@ -303,7 +324,7 @@ static int outer_step(struct stream *s, char c)
                 return 0;
         case COLON: s->state = VALUE; return c == ':' ? 0 : ERR_MALFORMED;
         case VALUE: return begin_member(s, c);
-        case AFTER_VALUE: s->state = c == ',' ? KEY : END; return c == ',' || c == '}' ? 0 : ERR_MALFORMED;
+        case AFTER_VALUE: return after_element(s, c, '}', KEY, END);
         case ITEM_OR_END:
         case ITEM:
                 if (c == ']' && s->state == ITEM_OR_END) {
@@ -312,9 +333,7 @@ static int outer_step(struct stream *s, char c)
                 }
                 value_begin(s, CAPTURE_OBJECT, true);
                 return c == '{' ? 0 : ERR_MALFORMED;
-        case AFTER_ITEM:
-                s->state = c == ',' ? ITEM : AFTER_VALUE;
-                return c == ',' || c == ']' ? 0 : ERR_MALFORMED;
+        case AFTER_ITEM: return after_element(s, c, ']', ITEM, AFTER_VALUE);
         case END:
         case IN_KEY:
         case IN_VALUE: break;
@@ -340,9 +359,11 @@ int stream_write(struct stream *s, const char *bytes, size_t len)
 
 int stream_end(const struct stream *s)
 {
+        enum stream_state final = s->mode == STREAM_LIST ? END : BEFORE_OBJECT;
+
         if (s->error != 0)
                 return s->error;
-        return s->state == (s->mode == STREAM_LIST ? END : BEFORE_OBJECT) ? 0 : ERR_MALFORMED;
+        return s->state == final ? 0 : ERR_MALFORMED;
 }
 
 const char *stream_metadata(const struct stream *s, size_t *ret_len)

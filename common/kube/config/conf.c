@@ -85,18 +85,27 @@ static bool is_set(const char *text)
         return text && text[0] != '\0';
 }
 
+static char *default_kubeconfig(void)
+{
+        const char *home = getenv("HOME");
+
+        return join_path(home ? home : "", ".kube/config");
+}
+
 /* Reads the file @path, which must exist. If @path is not set, reads those files of $KUBECONFIG that exist, or
  * else ~/.kube/config if it exists. */
 static int read_files(struct conf_files *f, const char *path, struct err *e)
 {
-        const char *env = getenv("KUBECONFIG"), *home = getenv("HOME");
+        const char *env = getenv("KUBECONFIG");
         bool is_list = !is_set(path) && is_set(env);
         char *rest;
 
         if (is_set(path))
                 f->paths = xstrdup(path);
+        else if (is_list)
+                f->paths = xstrdup(env);
         else
-                f->paths = is_list ? xstrdup(env) : join_path(home ? home : "", ".kube/config");
+                f->paths = default_kubeconfig();
         f->v = xcalloc(is_list ? KUBE_CONF_FILES_MAX : 1, sizeof(*f->v));
         rest = f->paths;
         for (const char *name; (name = strsep(&rest, is_list ? ":" : ""));) {

@@ -71,6 +71,13 @@ static void report_join(struct memberlist *ml, bool ok)
                                 "port (7946 by default) for TCP and UDP"));
 }
 
+static enum join_result join_result_of(const struct memberlist_conn *c)
+{
+        if (c->succeeded)
+                return JOIN_OK;
+        return c->connected ? JOIN_EXCHANGE_FAILED : JOIN_UNREACHABLE;
+}
+
 static void conn_close(struct memberlist_conn *c)
 {
         struct memberlist *ml = c->ml;
@@ -88,11 +95,7 @@ static void conn_close(struct memberlist_conn *c)
         closer_close_handle(&c->closer, &c->tcp);
         closer_close_last(&c->closer, &c->timer);
         if (c->join && !ml->closer.closing) {
-                join_done(&ml->joins, &c->peer,
-                        c->succeeded           ? JOIN_OK
-                                : c->connected ? JOIN_EXCHANGE_FAILED
-                                               : JOIN_UNREACHABLE,
-                        uv_now(ml->loop));
+                join_done(&ml->joins, &c->peer, join_result_of(c), uv_now(ml->loop));
                 report_join(ml, c->succeeded);
         }
 }

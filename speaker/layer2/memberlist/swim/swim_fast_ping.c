@@ -96,11 +96,37 @@ void swim_fast_ping_due(struct swim *s, struct swim_fast_ping_target *target)
 
 /* ---- Acks and timeouts ---- */
 
+/* Checks a live target in other ways after it has missed the ping @round. @first is true for the first of
+ * consecutive misses. */
+static void confirm_miss(struct swim *s, struct swim_fast_ping_target *target, uint64_t round, bool first)
+{
+        bool few = s->n_unresponsive <= UNRESPONSIVE_FEW;
+        bool is_probe_due = first || s->now_ms - target->probed_ms >= s->tuning->probe_interval;
+        bool is_being_probed = target->node->refs > 0;
+
+        if (!target->indirect_only && (first || few))
+                send_indirect_pings(s, target, round);
+        if (few && is_probe_due && !is_being_probed) {
+                target->probed_ms = s->now_ms;
+                swim_probe(s, target->node, false);
+        }
+}
+
+/* True if the ping that follows a target's first miss is sent at once. */
+static bool should_retry_now(const struct swim *s, const struct swim_fast_ping_target *target)
+{
+        if (!target->timer.armed)
+                return false;
+        if (!swim_target_is_dead(target) && s->n_unresponsive <= UNRESPONSIVE_FEW)
+                return true;
+        return target->timer.due_ms > s->now_ms + s->fast_ping_interval_ms;
+}
+
 void swim_fast_ping_missed(struct swim *s, struct swim_ping *p)
 {
         struct swim_fast_ping_target *target = p->target;
         uint64_t round = p->round;
-        bool dead = swim_target_is_dead(target), first = !target->unresponsive, few;
+        bool dead = swim_target_is_dead(target), first = !target->unresponsive;
 
         if (p->kind == SWIM_PING_FAST_INDIRECT || p->indirect_sent || round <= target->acked_round) {
                 swim_target_drop_ping(s, p);
@@ -115,16 +141,9 @@ void swim_fast_ping_missed(struct swim *s, struct swim_ping *p)
         if (dead && !first)
                 return;
         s->stats.fast_ping_misses++;
-        few = s->n_unresponsive <= UNRESPONSIVE_FEW;
-        if (!dead && !target->indirect_only && (first || few))
-                send_indirect_pings(s, target, round);
-        if (!dead && few && target->node->refs == 0 &&
-                (first || s->now_ms - target->probed_ms >= s->tuning->probe_interval)) {
-                target->probed_ms = s->now_ms;
-                swim_probe(s, target->node, false);
-        }
-        if (first && target->timer.armed &&
-                ((!dead && few) || target->timer.due_ms > s->now_ms + s->fast_ping_interval_ms))
+        if (!dead)
+                confirm_miss(s, target, round, first);
+        if (first && should_retry_now(s, target))
                 swim_timer_arm(s, &target->timer, s->now_ms);
         if (target->node)
                 swim_emit(s, SWIM_FAST_PING_MISSED, target->node, target->n_missed, NULL);
@@ -146,18 +165,22 @@ static void heal(struct swim *s, struct swim_fast_ping_target *target)
         s->conf.push_pull(s->conf.ctx, &target->addr, false);
 }
 
+static void update_rtt(struct swim_fast_ping_target *target, uint64_t sample_ms)
+{
+        int64_t rtt = (int64_t)(sample_ms << RTT_SHIFT), was = target->rtt_scaled;
+        int64_t divisor = rtt < was ? RTT_DECREASE_DIVISOR : RTT_INCREASE_DIVISOR;
+        bool is_first_sample = target->acked_round == 0;
+
+        target->rtt_scaled = (uint32_t)(is_first_sample ? rtt : was + (rtt - was) / divisor);
+}
+
 void swim_fast_ping_acked(struct swim *s, struct swim_ping *p)
 {
         struct swim_fast_ping_target *target = p->target;
         bool recovered = target->unresponsive;
 
         if (p->kind == SWIM_PING_FAST) {
-                int64_t rtt = (int64_t)((s->now_ms - p->sent_ms) << RTT_SHIFT), was = target->rtt_scaled;
-
-                target->rtt_scaled = (uint32_t)(target->acked_round ? was +
-                                        (rtt - was) /
-                                                (rtt < was ? RTT_DECREASE_DIVISOR : RTT_INCREASE_DIVISOR)
-                                                                    : rtt);
+                update_rtt(target, s->now_ms - p->sent_ms);
                 target->indirect_only = false;
                 target->direct_acked_round = MAX(target->direct_acked_round, p->round);
         } else if (p->round > target->direct_acked_round) {

@@ -289,34 +289,57 @@ void swim_nodes_shuffle(struct swim *s)
 #define PICK_SCAN_MAX 64
 #define PICK_DRAWS    300
 
-size_t swim_nodes_pick(struct swim *s, size_t k,
-        bool (*eligible)(const struct swim *, const struct swim_node *), const struct swim_node *except,
-        struct swim_node **ret)
+struct pick_filter {
+        bool (*eligible)(const struct swim *, const struct swim_node *);
+        const struct swim_node *except;
+};
+
+static bool passes(const struct swim *s, const struct pick_filter *filter, const struct swim_node *n)
 {
+        return n != s->self && n != filter->except && filter->eligible(s, n);
+}
+
+static size_t pick_by_scan(struct swim *s, size_t k, const struct pick_filter *filter, struct swim_node **ret)
+{
+        struct swim_node *all[PICK_SCAN_MAX];
         size_t n = 0, n_eligible = 0;
 
-        if (s->n_nodes <= PICK_SCAN_MAX) {
-                struct swim_node *all[PICK_SCAN_MAX];
+        for (size_t i = 0; i < s->n_nodes; i++)
+                if (passes(s, filter, s->nodes[i]))
+                        all[n_eligible++] = s->nodes[i];
+        for (; n < k && n_eligible > 0; n++) {
+                size_t i = rng_below(&s->rng, n_eligible);
 
-                for (size_t i = 0; i < s->n_nodes; i++)
-                        if (s->nodes[i] != s->self && s->nodes[i] != except && eligible(s, s->nodes[i]))
-                                all[n_eligible++] = s->nodes[i];
-                for (; n < k && n_eligible > 0; n++) {
-                        size_t i = rng_below(&s->rng, n_eligible);
-
-                        ret[n] = all[i];
-                        all[i] = all[--n_eligible];
-                }
-                return n;
+                ret[n] = all[i];
+                all[i] = all[--n_eligible];
         }
+        return n;
+}
+
+static size_t pick_by_draws(
+        struct swim *s, size_t k, const struct pick_filter *filter, struct swim_node **ret)
+{
+        size_t n = 0;
+
         for (size_t draw = 0; draw < PICK_DRAWS && n < k; draw++) {
                 struct swim_node *c = s->nodes[rng_below(&s->rng, s->n_nodes)];
                 size_t i = 0;
 
                 while (i < n && ret[i] != c)
                         i++;
-                if (i == n && c != s->self && c != except && eligible(s, c))
+                if (i == n && passes(s, filter, c))
                         ret[n++] = c;
         }
         return n;
+}
+
+size_t swim_nodes_pick(struct swim *s, size_t k,
+        bool (*eligible)(const struct swim *, const struct swim_node *), const struct swim_node *except,
+        struct swim_node **ret)
+{
+        const struct pick_filter filter = { eligible, except };
+
+        if (s->n_nodes <= PICK_SCAN_MAX)
+                return pick_by_scan(s, k, &filter, ret);
+        return pick_by_draws(s, k, &filter, ret);
 }

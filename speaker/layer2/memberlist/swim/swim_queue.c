@@ -31,7 +31,9 @@ static int key_cmp(const void *key, struct tree_node *node)
                 return k->rank < i->rank ? -1 : 1;
         if (k->n != i->n)
                 return k->n > i->n ? -1 : 1;
-        return k->id == i->id ? 0 : k->id > i->id ? -1 : 1;
+        if (k->id != i->id)
+                return k->id > i->id ? -1 : 1;
+        return 0;
 }
 
 static int item_cmp(struct tree_node *a, struct tree_node *b)

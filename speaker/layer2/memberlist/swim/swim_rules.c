@@ -26,7 +26,7 @@ void swim_adjust_health(struct swim *s, int delta)
         int max = s->tuning->awareness_max > 0 ? (int)s->tuning->awareness_max - 1 : 0;
         int score = (int)s->health + delta;
 
-        s->health = (unsigned)(score < 0 ? 0 : score > max ? max : score);
+        s->health = score < 0 ? 0 : (unsigned)MIN(score, max);
 }
 
 void swim_self_changed(struct swim *s)
@@ -112,47 +112,55 @@ static void apply_alive(struct swim *s, struct swim_node *n, const struct member
         }
 }
 
+static void handle_alive_about_unknown(struct swim *s, const struct memberlist_msg *m)
+{
+        struct swim_node *n;
+
+        if (m->incarnation == 0) {
+                s->stats.ignored++;
+                return;
+        }
+        n = swim_node_new(s, m);
+        if (n)
+                apply_alive(s, n, m);
+}
+
+static void handle_alive_about_self(struct swim *s, const struct memberlist_msg *m)
+{
+        const struct swim_node *n = s->self;
+        bool is_current = m->incarnation == n->incarnation && bytes_equal(m->meta, n->meta, n->n_meta) &&
+                bytes_equal(m->vsn, n->vsn, sizeof(n->vsn));
+
+        if (m->incarnation < n->incarnation || is_current)
+                s->stats.ignored++;
+        else
+                refute(s, m->incarnation);
+}
+
 void swim_handle_alive(struct swim *s, const struct memberlist_msg *m)
 {
         struct swim_node *n = swim_node_find(s, m->node.p, m->node.n);
-        bool override = false;
         struct swim_addr at;
+        bool has_moved;
 
         if ((n == s->self && s->leaving) || !alive_is_valid(m, &at)) {
                 s->stats.ignored++;
                 return;
         }
         if (!n) {
-                if (m->incarnation == 0) {
-                        s->stats.ignored++;
-                        return;
-                }
-                n = swim_node_new(s, m);
-                if (!n)
-                        return;
-        } else if (m->port != n->port || !bytes_equal(m->addr, n->addr, n->n_addr)) {
-                if (n->state != SWIM_LEFT) {
-                        report_conflict(s, n, &at);
-                        return;
-                }
-                override = true;
-        }
-        if (n == s->self) {
-                bool is_current = m->incarnation == n->incarnation &&
-                        bytes_equal(m->meta, n->meta, n->n_meta) &&
-                        bytes_equal(m->vsn, n->vsn, sizeof(n->vsn));
-
-                if (m->incarnation < n->incarnation || is_current)
-                        s->stats.ignored++;
-                else
-                        refute(s, m->incarnation);
+                handle_alive_about_unknown(s, m);
                 return;
         }
-        if (m->incarnation <= n->incarnation && !override) {
+        /* Only a member that has left may return at another address, and then with any incarnation. */
+        has_moved = m->port != n->port || !bytes_equal(m->addr, n->addr, n->n_addr);
+        if (has_moved && n->state != SWIM_LEFT)
+                report_conflict(s, n, &at);
+        else if (n == s->self)
+                handle_alive_about_self(s, m);
+        else if (has_moved || m->incarnation > n->incarnation)
+                apply_alive(s, n, m);
+        else
                 s->stats.ignored++;
-                return;
-        }
-        apply_alive(s, n, m);
 }
 
 /* Arms the timer for the end of the suspicion or the next ping to the suspect, whichever comes first. A

@@ -16,7 +16,9 @@ static int timer_cmp(struct tree_node *a, struct tree_node *b)
 
         if (x->due_ms != y->due_ms)
                 return x->due_ms < y->due_ms ? -1 : 1;
-        return x->seq == y->seq ? 0 : x->seq < y->seq ? -1 : 1;
+        if (x->seq != y->seq)
+                return x->seq < y->seq ? -1 : 1;
+        return 0;
 }
 
 void swim_timer_disarm(struct swim *s, struct swim_timer *t)

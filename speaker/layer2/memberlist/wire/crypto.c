@@ -42,12 +42,14 @@ static void fetch_ciphers(void)
 
 static const EVP_CIPHER *cipher_of(struct aes_key aes)
 {
+        static const EVP_CIPHER *(*const by_name[])(
+                void) = { EVP_aes_128_gcm, EVP_aes_192_gcm, EVP_aes_256_gcm };
         static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
-        const size_t i = aes.n == 16 ? 0 : aes.n == 24 ? 1 : 2;
+        const size_t i = (aes.n - 16) / 8;
 
         if (CRYPTO_THREAD_run_once(&once, fetch_ciphers) == 1 && ciphers[i])
                 return ciphers[i];
-        return aes.n == 16 ? EVP_aes_128_gcm() : aes.n == 24 ? EVP_aes_192_gcm() : EVP_aes_256_gcm();
+        return by_name[i]();
 }
 
 /* Initialises the cipher and passes it the additional authenticated data. */
@@ -140,6 +142,26 @@ static int decrypt_with_either_variant(EVP_CIPHER_CTX *ctx, uint8_t *dst, const 
         return r == 0 ? KEYRING_VARIANT_SHA256 : r;
 }
 
+static bool has_valid_format(const uint8_t *bytes, size_t n)
+{
+        if (n < MEMBERLIST_CRYPTO_OVERHEAD || n > INT_MAX)
+                return false;
+        if (bytes[0] == 0)
+                return n >= MEMBERLIST_CRYPTO_OVERHEAD + PAD_BLOCK_LEN;
+        return bytes[0] == 1;
+}
+
+/* Removes the padding of encryption version 0 from @out, which ends in at least one block of plaintext. */
+static bool remove_padding(struct buf *out)
+{
+        uint8_t pad = (uint8_t)out->p[out->len - 1];
+
+        if (pad < 1 || pad > PAD_BLOCK_LEN)
+                return false;
+        shrink(out, out->len - pad);
+        return true;
+}
+
 int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct memberlist_aad *aad,
         const uint8_t *bytes, size_t n)
 {
@@ -148,8 +170,7 @@ int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct
         uint8_t *dst;
         int r = -EBADMSG;
 
-        if (n < MEMBERLIST_CRYPTO_OVERHEAD || n > INT_MAX || bytes[0] > 1 ||
-                (bytes[0] == 0 && n < MEMBERLIST_CRYPTO_OVERHEAD + PAD_BLOCK_LEN))
+        if (!has_valid_format(bytes, n))
                 return -EBADMSG;
         len = n - MEMBERLIST_CRYPTO_OVERHEAD;
         ctx = EVP_CIPHER_CTX_new();
@@ -161,14 +182,8 @@ int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct
                 if (r >= 0 && i == 1 && keys->has_next)
                         r |= KEYRING_VARIANT_NEXT;
         }
-        if (r >= 0 && bytes[0] == 0) {
-                uint8_t pad = dst[len - 1];
-
-                if (pad < 1 || pad > PAD_BLOCK_LEN || pad > len)
-                        r = -EBADMSG;
-                else
-                        shrink(out, before + len - pad);
-        }
+        if (r >= 0 && bytes[0] == 0 && !remove_padding(out))
+                r = -EBADMSG;
         if (r < 0)
                 shrink(out, before);
         return r;

@@ -69,13 +69,14 @@ static inline int store_number(const struct unpack_value *v, uint64_t max, uint6
 
 static int store_uint(uint8_t *at, enum memberlist_field_type type, const struct unpack_value *v)
 {
+        static const uint32_t max[] = {
+                [MEMBERLIST_FIELD_U8] = UINT8_MAX,
+                [MEMBERLIST_FIELD_U16] = UINT16_MAX,
+                [MEMBERLIST_FIELD_U32] = UINT32_MAX,
+        };
         uint64_t n = 0;
 
-        if (store_number(v,
-                    type == MEMBERLIST_FIELD_U8            ? UINT8_MAX
-                            : type == MEMBERLIST_FIELD_U16 ? UINT16_MAX
-                                                           : UINT32_MAX,
-                    &n) < 0)
+        if (store_number(v, max[type], &n) < 0)
                 return -1;
         if (type == MEMBERLIST_FIELD_U8)
                 *at = (uint8_t)n;

@@ -311,9 +311,10 @@ static int plain_length(struct packet_stream *s, const uint8_t *bytes, size_t n,
         case MEMBERLIST_MSG_ERR: return memberlist_msg_decode_stream(&m, bytes, n, ret);
         case MEMBERLIST_MSG_USER:
                 rc = memberlist_user_header_decode(&len, &r);
-                if (rc == 0)
-                        *ret = r.offset + len;
-                return rc < 0 ? rc : *ret <= n ? 0 : -EAGAIN;
+                if (rc < 0)
+                        return rc;
+                *ret = r.offset + len;
+                return *ret <= n ? 0 : -EAGAIN;
         case MEMBERLIST_MSG_PUSH_PULL: break;
         default: return -EBADMSG;
         }
