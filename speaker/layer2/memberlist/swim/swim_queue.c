@@ -3,7 +3,6 @@
  * descending id. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/memberlist/swim/swim_queue.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -66,15 +65,13 @@ void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot)
         *slot = NULL;
 }
 
-int swim_queue_add(
+void swim_queue_add(
         struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes, size_t n)
 {
-        struct swim_queue_item *i;
+        struct swim_queue_item *i = xmalloc(sizeof(*i) + n);
         struct tree_node *last;
 
-        if (n > UINT16_MAX)
-                return -E2BIG;
-        i = xmalloc(sizeof(*i) + n);
+        assert(n <= UINT16_MAX); /* A compound message stores the length in two bytes. */
         swim_queue_drop(q, slot);
         while (q->max && q->order.n >= q->max && (last = tree_last(&q->order))) {
                 if (item_of(last)->rank < RANK_NORMAL)
@@ -89,7 +86,6 @@ int swim_queue_add(
         memcpy(i->bytes, bytes, n);
         (void)tree_insert(&q->order, &i->node, item_cmp); /* cannot fail, because ids are unique */
         *slot = i;
-        return 0;
 }
 
 size_t swim_queue_take(

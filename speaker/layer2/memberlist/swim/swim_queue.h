@@ -32,10 +32,9 @@ struct swim_queue { /* A zeroed struct is an empty queue without a size limit. *
 };
 
 void swim_queue_fini(struct swim_queue *q);
-/* Queues a copy of @bytes, replacing the item in *slot. Returns 0, or -E2BIG if @n exceeds 65535, in which
- * case *slot is unchanged. */
-int swim_queue_add(struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes,
-        size_t n) MUST_CHECK;
+/* Queues a copy of @bytes, replacing the item in *slot. */
+void swim_queue_add(
+        struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes, size_t n);
 void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot); /* *slot may be NULL */
 /* Removes up to @max items that fit into @budget bytes, counting @overhead extra bytes per item. The caller
  * must return them with swim_queue_mark_sent(). */

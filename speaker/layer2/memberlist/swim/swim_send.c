@@ -165,11 +165,15 @@ static void schedule_gossip(struct swim *s)
 
 void swim_broadcast(struct swim *s, struct swim_node *about, const struct memberlist_msg *m)
 {
+        /* The accuser's name is the only field of a broadcast that no rule has checked. Without this limit, a
+         * peer could fill the queue with messages that fit into no datagram. */
+        if (m->from.n > SWIM_NAME_MAX) {
+                s->queue.dropped++;
+                return;
+        }
         buf_reset(&s->msg);
         (void)memberlist_msg_encode(&s->msg, m);
-        if (swim_queue_add(&s->queue, &about->broadcast, about == s->self, (const uint8_t *)s->msg.p,
-                    s->msg.len) < 0)
-                s->queue.dropped++;
+        swim_queue_add(&s->queue, &about->broadcast, about == s->self, (const uint8_t *)s->msg.p, s->msg.len);
         schedule_gossip(s);
 }
 

@@ -716,6 +716,24 @@ TEST(malformed_packets_are_counted, .timeout_s = 60)
         ck_assert_uint_eq(b->n_datagrams, 0);
 }
 
+TEST(accusation_from_an_overlong_name_is_not_forwarded, .rows = 3)
+{
+        static const size_t lengths[] = { 255, 256, 100000 };
+        static const uint8_t accuser[100000];
+        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
+        struct swim_stats stats;
+
+        swim_fixture_alive(b, 1, 1);
+        swim_fixture_deliver(b, 2,
+                &(struct memberlist_msg){ .type = MEMBERLIST_MSG_SUSPECT,
+                        .incarnation = 1,
+                        .node = swim_fixture_bytes("n1"),
+                        .from = { accuser, lengths[_i] } });
+        swim_get_stats(b->s, &stats);
+        ck_assert_int_eq(swim_fixture_member(b, 1).status, SWIM_SUSPECT);
+        ck_assert_uint_eq(stats.dropped_broadcasts, _i > 0);
+}
+
 /* ---- Construction ---- */
 
 TEST(new_validates_config, .timeout_s = 60)

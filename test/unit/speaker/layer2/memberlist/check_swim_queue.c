@@ -46,7 +46,7 @@ static void enqueue(unsigned slot, size_t len, bool urgent)
         uint8_t bytes[512];
 
         memset(bytes, 'a' + (int)slot, len);
-        ck_assert_int_eq(swim_queue_add(&q, &slots[slot], urgent, bytes, len), 0);
+        swim_queue_add(&q, &slots[slot], urgent, bytes, len);
 }
 
 /* Fills one packet of @budget bytes and checks its items. @want has one letter per slot, in order. */
@@ -132,17 +132,6 @@ TEST(urgent_item_is_first_and_never_evicted)
         expect_packet(54, 9, "ah");
         enqueue(9, 10, false); /* this evicts h, the item that was already sent */
         ck_assert_ptr_null(slots[7]);
-        swim_queue_fini(&q);
-}
-
-TEST(oversized_message_keeps_old_item)
-{
-        static const uint8_t large[UINT16_MAX + 1];
-
-        reset_queue();
-        enqueue(0, 10, false);
-        ck_assert_int_eq(swim_queue_add(&q, &slots[0], false, large, sizeof(large)), -E2BIG);
-        expect_packet(100, 9, "a"); /* the old item is still queued */
         swim_queue_fini(&q);
 }
 
