@@ -117,8 +117,9 @@ int memberlist_new(
         if (ml->conf.advertise.family == IP_NONE)
                 ml->conf.advertise = ml->conf.bind;
         ml->conf.port = conf->port ? conf->port : MEMBERLIST_PORT;
+        ml->cipher.keys = &ml->conf.keys;
         ml->packet_conf = (struct packet_conf){ ml->label, &ml->conf.keys, conf->tuning.verify_incoming,
-                conf->tuning.verify_outgoing, conf->tuning.compress, 0 };
+                conf->tuning.verify_outgoing, conf->tuning.compress, 0, &ml->cipher };
         r = create_swim(ml);
         if (r < 0)
                 return err_set(e, r, "memberlist: %s", err_name(r));
@@ -209,6 +210,7 @@ void memberlist_set_keys(struct memberlist *ml, const struct keyring *keys)
 {
         struct keyring copy = *keys;
 
+        memberlist_cipher_reset(&ml->cipher);
         keyring_wipe(&ml->conf.keys);
         ml->conf.keys = copy;
         keyring_wipe(&copy);

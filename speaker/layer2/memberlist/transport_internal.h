@@ -17,6 +17,7 @@
 #include "speaker/layer2/memberlist/join.h"
 #include "speaker/layer2/memberlist/key_hints.h"
 #include "speaker/layer2/memberlist/transport.h"
+#include "speaker/layer2/memberlist/wire/crypto.h"
 
 #define MEMBERLIST_N_MSG_TYPES 16 /* upper bound of the message types that are counted */
 
@@ -54,6 +55,7 @@ struct memberlist {
         struct memberlist_conf conf; /* conf.name and conf.label point to name and label below */
         char *name, *label;
         struct packet_conf packet_conf; /* its keys field points to conf.keys */
+        struct memberlist_cipher cipher; /* for conf.keys */
         struct key_hints key_hints;
         struct swim *swim;
         struct join_list joins;

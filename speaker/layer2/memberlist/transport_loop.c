@@ -213,6 +213,7 @@ void memberlist_destroy(void *memberlist)
         buf_fini(&ml->udp_out);
         buf_fini(&ml->user_out);
         buf_fini(&ml->unsealed);
+        memberlist_cipher_reset(&ml->cipher);
         keyring_wipe(&ml->conf.keys);
         free(ml->udp_in);
         free(ml->tcp_in);

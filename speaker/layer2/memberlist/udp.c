@@ -188,11 +188,13 @@ static bool can_seal(const struct memberlist *ml)
         return ml->conf.keys.n > 0 && !ml->conf.paused;
 }
 
-static struct packet_conf sealed_layers(const struct memberlist *ml)
+static struct packet_conf sealed_layers(struct memberlist *ml)
 {
-        return (struct packet_conf){
-                .label = ml->label, .keys = &ml->conf.keys, .verify_incoming = true, .verify_outgoing = true
-        };
+        return (struct packet_conf){ .label = ml->label,
+                .keys = &ml->conf.keys,
+                .verify_incoming = true,
+                .verify_outgoing = true,
+                .cipher = &ml->cipher };
 }
 
 int memberlist_seal(struct memberlist *ml, const uint8_t *bytes, size_t n, struct buf *out)

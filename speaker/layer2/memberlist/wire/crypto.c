@@ -6,59 +6,54 @@
 #include <limits.h>
 #include <string.h>
 
-#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include "common/base/alloc.h"
 
 #define PAD_BLOCK_LEN 16 /* Encryption version 0 pads to whole blocks, always adding 1 to 16 bytes. */
 
-static void ctx_freep(EVP_CIPHER_CTX **ctx)
+void memberlist_cipher_reset(struct memberlist_cipher *c)
 {
-        EVP_CIPHER_CTX_free(*ctx);
+        for (size_t i = 0; i < KEYRING_MAX; i++) {
+                EVP_CIPHER_CTX_free(TAKE(c->contexts[i][0]));
+                EVP_CIPHER_CTX_free(TAKE(c->contexts[i][1]));
+        }
 }
 
-/* The bytes of one of a keyring key's two variants (see keyring_derive()); borrowed from the keyring. */
-struct aes_key {
-        const uint8_t *bytes;
-        size_t n;
-};
-
-static struct aes_key select_variant(const struct keyring_key *key, bool use_sha256)
+static const EVP_CIPHER *algorithm_for(size_t key_len)
 {
-        return use_sha256 && key->has_sha256 ? (struct aes_key){ key->sha256, sizeof(key->sha256) }
-                                             : (struct aes_key){ key->bytes, key->n };
+        switch (key_len) {
+        case 16: return EVP_aes_128_gcm();
+        case 24: return EVP_aes_192_gcm();
+        default: return EVP_aes_256_gcm();
+        }
 }
 
-/* For keys of 16, 24 and 32 bytes. OpenSSL would otherwise look the cipher up by name for every message. */
-static EVP_CIPHER *ciphers[3];
-
-static void fetch_ciphers(void)
+/* Returns the context for one variant of the key at @index, or NULL if OpenSSL fails. */
+static EVP_CIPHER_CTX *context_for(struct memberlist_cipher *c, size_t index, bool use_sha256)
 {
-        ciphers[0] = EVP_CIPHER_fetch(NULL, "AES-128-GCM", NULL);
-        ciphers[1] = EVP_CIPHER_fetch(NULL, "AES-192-GCM", NULL);
-        ciphers[2] = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
+        const struct keyring_key *key = &c->keys->keys[index];
+        const uint8_t *bytes = use_sha256 ? key->sha256 : key->bytes;
+        size_t len = use_sha256 ? sizeof(key->sha256) : key->n;
+        EVP_CIPHER_CTX **ctx = &c->contexts[index][use_sha256];
+
+        if (*ctx)
+                return *ctx;
+        *ctx = EVP_CIPHER_CTX_new();
+        if (!*ctx)
+                alloc_failed();
+        if (EVP_CipherInit_ex(*ctx, algorithm_for(len), NULL, bytes, NULL, 1) != 1)
+                EVP_CIPHER_CTX_free(TAKE(*ctx));
+        return *ctx;
 }
 
-static const EVP_CIPHER *cipher_of(struct aes_key aes)
-{
-        static const EVP_CIPHER *(*const by_name[])(
-                void) = { EVP_aes_128_gcm, EVP_aes_192_gcm, EVP_aes_256_gcm };
-        static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
-        const size_t i = (aes.n - 16) / 8;
-
-        if (CRYPTO_THREAD_run_once(&once, fetch_ciphers) == 1 && ciphers[i])
-                return ciphers[i];
-        return by_name[i]();
-}
-
-/* Initialises the cipher and passes it the additional authenticated data. */
-static bool init_cipher(EVP_CIPHER_CTX *ctx, struct aes_key aes, const uint8_t *nonce,
-        const struct memberlist_aad *aad, int encrypt)
+/* Starts a message: sets the nonce and the direction, and passes the additional authenticated data. */
+static bool begin_message(
+        EVP_CIPHER_CTX *ctx, const uint8_t *nonce, const struct memberlist_aad *aad, int encrypt)
 {
         int n;
 
-        return EVP_CipherInit_ex(ctx, cipher_of(aes), NULL, aes.bytes, nonce, encrypt) == 1 &&
+        return ctx && EVP_CipherInit_ex(ctx, NULL, NULL, NULL, nonce, encrypt) == 1 &&
                 (aad->n_head == 0 || EVP_CipherUpdate(ctx, NULL, &n, aad->head, (int)aad->n_head) == 1) &&
                 (aad->n_label == 0 || EVP_CipherUpdate(ctx, NULL, &n, aad->label, (int)aad->n_label) == 1);
 }
@@ -83,19 +78,19 @@ static void shrink(struct buf *out, size_t len)
                 out->p[len] = '\0';
 }
 
-int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_sha256,
+int memberlist_encrypt(struct buf *out, struct memberlist_cipher *c, unsigned key_variant,
         const struct memberlist_aad *aad, const uint8_t nonce[static MEMBERLIST_NONCE_LEN],
         const uint8_t *plain, size_t n)
 {
-        CLEANUP(ctx_freep) EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
+        size_t index = c->keys->has_next && key_variant & KEYRING_VARIANT_NEXT ? 1 : 0;
+        bool use_sha256 = c->keys->keys[index].has_sha256 && key_variant & KEYRING_VARIANT_SHA256;
+        EVP_CIPHER_CTX *ctx = context_for(c, index, use_sha256);
         /* A copy of the header, because @aad may point into @out, which moves when it grows. */
         uint8_t head[MEMBERLIST_NONCE_LEN + 64];
         struct memberlist_aad aad_copy = *aad;
         uint8_t *dst;
         int done, final_len;
 
-        if (!ctx)
-                alloc_failed();
         if (n == 0 || n > INT_MAX - MEMBERLIST_CRYPTO_OVERHEAD || aad->n_head > sizeof(head))
                 return -EINVAL;
         if (aad->n_head > 0)
@@ -104,7 +99,7 @@ int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_
         buf_addc(out, 1);
         buf_add(out, nonce, MEMBERLIST_NONCE_LEN);
         dst = grow(out, n + MEMBERLIST_TAG_LEN);
-        if (!init_cipher(ctx, select_variant(key, use_sha256), nonce, &aad_copy, 1) ||
+        if (!begin_message(ctx, nonce, &aad_copy, 1) ||
                 EVP_CipherUpdate(ctx, dst, &done, plain, (int)n) != 1 ||
                 EVP_CipherFinal_ex(ctx, dst + done, &final_len) != 1 ||
                 EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_GCM_GET_TAG, MEMBERLIST_TAG_LEN, dst + n) != 1)
@@ -114,31 +109,30 @@ int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_
 
 /* Decrypts @n bytes of ciphertext into @dst, which has room for all of them. Returns 0, -EBADMSG if the key
  * does not match, or -EIO. */
-static int decrypt_with_aes_key(EVP_CIPHER_CTX *ctx, uint8_t *dst, struct aes_key aes,
-        const struct memberlist_aad *aad, const uint8_t *bytes, size_t n)
+static int decrypt_with_aes_key(
+        EVP_CIPHER_CTX *ctx, uint8_t *dst, const struct memberlist_aad *aad, const uint8_t *bytes, size_t n)
 {
         const uint8_t *text = bytes + 1 + MEMBERLIST_NONCE_LEN;
         uint8_t tag[MEMBERLIST_TAG_LEN];
         int done, final_len;
 
         memcpy(tag, text + n, sizeof(tag));
-        if (!init_cipher(ctx, aes, bytes + 1, aad, 0) ||
-                EVP_CipherUpdate(ctx, dst, &done, text, (int)n) != 1 ||
+        if (!begin_message(ctx, bytes + 1, aad, 0) || EVP_CipherUpdate(ctx, dst, &done, text, (int)n) != 1 ||
                 EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_GCM_SET_TAG, sizeof(tag), tag) != 1)
                 return -EIO;
         return EVP_CipherFinal_ex(ctx, dst + done, &final_len) == 1 ? 0 : -EBADMSG;
 }
 
-/* Tries both variants of @key. Returns KEYRING_VARIANT_SHA256 if that variant matched, otherwise the same as
- * decrypt_with_aes_key(). */
-static int decrypt_with_either_variant(EVP_CIPHER_CTX *ctx, uint8_t *dst, const struct keyring_key *key,
+/* Tries both variants of the key at @index. Returns KEYRING_VARIANT_SHA256 if that variant matched, otherwise
+ * the same as decrypt_with_aes_key(). */
+static int decrypt_with_either_variant(struct memberlist_cipher *c, size_t index, uint8_t *dst,
         const struct memberlist_aad *aad, const uint8_t *bytes, size_t n)
 {
-        int r = decrypt_with_aes_key(ctx, dst, select_variant(key, false), aad, bytes, n);
+        int r = decrypt_with_aes_key(context_for(c, index, false), dst, aad, bytes, n);
 
-        if (r != -EBADMSG || !key->has_sha256)
+        if (r != -EBADMSG || !c->keys->keys[index].has_sha256)
                 return r;
-        r = decrypt_with_aes_key(ctx, dst, select_variant(key, true), aad, bytes, n);
+        r = decrypt_with_aes_key(context_for(c, index, true), dst, aad, bytes, n);
         return r == 0 ? KEYRING_VARIANT_SHA256 : r;
 }
 
@@ -162,10 +156,10 @@ static bool remove_padding(struct buf *out)
         return true;
 }
 
-int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct memberlist_aad *aad,
+int memberlist_decrypt(struct buf *out, struct memberlist_cipher *c, const struct memberlist_aad *aad,
         const uint8_t *bytes, size_t n)
 {
-        CLEANUP(ctx_freep) EVP_CIPHER_CTX *ctx = NULL;
+        const struct keyring *keys = c->keys;
         size_t before = out->len, len;
         uint8_t *dst;
         int r = -EBADMSG;
@@ -173,12 +167,9 @@ int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct
         if (!has_valid_format(bytes, n))
                 return -EBADMSG;
         len = n - MEMBERLIST_CRYPTO_OVERHEAD;
-        ctx = EVP_CIPHER_CTX_new();
         dst = grow(out, len);
-        if (!ctx)
-                alloc_failed();
         for (size_t i = 0; i < keys->n && r == -EBADMSG; i++) {
-                r = decrypt_with_either_variant(ctx, dst, &keys->keys[i], aad, bytes, len);
+                r = decrypt_with_either_variant(c, i, dst, aad, bytes, len);
                 if (r >= 0 && i == 1 && keys->has_next)
                         r |= KEYRING_VARIANT_NEXT;
         }

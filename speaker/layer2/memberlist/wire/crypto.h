@@ -5,6 +5,8 @@
  *
  * Encryption version 1 is written. Version 0, whose plaintext is padded to a multiple of 16 bytes, is also
  * read. */
+#include <openssl/types.h>
+
 #include "common/base/buf.h"
 #include "speaker/layer2/memberlist/wire/keyring.h"
 
@@ -21,15 +23,27 @@ struct memberlist_aad {
         size_t n_label;
 };
 
-/* Encrypts @plain and appends the result to @out. With @use_sha256, the SHA-256 variant of @key (see
- * keyring_derive()) is used if the key has one. Returns 0, -EIO if OpenSSL fails, or -EINVAL if @plain is
+/* A keyring together with one OpenSSL context for each of its keys. Setting up a context costs several times
+ * as much as encrypting a small message, so a context is created on first use and then kept. Initialize to
+ * zero, except for @keys, and use from one thread only. */
+struct memberlist_cipher {
+        const struct keyring *keys; /* borrowed */
+        /* Indexed by position in the keyring, then 0 for the default and 1 for the SHA-256 variant. */
+        EVP_CIPHER_CTX *contexts[KEYRING_MAX][2];
+};
+
+/* Wipes and frees the contexts. Call this whenever the keyring changes, and at the end. */
+void memberlist_cipher_reset(struct memberlist_cipher *c);
+
+/* Encrypts @plain and appends the result to @out. The KEYRING_VARIANT_* flags in @key_variant select the key;
+ * a flag is ignored if the keyring has no such key. Returns 0, -EIO if OpenSSL fails, or -EINVAL if @plain is
  * empty or too long. */
-int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_sha256,
+int memberlist_encrypt(struct buf *out, struct memberlist_cipher *c, unsigned key_variant,
         const struct memberlist_aad *aad, const uint8_t nonce[static MEMBERLIST_NONCE_LEN],
         const uint8_t *plain, size_t n) MUST_CHECK;
-/* Decrypts @bytes with the first matching key of @keys and appends the plaintext to @out. Returns the
+/* Decrypts @bytes with the first matching key of the keyring and appends the plaintext to @out. Returns the
  * KEYRING_VARIANT_SHA256 and KEYRING_VARIANT_NEXT flags that describe that key (0 if neither applies).
  * Returns -EBADMSG if no key matches or the format is invalid, or -EIO if OpenSSL fails. On failure @out is
  * unchanged. */
-int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct memberlist_aad *aad,
+int memberlist_decrypt(struct buf *out, struct memberlist_cipher *c, const struct memberlist_aad *aad,
         const uint8_t *bytes, size_t n) MUST_CHECK;

@@ -72,9 +72,27 @@ static uint32_t crc32_of(const uint8_t *p, size_t n)
         return ~crc;
 }
 
-static const struct keyring_key *key_for(const struct packet_conf *c)
+static int encrypt_message(struct buf *out, const struct packet_conf *c, const struct memberlist_aad *aad,
+        const uint8_t nonce[static PACKET_NONCE_LEN], const uint8_t *plain, size_t n)
 {
-        return &c->keys->keys[c->keys->has_next && c->key_variant & KEYRING_VARIANT_NEXT ? 1 : 0];
+        struct memberlist_cipher temporary = { .keys = c->keys };
+        int r = memberlist_encrypt(
+                out, c->cipher ? c->cipher : &temporary, c->key_variant, aad, nonce, plain, n);
+
+        if (!c->cipher)
+                memberlist_cipher_reset(&temporary);
+        return r;
+}
+
+static int decrypt_message(struct buf *out, const struct packet_conf *c, const struct memberlist_aad *aad,
+        const uint8_t *bytes, size_t n)
+{
+        struct memberlist_cipher temporary = { .keys = c->keys };
+        int r = memberlist_decrypt(out, c->cipher ? c->cipher : &temporary, aad, bytes, n);
+
+        if (!c->cipher)
+                memberlist_cipher_reset(&temporary);
+        return r;
 }
 
 static void put_label(struct buf *out, const struct packet_conf *c)
@@ -147,8 +165,7 @@ int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *p
         }
         put_label(out, c);
         if (encrypts(c))
-                return memberlist_encrypt(
-                        out, key_for(c), c->key_variant & KEYRING_VARIANT_SHA256, &aad, nonce, plain, n);
+                return encrypt_message(out, c, &aad, nonce, plain, n);
         buf_add(out, plain, n);
         return 0;
 }
@@ -172,7 +189,7 @@ int packet_decode(struct memberlist_bytes *ret_plain, const struct packet_conf *
         plain = (struct memberlist_bytes){ bytes + used, n - used };
         if (has_keys(c)) {
                 buf_reset(scratch);
-                r = memberlist_decrypt(scratch, c->keys, &aad, plain.p, plain.n);
+                r = decrypt_message(scratch, c, &aad, plain.p, plain.n);
                 if (r >= 0)
                         plain = (struct memberlist_bytes){ (uint8_t *)scratch->p, scratch->len };
                 else if (r != -EBADMSG)
@@ -287,7 +304,7 @@ int packet_encode_stream(struct buf *out, const struct packet_conf *c, bool outb
         head = out->len;
         buf_addc(out, (char)MEMBERLIST_MSG_ENCRYPT);
         put_u32(out, (uint32_t)(n + MEMBERLIST_CRYPTO_OVERHEAD));
-        return memberlist_encrypt(out, key_for(c), c->key_variant & KEYRING_VARIANT_SHA256,
+        return encrypt_message(out, c,
                 &(struct memberlist_aad){ .head = out->p + head,
                         .n_head = STREAM_HEADER_LEN,
                         .label = c->label,
@@ -384,7 +401,7 @@ static int decode_encrypted(struct memberlist_bytes *ret, const struct packet_co
         if (n - STREAM_HEADER_LEN < len)
                 return -EAGAIN;
         buf_reset(scratch);
-        r = memberlist_decrypt(scratch, c->keys, &aad, bytes + STREAM_HEADER_LEN, len);
+        r = decrypt_message(scratch, c, &aad, bytes + STREAM_HEADER_LEN, len);
         if (r == -EBADMSG)
                 return reject(ret_error, STREAM_ERR_NO_KEY);
         if (r >= 0)

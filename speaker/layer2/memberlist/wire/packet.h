@@ -15,6 +15,8 @@
 #define PACKET_PLAIN_MAX   (1 << 20) /* maximum decompressed size of a datagram, in bytes */
 #define PACKET_NESTING_MAX 4 /* maximum nesting depth of compound and compress messages */
 
+struct memberlist_cipher;
+
 struct packet_conf {
         const char *label; /* At most PACKET_LABEL_MAX bytes. NULL or "": no label. */
         const struct keyring *keys; /* borrowed; NULL or empty: no encryption */
@@ -23,6 +25,8 @@ struct packet_conf {
         bool compress;
         /* KEYRING_VARIANT_* flags that select the key to encrypt with, matching what the peer sends. */
         unsigned key_variant;
+        /* The OpenSSL contexts for @keys (see crypto.h); borrowed. NULL: they are set up for each message. */
+        struct memberlist_cipher *cipher;
 };
 
 enum packet_drop_reason { /* Why a datagram was dropped. Each reason is a metric label value. */

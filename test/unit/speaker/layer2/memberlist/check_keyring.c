@@ -12,7 +12,7 @@ static const uint8_t nonce[PACKET_NONCE_LEN] = { 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 1
 
 static struct packet_conf conf_of(const struct keyring *keys, const char *label, bool compress)
 {
-        return (struct packet_conf){ label, keys, true, true, compress, 0 };
+        return (struct packet_conf){ label, keys, true, true, compress, 0, NULL };
 }
 
 TEST(derives_both_key_variants)

@@ -92,7 +92,7 @@ static const struct keyring k32 = { { { .bytes = "0123456789abcdef0123456789abcd
 
 static struct packet_conf conf_of(const struct keyring *keys, const char *label, bool compress)
 {
-        return (struct packet_conf){ label, keys, true, true, compress, 0 };
+        return (struct packet_conf){ label, keys, true, true, compress, 0, NULL };
 }
 
 /* ---- Datagrams ---- */
@@ -294,6 +294,7 @@ TEST(version_0_padding_is_validated)
                 { "0b81a55365714e6f0707070707070711", -EBADMSG, 0 },
                 { "0b81a55365714e6f07070707070707ff", -EBADMSG, 0 },
         };
+        CLEANUP(memberlist_cipher_reset) struct memberlist_cipher cipher = { .keys = &k16 };
         struct memberlist_aad aad = { .n_head = 0 };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -302,12 +303,45 @@ TEST(version_0_padding_is_validated)
                 size_t n;
 
                 plain = hex_bytes(rows[i].plain, &n);
-                ck_assert_int_eq(memberlist_encrypt(&out, &k16.keys[0], false, &aad, nonce, plain, n), 0);
+                ck_assert_int_eq(memberlist_encrypt(&out, &cipher, 0, &aad, nonce, plain, n), 0);
                 out.p[0] = 0; /* the tag does not cover the version byte */
                 ck_assert_int_eq(
-                        memberlist_decrypt(&back, &k16, &aad, (uint8_t *)out.p, out.len), rows[i].want);
+                        memberlist_decrypt(&back, &cipher, &aad, (uint8_t *)out.p, out.len), rows[i].want);
                 ck_assert_uint_eq(back.len, rows[i].n);
-                ck_assert_int_eq(memberlist_decrypt(&back, &k16, &aad, (uint8_t *)out.p, 44), -EBADMSG);
+                ck_assert_int_eq(memberlist_decrypt(&back, &cipher, &aad, (uint8_t *)out.p, 44), -EBADMSG);
+        }
+}
+
+/* A context serves both directions, and a rejected message must leave no trace in it. */
+TEST(kept_contexts_give_the_same_bytes_as_new_ones)
+{
+        struct keyring keys = { .n = 2, .has_next = true };
+        CLEANUP(memberlist_cipher_reset) struct memberlist_cipher cipher = { .keys = &keys };
+        struct packet_conf fresh = conf_of(&keys, "label", false), kept;
+        uint8_t plain[40] = { MEMBERLIST_MSG_USER };
+
+        ck_assert_int_eq(keyring_derive(&keys.keys[0], (const uint8_t *)"old", 3), 0);
+        ck_assert_int_eq(keyring_derive(&keys.keys[1], (const uint8_t *)"new", 3), 0);
+        for (size_t n = 1; n <= sizeof(plain); n++) {
+                CLEANUP(buf_fini) struct buf want = BUF_INIT, got = BUF_INIT, scratch = BUF_INIT;
+                const uint8_t own_nonce[PACKET_NONCE_LEN] = { (uint8_t)n };
+                enum packet_drop_reason reason;
+                struct memberlist_bytes back;
+
+                fresh.key_variant = n % 4;
+                kept = fresh;
+                kept.cipher = &cipher;
+                ck_assert_int_eq(packet_encode(&want, &fresh, plain, n, false, own_nonce), 0);
+                ck_assert_int_eq(packet_encode(&got, &kept, plain, n, false, own_nonce), 0);
+                ck_assert_uint_eq(got.len, want.len);
+                ck_assert_mem_eq(got.p, want.p, want.len);
+                ck_assert_int_eq(packet_decode(&back, &kept, (uint8_t *)got.p, got.len, &scratch, &reason),
+                        (int)fresh.key_variant);
+                ck_assert_uint_eq(back.n, n);
+                ck_assert_mem_eq(back.p, plain, n);
+                got.p[got.len - 1] ^= 1;
+                ck_assert_int_eq(
+                        packet_decode(&back, &kept, (uint8_t *)got.p, got.len, &scratch, &reason), -EBADMSG);
         }
 }
 
