@@ -345,6 +345,16 @@ TEST(kept_contexts_give_the_same_bytes_as_new_ones)
         }
 }
 
+TEST(short_datagrams_are_not_compressed, .rows = 2)
+{
+        static const uint8_t plain[128] = { MEMBERLIST_MSG_USER };
+        const struct packet_conf c = conf_of(NULL, NULL, true);
+        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+
+        ck_assert_int_eq(packet_encode(&out, &c, plain, 127 + (size_t)_i, false, nonce), 0);
+        ck_assert_int_eq(out.p[0], _i ? MEMBERLIST_MSG_COMPRESS : MEMBERLIST_MSG_USER);
+}
+
 TEST(empty_message_is_rejected)
 {
         struct packet_conf c = conf_of(&k16, "", true);
