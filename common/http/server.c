@@ -206,32 +206,41 @@ static void check_cert_files(uv_work_t *w)
         check->r = tlsctx_new(&check->tls, check->config, &check->err);
 }
 
+/* Installs the certificate that @check has loaded, or reports why the files cannot be used. */
+static void apply_cert_check(struct http_server *s, struct http_server_cert_check *check)
+{
+        const char *listener = s->name ? s->name : "";
+
+        if (!check->changed) {
+                s->tls_error.text[0] = '\0'; /* The files match the certificate in use again. */
+                return;
+        }
+        if (check->r == 0) {
+                http_server_install_tls(s, TAKE(check->tls), &check->stamp);
+                log_info("certificate loaded", F_STR("listener", listener));
+                return;
+        }
+        s->tls_error = check->err;
+        if (!s->tls && check->r == -ENOENT)
+                return; /* Files that do not exist yet were already logged at startup. */
+        series_add(s->m_read_errors, 1);
+        if (log_limit_ok(&s->read_errors, uv_now(s->loop), 60000, NULL))
+                log_warn("cannot load the certificate, retrying", F_STR("listener", listener),
+                        F_STR("error", check->err.text));
+}
+
 static void on_cert_checked(uv_work_t *w, int status)
 {
         struct http_server_cert_check *check = container_of(w, struct http_server_cert_check, work);
         struct http_server *s = check->s;
+        /* http_server_set_tls() may have replaced the settings during the check. */
+        bool is_current = !s->closer.closing && check->config == s->tls_config;
 
         assert(s->checking);
         s->checking = false;
-        if (status == 0 && check->changed && !s->closer.closing && check->config == s->tls_config) {
-                if (check->r == 0) {
-                        http_server_install_tls(s, TAKE(check->tls), &check->stamp);
-                        log_info("certificate loaded", F_STR("listener", s->name ? s->name : ""));
-                } else {
-                        s->tls_error = check->err;
-                        if (s->tls || check->r != -ENOENT) {
-                                /* Files that do not exist yet were already logged at startup. */
-                                series_add(s->m_read_errors, 1);
-                                if (log_limit_ok(&s->read_errors, uv_now(s->loop), 60000, NULL))
-                                        log_warn("cannot load the certificate, retrying",
-                                                F_STR("listener", s->name ? s->name : ""),
-                                                F_STR("error", check->err.text));
-                        }
-                }
-        } else if (status == 0 && !check->changed && check->config == s->tls_config) {
-                s->tls_error.text[0] = '\0'; /* The files match the certificate in use again. */
-        }
-        if (!s->closer.closing && check->config == s->tls_config)
+        if (is_current && status == 0)
+                apply_cert_check(s, check);
+        if (is_current)
                 http_server_report_cert_state(s);
         if (!s->closer.closing)
                 arm_timer(s);
@@ -247,8 +256,6 @@ static void start_cert_check(struct http_server *s)
 
         assert(!s->checking && !s->closer.closing);
         s->next_check_ms = uv_now(s->loop) + CERT_CHECK_INTERVAL_MS;
-        if (!check)
-                return; /* The next check retries. */
         check->s = s;
         check->config = tlsctx_config_ref(s->tls_config);
         check->stamp = s->stamp;
@@ -270,9 +277,7 @@ int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls
 
         if (!s->tls_config)
                 return err_set(e, -EINVAL, "a plain HTTP server cannot use a certificate");
-        r = tlsctx_config_new(&config, tls);
-        if (r < 0)
-                return err_set(e, r, "out of memory");
+        (void)tlsctx_config_new(&config, tls);
         tlsctx_config_stamp(config, &stamp);
         r = tlsctx_new(&ctx, config, e);
         if (r < 0) {
@@ -348,13 +353,13 @@ static void register_metrics(struct http_server *s, struct metrics *reg, bool wi
                         .labels = { "listener" }, .values = { s->name }, .series = &s->m_good },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
         for (int i = 0; i < HTTP_N_DROPS; i++)
                 s->m_drops[i] = metrics_with(f, drops[i]);
         if (with_tls)
-                (void)metrics_register(reg, tls_defs, ARRAY_LEN(tls_defs));
+                metrics_register(reg, tls_defs, ARRAY_LEN(tls_defs));
         if (with_tls && s->name)
-                (void)metrics_register(reg, named_tls_defs, ARRAY_LEN(named_tls_defs));
+                metrics_register(reg, named_tls_defs, ARRAY_LEN(named_tls_defs));
 }
 
 int http_server_new(
@@ -363,8 +368,6 @@ int http_server_new(
         CLEANUP(http_server_freep) struct http_server *s = xcalloc(1, sizeof(*s));
         int r;
 
-        if (!s)
-                return err_set(e, -ENOMEM, "out of memory");
         *s = (struct http_server){ .loop = loop,
                 .fd = -1,
                 .on_request = conf->on_request,

@@ -107,22 +107,19 @@ int memberlist_new(
         if (r < 0)
                 return r;
         ml = xcalloc(1, sizeof(*ml));
-        if (!ml)
-                return err_set(e, -ENOMEM, "memberlist: out of memory");
         ml->loop = loop;
         ml->conf = *conf;
         ml->events_end = &ml->events;
         ml->name = xstrdup(conf->name);
         ml->label = xstrdup(conf->label ? conf->label : "");
-        if (!ml->name || !ml->label)
-                return err_set(e, -ENOMEM, "memberlist: out of memory");
         ml->conf.name = ml->name;
         ml->conf.label = ml->label;
         if (ml->conf.advertise.family == IP_NONE)
                 ml->conf.advertise = ml->conf.bind;
         ml->conf.port = conf->port ? conf->port : MEMBERLIST_PORT;
+        ml->cipher.keys = &ml->conf.keys;
         ml->packet_conf = (struct packet_conf){ ml->label, &ml->conf.keys, conf->tuning.verify_incoming,
-                conf->tuning.verify_outgoing, conf->tuning.compress, 0 };
+                conf->tuning.verify_outgoing, conf->tuning.compress, 0, &ml->cipher };
         r = create_swim(ml);
         if (r < 0)
                 return err_set(e, r, "memberlist: %s", err_name(r));
@@ -161,22 +158,19 @@ void memberlist_start(struct memberlist *ml)
 int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, size_t n)
 {
         CLEANUP(freep) struct swim_addr *list = NULL;
-        int r;
 
         if (n > MEMBERLIST_PEERS_MAX)
                 return -E2BIG;
         list = xcalloc(n + 1, sizeof(*list));
-        if (!list)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
                 list[i] = peers[i];
                 if (list[i].port == 0)
                         list[i].port = ml->conf.port;
         }
-        r = join_set_peers(&ml->joins, list, n, uv_now(ml->loop));
-        if (r == 0 && !ml->closer.closing)
+        (void)join_set_peers(&ml->joins, list, n, uv_now(ml->loop));
+        if (!ml->closer.closing)
                 memberlist_arm_timer(ml);
-        return r;
+        return 0;
 }
 
 bool memberlist_peer_is_listening(const struct memberlist *ml, const struct ip *ip)
@@ -216,6 +210,7 @@ void memberlist_set_keys(struct memberlist *ml, const struct keyring *keys)
 {
         struct keyring copy = *keys;
 
+        memberlist_cipher_reset(&ml->cipher);
         keyring_wipe(&ml->conf.keys);
         ml->conf.keys = copy;
         keyring_wipe(&copy);

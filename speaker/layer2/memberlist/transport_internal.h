@@ -10,13 +10,14 @@
  * - udp.c: datagrams and user messages.
  * - transport.c: lifecycle and commands.
  *
- * transport_loop.c and tcp.c call each other, because the timer opens connections (joins and accept retries)
- * and every callback of a connection rearms the timer. All other calls go downwards. */
+ * transport_loop.c and tcp.c call each other, because the timer opens connections (for joins) and every
+ * callback of a connection rearms the timer. All other calls go downwards. */
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "speaker/layer2/memberlist/join.h"
 #include "speaker/layer2/memberlist/key_hints.h"
 #include "speaker/layer2/memberlist/transport.h"
+#include "speaker/layer2/memberlist/wire/crypto.h"
 
 #define MEMBERLIST_N_MSG_TYPES 16 /* upper bound of the message types that are counted */
 
@@ -54,6 +55,7 @@ struct memberlist {
         struct memberlist_conf conf; /* conf.name and conf.label point to name and label below */
         char *name, *label;
         struct packet_conf packet_conf; /* its keys field points to conf.keys */
+        struct memberlist_cipher cipher; /* for conf.keys */
         struct key_hints key_hints;
         struct swim *swim;
         struct join_list joins;
@@ -82,7 +84,6 @@ struct memberlist {
         struct memberlist_conn *conns;
         size_t n_inbound, n_outbound;
         size_t buffered; /* total bytes in the connections' buffers */
-        uint64_t accept_due_ms; /* When to retry accepting a pending connection; 0: none is pending. */
         char *tcp_in; /* read buffer shared by all connections */
         struct memberlist_metrics metrics;
 };
@@ -129,7 +130,6 @@ int memberlist_tcp_push_pull(
         struct memberlist *ml, const struct swim_addr *to, bool join, uint64_t timeout_ms) MUST_CHECK;
 int memberlist_tcp_ping(struct memberlist *ml, const struct swim_addr *to, const char *node, uint32_t seq,
         uint64_t timeout_ms) MUST_CHECK;
-void memberlist_tcp_accept(struct memberlist *ml); /* accepts the pending connection */
 void memberlist_tcp_close_all(struct memberlist *ml);
 
 /* udp.c */

@@ -9,9 +9,12 @@
 #include "speaker/layer2/memberlist/wire/crypto.h"
 #include "speaker/layer2/memberlist/wire/lzw.h"
 
-#define CRC_LEN                  5 /* type byte and CRC-32 */
-#define STREAM_HEADER_LEN        5 /* type byte and length */
-#define COMPOUND_LEN_SIZE        2 /* size of each part's length field in a compound message */
+#define CRC_LEN           5 /* type byte and CRC-32 */
+#define STREAM_HEADER_LEN 5 /* type byte and length */
+#define COMPOUND_LEN_SIZE 2 /* size of each part's length field in a compound message */
+/* Shorter datagrams, such as pings and acks, are not compressed. LZW's wider codes and the 13 to 15 bytes of
+ * a compress message outweigh nearly all that can be saved in them. */
+#define COMPRESS_MIN_LEN         128
 #define STREAM_ERR_TOO_LARGE     "Remote node state is larger than limit (20971520)"
 #define STREAM_ERR_NOT_ENCRYPTED "Encryption is configured but remote state is not encrypted"
 #define STREAM_ERR_ENCRYPTED     "Remote state is encrypted and encryption is not configured"
@@ -72,9 +75,27 @@ static uint32_t crc32_of(const uint8_t *p, size_t n)
         return ~crc;
 }
 
-static const struct keyring_key *key_for(const struct packet_conf *c)
+static int encrypt_message(struct buf *out, const struct packet_conf *c, const struct memberlist_aad *aad,
+        const uint8_t nonce[static PACKET_NONCE_LEN], const uint8_t *plain, size_t n)
 {
-        return &c->keys->keys[c->keys->has_next && c->key_variant & KEYRING_VARIANT_NEXT ? 1 : 0];
+        struct memberlist_cipher temporary = { .keys = c->keys };
+        int r = memberlist_encrypt(
+                out, c->cipher ? c->cipher : &temporary, c->key_variant, aad, nonce, plain, n);
+
+        if (!c->cipher)
+                memberlist_cipher_reset(&temporary);
+        return r;
+}
+
+static int decrypt_message(struct buf *out, const struct packet_conf *c, const struct memberlist_aad *aad,
+        const uint8_t *bytes, size_t n)
+{
+        struct memberlist_cipher temporary = { .keys = c->keys };
+        int r = memberlist_decrypt(out, c->cipher ? c->cipher : &temporary, aad, bytes, n);
+
+        if (!c->cipher)
+                memberlist_cipher_reset(&temporary);
+        return r;
 }
 
 static void put_label(struct buf *out, const struct packet_conf *c)
@@ -113,14 +134,12 @@ static int parse_label(const struct packet_conf *c, const uint8_t *bytes, size_t
 }
 
 /* Compresses @plain and appends it to @out as a compress message. */
-static int compress(struct buf *out, const uint8_t *plain, size_t n)
+static void compress(struct buf *out, const uint8_t *plain, size_t n)
 {
         CLEANUP(buf_fini) struct buf lzw = BUF_INIT;
-        int r = lzw_encode(&lzw, plain, n);
 
-        return r < 0
-                ? r
-                : memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len });
+        lzw_encode(&lzw, plain, n);
+        memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len });
 }
 
 /* ---- Datagrams ---- */
@@ -130,14 +149,11 @@ int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *p
 {
         CLEANUP(buf_fini) struct buf compressed = BUF_INIT, with_crc = BUF_INIT;
         struct memberlist_aad aad = { .label = c->label, .n_label = label_len(c) };
-        int r;
 
         if (n == 0)
                 return -EINVAL;
-        if (c->compress) {
-                r = compress(&compressed, plain, n);
-                if (r < 0)
-                        return r;
+        if (c->compress && n >= COMPRESS_MIN_LEN) {
+                compress(&compressed, plain, n);
                 if (compressed.len < n) {
                         plain = (uint8_t *)compressed.p;
                         n = compressed.len;
@@ -147,17 +163,14 @@ int packet_encode(struct buf *out, const struct packet_conf *c, const uint8_t *p
                 buf_addc(&with_crc, (char)MEMBERLIST_MSG_HAS_CRC);
                 put_u32(&with_crc, crc32_of(plain, n));
                 buf_add(&with_crc, plain, n);
-                if (!buf_ok(&with_crc))
-                        return -ENOMEM;
                 plain = (uint8_t *)with_crc.p;
                 n = with_crc.len;
         }
         put_label(out, c);
         if (encrypts(c))
-                return memberlist_encrypt(
-                        out, key_for(c), c->key_variant & KEYRING_VARIANT_SHA256, &aad, nonce, plain, n);
+                return encrypt_message(out, c, &aad, nonce, plain, n);
         buf_add(out, plain, n);
-        return buf_ok(out) ? 0 : -ENOMEM;
+        return 0;
 }
 
 static int drop(enum packet_drop_reason *ret_reason, enum packet_drop_reason reason)
@@ -179,7 +192,7 @@ int packet_decode(struct memberlist_bytes *ret_plain, const struct packet_conf *
         plain = (struct memberlist_bytes){ bytes + used, n - used };
         if (has_keys(c)) {
                 buf_reset(scratch);
-                r = memberlist_decrypt(scratch, c->keys, &aad, plain.p, plain.n);
+                r = decrypt_message(scratch, c, &aad, plain.p, plain.n);
                 if (r >= 0)
                         plain = (struct memberlist_bytes){ (uint8_t *)scratch->p, scratch->len };
                 else if (r != -EBADMSG)
@@ -207,33 +220,31 @@ struct message_walker {
         size_t budget; /* bytes that decompression may still produce */
 };
 
-static int walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth);
+static void walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth);
 
-static int walk_compound(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
+static void walk_compound(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
 {
         size_t n_parts = n > 0 ? bytes[0] : 0, at = 1 + n_parts * COMPOUND_LEN_SIZE;
-        int r = 0;
 
         if (n < at) {
                 ++*w->n_malformed;
-                return 0;
+                return;
         }
-        for (size_t i = 0; i < n_parts && r == 0; i++) {
+        for (size_t i = 0; i < n_parts; i++) {
                 const uint8_t *field = bytes + 1 + i * COMPOUND_LEN_SIZE;
                 size_t len = (size_t)field[0] << 8 | field[1];
 
                 /* The part of the compound message is truncated, so it and all later parts are dropped. */
                 if (len > n - at) {
                         ++*w->n_malformed;
-                        return 0;
+                        return;
                 }
-                r = walk(w, bytes + at, len, depth);
+                walk(w, bytes + at, len, depth);
                 at += len;
         }
-        return r;
 }
 
-static int walk_compressed(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
+static void walk_compressed(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
 {
         CLEANUP(buf_fini) struct buf plain = BUF_INIT;
         struct memberlist_bytes lzw;
@@ -242,30 +253,25 @@ static int walk_compressed(struct message_walker *w, const uint8_t *bytes, size_
 
         if (r == 0)
                 r = lzw_decode(&plain, lzw.p, lzw.n, w->budget);
-        if (r == -ENOMEM)
-                return r;
         w->budget -= MIN(plain.len, w->budget);
-        if (r < 0) {
+        if (r < 0)
                 ++*w->n_malformed;
-                return 0;
-        }
-        return walk(w, (uint8_t *)plain.p, plain.len, depth);
+        else
+                walk(w, (uint8_t *)plain.p, plain.len, depth);
 }
 
-static int walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
+static void walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsigned depth)
 {
         bool nests = n > 0 && (bytes[0] == MEMBERLIST_MSG_COMPOUND || bytes[0] == MEMBERLIST_MSG_COMPRESS);
 
-        if (n == 0 || (nests && depth == PACKET_NESTING_MAX)) {
+        if (n == 0 || (nests && depth == PACKET_NESTING_MAX))
                 ++*w->n_malformed;
-                return 0;
-        }
-        if (!nests) {
+        else if (!nests)
                 w->on_message(w->ctx, bytes, n);
-                return 0;
-        }
-        return (bytes[0] == MEMBERLIST_MSG_COMPOUND ? walk_compound : walk_compressed)(
-                w, bytes + 1, n - 1, depth + 1);
+        else if (bytes[0] == MEMBERLIST_MSG_COMPOUND)
+                walk_compound(w, bytes + 1, n - 1, depth + 1);
+        else
+                walk_compressed(w, bytes + 1, n - 1, depth + 1);
 }
 
 int packet_for_each_message(const uint8_t *plain, size_t n,
@@ -273,7 +279,8 @@ int packet_for_each_message(const uint8_t *plain, size_t n,
 {
         struct message_walker w = { on_message, ctx, n_malformed, PACKET_PLAIN_MAX };
 
-        return walk(&w, plain, n, 0);
+        walk(&w, plain, n, 0);
+        return 0;
 }
 
 /* ---- Streams ---- */
@@ -283,14 +290,11 @@ int packet_encode_stream(struct buf *out, const struct packet_conf *c, bool outb
 {
         CLEANUP(buf_fini) struct buf compressed = BUF_INIT;
         size_t head;
-        int r;
 
         if (n == 0)
                 return -EINVAL;
         if (c->compress) { /* Like Go's memberlist, compress a stream message even if that makes it larger. */
-                r = compress(&compressed, plain, n);
-                if (r < 0)
-                        return r;
+                compress(&compressed, plain, n);
                 plain = (uint8_t *)compressed.p;
                 n = compressed.len;
         }
@@ -298,14 +302,12 @@ int packet_encode_stream(struct buf *out, const struct packet_conf *c, bool outb
                 put_label(out, c);
         if (!encrypts(c)) {
                 buf_add(out, plain, n);
-                return buf_ok(out) ? 0 : -ENOMEM;
+                return 0;
         }
         head = out->len;
         buf_addc(out, (char)MEMBERLIST_MSG_ENCRYPT);
         put_u32(out, (uint32_t)(n + MEMBERLIST_CRYPTO_OVERHEAD));
-        if (!buf_ok(out))
-                return -ENOMEM;
-        return memberlist_encrypt(out, key_for(c), c->key_variant & KEYRING_VARIANT_SHA256,
+        return encrypt_message(out, c,
                 &(struct memberlist_aad){ .head = out->p + head,
                         .n_head = STREAM_HEADER_LEN,
                         .label = c->label,
@@ -329,9 +331,10 @@ static int plain_length(struct packet_stream *s, const uint8_t *bytes, size_t n,
         case MEMBERLIST_MSG_ERR: return memberlist_msg_decode_stream(&m, bytes, n, ret);
         case MEMBERLIST_MSG_USER:
                 rc = memberlist_user_header_decode(&len, &r);
-                if (rc == 0)
-                        *ret = r.offset + len;
-                return rc < 0 ? rc : *ret <= n ? 0 : -EAGAIN;
+                if (rc < 0)
+                        return rc;
+                *ret = r.offset + len;
+                return *ret <= n ? 0 : -EAGAIN;
         case MEMBERLIST_MSG_PUSH_PULL: break;
         default: return -EBADMSG;
         }
@@ -368,7 +371,7 @@ static int decompress(struct memberlist_bytes *plain, struct buf *scratch)
         if (r == 0 && out.len == 0)
                 r = -EBADMSG;
         if (r < 0)
-                return r == -ENOMEM ? r : -EBADMSG;
+                return -EBADMSG;
         buf_fini(scratch); /* plain and lzw may point into scratch, so they are invalid from here on. */
         *scratch = out;
         out = (struct buf)BUF_INIT;
@@ -401,7 +404,7 @@ static int decode_encrypted(struct memberlist_bytes *ret, const struct packet_co
         if (n - STREAM_HEADER_LEN < len)
                 return -EAGAIN;
         buf_reset(scratch);
-        r = memberlist_decrypt(scratch, c->keys, &aad, bytes + STREAM_HEADER_LEN, len);
+        r = decrypt_message(scratch, c, &aad, bytes + STREAM_HEADER_LEN, len);
         if (r == -EBADMSG)
                 return reject(ret_error, STREAM_ERR_NO_KEY);
         if (r >= 0)
