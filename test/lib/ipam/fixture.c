@@ -172,16 +172,6 @@ static void cmd_pool(struct ipam_fixture *w, const char *name, const char *args)
         w->pools[w->n_pools++] = (struct ipam_fixture_pool){ strdup(name), o };
 }
 
-void ipam_fixture_describe_pool(struct ipam_fixture *w, const char *line)
-{
-        CLEANUP(freep) char *copy = strdup(line);
-        char *args = copy, *name;
-
-        (void)strsep(&args, " ");
-        name = strsep(&args, " ");
-        cmd_pool(w, name, strchr(strchr(line, ' ') + 1, ' '));
-}
-
 static void del_pool(struct ipam_fixture *w, const char *name)
 {
         for (size_t i = 0; i < w->n_pools; i++) {
@@ -417,7 +407,7 @@ bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
         name = strsep(&args, " ");
         (void)snprintf(key, sizeof(key), "%s%s", name && strchr(name, '/') ? "" : "d/", name ? name : "");
         if (strcmp(verb, "pool") == 0) {
-                ipam_fixture_describe_pool(w, line);
+                cmd_pool(w, name, strchr(strchr(line, ' ') + 1, ' '));
                 ipam_fixture_set_pools(w);
         } else if (strcmp(verb, "nopool") == 0) {
                 del_pool(w, name);

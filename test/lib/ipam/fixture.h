@@ -68,8 +68,6 @@ void ipam_fixture_fini(struct ipam_fixture *w);
 bool ipam_fixture_exec(struct ipam_fixture *w, const char *line);
 /* Passes the pools to the allocator. Every pool command does this. */
 int ipam_fixture_set_pools(struct ipam_fixture *w);
-/* Runs a "pool" command without passing the pools to the allocator. */
-void ipam_fixture_describe_pool(struct ipam_fixture *w, const char *line);
 /* Renames a pool in a single update of the allocator. */
 void ipam_fixture_rename_pool(struct ipam_fixture *w, const char *name, const char *new_name);
 /* Returns NULL if there is no such Service. */
@@ -86,8 +84,8 @@ void ipam_fixture_show_assigned(struct ipam_fixture *w, const char *key);
 void ipam_fixture_show_pools(struct ipam_fixture *w);
 
 /* Plans one Service (with plan_deleted() if it does not exist) and stores the write as the API server would.
- * Appends "KEY STATE [ADDRESSES] pool=P CONDITION EVENTS" to the transcript, with only the parts that change,
- * or "quiet" if there is no write and no event. */
+ * Appends "KEY STATE [ADDRESSES] pool=P" to the transcript, and one line each for the condition and the events.
+ * Only the parts that change are shown, or "quiet" if there is no write and no event. */
 void ipam_fixture_plan(struct ipam_fixture *w, const char *key);
 /* Calls plan_claim_all() with all Services, shuffled by @seed. */
 void ipam_fixture_claim_all(struct ipam_fixture *w, uint64_t seed);

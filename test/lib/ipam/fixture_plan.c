@@ -98,26 +98,26 @@ static void show_plan(struct ipam_fixture *w, const struct plan *p)
 
         buf_addf(&w->out, " %s%s%s%s", states[p->state], *p->pending_reason ? "(" : "", p->pending_reason,
                 *p->pending_reason ? ")" : "");
+        if (!p->needs_write && p->n_events == 0)
+                buf_adds(&w->out, " quiet");
         if (p->ingress_differs)
                 show_ingress(w, p);
         if (p->pool_differs)
                 buf_addf(&w->out, " pool=%s", p->pool ? p->pool : "-");
         if (p->condition_differs && p->condition)
-                buf_addf(&w->out, " %s %s: %s.", p->condition->status, p->condition->reason,
+                buf_addf(&w->out, "\n  %s %s: %s.", p->condition->status, p->condition->reason,
                         p->condition->message);
         else if (p->condition_differs)
-                buf_adds(&w->out, " -condition");
+                buf_adds(&w->out, "\n  -condition");
         for (size_t i = 0; i < p->n_events; i++)
-                buf_addf(&w->out, " %c:%s: %s.", p->events[i].is_warning ? 'W' : 'N', p->events[i].reason,
+                buf_addf(&w->out, "\n  %c:%s: %s.", p->events[i].is_warning ? 'W' : 'N', p->events[i].reason,
                         p->events[i].message);
         for (size_t i = 0; w->show_logs && i < p->n_logs; i++) {
                 const struct plan_log *l = &p->logs[i];
 
-                buf_addf(&w->out, " %s<%s%s%s|%s|%s|%s|%s>", levels[l->level], l->event, l->op ? " " : "",
+                buf_addf(&w->out, "\n  %s<%s%s%s|%s|%s|%s|%s>", levels[l->level], l->event, l->op ? " " : "",
                         l->op ? l->op : "", l->reason, l->ips, l->pool, l->error);
         }
-        if (!p->needs_write && p->n_events == 0)
-                buf_adds(&w->out, " quiet");
 }
 
 static void check_plan(const struct plan *p)

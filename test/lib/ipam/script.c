@@ -10,7 +10,6 @@
 #include <time.h>
 
 #include "common/ipam/ipam.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/ipam/audit.h"
 #include "test/lib/ipam/fixture.h"
 #include "test/lib/kube/objects.h"
@@ -121,7 +120,7 @@ static void do_drain(struct ipam_fixture *w, int max)
                 (void)snprintf(copy, sizeof(copy), "%s", key);
                 buf_adds(&w->out, sep);
                 do_alloc(w, copy);
-                sep = " | ";
+                sep = "\n";
         }
 }
 
@@ -129,7 +128,7 @@ static void do_list_runnable(struct ipam_fixture *w)
 {
         const char *key;
 
-        buf_adds(&w->out, "woken");
+        buf_adds(&w->out, "runnable");
         for (int i = 0; (key = ipam_next_runnable(w->m)); i++) {
                 ck_assert_int_lt(i, 100);
                 buf_addf(&w->out, " %s", key);
@@ -141,7 +140,7 @@ static void do_stats(struct ipam_fixture *w)
         struct ipam_stats s;
 
         ipam_get_stats(w->m, &s);
-        buf_addf(&w->out, "services %zu waiting %zu held %zu cooling %zu", s.n_services, s.n_waiting,
+        buf_addf(&w->out, "services %zu waiting %zu held %zu reuse-delayed %zu", s.n_services, s.n_waiting,
                 s.n_allocated, s.n_reuse_delayed);
 }
 
@@ -176,11 +175,10 @@ static void check_versions(const struct ipam *m)
         }
 }
 
-static void run_command(struct ipam_fixture *w, const char *line)
+void script_run_step(struct ipam_fixture *w, const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
         char *args = copy, *verb = strsep(&args, " "), *name = strsep(&args, " ");
-        size_t before = w->out.len;
         char key[128];
 
         (void)snprintf(key, sizeof(key), "%s%s", name && strchr(name, '/') ? "" : "d/", name ? name : "");
@@ -194,7 +192,7 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 ck_assert_int_eq(allocate(w, key, NULL, NULL), 0);
         else if (strcmp(verb, "free") == 0)
                 ck_assert(ipam_release(w->m, key, w->now_ms));
-        else if (strcmp(verb, "woken") == 0)
+        else if (strcmp(verb, "runnable") == 0)
                 do_list_runnable(w);
         else if (strcmp(verb, "drain") == 0)
                 do_drain(w, INT_MAX);
@@ -225,30 +223,11 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 do_delay(w, strtoull(name, NULL, 10));
         else
                 ck_assert_msg(ipam_fixture_exec(w, line), "unknown line: %s", line);
-        if (w->out.len > before)
-                buf_addc(&w->out, '\n');
         ipam_audit(w->m);
         check_versions(w->m);
 }
 
-static void run(struct ipam_fixture *w, const char *script)
+void script_begin(void)
 {
-        CLEANUP(freep) char *copy = strdup(script);
-        char *args = copy, *line;
-
         memset(seen, 0, sizeof(seen));
-        while ((line = strsep(&args, "\n")))
-                if (*line)
-                        run_command(w, line);
-}
-
-void script_check(const struct script *s)
-{
-        struct ipam_fixture w;
-
-        ipam_fixture_init(&w, 0);
-        run(&w, s->lines);
-        ck_assert_msg(strcmp(buf_str(&w.out), s->want) == 0, "%s: got\n%s\nwant\n%s", s->name,
-                buf_str(&w.out), s->want);
-        ipam_fixture_fini(&w);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* script - runs a script of one-line commands against the allocator and compares the transcript with the
- * expected text. All data structures are audited after every command.
+/* script - the one-line commands with which the scripts in test/unit/golden/ipam call the allocator; see
+ * transcript.h. All data structures are audited after every command.
  *
  * Commands in addition to those of test/lib/ipam/fixture.h:
  *   claim KEY IP...     claim addresses
@@ -13,23 +13,14 @@
  *   quit KEY            remove the Service from its wait queue
  *   set                 set the same pools again
  *   rename POOL NAME    rename a pool
- *   woken               print the runnable Services
+ *   runnable            print the runnable Services
  *   drain, step         allocate for all runnable Services (oldest first), or for the next one
  *   pools, stats        print the pool counters, or the allocator's statistics
  *   forget, restart     call ipam_reset(), or create a new allocator
  *   delay MS            set the reuse delay; must be the first command
  *   shown KEY [IP...]   set the addresses that are pending release in the Service's status
  *   stuck KEY           note that this status cannot be updated */
-#include "common/base/base.h"
+#include "test/lib/ipam/transcript.h"
 
-struct script {
-        const char *name, *lines, *want;
-};
-
-void script_check(const struct script *s);
-
-#define SCRIPTS(table) \
-        TEST(table##_scripts, .rows = ARRAY_LEN(table)) \
-        { \
-                script_check(&table[_i]); \
-        }
+void script_begin(void); /* Call before each script. */
+void script_run_step(struct ipam_fixture *w, const char *line);

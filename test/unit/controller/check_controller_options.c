@@ -103,7 +103,7 @@ static const struct {
         const char *line;
         int want; /* Expected result of controller_options_parse(). */
         int want_check;
-        const char *inert;
+        const char *ignored;
 } command_line_cases[] = {
         /* Command lines from the charts and manifests of MetalLB 0.14 to 0.16. */
         { "c --port=7472 --log-level=info --tls-min-version=VersionTLS12", 0, 0, "" },
@@ -150,7 +150,7 @@ TEST(parses_command_lines, .rows = ARRAY_LEN(command_line_cases))
                 ck_assert_str_ne(e.text, "");
                 return;
         }
-        ck_assert_str_eq(found.ignored, command_line_cases[_i].inert);
+        ck_assert_str_eq(found.ignored, command_line_cases[_i].ignored);
         r = controller_options_check(&o, &e);
         ck_assert_msg(
                 r == command_line_cases[_i].want_check, "%s: %d %s", command_line_cases[_i].line, r, e.text);

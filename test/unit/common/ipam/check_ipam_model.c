@@ -240,7 +240,7 @@ static void drain(struct run *r)
 
         for (int n = 0; (key = ipam_next_runnable(r->w.m)); n++) {
                 if (n > 20 * MODEL_SVCS)
-                        fail_run(r, "Services are woken in an endless loop");
+                        fail_run(r, "Services become runnable in an endless loop");
                 plan(r, index_of(key));
         }
 }
