@@ -138,7 +138,7 @@ static int confstate_begin(struct controller *c)
         return r;
 }
 
-static int other_controllers_begin(struct controller *c)
+static void other_controllers_begin(struct controller *c)
 {
         const struct other_controllers_conf conf = { .kube = c->kube,
                 .events = c->events,
@@ -148,7 +148,7 @@ static int other_controllers_begin(struct controller *c)
                 .uid = c->pod_uid,
                 .initial_delay_ms = BACKGROUND_CHECK_DELAY_MS };
 
-        return other_controllers_new(&c->other_controllers, &conf);
+        c->other_controllers = other_controllers_new(&conf);
 }
 
 static const struct informer *get_manager_cache(void *ctx, const char *resource)
@@ -194,11 +194,11 @@ static void term_begin(struct controller *c)
         conf.confstate = c->confstate;
         if (r == 0)
                 r = manager_new(&c->manager, &conf);
-        if (r == 0)
-                r = bgp_unsupported_new(
+        if (r == 0) {
+                bgp_unsupported_new(
                         &c->bgp_unsupported, c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
-        if (r == 0)
-                r = other_controllers_begin(c);
+                other_controllers_begin(c);
+        }
         if (r == 0 && c->opt.mark_dead_pods)
                 r = dead_marker_begin(c);
         if (r == 0)
@@ -434,12 +434,15 @@ static int open_telemetry(struct controller *c, struct err *e)
 static const struct informer *get_cache(void *ctx, enum webhook_kind kind)
 {
         const struct controller *c = ctx;
-        const char *resource = kind == WEBHOOK_SERVICES ? "services"
-                : kind == WEBHOOK_NAMESPACES            ? "namespaces"
-                : kind == WEBHOOK_NODES                 ? "nodes"
-                                                        : NULL;
 
-        return c->manager && resource ? manager_cache(c->manager, resource) : NULL;
+        if (!c->manager)
+                return NULL;
+        switch (kind) {
+        case WEBHOOK_SERVICES: return manager_cache(c->manager, "services");
+        case WEBHOOK_NAMESPACES: return manager_cache(c->manager, "namespaces");
+        case WEBHOOK_NODES: return manager_cache(c->manager, "nodes");
+        default: return NULL;
+        }
 }
 
 static int open_webhook(struct controller *c)
@@ -489,7 +492,7 @@ static int open_components(struct controller *c, struct err *e)
                         .name = c->opt.ml_secret,
                         .deployment = c->opt.deployment };
 
-                r = memberlist_secret_new(&c->memberlist_secret, &conf);
+                c->memberlist_secret = memberlist_secret_new(&conf);
         }
         if (r == 0 && c->opt.pod_name[0] != '\0')
                 r = ownpod_new(&c->ownpod, &ownpod_conf);
@@ -505,10 +508,9 @@ static int open_components(struct controller *c, struct err *e)
 static int run(struct controller *c)
 {
         struct err e = { "" };
-        int r = metrics_new(&c->metrics), closed;
+        int r = uv_loop_init(&c->loop), closed;
 
-        if (r == 0)
-                r = uv_loop_init(&c->loop);
+        (void)!metrics_new(&c->metrics);
         if (r < 0) {
                 log_error("cannot start", F_ERR(r));
                 return 1;

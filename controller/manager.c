@@ -120,7 +120,8 @@ static int collect_pool(void *ctx, const struct object *o)
         return 0;
 }
 
-static int apply_pools(struct manager *mgr)
+/* Returns true if the pools have changed. */
+static bool apply_pools(struct manager *mgr)
 {
         const struct informer *inf = mgr->resources[POOLS].inf;
         CLEANUP(freep) const struct pool **v = xcalloc(informer_count(inf) + 1, sizeof(const struct pool *));
@@ -128,17 +129,13 @@ static int apply_pools(struct manager *mgr)
         size_t n_namespaces;
         CLEANUP(freep)
         const struct object **namespaces = informer_list(mgr->resources[NAMESPACES].inf, &n_namespaces);
-        bool has_memory = v && namespaces;
-        int code;
+        bool is_changed;
 
-        if (!has_memory)
-                return -ENOMEM;
         (void)informer_each(inf, collect_pool, &g); /* collect_pool() always returns 0. */
-        code = ipam_set_pools(mgr->ipam, v, g.n, now(mgr));
+        is_changed = ipam_set_pools(mgr->ipam, v, g.n, now(mgr));
         ipam_set_namespaces(mgr->ipam, namespaces, n_namespaces);
-        if (code >= 0)
-                mgr->pools_dirty = false;
-        return code;
+        mgr->pools_dirty = false;
+        return is_changed;
 }
 
 struct collected_ips {
@@ -164,79 +161,56 @@ static int collect_ips(void *ctx, const struct object *o)
 
 /* Passes the node addresses to the allocator. If Nodes are only listed periodically, the addresses from the
  * last list stay in effect. */
-static int apply_nodes(struct manager *mgr)
+static void apply_nodes(struct manager *mgr)
 {
         const struct informer *inf = mgr->resources[NODES].inf;
         struct collected_ips g = { .n = 0 };
         size_t n = 0;
-        int code;
 
         if (inf && informer_is_synced(inf)) {
                 (void)informer_each(inf, count_ips, &n); /* Both callbacks always return 0. */
                 g.v = xcalloc(n + 1, sizeof(*g.v));
-                if (!g.v)
-                        return -ENOMEM;
                 (void)informer_each(inf, collect_ips, &g);
                 free(mgr->node_ips);
                 mgr->node_ips = g.v;
                 mgr->n_node_ips = g.n;
         }
-        code = ipam_set_nodes(mgr->ipam, mgr->node_ips, mgr->n_node_ips);
-        if (code >= 0)
-                mgr->nodes_dirty = false;
-        return code;
+        ipam_set_nodes(mgr->ipam, mgr->node_ips, mgr->n_node_ips);
+        mgr->nodes_dirty = false;
 }
 
 /* Runs when all initial lists are complete: claims the addresses in the Services' statuses, then starts
  * planning the Services. */
-static int start(struct manager *mgr)
+static void start(struct manager *mgr)
 {
-        int code = apply_pools(mgr);
-
-        if (code >= 0)
-                code = apply_nodes(mgr);
-        if (code >= 0)
-                code = reconciler_start(mgr->reconciler);
-        if (code < 0)
-                return code;
+        (void)apply_pools(mgr);
+        apply_nodes(mgr);
+        reconciler_start(mgr->reconciler);
         series_set(mgr->config_loaded, 1);
         log_info("caches are synced and existing IP assignments are loaded", F_STR("event", "configLoaded"),
                 F_UINT("services", informer_count(mgr->resources[SERVICES].inf)),
                 F_UINT("pools", informer_count(mgr->resources[POOLS].inf)));
         pool_status_update(mgr->pool_status);
         l2adv_status_enqueue_all(mgr->l2adv_status);
-        return 0;
 }
 
 static void apply_changes(struct manager *mgr)
 {
-        int pools = mgr->pools_dirty ? apply_pools(mgr) : 0;
-        int nodes = mgr->nodes_dirty ? apply_nodes(mgr) : 0;
-
-        if (pools < 0 || nodes < 0)
-                log_error("out of memory while applying a change of pools or Nodes, retrying",
-                        F_ERR(MIN(pools, nodes)));
-        if (pools > 0)
+        if (mgr->pools_dirty && apply_pools(mgr))
                 log_info("pools changed", F_STR("event", "config reloaded"));
+        if (mgr->nodes_dirty)
+                apply_nodes(mgr);
         reconciler_notify_runnable(mgr->reconciler);
         pool_status_update(mgr->pool_status);
 }
 
-/* Starts the reconciler if all initial lists are complete. Returns the time of the next attempt, or
- * UINT64_MAX if no timer is needed. */
-static uint64_t maybe_start(struct manager *mgr)
+static void start_if_listed(struct manager *mgr)
 {
-        int code;
-
         for (size_t i = 0; i < N_KINDS; i++) {
                 if (!mgr->resources[i].initialized)
-                        return UINT64_MAX;
+                        return;
         }
-        code = start(mgr);
-        if (code >= 0)
-                return UINT64_MAX;
-        log_error("out of memory while loading IP assignments, retrying", F_ERR(code));
-        return now(mgr) + RETRY_MS;
+        start(mgr);
 }
 
 static void relist_nodes_if_due(struct manager *mgr)
@@ -262,28 +236,21 @@ static void recheck_selectors_if_due(struct manager *mgr)
 static void on_timer(uv_timer_t *t)
 {
         struct manager *mgr = container_of(t, struct manager, timer);
-        uint64_t at_ms = UINT64_MAX;
 
         if (mgr->closer.closing || mgr->stopped)
                 return;
         relist_nodes_if_due(mgr);
         recheck_selectors_if_due(mgr);
-        if (!reconciler_is_started(mgr->reconciler)) {
-                at_ms = maybe_start(mgr);
-        } else if (mgr->pools_dirty || mgr->nodes_dirty) {
+        if (!reconciler_is_started(mgr->reconciler))
+                start_if_listed(mgr);
+        else if (mgr->pools_dirty || mgr->nodes_dirty)
                 apply_changes(mgr);
-                /* pools_dirty or nodes_dirty is still set only if memory ran out. */
-                if (mgr->pools_dirty || mgr->nodes_dirty) {
-                        uv_timer_start(&mgr->timer, on_timer, RETRY_MS, 0);
-                        return;
-                }
-        }
         if (ipam_deadline(mgr->ipam) <= now(mgr)) {
                 ipam_tick(mgr->ipam, now(mgr));
                 reconciler_notify_runnable(mgr->reconciler);
                 pool_status_update(mgr->pool_status);
         }
-        arm_timer(mgr, at_ms);
+        arm_timer(mgr, UINT64_MAX);
 }
 
 /* ---- informer callbacks ---- */
@@ -441,6 +408,13 @@ static void on_synced(void *ctx)
         arm_timer(mgr, now(mgr));
 }
 
+static uint64_t nodes_relist_delay_ms(const struct manager *mgr)
+{
+        if (mgr->node_ips) /* A list has succeeded. */
+                return NODES_RELIST_MS;
+        return mgr->nodes_denial_logged ? NODES_DENIED_RETRY_MS : RETRY_MS;
+}
+
 /* Handles a missing permission to watch Nodes, and possibly to list them. It is called only after the denial
  * is confirmed (common/kube/permission.h). Until then startup waits for the list, so that a temporary denial
  * cannot cause a node's address to be allocated. If Services cannot be listed either, the RBAC roles may not
@@ -459,12 +433,9 @@ static void on_nodes_denied(struct watched_resource *res, const char *message)
                         "no RBAC permission to list Nodes, so a node's IP may be assigned to a Service; grant list and watch on nodes",
                         F_STR("error", message));
         mgr->nodes_denial_logged = res->initialized = is_known;
-        if (listed && apply_nodes(mgr) < 0)
-                mgr->nodes_dirty = true; /* Out of memory; retry with the next list. */
-        mgr->nodes_relist_ms = now(mgr) +
-                (mgr->node_ips             ? NODES_RELIST_MS
-                                : is_known ? NODES_DENIED_RETRY_MS
-                                           : RETRY_MS);
+        if (listed)
+                apply_nodes(mgr);
+        mgr->nodes_relist_ms = now(mgr) + nodes_relist_delay_ms(mgr);
         informer_close(TAKE(res->inf), closer_unref, closer_ref(&mgr->closer));
         arm_timer(mgr, now(mgr));
 }
@@ -577,7 +548,7 @@ static void before_batch(void *ctx)
 
         if (!mgr->closer.closing && !mgr->stopped && reconciler_is_started(mgr->reconciler) &&
                 (mgr->pools_dirty || mgr->nodes_dirty))
-                apply_changes(mgr); /* The timer is already armed and retries on failure. */
+                apply_changes(mgr);
 }
 
 static void after_batch(void *ctx)
@@ -738,10 +709,7 @@ void manager_close(struct manager *mgr, void (*closed)(void *ctx), void *ctx)
                 l2adv_status_stop(mgr->l2adv_status);
         if (mgr->announced_status)
                 announced_status_stop(mgr->announced_status);
-        if (mgr->writer)
-                writer_close(mgr->writer, on_writer_closed, mgr);
-        else
-                on_writer_closed(mgr);
+        writer_close(mgr->writer, on_writer_closed, mgr);
 }
 
 static int create_components(struct manager *mgr)
@@ -786,10 +754,10 @@ static int create_components(struct manager *mgr)
                 .on_service_changed = on_announced_changed,
                 .on_ifaces_changed = on_links_changed,
                 .ctx = mgr };
-        int code = ipam_new(&mgr->ipam, &ipam_conf);
+        int code = 0;
 
-        if (code == 0)
-                code = writer_new(&mgr->writer, mgr->conf.kube, &writer_conf);
+        ipam_new(&mgr->ipam, &ipam_conf);
+        mgr->writer = writer_new(mgr->conf.kube, &writer_conf);
         for (size_t i = 0; i < N_KINDS && code == 0; i++)
                 code = resource_open(&mgr->resources[i]);
         if (code < 0)
@@ -805,13 +773,13 @@ static int create_components(struct manager *mgr)
         code = announced_status_new(&mgr->announced_status, &announced_conf);
         if (code < 0)
                 return code;
-        code = reconciler_new(&mgr->reconciler, &reconciler_conf);
-        if (code == 0)
-                code = l2adv_status_new(&mgr->l2adv_status, &l2adv_conf);
+        mgr->reconciler = reconciler_new(&reconciler_conf);
+        code = l2adv_status_new(&mgr->l2adv_status, &l2adv_conf);
+        if (code < 0)
+                return code;
         pools_conf.l2adv_status = mgr->l2adv_status;
-        if (code == 0)
-                code = pool_status_new(&mgr->pool_status, &pools_conf);
-        return code;
+        mgr->pool_status = pool_status_new(&pools_conf);
+        return 0;
 }
 
 static void register_metrics(struct manager *mgr, struct metrics *reg)
@@ -830,17 +798,11 @@ int manager_new(struct manager **ret, const struct manager_conf *conf)
         struct manager *mgr = xcalloc(1, sizeof(*mgr));
         int code;
 
-        if (!mgr)
-                return -ENOMEM;
         mgr->conf = *conf;
         mgr->nodes_relist_ms = mgr->selectors_due_ms = UINT64_MAX;
         for (size_t i = 0; i < N_KINDS; i++)
                 mgr->resources[i] = (struct watched_resource){ .mgr = mgr, .kind = (enum watched_kind)i };
-        code = uv_timer_init(kube_loop(conf->kube), &mgr->timer);
-        if (code < 0) {
-                free(mgr);
-                return code;
-        }
+        (void)uv_timer_init(kube_loop(conf->kube), &mgr->timer); /* Cannot fail. */
         closer_init(&mgr->closer, destroy, mgr);
         code = create_components(mgr);
         if (code < 0) {

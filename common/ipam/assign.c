@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes which Service owns which address, and keeps the free ranges, pool counters, share groups and wait
  * queues consistent with that. The callers decide whether a change is allowed. Pure: no I/O, clock or
- * logging.
- *
- * Each change first allocates all the memory that it may need, and is then applied in steps that cannot
- * fail. */
-#include <errno.h>
+ * logging. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,7 +16,8 @@ void ipam_alloc_free(struct ipam *m, struct ipam_alloc *alloc)
         struct ip ip = alloc->ip;
 
         ipam_alloc_unlink(m, alloc);
-        ipam_free_ranges_put(m, p, &ip, container_of(alloc, union ipam_cell, alloc));
+        free(alloc);
+        ipam_free_ranges_put(m, p, &ip);
         ipam_wait_notify_ip(m, p, &ip);
 }
 
@@ -101,110 +98,20 @@ void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *alloc)
         }
         ipam_group_unlink(alloc);
         ipam_alloc_unlink(m, alloc);
-        free(container_of(alloc, union ipam_cell, alloc));
+        free(alloc);
 }
 
-/* ---- ipam_svc_assign(): allocate all memory first, then apply changes that cannot fail ---- */
+/* ---- ipam_svc_assign() ---- */
 
-struct svc_update {
-        struct ipam_svc *svc, *new_svc;
-        struct ipam_share_group *group;
-        bool has_group; /* This struct owns a reference to @group. */
-        uint32_t *ports;
-        bool same_sharing; /* The share group and the ports do not change. */
-        /* Existing allocations of the new addresses; NULL where one must be created. */
-        struct ipam_alloc *alloc[2];
-        union ipam_cell *cell[2], *spare[2];
-};
-
-static void update_fini(struct ipam *m, struct svc_update *update)
+static struct ipam_alloc *alloc_new(struct ipam *m, const struct ipam_target *to)
 {
-        if (update->has_group)
-                ipam_group_put(m, update->group);
-        free(update->new_svc);
-        free(update->ports);
-        for (size_t i = 0; i < 2; i++) {
-                free(update->cell[i]);
-                free(update->spare[i]);
-        }
-}
+        struct ipam_alloc *alloc = xmalloc(sizeof(*alloc));
 
-static int prepare_service(struct ipam *m, struct svc_update *update, const struct request *q)
-{
-        size_t len = strlen(q->key) + 1;
-        struct ipam_svc *s;
-
-        if (update->svc)
-                return 0;
-        if (2 * m->n_svcs >= m->n_buckets)
-                ipam_svc_table_grow(m);
-        if (m->n_buckets == 0)
-                return -ENOMEM;
-        s = xcalloc(1, sizeof(*s) + len);
-        if (!s)
-                return -ENOMEM;
-        memcpy(s->key, q->key, len);
-        s->hash = ipam_key_hash(s->key);
-        s->slot[0].svc = s->slot[1].svc = s;
-        update->svc = update->new_svc = s;
-        return 0;
-}
-
-static int prepare_sharing(struct ipam *m, struct svc_update *update, const struct request *q)
-{
-        const struct ipam_svc *s = update->svc;
-        int r;
-
-        update->same_sharing = !update->new_svc && s->group == ipam_group_find(m, q) &&
-                !s->group == !*q->share_key &&
-                (!s->group ||
-                        (s->n_ports == q->n_ports &&
-                                (q->n_ports == 0 ||
-                                        memcmp(s->ports, q->ports, q->n_ports * sizeof(*q->ports)) == 0)));
-        if (update->same_sharing)
-                return 0;
-        r = ipam_group_get(&update->group, m, q);
-        if (r < 0)
-                return r;
-        update->has_group = true;
-        if (!update->group || q->n_ports == 0)
-                return 0;
-        update->ports = xmalloc(q->n_ports * sizeof(*update->ports));
-        if (!update->ports)
-                return -ENOMEM;
-        memcpy(update->ports, q->ports, q->n_ports * sizeof(*update->ports));
-        return 0;
-}
-
-static int prepare_cells(struct ipam *m, struct svc_update *update, const struct ipam_target *to, size_t n)
-{
-        for (size_t i = 0; i < n; i++) {
-                update->alloc[i] = to[i].is_first_free ? NULL : ipam_alloc_find(m, &to[i].ip);
-                if (update->alloc[i])
-                        continue;
-                update->cell[i] = xmalloc(sizeof(*update->cell[i]));
-                if (!update->cell[i])
-                        return -ENOMEM;
-                if (to[i].is_first_free || !ipam_free_ranges_would_split(m, to[i].pool, &to[i].ip))
-                        continue;
-                update->spare[i] = xmalloc(sizeof(*update->spare[i]));
-                if (!update->spare[i])
-                        return -ENOMEM;
-        }
-        return 0;
-}
-
-static struct ipam_alloc *alloc_new(
-        struct ipam *m, const struct ipam_target *to, union ipam_cell **cell, union ipam_cell **spare)
-{
-        struct ipam_alloc *alloc = &(*cell)->alloc;
-
-        *cell = NULL;
         *alloc = (struct ipam_alloc){ .pool = to->pool, .ip = to->ip, .is_new = to->is_first_free };
         if (to->is_first_free)
                 ipam_free_ranges_take_first(to->pool, ipam_family_index(to->ip.family));
         else
-                ipam_free_ranges_take(m, to->pool, &to->ip, spare);
+                ipam_free_ranges_take(m, to->pool, &to->ip);
         ipam_alloc_insert(m, alloc);
         to->pool->n_assigned[ipam_family_index(to->ip.family)]++;
         ipam_pool_bump_version(m, to->pool);
@@ -252,15 +159,13 @@ static void alloc_adopt_pool(struct ipam *m, struct ipam_alloc *alloc, struct ip
         ipam_pool_bump_version(m, p);
 }
 
-static void slots_fill(struct ipam *m, struct svc_update *update, const struct ipam_target *to, size_t n)
+static void slots_fill(struct ipam *m, struct ipam_svc *s, const struct ipam_target *to, size_t n)
 {
-        struct ipam_svc *s = update->svc;
-
         for (size_t i = 0; i < n; i++) {
-                struct ipam_alloc *alloc = update->alloc[i];
+                struct ipam_alloc *alloc = to[i].is_first_free ? NULL : ipam_alloc_find(m, &to[i].ip);
 
                 if (!alloc) {
-                        alloc = alloc_new(m, &to[i], &update->cell[i], &update->spare[i]);
+                        alloc = alloc_new(m, &to[i]);
                 } else if (alloc->reuse_at_ms > 0) {
                         /* A claim, or a request by the last owner, ends the reuse delay. */
                         ipam_reuse_queue_remove(m, alloc);
@@ -295,21 +200,20 @@ static bool has_family(const struct ipam_svc *s, uint8_t family)
                 (s->slot[1].alloc && s->slot[1].alloc->ip.family == family);
 }
 
-/* Takes the new addresses before releasing the old ones. Releasing first could merge free ranges, and taking
- * an address might then split a range, for which prepare_cells() has allocated no memory. */
-static void commit_slots(
-        struct ipam *m, struct svc_update *update, const struct ipam_target *to, size_t n, uint64_t now_ms)
+/* Takes the new addresses before releasing the old ones, so that an address which stays is never released. */
+static void replace_addresses(
+        struct ipam *m, struct ipam_svc *s, const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
         struct ipam_alloc *old[2];
 
-        slots_clear(m, update->svc, old);
-        slots_fill(m, update, to, n);
+        slots_clear(m, s, old);
+        slots_fill(m, s, to, n);
         for (size_t i = 0; i < 2; i++) {
                 if (!old[i])
                         continue;
-                if (!has_family(update->svc, old[i]->ip.family))
-                        ipam_svc_set_previous_ip(update->svc, &old[i]->ip);
-                alloc_owner_removed(m, update->svc, old[i], now_ms);
+                if (!has_family(s, old[i]->ip.family))
+                        ipam_svc_set_previous_ip(s, &old[i]->ip);
+                alloc_owner_removed(m, s, old[i], now_ms);
         }
 }
 
@@ -324,82 +228,78 @@ static bool has_exactly(const struct ipam_svc *s, const struct ipam_target *to, 
         return true;
 }
 
-static void commit_sharing(struct ipam *m, struct svc_update *update, const struct request *q)
+/* True if @s already has the share group and the ports of @q. Ports matter only within a share group. */
+static bool has_same_sharing(const struct ipam *m, const struct ipam_svc *s, const struct request *q)
 {
-        struct ipam_svc *s = update->svc;
+        if (!s->group)
+                return !*q->share_key;
+        if (s->group != ipam_group_find(m, q))
+                return false;
+        if (s->n_ports != q->n_ports)
+                return false;
+        return q->n_ports == 0 || memcmp(s->ports, q->ports, q->n_ports * sizeof(*q->ports)) == 0;
+}
 
+/* Gives @s the share group and the ports of @q. The caller drops the reference to the previous group. */
+static void set_sharing(struct ipam *m, struct ipam_svc *s, const struct request *q)
+{
         /* All Services in a wait queue must have the same sharing key and backend key. */
         ipam_wait_remove(m, s);
-        free(s->ports);
-        s->group = update->group;
-        s->ports = TAKE(update->ports);
+        free(TAKE(s->ports));
+        s->group = ipam_group_get(m, q);
         s->n_ports = s->group ? (uint32_t)q->n_ports : 0;
-        update->has_group = false;
+        if (s->n_ports > 0) {
+                s->ports = xcalloc(s->n_ports, sizeof(*s->ports));
+                memcpy(s->ports, q->ports, s->n_ports * sizeof(*s->ports));
+        }
         /* A port may have become free. */
         for (size_t i = 0; i < 2 && s->slot[i].alloc; i++)
                 ipam_wait_notify_ip(m, s->slot[i].alloc->pool, &s->slot[i].alloc->ip);
 }
 
-static void commit_update(struct ipam *m, struct svc_update *update, const struct request *q,
+struct ipam_svc *ipam_svc_assign(struct ipam *m, struct ipam_svc *s, const struct request *q,
         const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
-        struct ipam_svc *s = update->svc;
-        struct ipam_share_group *old = update->same_sharing ? NULL : s->group;
-        bool same = update->same_sharing && has_exactly(s, to, n);
-
-        if (update->new_svc)
-                ipam_svc_insert(m, s);
-        update->new_svc = NULL;
+        assert(n < 2 || (n == 2 && to[0].ip.family != to[1].ip.family));
+        if (!s)
+                s = ipam_svc_new(m, q->key);
         if (s->created_s != q->created_s) { /* The Service is new, or was recreated under the same name. */
                 ipam_svc_clear_dirty(m, s);
                 ipam_wait_remove(m, s);
                 s->created_s = q->created_s;
         }
-        if (!update->same_sharing)
-                commit_sharing(m, update, q);
-        if (!same)
-                commit_slots(m, update, to, n, now_ms);
-        ipam_group_put(m, old);
-}
+        if (!has_same_sharing(m, s, q)) {
+                struct ipam_share_group *old = s->group;
 
-int ipam_svc_assign(struct ipam_svc **s, struct ipam *m, const struct request *q,
-        const struct ipam_target *to, size_t n, uint64_t now_ms)
-{
-        struct svc_update update = { .svc = *s };
-        int r = prepare_service(m, &update, q);
-
-        assert(n < 2 || (n == 2 && to[0].ip.family != to[1].ip.family));
-        if (r == 0)
-                r = prepare_sharing(m, &update, q);
-        if (r == 0)
-                r = prepare_cells(m, &update, to, n);
-        if (r == 0) {
-                commit_update(m, &update, q, to, n, now_ms);
-                *s = update.svc;
+                set_sharing(m, s, q);
+                replace_addresses(m, s, to, n, now_ms); /* This moves the allocations out of the old group. */
+                ipam_group_put(m, old);
+        } else if (!has_exactly(s, to, n)) {
+                replace_addresses(m, s, to, n, now_ms);
         }
-        update_fini(m, &update);
-        return r;
+        return s;
 }
 
 /* ---- ipam_svc_swap() ---- */
 
-struct swap_update { /* The prepared update for one member of a swap. */
-        struct svc_update update;
+struct swap_update { /* The new and the previous addresses of one member of a swap. */
+        struct ipam_svc *svc;
         struct ipam_target to[2];
         struct ipam_alloc *old[2];
 };
 
-static int swap_prepare(struct ipam *m, struct swap_update *x, const struct ipam_swap_member *v)
+static struct swap_update swap_update_of(const struct ipam *m, const struct ipam_swap_member *member)
 {
-        x->update.svc = v->svc;
-        for (size_t i = 0; i < v->need->n_ips; i++) {
-                const struct ip *ip = &v->need->ips[i];
+        struct swap_update x = { .svc = member->svc };
+
+        for (size_t i = 0; i < member->need->n_ips; i++) {
+                const struct ip *ip = &member->need->ips[i];
                 const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
 
-                x->to[i] = (struct ipam_target){ .ip = *ip,
+                x.to[i] = (struct ipam_target){ .ip = *ip,
                         .pool = alloc ? alloc->pool : ipam_range_at(m, ip)->pool };
         }
-        return prepare_cells(m, &x->update, x->to, v->need->n_ips);
+        return x;
 }
 
 /* Releases the previous addresses that have no new owner. An address that several members shared is released
@@ -413,30 +313,21 @@ static void swap_release_old(struct ipam *m, struct swap_update *x, size_t n, ui
                         if (x[j / 2].old[j % 2] == alloc)
                                 x[j / 2].old[j % 2] = NULL;
                 if (alloc)
-                        alloc_owner_removed(m, x[i / 2].update.svc, alloc, now_ms);
+                        alloc_owner_removed(m, x[i / 2].svc, alloc, now_ms);
         }
 }
 
-int ipam_svc_swap(struct ipam *m, const struct ipam_swap_member *v, size_t n, uint64_t now_ms)
+void ipam_svc_swap(struct ipam *m, const struct ipam_swap_member *v, size_t n, uint64_t now_ms)
 {
         CLEANUP(freep) struct swap_update *x = xcalloc(n, sizeof(*x));
-        int r = x ? 0 : -ENOMEM;
 
-        for (size_t i = 0; r == 0 && i < n; i++)
-                r = swap_prepare(m, &x[i], &v[i]);
-        for (size_t i = 0; r == 0 && i < n; i++)
-                slots_clear(m, v[i].svc, x[i].old);
-        for (size_t i = 0; r == 0 && i < n; i++) {
-                /* Look the addresses up again: an earlier member that shares one may have allocated it. */
-                for (size_t k = 0; k < v[i].need->n_ips; k++)
-                        x[i].update.alloc[k] = ipam_alloc_find(m, &x[i].to[k].ip);
-                slots_fill(m, &x[i].update, x[i].to, v[i].need->n_ips);
+        for (size_t i = 0; i < n; i++) {
+                x[i] = swap_update_of(m, &v[i]);
+                slots_clear(m, x[i].svc, x[i].old);
         }
-        if (r == 0)
-                swap_release_old(m, x, n, now_ms);
-        for (size_t i = 0; x && i < n; i++)
-                update_fini(m, &x[i].update);
-        return r;
+        for (size_t i = 0; i < n; i++)
+                slots_fill(m, x[i].svc, x[i].to, v[i].need->n_ips);
+        swap_release_old(m, x, n, now_ms);
 }
 
 /* ---- removing a Service ---- */

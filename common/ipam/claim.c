@@ -1,36 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements ipam_claim(): decides which of its existing addresses a Service may keep. Pure: no I/O, clock or
  * logging. */
-#include <errno.h>
 
 #include "common/ipam/internal.h"
 
-/* Returns the invalid pool under which the Service may keep @ip, or NULL. The Service's
- * ip-allocated-from-pool annotation names only the pool of its first address. */
+static struct ipam_pool *first_invalid_pool(const struct ipam *m)
+{
+        for (size_t i = 0; i < m->n_pools; i++)
+                if (m->by_name[i]->error)
+                        return m->by_name[i];
+        return NULL;
+}
+
+/* Returns the pool that the Service's ip-allocated-from-pool annotation names if it is invalid, or NULL. */
+static struct ipam_pool *annotated_invalid_pool(const struct ipam *m, const struct request *q)
+{
+        struct ipam_pool *p = *q->current_pool ? ipam_pool_find(m, q->current_pool) : NULL;
+
+        return p && p->error ? p : NULL;
+}
+
+/* Returns the invalid pool under which the Service may keep @ip, or NULL. The Service's annotation names only
+ * the pool of its first address. */
 static struct ipam_pool *invalid_pool_for(
         const struct ipam *m, const struct ipam_svc *s, const struct request *q, const struct ip *ip)
 {
-        struct ipam_pool *named = *q->current_pool ? ipam_pool_find(m, q->current_pool) : NULL, *any = NULL;
+        struct ipam_pool *annotated = annotated_invalid_pool(m, q), *covering = ipam_invalid_pool_at(m, ip);
+        bool is_first_ip = q->n_current > 0 && ip_equal(&q->current[0], ip);
+        bool is_pair_after_restart = !s && *q->current_pool && q->n_current == 2;
 
-        if (named && !named->error)
-                named = NULL;
-        if (named && q->n_current > 0 && ip_equal(&q->current[0], ip))
-                return named;
-        for (size_t i = 0; i < m->n_pools; i++) {
-                struct ipam_pool *p = m->by_name[i];
-
-                if (p->error &&
-                        ((p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip)) ||
-                                ipam_spec_covers(p->spec, ip)))
-                        return p;
-                if (p->error && !any)
-                        any = p;
-        }
-        if (named)
-                return named;
+        if (annotated && is_first_ip)
+                return annotated;
+        if (covering)
+                return covering;
+        if (annotated)
+                return annotated;
         /* After a restart, the ranges that an invalid pool had while it was valid are unknown, and the
-         * annotation does not name the pool of the second address. Assume any invalid pool in that case. */
-        return !s && *q->current_pool && q->n_current == 2 ? any : NULL;
+ * annotation does not name the pool of the second address. Assume any invalid pool in that case. */
+        return is_pair_after_restart ? first_invalid_pool(m) : NULL;
 }
 
 /* True if @ip is a node's address that another load balancer may have written into the status. */
@@ -54,7 +61,12 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
         for (size_t i = 0; alloc && i < q->n_current; i++)
                 alloc->is_new &= !ip_equal(&q->current[i], ip);
         *to = (struct ipam_target){ .ip = *ip };
-        to->pool = r ? r->pool : ipam_svc_slot_for(s, alloc) ? alloc->pool : invalid_pool_for(m, s, q, ip);
+        if (r)
+                to->pool = r->pool;
+        else if (ipam_svc_slot_for(s, alloc))
+                to->pool = alloc->pool;
+        else
+                to->pool = invalid_pool_for(m, s, q, ip);
         *rejection = (struct ipam_rejection){ .ip = *ip };
         if (!to->pool) {
                 rejection->pool = ipam_pool_nearest(m, ip);
@@ -75,9 +87,9 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
 }
 
 /* Claims @ip, which is in no pool, for a Service that is not registered yet. After a restart it is unknown
- * whether the pool of @ip was deleted permanently or is being replaced. Returns 1 if the Service may keep @ip
- * for the orphan grace period, 0 if not, or -ENOMEM. */
-static int claim_orphan(
+ * whether the pool of @ip was deleted permanently or is being replaced. Returns true if the Service may keep
+ * @ip for the orphan grace period. */
+static bool claim_orphan(
         struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_target *to, uint64_t now_ms)
 {
         const struct ipam_alloc *alloc = ipam_alloc_find(m, ip);
@@ -87,16 +99,12 @@ static int claim_orphan(
 
         if (m->conf.orphan_grace_ms == 0 || !*q->current_pool ||
                 (alloc && ipam_share_check_request(m, alloc, NULL, q, &blocker, &port)))
-                return 0;
+                return false;
         orphan = ipam_orphan_find(m, q->current_pool);
-        if (!orphan) {
-                orphan = ipam_orphan_new(q->current_pool, now_ms + m->conf.orphan_grace_ms);
-                if (!orphan)
-                        return -ENOMEM;
-                ipam_orphan_add(m, orphan);
-        }
+        if (!orphan)
+                orphan = ipam_orphan_new(m, q->current_pool, now_ms + m->conf.orphan_grace_ms);
         to->pool = alloc ? alloc->pool : &orphan->pool;
-        return 1;
+        return true;
 }
 
 int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
@@ -106,21 +114,19 @@ int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, si
         struct ipam_target to[2];
         struct ipam_rejection rejection;
         size_t n_kept = 0;
-        int r;
 
         for (size_t i = 0; i < MIN(n, ARRAY_LEN(to)); i++) {
+                bool is_orphan;
+
                 assert(n_kept == 0 || to[0].ip.family != ips[i].family);
                 rejection.reason = check_claim(m, s, q, &ips[i], &to[n_kept], &rejection);
-                r = !s && rejection.reason == IPAM_NOT_COVERED
-                        ? claim_orphan(m, q, &ips[i], &to[n_kept], now_ms)
-                        : 0;
-                if (r < 0)
-                        return r;
-                if (r > 0 || !rejection.reason)
+                is_orphan = !s && rejection.reason == IPAM_NOT_COVERED &&
+                        claim_orphan(m, q, &ips[i], &to[n_kept], now_ms);
+                if (is_orphan || !rejection.reason)
                         n_kept++;
                 else
                         ipam_rejections_add(rejections, &rejection);
         }
-        r = ipam_svc_assign(&s, m, q, to, n_kept, now_ms);
-        return r < 0 ? r : (int)n_kept;
+        ipam_svc_assign(m, s, q, to, n_kept, now_ms);
+        return (int)n_kept;
 }

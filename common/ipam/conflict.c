@@ -2,7 +2,6 @@
 /* Implements conflict.h. Pure: no I/O, clock or logging. */
 #include "common/ipam/conflict.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,15 +79,12 @@ bool conflict_is_set_aside(const struct conflict_entry *e, int64_t wall_s)
         return e->step == CONFLICT_SKIPPED && is_recent(e, CONFLICT_SET_ASIDE_S, wall_s);
 }
 
-int conflict_restore(struct ipam *m, const struct conflict_history *h, uint64_t now_ms, int64_t wall_s)
+void conflict_restore(struct ipam *m, const struct conflict_history *h, uint64_t now_ms, int64_t wall_s)
 {
-        int r = 0;
-
-        for (const struct conflict_entry *e = h->v; r == 0 && e < h->v + h->n; e++)
+        for (const struct conflict_entry *e = h->v; e < h->v + h->n; e++)
                 if (conflict_is_set_aside(e, wall_s))
-                        r = ipam_set_aside(m, &e->ip, e->mac,
+                        ipam_set_aside(m, &e->ip, e->mac,
                                 now_ms + (uint64_t)(e->at.wall_s + CONFLICT_SET_ASIDE_S - wall_s) * 1000);
-        return r;
 }
 
 /* ---- the rules ---- */
@@ -212,26 +208,23 @@ static void limit_write(struct conflict_history *h, const struct conflict_entry 
         h->write_by_ms = h->write_by_ms ? MIN(h->write_by_ms, by_ms) : by_ms;
 }
 
-/* Replaces the IP of the "assigned" entry @e if the rules allow it. Returns 0 or -ENOMEM. */
-static int skip_or_keep(struct conflict_history *h, struct conflict_entry *e, struct ipam *m,
+/* Replaces the IP of the "assigned" entry @e if the rules allow it. */
+static void skip_or_keep(struct conflict_history *h, struct conflict_entry *e, struct ipam *m,
         const struct request *q, const struct conflict_report *report, const struct conflict_time *now)
 {
         const struct conflict_entry assigned = *e;
-        int r;
+        uint64_t until_ms = now->monotonic_ms + CONFLICT_SET_ASIDE_S * UINT64_C(1000);
 
         set_step(e, CONFLICT_KEPT, report->mac, now->wall_s);
         e->is_too_late = !is_new(&assigned, now);
         if (e->is_too_late)
-                return 0;
+                return;
         if (reason_to_stop(h, e))
-                return 0;
-        r = ipam_replace(m, q, &e->ip, e->mac, now->monotonic_ms,
-                now->monotonic_ms + CONFLICT_SET_ASIDE_S * UINT64_C(1000));
-        if (r <= 0)
-                return r;
+                return;
+        if (!ipam_replace(m, q, &e->ip, e->mac, now->monotonic_ms, until_ms))
+                return;
         e->step = CONFLICT_SKIPPED;
         limit_write(h, &assigned);
-        return 0;
 }
 
 /* True if the status holds an IP that the allocator chose, but that the Service does not own now. */
@@ -287,7 +280,7 @@ static void add_new_ips(struct conflict_history *h, const struct ipam *m, const 
         }
 }
 
-int conflict_resolve(struct conflict_history *h, struct ipam *m, const struct request *q,
+void conflict_resolve(struct conflict_history *h, struct ipam *m, const struct request *q,
         const struct conflict_evidence *evidence, const struct conflict_time *now)
 {
         struct ipam_assignment assigned;
@@ -304,8 +297,8 @@ int conflict_resolve(struct conflict_history *h, struct ipam *m, const struct re
                         n += e->step == CONFLICT_SKIPPED || is_owner;
                 } else if (is_owner && !counts_as_announced(e, assigned.n, evidence, now)) {
                         report = find_report(e, q, evidence);
-                        if (report && skip_or_keep(h, e, m, q, report, now) < 0)
-                                return -ENOMEM;
+                        if (report)
+                                skip_or_keep(h, e, m, q, report, now);
                         n++;
                 } else if (!is_owner && is_new(e, now) && (mac = ipam_set_aside_for(m, &e->ip))) {
                         /* An earlier plan has replaced the IP, but its write has failed. */
@@ -316,5 +309,4 @@ int conflict_resolve(struct conflict_history *h, struct ipam *m, const struct re
         }
         h->n = n;
         add_new_ips(h, m, q, evidence, now);
-        return 0;
 }

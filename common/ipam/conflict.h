@@ -81,9 +81,8 @@ bool conflict_is_set_aside(const struct conflict_entry *e, int64_t wall_s);
 const char *conflict_describe(
         struct arena *a, const struct conflict_history *h, const struct conflict_entry *e);
 
-/* Sets the skipped addresses of @h aside again after a restart. Returns 0 or -ENOMEM. */
-int conflict_restore(
-        struct ipam *m, const struct conflict_history *h, uint64_t now_ms, int64_t wall_s) MUST_CHECK;
+/* Sets the skipped addresses of @h aside again after a restart. */
+void conflict_restore(struct ipam *m, const struct conflict_history *h, uint64_t now_ms, int64_t wall_s);
 
 /* True if the allocator must give up its IPs for the Service @q and claim those in the status, because it is
  * too late to write a replacement, or because such a write was stored after it had been given up. */
@@ -91,7 +90,6 @@ bool conflict_must_follow_status(const struct conflict_history *h, const struct 
         const struct request *q, const struct conflict_time *now);
 
 /* Replaces the IPs of the Service @q that qualify, and brings its history @h up to date. Call it after
- * ipam_allocate() has succeeded. @evidence is NULL while the speakers' reports are unknown. Returns 0, or
- * -ENOMEM, after which the call can be repeated with the stored history. */
-int conflict_resolve(struct conflict_history *h, struct ipam *m, const struct request *q,
-        const struct conflict_evidence *evidence, const struct conflict_time *now) MUST_CHECK;
+ * ipam_allocate() has succeeded. @evidence is NULL while the speakers' reports are unknown. */
+void conflict_resolve(struct conflict_history *h, struct ipam *m, const struct request *q,
+        const struct conflict_evidence *evidence, const struct conflict_time *now);

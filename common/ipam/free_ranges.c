@@ -5,7 +5,6 @@
  * avoidBuggyIPs never requires a scan. An interval may contain buggy addresses (IPv4 addresses that end in .0
  * or .255), but they are trimmed from its ends. At most two buggy addresses are adjacent, so trimming takes
  * at most two steps. */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
@@ -54,13 +53,16 @@ static bool trim_buggy_ends(
         return true;
 }
 
-void ipam_free_ranges_clear(struct tree free_[2])
+void ipam_free_ranges_clear(struct ipam_pool *p)
 {
         struct tree_node *n;
 
-        for (size_t f = 0; f < 2; f++)
-                while ((n = tree_pop_any(&free_[f])))
-                        free(container_of(n, union ipam_cell, free_range.node));
+        for (size_t f = 0; f < 2; f++) {
+                while ((n = tree_pop_any(&p->free[f])))
+                        free(container_of(n, struct ipam_free_range, node));
+                p->free[f] = (struct tree){ 0 };
+                p->n_free[f] = ipam_u128_of(0);
+        }
 }
 
 static int ip_key_cmp(const void *key, struct tree_node *node)
@@ -95,8 +97,8 @@ static size_t search_nodes(const struct ip *nodes, size_t n, const struct ip *ip
         return lo;
 }
 
-static struct blocked_iter blocked_iter_start(const struct ipam *m, const struct ipam_pool_spec *spec,
-        const struct ipam_range *r, const struct ip *nodes, size_t n_nodes)
+static struct blocked_iter blocked_iter_start(
+        const struct ipam *m, const struct ipam_pool_spec *spec, const struct ipam_range *r)
 {
         size_t f = ipam_family_index(r->family);
         struct ip first = ip_from_u128(r->family, r->first);
@@ -104,15 +106,23 @@ static struct blocked_iter blocked_iter_start(const struct ipam *m, const struct
                 .family = r->family,
                 .alloc = tree_at_least(&m->allocs, &first, ip_key_cmp),
                 .reserved_ip = ipam_reserved_search(m, &first),
-                .nodes = nodes,
-                .i_node = search_nodes(nodes, n_nodes, &first),
-                .n_nodes = n_nodes,
+                .nodes = m->nodes,
+                .i_node = search_nodes(m->nodes, m->n_nodes, &first),
+                .n_nodes = m->n_nodes,
                 .reserved = spec->reserved[f],
                 .n_reserved = spec->n_reserved[f],
         };
 
         b.i_reserved = ipam_bounds_search(b.reserved, b.n_reserved, r->first);
         return b;
+}
+
+/* Returns @ip if it is of @family and below @lowest, and otherwise @lowest. Either may be NULL. */
+static const struct ip *lower_of(enum ip_family family, const struct ip *lowest, const struct ip *ip)
+{
+        if (!ip || ip->family != family)
+                return lowest;
+        return !lowest || ip_cmp(ip, lowest) < 0 ? ip : lowest;
 }
 
 /* Stores the blocked interval with the lowest start in @ret and advances past it. Returns false if none of
@@ -123,12 +133,10 @@ static bool blocked_iter_next(struct blocked_iter *b, struct ipam_bounds *ret)
         const struct ip *node = b->i_node < b->n_nodes ? &b->nodes[b->i_node] : NULL;
         const struct ip *reserved_ip =
                 b->reserved_ip ? &container_of(b->reserved_ip, struct ipam_reserved_ip, by_ip)->ip : NULL;
-        const struct ip *lowest = allocated && allocated->family == b->family ? allocated : NULL;
+        const struct ip *lowest = lower_of(b->family, NULL, allocated);
 
-        if (node && node->family == b->family && (!lowest || ip_cmp(node, lowest) < 0))
-                lowest = node;
-        if (reserved_ip && reserved_ip->family == b->family && (!lowest || ip_cmp(reserved_ip, lowest) < 0))
-                lowest = reserved_ip;
+        lowest = lower_of(b->family, lowest, node);
+        lowest = lower_of(b->family, lowest, reserved_ip);
         if (b->i_reserved < b->n_reserved &&
                 (!lowest || ipam_u128_cmp(b->reserved[b->i_reserved].first, ipam_ip_to_u128(lowest)) < 0)) {
                 *ret = b->reserved[b->i_reserved++];
@@ -146,59 +154,52 @@ static bool blocked_iter_next(struct blocked_iter *b, struct ipam_bounds *ret)
         return true;
 }
 
-static int add_free_range(const struct ipam_pool_spec *spec, const struct ipam_range *r, struct u128 first,
-        struct u128 last, struct tree *free_, struct u128 *n_free)
+/* The new range must be disjoint from the free ranges of @p. */
+static struct ipam_free_range *insert_range(
+        struct ipam_pool *p, size_t f, uint32_t order, struct u128 first, struct u128 last)
 {
-        union ipam_cell *c;
+        struct ipam_free_range *range = xmalloc(sizeof(*range));
 
-        if (!trim_buggy_ends(spec, r->family, &first, &last))
-                return 0;
-        c = xmalloc(sizeof(*c));
-        if (!c)
-                return -ENOMEM;
-        c->free_range = (struct ipam_free_range){ .first = first, .last = last, .order = r->order };
-        /* Cannot collide, because free ranges are disjoint. */
-        ipam_tree_add(free_, &c->free_range.node, free_range_cmp);
-        *n_free = ipam_u128_add_sat(*n_free, ipam_count_usable(spec, r->family, first, last));
-        return 0;
+        *range = (struct ipam_free_range){ .first = first, .last = last, .order = order };
+        ipam_tree_add(&p->free[f], &range->node, free_range_cmp);
+        return range;
 }
 
-static int build_range(const struct ipam *m, const struct ipam_pool_spec *spec, const struct ipam_range *r,
-        const struct ip *nodes, size_t n_nodes, struct tree *free_, struct u128 *n_free)
+static void add_free_range(
+        struct ipam_pool *p, const struct ipam_range *r, struct u128 first, struct u128 last)
 {
-        struct blocked_iter b = blocked_iter_start(m, spec, r, nodes, n_nodes);
+        size_t f = ipam_family_index(r->family);
+
+        if (!trim_buggy_ends(p->spec, r->family, &first, &last))
+                return;
+        insert_range(p, f, r->order, first, last);
+        p->n_free[f] = ipam_u128_add_sat(p->n_free[f], ipam_count_usable(p->spec, r->family, first, last));
+}
+
+static void build_range(const struct ipam *m, struct ipam_pool *p, const struct ipam_range *r)
+{
+        struct blocked_iter b = blocked_iter_start(m, p->spec, r);
         struct u128 at = r->first;
         struct ipam_bounds x;
-        int e;
 
         while (blocked_iter_next(&b, &x) && ipam_u128_cmp(x.first, r->last) <= 0) {
-                if (ipam_u128_cmp(x.first, at) > 0) {
-                        e = add_free_range(
-                                spec, r, at, ipam_u128_sub(x.first, ipam_u128_of(1)), free_, n_free);
-                        if (e < 0)
-                                return e;
-                }
+                if (ipam_u128_cmp(x.first, at) > 0)
+                        add_free_range(p, r, at, ipam_u128_sub(x.first, ipam_u128_of(1)));
                 if (ipam_u128_cmp(x.last, r->last) >= 0)
-                        return 0;
+                        return;
                 if (ipam_u128_cmp(x.last, at) >= 0)
                         at = ipam_u128_add(x.last, ipam_u128_of(1));
         }
-        return add_free_range(spec, r, at, r->last, free_, n_free);
+        add_free_range(p, r, at, r->last);
 }
 
-int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *spec, const struct ip *nodes,
-        size_t n_nodes, struct tree free_[2], struct u128 n_free[2])
+void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p)
 {
-        for (size_t i = 0; i < spec->n_ranges; i++) {
-                size_t f = ipam_family_index(spec->ranges[i].family);
-                int e = build_range(m, spec, &spec->ranges[i], nodes, n_nodes, &free_[f], &n_free[f]);
-
-                if (e < 0) {
-                        ipam_free_ranges_clear(free_);
-                        return e;
-                }
-        }
-        return 0;
+        ipam_free_ranges_clear(p);
+        if (p->error)
+                return;
+        for (size_t i = 0; i < p->spec->n_ranges; i++)
+                build_range(m, p, &p->spec->ranges[i]);
 }
 
 bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret)
@@ -223,21 +224,13 @@ static struct ipam_free_range *free_range_at(
         return range && range->order == k.order && ipam_u128_cmp(k.at, range->last) <= 0 ? range : NULL;
 }
 
-bool ipam_free_ranges_would_split(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
-{
-        const struct ipam_free_range *range = free_range_at(m, p, ip);
-        struct u128 at = ipam_ip_to_u128(ip);
-
-        return range && ipam_u128_cmp(range->first, at) < 0 && ipam_u128_cmp(at, range->last) < 0;
-}
-
 /* Removes the first address of @range. The tree order stays valid, because the start only moves within the
  * range. Trimming stops at the last address at the latest, because that address is usable. */
 static void take_first_of(struct ipam_pool *p, size_t f, struct ipam_free_range *range)
 {
         if (ipam_u128_cmp(range->first, range->last) == 0) {
                 tree_remove(&p->free[f], &range->node);
-                free(container_of(range, union ipam_cell, free_range));
+                free(range);
                 return;
         }
         range->first = ipam_u128_add(range->first, ipam_u128_of(1));
@@ -251,10 +244,10 @@ void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f)
         take_first_of(p, f, container_of(tree_first(&p->free[f]), struct ipam_free_range, node));
 }
 
-void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell **spare)
+void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip)
 {
-        struct ipam_free_range *range = free_range_at(m, p, ip), *high;
-        struct u128 at = ipam_ip_to_u128(ip), one = ipam_u128_of(1), last;
+        struct ipam_free_range *range = free_range_at(m, p, ip);
+        struct u128 at = ipam_ip_to_u128(ip), one = ipam_u128_of(1), first, last;
         size_t f = ipam_family_index(ip->family);
 
         if (!range)
@@ -269,15 +262,9 @@ void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip 
         (void)trim_buggy_ends(p->spec, ip->family, &range->first, &range->last);
         if (ipam_u128_cmp(at, last) == 0)
                 return;
-        assert(*spare); /* The caller checked ipam_free_ranges_would_split(), or always provides *@spare. */
-        high = &(*spare)->free_range;
-        *spare = NULL;
-        *high = (struct ipam_free_range){
-                .first = ipam_u128_add(at, one), .last = last, .order = range->order
-        };
-        (void)trim_buggy_ends(p->spec, ip->family, &high->first, &high->last);
-        /* Cannot collide, because free ranges are disjoint. */
-        ipam_tree_add(&p->free[f], &high->node, free_range_cmp);
+        first = ipam_u128_add(at, one);
+        (void)trim_buggy_ends(p->spec, ip->family, &first, &last);
+        insert_range(p, f, range->order, first, last);
 }
 
 /* True if there is no usable address between @low and @high. */
@@ -290,28 +277,24 @@ static bool are_adjacent(
         return ipam_u128_cmp(low, high) == 0;
 }
 
-void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell *cell)
+void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip)
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
         size_t f = ipam_family_index(ip->family);
         struct u128 at = ipam_ip_to_u128(ip);
-        struct ipam_free_range *low, *high, *range = &cell->free_range;
+        struct ipam_free_range *low, *high, *range;
         struct tree_node *n;
 
         if (p->error || !r || r->pool != p || is_buggy(p->spec, ip->family, at) ||
-                ipam_pool_check_reserved(m, p, ip) || ipam_has_reservation(m, ip)) {
-                free(cell);
+                ipam_pool_check_reserved(m, p, ip) || ipam_has_reservation(m, ip))
                 return;
-        }
         p->n_free[f] = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(1)); /* ::/0 has 2^128 addresses. */
-        *range = (struct ipam_free_range){ .first = at, .last = at, .order = r->order };
-        /* Cannot collide, because the address was not free before. */
-        ipam_tree_add(&p->free[f], &range->node, free_range_cmp);
+        range = insert_range(p, f, r->order, at, at);
         n = tree_prev(&range->node);
         low = n ? container_of(n, struct ipam_free_range, node) : NULL;
         if (low && low->order == range->order && are_adjacent(p->spec, ip->family, low->last, range->first)) {
                 tree_remove(&p->free[f], &range->node);
-                free(cell);
+                free(range);
                 low->last = at;
                 range = low;
         }
@@ -321,6 +304,6 @@ void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *
                 are_adjacent(p->spec, ip->family, range->last, high->first)) {
                 tree_remove(&p->free[f], &high->node);
                 range->last = high->last;
-                free(container_of(high, union ipam_cell, free_range));
+                free(high);
         }
 }

@@ -26,10 +26,7 @@
  *   Service, allocation -> group       One share group per (sharing key, backend key) in use.
  *   pool -> spec -> ranges             The ranges of valid pools are also in ipam.ranges, by address.
  *   pool -> free ranges                The allocatable addresses. Neither end of a free range is
- *                                      allocated, reserved or excluded by avoidBuggyIPs.
- *
- * Releasing an address must not fail, so it allocates no memory: the block that stored the allocation is
- * reused for the free range (union ipam_cell). */
+ *                                      allocated, reserved or excluded by avoidBuggyIPs. */
 #include <endian.h>
 #include <string.h>
 
@@ -232,8 +229,6 @@ struct ipam_reserved_ip { /* One address of a reservation. */
         struct tree_node by_ip; /* Node in ipam.reserved_ips. */
         struct ipam_reservation *reservation;
         struct ipam_reserved_ip *next; /* Next address of the same reservation. */
-        /* Memory for splitting a free range; NULL after the reservation has been added to the allocator. */
-        union ipam_cell *spare;
         struct ip ip;
 };
 
@@ -264,14 +259,6 @@ struct ipam_reservation {
         const char *key; /* Service key; stored after @ports in the same block. */
         size_t n_ports;
         uint32_t ports[]; /* The Service's ports; only for IPAM_KIND_EXTERNAL_IP. */
-};
-
-/* A block of memory that can hold any of the structs below, so that one can become another without allocating
- * memory. */
-union ipam_cell {
-        struct ipam_free_range free_range;
-        struct ipam_alloc alloc;
-        struct ipam_reserved_ip reserved_ip;
 };
 
 /* The Services and allocations that have the same sharing key and the same backend key. */
@@ -367,8 +354,7 @@ struct ipam_svc {
 
 struct ipam {
         struct ipam_conf conf;
-        /* Hash table of Services by key, with a load factor of at most 0.5. Failing to grow the table is not
-         * an error; the chains just get longer. */
+        /* Hash table of Services by key, with a load factor of at most 0.5. */
         struct ipam_svc **buckets;
         size_t n_buckets, n_svcs; /* n_buckets is 0 or a power of two. */
         /* Share groups by (sharing key, backend key), and allocations by address. */
@@ -457,11 +443,9 @@ static inline void ipam_svc_clear_dirty(struct ipam *m, struct ipam_svc *s)
 }
 
 /* ---- service_table.c ---- */
-uint32_t ipam_key_hash(const char *key);
 struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key);
-/* Enlarges the table, or leaves it unchanged if memory runs out. */
-void ipam_svc_table_grow(struct ipam *m);
-void ipam_svc_insert(struct ipam *m, struct ipam_svc *s);
+/* Creates the Service @key, which must not exist yet, and inserts it. */
+struct ipam_svc *ipam_svc_new(struct ipam *m, const char *key);
 void ipam_svc_remove(struct ipam *m, struct ipam_svc *s);
 /* Finds the address of the family with index @f that @s lost and has not replaced yet. When @s is next served
  * from the same pool, it gets this address again. */
@@ -480,9 +464,8 @@ void ipam_reuse_queue_add(struct ipam *m, struct ipam_alloc *alloc);
 void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *alloc);
 
 /* ---- orphan.c ---- */
-/* Returns NULL if out of memory. */
-struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms);
-void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *orphan);
+/* Creates an orphan pool and adds it to ipam.orphan_pools. */
+struct ipam_orphan_pool *ipam_orphan_new(struct ipam *m, const char *name, uint64_t until_ms);
 /* True if @p belongs to a struct ipam_orphan_pool and is not a real pool. */
 bool ipam_orphan_is_placeholder(const struct ipam_pool *p);
 struct ipam_orphan_pool *ipam_orphan_find(const struct ipam *m, const char *name);
@@ -493,8 +476,7 @@ void ipam_orphan_free_unused(struct ipam *m); /* Frees the orphan pools that hav
 uint64_t ipam_orphan_count(const struct ipam *m, size_t f);
 
 /* ---- pool_spec.c ---- */
-/* Returns the canonical text by which two versions of a pool are compared, or NULL if out of memory. The
- * caller frees it. */
+/* Returns the canonical text by which two versions of a pool are compared. The caller frees it. */
 char *ipam_spec_fingerprint(const struct pool *in);
 /* Returns the index of the first interval in @v (ascending, disjoint) that does not end before @at. */
 size_t ipam_bounds_search(const struct ipam_bounds *v, size_t n, struct u128 at);
@@ -502,7 +484,7 @@ bool ipam_bounds_contain(const struct ipam_bounds *v, size_t n, struct u128 at);
 /* Counts the addresses from @first to @last, without those that avoidBuggyIPs excludes. */
 struct u128 ipam_count_usable(
         const struct ipam_pool_spec *spec, enum ip_family family, struct u128 first, struct u128 last);
-int ipam_spec_new(struct ipam_pool_spec **ret, const struct pool *in, const char *fingerprint);
+struct ipam_pool_spec *ipam_spec_new(const struct pool *in, const char *fingerprint);
 void ipam_spec_free(struct ipam_pool_spec *spec); /* Accepts NULL. */
 bool ipam_spec_covers(const struct ipam_pool_spec *spec, const struct ip *ip);
 
@@ -511,8 +493,8 @@ struct ipam_share_group *ipam_group_find(const struct ipam *m, const struct requ
 /* Returns the first node of ipam.groups whose sharing key is not less than @share. All groups with that key,
  * if any, start there. */
 struct tree_node *ipam_group_first(const struct ipam *m, const char *share);
-/* Finds or creates the share group of @q and takes a reference. *@ret is NULL if @q has no sharing key. */
-int ipam_group_get(struct ipam_share_group **ret, struct ipam *m, const struct request *q);
+/* Finds or creates the share group of @q and takes a reference. Returns NULL if @q has no sharing key. */
+struct ipam_share_group *ipam_group_get(struct ipam *m, const struct request *q);
 void ipam_group_put(struct ipam *m, struct ipam_share_group *g);
 void ipam_group_unlink(struct ipam_alloc *alloc); /* Does nothing if @alloc is in no group. */
 void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *alloc);
@@ -542,6 +524,8 @@ void ipam_rejections_add_hint(struct ipam_rejection_list *list, const struct ipa
 /* ---- pool.c ---- */
 /* Returns the range of a valid pool that contains @ip, or NULL. */
 struct ipam_range *ipam_range_at(const struct ipam *m, const struct ip *ip);
+/* Returns the first invalid pool whose current or last valid spec contains @ip, or NULL. */
+struct ipam_pool *ipam_invalid_pool_at(const struct ipam *m, const struct ip *ip);
 /* Returns the name of the valid pool closest to @ip, or "" if there is none. */
 const char *ipam_pool_nearest(const struct ipam *m, const struct ip *ip);
 struct ipam_pool *ipam_pool_find(const struct ipam *m, const char *name);
@@ -586,22 +570,16 @@ struct ipam_reservation *ipam_reservation_find(
 bool ipam_has_external_ips(const struct ipam *m, const char *key);
 
 /* ---- free_ranges.c ---- */
-void ipam_free_ranges_clear(struct tree free[2]);
-/* Builds the free ranges of @spec in @free and their address counts in @n_free; both must be
- * zeroed. Returns 0, or -ENOMEM with @free empty. */
-int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *spec, const struct ip *nodes,
-        size_t n_nodes, struct tree free[2], struct u128 n_free[2]);
+void ipam_free_ranges_clear(struct ipam_pool *p);
+/* Recomputes the free ranges of @p and their address counts. An invalid pool has none. */
+void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p);
 /* Finds the first free address of the family with index @f. Returns false if there is none. */
 bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret);
-/* True if taking @ip would split a free range in two, which needs a spare cell: a union ipam_cell that the
- * caller allocates in advance. */
-bool ipam_free_ranges_would_split(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
 void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f);
-/* Removes @ip from the free ranges if it is free. If that splits a range, *@spare is consumed and set to
- * NULL. */
-void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell **spare);
-/* Returns @ip to the free ranges if it is allocatable. Takes ownership of @cell. */
-void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell *cell);
+/* Removes @ip from the free ranges if it is free. */
+void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip);
+/* Returns @ip to the free ranges if it is allocatable. */
+void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip);
 
 /* ---- availability.c ---- */
 /* True if automatic selection may let @s share @alloc with its current owners. */
@@ -632,15 +610,9 @@ bool ipam_hint_node_ip(
 void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s);
 
 /* ---- waitqueue.c ---- */
-/* Allocates a waiter and a queue for @need that accepts the pools with ipam_pool.marked set. Returns 0 or
- * -ENOMEM. */
-int ipam_waiter_new(struct ipam_waiter **ret, const struct ipam *m, const struct ipam_need *need);
-/* Only for a waiter that was not passed to ipam_wait_add(). */
-struct ipam_waiter *ipam_waiter_free(struct ipam_waiter *w);
-DEFINE_CLEANUP(struct ipam_waiter, ipam_waiter_free);
 void ipam_wait_remove(struct ipam *m, struct ipam_svc *s);
-/* Enqueues @s, replacing its previous waiter. Takes ownership of @w. */
-void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w);
+/* Moves @s to the queue for @need that accepts the pools with ipam_pool.marked set. */
+void ipam_wait_add(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need);
 /* Notifies the wait queues that @ip of @p, or a port on it, was released, or that @ip can now be shared. */
 void ipam_wait_notify_ip(struct ipam *m, const struct ipam_pool *p, const struct ip *ip);
 /* Notifies the wait queues that any address of @p may have become free. */
@@ -649,9 +621,9 @@ void ipam_wait_notify_pool(struct ipam *m, const struct ipam_pool *p);
 void ipam_wait_mark_all_dirty(struct ipam *m);
 /* In each wait queue that accepts addresses from @p, marks the oldest Service dirty. */
 void ipam_wait_mark_oldest_dirty(struct ipam *m, const struct ipam_pool *p);
-/* Call after the set of pools has changed, which invalidates all pool bitmaps. Takes ownership of the new
- * bitmap @freed_pools and marks all waiting Services dirty. */
-void ipam_wait_pools_changed(struct ipam *m, uint64_t *freed_pools, size_t bitmap_len);
+/* Call after the set of pools has changed, which invalidates all pool bitmaps. Marks all waiting Services
+ * dirty. */
+void ipam_wait_pools_changed(struct ipam *m);
 
 /* ---- assign.c ---- */
 void ipam_alloc_free(struct ipam *m, struct ipam_alloc *alloc);
@@ -664,19 +636,18 @@ struct ipam_target {
         /* The address came from ipam_free_ranges_first(), so it is known to be free and needs no lookup. */
         bool is_first_free;
 };
-/* Sets the addresses of the Service of @q to exactly @to, in that order. *@s is the result of
+/* Sets the addresses of the Service of @q to exactly @to, in that order. @s is the result of
  * ipam_svc_find(); if it is NULL, the Service is created. The caller must have checked that the assignment is
- * allowed. Returns 0 or -ENOMEM. */
-int ipam_svc_assign(struct ipam_svc **s, struct ipam *m, const struct request *q,
+ * allowed. Returns the Service. */
+struct ipam_svc *ipam_svc_assign(struct ipam *m, struct ipam_svc *s, const struct request *q,
         const struct ipam_target *to, size_t n, uint64_t now_ms);
 struct ipam_swap_member {
         struct ipam_svc *svc;
         const struct ipam_need *need; /* The addresses that the Service receives. */
 };
 /* Assigns the requested addresses to all members in one step. Their previous addresses go to other members or
- * are released. The caller must have checked that the swap is allowed. Returns 0, or -ENOMEM with nothing
- * changed. */
-int ipam_svc_swap(struct ipam *m, const struct ipam_swap_member *v, size_t n, uint64_t now_ms);
+ * are released. The caller must have checked that the swap is allowed. */
+void ipam_svc_swap(struct ipam *m, const struct ipam_swap_member *v, size_t n, uint64_t now_ms);
 /* Releases the addresses of @s, removes it from all queues and frees it. */
 void ipam_svc_free(struct ipam *m, struct ipam_svc *s, uint64_t now_ms);
 
@@ -685,9 +656,9 @@ void ipam_reservations_clear(struct ipam *m);
 void ipam_set_aside_expire(struct ipam *m, uint64_t now_ms);
 
 /* ---- swap.c ---- */
-/* Tries to satisfy the rejected request of @s by swapping addresses with other Services. Returns 1 after a
- * swap, 0 if no swap is possible, or -ENOMEM. */
-int ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms);
+/* Tries to satisfy the rejected request of @s by swapping addresses with other Services. Returns false if no
+ * swap is possible. */
+bool ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms);
 
 /* ---- pool_update.c ---- */
 void ipam_pools_clear(struct ipam *m); /* Frees all pools. No allocation may be left. */

@@ -3,7 +3,6 @@
  * Pure: no I/O, clock or logging. */
 #include "common/ipam/ipam.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
@@ -13,8 +12,6 @@ int ipam_new(struct ipam **ret, const struct ipam_conf *conf)
 {
         struct ipam *m = xcalloc(1, sizeof(*m));
 
-        if (!m)
-                return -ENOMEM;
         m->conf = *conf;
         m->set_aside_due_ms = UINT64_MAX;
         m->reuse_queue_tail = &m->reuse_queue;

@@ -3,7 +3,7 @@
 /* ipam - IP address management: which Service owns which address, which addresses are free, and which
  * Services wait for an address.
  * Pure: no I/O, clock or logging; callers pass the time in monotonic milliseconds. One allocator exists while
- * the process is the leader, and is modified in place. Every call is atomic: a rejected request or -ENOMEM
+ * the process is the leader, and is modified in place. Every call is atomic: a rejected request
  * leaves all allocations unchanged.
  *
  * Free addresses are stored per pool and IP family in a balanced tree of intervals, in allocation order
@@ -69,24 +69,27 @@ struct ipam_conf {
         uint64_t orphan_grace_ms;
 };
 
-int ipam_new(struct ipam **ret, const struct ipam_conf *conf) MUST_CHECK;
+/* CANNOT_FAIL */
+int ipam_new(struct ipam **ret, const struct ipam_conf *conf);
 struct ipam *ipam_free(struct ipam *m);
 DEFINE_CLEANUP(struct ipam, ipam_free);
 
 /* ---- pools and node addresses ---- */
 
 /* Replaces the set of pools. @pools is the complete set, in any order; all needed data is copied. Returns 1
- * if anything changed, 0 if nothing changed, or -ENOMEM.
+ * if anything changed, otherwise 0.
  * Each allocated address moves to the pool that now contains it. An address that is in no pool is released
  * after conf.orphan_grace_ms, because a pool that is being replaced or split may be back by then. Afterwards,
  * ipam_next_runnable() returns every affected Service and every waiting Service. */
-int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms) MUST_CHECK;
+/* CANNOT_FAIL */
+int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms);
 /* Evaluates the pools' namespace selectors for @namespaces, which is the complete set. Until this call, the
  * selectors of a new or changed pool count as matching nothing. Afterwards, ipam_next_runnable() returns the
  * Services that may have lost the right to their address. */
 void ipam_set_namespaces(struct ipam *m, const struct object *const *namespaces, size_t n);
-/* Replaces the set of node addresses. Returns 1 if this affected a pool, 0 if not, or -ENOMEM. */
-int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n) MUST_CHECK;
+/* Replaces the set of node addresses. Returns 1 if this affected a pool, otherwise 0. */
+/* CANNOT_FAIL */
+int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n);
 
 #define IPAM_COUNT_MAX ((int64_t)9007199254740991) /* 2^53 - 1, which every JSON parser represents exactly. */
 
@@ -221,26 +224,26 @@ bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip
  *   names that pool.
  * - A Service that was not registered yet keeps an address outside all pools for conf.orphan_grace_ms if its
  *   annotation names the pool that the address came from.
- * @rejections (may be NULL) receives one entry per lost address. Returns the number of addresses kept, or
- * -ENOMEM. */
+ * @rejections (may be NULL) receives one entry per lost address. Returns the number of addresses kept. */
+/* CANNOT_FAIL */
 int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
-        struct ipam_rejection_list *rejections) MUST_CHECK;
+        struct ipam_rejection_list *rejections);
 
 /* Allocates the requested addresses to a Service that was passed to ipam_claim(), starting from its current
  * addresses. Addresses that satisfy the request stay, missing families are added, and a requested address or
  * pool replaces the current one only if it is available. @q->error must be REQUEST_OK. Returns 0 if the
  * request is satisfied; @rejections may still explain why a PreferDualStack Service lacks one family.
  * Otherwise the addresses are unchanged and the result is ERR_FULL (no free address), ERR_CONFLICT (another
- * Service owns the address), ERR_MISSING (no such pool, or the address is in no pool), ERR_REJECTED (not
- * allowed) or -ENOMEM. A Service that did not get everything it requested is put into a wait queue for the
- * missing part. */
-int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms,
-        struct ipam_rejection_list *rejections) MUST_CHECK;
+ * Service owns the address), ERR_MISSING (no such pool, or the address is in no pool) or ERR_REJECTED
+ * (not allowed). A Service that did not get everything it requested is put into a wait queue for the missing
+ * part. */
+int ipam_allocate(
+        struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections);
 
 /* Replaces @ip, which only the Service of @q owns, with the next address that automatic selection finds, and
- * calls ipam_set_aside() for @ip. Returns 1, or 0 if no address is free, or -ENOMEM. */
-int ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, const char *mac,
-        uint64_t now_ms, uint64_t until_ms) MUST_CHECK;
+ * calls ipam_set_aside() for @ip. Returns false if no address is free. */
+bool ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, const char *mac,
+        uint64_t now_ms, uint64_t until_ms);
 
 #define IPAM_SWAP_MAX 32 /* Maximum number of Services in one swap. */
 
@@ -271,13 +274,12 @@ void ipam_reset(struct ipam *m);
 /* ---- reservations: addresses that a Service uses although they are not allocated to it ---- */
 
 /* An address reserved by one Service is not allocated to any other Service, but an existing owner keeps it.
- * Each setter below replaces the addresses from its previous call for the same Service. It returns 1 if that
- * may have ended an earlier reservation, otherwise 0, or -ENOMEM (only if @n > 0). ipam_reset() removes
+ * Each setter below replaces the addresses from its previous call for the same Service. ipam_reset() removes
  * reservations; ipam_release() does not. */
 
 /* Reserves addresses that are still in the status of the Service @key because the update that removes them
- * has not completed. */
-int ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;
+ * has not completed. Returns true if this may have ended an earlier reservation. */
+bool ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n);
 /* Notes that the status update which removes the addresses of @key was rejected. Services that wait for these
  * addresses are planned again, so that they can report the reason. */
 void ipam_set_release_stuck(struct ipam *m, const char *key);
@@ -287,14 +289,14 @@ const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip
 /* Reserves the spec.externalIPs of a Service of any type, because every node intercepts traffic to the
  * Service's ports on these addresses. Another Service may still request such an address explicitly if it uses
  * different ports. */
-int ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n) MUST_CHECK;
+void ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n);
 /* Returns true on the first call after each change of the external IPs of @key, and false on later calls. */
 bool ipam_take_external_ips_changed(struct ipam *m, const char *key);
 /* Reserves the addresses in the status of a Service that another load balancer handles. */
-int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;
+void ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n);
 /* Excludes @ip from automatic selection until @until_ms, because the host with the MAC address @mac uses it.
- * A Service may still request the address. Does nothing if @ip is already set aside. Returns 0 or -ENOMEM. */
-int ipam_set_aside(struct ipam *m, const struct ip *ip, const char *mac, uint64_t until_ms) MUST_CHECK;
+ * A Service may still request the address. Does nothing if @ip is already set aside. */
+void ipam_set_aside(struct ipam *m, const struct ip *ip, const char *mac, uint64_t until_ms);
 /* Returns the MAC address for which @ip is set aside, or NULL. */
 const char *ipam_set_aside_for(const struct ipam *m, const struct ip *ip);
 /* Advances *@ip, whose family is IP_NONE at first, to the next address of @pool that is set aside and has no

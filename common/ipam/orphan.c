@@ -11,13 +11,11 @@
 #include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
-struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms)
+struct ipam_orphan_pool *ipam_orphan_new(struct ipam *m, const char *name, uint64_t until_ms)
 {
         size_t len = strlen(name) + 1;
         struct ipam_orphan_pool *orphan = xcalloc(1, sizeof(*orphan) + len);
 
-        if (!orphan)
-                return NULL;
         memcpy(orphan->name, name, len);
         orphan->spec.name = orphan->name;
         orphan->pool.spec = &orphan->spec;
@@ -25,13 +23,9 @@ struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms)
         /* An orphan pool has no position in ipam.by_order, because no Service waits for its addresses. */
         orphan->pool.index = SIZE_MAX;
         orphan->until_ms = until_ms;
-        return orphan;
-}
-
-void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *orphan)
-{
         orphan->next = m->orphan_pools;
         m->orphan_pools = orphan;
+        return orphan;
 }
 
 bool ipam_orphan_is_placeholder(const struct ipam_pool *p)

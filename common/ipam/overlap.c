@@ -3,7 +3,6 @@
  * directly or transitively, and compares allocators built from these pools before and after the change. */
 #include "common/ipam/overlap.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -54,19 +53,18 @@ static void union_overlapping(size_t *parent, struct pool_range_ref *v, size_t n
 
 /* Collects in @v the stored pools that overlap one of the (one or two) pools in @p, directly or transitively.
  * The validity of no other pool can depend on @p. @v must have room for all stored pools. The result may
- * include a stored pool with the same name as @p. */
-static int collect_related_pools(const struct pool **v, size_t *ret_n, const struct object *const *stored,
-        size_t n, const struct pool *const p[static 2])
+ * include a stored pool with the same name as @p. Returns the number of pools in @v. */
+static size_t collect_related_pools(const struct pool **v, const struct object *const *stored, size_t n,
+        const struct pool *const p[static 2])
 {
         CLEANUP(freep) size_t *parent = xcalloc(n + 1, sizeof(*parent));
         CLEANUP(freep) struct pool_range_ref *refs = NULL;
-        size_t capacity = (p[0] ? p[0]->n_ranges : 0) + (p[1] ? p[1]->n_ranges : 0), n_refs = 0;
+        size_t capacity = (p[0] ? p[0]->n_ranges : 0) + (p[1] ? p[1]->n_ranges : 0), n_refs = 0,
+               n_related = 0;
 
         for (size_t i = 0; i < n; i++)
                 capacity += pool_of(stored[i])->n_ranges;
         refs = xcalloc(capacity + 1, sizeof(*refs));
-        if (!parent || !refs)
-                return -ENOMEM;
         for (size_t i = 0; i < 2; i++)
                 if (p[i])
                         add_range_refs(refs, &n_refs, p[i], 0);
@@ -76,48 +74,39 @@ static int collect_related_pools(const struct pool **v, size_t *ret_n, const str
                         add_range_refs(refs, &n_refs, pool_of(stored[i]), i + 1);
         }
         union_overlapping(parent, refs, n_refs);
-        *ret_n = 0;
         for (size_t i = 0; i < n; i++)
                 if (find_root(parent, i + 1) == find_root(parent, 0))
-                        v[(*ret_n)++] = pool_of(stored[i]);
-        return 0;
+                        v[n_related++] = pool_of(stored[i]);
+        return n_related;
 }
 
 /* Creates an allocator with the pools in @v, minus the pool named @except, plus @with (may be NULL). */
-static int make_ipam(
-        struct ipam **ret, const struct pool *const *v, size_t n, const char *except, const struct pool *with)
+static struct ipam *make_ipam(
+        const struct pool *const *v, size_t n, const char *except, const struct pool *with)
 {
         CLEANUP(freep) const struct pool **all = xcalloc(n + 1, sizeof(const struct pool *));
-        CLEANUP(ipam_freep) struct ipam *m = NULL;
+        struct ipam *m;
         const struct ipam_conf conf = { 0 };
         size_t kept = 0;
-        int r;
 
-        if (!all)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++)
                 if (strcmp(v[i]->meta.name, except) != 0)
                         all[kept++] = v[i];
         if (with)
                 all[kept++] = with;
-        r = ipam_new(&m, &conf);
-        if (r == 0)
-                r = ipam_set_pools(m, all, kept, 0);
-        if (r < 0)
-                return r;
-        *ret = TAKE(m);
-        return 0;
+        ipam_new(&m, &conf);
+        ipam_set_pools(m, all, kept, 0);
+        return m;
 }
 
 int overlap_build_ipam(struct ipam **ret, const struct object *const *stored, size_t n,
         const struct pool *old, const struct pool *p)
 {
         CLEANUP(freep) const struct pool **v = xcalloc(n + 1, sizeof(const struct pool *));
-        size_t n_related = 0;
-        int r = v ? collect_related_pools(v, &n_related, stored, n, (const struct pool *const[2]){ old, p })
-                  : -ENOMEM;
+        size_t n_related = collect_related_pools(v, stored, n, (const struct pool *const[2]){ old, p });
 
-        return r < 0 ? r : make_ipam(ret, v, n_related, (p ? p : old)->meta.name, p);
+        *ret = make_ipam(v, n_related, (p ? p : old)->meta.name, p);
+        return 0;
 }
 
 /* ---- overlaps that are tolerated until the other pool is updated ---- */
@@ -165,19 +154,17 @@ static bool overlaps_only_single_ips(const struct ip_range *ranges, size_t n, co
         return more;
 }
 
-static int carves_out_single_ips(const struct pool *const *v, size_t n, const struct pool *p)
+static bool carves_out_single_ips(const struct pool *const *v, size_t n, const struct pool *p)
 {
         CLEANUP(freep) struct ip_range *ranges = xcalloc(p->n_ranges + 1, sizeof(*ranges));
 
-        if (!ranges)
-                return -ENOMEM;
         memcpy(ranges, p->ranges, p->n_ranges * sizeof(*ranges));
         qsort(ranges, p->n_ranges, sizeof(*ranges), range_cmp);
         for (size_t i = 0; i < n; i++)
                 if (strcmp(v[i]->meta.name, p->meta.name) != 0 &&
                         !overlaps_only_single_ips(ranges, p->n_ranges, v[i]))
-                        return 0;
-        return 1;
+                        return false;
+        return true;
 }
 
 /* True if @p has exactly the same ranges as the pool named @other. */
@@ -213,21 +200,17 @@ int overlap_check(struct overlap *ret, const struct object *const *stored, size_
         CLEANUP(freep) const struct pool **v = xcalloc(n + 1, sizeof(const struct pool *));
         const struct pool *old = NULL;
         struct ipam_pool_info info, was;
-        size_t n_v = 0;
-        int r;
+        size_t n_v;
 
         *ret = (struct overlap){ 0 };
         for (size_t i = 0; i < n; i++)
                 if (strcmp(stored[i]->name, p->meta.name) == 0)
                         old = pool_of(stored[i]);
-        r = v ? collect_related_pools(v, &n_v, stored, n, (const struct pool *const[2]){ p, old }) : -ENOMEM;
-        if (r < 0 || n_v == 0)
-                return r;
-        r = make_ipam(&ret->before, v, n_v, "", NULL);
-        if (r == 0)
-                r = make_ipam(&ret->after, v, n_v, p->meta.name, p);
-        if (r < 0)
-                return r;
+        n_v = collect_related_pools(v, stored, n, (const struct pool *const[2]){ p, old });
+        if (n_v == 0)
+                return 0;
+        ret->before = make_ipam(v, n_v, "", NULL);
+        ret->after = make_ipam(v, n_v, p->meta.name, p);
         if (!ipam_pool_get(ret->after, p->meta.name, &info) || !info.error) {
                 /* The change is acceptable unless it invalidates another pool. */
                 (void)find_invalidated_pool(ret, p->meta.name);
@@ -240,9 +223,8 @@ int overlap_check(struct overlap *ret, const struct object *const *stored, size_
                 return 0;
         if (!info.overlaps_with || p->error)
                 return 0;
-        r = is_renamed(v, n_v, info.overlaps_with, p) ? 1 : carves_out_single_ips(v, n_v, p);
-        ret->is_tolerable = r > 0;
-        return MIN(r, 0);
+        ret->is_tolerable = is_renamed(v, n_v, info.overlaps_with, p) || carves_out_single_ips(v, n_v, p);
+        return 0;
 }
 
 void overlap_fini(struct overlap *o)

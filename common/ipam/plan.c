@@ -11,7 +11,6 @@
  * of the events for this purpose. */
 #include "common/ipam/plan.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -126,8 +125,6 @@ static void set_condition(struct plan_builder *b, bool is_true, const char *reas
         struct plan_condition *c = arena_calloc(b->a, 1, sizeof(*c));
         const char *typo = plan_annotation_typo(b->a, b->s);
 
-        if (!c)
-                return;
         if (typo)
                 message = format_message(b->a, "%s; %s", message, typo);
         *c = (struct plan_condition){ is_true ? "True" : "False", reason, message };
@@ -390,18 +387,18 @@ static void drop_late_replacement(struct plan_builder *b, uint64_t now_ms)
                 (void)ipam_release(b->m, b->q.key, now_ms);
 }
 
-/* Replaces the new IPs that another host uses, and reports the resulting assignment. Returns 0 or -ENOMEM. */
-static int resolve_conflicts_and_report(struct plan_builder *b, uint64_t now_ms)
+/* Replaces the new IPs that another host uses, and reports the resulting assignment. */
+static void resolve_conflicts_and_report(struct plan_builder *b, uint64_t now_ms)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         const struct conflict_time now = time_of(b->conf, now_ms);
         struct conflict_history h;
 
         plan_conflict_history(&h, b->s);
-        if (!b->conf->skip_conflicts)
+        if (b->conf->skip_conflicts)
+                conflict_resolve(&h, b->m, &b->q, b->conf->evidence, &now);
+        else
                 h.n = 0;
-        else if (conflict_resolve(&h, b->m, &b->q, b->conf->evidence, &now) < 0)
-                return -ENOMEM;
         b->p->write_by_ms = h.write_by_ms;
         ipam_get_assignment(b->m, b->q.key, &b->assigned);
         for (const struct conflict_entry *e = h.v; e < h.v + h.n; e++) {
@@ -412,11 +409,10 @@ static int resolve_conflicts_and_report(struct plan_builder *b, uint64_t now_ms)
                         "another host uses a newly assigned IP");
         }
         report_assigned(b);
-        if (h.n == 0 || !b->condition)
-                return 0;
+        if (h.n == 0)
+                return;
         conflict_history_format(&text, &h);
         b->condition->message = arena_printf(b->a, "%s%s", b->condition->message, buf_str(&text));
-        return buf_ok(&text) ? 0 : -ENOMEM;
 }
 
 static bool status_has_old_ips(const struct plan_builder *b)
@@ -521,12 +517,10 @@ static void plan_ingress(struct plan_builder *b)
         struct plan *p = b->p;
         char text[IP_TEXT_MAX];
 
-        for (size_t i = 0; v && i < b->assigned.n; i++)
+        for (size_t i = 0; i < b->assigned.n; i++)
                 v[i] = (struct service_ingress){ .ip = arena_dup(b->a, ip_format(&b->assigned.ips[i], text)),
                         .hostname = "",
                         .ip_mode = "" };
-        if (!arena_ok(b->a))
-                return;
         p->ingress_differs = !is_ingress_acceptable(b, v, b->assigned.n);
         p->ingress = p->ingress_differs ? v : b->s->ingress;
         p->n_ingress = p->ingress_differs ? b->assigned.n : b->s->n_ingress;
@@ -612,16 +606,13 @@ static void drop_repeated_events(struct plan_builder *b)
         ipam_set_user_data(b->m, b->q.key, h);
 }
 
-static int finish(struct plan_builder *b)
+static void finish(struct plan_builder *b)
 {
         plan_ingress(b);
         plan_pool_annotation(b);
         compare_condition(b);
         report_annotation_problems(b);
-        if (!arena_ok(b->a))
-                return -ENOMEM;
         b->p->needs_write = b->p->ingress_differs || b->p->pool_differs || b->p->condition_differs;
-        return 0;
 }
 
 /* ---- Services that another load balancer serves ---- */
@@ -700,7 +691,7 @@ static void log_requested_move(struct plan_builder *b, const struct ip *before, 
         }
 }
 
-static int plan_invalid_request(struct plan_builder *b)
+static void plan_invalid_request(struct plan_builder *b)
 {
         bool had = b->q.n_current > 0 || b->q.current_is_malformed;
 
@@ -715,10 +706,10 @@ static int plan_invalid_request(struct plan_builder *b)
                 report_swap(b);
         else
                 report_invalid_request(b);
-        return finish(b);
+        finish(b);
 }
 
-static int plan_managed(struct plan_builder *b, uint64_t now_ms)
+static void plan_managed(struct plan_builder *b, uint64_t now_ms)
 {
         struct ip before[2];
         size_t n;
@@ -726,20 +717,18 @@ static int plan_managed(struct plan_builder *b, uint64_t now_ms)
 
         drop_late_replacement(b, now_ms);
         n = keeps_nothing(&b->q) ? 0 : ips_to_claim(b->m, b->s, &b->q, before);
-        r = ipam_claim(b->m, &b->q, before, n, now_ms, &b->lost);
-        if (r < 0)
-                return r;
+        ipam_claim(b->m, &b->q, before, n, now_ms, &b->lost);
         if (b->lost.n > 0 || b->q.current_is_malformed)
                 report_lost_ips(b);
-        if (b->q.error != REQUEST_OK)
-                return plan_invalid_request(b);
+        if (b->q.error != REQUEST_OK) {
+                plan_invalid_request(b);
+                return;
+        }
         ipam_get_assignment(b->m, b->q.key, &b->assigned);
         for (size_t i = 0; i < b->assigned.n; i++)
                 before[i] = b->assigned.ips[i];
         n = b->assigned.n;
         r = ipam_allocate(b->m, &b->q, now_ms, &b->rejections);
-        if (r == -ENOMEM)
-                return r;
         ipam_get_assignment(b->m, b->q.key, &b->assigned);
         if (ipam_must_clear_status(b->m, b->q.key, status_has_old_ips(b))) {
                 /* Other Services wait for this status to be cleared, whatever this Service requests now. */
@@ -750,37 +739,32 @@ static int plan_managed(struct plan_builder *b, uint64_t now_ms)
                 report_allocation_failure(b, r);
         } else {
                 log_requested_move(b, before, n);
-                if (resolve_conflicts_and_report(b, now_ms) < 0)
-                        return -ENOMEM;
+                resolve_conflicts_and_report(b, now_ms);
         }
-        return finish(b);
+        finish(b);
 }
 
 /* Plans a Service that has an address from another load balancer. The Service is left unchanged until a pool
  * can serve it. Its current address works, so it waits behind all other Services regardless of its age. */
-static int plan_foreign(struct plan_builder *b, uint64_t now_ms)
+static void plan_foreign(struct plan_builder *b, uint64_t now_ms)
 {
         struct plan *p = b->p;
-        int r;
 
         b->q.created_s = INT64_MAX;
-        r = ipam_claim(b->m, &b->q, NULL, 0, now_ms, NULL);
-        if (r == 0 && b->q.error == REQUEST_OK)
-                r = ipam_allocate(b->m, &b->q, now_ms, &b->rejections);
-        else
+        ipam_claim(b->m, &b->q, NULL, 0, now_ms, NULL);
+        if (b->q.error != REQUEST_OK) {
                 ipam_stop_waiting(b->m, b->q.key);
-        if (r == -ENOMEM)
-                return r;
-        if (r == 0 && b->q.error == REQUEST_OK) {
+        } else if (ipam_allocate(b->m, &b->q, now_ms, &b->rejections) == 0) {
                 report_takeover(b);
-                return resolve_conflicts_and_report(b, now_ms) < 0 ? -ENOMEM : finish(b);
+                resolve_conflicts_and_report(b, now_ms);
+                finish(b);
+                return;
         }
         p->state = PLAN_FOREIGN;
         p->ingress = b->s->ingress;
         p->n_ingress = b->s->n_ingress;
         compare_condition(b);
         p->needs_write = p->condition_differs;
-        return 0;
 }
 
 static bool is_other_class(const struct plan_conf *conf, const struct service *s)
@@ -790,23 +774,18 @@ static bool is_other_class(const struct plan_conf *conf, const struct service *s
 
 /* Reserves the addresses that a Service uses independently of this allocator: its external IPs, which every
  * node intercepts, and the addresses that the load balancer of another class assigned. */
-static int update_reservations(struct ipam *m, const struct plan_conf *conf, struct arena *a,
+static void update_reservations(struct ipam *m, const struct plan_conf *conf, struct arena *a,
         const struct request *q, const struct service *s)
 {
         struct ip *foreign_ips = arena_calloc(a, s->n_ingress + 1, sizeof(*foreign_ips));
         size_t n = 0, n_foreign = 0;
-        int r;
 
-        if (!foreign_ips)
-                return -ENOMEM;
         while (s->external_ips && s->external_ips[n].family != IP_NONE)
                 n++;
         for (size_t i = 0; is_other_class(conf, s) && i < s->n_ingress; i++)
                 n_foreign += ip_parse(&foreign_ips[n_foreign], s->ingress[i].ip) == 0;
-        r = ipam_set_external_ips(m, q, s->external_ips, n);
-        if (r >= 0)
-                r = ipam_set_foreign_ips(m, q->key, foreign_ips, n_foreign);
-        return MIN(r, 0);
+        ipam_set_external_ips(m, q, s->external_ips, n);
+        ipam_set_foreign_ips(m, q->key, foreign_ips, n_foreign);
 }
 
 static void report_external_ip_conflicts(struct plan_builder *b)
@@ -830,7 +809,7 @@ static void report_external_ip_conflicts(struct plan_builder *b)
 
 /* Plans a Service that is not, or no longer, of type LoadBalancer. Its ingress list, pool annotation and
  * condition are removed, whatever its class was. */
-static int plan_not_lb(struct plan_builder *b, uint64_t now_ms)
+static void plan_not_lb(struct plan_builder *b, uint64_t now_ms)
 {
         struct plan *p = b->p;
 
@@ -841,7 +820,6 @@ static int plan_not_lb(struct plan_builder *b, uint64_t now_ms)
         p->needs_write = p->ingress_differs || p->pool_differs || p->condition_differs;
         if (ipam_release(b->m, b->q.key, now_ms) || p->needs_write)
                 add_log(b, PLAN_INFO, "clearAssignment", "notLoadBalancer", "", "not a LoadBalancer");
-        return arena_ok(b->a) ? 0 : -ENOMEM;
 }
 
 int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct plan_conf *conf,
@@ -849,14 +827,11 @@ int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct
 {
         struct plan p = { .pending_reason = "" };
         struct plan_builder b = { .p = &p, .a = a, .m = m, .conf = conf, .s = in->service };
-        int r = request_init(&b.q, a, in->service, in->ns_labels);
 
-        if (r == 0)
-                r = update_reservations(m, conf, a, &b.q, b.s);
-        if (r < 0)
-                return r;
+        request_init(&b.q, a, in->service, in->ns_labels);
+        update_reservations(m, conf, a, &b.q, b.s);
         if (!b.s->is_load_balancer) {
-                r = plan_not_lb(&b, now_ms);
+                plan_not_lb(&b, now_ms);
         } else if (!is_managed(conf, b.s)) {
                 /* Another controller manages this Service, so do not write to it. */
                 p.ingress = b.s->ingress;
@@ -865,41 +840,36 @@ int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct
                 if (ipam_release(m, b.q.key, now_ms))
                         add_log(&b, PLAN_INFO, "clearAssignment", "otherClass", "",
                                 "the Service has a different loadBalancerClass");
+        } else if (has_foreign_status(m, b.s) && has_no_ips(m, b.q.key)) {
+                plan_foreign(&b, now_ms);
         } else {
-                r = has_foreign_status(m, b.s) && has_no_ips(m, b.q.key) ? plan_foreign(&b, now_ms)
-                                                                         : plan_managed(&b, now_ms);
+                plan_managed(&b, now_ms);
         }
-        if (r == 0 && !arena_ok(a))
-                r = -ENOMEM;
-        if (r < 0)
-                return r;
         drop_repeated_events(&b);
         report_external_ip_conflicts(&b);
         *ret = p;
         return 0;
 }
 
-int plan_allocate_only(
+void plan_allocate_only(
         struct ipam *m, const struct plan_conf *conf, const struct plan_input *in, uint64_t now_ms)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct request q;
         struct ip ips[2];
-        int r = a ? request_init(&q, a, in->service, in->ns_labels) : -ENOMEM;
 
-        if (r < 0 || !is_managed(conf, in->service) || q.error != REQUEST_OK)
-                return r;
+        request_init(&q, a, in->service, in->ns_labels);
+        if (!is_managed(conf, in->service) || q.error != REQUEST_OK)
+                return;
         /* Leave a Service with another load balancer's address to plan_service(), which reports that the
          * address is replaced. */
         if (has_foreign_status(m, in->service) && has_no_ips(m, q.key))
-                return 0;
-        r = ipam_claim(m, &q, ips, ips_to_claim(m, in->service, &q, ips), now_ms, NULL);
-        if (r >= 0)
-                r = ipam_allocate(m, &q, now_ms, NULL);
-        return r == -ENOMEM ? r : 0;
+                return;
+        ipam_claim(m, &q, ips, ips_to_claim(m, in->service, &q, ips), now_ms, NULL);
+        (void)ipam_allocate(m, &q, now_ms, NULL);
 }
 
-int plan_deleted(struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms)
+void plan_deleted(struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms)
 {
         struct plan p = { .pending_reason = "" };
         struct plan_builder b = { .p = &p, .a = a, .m = m };
@@ -907,12 +877,10 @@ int plan_deleted(struct plan *ret, struct arena *a, struct ipam *m, const char *
         ipam_get_assignment(m, key, &b.assigned);
         if (b.assigned.n > 0)
                 add_log(&b, PLAN_INFO, "serviceDeleted", "", "", "service deleted");
-        if (!arena_ok(a) || ipam_set_external_ips(m, &(struct request){ .key = key }, NULL, 0) < 0 ||
-                ipam_set_foreign_ips(m, key, NULL, 0) < 0)
-                return -ENOMEM;
+        ipam_set_external_ips(m, &(struct request){ .key = key }, NULL, 0);
+        ipam_set_foreign_ips(m, key, NULL, 0);
         (void)ipam_release(m, key, now_ms);
         *ret = p;
-        return 0;
 }
 
 /* ---- startup ---- */
@@ -949,66 +917,61 @@ static bool requests_move(const struct request *q)
         return moves;
 }
 
-static int claim_one(struct ipam *m, const struct plan_input *in, bool moving, uint64_t now_ms)
+static void claim_one(struct ipam *m, const struct plan_input *in, bool moving, uint64_t now_ms)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct request q;
         struct ip ips[2];
-        int r = a ? request_init(&q, a, in->service, in->ns_labels) : -ENOMEM;
 
-        if (r == 0 && !keeps_nothing(&q) && requests_move(&q) == moving)
-                r = ipam_claim(m, &q, ips, ips_to_claim(m, in->service, &q, ips), now_ms, NULL);
-        return MIN(r, 0);
+        request_init(&q, a, in->service, in->ns_labels);
+        if (!keeps_nothing(&q) && requests_move(&q) == moving)
+                ipam_claim(m, &q, ips, ips_to_claim(m, in->service, &q, ips), now_ms, NULL);
 }
 
-static int reserve_for_service(struct ipam *m, const struct plan_conf *conf, const struct plan_input *in)
+static void reserve_for_service(struct ipam *m, const struct plan_conf *conf, const struct plan_input *in)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct request q;
-        int r = a ? request_init(&q, a, in->service, in->ns_labels) : -ENOMEM;
 
-        return r < 0 ? r : update_reservations(m, conf, a, &q, in->service);
+        request_init(&q, a, in->service, in->ns_labels);
+        update_reservations(m, conf, a, &q, in->service);
 }
 
 /* Moves the Services with another load balancer's address to the end, which matches their order in the wait
  * queues; see plan_foreign(). */
-static int put_foreign_last(const struct ipam *m, struct plan_input *v, size_t n)
+static void put_foreign_last(const struct ipam *m, struct plan_input *v, size_t n)
 {
         CLEANUP(freep) struct plan_input *last = xcalloc(n + 1, sizeof(*last));
         size_t n_first = 0, n_last = 0;
 
-        if (!last)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++)
                 if (has_foreign_status(m, v[i].service))
                         last[n_last++] = v[i];
                 else
                         v[n_first++] = v[i];
         memcpy(v + n_first, last, n_last * sizeof(*last));
-        return 0;
 }
 
 int plan_claim_all(
         struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n, uint64_t now_ms)
 {
-        int r = 0;
-
         if (n > 1)
                 qsort(v, n, sizeof(*v), age_cmp);
-        for (size_t i = 0; r == 0 && i < n; i++)
+        for (size_t i = 0; i < n; i++)
                 if (v[i].service->external_ips || is_other_class(conf, v[i].service))
-                        r = reserve_for_service(m, conf, &v[i]);
-        for (size_t i = 0; r == 0 && i < n; i++) {
+                        reserve_for_service(m, conf, &v[i]);
+        for (size_t i = 0; i < n; i++) {
                 struct conflict_history h;
 
                 plan_conflict_history(&h, v[i].service);
-                r = conflict_restore(m, &h, now_ms, conf->wall_s);
+                conflict_restore(m, &h, now_ms, conf->wall_s);
         }
-        for (size_t i = 0; r == 0 && i < 2 * n; i++) {
+        for (size_t i = 0; i < 2 * n; i++) {
                 const struct plan_input *in = &v[i % n];
 
                 if (is_managed(conf, in->service))
-                        r = claim_one(m, in, i >= n, now_ms);
+                        claim_one(m, in, i >= n, now_ms);
         }
-        return r < 0 ? r : put_foreign_last(m, v, n);
+        put_foreign_last(m, v, n);
+        return 0;
 }

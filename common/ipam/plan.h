@@ -122,21 +122,22 @@ struct plan {
  * Services whose addresses differ from their request claim after all others.
  * Addresses that a Service has recently skipped are set aside again.
  * This produces no status updates. Call plan_service() afterwards for each Service in the resulting order of
- * @v, in which Services with another load balancer's address come last. Returns 0, or -ENOMEM, in which case
- * the call must be repeated. */
-int plan_claim_all(struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n,
-        uint64_t now_ms) MUST_CHECK;
+ * @v, in which Services with another load balancer's address come last. */
+/* CANNOT_FAIL */
+int plan_claim_all(
+        struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n, uint64_t now_ms);
 
 /* Plans one Service. All strings in @ret are allocated in @a or borrowed from @in, and are valid while both
- * exist. Returns 0 or -ENOMEM. After -ENOMEM the caller has nothing to undo and should retry. */
+ * exist. */
+/* CANNOT_FAIL */
 int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct plan_conf *conf,
-        const struct plan_input *in, uint64_t now_ms) MUST_CHECK;
+        const struct plan_input *in, uint64_t now_ms);
 
 /* Performs only the allocation step of plan_service(). Use it when ipam_next_runnable() returns a Service
  * whose status update is still in flight: the Service then secures the released address, even if a newer
  * Service could be written sooner. A later plan_service() reports the result. */
-int plan_allocate_only(struct ipam *m, const struct plan_conf *conf, const struct plan_input *in,
-        uint64_t now_ms) MUST_CHECK;
+void plan_allocate_only(
+        struct ipam *m, const struct plan_conf *conf, const struct plan_input *in, uint64_t now_ms);
 
 /* Describes the ingress entries of @s that this allocator did not assign, and their writer as far as it can
  * be identified: "10.0.0.5 was written by kube-vip". Returns "" if there are no such entries. The string is
@@ -146,5 +147,4 @@ const char *plan_describe_foreign_ips(
 
 /* Plans the deletion of the Service @key ("namespace/name"). The rules of plan_service() apply; the plan
  * never needs a write. */
-int plan_deleted(
-        struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms) MUST_CHECK;
+void plan_deleted(struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms);

@@ -21,6 +21,20 @@ struct ipam_range *ipam_range_at(const struct ipam *m, const struct ip *ip)
         return r && ipam_u128_cmp(at, r->last) <= 0 ? r : NULL;
 }
 
+static bool covers_now_or_when_valid(const struct ipam_pool *p, const struct ip *ip)
+{
+        return ipam_spec_covers(p->spec, ip) ||
+                (p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip));
+}
+
+struct ipam_pool *ipam_invalid_pool_at(const struct ipam *m, const struct ip *ip)
+{
+        for (size_t i = 0; i < m->n_pools; i++)
+                if (m->by_name[i]->error && covers_now_or_when_valid(m->by_name[i], ip))
+                        return m->by_name[i];
+        return NULL;
+}
+
 const char *ipam_pool_nearest(const struct ipam *m, const struct ip *ip)
 {
         const struct tree *t = &m->ranges[ipam_family_index(ip->family)];
@@ -142,13 +156,9 @@ size_t ipam_n_pools(const struct ipam *m)
 
 bool ipam_covers(const struct ipam *m, const struct ip *ip)
 {
-        for (size_t i = 0; i < m->n_pools; i++) {
-                const struct ipam_pool *p = m->by_name[i];
-
-                if (ipam_spec_covers(p->spec, ip) ||
-                        (p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip)))
+        for (size_t i = 0; i < m->n_pools; i++)
+                if (covers_now_or_when_valid(m->by_name[i], ip))
                         return true;
-        }
         return false;
 }
 

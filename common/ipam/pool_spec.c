@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copies the configuration of a pool into a struct ipam_pool_spec, so that it outlives the decoded API
  * object. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,7 +56,7 @@ static struct ipam_bounds *copy_bounds(
         struct ipam_bounds *v = arena_calloc(a, n_in, sizeof(*v));
         size_t n = 0, kept = 0;
 
-        for (size_t i = 0; v && i < n_in; i++)
+        for (size_t i = 0; i < n_in; i++)
                 if (in[i].first.family == ipam_family_at(f))
                         v[n++] = (struct ipam_bounds){ ipam_ip_to_u128(&in[i].first),
                                 ipam_ip_to_u128(&in[i].last) };
@@ -109,7 +108,7 @@ struct u128 ipam_count_usable(
 static void copy_ranges(struct ipam_pool_spec *spec, const struct pool *in)
 {
         spec->ranges = arena_calloc(spec->arena, in->n_ranges, sizeof(*spec->ranges));
-        for (size_t i = 0; spec->ranges && i < in->n_ranges; i++) {
+        for (size_t i = 0; i < in->n_ranges; i++) {
                 struct ipam_range *r = &spec->ranges[i];
                 size_t f = ipam_family_index(in->ranges[i].first.family);
 
@@ -124,13 +123,11 @@ static void copy_ranges(struct ipam_pool_spec *spec, const struct pool *in)
         }
 }
 
-int ipam_spec_new(struct ipam_pool_spec **ret, const struct pool *in, const char *fingerprint)
+struct ipam_pool_spec *ipam_spec_new(const struct pool *in, const char *fingerprint)
 {
-        CLEANUP(arena_freep) struct arena *a = arena_new(512 + in->n_ranges * sizeof(struct ipam_range));
-        struct ipam_pool_spec *spec = a ? arena_calloc(a, 1, sizeof(*spec)) : NULL;
+        struct arena *a = arena_new(512 + in->n_ranges * sizeof(struct ipam_range));
+        struct ipam_pool_spec *spec = arena_calloc(a, 1, sizeof(*spec));
 
-        if (!spec)
-                return -ENOMEM;
         spec->arena = a;
         spec->name = arena_dup(a, in->meta.name);
         spec->fingerprint = arena_dup(a, fingerprint);
@@ -141,19 +138,16 @@ int ipam_spec_new(struct ipam_pool_spec **ret, const struct pool *in, const char
         spec->pinned = in->has_service_allocation;
         spec->priority = in->priority > 0 ? in->priority : INT64_MAX;
         spec->namespaces.v = arena_calloc(a, in->namespaces.n, sizeof(*spec->namespaces.v));
-        for (size_t i = 0; spec->namespaces.v && i < in->namespaces.n; i++)
+        for (size_t i = 0; i < in->namespaces.n; i++)
                 spec->namespaces.v[spec->namespaces.n++] = arena_dup(a, in->namespaces.v[i]);
         copy_ranges(spec, in);
         for (size_t f = 0; f < 2; f++) {
                 spec->reserved[f] = copy_bounds(a, in->reserved, in->n_reserved, f, &spec->n_reserved[f]);
                 spec->covered[f] = copy_bounds(a, in->ranges, in->n_ranges, f, &spec->n_covered[f]);
         }
-        if (selector_list_dup(&spec->ns_selectors, a, &in->ns_selectors) < 0 ||
-                selector_list_dup(&spec->service_selectors, a, &in->service_selectors) < 0 || !arena_ok(a))
-                return -ENOMEM;
-        *ret = spec;
-        a = NULL; /* The spec owns the arena from here on. */
-        return 0;
+        (void)!selector_list_dup(&spec->ns_selectors, a, &in->ns_selectors);
+        (void)!selector_list_dup(&spec->service_selectors, a, &in->service_selectors);
+        return spec;
 }
 
 void ipam_spec_free(struct ipam_pool_spec *spec)

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies a new set of pools while addresses are allocated. Pure: no I/O, clock or logging.
  *
- * The update has two phases. The first builds the complete new state (specs, overlaps, free ranges) next to
- * the old state; if memory runs out, the new state is discarded. The second phase only moves pointers and
- * cannot fail. */
-#include <errno.h>
+ * The new pools are first compared with the existing ones and with each other, to find changes and overlaps.
+ * If anything has changed, they are installed and each allocation moves to the pool that now contains it. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,11 +18,9 @@ struct staged_pool { /* One pool of the new state. */
         /* The previous spec. It is freed only at the end of the update, because ipam_pool.error of this pool
          * and ipam_pool.overlaps_with of other pools may point into it until commit() has replaced them. */
         struct ipam_pool_spec *replaced_spec;
-        bool is_new, spec_is_new, is_valid, is_rebuilt;
+        bool spec_is_new, is_valid;
         char *error_text;
         const char *overlaps_with;
-        struct tree free[2];
-        struct u128 n_free[2];
 };
 
 struct accepted_range { /* A range of a pool that has passed the overlap check. */
@@ -37,39 +33,19 @@ struct accepted_range { /* A range of a pool that has passed the overlap check. 
 struct pool_update {
         struct ipam *m;
         struct staged_pool *v; /* All pools of the new state, oldest first. */
-        size_t n, n_old;
+        size_t n;
         bool is_changed;
         struct accepted_range *accepted;
         size_t n_accepted;
         struct tree tree[2];
-        struct ipam_pool **by_name, **by_order;
-        /* For each pool of the old state, in name order: the orphan pool (see orphan.c) that receives its
-         * orphaned addresses. NULL if no Service uses the pool or there is no orphan grace period. */
-        struct ipam_orphan_pool **orphan_pools;
-        uint64_t *freed_pools;
 };
 
 static void pool_update_fini(struct pool_update *update)
 {
-        for (size_t i = 0; update->v && i < update->n; i++) {
-                struct staged_pool *x = &update->v[i];
-
-                if (x->spec_is_new)
-                        ipam_spec_free(x->spec);
-                ipam_spec_free(x->replaced_spec);
-                if (x->is_new)
-                        free(x->pool);
-                free(x->error_text);
-                ipam_free_ranges_clear(x->free);
-        }
-        for (size_t i = 0; update->orphan_pools && i < update->n_old; i++)
-                free(update->orphan_pools[i]);
-        free(update->orphan_pools);
+        for (size_t i = 0; i < update->n; i++)
+                ipam_spec_free(update->v[i].replaced_spec);
         free(update->v);
         free(update->accepted);
-        free(update->by_name);
-        free(update->by_order);
-        free(update->freed_pools);
 }
 
 static int age_cmp(const void *a, const void *b)
@@ -87,34 +63,20 @@ static int name_cmp(const void *a, const void *b)
         return c ? c : age_cmp(a, b);
 }
 
-static int stage_pool(struct pool_update *update, struct staged_pool *x)
+static void stage_pool(struct pool_update *update, struct staged_pool *x)
 {
         CLEANUP(freep) char *fingerprint = ipam_spec_fingerprint(x->in);
         struct ipam_pool *old = ipam_pool_find(update->m, x->in->meta.name);
-        int r;
 
-        if (!fingerprint)
-                return -ENOMEM;
-        if (old && strcmp(old->spec->fingerprint, fingerprint) == 0) {
-                x->pool = old;
-                x->spec = old->spec;
-                return 0;
-        }
-        r = ipam_spec_new(&x->spec, x->in, fingerprint);
-        if (r < 0)
-                return r;
-        x->spec_is_new = true;
-        update->is_changed = true;
         x->pool = old ? old : xcalloc(1, sizeof(*x->pool));
-        x->is_new = !old;
-        return x->pool ? 0 : -ENOMEM;
+        x->spec_is_new = !old || strcmp(old->spec->fingerprint, fingerprint) != 0;
+        x->spec = x->spec_is_new ? ipam_spec_new(x->in, fingerprint) : old->spec;
+        update->is_changed |= x->spec_is_new;
 }
 
-static int stage_pools(struct pool_update *update, const struct pool *const *pools, size_t n)
+static void stage_pools(struct pool_update *update, const struct pool *const *pools, size_t n)
 {
         update->v = xcalloc(n ? n : 1, sizeof(*update->v));
-        if (!update->v)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++)
                 update->v[i].in = pools[i];
         if (n > 1)
@@ -126,13 +88,8 @@ static int stage_pools(struct pool_update *update, const struct pool *const *poo
         if (update->n > 1)
                 qsort(update->v, update->n, sizeof(*update->v), age_cmp);
         update->is_changed = update->n != update->m->n_pools;
-        for (size_t i = 0; i < update->n; i++) {
-                int r = stage_pool(update, &update->v[i]);
-
-                if (r < 0)
-                        return r;
-        }
-        return 0;
+        for (size_t i = 0; i < update->n; i++)
+                stage_pool(update, &update->v[i]);
 }
 
 /* ---- overlap detection: the older pool keeps its ranges ---- */
@@ -158,7 +115,7 @@ static void add_range(struct buf *b, uint8_t family, struct u128 first, struct u
                 buf_addf(b, "-%s", ip_format(&y, text));
 }
 
-static int set_overlap_error(
+static void set_overlap_error(
         struct pool_update *update, size_t i, const struct ipam_range *r, const struct accepted_range *t)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -175,7 +132,6 @@ static int set_overlap_error(
                 buf_addf(&b, " of the older pool \"%s\"", x->overlaps_with);
         }
         x->error_text = buf_take(&b);
-        return x->error_text ? 0 : -ENOMEM;
 }
 
 /* Returns the accepted range that overlaps @r, or NULL. */
@@ -188,7 +144,7 @@ static struct accepted_range *find_overlap(const struct pool_update *update, con
         return t && ipam_u128_cmp(t->last, r->first) >= 0 ? t : NULL;
 }
 
-static int accept_ranges(struct pool_update *update, size_t i)
+static void accept_ranges(struct pool_update *update, size_t i)
 {
         const struct ipam_pool_spec *spec = update->v[i].spec;
         size_t before = update->n_accepted;
@@ -198,14 +154,13 @@ static int accept_ranges(struct pool_update *update, size_t i)
                 struct accepted_range *t = find_overlap(update, r);
 
                 if (t) {
-                        int err = set_overlap_error(update, i, r, t);
-
+                        set_overlap_error(update, i, r, t);
                         while (update->n_accepted > before) {
                                 update->n_accepted--;
                                 t = &update->accepted[update->n_accepted];
                                 tree_remove(&update->tree[ipam_family_index(t->family)], &t->node);
                         }
-                        return err;
+                        return;
                 }
                 t = &update->accepted[update->n_accepted++];
                 *t = (struct accepted_range){
@@ -214,41 +169,32 @@ static int accept_ranges(struct pool_update *update, size_t i)
                 ipam_tree_add(&update->tree[ipam_family_index(r->family)], &t->node, accepted_cmp);
         }
         update->v[i].is_valid = true;
-        return 0;
 }
 
-static int accept_all(struct pool_update *update)
+static void accept_all(struct pool_update *update)
 {
         size_t n = 0;
 
         for (size_t i = 0; i < update->n; i++)
                 n += update->v[i].spec->n_ranges;
         update->accepted = xcalloc(n ? n : 1, sizeof(*update->accepted));
-        if (!update->accepted)
-                return -ENOMEM;
-        for (size_t i = 0; i < update->n; i++) {
-                int r = update->v[i].spec->error ? 0 : accept_ranges(update, i);
-
-                if (r < 0)
-                        return r;
-        }
-        return 0;
+        for (size_t i = 0; i < update->n; i++)
+                if (!update->v[i].spec->error)
+                        accept_ranges(update, i);
 }
 
-/* ---- pool order and free ranges ---- */
+/* ---- pool order ---- */
 
 static int by_name_cmp(const void *a, const void *b)
 {
-        const struct staged_pool *x = *(const struct staged_pool *const *)a,
-                                 *y = *(const struct staged_pool *const *)b;
+        const struct ipam_pool *x = *(struct ipam_pool *const *)a, *y = *(struct ipam_pool *const *)b;
 
         return strcmp(x->spec->name, y->spec->name);
 }
 
 static int by_order_cmp(const void *a, const void *b)
 {
-        const struct staged_pool *x = *(const struct staged_pool *const *)a,
-                                 *y = *(const struct staged_pool *const *)b;
+        const struct ipam_pool *x = *(struct ipam_pool *const *)a, *y = *(struct ipam_pool *const *)b;
 
         if (x->spec->pinned != y->spec->pinned)
                 return x->spec->pinned ? -1 : 1;
@@ -257,68 +203,18 @@ static int by_order_cmp(const void *a, const void *b)
         return by_name_cmp(a, b);
 }
 
-static int sort_pools(
-        struct ipam_pool ***ret, const struct pool_update *update, int (*cmp)(const void *, const void *))
+/* Returns a sorted array of the new pools, whose specs must be installed. */
+static struct ipam_pool **sort_pools(const struct pool_update *update, int (*cmp)(const void *, const void *))
 {
-        CLEANUP(freep) const struct staged_pool **v = xcalloc(update->n ? update->n : 1, sizeof(*v));
-        struct ipam_pool **out = xcalloc(update->n ? update->n : 1, sizeof(*out));
+        struct ipam_pool **v = xcalloc(update->n + 1, sizeof(*v));
 
-        if (!v || !out) {
-                free(out);
-                return -ENOMEM;
-        }
         for (size_t i = 0; i < update->n; i++)
-                v[i] = &update->v[i];
-        if (update->n > 1)
-                qsort(v, update->n, sizeof(*v), cmp);
-        for (size_t i = 0; i < update->n; i++)
-                out[i] = v[i]->pool;
-        *ret = out;
-        return 0;
+                v[i] = update->v[i].pool;
+        qsort(v, update->n, sizeof(*v), cmp);
+        return v;
 }
 
-/* If an orphan grace period is configured, allocates an orphan pool (see orphan.c) for every pool from which
- * a Service has an address, because the update may leave any of these addresses outside all pools. */
-static int prepare_orphan_pools(struct pool_update *update, uint64_t now_ms)
-{
-        const struct ipam *m = update->m;
-
-        update->orphan_pools = xcalloc(m->n_pools + 1, sizeof(struct ipam_orphan_pool *));
-        if (!update->orphan_pools)
-                return -ENOMEM;
-        update->n_old = m->n_pools;
-        for (size_t i = 0; m->conf.orphan_grace_ms > 0 && i < update->n_old; i++) {
-                if (m->by_name[i]->n_services == 0)
-                        continue;
-                update->orphan_pools[i] =
-                        ipam_orphan_new(m->by_name[i]->spec->name, now_ms + m->conf.orphan_grace_ms);
-                if (!update->orphan_pools[i])
-                        return -ENOMEM;
-        }
-        return 0;
-}
-
-static int prepare(struct pool_update *update)
-{
-        int r = sort_pools(&update->by_name, update, by_name_cmp);
-
-        if (r == 0)
-                r = sort_pools(&update->by_order, update, by_order_cmp);
-        update->freed_pools = xcalloc(update->n / 64 + 1, sizeof(*update->freed_pools));
-        if (!update->freed_pools)
-                r = -ENOMEM;
-        for (size_t i = 0; r == 0 && i < update->n; i++) {
-                struct staged_pool *x = &update->v[i];
-
-                x->is_rebuilt = x->is_valid && (x->spec_is_new || x->pool->error);
-                if (x->is_rebuilt)
-                        r = ipam_free_ranges_build(
-                                update->m, x->spec, update->m->nodes, update->m->n_nodes, x->free, x->n_free);
-        }
-        return r;
-}
-
-/* ---- commit: nothing below can fail ---- */
+/* ---- installing the new pools ---- */
 
 static int range_cmp(struct tree_node *a, struct tree_node *b)
 {
@@ -353,7 +249,6 @@ static void install_spec(struct staged_pool *x)
                 else
                         x->replaced_spec = p->spec;
                 p->spec = x->spec;
-                x->spec_is_new = false;
         }
         if (x->is_valid && p->last_valid_spec) {
                 ipam_spec_free(p->last_valid_spec);
@@ -361,24 +256,53 @@ static void install_spec(struct staged_pool *x)
         }
 }
 
-/* Moves each allocation to the valid pool that now contains its address, or releases it if that pool excludes
- * the address with avoidBuggyIPs. An allocation that is outside all valid pools and has an owner stays in its
- * pool if that pool still exists but is invalid (as every orphan pool is). Otherwise it moves to an orphan
- * pool for the grace period. It is released if it has no owner or there is no grace period. */
+static void install_pool(struct ipam *m, struct staged_pool *x)
+{
+        struct ipam_pool *p = x->pool;
+        bool was_valid = !p->error;
+
+        p->marked = false;
+        p->changed = x->spec_is_new || was_valid != x->is_valid;
+        install_spec(x);
+        free(p->error_text);
+        p->error_text = x->error_text;
+        p->error = p->error_text ? p->error_text : p->spec->error;
+        assert(x->is_valid == !p->error);
+        p->overlaps_with = x->overlaps_with;
+        p->n_assigned[0] = p->n_assigned[1] = 0;
+        if (p->changed)
+                ipam_free_ranges_rebuild(m, p);
+        if (x->is_valid)
+                link_ranges(m, p);
+        ipam_pool_bump_version(m, p);
+}
+
+/* Returns the pool that @alloc belongs to after the update, or NULL if its address must be released. */
+static struct ipam_pool *new_pool_of(const struct ipam *m, const struct ipam_alloc *alloc)
+{
+        const struct ipam_range *r = ipam_range_at(m, &alloc->ip);
+        struct ipam_pool *old = alloc->pool;
+        bool is_excluded = r && r->pool->spec->avoid_buggy && ip_is_buggy(&alloc->ip);
+        bool exists_but_is_invalid = !old->marked && old->error; /* True for every orphan pool. */
+
+        if (is_excluded)
+                return NULL;
+        if (r)
+                return r->pool;
+        if (!alloc->owners)
+                return NULL;
+        return exists_but_is_invalid ? old : old->orphan_pool;
+}
+
 static void reassign_allocs(struct ipam *m)
 {
         struct tree_node *next;
 
         for (struct tree_node *n = tree_first(&m->allocs); n; n = next) {
                 struct ipam_alloc *alloc = container_of(n, struct ipam_alloc, by_ip);
-                const struct ipam_range *r = ipam_range_at(m, &alloc->ip);
-                struct ipam_pool *old = alloc->pool, *to = r ? r->pool : NULL;
+                struct ipam_pool *old = alloc->pool, *to = new_pool_of(m, alloc);
 
                 next = tree_next(n);
-                if (to && to->spec->avoid_buggy && ip_is_buggy(&alloc->ip))
-                        to = NULL;
-                else if (!to && alloc->owners)
-                        to = !old->marked && old->error ? old : old->orphan_pool;
                 if (!to) {
                         ipam_alloc_revoke(m, alloc);
                         continue;
@@ -396,95 +320,65 @@ static void reassign_allocs(struct ipam *m)
 
 static void pool_free(struct ipam_pool *p)
 {
-        ipam_free_ranges_clear(p->free);
+        ipam_free_ranges_clear(p);
         ipam_spec_free(p->spec);
         ipam_spec_free(p->last_valid_spec);
         free(p->error_text);
         free(p);
 }
 
-/* Adds the orphan pools from prepare_orphan_pools() to the allocator, and then frees every orphan pool that
- * has no allocations. */
-static void install_orphan_pools(struct pool_update *update, struct ipam_pool **old)
+/* Treats @p as removed, until install_pool() finds it in the new set. The update may leave any of its addresses
+ * outside all pools, so it gets an orphan pool (see orphan.c) if there is a grace period. */
+static void uninstall_pool(struct ipam *m, struct ipam_pool *p, uint64_t now_ms)
 {
-        for (size_t i = 0; i < update->n_old; i++) {
-                old[i]->orphan_pool = NULL;
-                if (update->orphan_pools[i])
-                        ipam_orphan_add(update->m, TAKE(update->orphan_pools[i]));
-        }
-        ipam_orphan_free_unused(update->m);
+        bool may_leave_orphans = m->conf.orphan_grace_ms > 0 && p->n_services > 0;
+
+        p->marked = true;
+        if (may_leave_orphans)
+                p->orphan_pool = &ipam_orphan_new(m, p->spec->name, now_ms + m->conf.orphan_grace_ms)->pool;
+        if (!p->error)
+                unlink_ranges(m, p->spec);
 }
 
-static void commit(struct pool_update *update)
+static void commit(struct pool_update *update, uint64_t now_ms)
 {
         struct ipam *m = update->m;
         struct ipam_pool **old = m->by_name;
         size_t n_old = m->n_pools;
 
-        for (size_t i = 0; i < n_old; i++) {
-                /* Assume that the pool was removed, until it is found in the new set. */
-                old[i]->marked = true;
-                old[i]->orphan_pool = update->orphan_pools[i] ? &update->orphan_pools[i]->pool : NULL;
-                if (!old[i]->error)
-                        unlink_ranges(m, old[i]->spec);
-        }
-        for (size_t i = 0; i < update->n; i++) {
-                struct staged_pool *x = &update->v[i];
-                struct ipam_pool *p = x->pool;
-
-                p->marked = false;
-                p->changed = x->spec_is_new || !p->error != x->is_valid;
-                install_spec(x);
-                free(p->error_text);
-                p->error_text = TAKE(x->error_text);
-                p->error = x->is_valid ? NULL : p->error_text ? p->error_text : p->spec->error;
-                p->overlaps_with = x->overlaps_with;
-                p->n_assigned[0] = p->n_assigned[1] = 0;
-                if (x->is_rebuilt || p->error) {
-                        ipam_free_ranges_clear(p->free);
-                        memcpy(p->free, x->free, sizeof(p->free));
-                        memcpy(p->n_free, x->n_free, sizeof(p->n_free));
-                        memset(x->free, 0, sizeof(x->free));
-                }
-                x->is_new = false;
-                if (x->is_valid)
-                        link_ranges(m, p);
-                ipam_pool_bump_version(m, p);
-        }
-        m->by_name = TAKE(update->by_name);
+        for (size_t i = 0; i < n_old; i++)
+                uninstall_pool(m, old[i], now_ms);
+        for (size_t i = 0; i < update->n; i++)
+                install_pool(m, &update->v[i]);
+        m->by_name = sort_pools(update, by_name_cmp);
         free(m->by_order);
-        m->by_order = TAKE(update->by_order);
+        m->by_order = sort_pools(update, by_order_cmp);
         m->n_pools = update->n;
         for (size_t i = 0; i < m->n_pools; i++)
                 m->by_order[i]->index = i;
         ipam_orphan_reset_counts(m);
         reassign_allocs(m);
-        install_orphan_pools(update, old);
-        ipam_wait_pools_changed(m, TAKE(update->freed_pools), (update->n + 63) / 64);
-        for (size_t i = 0; i < n_old; i++)
+        ipam_orphan_free_unused(m);
+        ipam_wait_pools_changed(m);
+        for (size_t i = 0; i < n_old; i++) {
+                old[i]->orphan_pool = NULL;
                 if (old[i]->marked)
                         pool_free(old[i]);
+        }
         free(old);
 }
 
 int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms)
 {
-        struct pool_update update = { .m = m };
-        int r = stage_pools(&update, pools, n);
+        CLEANUP(pool_update_fini) struct pool_update update = { .m = m };
 
+        stage_pools(&update, pools, n);
         ipam_tick(m, now_ms);
-        if (r == 0 && update.is_changed)
-                r = accept_all(&update);
-        if (r == 0 && update.is_changed)
-                r = prepare(&update);
-        if (r == 0 && update.is_changed)
-                r = prepare_orphan_pools(&update, now_ms);
-        if (r == 0 && update.is_changed) {
-                commit(&update);
-                r = 1;
-        }
-        pool_update_fini(&update);
-        return r;
+        if (!update.is_changed)
+                return 0;
+        accept_all(&update);
+        commit(&update, now_ms);
+        return 1;
 }
 
 void ipam_pools_clear(struct ipam *m)

@@ -11,7 +11,7 @@
  * because Kubernetes object names have at most 253 bytes. */
 #define ITEM_MAX 900
 
-struct message_item { /* A fixed-size buffer for one item, so that formatting cannot run out of memory. */
+struct message_item {
         char text[ITEM_MAX];
         size_t len;
         bool truncated;
@@ -86,7 +86,9 @@ void ipam_rejections_add_hint(struct ipam_rejection_list *list, const struct ipa
 
 static const char *family_text(enum ip_family family)
 {
-        return family == IP_V4 ? " IPv4" : family == IP_V6 ? " IPv6" : "";
+        if (family == IP_NONE)
+                return "";
+        return family == IP_V4 ? " IPv4" : " IPv6";
 }
 
 static void add_port(struct message_item *item, uint32_t port)

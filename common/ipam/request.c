@@ -2,7 +2,6 @@
 /* Parses and validates the address request of a Service. */
 #include "common/ipam/request.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -109,10 +108,40 @@ static void read_ip_list(struct request *q, struct arena *a, const char *text)
         }
 }
 
+static const char *describe_requested(bool has4, bool has6)
+{
+        if (has4 && has6)
+                return "one address of each family";
+        return has4 ? "an IPv4 address" : "an IPv6 address";
+}
+
+static const char *describe_families(const struct request *q)
+{
+        if (q->want4 && q->want6)
+                return "dual-stack";
+        return q->want4 ? "IPv4" : "IPv6";
+}
+
+/* Checks that the Service requests exactly one address for each of its families. */
+static void check_requested_families(struct request *q, struct arena *a)
+{
+        bool has4 = false, has6 = false;
+
+        if (q->n_ips == 2 && q->ips[0].family == q->ips[1].family)
+                set_error(q, REQUEST_BAD_IPS, "the two requested addresses are of the same family");
+        for (size_t i = 0; i < q->n_ips; i++) {
+                has4 |= q->ips[i].family == IP_V4;
+                has6 |= q->ips[i].family == IP_V6;
+        }
+        if (has4 != q->want4 || has6 != q->want6)
+                set_error(q, REQUEST_BAD_FAMILY,
+                        arena_printf(a, "the request is for %s, but the Service is %s",
+                                describe_requested(has4, has6), describe_families(q)));
+}
+
 static void read_ips(struct request *q, struct arena *a, const struct service *s)
 {
         const char *list = service_annotation(&s->meta, REQUEST_IPS_SUFFIX);
-        bool has4 = false, has6 = false;
 
         if (list && *list && *s->lb_ip) {
                 set_error(q, REQUEST_BAD_IPS,
@@ -129,21 +158,8 @@ static void read_ips(struct request *q, struct arena *a, const struct service *s
                                 arena_printf(a, "spec.loadBalancerIP \"%.*s\" is not an IP address",
                                         QUOTED_MAX, s->lb_ip));
         }
-        if (q->n_ips == 2 && q->ips[0].family == q->ips[1].family)
-                set_error(q, REQUEST_BAD_IPS, "the two requested addresses are of the same family");
-        for (size_t i = 0; i < q->n_ips; i++) {
-                has4 |= q->ips[i].family == IP_V4;
-                has6 |= q->ips[i].family == IP_V6;
-        }
-        if (q->n_ips > 0 && (has4 != q->want4 || has6 != q->want6))
-                set_error(q, REQUEST_BAD_FAMILY,
-                        arena_printf(a, "the request is for %s, but the Service is %s",
-                                has4 && has6   ? "one address of each family"
-                                        : has4 ? "an IPv4 address"
-                                               : "an IPv6 address",
-                                q->want4 && q->want6 ? "dual-stack"
-                                        : q->want4   ? "IPv4"
-                                                     : "IPv6"));
+        if (q->n_ips > 0)
+                check_requested_families(q, a);
         if (q->error != REQUEST_OK)
                 q->n_ips = 0;
 }
@@ -186,7 +202,7 @@ static void read_ports(struct request *q, struct arena *a, const struct service 
         uint32_t *v = arena_calloc(a, s->n_ports, sizeof(*v));
         size_t n = 0;
 
-        if (!v)
+        if (s->n_ports == 0)
                 return;
         for (size_t i = 0; i < s->n_ports; i++)
                 v[i] = request_port(s->ports[i].protocol, s->ports[i].port);
@@ -203,14 +219,12 @@ static void read_ports(struct request *q, struct arena *a, const struct service 
 static const char *backend_key(struct arena *a, const struct service *s)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        const char *text;
 
         if (!s->local_policy)
                 return "";
         for (size_t i = 0; i < s->selector.n; i++)
                 buf_addf(&b, "%s%s=%s", i ? "," : "", s->selector.v[i].key, s->selector.v[i].value);
-        text = buf_ok(&b) ? arena_dup(a, buf_str(&b)) : NULL;
-        return text;
+        return arena_dup(a, buf_str(&b));
 }
 
 int request_init(
@@ -240,8 +254,6 @@ int request_init(
         read_current(&q, s);
         read_refusal(&q, s);
         read_ports(&q, a, s);
-        if (!arena_ok(a) || !q.backend_key)
-                return -ENOMEM;
         *ret = q;
         return 0;
 }

@@ -62,6 +62,7 @@ uint32_t request_port(const char *protocol, uint16_t port);
 bool request_has_ip(const struct request *q, const struct ip *ip); /* True if @ip is requested. */
 
 /* Parses the request of @s into @ret. Strings are borrowed from @s and @ns_labels or allocated in @a, so all
- * three must outlive @ret. Returns 0 or -ENOMEM. */
-int request_init(struct request *ret, struct arena *a, const struct service *s,
-        const struct kv_list *ns_labels) MUST_CHECK;
+ * three must outlive @ret. */
+/* CANNOT_FAIL */
+int request_init(
+        struct request *ret, struct arena *a, const struct service *s, const struct kv_list *ns_labels);

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Adds, replaces and removes the reservations that reserved.c describes. Pure: no I/O, clock or logging.
  *
- * Like a node address, a reserved address is removed from the pool's free ranges. The memory that is needed
- * to return it later is allocated when the reservation is made. */
-#include <errno.h>
+ * Like a node address, a reserved address is removed from the pool's free ranges. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,27 +11,23 @@
 
 static void reservation_free(struct ipam_reservation *reservation)
 {
-        struct ipam_reserved_ip *x = reservation ? reservation->ips : NULL, *next;
+        struct ipam_reserved_ip *x = reservation->ips, *next;
 
         for (; x; x = next) {
                 next = x->next;
-                free(x->spare);
-                free(container_of(x, union ipam_cell, reserved_ip));
+                free(x);
         }
         free(reservation);
 }
 
-static int reservation_new(struct ipam_reservation **ret, const struct ipam_reservation_key *k,
-        const struct ip *ips, size_t n, const struct request *q)
+static struct ipam_reservation *reservation_new(
+        const struct ipam_reservation_key *k, const struct ip *ips, size_t n, const struct request *q)
 {
         size_t len = strlen(k->key) + 1, n_ports = q ? q->n_ports : 0;
         CLEANUP(freep) struct ip *sorted = xcalloc(n, sizeof(*sorted));
-        struct ipam_reservation *reservation = sorted
-                ? xcalloc(1, sizeof(*reservation) + n_ports * sizeof(*reservation->ports) + len)
-                : NULL;
+        struct ipam_reservation *reservation =
+                xcalloc(1, sizeof(*reservation) + n_ports * sizeof(*reservation->ports) + len);
 
-        if (!reservation)
-                return -ENOMEM;
         memcpy(sorted, ips, n * sizeof(*sorted));
         qsort(sorted, n, sizeof(*sorted), ip_cmp_v);
         reservation->kind = k->kind;
@@ -42,25 +36,17 @@ static int reservation_new(struct ipam_reservation **ret, const struct ipam_rese
                 memcpy(reservation->ports, q->ports, n_ports * sizeof(*reservation->ports));
         reservation->key = memcpy(reservation->ports + n_ports, k->key, len);
         for (size_t i = n; i-- > 0;) {
-                union ipam_cell *c, *spare;
+                struct ipam_reserved_ip *x;
 
                 if (i > 0 && ip_equal(&sorted[i], &sorted[i - 1]))
                         continue; /* Skip duplicates. */
-                c = xmalloc(sizeof(*c));
-                spare = xmalloc(sizeof(*spare));
-                if (!c || !spare) {
-                        free(c);
-                        free(spare);
-                        reservation_free(reservation);
-                        return -ENOMEM;
-                }
-                c->reserved_ip = (struct ipam_reserved_ip){
-                        .ip = sorted[i], .reservation = reservation, .next = reservation->ips, .spare = spare
+                x = xmalloc(sizeof(*x));
+                *x = (struct ipam_reserved_ip){
+                        .ip = sorted[i], .reservation = reservation, .next = reservation->ips
                 };
-                reservation->ips = &c->reserved_ip;
+                reservation->ips = x;
         }
-        *ret = reservation;
-        return 0;
+        return reservation;
 }
 
 static bool reservation_equal(const struct ipam_reservation *a, const struct ipam_reservation *b)
@@ -84,10 +70,9 @@ static void reservation_link(struct ipam *m, struct ipam_reservation *reservatio
                 const struct ipam_range *r = ipam_range_at(m, &x->ip);
 
                 if (r && !(r->pool->spec->avoid_buggy && ip_is_buggy(&x->ip))) {
-                        ipam_free_ranges_take(m, r->pool, &x->ip, &x->spare);
+                        ipam_free_ranges_take(m, r->pool, &x->ip);
                         ipam_pool_bump_version(m, r->pool);
                 }
-                free(TAKE(x->spare));
                 ipam_tree_add(&m->reserved_ips, &x->by_ip, ipam_reserved_ip_cmp);
         }
 }
@@ -98,79 +83,73 @@ static void reservation_unlink(struct ipam *m, struct ipam_reservation *reservat
 
         for (; x; x = next) {
                 const struct ipam_range *r = ipam_range_at(m, &x->ip);
-                union ipam_cell *cell = container_of(x, union ipam_cell, reserved_ip);
                 struct ip ip = x->ip;
 
                 next = x->next;
                 tree_remove(&m->reserved_ips, &x->by_ip);
-                if (!r || ipam_alloc_find(m, &ip))
-                        free(cell);
-                else
-                        ipam_free_ranges_put(m, r->pool, &ip, cell);
+                free(x);
                 if (!r)
                         continue;
+                if (!ipam_alloc_find(m, &ip))
+                        ipam_free_ranges_put(m, r->pool, &ip);
                 ipam_pool_bump_version(m, r->pool);
                 ipam_wait_notify_ip(m, r->pool, &ip);
         }
         free(reservation);
 }
 
-/* Replaces a reservation. Like ipam_svc_assign(), it takes the new addresses before releasing the old
- * ones. */
-static int set_reservation(struct ipam *m, const struct ipam_reservation_key *k, const struct ip *ips,
+/* Replaces a reservation, and returns true if that removes an earlier one. Like ipam_svc_assign(), it takes the
+ * new addresses before releasing the old ones. */
+static bool set_reservation(struct ipam *m, const struct ipam_reservation_key *k, const struct ip *ips,
         size_t n, const struct request *q)
 {
-        struct ipam_reservation *old = ipam_reservation_find(m, k->kind, k->key), *new = NULL;
+        struct ipam_reservation *old = ipam_reservation_find(m, k->kind, k->key);
+        struct ipam_reservation *wanted = n > 0 ? reservation_new(k, ips, n, q) : NULL;
+        bool is_unchanged = old && wanted && reservation_equal(old, wanted);
 
-        if (n == 0 && !old)
-                return 0;
-        if (n > 0 && reservation_new(&new, k, ips, n, q) < 0)
-                return -ENOMEM;
-        if (old && new &&reservation_equal(old, new)) {
-                reservation_free(new);
-                return 0;
+        if (is_unchanged) {
+                reservation_free(wanted);
+                return false;
         }
         if (old)
                 tree_remove(&m->reservations, &old->by_key);
-        if (new)
-                reservation_link(m, new);
+        if (wanted)
+                reservation_link(m, wanted);
         if (!old)
-                return 0;
+                return false;
         reservation_unlink(m, old);
-        return 1;
+        return true;
 }
 
-int ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n)
+bool ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n)
 {
         return set_reservation(
                 m, &(struct ipam_reservation_key){ IPAM_KIND_PENDING_RELEASE, key }, ips, n, NULL);
 }
 
-int ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n)
+void ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n)
 {
-        return set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_EXTERNAL_IP, q->key }, ips, n, q);
+        (void)set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_EXTERNAL_IP, q->key }, ips, n, q);
 }
 
-int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n)
+void ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n)
 {
-        return set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_FOREIGN, key }, ips, n, NULL);
+        (void)set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_FOREIGN, key }, ips, n, NULL);
 }
 
-int ipam_set_aside(struct ipam *m, const struct ip *ip, const char *mac, uint64_t until_ms)
+void ipam_set_aside(struct ipam *m, const struct ip *ip, const char *mac, uint64_t until_ms)
 {
         char text[IP_TEXT_MAX];
         const struct ipam_reservation_key k = { IPAM_KIND_SET_ASIDE, ip_format(ip, text) };
         struct ipam_reservation *reservation;
 
         if (ipam_set_aside_for(m, ip))
-                return 0;
-        if (reservation_new(&reservation, &k, ip, 1, NULL) < 0)
-                return -ENOMEM;
+                return;
+        reservation = reservation_new(&k, ip, 1, NULL);
         (void)snprintf(reservation->mac, sizeof(reservation->mac), "%s", mac);
         reservation->until_ms = until_ms;
         reservation_link(m, reservation);
         m->set_aside_due_ms = MIN(m->set_aside_due_ms, until_ms);
-        return 0;
 }
 
 void ipam_set_aside_expire(struct ipam *m, uint64_t now_ms)

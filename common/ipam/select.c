@@ -3,7 +3,6 @@
  * why none is available. Pure: no I/O, clock or logging.
  *
  * During a call, ipam_pool.marked is set on the pools that may serve the request. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -356,19 +355,6 @@ static int error_code_of(const struct ipam_rejection_list *list)
 
 /* ---- requests for specific addresses ---- */
 
-static struct ipam_pool *invalid_pool_at(const struct ipam *m, const struct ip *ip)
-{
-        for (size_t i = 0; i < m->n_pools; i++) {
-                struct ipam_pool *p = m->by_name[i];
-
-                if (p->error &&
-                        (ipam_spec_covers(p->spec, ip) ||
-                                (p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip))))
-                        return p;
-        }
-        return NULL;
-}
-
 static enum ipam_reason check_reserved_on_request(
         const struct selection *sel, const struct ipam_pool *p, const struct ip *ip)
 {
@@ -377,23 +363,55 @@ static enum ipam_reason check_reserved_on_request(
         return ipam_pool_reserves(p, ip) ? IPAM_RESERVED_BY_POOL : 0;
 }
 
+/* Checks whether a Service that does not own the address of @to may get it. @alloc is its allocation, or NULL. */
+static enum ipam_reason check_new_address(const struct selection *sel, const struct ipam_target *to,
+        const struct ipam_alloc *alloc, struct ipam_rejection *rejection)
+{
+        const struct request *q = sel->q;
+        const struct ipam_reservation *reservation =
+                ipam_reserved_for_ports(sel->m, &to->ip, q->key, q->ports, q->n_ports);
+        bool is_in_reuse_delay =
+                alloc && alloc->reuse_at_ms > 0 && alloc->last_owner_hash != fnv_text(FNV_BASIS, q->key);
+        const struct ipam_svc *blocker = NULL;
+        enum ipam_reason reason;
+
+        if (to->pool->error)
+                return IPAM_INVALID_POOL;
+        if (to->pool->spec->avoid_buggy && ip_is_buggy(&to->ip))
+                return IPAM_BUGGY_IP;
+        reason = ipam_pool_check_allowed(to->pool, q);
+        if (!reason)
+                reason = check_reserved_on_request(sel, to->pool, &to->ip);
+        if (reason)
+                return reason;
+        if (is_in_reuse_delay)
+                return IPAM_IN_REUSE_DELAY;
+        if (alloc)
+                reason = ipam_share_check_request(sel->m, alloc, sel->svc, q, &blocker, &rejection->port);
+        if (blocker) {
+                rejection->other = blocker->key;
+                return reason;
+        }
+        if (!reservation)
+                return 0;
+        rejection->other = reservation->key;
+        return ipam_reservation_reason(reservation);
+}
+
+/* Checks the request for @ip. Returns 0 with @to filled in, or the reason for the rejection. */
 static enum ipam_reason check_address(
         struct selection *sel, const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection)
 {
         const struct ipam_range *r = ipam_range_at(sel->m, ip);
         struct ipam_alloc *alloc = ipam_alloc_find(sel->m, ip);
-        struct ipam_svc *s = sel->svc;
-        const struct ipam_svc *blocker = NULL;
-        const struct ipam_reservation *reservation =
-                ipam_reserved_for_ports(sel->m, ip, sel->q->key, sel->q->ports, sel->q->n_ports);
-        enum ipam_reason reason;
-        bool is_owner = ipam_svc_slot_for(s, alloc) != NULL;
+        bool is_owner = ipam_svc_slot_for(sel->svc, alloc) != NULL;
 
         *rejection = (struct ipam_rejection){ .ip = *ip };
-        *to = (struct ipam_target){ .ip = *ip,
-                .pool = is_owner ? alloc->pool
-                        : r      ? r->pool
-                                 : invalid_pool_at(sel->m, ip) };
+        *to = (struct ipam_target){ .ip = *ip };
+        if (is_owner)
+                to->pool = alloc->pool;
+        else
+                to->pool = r ? r->pool : ipam_invalid_pool_at(sel->m, ip);
         if (!to->pool) {
                 rejection->pool = ipam_pool_nearest(sel->m, ip);
                 return IPAM_NOT_COVERED;
@@ -403,26 +421,7 @@ static enum ipam_reason check_address(
                 rejection->other = sel->q->pool;
                 return IPAM_OTHER_POOL;
         }
-        if (is_owner)
-                return 0;
-        if (to->pool->error)
-                return IPAM_INVALID_POOL;
-        if (to->pool->spec->avoid_buggy && ip_is_buggy(ip))
-                return IPAM_BUGGY_IP;
-        reason = ipam_pool_check_allowed(to->pool, sel->q);
-        if (!reason)
-                reason = check_reserved_on_request(sel, to->pool, ip);
-        if (!reason && alloc && alloc->reuse_at_ms > 0 &&
-                alloc->last_owner_hash != fnv_text(FNV_BASIS, sel->q->key))
-                reason = IPAM_IN_REUSE_DELAY;
-        if (!reason && alloc)
-                reason = ipam_share_check_request(sel->m, alloc, s, sel->q, &blocker, &rejection->port);
-        if (blocker)
-                rejection->other = blocker->key;
-        if (reason || !reservation)
-                return reason;
-        rejection->other = reservation->key;
-        return ipam_reservation_reason(reservation);
+        return is_owner ? 0 : check_new_address(sel, to, alloc, rejection);
 }
 
 /* True if the rejection can end when another Service releases something. All other rejections end only with a
@@ -537,16 +536,47 @@ static bool must_defer(const struct selection *sel, size_t f)
         return false;
 }
 
+static bool has_all_families(const struct selection *sel)
+{
+        return !sel->missing[0] && !sel->missing[1];
+}
+
+/* Adds an address of each missing family that has one to the @n addresses in @to, and returns their new number.
+ * A new address of the primary family comes first. */
+static size_t add_missing(struct selection *sel, struct ipam_target *to, size_t n)
+{
+        size_t primary = sel->q->primary == IP_V6, secondary = !primary;
+        struct candidate cand[2];
+        bool has[2] = { false, false };
+
+        if (sel->missing[0] && sel->missing[1])
+                choose_both(sel, cand, has);
+        else
+                has[sel->missing[1]] = choose_one(sel, sel->missing[1], &cand[sel->missing[1]]);
+        if (has[primary]) {
+                if (n > 0)
+                        to[1] = to[0];
+                to[0] = cand[primary].target;
+                sel->missing[primary] = false;
+                n++;
+        }
+        if (has[secondary]) {
+                to[n++] = cand[secondary].target;
+                sel->missing[secondary] = false;
+        }
+        return n;
+}
+
 static int allocate_any(struct selection *sel, struct ipam_need *need, struct ipam_target *to, size_t *n)
 {
-        struct candidate cand[2];
-        bool has[2] = { false, false }, enough;
-        size_t first = sel->q->primary == IP_V6;
+        bool has_contradictory_policy =
+                sel->q->want4 && sel->q->want6 && sel->q->policy == SERVICE_SINGLE_STACK;
+        bool enough;
 
         *n = find_missing(sel, to);
-        if (!sel->missing[0] && !sel->missing[1])
+        if (has_all_families(sel))
                 return 0;
-        if (sel->q->want4 && sel->q->want6 && sel->q->policy == SERVICE_SINGLE_STACK) {
+        if (has_contradictory_policy) {
                 ipam_rejections_add(
                         sel->rejections, &(struct ipam_rejection){ .reason = IPAM_SINGLE_STACK_POLICY });
                 return ERR_REJECTED;
@@ -560,25 +590,8 @@ static int allocate_any(struct selection *sel, struct ipam_need *need, struct ip
                 return error_code_of(sel->rejections);
         }
         sel->only_pool = only_pool_for_second(sel, to, *n);
-        if (sel->missing[0] && sel->missing[1])
-                choose_both(sel, cand, has);
-        else
-                has[sel->missing[1]] = choose_one(sel, sel->missing[1], &cand[sel->missing[1]]);
-        for (size_t i = 0; i < 2; i++) { /* List the primary family first. */
-                size_t f = i ? !first : first;
-
-                if (has[f])
-                        to[(*n)++] = cand[f].target;
-                sel->missing[f] &= !has[f];
-        }
-        if (*n == 2 && has[first] && !has[!first]) {
-                /* The new address is of the primary family, so move it to the front. */
-                struct ipam_target kept = to[0];
-
-                to[0] = to[1];
-                to[1] = kept;
-        }
-        if (!sel->missing[0] && !sel->missing[1])
+        *n = add_missing(sel, to, *n);
+        if (has_all_families(sel))
                 return 0;
         enough = sel->q->policy == SERVICE_PREFER_DUAL_STACK && *n > 0;
         /* Report what the next plan would, when the Service has the address that it gets now. */
@@ -593,7 +606,6 @@ static int allocate_any(struct selection *sel, struct ipam_need *need, struct ip
 int ipam_allocate(
         struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections)
 {
-        CLEANUP(ipam_waiter_freep) struct ipam_waiter *waiter = NULL;
         struct ipam_rejection_list local;
         struct ipam_need need = { .n_ips = 0 };
         struct selection sel = { .m = m,
@@ -603,27 +615,21 @@ int ipam_allocate(
                 .rejections = &local };
         struct ipam_target to[2];
         size_t n = 0;
-        int r, set = 0;
+        int r;
 
         assert(q->error == REQUEST_OK);
         /* Leave the array uninitialized: it is large and usually not needed. */
         local.n = local.n_omitted = 0;
         r = q->n_ips > 0 ? allocate_addresses(&sel, &need, to, &n) : allocate_any(&sel, &need, to, &n);
-        if (local.n > 0)
-                set = ipam_waiter_new(&waiter, m, &need);
-        if (set == 0 && (r == 0 || !sel.svc))
-                set = ipam_svc_assign(&sel.svc, m, q, to, r == 0 ? n : 0, now_ms);
-        if (set == 0 && r == ERR_CONFLICT)
-                set = ipam_swap_try(m, sel.svc, &need, now_ms);
-        if (set < 0)
-                return set;
-        ipam_svc_clear_dirty(m, sel.svc);
-        if (set > 0) { /* A swap has satisfied the whole request. */
-                local.n = local.n_omitted = 0;
+        if (r == 0 || !sel.svc)
+                sel.svc = ipam_svc_assign(m, sel.svc, q, to, r == 0 ? n : 0, now_ms);
+        if (r == ERR_CONFLICT && ipam_swap_try(m, sel.svc, &need, now_ms)) {
+                local.n = local.n_omitted = 0; /* The swap has satisfied the whole request. */
                 r = 0;
         }
-        if (waiter && set == 0)
-                ipam_wait_add(m, sel.svc, TAKE(waiter));
+        ipam_svc_clear_dirty(m, sel.svc);
+        if (local.n > 0)
+                ipam_wait_add(m, sel.svc, &need);
         else
                 ipam_wait_remove(m, sel.svc);
         if (rejections) {
@@ -634,14 +640,13 @@ int ipam_allocate(
         return r;
 }
 
-int ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, const char *mac,
+bool ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, const char *mac,
         uint64_t now_ms, uint64_t until_ms)
 {
         struct selection sel = { .m = m, .q = q, .svc = ipam_svc_find(m, q->key) };
         struct ipam_target to[2];
         struct candidate cand;
         size_t n = 0, at = 0;
-        int r;
 
         assert(ipam_is_assigned(m, q->key, ip) && !*q->share_key);
         for (; n < ARRAY_LEN(to) && sel.svc->slot[n].alloc; n++) {
@@ -655,10 +660,9 @@ int ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, c
         }
         mark_candidate_pools(&sel);
         if (!choose_one(&sel, ipam_family_index(ip->family), &cand) || ip_equal(&cand.target.ip, ip))
-                return 0;
+                return false;
         to[at] = cand.target;
-        r = ipam_set_aside(m, ip, mac, until_ms);
-        if (r == 0)
-                r = ipam_svc_assign(&sel.svc, m, q, to, n, now_ms);
-        return r < 0 ? r : 1;
+        ipam_set_aside(m, ip, mac, until_ms);
+        ipam_svc_assign(m, sel.svc, q, to, n, now_ms);
+        return true;
 }

@@ -8,7 +8,7 @@
 #include "common/ipam/internal.h"
 
 /* Keys that differ only in their last digits hash to adjacent buckets, which improves cache locality. */
-uint32_t ipam_key_hash(const char *key)
+static uint32_t key_hash(const char *key)
 {
         uint32_t h = 0;
 
@@ -19,7 +19,7 @@ uint32_t ipam_key_hash(const char *key)
 
 struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key)
 {
-        uint32_t hash = ipam_key_hash(key);
+        uint32_t hash = key_hash(key);
         struct ipam_svc *s = m->n_buckets ? m->buckets[hash & (m->n_buckets - 1)] : NULL;
 
         while (s && (s->hash != hash || strcmp(s->key, key) != 0))
@@ -27,13 +27,11 @@ struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key)
         return s;
 }
 
-void ipam_svc_table_grow(struct ipam *m)
+static void grow_table(struct ipam *m)
 {
         size_t n = m->n_buckets ? m->n_buckets * 4 : 64;
         struct ipam_svc **buckets = xcalloc(n, sizeof(struct ipam_svc *));
 
-        if (!buckets)
-                return;
         for (size_t i = 0; i < m->n_buckets; i++) {
                 struct ipam_svc *s = m->buckets[i], *next;
 
@@ -48,13 +46,21 @@ void ipam_svc_table_grow(struct ipam *m)
         m->n_buckets = n;
 }
 
-void ipam_svc_insert(struct ipam *m, struct ipam_svc *s)
+struct ipam_svc *ipam_svc_new(struct ipam *m, const char *key)
 {
-        struct ipam_svc **b = &m->buckets[s->hash & (m->n_buckets - 1)];
+        size_t len = strlen(key) + 1;
+        struct ipam_svc *s = xcalloc(1, sizeof(*s) + len), **bucket;
 
-        s->next = *b;
-        *b = s;
+        memcpy(s->key, key, len);
+        s->hash = key_hash(key);
+        s->slot[0].svc = s->slot[1].svc = s;
+        if (2 * m->n_svcs >= m->n_buckets)
+                grow_table(m);
+        bucket = &m->buckets[s->hash & (m->n_buckets - 1)];
+        s->next = *bucket;
+        *bucket = s;
         m->n_svcs++;
+        return s;
 }
 
 void ipam_svc_remove(struct ipam *m, struct ipam_svc *s)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements share groups and the rules for which Services may share an address. Pure: no I/O, clock or
  * logging. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,15 +43,13 @@ struct tree_node *ipam_group_first(const struct ipam *m, const char *share)
         return tree_at_least(&m->groups, &k, group_key_cmp);
 }
 
-int ipam_group_get(struct ipam_share_group **ret, struct ipam *m, const struct request *q)
+struct ipam_share_group *ipam_group_get(struct ipam *m, const struct request *q)
 {
         size_t share_len = strlen(q->share_key) + 1, backend_len = strlen(q->backend_key) + 1;
         struct ipam_share_group *g = ipam_group_find(m, q);
 
         if (!g && *q->share_key) {
                 g = xcalloc(1, sizeof(*g) + share_len + backend_len);
-                if (!g)
-                        return -ENOMEM;
                 memcpy(g->text, q->share_key, share_len);
                 memcpy(g->text + share_len, q->backend_key, backend_len);
                 g->share_key = g->text;
@@ -62,8 +59,7 @@ int ipam_group_get(struct ipam_share_group **ret, struct ipam *m, const struct r
         }
         if (g)
                 g->n_refs++;
-        *ret = g;
-        return 0;
+        return g;
 }
 
 void ipam_group_put(struct ipam *m, struct ipam_share_group *g)

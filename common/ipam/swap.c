@@ -97,16 +97,13 @@ static bool find_cycle(struct swap_cycle *cycle)
         return cycle->n > 1 && requests_are_compatible(cycle);
 }
 
-int ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms)
+bool ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms)
 {
         struct swap_cycle cycle = { .m = m, .v = { { s, need } }, .n = 1 };
-        int e;
 
         if (need->n_ips == 0 || !find_cycle(&cycle))
-                return 0;
-        e = ipam_svc_swap(m, cycle.v, cycle.n, now_ms);
-        if (e < 0)
-                return e;
+                return false;
+        ipam_svc_swap(m, cycle.v, cycle.n, now_ms);
         choose_status_clears(&cycle);
         m->n_swapped = 0;
         for (size_t i = 0; i < cycle.n; i++) {
@@ -114,7 +111,7 @@ int ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *ne
                 ipam_wait_remove(m, cycle.v[i].svc);
                 ipam_svc_mark_dirty(m, cycle.v[i].svc); /* ipam_allocate() clears the flag again for @s. */
         }
-        return 1;
+        return true;
 }
 
 const char *ipam_next_swapped(struct ipam *m)

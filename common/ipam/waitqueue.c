@@ -11,7 +11,6 @@
  * Services whose rejection message names a Service that no longer blocks them. The caller plans each Service
  * before it fetches the next, so one released address wakes one Service, and the others are not even
  * examined. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -182,32 +181,18 @@ static void wake_queue(struct ipam *m, struct ipam_waitqueue *queue, enum ipam_w
                 set_wake_state(m, queue, state);
 }
 
-int ipam_waiter_new(struct ipam_waiter **ret, const struct ipam *m, const struct ipam_need *need)
+/* Creates a queue that accepts the pools with ipam_pool.marked set. It is in no index yet. */
+static struct ipam_waitqueue *queue_new(const struct ipam *m, const struct ipam_need *need)
 {
-        CLEANUP(ipam_waiter_freep) struct ipam_waiter *w = xcalloc(1, sizeof(*w));
         struct ipam_waitqueue *queue = xcalloc(1, sizeof(*queue) + m->bitmap_len * sizeof(*queue->pools));
 
-        if (!w || !queue) {
-                free(queue);
-                return -ENOMEM;
-        }
-        w->queue = queue;
         queue->need = *need;
         queue->epoch = m->epoch;
         queue->bitmap_len = need->family[0] || need->family[1] ? m->bitmap_len : 0;
         for (size_t i = 0; queue->bitmap_len > 0 && i < m->n_pools; i++)
                 if (m->by_order[i]->marked)
                         queue->pools[i / 64] |= (uint64_t)1 << i % 64;
-        *ret = TAKE(w);
-        return 0;
-}
-
-struct ipam_waiter *ipam_waiter_free(struct ipam_waiter *w)
-{
-        if (w)
-                free(w->queue);
-        free(w);
-        return NULL;
+        return queue;
 }
 
 /* Repositions @queue in the indexes that are sorted by oldest waiter, if its oldest waiter has changed. */
@@ -271,14 +256,14 @@ void ipam_wait_remove(struct ipam *m, struct ipam_svc *s)
         assert((m->n_waiters == 0) == (m->queues_by_age.n == 0));
 }
 
-void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w)
+void ipam_wait_add(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need)
 {
         /* The Service may get one of its own external IPs, which no other Service can. */
         bool has_external_ips = ipam_has_external_ips(m, s->key);
-        struct ipam_waitqueue *queue = w->queue;
+        struct ipam_waitqueue *queue = queue_new(m, need);
+        struct ipam_waiter *w = xcalloc(1, sizeof(*w));
         struct tree_node *same;
 
-        assert(!w->svc && queue->epoch == m->epoch); /* @w is new, and its pool bitmap is current. */
         ipam_wait_remove(m, s);
         queue->oldest = s;
         queue->private_to = has_external_ips || (queue->need.n_ips > 0 && s->slot[0].alloc) ? s : NULL;
@@ -391,11 +376,11 @@ void ipam_wait_mark_oldest_dirty(struct ipam *m, const struct ipam_pool *p)
                         ipam_svc_mark_dirty(m, queue_of(n)->oldest);
 }
 
-void ipam_wait_pools_changed(struct ipam *m, uint64_t *freed_pools, size_t bitmap_len)
+void ipam_wait_pools_changed(struct ipam *m)
 {
         free(m->freed_pools);
-        m->freed_pools = freed_pools;
-        m->bitmap_len = bitmap_len;
+        m->bitmap_len = (m->n_pools + 63) / 64;
+        m->freed_pools = xcalloc(m->bitmap_len + 1, sizeof(*m->freed_pools));
         m->any_pool_freed = false;
         m->event_seq++;
         m->epoch++;
@@ -492,14 +477,15 @@ static struct ipam_waiter *next_from_awake_queues(struct ipam *m)
         while ((n = tree_first(&m->awake_queues))) {
                 struct ipam_waitqueue *queue = awake_queue_of(n);
                 bool is_runnable = queue->wake_state == IPAM_QUEUE_RUNNABLE;
+                bool is_current = queue->epoch == m->epoch;
                 struct ipam_waiter *w = NULL;
 
                 if (!is_runnable && m->n_blocker_updates >= BLOCKER_UPDATES_MAX)
                         return NULL;
-                if (queue->epoch == m->epoch)
-                        w = is_runnable                      ? check_queue(m, queue)
-                                : blockers_changed(m, queue) ? next_waiter(m, queue)
-                                                             : NULL;
+                if (is_current && is_runnable)
+                        w = check_queue(m, queue);
+                else if (is_current && blockers_changed(m, queue))
+                        w = next_waiter(m, queue);
                 if (w)
                         return w;
                 set_wake_state(m, queue, is_runnable ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_IDLE);

@@ -3,7 +3,6 @@
  * merged. Pure: no I/O, clock or logging. */
 #include "controller/deadnode/endpoints.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,7 +56,7 @@ static void add_pods(struct dead_pod_list *l, const struct dead_endpoints_input 
                 l->v[i].is_needed = !has_survivor;
 }
 
-int dead_endpoints_select(struct dead_pod_list *ret, struct arena *a, const struct dead_endpoints_input *in)
+void dead_endpoints_select(struct dead_pod_list *ret, struct arena *a, const struct dead_endpoints_input *in)
 {
         struct dead_pod_list all = { .n = 0 };
         size_t capacity = 1;
@@ -66,8 +65,6 @@ int dead_endpoints_select(struct dead_pod_list *ret, struct arena *a, const stru
                 for (size_t k = 0; k < in->slices[i]->n_ready; k++)
                         capacity += strcmp(in->slices[i]->ready[k].node, in->node) == 0;
         all.v = arena_calloc(a, capacity, sizeof(*all.v));
-        if (!all.v)
-                return -ENOMEM;
         if (in->n_slices > 1)
                 qsort(in->slices, in->n_slices, sizeof(const struct endpointslice_pods *), compare_slices);
         for (size_t i = 0, end = 0; i < in->n_slices; i = end) {
@@ -90,5 +87,4 @@ int dead_endpoints_select(struct dead_pod_list *ret, struct arena *a, const stru
                                 .name = arena_dup(a, pod.name),
                                 .uid = arena_dup(a, pod.uid) };
         }
-        return arena_ok(a) ? 0 : -ENOMEM;
 }

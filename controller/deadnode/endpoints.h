@@ -30,6 +30,5 @@ struct dead_pod_list {
         size_t n_spared; /* Pods that were left out only because a Service needs them. */
 };
 
-/* The result and its strings are allocated from @a. Returns 0 or -ENOMEM. */
-int dead_endpoints_select(
-        struct dead_pod_list *ret, struct arena *a, const struct dead_endpoints_input *in) MUST_CHECK;
+/* The result and its strings are allocated from @a. */
+void dead_endpoints_select(struct dead_pod_list *ret, struct arena *a, const struct dead_endpoints_input *in);

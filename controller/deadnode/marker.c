@@ -219,8 +219,6 @@ static int send_patch(struct dead_marker *m, struct dead_patch *p)
                 "},\"status\":{\"conditions\":[{\"type\":\"Ready\",\"status\":\"False\",\"reason\":\"" REASON
                 "\",\"message\":\"metallb-c: the node does not answer\",\"lastTransitionTime\":\"%s\"}]}}",
                 json_time_format((int64_t)time(NULL), when));
-        if (!buf_ok(&path) || !buf_ok(&body))
-                return -ENOMEM;
         return kube_send(m->conf.kube, &p->request,
                 &(struct kube_call){ .method = "PATCH",
                         .path = buf_str(&path),
@@ -273,7 +271,7 @@ static int add_slice(void *ctx, const struct object *o)
         return 0;
 }
 
-static int select_pods(struct dead_marker *m, const struct informer *slices)
+static void select_pods(struct dead_marker *m, const struct informer *slices)
 {
         struct dead_attempt *a = &m->attempt;
         struct dead_endpoints_input in = { .node = a->node->name,
@@ -283,13 +281,10 @@ static int select_pods(struct dead_marker *m, const struct informer *slices)
                 .ctx = m };
 
         a->arena = arena_new(4096);
-        if (a->arena)
-                in.slices = arena_calloc(
-                        a->arena, informer_count(slices) + 1, sizeof(const struct endpointslice_pods *));
-        if (!in.slices)
-                return -ENOMEM;
+        in.slices =
+                arena_calloc(a->arena, informer_count(slices) + 1, sizeof(const struct endpointslice_pods *));
         (void)informer_each(slices, add_slice, &in); /* add_slice() never fails. */
-        return dead_endpoints_select(&a->pods, a->arena, &in);
+        dead_endpoints_select(&a->pods, a->arena, &in);
 }
 
 static void on_listed(void *ctx, bool ok)
@@ -313,12 +308,11 @@ static void on_listed(void *ctx, bool ok)
         a->evidence.lease_revision = lease ? informer_revision(lease->resource_version) : 0;
         if (!passes_guards(m)) {
                 finish(m, false);
-        } else if (select_pods(m, list_once_informer(a->list, SLICES)) < 0) {
-                finish(m, true);
-        } else {
-                list_once_close(TAKE(a->list), closer_unref, closer_ref(&m->closer));
-                send_patches(m);
+                return;
         }
+        select_pods(m, list_once_informer(a->list, SLICES));
+        list_once_close(TAKE(a->list), closer_unref, closer_ref(&m->closer));
+        send_patches(m);
 }
 
 /* Both lists are consistent reads, so the guards never depend on a cache that lags. */
@@ -395,7 +389,7 @@ static void on_report(void *ctx, const struct object *old, const struct object *
         if (m->closer.closing || strncmp(name, STATE_PREFIX, strlen(STATE_PREFIX)) != 0)
                 return;
         dead_nodes_update(&m->table, name + strlen(STATE_PREFIX),
-                a && text && nodereport_decode(&r, a, text) == 0 ? &r : NULL,
+                text && nodereport_decode(&r, a, text) == 0 ? &r : NULL,
                 o ? informer_revision(o->resource_version) : 0, now(m));
         /* The first list must be complete, or some silent nodes would not be counted. */
         if (m->table && informer_is_synced(m->reports) && !uv_is_active((uv_handle_t *)&m->timer))
@@ -439,8 +433,6 @@ int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *con
         struct dead_marker *m = xcalloc(1, sizeof(*m));
         int r;
 
-        if (!m)
-                return -ENOMEM;
         m->conf = *conf;
         closer_init(&m->closer, destroy, m);
         (void)uv_timer_init(kube_loop(conf->kube), &m->timer); /* Never fails. */

@@ -25,7 +25,7 @@ struct dead_marker_conf { /* Copied by dead_marker_new(). The pointers are borro
 
 /* Registers the counter of marked Pods. */
 struct series *dead_marker_counter(struct metrics *reg);
-/* Returns 0 or -ENOMEM. */
+/* Returns 0 or an error code of informer_new(). */
 int dead_marker_new(struct dead_marker **ret, const struct dead_marker_conf *conf) MUST_CHECK;
 /* Cancels the requests in flight, and calls @closed from the event loop. */
 void dead_marker_close(struct dead_marker *m, void (*closed)(void *ctx), void *ctx);

@@ -22,15 +22,11 @@ static void add_report(struct dead_node **table, const char *name, const char *r
         if (strlen(name) >= DEAD_NAME_MAX || strlen(reporter) >= DEAD_NAME_MAX || strcmp(name, reporter) == 0)
                 return;
         if (!node) {
-                node = HASH_COUNT(*table) < DEAD_NODES_MAX ? xcalloc(1, sizeof(*node)) : NULL;
-                if (!node)
+                if (HASH_COUNT(*table) >= DEAD_NODES_MAX)
                         return;
+                node = xcalloc(1, sizeof(*node));
                 memcpy(node->name, name, strlen(name));
                 HASH_ADD_STR(*table, name, node);
-                if (!node->hh.tbl) {
-                        free(node);
-                        return;
-                }
         }
         for (size_t i = 0; i < node->n_reports; i++)
                 if (strcmp(node->reports[i].reporter, reporter) == 0)
@@ -82,9 +78,28 @@ void dead_nodes_free(struct dead_node **table)
         }
 }
 
+/* Counts the reports that are newer than @revision, and whose reporter answers the controller's probes. */
+static size_t count_reachable_since(const struct dead_node *node, uint64_t revision)
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < node->n_reports; i++)
+                n += node->reports[i].is_reachable && node->reports[i].revision > revision;
+        return n;
+}
+
+static size_t count_reachable(const struct dead_node *node)
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < node->n_reports; i++)
+                n += node->reports[i].is_reachable;
+        return n;
+}
+
 enum dead_verdict dead_decide(const struct dead_node *node, const struct dead_evidence *e)
 {
-        size_t quorum = e->n_nodes == 2 ? 1 : 2, n_reachable = 0, n_current = 0;
+        size_t quorum = e->n_nodes == 2 ? 1 : 2;
 
         if (!e->is_ready)
                 return DEAD_NOT_READY;
@@ -96,20 +111,16 @@ enum dead_verdict dead_decide(const struct dead_node *node, const struct dead_ev
                 return DEAD_MARKED_RECENTLY;
         if (e->stage == DEAD_HAS_REPORTS)
                 return DEAD_PROCEED;
-        for (const struct dead_report *r = node->reports; r < node->reports + node->n_reports; r++) {
-                n_reachable += r->is_reachable;
-                n_current += r->is_reachable && r->revision > e->lease_revision;
-        }
         if (!e->is_silent)
                 return DEAD_NOT_SILENT;
         /* The silence means something only if the same probes reach other nodes. */
-        if (n_reachable < quorum)
+        if (count_reachable(node) < quorum)
                 return DEAD_REPORTERS_UNREACHABLE;
         if (e->stage == DEAD_HAS_PROBES)
                 return DEAD_PROCEED;
         if (e->lease_revision == 0)
                 return DEAD_NO_LEASE;
-        return n_current < quorum ? DEAD_LEASE_RENEWED : DEAD_PROCEED;
+        return count_reachable_since(node, e->lease_revision) < quorum ? DEAD_LEASE_RENEWED : DEAD_PROCEED;
 }
 
 const char *dead_verdict_text(enum dead_verdict v)

@@ -30,7 +30,7 @@ struct dead_node { /* A node that is reported as silent, or whose Pods were mark
 
 struct dead_node *dead_nodes_find(struct dead_node *table, const char *name);
 /* Replaces the reports of @reporter with the silent nodes in @r, which is NULL if the node report is gone. Frees
- * the entries that are no longer needed. A report is dropped if memory runs out. */
+ * the entries that are no longer needed. */
 void dead_nodes_update(struct dead_node **table, const char *reporter, const struct nodereport *r,
         uint64_t revision, uint64_t now_ms);
 void dead_nodes_free(struct dead_node **table);

@@ -5,7 +5,6 @@
  * reported to on_change only when that request ends. elector_may_write() is always up to date. */
 #include "controller/leader/elector.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,12 +67,16 @@ static void on_timer(uv_timer_t *t)
                 step(el);
 }
 
+static const char *lock_name(const struct leader_lock *l)
+{
+        if (l->lockless)
+                return "none";
+        return l->uses_annotation ? LEADER_LOCK_ANNOTATION : LEADER_LOCK_LEASE_NAME;
+}
+
 static void notify_if_changed(struct elector *el)
 {
         bool leading = leader_lock_may_write(&el->lock, now(el), 0);
-        const char *lock = el->lock.lockless ? "none"
-                : el->lock.uses_annotation   ? LEADER_LOCK_ANNOTATION
-                                             : LEADER_LOCK_LEASE_NAME;
 
         if (el->notified_leading == leading || el->lock.releasing)
                 return;
@@ -82,7 +85,7 @@ static void notify_if_changed(struct elector *el)
         series_add(el->changes, 1);
         if (leading)
                 log_info("became the leader: this controller assigns IPs", F_STR("event", "leader"),
-                        F_STR("lease", lock), F_STR("identity", el->identity));
+                        F_STR("lease", lock_name(&el->lock)), F_STR("identity", el->identity));
         else
                 log_warn("no longer the leader: this controller stops assigning IPs",
                         F_STR("event", "leader"), F_STR("identity", el->identity),
@@ -146,6 +149,17 @@ static void detect_restore(struct elector *el, const cJSON *lease)
                 informer_report_restore(el->k, "leases", previous, el->lease_revision);
 }
 
+/* Remembers whether and why the API server has denied a request for the Lease. */
+static void note_lease_denial(struct elector *el, const struct kube_response *res, enum lease_result result)
+{
+        int code = kube_response_code(res);
+        bool is_denied = code == ERR_DENIED || code == ERR_UNAUTHENTICATED || code == ERR_REJECTED;
+
+        el->denied_status = is_denied ? res->status : 0;
+        if (result == LEASE_DENIED)
+                (void)err_set(&el->denial, 0, "%s", res->error);
+}
+
 static void on_done(void *ctx, const struct kube_response *res)
 {
         struct elector *el = ctx;
@@ -158,11 +172,7 @@ static void on_done(void *ctx, const struct kube_response *res)
                 return;
         el->healthy = res->status > 0 && code != ERR_BUSY;
         if (el->current_op.target == LEADER_LOCK_ON_LEASE)
-                el->denied_status = code == ERR_DENIED || code == ERR_UNAUTHENTICATED || code == ERR_REJECTED
-                        ? res->status
-                        : 0;
-        if (el->current_op.target == LEADER_LOCK_ON_LEASE && result == LEASE_DENIED)
-                (void)err_set(&el->denial, 0, "%s", res->error);
+                note_lease_denial(el, res, result);
         if (result == LEASE_DONE)
                 /* On a parse error, object stays NULL and the lock is read again. */
                 (void)!json_parse(&object, res->body, res->len);
@@ -196,6 +206,21 @@ static void build_path(const struct elector *el, struct leader_lock_op op, struc
         }
 }
 
+static void set_write_method(struct kube_call *call, struct leader_lock_op op)
+{
+        if (op.action == LEASE_CREATE) {
+                call->method = "POST";
+                call->verb = "create";
+        } else if (op.target == LEADER_LOCK_ON_LEASE) {
+                call->method = "PUT";
+                call->verb = "update";
+        } else {
+                call->method = "PATCH";
+                call->verb = "patch";
+                call->content_type = KUBE_MERGE_PATCH;
+        }
+}
+
 static int send_op(struct elector *el, struct leader_lock_op op)
 {
         static const char *const resources[] = { "leases", "configurationstates", "ipaddresspools", "pods" };
@@ -213,16 +238,12 @@ static int send_op(struct elector *el, struct leader_lock_op op)
                 call.verb = on_lease ? "get" : "list";
                 call.timeout_ms = READ_TIMEOUT_MS;
         } else {
-                call.method = op.action == LEASE_CREATE ? "POST" : on_lease ? "PUT" : "PATCH";
-                call.verb = op.action == LEASE_CREATE ? "create" : on_lease ? "update" : "patch";
-                call.content_type = op.action == LEASE_UPDATE && !on_lease ? KUBE_MERGE_PATCH : NULL;
+                set_write_method(&call, op);
                 call.timeout_ms = el->lock.releasing ? RELEASE_TIMEOUT_MS : WRITE_TIMEOUT_MS;
                 leader_lock_format_body(
                         &el->lock, op, &body, el->ns, now(el), wall.tv_sec * 1000000 + wall.tv_usec);
                 call.body = buf_str(&body);
         }
-        if (!buf_ok(&path) || !buf_ok(&body))
-                return -ENOMEM;
         call.path = buf_str(&path);
         call.body_len = body.len;
         el->current_op = op;
@@ -287,20 +308,17 @@ int elector_new(struct elector **ret, const struct elector_conf *conf)
         struct elector *el = xcalloc(1, sizeof(*el));
         int r;
 
-        if (!el)
-                return -ENOMEM;
         el->k = conf->kube;
         el->on_change = conf->on_change;
         el->ctx = conf->ctx;
         el->ns = xstrdup(conf->ns);
         el->identity = xstrdup(conf->identity);
-        r = el->ns && el->identity ? leader_lock_init(&el->lock, conf->identity, now(el)) : -ENOMEM;
-        if (r == 0)
-                r = uv_timer_init(kube_loop(el->k), &el->timer);
+        r = leader_lock_init(&el->lock, conf->identity, now(el));
         if (r < 0) {
                 destroy(el);
                 return r;
         }
+        (void)uv_timer_init(kube_loop(el->k), &el->timer); /* Cannot fail. */
         closer_init(&el->closer, destroy, el);
         register_metrics(el, kube_metrics(conf->kube));
         timer_soon(&el->timer, on_timer); /* Send the first request from the event loop. */

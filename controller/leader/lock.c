@@ -4,7 +4,6 @@
  * logging. */
 #include "controller/leader/lock.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -196,27 +195,23 @@ static const cJSON *find_confstate(const cJSON *list)
         return NULL;
 }
 
-/* Parses the annotation of @confstate. *ret is the leader record wrapped as a Lease object, or NULL if the
- * annotation is absent or holds the Lease marker. Returns 0 or -ENOMEM. */
-static int parse_annotation(cJSON **ret, const cJSON *confstate, bool *ret_has_marker)
+/* Parses the annotation of @confstate. Returns the leader record wrapped as a Lease object, or NULL if the
+ * annotation is absent or holds the Lease marker. */
+static cJSON *parse_annotation(const cJSON *confstate, bool *ret_has_marker)
 {
         const cJSON *all = json_at(confstate, "metadata.annotations");
         const char *text =
                 cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(all, LEADER_LOCK_ANNOTATION));
-        CLEANUP(json_deletep) cJSON *lease = NULL;
-        cJSON *spec = NULL;
+        cJSON *lease, *spec;
 
-        *ret = NULL;
         *ret_has_marker = text && strcmp(text, LEADER_LOCK_LEASE_MARKER) == 0;
         if (!text || *ret_has_marker)
-                return 0;
+                return NULL;
         lease = cJSON_CreateObject();
-        if (!lease || json_parse(&spec, text, strlen(text)) == -ENOMEM)
-                return -ENOMEM;
-        if (spec) /* A record that cannot be parsed counts as having no holder. */
+        /* A record that cannot be parsed counts as having no holder. */
+        if (json_parse(&spec, text, strlen(text)) == 0)
                 cJSON_AddItemToObject(lease, "spec", spec);
-        *ret = TAKE(lease);
-        return 0;
+        return lease;
 }
 
 static void save_rv(struct leader_lock *l, const cJSON *confstate)
@@ -255,7 +250,8 @@ static void on_read_while_releasing(struct leader_lock *l, const cJSON *confstat
 
         l->release_conflicted = false;
         save_rv(l, confstate);
-        l->annotation.held = parse_annotation(&record, confstate, &has_marker) == 0 &&
+        record = parse_annotation(confstate, &has_marker);
+        l->annotation.held =
                 strcmp(json_str_at(record, "spec.holderIdentity", ""), l->annotation.identity) == 0;
 }
 
@@ -308,12 +304,12 @@ static void on_confstate_read(struct leader_lock *l, bool lease_was_denied, enum
                 on_confstate_denied(l, now_ms);
                 return;
         }
-        if ((is_served && (result != LEASE_DONE || !json)) ||
-                parse_annotation(&record, confstate, &has_marker) < 0) {
+        if (is_served && (result != LEASE_DONE || !json)) {
                 mark_denials_inconclusive(l);
                 lease_read_failed(&l->annotation, now_ms);
                 return;
         }
+        record = parse_annotation(confstate, &has_marker);
         save_rv(l, confstate);
         observe_confstate(l, is_served, has_marker, record, now_ms);
         if (lease_is_held(&l->lease, now_ms)) {
@@ -341,8 +337,7 @@ static void on_confstate_written(
                         return;
                 }
                 l->lockless = false;
-                /* If this fails, record stays NULL and the annotation is read again. */
-                (void)!parse_annotation(&record, json, &has_marker);
+                record = parse_annotation(json, &has_marker);
         }
         l->release_conflicted = l->releasing && result == LEASE_CONFLICT;
         lease_write_done(&l->annotation, result, record, now_ms);
@@ -405,8 +400,7 @@ static void on_marker_result(
                 return;
         }
         l->marker_due_ms = now_ms + MARKER_RECHECK_MAX_MS;
-        if (parse_annotation(&record, confstate, &l->has_lease_marker) < 0)
-                return;
+        record = parse_annotation(confstate, &l->has_lease_marker);
         holder = json_str_at(record, "spec.holderIdentity", "");
         has_rival = holder[0] != '\0';
         save_rv(l, confstate);

@@ -133,16 +133,16 @@ void reconciler_enqueue_due(struct tree *list, uint64_t due_ms);
 /* Call when an address was removed from a status, or when its removal has failed. */
 void reconciler_wake_release_waiters(struct reconciler *s);
 struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *key);
-/* Finds or creates the item of a Service. Returns NULL if out of memory. */
+/* Finds or creates the item of a Service. */
 struct reconciler_item *reconciler_item_get(struct reconciler *s, const char *ns, const char *name);
 /* Returns the cached Service, or NULL if it was deleted. */
 const struct service *reconciler_item_service(const struct reconciler_item *item);
 
-/* ---- release.c; functions that return int return 0 or -ENOMEM ---- */
-int reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n);
-int reconciler_release_track(
-        struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
-int reconciler_release_track_swapped(struct reconciler *s) MUST_CHECK;
+/* ---- release.c ---- */
+void reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n);
+void reconciler_release_track(
+        struct reconciler_item *item, const struct service *service, const struct plan *p);
+void reconciler_release_track_swapped(struct reconciler *s);
 void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *response);
 bool reconciler_release_blocks_write(
         struct reconciler_item *item, const struct service *service, const struct plan *p);

@@ -127,8 +127,6 @@ struct reconciler_item *reconciler_item_get(struct reconciler *s, const char *ns
         struct tree_node *old;
         char *copy;
 
-        if (!item)
-                return NULL;
         memcpy(item->key, ns, n_ns);
         item->key[n_ns - 1] = '/';
         memcpy(item->key + n_ns, name, n_name);

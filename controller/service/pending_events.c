@@ -2,7 +2,6 @@
 /* Stores, records and logs the events and log entries of a plan. */
 #include "controller/service/pending_events.h"
 
-#include <errno.h>
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -29,8 +28,8 @@ static const struct plan_event *find_clear_event(const struct plan_event *v, siz
         return NULL;
 }
 
-int pending_events_new(struct pending_events **ret, const struct pending_events *old, const char *ns,
-        const char *name, const char *uid, const struct plan *p)
+struct pending_events *pending_events_new(const struct pending_events *old, const char *ns, const char *name,
+        const char *uid, const struct plan *p)
 {
         const struct plan_event *lost =
                 old && strcmp(old->object.uid, uid) == 0 && !find_clear_event(p->events, p->n_events)
@@ -38,25 +37,18 @@ int pending_events_new(struct pending_events **ret, const struct pending_events 
                 : NULL;
         size_t kept = lost != NULL;
         struct arena *a = arena_new(512);
-        struct pending_events *pending = a ? arena_calloc(a, 1, sizeof(*pending)) : NULL;
-        struct plan_event *v = a ? arena_calloc(a, kept + p->n_events + 1, sizeof(*v)) : NULL;
+        struct pending_events *pending = arena_calloc(a, 1, sizeof(*pending));
+        struct plan_event *v = arena_calloc(a, kept + p->n_events + 1, sizeof(*v));
 
-        if (v && lost)
+        if (lost)
                 v[0] = copy_event(a, lost);
-        for (size_t i = 0; v && i < p->n_events; i++)
+        for (size_t i = 0; i < p->n_events; i++)
                 v[kept + i] = copy_event(a, &p->events[i]);
-        if (pending)
-                *pending = (struct pending_events){ .arena = a,
-                        .object = { "v1", "Service", arena_dup(a, ns), arena_dup(a, name),
-                                arena_dup(a, uid) },
-                        .v = v,
-                        .n = kept + p->n_events };
-        if (!a || !arena_ok(a)) {
-                arena_free(a);
-                return -ENOMEM;
-        }
-        *ret = pending;
-        return 0;
+        *pending = (struct pending_events){ .arena = a,
+                .object = { "v1", "Service", arena_dup(a, ns), arena_dup(a, name), arena_dup(a, uid) },
+                .v = v,
+                .n = kept + p->n_events };
+        return pending;
 }
 
 struct pending_events *pending_events_free(struct pending_events *pending)
@@ -95,7 +87,7 @@ void pending_events_log_plan(const char *service, const struct plan *p)
                 if (l->reason[0] != '\0')
                         f[n++] = F_STR("reason", l->reason);
                 buf_add_json_list(&ips, l->ips);
-                if (l->ips[0] != '\0' && buf_ok(&ips)) /* Log the addresses as a JSON list, like MetalLB. */
+                if (l->ips[0] != '\0') /* Log the addresses as a JSON list, like MetalLB. */
                         f[n++] = F_JSON("ip", buf_str(&ips));
                 if (l->pool[0] != '\0')
                         f[n++] = F_STR("pool", l->pool);

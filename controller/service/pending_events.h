@@ -8,10 +8,9 @@
 struct pending_events;
 
 /* Copies the events of @p. @old (may be NULL) has the events of an earlier plan that was never written. Its
- * ClearAssignment event is carried over, because later plans no longer know that an address was taken away.
- * Returns 0 or -ENOMEM. */
-int pending_events_new(struct pending_events **ret, const struct pending_events *old, const char *ns,
-        const char *name, const char *uid, const struct plan *p) MUST_CHECK;
+ * ClearAssignment event is carried over, because later plans no longer know that an address was taken away. */
+struct pending_events *pending_events_new(const struct pending_events *old, const char *ns, const char *name,
+        const char *uid, const struct plan *p);
 struct pending_events *pending_events_free(
         struct pending_events *pending); /* Accepts NULL. Always returns NULL. */
 /* Records the events. Does nothing if @pending is NULL. */

@@ -3,21 +3,18 @@
  * to each update starts the next batch of plans. */
 #include "controller/service/internal.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "common/base/alloc.h"
 #include "common/base/fnv.h"
-#include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/service/boot_id.h"
 
 #define BATCH_PLANS 64 /* Maximum number of plans per event loop iteration. */
 /* Plans per second from which watch events are read in batches; see kube_set_read_batching(). */
-#define HIGH_RATE_PLANS    64
-#define NO_MEMORY_RETRY_MS 200
+#define HIGH_RATE_PLANS 64
 /* Time for which Kubernetes events are postponed when the status writer has no capacity for another write. */
 #define EVENT_PAUSE_MS 300
 /* Maximum wait for the namespace of a Service that arrived before its namespace. */
@@ -50,7 +47,7 @@ static void arm_timer(struct reconciler *s)
 static void item_free(struct reconciler_item *item)
 {
         reconciler_item_set_state(item, RECONCILER_IDLE);
-        (void)reconciler_release_set(item, NULL, 0); /* Cannot fail: clearing allocates nothing. */
+        reconciler_release_set(item, NULL, 0);
         reconciler_metrics_set_pending(&item->reconciler->metrics, &item->pending_label, "");
         pending_events_free(item->pending_events);
         free(item);
@@ -67,7 +64,7 @@ static void on_written(void *ctx, const struct writer_response *response)
 }
 
 /* Builds the patch and submits it to the writer. */
-static int write_plan(struct reconciler_item *item, const struct service *service, const struct plan *p,
+static void write_plan(struct reconciler_item *item, const struct service *service, const struct plan *p,
         const struct patch_announced *announced)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
@@ -87,13 +84,10 @@ static int write_plan(struct reconciler_item *item, const struct service *servic
 
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
         patch_service(&body, service, p, announced, wall.tv_sec);
-        if (!buf_ok(&body))
-                return -ENOMEM;
         call.body = body.p;
         call.body_len = body.len;
         code = writer_send(item->reconciler->conf.writer, &job, &call);
-        if (code < 0)
-                return code;
+        assert(code == 0); /* A stopped writer has no capacity, so no Service is planned. */
         reconciler_item_set_state(item, RECONCILER_WRITING);
         item->job = job;
         item->may_remove_ip = p->ingress_differs && service->n_ingress > 0;
@@ -102,7 +96,6 @@ static int write_plan(struct reconciler_item *item, const struct service *servic
                 item->n_written_ips +=
                         ip_parse(&item->written_ips[item->n_written_ips], p->ingress[i].ip) == 0;
         item->base_rv_hash = fnv_text(FNV_BASIS, call.rv);
-        return 0;
 }
 
 /* Returns the desired ANNOUNCED_CONDITION. The condition is left unchanged while an existing address is about
@@ -132,27 +125,23 @@ static struct patch_announced desired_announced_condition(
 }
 
 /* Stores the events of @p until its write has succeeded. Call it before remember_plan(). */
-static int update_pending_events(
+static void update_pending_events(
         struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
         bool has_other_ips = item->planned_ingress_hash != drift_hash_ingress(p->ingress, p->n_ingress);
         /* The pending events describe a write which will never happen. */
         bool are_obsolete =
                 p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || (p->n_events == 0 && has_other_ips);
-        struct pending_events *events = NULL;
-        int code;
+        struct pending_events *events;
 
         if (are_obsolete)
                 item->pending_events = pending_events_free(item->pending_events);
         if (p->n_events == 0)
-                return 0;
-        code = pending_events_new(
-                &events, item->pending_events, item->ns, item->name, service ? service->meta.uid : "", p);
-        if (code < 0)
-                return code;
+                return;
+        events = pending_events_new(
+                item->pending_events, item->ns, item->name, service ? service->meta.uid : "", p);
         pending_events_free(item->pending_events);
         item->pending_events = events;
-        return 0;
 }
 
 /* Stores what later plans and the response need to know about @p. */
@@ -177,37 +166,30 @@ static bool reports_new_failure(const struct plan *p)
 }
 
 /* Sends the status update that @p needs, or postpones it, or finishes the item if none is needed. */
-static int apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
+static void apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
         struct patch_announced announced = desired_announced_condition(item, service, p);
         struct reconciler *s = item->reconciler;
         struct drift_write write;
-        int code = reconciler_release_track(item, service, p);
 
-        if (code < 0)
-                return code;
+        reconciler_release_track(item, service, p);
         reconciler_metrics_set_pending(&s->metrics, &item->pending_label, p->pending_reason);
         pending_events_log_plan(item->key, p);
-        code = update_pending_events(item, service, p);
+        update_pending_events(item, service, p);
         remember_plan(item, service, p);
-        if (code < 0)
-                return code;
         if (service && reconciler_release_blocks_write(item, service, p))
-                return 0;
+                return;
         if (!service || (!p->needs_write && !patch_announced_differs(service, &announced))) {
                 reconciler_item_finish(item);
                 reconciler_item_set_state(item, RECONCILER_IDLE);
-                return 0;
+                return;
         }
         write = drift_describe_write(service, p, &announced);
         if (reconciler_throttle_write(item, service, &write))
-                return 0;
-        code = write_plan(item, service, p, &announced);
-        if (code < 0)
-                return code;
+                return;
+        write_plan(item, service, p, &announced);
         item->write = write;
         series_add(s->metrics.plan_errors, reports_new_failure(p));
-        return 0;
 }
 
 /* ---- planning ---- */
@@ -235,7 +217,7 @@ static bool wait_for_namespace(struct reconciler_item *item, const struct servic
 }
 
 /* Plans the Service of @item, which exists. */
-static int plan_existing(
+static void plan_existing(
         struct plan *ret, struct arena *a, struct reconciler_item *item, const struct service *service)
 {
         struct reconciler *s = item->reconciler;
@@ -251,7 +233,7 @@ static int plan_existing(
                 (void)ipam_release(s->conf.ipam, item->key, reconciler_now(s));
         conf.evidence = has_evidence ? &evidence : NULL;
         conf.is_takeover = !item->owns_ingress;
-        return plan_service(ret, a, s->conf.ipam, &conf, &in, reconciler_now(s));
+        plan_service(ret, a, s->conf.ipam, &conf, &in, reconciler_now(s));
 }
 
 static void plan_one(struct reconciler_item *item)
@@ -260,28 +242,19 @@ static void plan_one(struct reconciler_item *item)
         struct reconciler *s = item->reconciler;
         const struct service *service = reconciler_item_service(item);
         struct plan p;
-        int code = -ENOMEM;
 
         assert(s->in_batch && item->state == RECONCILER_QUEUED);
         if (wait_for_namespace(item, service))
                 return;
         reconciler_metrics_count_plan(&s->metrics, reconciler_now(s) - item->queued_ms);
-        if (a && service)
-                code = plan_existing(&p, a, item, service);
-        else if (a)
-                code = plan_deleted(&p, a, s->conf.ipam, item->key, reconciler_now(s));
+        if (service)
+                plan_existing(&p, a, item, service);
+        else
+                plan_deleted(&p, a, s->conf.ipam, item->key, reconciler_now(s));
         s->check_runnable = true;
-        /* A swap may have happened even if planning failed afterwards. */
-        if (reconciler_release_track_swapped(s) < 0)
-                code = -ENOMEM;
-        if (code == 0)
-                code = apply_plan(item, service, &p);
-        if (code < 0) {
-                log_error("out of memory while reconciling a Service, retrying", F_STR("service", item->key),
-                        F_ERR(code));
-                reconciler_metrics_count_result(&s->metrics, RECONCILER_ERROR, 0);
-                reconciler_item_wait(item, RECONCILER_WAIT_TIMEOUT, NO_MEMORY_RETRY_MS);
-        } else if (item->state == RECONCILER_IDLE && (!service || p.state == PLAN_UNMANAGED)) {
+        reconciler_release_track_swapped(s);
+        apply_plan(item, service, &p);
+        if (item->state == RECONCILER_IDLE && (!service || p.state == PLAN_UNMANAGED)) {
                 tree_remove(&s->items, &item->node);
                 item_free(item);
         }
@@ -298,12 +271,11 @@ static void allocate_only(struct reconciler_item *item)
         const struct plan_input in = { .service = reconciler_item_service(item),
                 .ns_labels = ns ? &ns->labels : NULL };
 
-        /* If memory runs out, the Service has to wait for the next released address. */
-        if (in.service &&
-                (plan_allocate_only(s->conf.ipam, &conf, &in, reconciler_now(s)) < 0 ||
-                        reconciler_release_track_swapped(s) < 0 ||
-                        reconciler_release_track(item, in.service, NULL) < 0))
-                series_add(s->metrics.plan_errors, 1);
+        if (!in.service)
+                return;
+        plan_allocate_only(s->conf.ipam, &conf, &in, reconciler_now(s));
+        reconciler_release_track_swapped(s);
+        reconciler_release_track(item, in.service, NULL);
 }
 
 /* True if the item may be planned now that the allocator has returned it. */
@@ -412,11 +384,6 @@ void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name)
         if (s->closer.closing || !s->started)
                 return; /* reconciler_start() will queue all existing Services. */
         item = reconciler_item_get(s, ns, name);
-        if (!item) {
-                log_error("out of memory while queuing a Service; it is reconciled on its next change",
-                        F_STR("service", name));
-                return;
-        }
         ipam_invalidate_request(s->conf.ipam, item->key);
         item->retry_ms = MIN(item->retry_ms, reconciler_now(s) + CHANGED_RETRY_MS);
         if (item->state == RECONCILER_IDLE || (item->state == RECONCILER_WAITING && is_wait_over(item)) ||
@@ -472,33 +439,25 @@ static int collect_service(void *ctx, const struct object *o)
         return 0;
 }
 
-int reconciler_start(struct reconciler *s)
+void reconciler_start(struct reconciler *s)
 {
         const struct plan_conf conf = plan_conf_of(s);
         size_t n = informer_count(s->conf.services);
         CLEANUP(freep) struct plan_input *v = xcalloc(n + 1, sizeof(*v));
         struct collected_services g = { .s = s, .v = v };
-        int r;
 
         assert(!s->started);
-        if (!v)
-                return -ENOMEM;
         (void)informer_each(s->conf.services, collect_service, &g); /* The callback always returns 0. */
-        r = plan_claim_all(s->conf.ipam, &conf, v, g.n, reconciler_now(s));
-        if (r < 0)
-                return r;
+        plan_claim_all(s->conf.ipam, &conf, v, g.n, reconciler_now(s));
         for (size_t i = 0; i < g.n; i++) {
                 struct reconciler_item *item =
                         reconciler_item_get(s, v[i].service->meta.ns, v[i].service->meta.name);
 
-                r = item ? reconciler_release_track(item, v[i].service, NULL) : -ENOMEM;
-                if (r < 0)
-                        return r;
+                reconciler_release_track(item, v[i].service, NULL);
                 reconciler_item_set_state(item, RECONCILER_QUEUED);
         }
         s->started = s->check_runnable = true;
         arm_timer(s);
-        return 0;
 }
 
 bool reconciler_is_started(const struct reconciler *s)
@@ -522,12 +481,10 @@ static void destroy(void *object)
         free(s);
 }
 
-int reconciler_new(struct reconciler **ret, const struct reconciler_conf *conf)
+struct reconciler *reconciler_new(const struct reconciler_conf *conf)
 {
         struct reconciler *s = xcalloc(1, sizeof(*s));
 
-        if (!s)
-                return -ENOMEM;
         (void)uv_timer_init(kube_loop(conf->kube), &s->timer); /* Cannot fail. */
         closer_init(&s->closer, destroy, s);
         s->conf = *conf;
@@ -535,8 +492,7 @@ int reconciler_new(struct reconciler **ret, const struct reconciler_conf *conf)
         s->rng.state = conf->seed;
         TAILQ_INIT(&s->queue);
         reconciler_metrics_init(&s->metrics, kube_metrics(conf->kube), WRITER_IN_FLIGHT);
-        *ret = s;
-        return 0;
+        return s;
 }
 
 void reconciler_close(struct reconciler *s, void (*closed)(void *ctx), void *ctx)

@@ -45,14 +45,14 @@ struct reconciler_conf { /* All pointers are borrowed and must stay valid until 
         uint64_t seed;
 };
 
-int reconciler_new(struct reconciler **ret, const struct reconciler_conf *conf) MUST_CHECK;
+struct reconciler *reconciler_new(const struct reconciler_conf *conf);
 /* Closes the reconciler asynchronously. Close the writer first, because all write jobs must have
  * completed. */
 void reconciler_close(struct reconciler *s, void (*closed)(void *ctx), void *ctx);
 
 /* Claims the addresses in all statuses, then plans all Services, oldest first. Call it once the caches are
- * synced and the allocator has the pools and nodes; nothing is planned before. Returns 0 or -ENOMEM. */
-int reconciler_start(struct reconciler *s) MUST_CHECK;
+ * synced and the allocator has the pools and nodes; nothing is planned before. */
+void reconciler_start(struct reconciler *s);
 bool reconciler_is_started(const struct reconciler *s);
 
 /* Call when a Service has changed or was deleted. */

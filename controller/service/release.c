@@ -2,7 +2,6 @@
 /* Ensures that no address appears in the statuses of two Services that may not share it. An address that a
  * Service has lost is "pending release" until that Service's status has been updated, and the write for the
  * next owner waits until then. */
-#include <errno.h>
 
 #include "controller/service/internal.h"
 
@@ -13,13 +12,10 @@
 #define TRACKED_IPS_MAX 4
 
 /* Sets the addresses that the Service has lost but that are still in its status. */
-int reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n)
+void reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n)
 {
-        int code = ipam_set_pending_release(item->reconciler->conf.ipam, item->key, ips, n);
-
-        if (code > 0)
+        if (ipam_set_pending_release(item->reconciler->conf.ipam, item->key, ips, n))
                 reconciler_wake_release_waiters(item->reconciler);
-        return MIN(code, 0);
 }
 
 static bool stays_in_status(const struct reconciler_item *item, const struct plan *p, const struct ip *ip)
@@ -28,49 +24,53 @@ static bool stays_in_status(const struct reconciler_item *item, const struct pla
                  : ipam_is_assigned(item->reconciler->conf.ipam, item->key, ip);
 }
 
+/* True if the cache does not show the last write yet. */
+static bool is_write_unobserved(const struct reconciler_item *item)
+{
+        return item->state == RECONCILER_WRITING || reconciler_item_waits_for(item, RECONCILER_WAIT_OBSERVED);
+}
+
 /* Marks as pending release the addresses that are in the Service's status but will not stay there. With a
  * plan, these are the addresses that the plan removes. Without a plan (@p is NULL), they are the addresses
  * that the Service no longer owns, whether they are already in the status or are just being written. */
-int reconciler_release_track(
+void reconciler_release_track(
         struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
         const struct service_ingress *v = service ? service->ingress : NULL;
-        size_t n = 0, n_ingress = service && !(p && !p->ingress_differs) ? service->n_ingress : 0;
-        /* The cache does not show the last write yet. */
-        bool write_not_observed = item->state == RECONCILER_WRITING ||
-                reconciler_item_waits_for(item, RECONCILER_WAIT_OBSERVED);
+        bool may_lose_ips = service && (!p || p->ingress_differs);
+        size_t n_ingress = may_lose_ips ? service->n_ingress : 0;
+        size_t n_written = !p && is_write_unobserved(item) ? item->n_written_ips : 0;
         struct ip ips[TRACKED_IPS_MAX];
+        size_t n = 0;
 
         for (size_t i = 0; i < n_ingress && n < TRACKED_IPS_MAX; i++)
                 if (ip_parse(&ips[n], v[i].ip) == 0 && !stays_in_status(item, p, &ips[n]))
                         n++;
-        for (size_t i = 0; !p && write_not_observed && i < item->n_written_ips && n < TRACKED_IPS_MAX; i++)
+        for (size_t i = 0; i < n_written && n < TRACKED_IPS_MAX; i++)
                 if (!stays_in_status(item, p, &item->written_ips[i]) &&
                         !service_find_ingress(v, n_ingress, &item->written_ips[i]))
                         ips[n++] = item->written_ips[i];
-        return reconciler_release_set(item, ips, n);
+        reconciler_release_set(item, ips, n);
 }
 
 /* Marks the old addresses of all members of a swap (Services that exchange addresses, see
  * ipam_next_swapped()) as pending release, so that no other Service publishes one of them before it is gone
  * from the old status. */
-int reconciler_release_track_swapped(struct reconciler *s)
+void reconciler_release_track_swapped(struct reconciler *s)
 {
         const char *key;
-        int code = 0;
 
         while ((key = ipam_next_swapped(s->conf.ipam))) {
                 struct reconciler_item *item = reconciler_item_find(s, key);
 
-                if (item && reconciler_release_track(item, reconciler_item_service(item), NULL) < 0)
-                        code = -ENOMEM;
+                if (item)
+                        reconciler_release_track(item, reconciler_item_service(item), NULL);
         }
-        return code;
 }
 
 /* Updates the pending releases after a successful write. Addresses that are not in the stored status are
  * released. Addresses stay pending if the Service lost them during the write, or if an admission policy put
- * them back. If memory runs out, the pending releases stay unchanged until the next plan. */
+ * them back. If the response cannot be decoded, the pending releases stay unchanged until the next plan. */
 void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *response)
 {
         CLEANUP(object_freep) struct object *stored = NULL;
@@ -81,7 +81,7 @@ void reconciler_release_on_written(struct reconciler_item *item, const struct wr
                 (json_parse(&json, response->text, response->len) < 0 ||
                         service_decode_announced(&stored, json) < 0))
                 return;
-        (void)!reconciler_release_track(item, service_of(stored), NULL);
+        reconciler_release_track(item, service_of(stored), NULL);
 }
 
 /* Records a warning event that @ip is still in the status of the Service @blocker_key. Called after a wait of
@@ -114,6 +114,26 @@ static void wait_for_release(struct reconciler_item *item, struct reconciler_ite
         item->blocked_by = other;
 }
 
+/* Returns the item of another Service whose status still has an address that @p adds, and stores that address
+ * in @ret_ip. Returns NULL if there is none. */
+static struct reconciler_item *find_previous_owner(const struct reconciler_item *item,
+        const struct service *service, const struct plan *p, struct ip *ret_ip)
+{
+        struct reconciler *s = item->reconciler;
+
+        for (size_t i = 0; p->ingress_differs && i < p->n_ingress; i++) {
+                bool is_added = ip_parse(ret_ip, p->ingress[i].ip) == 0 &&
+                        !service_find_ingress(service->ingress, service->n_ingress, ret_ip);
+                const char *key =
+                        is_added ? ipam_pending_release_owner(s->conf.ipam, ret_ip, item->key) : NULL;
+                struct reconciler_item *other = key ? reconciler_item_find(s, key) : NULL;
+
+                if (other)
+                        return other;
+        }
+        return NULL;
+}
+
 /* Postpones the write and returns true if an address that the plan adds, or that the Service requests, is
  * still in another Service's status. */
 bool reconciler_release_blocks_write(
@@ -138,24 +158,16 @@ bool reconciler_release_blocks_write(
                 ipam_set_release_stuck(s->conf.ipam, blocker->key);
         if (blocker)
                 return true;
-        for (size_t i = 0; p->ingress_differs && i < p->n_ingress; i++) {
-                const char *blocker_key = ip_parse(&ip, p->ingress[i].ip) == 0 &&
-                                !service_find_ingress(service->ingress, service->n_ingress, &ip)
-                        ? ipam_pending_release_owner(s->conf.ipam, &ip, item->key)
-                        : NULL;
-                struct reconciler_item *other = blocker_key ? reconciler_item_find(s, blocker_key) : NULL;
-
-                if (!other)
-                        continue;
-                if (is_wait_cycle(item, other)) {
-                        /* Break the deadlock: the next plan clears this Service's status temporarily. */
-                        ipam_require_status_clear(s->conf.ipam, item->key);
-                        return true;
-                }
-                if (left_ms == 0)
-                        record_blocked_event(item, service, &ip, blocker_key);
-                wait_for_release(item, other, left_ms ? left_ms : EVENT_REPEAT_MS);
+        blocker = find_previous_owner(item, service, p, &ip);
+        if (!blocker)
+                return false;
+        if (is_wait_cycle(item, blocker)) {
+                /* Break the deadlock: the next plan clears this Service's status temporarily. */
+                ipam_require_status_clear(s->conf.ipam, item->key);
                 return true;
         }
-        return false;
+        if (left_ms == 0)
+                record_blocked_event(item, service, &ip, blocker->key);
+        wait_for_release(item, blocker, left_ms ? left_ms : EVENT_REPEAT_MS);
+        return true;
 }

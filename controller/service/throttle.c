@@ -39,13 +39,11 @@ static void report_conflict(
 {
         const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        const char *message = a ? describe_conflict(a, item, service, conflict) : "";
+        const char *message = describe_conflict(a, item, service, conflict);
 
         log_warn("another client keeps reverting a Service; backing off", F_STR("service", item->key),
                 F_STR("error", message));
-        if (*message)
-                events_record(item->reconciler->conf.events, &object, EVENT_WARNING, "StatusConflict", "%s",
-                        message);
+        events_record(item->reconciler->conf.events, &object, EVENT_WARNING, "StatusConflict", "%s", message);
 }
 
 /* Returns the rest of the backoff if @w repeats the write that the API server has rejected, and otherwise 0. */

@@ -2,7 +2,6 @@
 /* Implements cr_sync.h with one work item per object name and a single timer for the earliest due item. */
 #include "controller/status/cr_sync.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -179,14 +178,14 @@ static void check_response(struct cr_sync_item *item, const struct writer_respon
 
         if (json_parse(&object, response->text, response->len) < 0 ||
                 json_parse(&patch, item->body, strlen(item->body)) < 0)
-                return; /* Out of memory or truncated response. The next reconcile shows the result. */
+                return; /* The response is truncated. The next reconcile shows the result. */
         if (strcmp(json_str_at(object, "metadata.resourceVersion", ""), item->rv) == 0) {
                 free(item->rv);
                 item->rv = NULL; /* The write changed nothing, so no watch event will follow. */
         }
         patched = cJSON_Duplicate(object, true);
         cJSON_DeleteItemFromObjectCaseSensitive(patch, "metadata");
-        if (!patched || patch_apply(patched, patch, false) < 0 || cJSON_Compare(object, patched, true))
+        if (patch_apply(patched, patch, false) < 0 || cJSON_Compare(object, patched, true))
                 return;
         if (item->extended)
                 disable_extended_fields(item->sync, "dropped by the API server");
@@ -285,8 +284,6 @@ static int send_status(struct cr_sync_item *item, const struct object *o, struct
 
         assert(!item->job && !item->body);
         assert(sync->n_jobs < JOBS_MAX);
-        if (!rv || !buf_ok(body))
-                return -ENOMEM;
         call.body = body->p;
         call.body_len = body->len;
         code = writer_send(sync->conf.writer, &item->job, &call);
@@ -376,8 +373,6 @@ static struct cr_sync_item *item_get_or_create(struct cr_sync *sync, const char 
         if (n)
                 return item_of(n);
         item = xcalloc(1, sizeof(*item) + len);
-        if (!item)
-                return NULL;
         memcpy(item->name, name, len);
         item->sync = sync;
         item->due_ms = UINT64_MAX;
@@ -388,11 +383,13 @@ static struct cr_sync_item *item_get_or_create(struct cr_sync *sync, const char 
 
 void cr_sync_enqueue(struct cr_sync *sync, const char *name, bool desired_changed)
 {
-        struct cr_sync_item *item = sync->closer.closing ? NULL : item_get_or_create(sync, name);
-        const struct object *o = item ? sync->conf.find(sync->conf.ctx, name) : NULL;
+        struct cr_sync_item *item;
+        const struct object *o;
 
-        if (!item)
-                return; /* Out of memory. The next change of the object tries again. */
+        if (sync->closer.closing)
+                return;
+        item = item_get_or_create(sync, name);
+        o = sync->conf.find(sync->conf.ctx, name);
         if (o && strncmp(item->uid, o->uid, sizeof(item->uid) - 1) != 0) {
                 /* The name now belongs to a different object, so the rate limits of the old object do not
                  * apply. */
@@ -422,8 +419,6 @@ int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf)
 {
         struct cr_sync *sync = xcalloc(1, sizeof(*sync));
 
-        if (!sync)
-                return -ENOMEM;
         (void)uv_timer_init(kube_loop(conf->kube), &sync->timer); /* Cannot fail. */
         closer_init(&sync->closer, destroy, sync);
         sync->conf = *conf;

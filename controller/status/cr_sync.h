@@ -41,7 +41,8 @@ struct cr_sync_conf { /* All pointers are borrowed and must stay valid until the
         unsigned retry_ms;
 };
 
-int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf) MUST_CHECK;
+/* CANNOT_FAIL */
+int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf);
 /* Stops sending writes. Call this before closing the writer (writer.h). */
 void cr_sync_stop(struct cr_sync *sync);
 /* Closes asynchronously. Close the writer first, because all writer jobs must have completed. */

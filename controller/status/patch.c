@@ -79,7 +79,9 @@ static void add_service_condition(struct buf *out, const struct service *s, cons
 
 static const char *announced_condition_status(const struct patch_announced *announced)
 {
-        return announced->action == PATCH_REMOVE ? NULL : announced->is_true ? "True" : "False";
+        if (announced->action == PATCH_REMOVE)
+                return NULL;
+        return announced->is_true ? "True" : "False";
 }
 
 bool patch_announced_differs(const struct service *s, const struct patch_announced *announced)
@@ -92,25 +94,39 @@ bool patch_announced_differs(const struct service *s, const struct patch_announc
                 strcmp(old->reason, announced->reason) != 0 || strcmp(old->message, announced->message) != 0;
 }
 
+/* Appends the metadata.annotations member that sets or removes the pool annotation. */
+static void add_pool_annotation(struct buf *out, const struct service *s, const char *pool)
+{
+        buf_adds(out, ",\"annotations\":{\"" PLAN_POOL_ANNOTATION "\":");
+        if (pool)
+                buf_add_json(out, pool);
+        else
+                buf_adds(out, "null");
+        if (kv_get(&s->meta.annotations, PLAN_OLD_POOL_ANNOTATION))
+                buf_adds(out, ",\"" PLAN_OLD_POOL_ANNOTATION "\":null");
+        buf_addc(out, '}');
+}
+
+/* If @c is NULL, the condition is deleted. */
+static void add_plan_condition(
+        struct buf *out, const struct service *s, const struct plan_condition *c, int64_t wall_s)
+{
+        if (c)
+                add_service_condition(out, s, PLAN_CONDITION, c->status, c->reason, c->message, wall_s);
+        else
+                add_service_condition(out, s, PLAN_CONDITION, NULL, "", "", wall_s);
+}
+
 void patch_service(struct buf *out, const struct service *s, const struct plan *p,
         const struct patch_announced *announced, int64_t wall_s)
 {
-        const struct plan_condition *c = p->condition;
         bool announced_differs = announced && patch_announced_differs(s, announced);
         bool conditions_differ = p->condition_differs || announced_differs;
 
         buf_adds(out, "{\"metadata\":{\"resourceVersion\":");
         buf_add_json(out, s->meta.resource_version);
-        if (p->pool_differs) {
-                buf_adds(out, ",\"annotations\":{\"" PLAN_POOL_ANNOTATION "\":");
-                if (p->pool)
-                        buf_add_json(out, p->pool);
-                else
-                        buf_adds(out, "null");
-                if (kv_get(&s->meta.annotations, PLAN_OLD_POOL_ANNOTATION))
-                        buf_adds(out, ",\"" PLAN_OLD_POOL_ANNOTATION "\":null");
-                buf_addc(out, '}');
-        }
+        if (p->pool_differs)
+                add_pool_annotation(out, s, p->pool);
         buf_addc(out, '}');
         if (p->ingress_differs || conditions_differ)
                 buf_adds(out, ",\"status\":{");
@@ -122,8 +138,7 @@ void patch_service(struct buf *out, const struct service *s, const struct plan *
         if (conditions_differ) {
                 buf_adds(out, p->ingress_differs ? ",\"conditions\":[" : "\"conditions\":[");
                 if (p->condition_differs)
-                        add_service_condition(out, s, PLAN_CONDITION, c ? c->status : NULL,
-                                c ? c->reason : "", c ? c->message : "", wall_s);
+                        add_plan_condition(out, s, p->condition, wall_s);
                 if (announced_differs)
                         add_service_condition(out, s, ANNOUNCED_CONDITION,
                                 announced_condition_status(announced), announced->reason, announced->message,

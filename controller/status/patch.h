@@ -69,6 +69,6 @@ void patch_l2adv(struct buf *out, const struct l2adv *l, const struct patch_cond
         int64_t wall_s);
 
 /* Applies @patch to @object as the API server would. This is needed when RBAC allows PUT but not PATCH. If
- * @strategic is set, lists named "conditions" are merged by type. Returns 0, -ENOMEM, or ERR_MALFORMED if
+ * @strategic is set, lists named "conditions" are merged by type. Returns 0, or ERR_MALFORMED if
  * @object is not a JSON object. After a failure, @object may be partly modified. */
 int patch_apply(cJSON *object, const cJSON *patch, bool strategic) MUST_CHECK;

@@ -1,29 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements patch_apply() of patch.h: a JSON merge patch (RFC 7396), plus the part of strategic merge that
  * merges conditions by type. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <string.h>
 
 #include "controller/status/patch.h"
 
-/* Replaces a member by deleting and adding it. cJSON's replace function is avoided, because version 1.7.15
- * leaves the member without a name if it runs out of memory. */
-static int set_member(cJSON *object, const char *key, cJSON *value)
+/* Adds or replaces the member @key, which takes ownership of @value. Returns @value. */
+static cJSON *set_member(cJSON *object, const char *key, cJSON *value)
 {
-        if (!value)
-                return -ENOMEM;
         cJSON_DeleteItemFromObjectCaseSensitive(object, key);
-        if (cJSON_AddItemToObject(object, key, value))
-                return 0;
-        cJSON_Delete(value);
-        return -ENOMEM;
+        cJSON_AddItemToObject(object, key, value);
+        return value;
 }
 
 static int merge_condition(cJSON *list, const cJSON *c)
 {
         const char *type = json_str_at(c, "type", "");
         bool drop = json_at(c, "$patch") != NULL;
-        cJSON *old, *copy;
+        cJSON *old;
         int at = 0;
 
         cJSON_ArrayForEach (old, list) {
@@ -38,13 +32,8 @@ static int merge_condition(cJSON *list, const cJSON *c)
         }
         if (old)
                 return patch_apply(old, c, true);
-        copy = cJSON_Duplicate(c, true);
-        if (!copy)
-                return -ENOMEM;
-        if (cJSON_AddItemToArray(list, copy))
-                return 0;
-        cJSON_Delete(copy);
-        return -ENOMEM;
+        cJSON_AddItemToArray(list, cJSON_Duplicate(c, true));
+        return 0;
 }
 
 static int merge_conditions(cJSON *object, const cJSON *conditions)
@@ -53,12 +42,8 @@ static int merge_conditions(cJSON *object, const cJSON *conditions)
         const cJSON *c;
         int r;
 
-        if (!cJSON_IsArray(list)) {
-                r = set_member(object, conditions->string, cJSON_CreateArray());
-                if (r < 0)
-                        return r;
-                list = cJSON_GetObjectItemCaseSensitive(object, conditions->string);
-        }
+        if (!cJSON_IsArray(list))
+                list = set_member(object, conditions->string, cJSON_CreateArray());
         cJSON_ArrayForEach (c, conditions) {
                 r = merge_condition(list, c);
                 if (r < 0)
@@ -70,7 +55,6 @@ static int merge_conditions(cJSON *object, const cJSON *conditions)
 static int merge_member(cJSON *object, const cJSON *m, bool strategic)
 {
         cJSON *old = cJSON_GetObjectItemCaseSensitive(object, m->string);
-        int r;
 
         if (cJSON_IsNull(m)) {
                 cJSON_DeleteItemFromObjectCaseSensitive(object, m->string);
@@ -78,16 +62,13 @@ static int merge_member(cJSON *object, const cJSON *m, bool strategic)
         }
         if (strategic && cJSON_IsArray(m) && strcmp(m->string, "conditions") == 0)
                 return merge_conditions(object, m);
-        if (!cJSON_IsObject(m))
-                return set_member(object, m->string, cJSON_Duplicate(m, true));
-        if (!cJSON_IsObject(old)) {
-                /* Merge into a new empty object instead of copying, so that nulls nested in the patch are not
-                 * stored. */
-                r = set_member(object, m->string, cJSON_CreateObject());
-                if (r < 0)
-                        return r;
-                old = cJSON_GetObjectItemCaseSensitive(object, m->string);
+        if (!cJSON_IsObject(m)) {
+                set_member(object, m->string, cJSON_Duplicate(m, true));
+                return 0;
         }
+        /* Merge into a new empty object instead of copying, so that nulls nested in the patch are not stored. */
+        if (!cJSON_IsObject(old))
+                old = set_member(object, m->string, cJSON_CreateObject());
         return patch_apply(old, m, strategic);
 }
 

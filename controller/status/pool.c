@@ -3,7 +3,6 @@
  * the status writes. */
 #include "controller/status/pool.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -101,17 +100,14 @@ static int find_namespace(void *ctx, const struct object *o)
         return selector_list_matches(*l, &o->labels);
 }
 
-/* Adds to @result the pool's namespaces that do not exist and its selectors that currently match nothing.
- * Returns 0 or -ENOMEM. */
-static int add_unmatched_selectors(
+/* Adds to @result the pool's namespaces that do not exist and its selectors that currently match nothing. */
+static void add_unmatched_selectors(
         struct diagnose_l2adv_result *result, const struct pool_status *p, const struct pool *pool)
 {
         CLEANUP(freep) const char **missing = xcalloc(pool->namespaces.n + 1, sizeof(*missing));
         const struct selector_list *by_label = &pool->ns_selectors;
         struct diagnose_l2adv_unmatched unmatched = { .namespaces = { .v = missing } };
 
-        if (!missing)
-                return -ENOMEM;
         for (size_t i = 0; i < pool->namespaces.n; i++)
                 if (!informer_get(p->conf.namespaces, "", pool->namespaces.v[i]))
                         missing[unmatched.namespaces.n++] = pool->namespaces.v[i];
@@ -120,7 +116,6 @@ static int add_unmatched_selectors(
         unmatched.service_selectors = pool->service_selectors.n > 0 &&
                 !l2adv_status_any_service_matches(p->conf.l2adv_status, &pool->service_selectors);
         diagnose_l2adv_add_unmatched(result, &unmatched);
-        return 0;
 }
 
 /* Implements cr_sync_conf.build_patch for an IPAddressPool. */
@@ -143,8 +138,8 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
         if (entry)
                 entry->has_selectors =
                         pool->namespaces.n + pool->ns_selectors.n + pool->service_selectors.n > 0;
-        if (!info.error && add_unmatched_selectors(&valid, p, pool) < 0)
-                return false;
+        if (!info.error)
+                add_unmatched_selectors(&valid, p, pool);
         conditions[0] = (struct patch_condition){ PATCH_CONDITION_VALID, !info.error,
                 info.error ? reason_of(&info) : valid.reason, info.error ? info.error : valid.message };
         if (l2adv_status_evaluate_pool(p->conf.l2adv_status, pool, &advertised))
@@ -208,7 +203,7 @@ static void report_error(struct pool_status_entry *entry, const struct ipam_pool
         if (entry->logged_error && strcmp(entry->logged_error, info->error) == 0)
                 return;
         free(entry->logged_error);
-        entry->logged_error = xstrdup(info->error); /* If out of memory, the error is logged again later. */
+        entry->logged_error = xstrdup(info->error);
         log_error(
                 "failed to parse the configuration of a pool; no new IPs are assigned from it until it is corrected",
                 F_STR("pool", entry->name), F_STR("error", info->error));
@@ -225,8 +220,6 @@ static struct pool_status_entry *entry_new(struct pool_status *p, const char *na
         size_t n = strlen(name) + 1;
         struct pool_status_entry *entry = xcalloc(1, sizeof(*entry) + n);
 
-        if (!entry)
-                return NULL;
         memcpy(entry->name, name, n);
         entry->p = p;
         entry->version = UINT64_MAX;
@@ -259,8 +252,6 @@ void pool_status_update(struct pool_status *p)
 
                 if (!entry)
                         entry = entry_new(p, info.name);
-                if (!entry)
-                        continue; /* Out of memory. The next update tries again. */
                 entry->seen = true;
                 any_invalid = any_invalid || info.error;
                 if (entry->version == info.version)
@@ -281,7 +272,7 @@ void pool_status_update(struct pool_status *p)
                 tree_remove(&p->entries, at);
                 entry_free(entry_of(at));
         }
-        assert(p->entries.n <= n); /* Fewer entries than pools only if memory ran out. */
+        assert(p->entries.n == n);
         series_set(p->stale, any_invalid);
         p->notified_once = true;
         if (errors_changed)
@@ -346,7 +337,7 @@ static void register_metrics(struct pool_status *p, struct metrics *reg)
         }
 }
 
-int pool_status_new(struct pool_status **ret, const struct pool_status_conf *conf)
+struct pool_status *pool_status_new(const struct pool_status_conf *conf)
 {
         struct pool_status *p = xcalloc(1, sizeof(*p));
         const struct cr_sync_conf sync_conf = { .kube = conf->kube,
@@ -359,17 +350,12 @@ int pool_status_new(struct pool_status **ret, const struct pool_status_conf *con
                 .build_patch = build_patch,
                 .on_batch_done = on_batch_done,
                 .ctx = p };
-        int r = p ? cr_sync_new(&p->sync, &sync_conf) : -ENOMEM;
 
-        if (r < 0) {
-                free(p);
-                return r;
-        }
+        cr_sync_new(&p->sync, &sync_conf);
         p->conf = *conf;
         closer_init(&p->closer, destroy, p);
         register_metrics(p, kube_metrics(conf->kube));
-        *ret = p;
-        return 0;
+        return p;
 }
 
 void pool_status_stop(struct pool_status *p)

@@ -27,7 +27,7 @@ struct pool_status_conf {
         void *ctx;
 };
 
-int pool_status_new(struct pool_status **ret, const struct pool_status_conf *conf) MUST_CHECK;
+struct pool_status *pool_status_new(const struct pool_status_conf *conf);
 /* Shut down in this order: pool_status_stop(), close the writer (writer.h), then pool_status_close(). The
  * close is asynchronous and requires that all writer jobs have completed. */
 void pool_status_stop(struct pool_status *p); /* See cr_sync_stop(). */

@@ -3,7 +3,6 @@
  * their changes. */
 #include "controller/status/speaker_health.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -55,18 +54,15 @@ int speaker_health_collect_informer(struct announced_list *l, struct arena *aren
 {
         *l = (struct announced_list){ .known = inf != NULL };
         l->v = arena_calloc(arena, (inf ? informer_count(inf) : 0) + 1, sizeof(const struct object *));
-        return !l->v ? -ENOMEM : inf ? informer_each(inf, add_object, l) : 0;
+        return inf ? informer_each(inf, add_object, l) : 0;
 }
 
 int speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena)
 {
-        int r = speaker_health_collect_informer(&l->nodes, arena, s->conf.nodes(s->conf.ctx));
-
-        if (r == 0)
-                r = speaker_health_collect_informer(
-                        &l->states, arena, usable_informer(&s->resources[STATES]));
-        return r < 0 ? r
-                     : speaker_health_collect_informer(&l->pods, arena, usable_informer(&s->resources[PODS]));
+        speaker_health_collect_informer(&l->nodes, arena, s->conf.nodes(s->conf.ctx));
+        speaker_health_collect_informer(&l->states, arena, usable_informer(&s->resources[STATES]));
+        speaker_health_collect_informer(&l->pods, arena, usable_informer(&s->resources[PODS]));
+        return 0;
 }
 
 /* ---- updating the summary ---- */
@@ -85,14 +81,9 @@ static void on_timer(uv_timer_t *t)
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         struct announced_lists l = { .ns = s->conf.ns, .lb_class = "", .now_s = (int64_t)time(NULL) };
         struct announced_speakers summary;
-        int r = arena ? speaker_health_collect(s, &l, arena) : -ENOMEM;
 
-        if (r == 0)
-                r = announced_collect_speakers(&summary, &l);
-        if (r < 0) { /* Keep the previous summary and retry. */
-                schedule_update(s, DEBOUNCE_MS);
-                return;
-        }
+        speaker_health_collect(s, &l, arena);
+        (void)!announced_collect_speakers(&summary, &l);
         announced_speakers_fini(&s->summary);
         s->summary = summary;
         s->has_summary = true;
@@ -114,7 +105,11 @@ static void schedule_if_synced(struct speaker_health *s, unsigned ms)
 static bool is_relevant_change(
         enum speaker_health_kind kind, const struct object *old, const struct object *o)
 {
-        if (kind == PODS ? !announced_is_speaker(o ? o : old) : !announced_state_node_name(o ? o : old))
+        const struct object *latest = o ? o : old;
+        bool is_of_speaker =
+                kind == PODS ? announced_is_speaker(latest) : announced_state_node_name(latest) != NULL;
+
+        if (!is_of_speaker)
                 return false;
         if (!old || !o)
                 return true;
@@ -190,16 +185,10 @@ static void destroy(void *object)
 int speaker_health_new(struct speaker_health **ret, const struct speaker_health_conf *conf)
 {
         struct speaker_health *s = xcalloc(1, sizeof(*s));
-        int r;
+        int r = 0;
 
-        if (!s)
-                return -ENOMEM;
         s->conf = *conf;
-        r = uv_timer_init(kube_loop(conf->kube), &s->timer);
-        if (r < 0) {
-                free(s);
-                return r;
-        }
+        (void)uv_timer_init(kube_loop(conf->kube), &s->timer); /* Cannot fail. */
         closer_init(&s->closer, destroy, s);
         for (int k = 0; k < N_KINDS && r == 0; k++)
                 r = open_informer(s, (enum speaker_health_kind)k);

@@ -18,7 +18,7 @@ struct watch_cache { /* A ring buffer of events. A zeroed struct is an empty cac
 };
 
 void watch_cache_fini(struct watch_cache *cache);
-/* Stores a copy of @event, replacing the oldest one. If out of memory, the event is not cached. */
+/* Stores a copy of @event, replacing the oldest one. */
 void watch_cache_put(struct watch_cache *cache, const char *rv, const char *event, size_t len);
 /* Returns the object @name at resourceVersion @rv, without managedFields. The caller frees the result.
  * Returns NULL if that version is not cached. */

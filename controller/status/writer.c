@@ -204,35 +204,45 @@ static void cancel_put_fallback(struct writer *w, const char *resource)
         state->put_until_ms = 0;
 }
 
+/* Repeats the job with PUT, after RBAC has denied its PATCH. A stopped writer starts no fallback. */
+static void start_put_fallback(struct writer_job *j, int status)
+{
+        if (j->w->stopped) {
+                job_finish(j, WRITER_CANCELED, status, "");
+                return;
+        }
+        j->use_put = j->patch_denied = true;
+        job_move(j, &j->w->ready);
+}
+
 /* Handles the response to a PATCH or to any request of the PUT fallback. */
 static void handle_response(struct writer_job *j, const struct kube_response *res)
 {
-        bool is_rbac_denial = res->status == 403 && permission_is_rbac_denial(res->error);
         struct writer *w = j->w;
         int code = kube_response_code(res);
+        bool is_server_available = res->status > 0 && code != ERR_BUSY;
+        bool is_rbac_denial = res->status == 403 && permission_is_rbac_denial(res->error);
 
-        if (code != ERR_BUSY && res->status > 0)
+        if (is_server_available)
                 backoff_reset(&w->pause);
-        if (code == -ECANCELED)
+        if (code == -ECANCELED) {
                 job_finish(j, WRITER_CANCELED, 0, "");
-        else if (code >= 0) {
+        } else if (code >= 0) {
                 update_patch_permission(j);
                 job_finish(j, WRITER_DONE, res->status, res->body);
-        } else if (code == ERR_CONFLICT)
+        } else if (code == ERR_CONFLICT) {
                 job_finish(j, WRITER_CONFLICT, res->status, "");
-        else if (code == ERR_MISSING || code == ERR_GONE)
+        } else if (code == ERR_MISSING || code == ERR_GONE) {
                 job_finish(j, WRITER_NOT_FOUND, res->status, "");
-        else if (is_rbac_denial && !j->use_put && w->stopped)
-                job_finish(j, WRITER_CANCELED, res->status, ""); /* A stopped writer starts no fallback. */
-        else if (is_rbac_denial && !j->use_put) {
-                j->use_put = j->patch_denied = true;
-                job_move(j, &w->ready);
-        } else if (res->status > 0 && code != ERR_BUSY && res->status != 401) {
+        } else if (is_rbac_denial && !j->use_put) {
+                start_put_fallback(j, res->status);
+        } else if (is_server_available && res->status != 401) {
                 if (is_rbac_denial)
                         cancel_put_fallback(w, j->resource);
                 job_finish(j, WRITER_REJECTED, res->status, res->error);
-        } else
+        } else {
                 retry_later(j, res);
+        }
 }
 
 static void on_written(void *ctx, const struct kube_response *res)
@@ -247,8 +257,8 @@ static void on_written(void *ctx, const struct kube_response *res)
                 process_queue(w);
 }
 
-static int send_request(struct writer_job *j, const char *method, const char *type, const char *body,
-        size_t len, void (*on_done)(void *, const struct kube_response *))
+static int send_request(struct writer_job *j, const char *method, const char *verb, const char *type,
+        const char *body, size_t len, void (*on_done)(void *, const struct kube_response *))
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct kube_call call = { .method = method,
@@ -258,9 +268,7 @@ static int send_request(struct writer_job *j, const char *method, const char *ty
                 .timeout_ms = j->w->timeout_ms,
                 .on_done = on_done,
                 .ctx = j,
-                .verb = method[1] == 'A'   ? "patch"
-                        : method[0] == 'P' ? "update"
-                                           : "get",
+                .verb = verb,
                 .resource = j->resource };
         int r;
 
@@ -268,8 +276,6 @@ static int send_request(struct writer_job *j, const char *method, const char *ty
         buf_adds(&path, j->path);
         if (method[0] == 'P')
                 buf_adds(&path, "/status");
-        if (!buf_ok(&path))
-                return -ENOMEM;
         call.path = buf_str(&path);
         r = kube_send(j->w->k, &j->request, &call);
         if (r == 0)
@@ -292,7 +298,7 @@ static int send_put(struct writer_job *j, cJSON *object)
         if (r < 0)
                 return r;
         body = cJSON_PrintUnformatted(object);
-        return body ? send_request(j, "PUT", NULL, body, strlen(body), on_written) : -ENOMEM;
+        return send_request(j, "PUT", "update", NULL, body, strlen(body), on_written);
 }
 
 /* Handles the response to the GET of the PUT fallback. */
@@ -338,11 +344,12 @@ static int job_send(struct writer_job *j)
                 CLEANUP(json_deletep)
                 cJSON *object = watch_cache_get(&state->cache, strrchr(j->path, '/') + 1, j->rv);
 
-                return object && send_put(j, object) == 0 ? 0
-                                                          : send_request(j, "GET", NULL, NULL, 0, on_read);
+                return object && send_put(j, object) == 0
+                        ? 0
+                        : send_request(j, "GET", "get", NULL, NULL, 0, on_read);
         }
-        return send_request(j, "PATCH", j->strategic ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, j->body,
-                j->body_len, on_written);
+        return send_request(j, "PATCH", "patch", j->strategic ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH,
+                j->body, j->body_len, on_written);
 }
 
 /* ---- queue and lifecycle ---- */
@@ -396,7 +403,7 @@ static void process_queue(struct writer *w)
                         job_finish(j, WRITER_EXPIRED, 0, "");
                         continue;
                 }
-                if (job_send(j) < 0) { /* Out of memory, or the client's queue is full. Retry shortly. */
+                if (job_send(j) < 0) { /* The client's queue is full. Retry shortly. */
                         due_ms = MIN(due_ms, now(w) + SEND_POLL_MS);
                         break;
                 }
@@ -427,12 +434,10 @@ static void register_metrics(struct writer *w, struct metrics *reg)
         (void)metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
-int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *conf)
+struct writer *writer_new(struct kube *k, const struct writer_conf *conf)
 {
         struct writer *w = xcalloc(1, sizeof(*w));
 
-        if (!w)
-                return -ENOMEM;
         (void)uv_timer_init(kube_loop(k), &w->timer); /* Cannot fail. */
         closer_init(&w->closer, destroy, w);
         w->k = k;
@@ -448,8 +453,7 @@ int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *co
         w->rng.state = conf->seed;
         w->pause = (struct backoff){ .base_ms = 200, .cap_ms = 5000 };
         register_metrics(w, kube_metrics(k));
-        *ret = w;
-        return 0;
+        return w;
 }
 
 void writer_cache_event(struct writer *w, const char *resource, const char *rv, const char *event, size_t len)
@@ -474,8 +478,6 @@ int writer_send(struct writer *w, struct writer_job **ret, const struct writer_c
                 return -ECANCELED;
         kube_path(&path, call->group, call->version, call->ns, call->resource, call->name, NULL);
         j = xcalloc(1, sizeof(*j));
-        if (!j)
-                return -ENOMEM;
         *j = (struct writer_job){ .w = w,
                 .resource = call->resource,
                 .strategic = call->strategic,
@@ -483,14 +485,10 @@ int writer_send(struct writer *w, struct writer_job **ret, const struct writer_c
                 .backoff = { .base_ms = 500, .cap_ms = 60000 },
                 .on_done = call->on_done,
                 .ctx = call->ctx,
-                .path = buf_ok(&path) ? buf_take(&path) : NULL,
+                .path = buf_take(&path),
                 .rv = xstrdup(call->rv),
                 .body = xstrndup(call->body, call->body_len),
                 .body_len = call->body_len };
-        if (!j->path || !j->rv || !j->body) {
-                job_free(j);
-                return -ENOMEM;
-        }
         job_move(j, &w->ready);
         arm_timer(w, 0); /* Send from the event loop, so that no callback runs inside writer_send(). */
         if (ret)

@@ -66,7 +66,7 @@ struct writer_conf {
         uint64_t seed; /* Seed for the backoff jitter. */
 };
 
-int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *conf) MUST_CHECK;
+struct writer *writer_new(struct kube *k, const struct writer_conf *conf);
 /* Closes asynchronously. Every remaining job completes with WRITER_CANCELED, then @closed is called once. */
 void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx);
 
@@ -78,7 +78,7 @@ void writer_cache_event(
  * only then, so that patches do not pile up in memory. Jobs that are backing off after their own failure are
  * not counted. */
 bool writer_has_capacity(const struct writer *w);
-/* Queues a job, even if the writer has no capacity. Returns 0, -ENOMEM, or -ECANCELED if the writer is
+/* Queues a job, even if the writer has no capacity. Returns 0, or -ECANCELED if the writer is
  * stopped. *ret is valid until on_done() is called. */
 int writer_send(struct writer *w, struct writer_job **ret, const struct writer_call *call) MUST_CHECK;
 /* Drops a job that is waiting to be sent and returns true; its on_done() is not called. Returns false if the

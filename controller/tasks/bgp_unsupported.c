@@ -2,7 +2,6 @@
 /* Implements bgp_unsupported.h with a periodic one-shot list of the four BGP kinds. */
 #include "controller/tasks/bgp_unsupported.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -75,8 +74,6 @@ static void report_kind(struct bgp_unsupported *task, size_t kind, const struct 
 
         if (n > 0) {
                 pass.current.v = xcalloc(n, UID_TEXT);
-                if (!pass.current.v)
-                        return; /* Out of memory. The next list tries again. */
                 (void)informer_each(inf, report_object, &pass); /* report_object() never fails. */
                 qsort(pass.current.v, pass.current.n, UID_TEXT, compare_uids);
         }
@@ -128,8 +125,6 @@ int bgp_unsupported_new(struct bgp_unsupported **ret, struct kube *k, struct eve
 {
         struct bgp_unsupported *task = xcalloc(1, sizeof(*task));
 
-        if (!task)
-                return -ENOMEM;
         *task = (struct bgp_unsupported){ .k = k, .events = ev, .ns = ns };
         (void)uv_timer_init(kube_loop(k), &task->timer); /* Cannot fail. */
         closer_init(&task->closer, destroy, task);

@@ -84,8 +84,6 @@ static int send_call(struct memberlist_secret *s, struct buf *path, struct kube_
         int r;
 
         assert(!s->request);
-        if (!buf_ok(path))
-                return -ENOMEM;
         call->path = buf_str(path);
         call->ctx = s;
         r = kube_send(s->k, &s->request, call);
@@ -156,10 +154,9 @@ static int create_secret(struct memberlist_secret *s)
         call.body = buf_str(&body);
         call.body_len = body.len;
         if (r == 0)
-                r = buf_ok(&body) ? send_call(s, &path, &call) : -ENOMEM;
+                r = send_call(s, &path, &call);
         OPENSSL_cleanse(value, sizeof(value));
-        if (body.p)
-                OPENSSL_cleanse(body.p, body.len);
+        OPENSSL_cleanse(body.p, body.len);
         return r;
 }
 
@@ -265,29 +262,20 @@ static void destroy(void *object)
         free(s);
 }
 
-int memberlist_secret_new(struct memberlist_secret **ret, const struct memberlist_secret_conf *conf)
+struct memberlist_secret *memberlist_secret_new(const struct memberlist_secret_conf *conf)
 {
         struct memberlist_secret *s = xcalloc(1, sizeof(*s));
-        int r = -ENOMEM;
 
-        if (!s)
-                return r;
         s->k = conf->kube;
         s->ns = xstrdup(conf->ns);
         s->name = xstrdup(conf->name);
         s->deployment = xstrdup(conf->deployment);
         s->backoff = (struct backoff){ .base_ms = 500, .cap_ms = 30000 };
         s->rng.state = uv_hrtime();
-        if (s->ns && s->name && s->deployment)
-                r = uv_timer_init(kube_loop(s->k), &s->timer);
-        if (r < 0) {
-                destroy(s);
-                return r;
-        }
+        (void)uv_timer_init(kube_loop(s->k), &s->timer); /* Cannot fail. */
         closer_init(&s->closer, destroy, s);
         timer_soon(&s->timer, on_timer);
-        *ret = s;
-        return 0;
+        return s;
 }
 
 void memberlist_secret_close(struct memberlist_secret *s, void (*closed)(void *ctx), void *ctx)

@@ -16,8 +16,7 @@ struct memberlist_secret_conf { /* The strings are copied. */
         const char *deployment; /* Name of the Deployment that will own the Secret; "" for no owner. */
 };
 
-int memberlist_secret_new(
-        struct memberlist_secret **ret, const struct memberlist_secret_conf *conf) MUST_CHECK;
+struct memberlist_secret *memberlist_secret_new(const struct memberlist_secret_conf *conf);
 /* Closes asynchronously, then calls @closed. */
 void memberlist_secret_close(struct memberlist_secret *s, void (*closed)(void *ctx), void *ctx);
 /* True if the last successful check found or created the Secret. */

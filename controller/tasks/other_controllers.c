@@ -2,7 +2,6 @@
 /* Implements other_controllers.h with a periodic one-shot list of controller Pods and ConfigMaps. */
 #include "controller/tasks/other_controllers.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -93,7 +92,7 @@ static void report_controller(struct other_controllers *task, const struct objec
         if (task->logged_pod && strcmp(task->logged_pod, buf_str(&name)) == 0)
                 return;
         free(task->logged_pod);
-        task->logged_pod = xstrdup(buf_str(&name)); /* If out of memory, the warning is logged again later. */
+        task->logged_pod = xstrdup(buf_str(&name));
         log_warn(
                 "another controller also assigns IPs in this cluster, so IPs may be assigned twice or change: " REMEDY,
                 F_STR("whose", origin), F_STR("pod", o->name), F_STR("namespace", o->ns));
@@ -216,19 +215,16 @@ static void register_metrics(struct other_controllers *task, struct metrics *reg
         (void)metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
-int other_controllers_new(struct other_controllers **ret, const struct other_controllers_conf *conf)
+struct other_controllers *other_controllers_new(const struct other_controllers_conf *conf)
 {
         struct other_controllers *task = xcalloc(1, sizeof(*task));
 
-        if (!task)
-                return -ENOMEM;
         task->conf = *conf;
         (void)uv_timer_init(kube_loop(conf->kube), &task->timer); /* Cannot fail. */
         closer_init(&task->closer, destroy, task);
         register_metrics(task, conf->reg);
         uv_timer_start(&task->timer, on_timer, conf->initial_delay_ms, 0);
-        *ret = task;
-        return 0;
+        return task;
 }
 
 void other_controllers_close(struct other_controllers *task, void (*closed)(void *ctx), void *ctx)

@@ -26,7 +26,6 @@ struct other_controllers_conf { /* All pointers are borrowed and must stay valid
         unsigned initial_delay_ms;
 };
 
-int other_controllers_new(
-        struct other_controllers **ret, const struct other_controllers_conf *conf) MUST_CHECK;
+struct other_controllers *other_controllers_new(const struct other_controllers_conf *conf);
 /* Frees the task asynchronously, then calls @closed, which may be NULL. */
 void other_controllers_close(struct other_controllers *task, void (*closed)(void *ctx), void *ctx);

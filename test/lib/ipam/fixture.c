@@ -17,7 +17,7 @@ void ipam_fixture_init(struct ipam_fixture *w, uint64_t reuse_delay_ms)
         w->conf.lb_class = "";
         w->now_ms = 1000;
         w->ipam_conf.reuse_delay_ms = reuse_delay_ms;
-        ck_assert_int_eq(ipam_new(&w->m, &w->ipam_conf), 0);
+        ipam_new(&w->m, &w->ipam_conf);
 }
 
 static void svc_fini(struct ipam_fixture_svc *s)
@@ -60,7 +60,6 @@ int ipam_fixture_set_pools(struct ipam_fixture *w)
         for (size_t i = 0; i < w->n_pools; i++)
                 v[i] = pool_of(w->pools[i].o);
         r = ipam_set_pools(w->m, v, w->n_pools, w->now_ms);
-        ck_assert_int_ge(r, 0);
         set_namespaces(w);
         return r;
 }
@@ -68,9 +67,9 @@ int ipam_fixture_set_pools(struct ipam_fixture *w)
 void ipam_fixture_restart(struct ipam_fixture *w)
 {
         w->m = ipam_free(w->m);
-        ck_assert_int_eq(ipam_new(&w->m, &w->ipam_conf), 0);
+        ipam_new(&w->m, &w->ipam_conf);
         ipam_fixture_set_pools(w);
-        ck_assert_int_ge(ipam_set_nodes(w->m, w->nodes, w->n_nodes), 0);
+        ipam_set_nodes(w->m, w->nodes, w->n_nodes);
 }
 
 /* ---- argument parsing, pools, nodes and namespaces ---- */
@@ -206,7 +205,7 @@ static void cmd_nodes(struct ipam_fixture *w, char *args)
                         ck_assert_msg(w->n_nodes < IPAM_FIXTURE_NODES_MAX &&
                                         ip_parse(&w->nodes[w->n_nodes++], arg) == 0,
                                 "no address: %s", arg);
-        ck_assert_int_ge(ipam_set_nodes(w->m, w->nodes, w->n_nodes), 0);
+        ipam_set_nodes(w->m, w->nodes, w->n_nodes);
 }
 
 static void cmd_ns(struct ipam_fixture *w, const char *name, char *args)

@@ -148,12 +148,10 @@ void ipam_fixture_plan(struct ipam_fixture *w, const char *key)
         struct plan p;
 
         if (o)
-                ck_assert_int_eq(
-                        plan_service(&p, a, w->m, &w->conf,
-                                &(struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) }, w->now_ms),
-                        0);
+                plan_service(&p, a, w->m, &w->conf,
+                        &(struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) }, w->now_ms);
         else
-                ck_assert_int_eq(plan_deleted(&p, a, w->m, key, w->now_ms), 0);
+                plan_deleted(&p, a, w->m, key, w->now_ms);
         check_plan(&p);
         buf_adds(&w->out, strncmp(key, "d/", 2) == 0 ? key + 2 : key);
         show_plan(w, &p);
@@ -176,7 +174,7 @@ void ipam_fixture_claim_all(struct ipam_fixture *w, uint64_t seed)
                 v[i] = v[j];
                 v[j] = (struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) };
         }
-        ck_assert_int_eq(plan_claim_all(w->m, &w->conf, v, w->n_svcs, w->now_ms), 0);
+        plan_claim_all(w->m, &w->conf, v, w->n_svcs, w->now_ms);
 }
 
 void ipam_fixture_set_status(struct ipam_fixture *w, const char *key, const char *ingress)

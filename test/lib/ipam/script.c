@@ -2,7 +2,6 @@
 /* Implements the interpreter for allocator test scripts. */
 #include "test/lib/ipam/script.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +21,7 @@ static void read_request(struct request *q, struct arena *a, struct ipam_fixture
 
         ck_assert_msg(s != NULL, "no Service %s", key);
         o = ipam_fixture_service(s);
-        ck_assert_int_eq(request_init(q, a, o, ipam_fixture_ns_labels(w, o->meta.ns)), 0);
+        request_init(q, a, o, ipam_fixture_ns_labels(w, o->meta.ns));
         ck_assert_msg(q->error == REQUEST_OK, "%s", q->error_message);
 }
 
@@ -54,12 +53,11 @@ static int allocate(struct ipam_fixture *w, const char *key, struct ipam_rejecti
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct ipam_assignment assigned;
         struct request q;
-        int r;
 
         ipam_get_assignment(w->m, key, &assigned);
         read_request(&q, a, w, key);
-        r = ipam_claim(w->m, &q, assigned.ips, assigned.n, w->now_ms, lost);
-        return r < 0 ? r : ipam_allocate(w->m, &q, w->now_ms, rejections);
+        ipam_claim(w->m, &q, assigned.ips, assigned.n, w->now_ms, lost);
+        return ipam_allocate(w->m, &q, w->now_ms, rejections);
 }
 
 static void do_alloc(struct ipam_fixture *w, const char *key)
@@ -93,7 +91,6 @@ static void do_claim(struct ipam_fixture *w, const char *key, char *args)
         while ((word = strsep(&args, " ")))
                 ck_assert_int_eq(ip_parse(&ips[n++], word), 0);
         r = claim(w, key, ips, n, &rejections);
-        ck_assert_int_ge(r, 0);
         ck_assert_uint_eq((size_t)r + rejections.n, n);
         ipam_fixture_show_assigned(w, key);
         show_rejections(w, "lost:", &rejections);
@@ -107,7 +104,7 @@ static void do_pending_release(struct ipam_fixture *w, const char *key, char *ar
 
         while ((word = strsep(&args, " ")))
                 ck_assert_int_eq(ip_parse(&ips[n++], word), 0);
-        ck_assert_int_ge(ipam_set_pending_release(w->m, key, ips, n), 0);
+        (void)ipam_set_pending_release(w->m, key, ips, n);
 }
 
 static void do_drain(struct ipam_fixture *w, int max)
@@ -147,7 +144,7 @@ static void do_stats(struct ipam_fixture *w)
 static void do_delay(struct ipam_fixture *w, uint64_t ms)
 {
         w->m = ipam_free(w->m);
-        ck_assert_int_eq(ipam_new(&w->m, &(struct ipam_conf){ .reuse_delay_ms = ms }), 0);
+        ipam_new(&w->m, &(struct ipam_conf){ .reuse_delay_ms = ms });
 }
 
 static struct {

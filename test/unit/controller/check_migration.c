@@ -69,7 +69,6 @@ static void put(struct controller_fixture *s, const char *resource, const char *
                         buf_adds(&b, prefix);
                 else
                         buf_addc(&b, *text == '\'' ? '"' : *text);
-        ck_assert(buf_ok(&b));
         fake_cluster_put(s->api, resource, buf_str(&b));
 }
 

@@ -17,11 +17,9 @@
  *   restart           create a new allocator and claim all IPs */
 #include "common/ipam/conflict.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "test/lib/alloc_fault.h"
 #include "test/lib/ipam/audit.h"
 #include "test/lib/ipam/fixture.h"
 #include "test/lib/unit.h"
@@ -154,6 +152,7 @@ static const struct {
         { PLAN "; announced; " PLAN, "10.0.0.1 | | 0", NULL },
         { "host 10.0.0.2 1; " PLAN, "10.0.0.1 | +.1 | 0", NULL },
         /* Skipping. */
+        { PLAN "; " HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1", NULL },
         { HOST1 PLAN, "10.0.0.2 | -.1 +.2 | 1",
                 "W:AddressInUse: 10.0.0.1 was skipped and set aside for an hour, because another host (MAC 02:00:00:00:00:01)" },
         { HOSTS3 PLAN "; announced; " PLAN, "10.0.0.4 | -.1 -.2 -.3 | 3", NULL },
@@ -249,31 +248,6 @@ TEST(script_gives_the_expected_ips, .rows = ARRAY_LEN(rows))
         ck_assert_str_eq(buf_str(&got), rows[_i].want);
         ck_assert_msg(!rows[_i].says || strstr(buf_str(&w.out), rows[_i].says), "%s", buf_str(&w.out));
         ipam_fixture_fini(&w);
-}
-
-TEST(skip_survives_a_failed_allocation)
-{
-        bool failed = true;
-
-        for (unsigned n = 0; failed; n++) {
-                CLEANUP(arena_freep) struct arena *a = arena_new(64);
-                CLEANUP(buf_fini) struct buf got = BUF_INIT;
-                struct plan_input in = { .ns_labels = NULL };
-                struct plan p;
-                int r;
-
-                run_script(PLAN "; host 10.0.0.1 1");
-                in.service = ipam_fixture_service(ipam_fixture_find_svc(&w, "d/a"));
-                alloc_fault_arm(n);
-                r = plan_service(&p, a, w.m, &w.conf, &in, w.now_ms);
-                failed = alloc_fault_disarm();
-                ck_assert_int_eq(r, failed ? -ENOMEM : 0);
-                plan_until_quiet("d/a");
-                ipam_audit(w.m);
-                describe(&got);
-                ck_assert_str_eq(buf_str(&got), "10.0.0.2 | -.1 +.2 | 1");
-                ipam_fixture_fini(&w);
-        }
 }
 
 /* The controller gives up a replacement whose write has timed out, but the API server stores it afterwards. */

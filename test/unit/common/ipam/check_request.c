@@ -2,12 +2,10 @@
 /* Tests parsing a Service into a request. */
 #include "common/ipam/request.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
@@ -165,7 +163,7 @@ TEST(parses_requests, .rows = ARRAY_LEN(cases))
         struct kv_list labels = { 0 };
         struct request q;
 
-        ck_assert_int_eq(request_init(&q, a, service_of(o), &labels), 0);
+        request_init(&q, a, service_of(o), &labels);
         show(&b, &q);
         ck_assert_str_eq(buf_str(&b), cases[_i].want);
         ck_assert_str_eq(q.key, "ns/web");
@@ -186,37 +184,10 @@ TEST(rejects_long_address_list)
                 buf_adds(&b, ",10.0.0.1");
         buf_adds(&b, "'}");
         o = object_make(service_decode, &(struct object_text){ "ns", "web", 1, buf_str(&b), V4, NULL });
-        ck_assert_int_eq(request_init(&q, a, service_of(o), NULL), 0);
+        request_init(&q, a, service_of(o), NULL);
         ck_assert_int_eq(q.error, REQUEST_BAD_IPS);
         ck_assert_str_eq(q.error_message, "more than two addresses are requested");
         ck_assert_uint_eq(q.n_ips, 0);
-}
-
-TEST(survives_failing_allocations)
-{
-        CLEANUP(object_freep)
-        struct object *o = object_make(service_decode,
-                &(struct object_text){ "ns", "web", 1, IPS("nonsense"),
-                        V4 ",'ports':[{'port':80}],'externalTrafficPolicy':'Local','selector':{'a':'1'}",
-                        NULL });
-        unsigned n;
-
-        for (n = 0;; n++) {
-                CLEANUP(arena_freep) struct arena *a = arena_new(1);
-                struct request q = { .name = "untouched" };
-                int r;
-
-                ck_assert_ptr_nonnull(a);
-                alloc_fault_arm(n);
-                r = request_init(&q, a, service_of(o), NULL);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_str_eq(q.name, "untouched");
-        }
-        ck_assert_uint_gt(n, 1);
 }
 
 UNIT_MAIN();

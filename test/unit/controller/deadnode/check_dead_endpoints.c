@@ -107,7 +107,7 @@ TEST(selects_pods, .rows = ARRAY_LEN(cases))
                 objects[i] = object_from(endpointslice_pods_decode, "%s", cases[_i].slices[i]);
                 slices[in.n_slices++] = endpointslice_pods_of(objects[i]);
         }
-        ck_assert_int_eq(dead_endpoints_select(&pods, a, &in), 0);
+        dead_endpoints_select(&pods, a, &in);
         for (size_t i = 0; i < SLICES_MAX; i++)
                 (void)object_free(objects[i]); /* The result must not point into the slices. */
         for (size_t i = 0; i < pods.n; i++) {

@@ -566,7 +566,7 @@ static void make_secret(struct fixture *s, const char *deployment)
                 .kube = s->k, .ns = "lb", .name = "memberlist", .deployment = deployment
         };
 
-        ck_assert_int_eq(memberlist_secret_new(&s->secret, &conf), 0);
+        s->secret = memberlist_secret_new(&conf);
         s->n_open++;
 }
 

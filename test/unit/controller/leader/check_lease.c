@@ -81,7 +81,6 @@ static bool run_next_action(struct lease *l, struct server *s, uint64_t now_ms)
                 return true;
         }
         lease_format_object(l, &body, "n", "l", now_ms, WALL_US + (int64_t)now_ms * 1000, false);
-        ck_assert(buf_ok(&body));
         r = server_put(s, buf_str(&body), what == LEASE_CREATE);
         seen = r == LEASE_DONE ? server_get(s) : NULL;
         lease_write_done(l, r, seen, now_ms);

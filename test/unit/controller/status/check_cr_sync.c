@@ -125,13 +125,13 @@ static void fixture_open(struct fixture *w, unsigned retry_ms)
         fake_cluster_set_fault(w->api, inject_fault, w);
         put(w, 0);
         w->k = connect_kube(&w->loop, fake_cluster_url(w->api), NULL, NULL);
-        ck_assert_int_eq(writer_new(&w->writer, w->k, &writer_conf), 0);
+        w->writer = writer_new(w->k, &writer_conf);
         ck_assert_int_eq(informer_new(&w->pools, w->k, &pools), 0);
         sync_conf.kube = w->k;
         sync_conf.writer = w->writer;
         ck_assert_int_eq(events_new(&w->events, w->k, "metallb-controller", "h", NULL), 0);
         sync_conf.events = w->events;
-        ck_assert_int_eq(cr_sync_new(&w->sync, &sync_conf), 0);
+        cr_sync_new(&w->sync, &sync_conf);
         ck_assert(fake_run_until(&w->loop, is_synced, w));
         cr_sync_enqueue(w->sync, "p", true);
         ck_assert(fake_run_until(&w->loop, has_written, w));

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for patch: the exact patch bodies for Services, pools and L2Advertisements, and applying a patch
  * locally. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "controller/status/patch.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define NOW_S    1763776000
@@ -81,7 +79,6 @@ TEST(builds_service_patches, .rows = ARRAY_LEN(service_cases))
                 .conditions = { &old, service_cases[_i].old_status ? 1 : 0 } };
 
         patch_service(&out, &s, &service_cases[_i].plan, NULL, NOW_S);
-        ck_assert(buf_ok(&out));
         ck_assert_msg(strcmp(buf_str(&out), service_cases[_i].want) == 0, "%s:\n%s\n%s",
                 service_cases[_i].name, buf_str(&out), service_cases[_i].want);
         ck_assert_int_eq(json_parse(&parsed, out.p, out.len), 0);
@@ -316,43 +313,6 @@ TEST(rejects_non_object_target)
         CLEANUP(freep) char *text = NULL;
 
         ck_assert_int_eq(apply("[1]", "{\"a\":1}", false, &text), ERR_MALFORMED);
-}
-
-TEST(survives_failing_allocations)
-{
-        CLEANUP(json_deletep) cJSON *p = NULL;
-        static const char object[] = "{\"status\":{\"conditions\":[{\"type\":\"a\"}]}}";
-        static const char patch[] =
-                "{\"m\":{\"n\":{\"o\":1}},\"status\":{\"conditions\":[{\"type\":\"a\",\"b\":[1,2]},"
-                "{\"type\":\"c\"}],\"x\":\"y\"}}";
-        cJSON_Hooks hooks = { .malloc_fn = alloc_fault_malloc, .free_fn = free };
-
-        ck_assert_int_eq(json_parse(&p, patch, strlen(patch)), 0);
-        cJSON_InitHooks(&hooks);
-        for (unsigned n = 0;; n++) {
-                CLEANUP(json_deletep) cJSON *o = NULL;
-                int r;
-
-                ck_assert_int_eq(json_parse(&o, object, strlen(object)), 0);
-                alloc_fault_arm(n);
-                r = patch_apply(o, p, true);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-        }
-        for (unsigned n = 0;; n++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
-                struct service s = { .meta = { .resource_version = "77" } };
-
-                alloc_fault_arm(n);
-                patch_service(&out, &s, &service_cases[0].plan, NULL, NOW_S);
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert(!buf_ok(&out));
-        }
-        cJSON_InitHooks(NULL);
 }
 
 UNIT_MAIN();

@@ -69,7 +69,7 @@ static void fixture_init(struct fixture *s)
         fake_cluster_set_fault(s->api, inject_fault, s);
         ck_assert_int_eq(metrics_new(&s->m), 0);
         s->k = connect_kube(&s->loop, fake_cluster_url(s->api), &limits, s->m);
-        ck_assert_int_eq(writer_new(&s->w, s->k, &wconf), 0);
+        s->w = writer_new(s->k, &wconf);
 }
 
 static void on_kube_closed(void *ctx)

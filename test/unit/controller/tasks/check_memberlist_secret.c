@@ -57,7 +57,7 @@ TEST(closes_with_request_in_flight, .first_row = 1, .rows = N_REQUESTS + 1)
         f.api = fake_http_new(&f.loop, on_request, &f);
         f.k = connect_kube(&f.loop, fake_http_url(f.api), NULL, NULL);
         conf.kube = f.k;
-        ck_assert_int_eq(memberlist_secret_new(&f.task, &conf), 0);
+        f.task = memberlist_secret_new(&conf);
 
         ck_assert(fake_run_until(&f.loop, is_closed, &f));
         ck_assert_uint_eq(fake_http_requests(f.api), f.close_at);

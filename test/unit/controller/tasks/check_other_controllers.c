@@ -52,7 +52,7 @@ static void setup(struct fixture *r, unsigned denials)
         task_conf.kube = r->k;
         task_conf.events = r->events;
         task_conf.reg = r->m;
-        ck_assert_int_eq(other_controllers_new(&r->task, &task_conf), 0);
+        r->task = other_controllers_new(&task_conf);
 }
 
 static void on_kube_closed(void *ctx)
