@@ -8,7 +8,8 @@
 const char *plan_describe_foreign_ips(
         struct arena *a, const struct ipam *m, const char *key, const struct service *s)
 {
-        const char *list = "", *implementation = kv_get(&s->meta.labels, "implementation");
+        CLEANUP(buf_fini) struct buf list = BUF_INIT;
+        const char *implementation = kv_get(&s->meta.labels, "implementation");
         bool all_node_ips = true;
         struct ip ip;
 
@@ -19,15 +20,14 @@ const char *plan_describe_foreign_ips(
                 if (is_ip && ipam_is_assigned(m, key, &ip))
                         continue;
                 all_node_ips &= is_ip && ipam_is_node_ip(m, &ip);
-                list = arena_printf(
-                        a, "%s%s%.253s", list, *list ? ", " : "", *in->ip ? in->ip : in->hostname);
+                buf_addf(&list, "%s%.253s", list.len > 0 ? ", " : "", *in->ip ? in->ip : in->hostname);
         }
-        if (*list == '\0')
+        if (list.len == 0)
                 return "";
         /* The kube-vip cloud provider labels the Services that it serves. */
         if (implementation && strcmp(implementation, "kube-vip") == 0)
-                return arena_printf(a, "%s was written by kube-vip", list);
-        return arena_printf(a, "%s was written by %.128s%s", list,
+                return arena_printf(a, "%s was written by kube-vip", buf_str(&list));
+        return arena_printf(a, "%s was written by %.128s%s", buf_str(&list),
                 s->ingress_manager ? s->ingress_manager : "another client",
                 all_node_ips ? ", probably k3s ServiceLB, which writes node IPs" : "");
 }

@@ -165,4 +165,22 @@ TRANSCRIPTS(plan, sharing, run_command)
 TRANSCRIPTS(plan, annotations, run_command)
 TRANSCRIPTS(plan, external_ips, run_command)
 
+/* Another client chooses the length of the ingress list, and an arena that grows too large ends the process. */
+TEST(describing_a_long_ingress_list_takes_linear_memory)
+{
+        enum { N = 200, NAME_LEN = 250 };
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        CLEANUP(ipam_freep) struct ipam *m = NULL;
+        struct service_ingress ingress[N];
+        const struct service s = { .ingress = ingress, .n_ingress = N };
+        char name[NAME_LEN + 1] = "";
+
+        memset(name, 'h', NAME_LEN);
+        for (size_t i = 0; i < N; i++)
+                ingress[i] = (struct service_ingress){ .ip = "", .hostname = name, .ip_mode = "" };
+        ipam_new(&m, &(struct ipam_conf){ 0 });
+        ck_assert_uint_gt(strlen(plan_describe_foreign_ips(a, m, "d/x", &s)), (size_t)N * NAME_LEN);
+        ck_assert_uint_lt(arena_used(a), (size_t)2 * N * NAME_LEN);
+}
+
 UNIT_MAIN();
