@@ -98,26 +98,26 @@ static void show_plan(struct ipam_fixture *w, const struct plan *p)
 
         buf_addf(&w->out, " %s%s%s%s", states[p->state], *p->pending_reason ? "(" : "", p->pending_reason,
                 *p->pending_reason ? ")" : "");
+        if (!p->needs_write && p->n_events == 0)
+                buf_adds(&w->out, " quiet");
         if (p->ingress_differs)
                 show_ingress(w, p);
         if (p->pool_differs)
                 buf_addf(&w->out, " pool=%s", p->pool ? p->pool : "-");
         if (p->condition_differs && p->condition)
-                buf_addf(&w->out, " %s %s: %s.", p->condition->status, p->condition->reason,
+                buf_addf(&w->out, "\n  %s %s: %s.", p->condition->status, p->condition->reason,
                         p->condition->message);
         else if (p->condition_differs)
-                buf_adds(&w->out, " -condition");
+                buf_adds(&w->out, "\n  -condition");
         for (size_t i = 0; i < p->n_events; i++)
-                buf_addf(&w->out, " %c:%s: %s.", p->events[i].is_warning ? 'W' : 'N', p->events[i].reason,
+                buf_addf(&w->out, "\n  %c:%s: %s.", p->events[i].is_warning ? 'W' : 'N', p->events[i].reason,
                         p->events[i].message);
         for (size_t i = 0; w->show_logs && i < p->n_logs; i++) {
                 const struct plan_log *l = &p->logs[i];
 
-                buf_addf(&w->out, " %s<%s%s%s|%s|%s|%s|%s>", levels[l->level], l->event, l->op ? " " : "",
+                buf_addf(&w->out, "\n  %s<%s%s%s|%s|%s|%s|%s>", levels[l->level], l->event, l->op ? " " : "",
                         l->op ? l->op : "", l->reason, l->ips, l->pool, l->error);
         }
-        if (!p->needs_write && p->n_events == 0)
-                buf_adds(&w->out, " quiet");
 }
 
 static void check_plan(const struct plan *p)
@@ -148,12 +148,10 @@ void ipam_fixture_plan(struct ipam_fixture *w, const char *key)
         struct plan p;
 
         if (o)
-                ck_assert_int_eq(
-                        plan_service(&p, a, w->m, &w->conf,
-                                &(struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) }, w->now_ms),
-                        0);
+                plan_service(&p, a, w->m, &w->conf,
+                        &(struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) }, w->now_ms);
         else
-                ck_assert_int_eq(plan_deleted(&p, a, w->m, key, w->now_ms), 0);
+                plan_deleted(&p, a, w->m, key, w->now_ms);
         check_plan(&p);
         buf_adds(&w->out, strncmp(key, "d/", 2) == 0 ? key + 2 : key);
         show_plan(w, &p);
@@ -176,7 +174,7 @@ void ipam_fixture_claim_all(struct ipam_fixture *w, uint64_t seed)
                 v[i] = v[j];
                 v[j] = (struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) };
         }
-        ck_assert_int_eq(plan_claim_all(w->m, &w->conf, v, w->n_svcs, w->now_ms), 0);
+        plan_claim_all(w->m, &w->conf, v, w->n_svcs, w->now_ms);
 }
 
 void ipam_fixture_set_status(struct ipam_fixture *w, const char *key, const char *ingress)

@@ -2,7 +2,6 @@
 /* Implements the interpreter for allocator test scripts. */
 #include "test/lib/ipam/script.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +9,6 @@
 #include <time.h>
 
 #include "common/ipam/ipam.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/ipam/audit.h"
 #include "test/lib/ipam/fixture.h"
 #include "test/lib/kube/objects.h"
@@ -23,7 +21,7 @@ static void read_request(struct request *q, struct arena *a, struct ipam_fixture
 
         ck_assert_msg(s != NULL, "no Service %s", key);
         o = ipam_fixture_service(s);
-        ck_assert_int_eq(request_init(q, a, o, ipam_fixture_ns_labels(w, o->meta.ns)), 0);
+        request_init(q, a, o, ipam_fixture_ns_labels(w, o->meta.ns));
         ck_assert_msg(q->error == REQUEST_OK, "%s", q->error_message);
 }
 
@@ -55,12 +53,11 @@ static int allocate(struct ipam_fixture *w, const char *key, struct ipam_rejecti
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct ipam_assignment assigned;
         struct request q;
-        int r;
 
         ipam_get_assignment(w->m, key, &assigned);
         read_request(&q, a, w, key);
-        r = ipam_claim(w->m, &q, assigned.ips, assigned.n, w->now_ms, lost);
-        return r < 0 ? r : ipam_allocate(w->m, &q, w->now_ms, rejections);
+        ipam_claim(w->m, &q, assigned.ips, assigned.n, w->now_ms, lost);
+        return ipam_allocate(w->m, &q, w->now_ms, rejections);
 }
 
 static void do_alloc(struct ipam_fixture *w, const char *key)
@@ -94,7 +91,6 @@ static void do_claim(struct ipam_fixture *w, const char *key, char *args)
         while ((word = strsep(&args, " ")))
                 ck_assert_int_eq(ip_parse(&ips[n++], word), 0);
         r = claim(w, key, ips, n, &rejections);
-        ck_assert_int_ge(r, 0);
         ck_assert_uint_eq((size_t)r + rejections.n, n);
         ipam_fixture_show_assigned(w, key);
         show_rejections(w, "lost:", &rejections);
@@ -108,7 +104,7 @@ static void do_pending_release(struct ipam_fixture *w, const char *key, char *ar
 
         while ((word = strsep(&args, " ")))
                 ck_assert_int_eq(ip_parse(&ips[n++], word), 0);
-        ck_assert_int_ge(ipam_set_pending_release(w->m, key, ips, n), 0);
+        (void)ipam_set_pending_release(w->m, key, ips, n);
 }
 
 static void do_drain(struct ipam_fixture *w, int max)
@@ -121,7 +117,7 @@ static void do_drain(struct ipam_fixture *w, int max)
                 (void)snprintf(copy, sizeof(copy), "%s", key);
                 buf_adds(&w->out, sep);
                 do_alloc(w, copy);
-                sep = " | ";
+                sep = "\n";
         }
 }
 
@@ -129,7 +125,7 @@ static void do_list_runnable(struct ipam_fixture *w)
 {
         const char *key;
 
-        buf_adds(&w->out, "woken");
+        buf_adds(&w->out, "runnable");
         for (int i = 0; (key = ipam_next_runnable(w->m)); i++) {
                 ck_assert_int_lt(i, 100);
                 buf_addf(&w->out, " %s", key);
@@ -141,14 +137,14 @@ static void do_stats(struct ipam_fixture *w)
         struct ipam_stats s;
 
         ipam_get_stats(w->m, &s);
-        buf_addf(&w->out, "services %zu waiting %zu held %zu cooling %zu", s.n_services, s.n_waiting,
+        buf_addf(&w->out, "services %zu waiting %zu held %zu reuse-delayed %zu", s.n_services, s.n_waiting,
                 s.n_allocated, s.n_reuse_delayed);
 }
 
 static void do_delay(struct ipam_fixture *w, uint64_t ms)
 {
         w->m = ipam_free(w->m);
-        ck_assert_int_eq(ipam_new(&w->m, &(struct ipam_conf){ .reuse_delay_ms = ms }), 0);
+        ipam_new(&w->m, &(struct ipam_conf){ .reuse_delay_ms = ms });
 }
 
 static struct {
@@ -176,11 +172,10 @@ static void check_versions(const struct ipam *m)
         }
 }
 
-static void run_command(struct ipam_fixture *w, const char *line)
+void script_run_step(struct ipam_fixture *w, const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
         char *args = copy, *verb = strsep(&args, " "), *name = strsep(&args, " ");
-        size_t before = w->out.len;
         char key[128];
 
         (void)snprintf(key, sizeof(key), "%s%s", name && strchr(name, '/') ? "" : "d/", name ? name : "");
@@ -194,7 +189,7 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 ck_assert_int_eq(allocate(w, key, NULL, NULL), 0);
         else if (strcmp(verb, "free") == 0)
                 ck_assert(ipam_release(w->m, key, w->now_ms));
-        else if (strcmp(verb, "woken") == 0)
+        else if (strcmp(verb, "runnable") == 0)
                 do_list_runnable(w);
         else if (strcmp(verb, "drain") == 0)
                 do_drain(w, INT_MAX);
@@ -225,30 +220,11 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 do_delay(w, strtoull(name, NULL, 10));
         else
                 ck_assert_msg(ipam_fixture_exec(w, line), "unknown line: %s", line);
-        if (w->out.len > before)
-                buf_addc(&w->out, '\n');
         ipam_audit(w->m);
         check_versions(w->m);
 }
 
-static void run(struct ipam_fixture *w, const char *script)
+void script_begin(void)
 {
-        CLEANUP(freep) char *copy = strdup(script);
-        char *args = copy, *line;
-
         memset(seen, 0, sizeof(seen));
-        while ((line = strsep(&args, "\n")))
-                if (*line)
-                        run_command(w, line);
-}
-
-void script_check(const struct script *s)
-{
-        struct ipam_fixture w;
-
-        ipam_fixture_init(&w, 0);
-        run(&w, s->lines);
-        ck_assert_msg(strcmp(buf_str(&w.out), s->want) == 0, "%s: got\n%s\nwant\n%s", s->name,
-                buf_str(&w.out), s->want);
-        ipam_fixture_fini(&w);
 }
