@@ -302,7 +302,7 @@ static void check_other_load_balancers(struct check_report *c)
 static const struct nodereport_address *find_conflict(
         const struct model *m, const struct model_address *a, const struct model_speaker **ret_by)
 {
-        const char *announcer = model_announcer(m, a->claims->service, "");
+        const char *announcer = model_announcer(m, a->claims->service, ANNOUNCEMENT_LAYER2, "");
 
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct model_speaker *s = &m->speakers[i];

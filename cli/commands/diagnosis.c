@@ -14,7 +14,7 @@ enum cli_color cli_level_color(enum diagnose_level l)
 
 int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
 {
-        const struct elect_node_result *node_results = a->election.node_results;
+        const struct elect_node_result *node_results = a->l2.election.node_results;
         size_t n = m->tables->n_nodes;
         struct cli_table table = CLI_TABLE_INIT(out);
 
@@ -39,9 +39,10 @@ int cli_print_candidates(struct cli_output *out, struct model *m, const struct d
                         cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", m->tables->nodes[i].name);
                         cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", fitness ? fitness : "-");
                         cli_table_add_cell(&table,
-                                strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD
-                                                                                    : CLI_COLOR_NONE,
-                                "%s%s", strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? "active; " : "",
+                                strcmp(a->l2.announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD
+                                                                                       : CLI_COLOR_NONE,
+                                "%s%s",
+                                strcmp(a->l2.announcer, m->tables->nodes[i].name) == 0 ? "active; " : "",
                                 diagnose_describe_candidate(m, a, i));
                 }
         buf_addc(out->buf, '\n');
@@ -77,9 +78,9 @@ static void encode_candidates(
         struct encode_doc *d, const struct model *m, const struct diagnose_address_result *a)
 {
         encode_open(d, "candidates", '[');
-        for (uint32_t rank = 1; a->election.node_results && rank <= CLI_CANDIDATES_MAX; rank++)
+        for (uint32_t rank = 1; a->l2.election.node_results && rank <= CLI_CANDIDATES_MAX; rank++)
                 for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                        if (a->election.node_results[i].rank != rank)
+                        if (a->l2.election.node_results[i].rank != rank)
                                 continue;
                         encode_open(d, NULL, '{');
                         encode_string(d, "node", m->speakers[i].node);
@@ -123,12 +124,11 @@ void cli_encode_service(struct encode_doc *d, struct model *m, const struct diag
 
                 encode_open(d, NULL, '{');
                 encode_string(d, "ip", a->text);
-                encode_string(d, "pool", a->election.pool ? (*a->election.pool->object)->name : NULL);
-                encode_string(d, "elected", a->elected[0] ? a->elected : NULL);
-                encode_string(d, "announcedBy", a->announcer[0] ? a->announcer : NULL);
-                encode_string(d, "reason", elect_reason_name(a->reason));
-                if (!m->spread_off && a->election.pool &&
-                        spread_groups_find(m->groups, &a->election.key, &group))
+                encode_string(d, "pool", a->pool ? (*a->pool->object)->name : NULL);
+                encode_string(d, "elected", a->l2.elected[0] ? a->l2.elected : NULL);
+                encode_string(d, "announcedBy", announcement_first_node(&a->announcers));
+                encode_string(d, "reason", elect_reason_name(a->l2.reason));
+                if (!m->spread_off && a->pool && spread_groups_find(m->groups, &a->l2.election.key, &group))
                         encode_string(d, "spreadGroup", group.name);
                 encode_candidates(d, m, a);
                 encode_moves(d, m, a->claim);

@@ -342,7 +342,7 @@ static int compare_announcer(struct cli_plan *c, const struct model_service *old
                 r = first_usable_candidate(&c->new_model, new_claim, &new_node);
         if (r < 0 || (!old_node && !new_node) || (old_node && new_node && strcmp(old_node, new_node) == 0))
                 return r;
-        actual_node = model_announcer(&c->old_model, old_svc, new_node ? new_node : "");
+        actual_node = model_announcer(&c->old_model, old_svc, ANNOUNCEMENT_LAYER2, new_node ? new_node : "");
         if (old_node && actual_node[0] != '\0')
                 old_node = actual_node;
         if (old_node && new_node && strcmp(old_node, new_node) == 0)

@@ -51,7 +51,7 @@ static bool is_announced(const struct diagnose_result *result)
         bool any = result->n_addresses > 0 && result->level < DIAGNOSE_WARNING;
 
         for (size_t i = 0; i < result->n_addresses; i++)
-                any |= result->addresses[i].announcer[0] != '\0';
+                any |= announcement_first_node(&result->addresses[i].announcers) != NULL;
         return any && result->level < DIAGNOSE_ERROR;
 }
 
@@ -274,17 +274,18 @@ static const char *format_addresses(struct model *m, const struct diagnose_resul
 
 static const char *announcer_of(const struct diagnose_result *result)
 {
-        const char *node = "-";
+        for (size_t i = result->n_addresses; i-- > 0;) {
+                const char *node = announcement_first_node(&result->addresses[i].announcers);
 
-        for (size_t i = 0; i < result->n_addresses; i++)
-                if (result->addresses[i].reason == ELECT_ANNOUNCED || result->addresses[i].announcer[0])
-                        node = result->addresses[i].announcer[0] ? result->addresses[i].announcer : "-";
-        return node;
+                if (node)
+                        return node;
+        }
+        return "-";
 }
 
 static const char *format_candidates(struct model *m, const struct diagnose_result *result)
 {
-        const struct model_election *e = result->n_addresses > 0 ? &result->addresses[0].election : NULL;
+        const struct model_election *e = result->n_addresses > 0 ? &result->addresses[0].l2.election : NULL;
         const char *t = "";
 
         for (uint32_t rank = 1; e && e->node_results && rank <= CLI_CANDIDATES_MAX; rank++)
@@ -297,8 +298,8 @@ static const char *format_candidates(struct model *m, const struct diagnose_resu
 
 static const char *pool_name_of(const struct diagnose_result *result)
 {
-        return result->n_addresses > 0 && result->addresses[0].election.pool
-                ? (*result->addresses[0].election.pool->object)->name
+        return result->n_addresses > 0 && result->addresses[0].pool
+                ? (*result->addresses[0].pool->object)->name
                 : "-";
 }
 

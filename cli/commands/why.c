@@ -43,7 +43,7 @@ static void print_address(
 {
         cli_print(out, CLI_COLOR_DIM, "external IP ");
         for (size_t i = 0; i < result->n_addresses; i++) {
-                const struct cluster_pool *pool = result->addresses[i].election.pool;
+                const struct cluster_pool *pool = result->addresses[i].pool;
 
                 cli_print(out, CLI_COLOR_NONE, "%s%s", i ? ", " : "", result->addresses[i].text);
                 if (pool)
@@ -126,8 +126,8 @@ static int print_spread_group(struct cli_output *out, struct model *m, const str
         struct elect_order orders[SPREAD_MEMBERS_MAX];
         struct spread_group group;
 
-        if (m->spread_off || result->n_addresses == 0 || !result->addresses[0].election.pool ||
-                !spread_groups_find(m->groups, &result->addresses[0].election.key, &group))
+        if (m->spread_off || result->n_addresses == 0 || !result->addresses[0].pool ||
+                !spread_groups_find(m->groups, &result->addresses[0].l2.election.key, &group))
                 return 0;
         if (spread_place(orders, group.n, &group, m->cluster, m->elect) < 0)
                 return -ENOMEM;
@@ -186,7 +186,7 @@ static int describe_trial_allocation(struct model *m, const struct request *orig
 static bool has_ip_from_pool(const struct diagnose_result *result, const char *pool)
 {
         for (size_t i = 0; i < result->n_addresses; i++) {
-                const struct cluster_pool *from = result->addresses[i].election.pool;
+                const struct cluster_pool *from = result->addresses[i].pool;
 
                 if (from && strcmp((*from->object)->name, pool) == 0)
                         return true;

@@ -19,6 +19,7 @@
 
 #include "common/api/misc.h"
 #include "common/api/service.h"
+#include "common/diagnose/announcement.h"
 #include "common/diagnose/foreign_lb.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
@@ -452,15 +453,6 @@ static void on_service(void *ctx, const struct kube_response *res)
         advance(f);
 }
 
-static bool is_announced(const struct snapshot *s, const struct object *o)
-{
-        SNAPSHOT_FOREACH(l, s, SNAP_L2STATUS)
-        if (l2status_of(l)->node[0] != '\0' && strcmp(l2status_of(l)->service_name, o->name) == 0 &&
-                strcmp(l2status_of(l)->service_ns, o->ns) == 0)
-                return true;
-        return false;
-}
-
 static int request_service(struct fetch_state *f, const struct object *o)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -489,8 +481,8 @@ static int round_status_managers(struct fetch_state *f)
 
                 if (s != target && !(by_ip && service_find_ingress(s->ingress, s->n_ingress, &ip)))
                         continue;
-                /* is_announced() scans all ServiceL2Statuses, so it is called last. */
-                if (s->n_ingress == 0 || is_announced(f->snap, l->v[i]))
+                /* announcement_is_reported() scans all status objects, so it is called last. */
+                if (s->n_ingress == 0 || announcement_is_reported(f->snap, l->v[i]))
                         continue;
                 r = request_service(f, l->v[i]);
                 n++;

@@ -202,7 +202,8 @@ static size_t find_owner(const struct model *m, const struct model_election *e,
         const struct model_service *service, const size_t *nodes, const struct fitness_candidate *candidates,
         size_t n)
 {
-        const char *announcer = model_announcer(m, service, m->speakers[e->result.chosen].node);
+        const char *announcer =
+                model_announcer(m, service, ANNOUNCEMENT_LAYER2, m->speakers[e->result.chosen].node);
 
         for (size_t i = 0; i < n; i++) {
                 const struct model_speaker *s = &m->speakers[nodes[i]];

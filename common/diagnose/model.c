@@ -94,54 +94,137 @@ static int add_claims(struct model *m, struct model_service *s)
         return 0;
 }
 
+static const struct service *next_service(void *ctx)
+{
+        const struct model_claim **at = ctx;
+        const struct service *s = NULL;
+
+        for (; *at && !s; *at = (*at)->next)
+                s = (*at)->service->object;
+        return s;
+}
+
+const struct cluster_pool *model_find_pool(const struct model *m, const struct model_address *address)
+{
+        const struct model_claim *at = address->claims;
+
+        return claim_find_pool(m->cluster, &address->ip, next_service, &at);
+}
+
+bool model_has_endpoints(const struct model *m, const struct model_service *s)
+{
+        return s->any_endpoint || !snapshot_knows(m->snap, SNAP_ENDPOINTSLICE);
+}
+
+/* ---- The announcing nodes ---- */
+
+static void read_announcers(struct model *m, enum announcement_protocol protocol)
+{
+        SNAPSHOT_FOREACH(o, m->snap, announcement_status_kind(protocol))
+        {
+                const struct announcement_status status = announcement_read(protocol, o);
+                struct model_service *s = model_find_service(m, status.service_ns, status.service_name);
+
+                if (s && status.node[0] != '\0')
+                        (void)announcement_add_node(&s->announcers, m->arena, protocol, status.node);
+        }
+}
+
 /* Parses node names from a condition or event message: the first run of quoted names, separated by commas or
  * by "and". Parsing stops there, because later text may quote a pool name. */
-static void parse_announcers(struct model *m, struct model_service *s, const char *text)
+static void parse_l2_announcers(struct model *m, struct model_service *s, const char *text)
 {
         const char *end;
 
-        for (text = strchr(text, '"'); text && *text == '"' && s->n_announcers < ARRAY_LEN(s->announcers);
-                text = end + 1 + strspn(end + 1, ", and")) {
+        for (text = strchr(text, '"'); text && *text == '"'; text = end + 1 + strspn(end + 1, ", and")) {
+                const char *node;
+
                 end = strchr(++text, '"');
                 if (!end)
                         return; /* The closing quote is missing, so the message was truncated. */
-                s->announcers[s->n_announcers++] = arena_dup_n(m->arena, text, (size_t)(end - text));
+                node = arena_dup_n(m->arena, text, (size_t)(end - text));
+                if (!announcement_add_node(&s->announcers, m->arena, ANNOUNCEMENT_LAYER2, node))
+                        return;
         }
+}
+
+static void find_assigned_events(struct model *m)
+{
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_EVENT)
+        {
+                const struct event *e = event_of(o);
+                bool is_l2_assignment =
+                        strcmp(e->reason, "nodeAssigned") == 0 && strstr(e->message, "\"layer2\"");
+                struct model_service *s =
+                        is_l2_assignment ? model_find_service(m, e->involved_ns, e->involved_name) : NULL;
+
+                if (!s)
+                        continue;
+                if (!s->assigned_event || e->last_s > s->assigned_event->last_s)
+                        s->assigned_event = e;
+        }
+}
+
+static void read_announced_condition(struct model *m, struct model_service *s, const struct condition *c)
+{
+        bool lists_nodes = strncmp(c->message, ANNOUNCED_NODES_PREFIX, strlen(ANNOUNCED_NODES_PREFIX)) == 0;
+        bool has_network_problem = strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
+                strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0;
+
+        if (has_network_problem)
+                s->network_problem = c->message;
+        if (lists_nodes)
+                parse_l2_announcers(m, s, c->message);
+        s->reported_unannounced = !lists_nodes && !has_network_problem;
 }
 
 /* Finds the announcing nodes when ServiceL2Statuses cannot be read. The controller can read them and
  * summarises them in the Announced condition. Without that condition, the speakers' latest nodeAssigned event
  * is used, whose text is the same as in MetalLB. */
-static void infer_announcers(struct model *m)
+static void infer_l2_announcers(struct model *m)
 {
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_EVENT)
-        {
-                const struct event *e = event_of(o);
-                struct model_service *s =
-                        strcmp(e->reason, "nodeAssigned") == 0 && strstr(e->message, "\"layer2\"")
-                        ? model_find_service(m, e->involved_ns, e->involved_name)
-                        : NULL;
-
-                if (s && (!s->assigned_event || e->last_s > s->assigned_event->last_s))
-                        s->assigned_event = e;
-        }
+        find_assigned_events(m);
         for (struct model_service *s = m->services; s; s = s->hh.next) {
-                const struct condition *c =
-                        s->object ? condition_get(&s->object->conditions, ANNOUNCED_CONDITION) : NULL;
-                bool lists_nodes =
-                        c && strncmp(c->message, ANNOUNCED_NODES_PREFIX, strlen(ANNOUNCED_NODES_PREFIX)) == 0;
+                const struct condition *c = condition_get(&s->object->conditions, ANNOUNCED_CONDITION);
 
-                if (c &&
-                        (strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
-                                strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0))
-                        s->network_problem = c->message;
-                s->reported_unannounced = c && !lists_nodes && !s->network_problem;
-                if (lists_nodes)
-                        parse_announcers(m, s, c->message);
-                else if (!c && s->assigned_event)
-                        parse_announcers(m, s, s->assigned_event->message);
+                if (c)
+                        read_announced_condition(m, s, c);
+                else if (s->assigned_event)
+                        parse_l2_announcers(m, s, s->assigned_event->message);
         }
 }
+
+const char *model_announcer(const struct model *m, const struct model_service *s,
+        enum announcement_protocol protocol, const char *preferred)
+{
+        const struct str_list *nodes = &s->announcers.by[protocol];
+        const char *best = "", *restarting = "";
+
+        for (size_t i = 0; i < nodes->n; i++) {
+                const struct model_speaker *sp = model_find_speaker(m, nodes->v[i]);
+
+                if (sp && sp->is_restarting)
+                        restarting = sp->node;
+                /* Skip a stale status from a node that was deleted or whose speaker is down. */
+                if (!sp || (m->speakers_known && !sp->alive))
+                        continue;
+                if (best[0] == '\0' || strcmp(nodes->v[i], preferred) == 0)
+                        best = nodes->v[i];
+        }
+        return best[0] != '\0' ? best : restarting;
+}
+
+bool model_is_announced(const struct model *m, const struct model_service *s)
+{
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                if (model_announcer(m, s, p, "")[0] != '\0')
+                        return true;
+        }
+        return false;
+}
+
+/* ---- Building the model ---- */
 
 static int add_services(struct model *m)
 {
@@ -171,39 +254,14 @@ static int add_services(struct model *m)
                 s->endpointslices = e;
                 s->any_endpoint |= claim_has_usable_endpoint(e->eps);
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2STATUS)
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
         {
-                const struct l2status *l = l2status_of(o);
-
-                s = model_find_service(m, l->service_ns, l->service_name);
-                if (s && l->node[0] != '\0' && s->n_announcers < ARRAY_LEN(s->announcers))
-                        s->announcers[s->n_announcers++] = l->node;
+                read_announcers(m, p);
         }
         if (!snapshot_knows(m->snap, SNAP_L2STATUS))
-                infer_announcers(m);
+                infer_l2_announcers(m);
         return arena_ok(m->arena) ? 0 : -ENOMEM;
 }
-
-const char *model_announcer(const struct model *m, const struct model_service *s, const char *elected)
-{
-        const char *best = "", *restarting = "";
-
-        for (size_t i = 0; i < s->n_announcers; i++) {
-                const struct model_speaker *sp = model_find_speaker(m, s->announcers[i]);
-
-                if (sp && sp->is_restarting)
-                        restarting = sp->node;
-                if (!sp || (m->speakers_known && !sp->alive))
-                        /* Skip a stale ServiceL2Status from a node that was deleted or whose speaker is
-                         * down. */
-                        continue;
-                if (best[0] == '\0' || strcmp(s->announcers[i], elected) == 0)
-                        best = s->announcers[i];
-        }
-        return best[0] != '\0' ? best : restarting;
-}
-
-/* ---- Building the model ---- */
 
 static int build(struct model *m)
 {

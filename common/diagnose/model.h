@@ -11,6 +11,7 @@
 #include "common/api/pool_lint.h"
 #include "common/api/service.h"
 #include "common/base/table.h"
+#include "common/diagnose/announcement.h"
 #include "common/diagnose/pods.h"
 #include "common/election/claim.h"
 #include "common/election/spread.h"
@@ -38,10 +39,9 @@ struct model_service {
         struct model_claim *claims;
         size_t n_claims;
         bool any_endpoint;
-        /* The nodes named by the Service's ServiceL2Statuses. If those cannot be read, the nodes named by its
+        /* The nodes named by the Service's status objects, whether or not their speakers are alive. If ServiceL2Statuses cannot be read, the nodes named by its
          * Announced condition or by its latest nodeAssigned event. */
-        const char *announcers[4];
-        size_t n_announcers;
+        struct announcement_nodes announcers;
         const struct event *assigned_event; /* The latest nodeAssigned event, or NULL. */
         bool reported_unannounced; /* The Announced condition says that no node announces the Service. */
         /* The message of the Announced condition if it says that an IP is announced but has a problem on the
@@ -116,7 +116,12 @@ void model_fini(struct model *m); /* Idempotent. */
 struct model_service *model_find_service(const struct model *m, const char *ns, const char *name);
 struct model_address *model_find_address(const struct model *m, const struct ip *ip);
 
-struct model_election {
+/* Returns the pool that the IP belongs to, or NULL if speakers may not announce the IP. */
+const struct cluster_pool *model_find_pool(const struct model *m, const struct model_address *address);
+/* Returns true if the Service has a usable endpoint, or if EndpointSlices are unknown. */
+bool model_has_endpoints(const struct model *m, const struct model_service *s);
+
+struct model_election { /* The layer 2 election for one IP. */
         const struct cluster_pool *pool; /* NULL if the IP is in no pool. */
         /* result.chosen is the elected node: the one that owns the IP once all faults and failback delays have
          * ended. */
@@ -155,9 +160,12 @@ int model_simulate_allocation(struct model *m) MUST_CHECK;
 /* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or -ENOMEM. */
 int model_replan(struct model *m, struct model_service *s) MUST_CHECK;
 
-/* Returns a node that reports announcing the Service, preferring @elected if there are several. A node
+/* Returns a node that reports announcing the Service by @protocol, preferring @preferred if there are several. A node
  * whose speaker is restarting counts only if there is no other. Returns "" if there is none. */
-const char *model_announcer(const struct model *m, const struct model_service *s, const char *elected);
+const char *model_announcer(const struct model *m, const struct model_service *s,
+        enum announcement_protocol protocol, const char *preferred);
+/* Returns true if model_announcer() finds a node for any protocol. */
+bool model_is_announced(const struct model *m, const struct model_service *s);
 
 /* Returns the speaker entry of @node, or NULL if there is no such Node. */
 const struct model_speaker *model_find_speaker(const struct model *m, const char *node);

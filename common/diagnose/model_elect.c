@@ -6,16 +6,6 @@
 #include "common/diagnose/link_rank.h"
 #include "common/diagnose/model.h"
 
-static const struct service *next_service(void *ctx)
-{
-        const struct model_claim **at = ctx;
-        const struct service *s = NULL;
-
-        for (; *at && !s; *at = (*at)->next)
-                s = (*at)->service->object;
-        return s;
-}
-
 static int fill_claims(struct model *m, const struct model_address *address, const struct cluster_pool *pool,
         struct elect_input *in, struct elect_claim *claims, struct ip *key)
 {
@@ -29,12 +19,11 @@ static int fill_claims(struct model *m, const struct model_address *address, con
 
                 if (!arena_ok(m->arena))
                         return -ENOMEM;
-                claim_fill(&claims[n], c->service->object, c->service->any_endpoint, pool, l2advs, local);
+                claim_fill(&claims[n], c->service->object, model_has_endpoints(m, c->service), pool, l2advs,
+                        local);
                 /* If EndpointSlices are unknown, assume that every node has an endpoint. */
-                if (!snapshot_knows(m->snap, SNAP_ENDPOINTSLICE)) {
-                        claims[n].any_endpoint = true;
+                if (!snapshot_knows(m->snap, SNAP_ENDPOINTSLICE))
                         memset(local, 0xff, ELECT_BITMAP_WORDS(m->tables->n_nodes) * sizeof(*local));
-                }
                 for (const struct model_endpoints *e = c->service->endpointslices;
                         e && claims[n].local_policy; e = e->next)
                         claim_mark_local_endpoints(m->cluster, e->eps, local);
@@ -53,12 +42,11 @@ int model_elect(struct model *m, const struct model_address *address, const stru
         struct elect_claim *claims;
         char text[IP_TEXT_MAX];
         struct ip key = address->ip;
-        const struct model_claim *at = address->claims;
         size_t n = 0;
         int r;
 
         *ret = (struct model_election){
-                .pool = claim_find_pool(m->cluster, &address->ip, next_service, &at),
+                .pool = model_find_pool(m, address),
                 .result = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX },
                 .first = SIZE_MAX,
                 .owner = SIZE_MAX,

@@ -226,17 +226,17 @@ static const char *describe_blocked_port(struct model *m)
 /* Returns a clause saying that the candidates have none of the allowed interfaces. */
 static const char *describe_no_interface(struct model *m, const struct diagnose_address_result *a)
 {
-        const char *allowed = link_rank_allowed_ifaces(m, &a->election);
+        const char *allowed = link_rank_allowed_ifaces(m, &a->l2.election), *lack = "no interface ";
         struct diagnose_name_list l = { .model = m };
 
         for (size_t i = 0; i < m->tables->n_nodes; i++)
-                if (a->election.node_results[i].status <= ELECT_ELIGIBLE)
+                if (a->l2.election.node_results[i].status <= ELECT_ELIGIBLE)
                         add_name(&l, m->tables->nodes[i].name);
-        return arena_printf(m->arena, "%s %s %s%s", names_text(&l), l.n == 1 ? "has" : "have",
-                !allowed[0]                    ? "no interface to announce on"
-                        : strchr(allowed, ',') ? "none of the interfaces "
-                                               : "no interface ",
-                allowed);
+        if (allowed[0] == '\0')
+                lack = "no interface to announce on";
+        else if (strchr(allowed, ','))
+                lack = "none of the interfaces ";
+        return arena_printf(m->arena, "%s %s %s%s", names_text(&l), l.n == 1 ? "has" : "have", lack, allowed);
 }
 
 static bool has_legacy_candidate(const struct model *m, const struct model_election *e)
@@ -251,16 +251,21 @@ static bool has_legacy_candidate(const struct model *m, const struct model_elect
 static const char *describe_link_problem(
         struct model *m, const struct diagnose_address_result *a, size_t node)
 {
-        const char *down, *name = m->tables->nodes[node].name;
+        const struct model_election *e = &a->l2.election;
+        const char *down = link_rank_down_ifaces(m, e, &a->claim->ip, node),
+                   *name = m->tables->nodes[node].name;
+        bool another_may_announce;
 
-        if (link_rank_classify(m, &a->election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
-                /* Name all candidates only if none can announce. Legacy speakers report no interfaces. */
-                return a->election.first != SIZE_MAX || has_legacy_candidate(m, &a->election)
-                        ? arena_printf(m->arena, "node %s has none of the L2Advertisement's interfaces", name)
-                        : arena_printf(m->arena, "%s%s",
-                                  a->announcer[0] ? "" : "no eligible node: ", describe_no_interface(m, a));
-        down = link_rank_down_ifaces(m, &a->election, &a->claim->ip, node);
-        return down[0] ? arena_printf(m->arena, "interface %s of node %s is down", down, name) : NULL;
+        if (down[0] != '\0')
+                return arena_printf(m->arena, "interface %s of node %s is down", down, name);
+        if (link_rank_classify(m, e, &a->claim->ip, node) != LINK_RANK_NO_IFACE)
+                return NULL;
+        /* Name all candidates only if none can announce. Legacy speakers report no interfaces. */
+        another_may_announce = e->first != SIZE_MAX || has_legacy_candidate(m, e);
+        if (another_may_announce)
+                return arena_printf(m->arena, "node %s has none of the L2Advertisement's interfaces", name);
+        return arena_printf(m->arena, "%s%s",
+                a->l2.announcer[0] ? "" : "no eligible node: ", describe_no_interface(m, a));
 }
 
 /* Describes the fault that makes @node unfit for the IP, or returns NULL. Being off the IP's subnet is not a
@@ -268,7 +273,7 @@ static const char *describe_link_problem(
 static const char *describe_fault(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         const char *link = describe_link_problem(m, a, node);
-        enum fitness f = link_rank_fitness(m, &a->election, &a->claim->ip, node);
+        enum fitness f = link_rank_fitness(m, &a->l2.election, &a->claim->ip, node);
 
         if (link || f <= FITNESS_OFF_SUBNET)
                 return link;
@@ -278,13 +283,13 @@ static const char *describe_fault(struct model *m, const struct diagnose_address
 /* Returns the advice for a fault from describe_fault(). */
 static const char *fix_fault(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
-        enum link_rank_state state = link_rank_classify(m, &a->election, &a->claim->ip, node);
+        enum link_rank_state state = link_rank_classify(m, &a->l2.election, &a->claim->ip, node);
 
         if (state == LINK_RANK_NO_IFACE)
                 return "Correct spec.interfaces of the L2Advertisement";
         if (state == LINK_RANK_DOWN)
                 return "Check the node's network link";
-        switch (link_rank_fitness(m, &a->election, &a->claim->ip, node)) {
+        switch (link_rank_fitness(m, &a->l2.election, &a->claim->ip, node)) {
         case FITNESS_NOT_FORWARDING: return "Check kube-proxy and IP forwarding on that node";
         case FITNESS_CUT_OFF: return "Check the node's route and firewall to the control plane";
         default: return NULL;
@@ -424,14 +429,16 @@ static const char *describe_no_endpoints(struct diagnose_context *ctx)
         for (const struct model_endpoints *e = ctx->result->service->endpointslices; e; e = e->next)
                 for (size_t i = 0; i < e->eps->n_nodes; i++)
                         not_usable += e->eps->nodes[i].not_usable;
-        ctx->fix = not_usable > 0               ? "Check the readiness probes of its Pods"
-                : ctx->service->selector.n == 0 ? "Add a selector, or create an EndpointSlice"
-                                                : "Start the Pods, or correct spec.selector";
-        if (not_usable > 0)
+        if (not_usable > 0) {
+                ctx->fix = "Check the readiness probes of its Pods";
                 return arena_printf(
                         ctx->model->arena, "the Service has no ready endpoint (%zu not ready)", not_usable);
-        if (ctx->service->selector.n == 0)
+        }
+        if (ctx->service->selector.n == 0) {
+                ctx->fix = "Add a selector, or create an EndpointSlice";
                 return "the Service has no endpoints: it has no selector and no EndpointSlice";
+        }
+        ctx->fix = "Start the Pods, or correct spec.selector";
         return "the Service has no endpoints: no running Pod matches its selector";
 }
 
@@ -477,27 +484,25 @@ static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct 
                 describe_invalid_l2adv(ctx->model, pool));
 }
 
-static const char *describe_not_announced(
-        struct diagnose_context *ctx, const struct diagnose_address_result *a)
+static const char *describe_no_pool(struct diagnose_context *ctx, const struct ip *ip)
 {
-        switch (a->reason) {
-        case ELECT_IP_NOT_ALLOWED:
-                if (cluster_is_node_ip(ctx->model->cluster, &a->claim->ip))
-                        return "the IP belongs to a node. Request another IP";
-                if (completeness_files_lack(ctx->model->snap, SNAP_POOL))
-                        return "the files contain no IPAddressPool";
-                if (!namespace_only_misplaced(ctx->model->snap, SNAP_POOL))
-                        ctx->fix = "Add the IP to a pool, or request an IP from an existing pool";
-                return arena_printf(ctx->model->arena, "no IPAddressPool contains it%s",
-                        diagnose_describe_misplaced(ctx->model, SNAP_POOL));
-        case ELECT_NO_ENDPOINTS: return describe_no_endpoints(ctx);
-        case ELECT_NO_ADVERTISEMENT: return describe_no_l2adv(ctx, a->election.pool);
-        case ELECT_NO_CANDIDATE:
-                return arena_printf(ctx->model->arena, "%s%s",
-                        describe_no_candidate(ctx, a->election.node_results),
-                        describe_invalid_l2adv(ctx->model, a->election.pool));
-        default: return elect_reason_message(a->reason);
-        }
+        struct model *m = ctx->model;
+
+        if (cluster_is_node_ip(m->cluster, ip))
+                return "the IP belongs to a node. Request another IP";
+        if (completeness_files_lack(m->snap, SNAP_POOL))
+                return "the files contain no IPAddressPool";
+        if (!namespace_only_misplaced(m->snap, SNAP_POOL))
+                ctx->fix = "Add the IP to a pool, or request an IP from an existing pool";
+        return arena_printf(
+                m->arena, "no IPAddressPool contains it%s", diagnose_describe_misplaced(m, SNAP_POOL));
+}
+
+static void add_not_announced(
+        struct diagnose_context *ctx, const struct diagnose_address_result *a, const char *cause)
+{
+        add_finding(ctx, DIAGNOSE_ERROR,
+                arena_printf(ctx->model->arena, "%s is not announced: %s", a->text, cause));
 }
 
 bool diagnose_is_joining(const struct nodereport *r)
@@ -531,11 +536,11 @@ static const char *describe_delay(struct model *m, const struct nodereport *r, c
 static const char *find_conflicting_peer(
         const struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
-        const struct model_speaker *by = model_find_speaker(ctx->model, a->announcer);
-        const struct model_service *s = ctx->result->service;
+        const struct model_speaker *by = model_find_speaker(ctx->model, a->l2.announcer);
+        const struct str_list *nodes = &ctx->result->service->announcers.by[ANNOUNCEMENT_LAYER2];
 
-        for (size_t i = 0; i < s->n_announcers && by; i++) {
-                const struct model_speaker *x = model_find_speaker(ctx->model, s->announcers[i]);
+        for (size_t i = 0; i < nodes->n && by; i++) {
+                const struct model_speaker *x = model_find_speaker(ctx->model, nodes->v[i]);
 
                 if (x && x->alive && x != by &&
                         model_is_partitioned(ctx->model->reachable, ctx->model->tables->n_nodes,
@@ -550,7 +555,7 @@ static const char *find_conflicting_peer(
  * what they announce. */
 static bool lacks_status_reporting(const struct model *m, const struct model_speaker *s)
 {
-        return s && s->pod && s->pod->ready && !s->state && snapshot_knows(m->snap, SNAP_CONFSTATE);
+        return s->pod && s->pod->ready && !s->state && snapshot_knows(m->snap, SNAP_CONFSTATE);
 }
 
 static bool starts_with_address(const char *message, const char *address)
@@ -563,8 +568,8 @@ static bool starts_with_address(const char *message, const char *address)
 /* Describes an IP whose announcer has no fault, and says why the announcer is not the elected node. */
 static const char *describe_announced(struct model *m, const struct diagnose_address_result *a)
 {
-        const struct model_election *e = &a->election;
-        const char *text = arena_printf(m->arena, "%s is announced by %s", a->text, a->announcer);
+        const struct model_election *e = &a->l2.election;
+        const char *text = arena_printf(m->arena, "%s is announced by %s", a->text, a->l2.announcer);
 
         if (e->first != SIZE_MAX && e->first != e->owner && !m->speakers[e->first].is_restarting)
                 return arena_printf(
@@ -573,8 +578,8 @@ static const char *describe_announced(struct model *m, const struct diagnose_add
                 return text;
         if (m->speakers[e->result.chosen].report->no_failback)
                 return arena_printf(
-                        m->arena, "%s; %s does not fail back (--failback-delay=never)", text, a->elected);
-        return arena_printf(m->arena, "%s until the failback delay of %s ends", text, a->elected);
+                        m->arena, "%s; %s does not fail back (--failback-delay=never)", text, a->l2.elected);
+        return arena_printf(m->arena, "%s until the failback delay of %s ends", text, a->l2.elected);
 }
 
 static bool owner_is_restarting(const struct model *m, const struct model_election *e)
@@ -582,85 +587,140 @@ static bool owner_is_restarting(const struct model *m, const struct model_electi
         return e->owner != SIZE_MAX && m->speakers[e->owner].is_restarting;
 }
 
+/* Reports a wrong or missing reply for the IP on the network, and returns true if there is one. */
+static bool check_replies(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+{
+        struct model *m = ctx->model;
+        const char *announcer = a->l2.announcer, *reported = ctx->result->service->network_problem;
+        const bool is_announced = announcer[0] != '\0';
+        const char *peer = find_conflicting_peer(ctx, a);
+        const char *conflict = describe_conflict(m, &a->claim->ip, announcer);
+        const char *failure =
+                describe_worst_selftest_failure(m, &a->claim->ip, is_announced ? announcer : a->l2.elected);
+
+        if (peer)
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, announcer, peer));
+        else if (conflict)
+                add_not_announced(ctx, a, conflict);
+        else if (failure && is_announced)
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "%s is announced by %s, but %s", a->text, announcer, failure));
+        else if (failure)
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->l2.elected, failure));
+        else if (starts_with_address(reported, a->text))
+                add_finding(ctx, DIAGNOSE_ERROR, reported);
+        else
+                return false;
+        return true;
+}
+
+/* Returns true if the lack of a report means that no node announces the Service. */
+static bool announcers_are_known(const struct diagnose_context *ctx)
+{
+        return snapshot_knows(ctx->model->snap, SNAP_L2STATUS) || ctx->result->service->reported_unannounced;
+}
+
+/* Diagnoses an IP that a node reports announcing. */
+static void diagnose_announced(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+{
+        struct model *m = ctx->model;
+        const struct model_election *e = &a->l2.election;
+        /* A fault of the owner affects clients, so it takes precedence over one of the elected node. */
+        const bool owner_has_fault = e->owner != SIZE_MAX && describe_fault(m, a, e->owner);
+        const size_t node = owner_has_fault ? e->owner : e->result.chosen;
+        const char *fault = describe_fault(m, a, node);
+
+        if (!fault) {
+                add_finding(ctx, DIAGNOSE_OK, describe_announced(m, a));
+                return;
+        }
+        ctx->fix = fix_fault(m, a, node);
+        add_finding(ctx, DIAGNOSE_WARNING,
+                arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->l2.announcer, fault));
+}
+
+/* Diagnoses an IP that moves to the first node of the failover order, because the elected node has @fault. */
+static void diagnose_failover(
+        struct diagnose_context *ctx, const struct diagnose_address_result *a, const char *fault)
+{
+        struct model *m = ctx->model;
+        const struct model_speaker *successor = &m->speakers[a->l2.election.first];
+        const char *text =
+                arena_printf(m->arena, "%s: %s, so it fails over to %s", a->text, fault, successor->node);
+
+        if (announcers_are_known(ctx))
+                text = arena_printf(
+                        m->arena, "%s, but %s", text, describe_delay(m, successor->report, &a->claim->ip));
+        else
+                text = arena_printf(
+                        m->arena, "%s; whether %s announces it is not known", text, successor->node);
+        add_finding(ctx, DIAGNOSE_WARNING, text);
+}
+
+/* Diagnoses an IP whose elected node has no fault but has not reported announcing it. */
+static void diagnose_unreported(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+{
+        struct model *m = ctx->model;
+        const struct model_speaker *s = &m->speakers[a->l2.election.result.chosen];
+        const bool is_known = announcers_are_known(ctx);
+
+        if (is_known && s->is_isolated)
+                add_finding(ctx, DIAGNOSE_WARNING,
+                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, s->node,
+                                describe_blocked_port(m)));
+        else if (lacks_status_reporting(m, s))
+                add_finding(ctx, DIAGNOSE_OK,
+                        arena_printf(m->arena,
+                                "%s is assigned to %s, whose speaker does not report what it announces",
+                                a->text, s->node));
+        else if (is_known)
+                add_finding(ctx, DIAGNOSE_WARNING,
+                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, s->node,
+                                describe_delay(m, s->report, &a->claim->ip)));
+        else
+                add_finding(
+                        ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is assigned to %s", a->text, s->node));
+}
+
+/* Diagnoses an IP that no node reports announcing. */
+static void diagnose_unannounced(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+{
+        struct model *m = ctx->model;
+        const struct model_election *e = &a->l2.election;
+        const size_t elected = e->result.chosen;
+        const bool has_successor = e->first != SIZE_MAX && e->first != elected;
+        /* A node that is first in spite of its fault still starts to announce, unless its link is down. */
+        const char *fault =
+                e->first == elected ? describe_link_problem(m, a, elected) : describe_fault(m, a, elected);
+
+        if (!fault) {
+                diagnose_unreported(ctx, a);
+        } else if (has_successor) {
+                diagnose_failover(ctx, a, fault);
+        } else {
+                ctx->fix = fix_fault(m, a, elected);
+                add_not_announced(ctx, a, fault);
+        }
+}
+
 /* Diagnoses an IP for which a node was elected, by checking whether that node really announces it. */
 static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         struct model *m = ctx->model;
-        const struct model_speaker *s = model_find_speaker(m, a->elected);
-        const struct model_election *e = &a->election;
-        const char *fault = describe_fault(m, a, e->result.chosen);
-        const char *owner_fault = e->owner != SIZE_MAX ? describe_fault(m, a, e->owner) : NULL;
-        const char *conflict = describe_conflict(m, &a->claim->ip, a->announcer);
-        const char *failure = describe_worst_selftest_failure(
-                m, &a->claim->ip, a->announcer[0] ? a->announcer : a->elected);
-        const char *peer = find_conflicting_peer(ctx, a), *successor = NULL, *fix, *fault_and_fix;
-        bool announcers_known =
-                snapshot_knows(m->snap, SNAP_L2STATUS) || ctx->result->service->reported_unannounced;
+        const struct model_election *e = &a->l2.election;
 
-        if (fault && e->first != SIZE_MAX && e->first != e->result.chosen)
-                successor = m->speakers[e->first].node;
-        if (owner_fault) /* A fault of the owner affects clients, so it takes precedence. */
-                fault = owner_fault;
-        /* A node that is first in spite of its fault still starts to announce, unless its link is down. */
-        if (a->announcer[0] == '\0' && e->first == e->result.chosen)
-                fault = describe_link_problem(m, a, e->first);
-        fix = fault ? fix_fault(m, a, owner_fault ? e->owner : e->result.chosen) : NULL;
-        fault_and_fix = fix ? arena_printf(m->arena, "%s. %s", fault, fix) : fault;
-
-        if (peer)
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, a->announcer, peer));
-        else if (conflict)
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s is not announced: %s", a->text, conflict));
-        else if (failure && a->announcer[0] != '\0')
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(
-                                m->arena, "%s is announced by %s, but %s", a->text, a->announcer, failure));
-        else if (failure)
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected, failure));
-        else if (starts_with_address(ctx->result->service->network_problem, a->text))
-                add_finding(ctx, DIAGNOSE_ERROR, ctx->result->service->network_problem);
-        else if (owner_is_restarting(m, e))
+        if (check_replies(ctx, a))
+                return;
+        if (owner_is_restarting(m, e))
                 add_finding(ctx, DIAGNOSE_OK,
                         arena_printf(m->arena, "%s stays on %s while the speaker on that node restarts",
                                 a->text, m->speakers[e->owner].node));
-        else if (a->announcer[0] == '\0' && successor && announcers_known)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s, so it fails over to %s, but %s", a->text, fault,
-                                successor,
-                                describe_delay(m, model_find_speaker(m, successor)->report, &a->claim->ip)));
-        else if (a->announcer[0] == '\0' && successor)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena,
-                                "%s: %s, so it fails over to %s; whether %s announces it is not known",
-                                a->text, fault, successor, successor));
-        else if (a->announcer[0] == '\0' && fault)
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s is not announced: %s", a->text, fault_and_fix));
-        else if (a->announcer[0] == '\0' && announcers_known && s && s->is_isolated)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected,
-                                describe_blocked_port(m)));
-        else if (a->announcer[0] == '\0' && lacks_status_reporting(m, s))
-                add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena,
-                                "%s is assigned to %s, whose speaker does not report what it announces",
-                                a->text, a->elected));
-        else if (a->announcer[0] == '\0' && announcers_known)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected,
-                                describe_delay(m, s ? s->report : NULL, &a->claim->ip)));
-        else if (a->announcer[0] == '\0')
-                add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena, "%s is assigned to %s", a->text, a->elected));
-        else if (fault)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->announcer,
-                                fault_and_fix));
+        else if (a->l2.announcer[0] != '\0')
+                diagnose_announced(ctx, a);
         else
-                add_finding(ctx, DIAGNOSE_OK, describe_announced(m, a));
+                diagnose_unannounced(ctx, a);
 }
 
 /* Adds notes about nodes that would be candidates if they were not excluded, down or unfit. */
@@ -673,17 +733,17 @@ static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagn
         const char *link = NULL, *fault = NULL;
 
         for (size_t i = 0; i < ARRAY_LEN(statuses); i++) {
-                struct diagnose_name_list l = nodes_with_status(m, a->election.node_results, statuses[i]);
+                struct diagnose_name_list l = nodes_with_status(m, a->l2.election.node_results, statuses[i]);
 
                 if (l.n > 0)
                         add_finding(ctx, DIAGNOSE_NOTE, describe_ineligible(m, statuses[i], &l));
         }
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                const struct elect_node_result *p = &a->election.node_results[i];
+                const struct elect_node_result *p = &a->l2.election.node_results[i];
                 const char *text;
 
-                if (p->status != ELECT_ELIGIBLE || i == a->election.owner ||
-                        link_rank_classify(m, &a->election, &a->claim->ip, i) == LINK_RANK_NO_IFACE)
+                if (p->status != ELECT_ELIGIBLE || i == a->l2.election.owner ||
+                        link_rank_classify(m, &a->l2.election, &a->claim->ip, i) == LINK_RANK_NO_IFACE)
                         continue;
                 text = describe_link_problem(m, a, i);
                 if (text) {
@@ -708,7 +768,7 @@ static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagn
  * node also gets the traffic of the others. */
 static void note_unserved_sharers(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
-        const struct model_election *e = &a->election;
+        const struct model_election *e = &a->l2.election;
         size_t n_served = e->node_results[e->result.chosen].n_served, n_active = 0;
 
         for (size_t i = 0; i < e->n_claims; i++)
@@ -717,26 +777,27 @@ static void note_unserved_sharers(struct diagnose_context *ctx, const struct dia
                 add_finding(ctx, DIAGNOSE_NOTE,
                         arena_printf(ctx->model->arena,
                                 "no node is eligible for all Services that share %s, and %s is eligible for %zu of %zu",
-                                a->text, a->elected, n_served, n_active));
+                                a->text, a->l2.elected, n_served, n_active));
 }
 
-static const char *const condition_reasons[ELECT_N_REASONS] = {
-        [ELECT_ANNOUNCED] = "NotTaken",
-        [ELECT_IP_NOT_ALLOWED] = "NotInAnyPool",
-        [ELECT_NO_ENDPOINTS] = "NoEndpoints",
-        [ELECT_NO_ADVERTISEMENT] = "NoAdvertisement",
-        [ELECT_NO_CANDIDATE] = "NoNode",
-};
+static const char *l2_condition_reason(const struct model *m, const struct diagnose_address_result *a)
+{
+        if (a->l2.announcer[0] != '\0')
+                return "Announced";
+        if (a->l2.reason == ELECT_ANNOUNCED)
+                return owner_is_restarting(m, &a->l2.election) ? "SpeakerRestarting" : "NotTaken";
+        if (a->l2.reason == ELECT_NO_ADVERTISEMENT)
+                return "NoAdvertisement";
+        return m->speakers_known && m->n_alive_speakers == 0 ? "NoSpeaker" : "NoNode";
+}
 
 static const char *condition_reason(const struct model *m, const struct diagnose_address_result *a)
 {
-        if (a->announcer[0] != '\0')
-                return "Announced";
-        if (a->reason == ELECT_ANNOUNCED && owner_is_restarting(m, &a->election))
-                return "SpeakerRestarting";
-        if (a->reason == ELECT_NO_CANDIDATE && m->speakers_known && m->n_alive_speakers == 0)
-                return "NoSpeaker";
-        return condition_reasons[a->reason] ? condition_reasons[a->reason] : "Unknown";
+        if (!a->pool)
+                return "NotInAnyPool";
+        if (!model_has_endpoints(m, a->claim->service))
+                return "NoEndpoints";
+        return l2_condition_reason(m, a);
 }
 
 /* Diagnoses an IP for which no node was elected. The IP may still be announced, because running speakers keep
@@ -744,23 +805,25 @@ static const char *condition_reason(const struct model *m, const struct diagnose
 static void diagnose_not_elected(struct diagnose_context *ctx, struct diagnose_address_result *a)
 {
         struct model *m = ctx->model;
-        bool uses_last_valid = (a->reason == ELECT_NO_ADVERTISEMENT || a->reason == ELECT_NO_CANDIDATE) &&
-                ctx->result->service->n_claims == 1 && describe_invalid_l2adv(m, a->election.pool)[0] != '\0';
-        const char *cause = describe_not_announced(ctx, a);
+        const char *invalid = describe_invalid_l2adv(m, a->pool), *cause;
+        const bool has_invalid_l2adv = invalid[0] != '\0';
 
-        if ((a->reason == ELECT_NO_ADVERTISEMENT || a->reason == ELECT_NO_CANDIDATE) &&
-                describe_invalid_l2adv(m, a->election.pool)[0] != '\0')
+        if (a->l2.reason == ELECT_NO_ADVERTISEMENT)
+                cause = describe_no_l2adv(ctx, a->pool);
+        else
+                cause = arena_printf(
+                        m->arena, "%s%s", describe_no_candidate(ctx, a->l2.election.node_results), invalid);
+        if (has_invalid_l2adv)
                 ctx->fix = "Correct that L2Advertisement";
-        if (uses_last_valid)
-                a->announcer = model_announcer(m, ctx->result->service, "");
-        if (a->announcer[0] != '\0')
+        if (has_invalid_l2adv && ctx->result->service->n_claims == 1)
+                a->l2.announcer = model_announcer(m, ctx->result->service, ANNOUNCEMENT_LAYER2, "");
+        if (a->l2.announcer[0] != '\0')
                 add_finding(ctx, DIAGNOSE_WARNING,
                         arena_printf(m->arena,
                                 "%s is announced by %s, but only until the speakers restart: %s", a->text,
-                                a->announcer, cause));
+                                a->l2.announcer, cause));
         else
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s is not announced: %s", a->text, cause));
+                add_not_announced(ctx, a, cause);
 }
 
 static bool is_off_subnet(const struct model *m, const struct ip *ip)
@@ -771,6 +834,56 @@ static bool is_off_subnet(const struct model *m, const struct ip *ip)
         return pool_lint_subnets_known(&m->subnets);
 }
 
+static void add_notes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+{
+        struct model *m = ctx->model;
+
+        note_unserved_sharers(ctx, a);
+        if (!pool_of(*a->pool->object)->is_routed && is_off_subnet(m, &a->claim->ip))
+                add_finding(ctx, DIAGNOSE_NOTE,
+                        arena_printf(m->arena,
+                                "%s is outside every node's subnet, so clients need a route to it", a->text));
+        if (a != ctx->result->addresses)
+                return;
+        /* The notes about nodes are about the whole Service, so only its first IP adds them. */
+        ctx->claim = NULL;
+        note_unusable_nodes(ctx, a);
+        ctx->claim = a->claim;
+}
+
+static int l2_elect(struct model *m, struct diagnose_address_result *a)
+{
+        const struct model_claim *c = a->claim;
+        struct diagnose_l2_result *l2 = &a->l2;
+        int r = model_elect(m, c->address, c->service, &l2->election);
+
+        if (r < 0)
+                return r;
+        l2->reason = model_claim_reason(&l2->election, c);
+        l2->elected = l2->announcer = "";
+        if (l2->election.result.chosen != SIZE_MAX)
+                l2->elected = m->tables->nodes[l2->election.result.chosen].name;
+        /* Announcers are reported per Service, not per IP. If no node is elected for this IP, any reported
+         * node is taken to announce another IP of the Service. */
+        if (l2->reason == ELECT_ANNOUNCED)
+                l2->announcer = model_announcer(m, c->service, ANNOUNCEMENT_LAYER2, l2->elected);
+        return 0;
+}
+
+static void l2_diagnose_address(struct diagnose_context *ctx, struct diagnose_address_result *a)
+{
+        if (a->l2.reason == ELECT_ANNOUNCED) {
+                diagnose_elected(ctx, a);
+                add_notes(ctx, a);
+        } else {
+                diagnose_not_elected(ctx, a);
+        }
+        if (a->l2.announcer[0] != '\0')
+                (void)announcement_add_node(
+                        &a->announcers, ctx->model->arena, ANNOUNCEMENT_LAYER2, a->l2.announcer);
+}
+
+/* Checks what every protocol requires of an IP, and then hands it to layer 2. */
 static int diagnose_address(
         struct diagnose_context *ctx, struct diagnose_address_result *a, const struct model_claim *c)
 {
@@ -778,80 +891,77 @@ static int diagnose_address(
         struct model *m = ctx->model;
         int r;
 
-        a->claim = c;
-        a->text = arena_dup(m->arena, ip_format(&c->ip, text));
-        a->elected = a->announcer = "";
-        r = model_elect(m, c->address, ctx->result->service, &a->election);
+        *a = (struct diagnose_address_result){ .claim = c,
+                .text = arena_dup(m->arena, ip_format(&c->ip, text)),
+                .pool = model_find_pool(m, c->address) };
+        r = l2_elect(m, a);
         if (r < 0)
                 return r;
-        a->reason = model_claim_reason(&a->election, c);
-        if (a->election.result.chosen != SIZE_MAX)
-                a->elected = m->tables->nodes[a->election.result.chosen].name;
-        /* Announcers are reported per Service, not per IP. If no node is elected for this IP, any reported
-         * node is taken to announce another IP of the Service. */
-        if (a->reason == ELECT_ANNOUNCED)
-                a->announcer = model_announcer(m, ctx->result->service, a->elected);
         ctx->reason = condition_reason(m, a);
         ctx->claim = c;
-        if (m->speakers_disabled) {
+        if (m->speakers_disabled)
                 add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is assigned", a->text));
-                return 0;
-        }
-        if (a->reason != ELECT_ANNOUNCED) {
-                diagnose_not_elected(ctx, a);
-                return 0;
-        }
-        diagnose_elected(ctx, a);
-        note_unserved_sharers(ctx, a);
-        if (!pool_of(*a->election.pool->object)->is_routed && is_off_subnet(m, &c->ip))
-                add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(m->arena,
-                                "%s is outside every node's subnet, so clients need a route to it", a->text));
+        else if (!a->pool)
+                add_not_announced(ctx, a, describe_no_pool(ctx, &c->ip));
+        else if (!model_has_endpoints(m, c->service))
+                add_not_announced(ctx, a, describe_no_endpoints(ctx));
+        else
+                l2_diagnose_address(ctx, a);
         ctx->claim = NULL;
-        if (a == ctx->result->addresses)
-                note_unusable_nodes(ctx, a);
         return 0;
+}
+
+static const char *with_weight(struct model *m, const char *text, const struct elect_node_result *p)
+{
+        return p->score != 0 ? arena_printf(m->arena, "%s, preference weight %" PRId64, text, p->score)
+                             : text;
+}
+
+/* Describes a node that is eligible but has no place in the failover order. */
+static const char *describe_unranked(struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        if (m->speakers[node].is_legacy)
+                return "runs MetalLB's speaker, which announces only if it wins the election";
+        if (link_rank_classify(m, &a->l2.election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
+                return "has none of the L2Advertisement's interfaces";
+        return describe_fault(m, a, node);
+}
+
+static const char *describe_ranked(struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        const struct elect_node_result *p = &a->l2.election.node_results[node];
+        const struct model_speaker *s = &m->speakers[node];
+        const char *text = with_weight(m, p->rank == 1 ? "first choice" : "standby", p);
+        const char *fault = describe_fault(m, a, node);
+
+        if (s->is_restarting)
+                text = arena_printf(m->arena, "%s, its speaker is restarting", text);
+        else if (link_rank_is_held(m, &a->l2.election, node) && !s->report->no_failback)
+                text = arena_printf(m->arena, "%s, failback delay ends in %" PRId64 "s", text,
+                        s->report->failback_until_s - m->snap->now_s);
+        return fault ? arena_printf(m->arena, "%s, but %s", text, fault) : text;
 }
 
 const char *diagnose_describe_candidate(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
-        const struct elect_node_result *p = &a->election.node_results[node];
-        const struct model_speaker *s = &m->speakers[node];
-        const char *fault, *text = p->rank == 1 ? "first choice" : "standby";
+        const struct elect_node_result *p = &a->l2.election.node_results[node];
 
         if (p->status == ELECT_IP_NOT_ANNOUNCED)
                 return "eligible, but the IP is not announced";
         if (p->status == ELECT_EXCLUDED)
                 return "excluded by label " NODE_EXCLUDE_LABEL;
         if (p->status > ELECT_ELIGIBLE)
-                text = elect_node_status_message(p->status);
-        else if (p->rank == 0 && s->is_legacy)
-                return "runs MetalLB's speaker, which announces only if it wins the election";
-        else if (p->rank == 0 &&
-                link_rank_classify(m, &a->election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
-                return "has none of the L2Advertisement's interfaces";
-        else if (p->rank == 0)
-                return describe_fault(m, a, node);
-        if (p->score != 0)
-                text = arena_printf(m->arena, "%s, preference weight %" PRId64, text, p->score);
-        if (p->rank == 0)
-                return text;
-        if (s->is_restarting)
-                text = arena_printf(m->arena, "%s, its speaker is restarting", text);
-        else if (link_rank_is_held(m, &a->election, node) && !s->report->no_failback)
-                text = arena_printf(m->arena, "%s, failback delay ends in %" PRId64 "s", text,
-                        s->report->failback_until_s - m->snap->now_s);
-        fault = describe_fault(m, a, node);
-        return fault ? arena_printf(m->arena, "%s, but %s", text, fault) : text;
+                return with_weight(m, elect_node_status_message(p->status), p);
+        return p->rank == 0 ? describe_unranked(m, a, node) : describe_ranked(m, a, node);
 }
 
 const char *diagnose_fitness_name(const struct model *m, const struct diagnose_address_result *a, size_t node)
 {
-        if (a->election.node_results[node].status > ELECT_ELIGIBLE)
+        if (a->l2.election.node_results[node].status > ELECT_ELIGIBLE)
                 return NULL;
         if (!m->speakers[node].report || m->speakers[node].is_legacy)
                 return "unknown";
-        return fitness_name(link_rank_fitness(m, &a->election, &a->claim->ip, node));
+        return fitness_name(link_rank_fitness(m, &a->l2.election, &a->claim->ip, node));
 }
 
 /* ---- Diagnosing the allocation ---- */
@@ -1002,7 +1112,7 @@ static void diagnose_other_class(struct diagnose_context *ctx)
 static bool check_foreign_lb(struct diagnose_context *ctx)
 {
         bool is_servicelb = false;
-        const char *other = model_announcer(ctx->model, ctx->result->service, "")[0] == '\0'
+        const char *other = !model_is_announced(ctx->model, ctx->result->service)
                 ? foreign_lb_describe(ctx->model, ctx->result->service, &is_servicelb)
                 : NULL;
 
@@ -1057,7 +1167,7 @@ static const char *describe_release(struct diagnose_context *ctx)
 {
         const struct model_service *s = ctx->result->service;
 
-        if (!ctx->result->addresses[0].election.pool) /* The finding about the IP says so already. */
+        if (!ctx->result->addresses[0].pool) /* The finding about the IP says so already. */
                 return NULL;
         if (completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
                 return NULL;
@@ -1107,53 +1217,74 @@ static void diagnose_spread_group(struct diagnose_context *ctx)
                         "the other Services of its spread group cannot be listed, so the real order of the nodes may differ");
 }
 
+static void note_missing_family(struct diagnose_context *ctx)
+{
+        const struct model_service *s = ctx->result->service;
+        bool lacks_family = s->n_claims == 1 && s->state == PLAN_ASSIGNED && s->rejections;
+
+        if (lacks_family)
+                add_finding(ctx, DIAGNOSE_NOTE,
+                        arena_printf(ctx->model->arena, "no IP of the second family: %s",
+                                describe_rejections(ctx)));
+}
+
+/* Reports a Service that this installation does not handle, or that has no usable IP. */
+static void diagnose_type_and_status(struct diagnose_context *ctx)
+{
+        const struct model_service *s = ctx->result->service;
+        struct model *m = ctx->model;
+
+        if (s->reason == ELECT_NOT_LOAD_BALANCER) {
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        "not of type LoadBalancer, so it gets no external IP. Set spec.type to LoadBalancer");
+                return;
+        }
+        if (s->reason == ELECT_OTHER_CLASS) {
+                diagnose_other_class(ctx);
+                return;
+        }
+        if (check_foreign_lb(ctx))
+                return;
+        if (s->reason == ELECT_NO_IP) {
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "no external IP: %s", describe_pending(ctx)));
+        } else if (s->reason == ELECT_INVALID_IP) {
+                ctx->reason = "InvalidIP";
+                ctx->fix = "Check which controller writes the status of this Service";
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena,
+                                "not announced: the status contains \"%s\", which is not an IP address",
+                                first_invalid_ip(s->object)));
+        }
+}
+
 int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s)
 {
         struct diagnose_context ctx = {
                 .result = ret, .model = m, .service = s->object, .reason = "NoAddress"
         };
-        int r = m->snap->lists[SNAP_SERVICE].partial || !snapshot_knows(m->snap, SNAP_POOL)
-                ? 0
-                : model_simulate_allocation(m);
+        bool can_simulate = !m->snap->lists[SNAP_SERVICE].partial && snapshot_knows(m->snap, SNAP_POOL);
+        int r = can_simulate ? model_simulate_allocation(m) : 0;
 
         *ret = (struct diagnose_result){ .service = s };
         if (r < 0)
                 return r;
-        if (s->reason == ELECT_NOT_LOAD_BALANCER)
-                add_finding(&ctx, DIAGNOSE_ERROR,
-                        "not of type LoadBalancer, so it gets no external IP. Set spec.type to LoadBalancer");
-        else if (s->reason == ELECT_OTHER_CLASS)
-                diagnose_other_class(&ctx);
-        else if (check_foreign_lb(&ctx))
-                r = 0; /* check_foreign_lb() has added the only finding. */
-        else if (s->reason == ELECT_NO_IP)
-                add_finding(&ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "no external IP: %s", describe_pending(&ctx)));
-        else if (s->reason == ELECT_INVALID_IP) {
-                ctx.reason = "InvalidIP";
-                ctx.fix = "Check which controller writes the status of this Service";
-                add_finding(&ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena,
-                                "not announced: the status contains \"%s\", which is not an IP address",
-                                first_invalid_ip(s->object)));
-        }
+        diagnose_type_and_status(&ctx);
         ret->addresses = arena_calloc(m->arena, s->n_claims, sizeof(*ret->addresses));
-        if (s->n_claims > 0 && !ret->addresses)
-                return -ENOMEM;
         ret->n_addresses = s->n_claims;
-        for (size_t i = 0; i < s->n_claims && r == 0; i++)
+        for (size_t i = 0; i < s->n_claims; i++) {
                 r = diagnose_address(&ctx, &ret->addresses[i], &s->claims[i]);
-        ctx.claim = NULL;
+                if (r < 0)
+                        return r;
+        }
         if (s->n_claims > 0 && m->ipam)
                 diagnose_assignment(&ctx);
         note_disabled_speakers(&ctx);
         diagnose_spread_group(&ctx);
-        if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
-                add_finding(&ctx, DIAGNOSE_NOTE,
-                        arena_printf(m->arena, "no IP of the second family: %s", describe_rejections(&ctx)));
+        note_missing_family(&ctx);
         note_conflict_history(&ctx);
-        assert(r < 0 || ret->n_findings > 0);
-        return r == 0 && !arena_ok(m->arena) ? -ENOMEM : r;
+        assert(ret->n_findings > 0);
+        return 0;
 }
 
 static bool applies_to_claim(const struct diagnose_finding *f, const struct model_claim *c)

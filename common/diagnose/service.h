@@ -18,13 +18,19 @@ struct diagnose_finding {
         const struct model_claim *claim;
 };
 
-struct diagnose_address_result {
-        const struct model_claim *claim;
-        const char *text; /* The IP as text. */
+struct diagnose_l2_result { /* What layer 2 does with one IP. */
         struct model_election election;
         enum elect_reason reason; /* The election result for this Service's claim. */
         const char *elected; /* Name of the elected node, or "". */
         const char *announcer; /* Name of the node that reports announcing the IP, or "". */
+};
+
+struct diagnose_address_result {
+        const struct model_claim *claim;
+        const char *text; /* The IP as text. */
+        const struct cluster_pool *pool; /* NULL if the IP is in no pool. */
+        struct announcement_nodes announcers; /* The nodes that announce the IP, as far as is known. */
+        struct diagnose_l2_result l2;
 };
 
 #define DIAGNOSE_FINDINGS_MAX 16

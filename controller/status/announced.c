@@ -20,6 +20,7 @@
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
+#include "common/diagnose/announcement.h"
 #include "common/kube/denied.h"
 #include "common/kube/list_once.h"
 #include "common/runtime/closer.h"
@@ -56,7 +57,7 @@
 #define BATCH_CPU_MS 50
 #define NODES_MAX    16 /* Maximum number of nodes named in a condition. */
 
-struct announced_ref { /* A reference to one ServiceL2Status of a Service. */
+struct announced_ref { /* A reference to one status object of a Service; see announcement.h. */
         struct announced_ref *next;
         const struct object *o; /* Owned by the informer's store. */
         bool is_dead; /* Last result of speaker_is_dead() for the object's node. */
@@ -66,10 +67,10 @@ struct announced_ref { /* A reference to one ServiceL2Status of a Service. */
 struct announced_entry {
         struct tree_node node;
         TAILQ_ENTRY(announced_entry) unannounced_link, handover_link;
-        struct announced_ref *refs;
+        struct announced_ref *refs[ANNOUNCEMENT_N_PROTOCOLS];
         bool has_multiple_ips; /* The Service has more than one address. */
         bool has_address;
-        bool is_unannounced; /* The Service has an address, but no ServiceL2Status from an alive speaker. */
+        bool is_unannounced; /* The Service has an address, but no status object from an alive speaker. */
         /* A second ServiceL2Status appeared, or one of several disappeared, less than HANDOVER_GRACE_MS ago.
          * The condition keeps naming the previous nodes meanwhile. */
         bool in_handover;
@@ -272,14 +273,13 @@ static void set_handover(struct announced_status *a, struct announced_entry *ent
 /* Frees an entry. The caller must have removed the entry from the tree. */
 static void entry_free(struct announced_status *a, struct announced_entry *entry)
 {
-        struct announced_ref *ref;
-
         set_unannounced(a, entry, false);
         set_handover(a, entry, false);
         announced_event_reset(&a->events, &entry->event);
-        while ((ref = entry->refs)) {
-                entry->refs = ref->next;
-                free(ref);
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                for (struct announced_ref *ref; (ref = entry->refs[p]); free(ref))
+                        entry->refs[p] = ref->next;
         }
         free(entry);
 }
@@ -293,23 +293,51 @@ static bool speaker_is_dead(const struct announced_status *a, const char *node)
         return summary && !announced_speaker_is_alive(summary, node);
 }
 
+/* Updates is_dead of the entry's refs. Returns true if it changed for any of them. */
+static bool update_liveness(const struct announced_status *a, struct announced_entry *entry)
+{
+        bool changed = false;
+
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                for (struct announced_ref *ref = entry->refs[p]; ref; ref = ref->next) {
+                        bool is_dead = speaker_is_dead(a, announcement_read(p, ref->o).node);
+
+                        changed |= ref->is_dead != is_dead;
+                        ref->is_dead = is_dead;
+                }
+        }
+        return changed;
+}
+
+static bool has_refs(const struct announced_entry *entry)
+{
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                if (entry->refs[p])
+                        return true;
+        }
+        return false;
+}
+
 static bool has_alive_announcer(const struct announced_entry *entry)
 {
-        const struct announced_ref *ref = entry->refs;
-
-        while (ref && ref->is_dead)
-                ref = ref->next;
-        return ref != NULL;
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                for (const struct announced_ref *ref = entry->refs[p]; ref; ref = ref->next)
+                        if (!ref->is_dead)
+                                return true;
+        }
+        return false;
 }
 
 /* Recomputes whether the Service is unannounced. Frees the entry if the Service has neither an address nor a
- * ServiceL2Status. */
+ * status object. */
 static void entry_refresh(struct announced_status *a, struct announced_entry *entry)
 {
-        for (struct announced_ref *ref = entry->refs; ref; ref = ref->next)
-                ref->is_dead = speaker_is_dead(a, l2status_of(ref->o)->node);
+        (void)update_liveness(a, entry);
         set_unannounced(a, entry, entry->has_address && !has_alive_announcer(entry));
-        if (entry->has_address || entry->refs)
+        if (entry->has_address || has_refs(entry))
                 return;
         tree_remove(&a->entries, &entry->node);
         entry_free(a, entry);
@@ -365,16 +393,16 @@ static void schedule_resync(struct announced_status *a, unsigned in_ms)
         arm_timer(a);
 }
 
-/* Stores the sorted, distinct names of the alive nodes that announce the Service in @nodes. Returns their
- * number. */
-static size_t collect_announcing_nodes(
-        const struct announced_entry *entry, const char *nodes[static NODES_MAX])
+/* Stores the sorted, distinct names of the alive nodes that announce the Service by @protocol in @nodes.
+ * Returns their number. */
+static size_t collect_announcing_nodes(const struct announced_entry *entry,
+        enum announcement_protocol protocol, const char *nodes[static NODES_MAX])
 {
         size_t n = 0, kept = 0;
 
-        for (const struct announced_ref *ref = entry->refs; ref && n < NODES_MAX; ref = ref->next)
+        for (const struct announced_ref *ref = entry->refs[protocol]; ref && n < NODES_MAX; ref = ref->next)
                 if (!ref->is_dead)
-                        nodes[n++] = l2status_of(ref->o)->node;
+                        nodes[n++] = announcement_read(protocol, ref->o).node;
         qsort(nodes, n, sizeof(*nodes), compare_strings);
         for (size_t i = 0; i < n; i++)
                 if (i == 0 || strcmp(nodes[i], nodes[kept - 1]) != 0)
@@ -385,15 +413,14 @@ static size_t collect_announcing_nodes(
 static bool detect_lan_mismatch(struct announced_status *a, const struct announced_speakers *summary,
         const struct announced_entry *entry)
 {
-        const struct object *o =
-                entry->has_address && entry->refs && (summary->n_failures > 0 || entry->refs->next)
-                ? informer_get(a->conf.services, entry->ns, entry->name)
-                : NULL;
+        const struct announced_ref *refs = entry->refs[ANNOUNCEMENT_LAYER2];
+        bool may_mismatch = entry->has_address && refs && (summary->n_failures > 0 || refs->next);
+        const struct object *o = may_mismatch ? informer_get(a->conf.services, entry->ns, entry->name) : NULL;
         const char *nodes[NODES_MAX];
 
         return o &&
                 announced_check_network(&a->last_condition, service_of(o), summary, nodes,
-                        collect_announcing_nodes(entry, nodes));
+                        collect_announcing_nodes(entry, ANNOUNCEMENT_LAYER2, nodes));
 }
 
 static bool has_conflict(const struct announced_status *a, const struct announced_speakers *summary,
@@ -423,14 +450,11 @@ static void on_speakers_changed(void *ctx)
                 return;
         TREE_FOREACH (n, &a->entries) {
                 struct announced_entry *entry = container_of(n, struct announced_entry, node);
-                const struct announced_ref *ref = entry->refs;
+                bool liveness_changed = update_liveness(a, entry);
 
-                while (ref && ref->is_dead == speaker_is_dead(a, l2status_of(ref->o)->node))
-                        ref = ref->next;
-                if (ref)
-                        entry_refresh(
-                                a, entry); /* Does not free the entry, because the entry still has refs. */
-                if (ref || !a->liveness_known || entry->has_lan_mismatch ||
+                if (liveness_changed) /* The entry has refs, so it is not freed. */
+                        entry_refresh(a, entry);
+                if (liveness_changed || !a->liveness_known || entry->has_lan_mismatch ||
                         detect_lan_mismatch(a, summary, entry) || has_conflict(a, summary, entry))
                         notify_changed(a, entry);
         }
@@ -692,7 +716,7 @@ static void drop_ref(struct announced_status *a, const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
         struct announced_entry *entry = entry_find(a, s->service_ns, s->service_name);
-        struct announced_ref **at = entry ? &entry->refs : NULL, *ref;
+        struct announced_ref **at = entry ? &entry->refs[ANNOUNCEMENT_LAYER2] : NULL, *ref;
 
         while (at && *at && (*at)->o != o)
                 at = &(*at)->next;
@@ -701,7 +725,7 @@ static void drop_ref(struct announced_status *a, const struct object *o)
         ref = *at;
         *at = ref->next;
         free(ref);
-        if (entry->refs)
+        if (entry->refs[ANNOUNCEMENT_LAYER2])
                 set_handover(a, entry, true);
         entry_refresh(a, entry);
 }
@@ -719,8 +743,8 @@ static void add_ref(struct announced_status *a, const struct object *o)
         if (!ref)
                 return; /* Out of memory: the condition will not name this node. */
         ref->o = o;
-        ref->next = entry->refs;
-        entry->refs = ref;
+        ref->next = entry->refs[ANNOUNCEMENT_LAYER2];
+        entry->refs[ANNOUNCEMENT_LAYER2] = ref;
         a->last_l2status_ms = now(a);
         if (ref->next)
                 set_handover(a, entry, true);
@@ -739,7 +763,7 @@ static bool replace_ref(struct announced_status *a, const struct object *old, co
         if (!entry || strcmp(x->node, y->node) != 0 || strcmp(x->service_ns, y->service_ns) != 0 ||
                 strcmp(x->service_name, y->service_name) != 0)
                 return false;
-        for (struct announced_ref *ref = entry->refs; ref; ref = ref->next) {
+        for (struct announced_ref *ref = entry->refs[ANNOUNCEMENT_LAYER2]; ref; ref = ref->next) {
                 if (ref->o != old)
                         continue;
                 ref->o = o;
@@ -875,11 +899,11 @@ static bool is_partly_announced(struct announced_status *a, const struct service
                 announced_check_partial(&a->last_condition, s, &l);
 }
 
-static struct patch_announced condition_from_refs(
+static struct patch_announced condition_from_l2_refs(
         struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
         const char *nodes[NODES_MAX];
-        size_t n = collect_announcing_nodes(entry, nodes);
+        size_t n = collect_announcing_nodes(entry, ANNOUNCEMENT_LAYER2, nodes);
         bool is_true;
 
         assert(n > 0);
@@ -916,7 +940,7 @@ static struct patch_announced evaluate(
         if ((a->is_unavailable && !a->synced) || (entry->diagnosis && entry->diagnosis->is_unknown))
                 desired.action = PATCH_REMOVE;
         else if (a->liveness_known && has_alive_announcer(entry) && !entry->in_handover)
-                desired = condition_from_refs(a, entry, s);
+                desired = condition_from_l2_refs(a, entry, s);
         else if (a->liveness_known && !has_alive_announcer(entry) && entry->diagnosis)
                 desired = (struct patch_announced){ PATCH_SET, false, entry->diagnosis->reason,
                         entry->diagnosis->message };
@@ -1010,13 +1034,14 @@ bool announced_status_evidence(
                 return false;
         *ret = (struct conflict_evidence){ .reports = summary->conflicts,
                 .n_reports = summary->n_conflicts,
-                .is_announced = entry && entry->refs,
+                .is_announced = entry && entry->refs[ANNOUNCEMENT_LAYER2],
                 .was_announced = c &&
                         (strcmp(c->status, "True") == 0 ||
                                 strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
                                 strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0) };
-        for (const struct announced_ref *ref = entry ? entry->refs : NULL; ref; ref = ref->next)
-                if (ref == entry->refs || ref->o->created_s < ret->announced_s)
+        for (const struct announced_ref *ref = entry ? entry->refs[ANNOUNCEMENT_LAYER2] : NULL; ref;
+                ref = ref->next)
+                if (ref == entry->refs[ANNOUNCEMENT_LAYER2] || ref->o->created_s < ret->announced_s)
                         ret->announced_s = ref->o->created_s;
         return true;
 }
