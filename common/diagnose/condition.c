@@ -82,7 +82,7 @@ int announced_collect_speakers(struct announced_speakers *ret, const struct anno
 
 /* Appends to the message, truncating it and replacing unprintable characters. A condition must be identical
  * when it is read back from the API server. */
-static void PRINTF_LIKE(2, 3) append_message(struct announced_result *result, const char *fmt, ...)
+static void PRINTF_LIKE(2, 3) announced_append_message(struct announced_result *result, const char *fmt, ...)
 {
         size_t n = strlen(result->message);
         va_list ap;
@@ -99,9 +99,9 @@ static void PRINTF_LIKE(2, 3) append_message(struct announced_result *result, co
 void announced_format_nodes(struct announced_result *ret, const char *const *nodes, size_t n)
 {
         *ret = (struct announced_result){ .reason = "Announced" };
-        append_message(ret, ANNOUNCED_NODES_PREFIX "%s", n > 1 ? "the nodes " : "node ");
+        announced_append_message(ret, ANNOUNCED_NODES_PREFIX "%s", n > 1 ? "the nodes " : "node ");
         for (size_t i = 0; i < n; i++)
-                append_message(ret, "%s\"%s\"", i == 0 ? "" : i + 1 < n ? ", " : " and ", nodes[i]);
+                announced_append_message(ret, "%s\"%s\"", i == 0 ? "" : i + 1 < n ? ", " : " and ", nodes[i]);
 }
 
 static bool selects_any_node(const struct l2adv *l, const struct announced_list *nodes)
@@ -178,14 +178,14 @@ bool announced_check_partial(
                         continue;
                 has_l2adv = is_advertised(s, pool, &l->l2advs, NULL);
                 ret->reason = has_l2adv ? "NoNode" : "NoAdvertisement";
-                append_message(ret,
+                announced_append_message(ret,
                         ", but not %s: no L2Advertisement of pool \"%s\" %sselects this Service%s",
                         s->ingress[i].ip, pool->name, has_l2adv ? "that " : "",
                         has_l2adv ? " selects a node" : "");
                 if (has_l2adv)
-                        append_message(ret, ". Correct its nodeSelectors");
+                        announced_append_message(ret, ". Correct its nodeSelectors");
                 else
-                        append_message(ret, ". " DIAGNOSE_CREATE_L2ADV_FORMAT, pool->ns,
+                        announced_append_message(ret, ". " DIAGNOSE_CREATE_L2ADV_FORMAT, pool->ns,
                                 advise_about_spare_pool(s, pool, l));
                 return true;
         }
@@ -228,7 +228,7 @@ bool announced_check_uncovered(
                         return false;
         }
         *ret = (struct announced_result){ .reason = "NoAdvertisement" };
-        append_message(ret,
+        announced_append_message(ret,
                 "%s is not announced: no L2Advertisement covers pool \"%s\". " DIAGNOSE_CREATE_L2ADV_FORMAT,
                 s->ingress[0].ip, pool->name, pool->ns, advise_about_spare_pool(s, pool, l));
         return true;
@@ -254,7 +254,7 @@ int announced_diagnose(struct announced_context *a, const struct service *s, str
                 *ret = (struct announced_result){ .reason = diagnosis.findings[0].reason,
                         .is_transient = diagnosis.level <= DIAGNOSE_WARNING,
                         .is_unknown = diagnosis.level < DIAGNOSE_WARNING };
-                append_message(ret, "%s", diagnose_summary(&a->model, &diagnosis));
+                announced_append_message(ret, "%s", diagnose_summary(&a->model, &diagnosis));
         }
         a->model.arena = saved_arena;
         return r;
@@ -323,7 +323,8 @@ static bool check_split_brain(struct announced_result *ret, const struct announc
                         if (!is_split_brain(speakers, ip, nodes[i], nodes[k]))
                                 continue;
                         *ret = (struct announced_result){ .reason = ANNOUNCED_REASON_OTHER_REPLY };
-                        append_message(ret, DIAGNOSE_SPLIT_BRAIN_FORMAT, address, nodes[i], nodes[k]);
+                        announced_append_message(
+                                ret, DIAGNOSE_SPLIT_BRAIN_FORMAT, address, nodes[i], nodes[k]);
                         return true;
                 }
         return false;
@@ -350,7 +351,7 @@ bool announced_check_network(struct announced_result *ret, const struct service 
                         *ret = (struct announced_result){ .reason = failure->kind == NODEREPORT_NO_REPLY
                                         ? ANNOUNCED_REASON_NO_REPLY
                                         : ANNOUNCED_REASON_OTHER_REPLY };
-                        append_message(ret, "%s is announced by %s, but %s", s->ingress[i].ip, node,
+                        announced_append_message(ret, "%s is announced by %s, but %s", s->ingress[i].ip, node,
                                 failure->message);
                         return true;
                 }

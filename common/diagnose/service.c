@@ -16,12 +16,12 @@
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/spare_pool.h"
 
-#define NAMES_MAX 6 /* Maximum number of entries shown in one list. */
+#define DIAGNOSE_NAMES_MAX 6 /* Maximum number of entries shown in one list. */
 
 #define POD_SECURITY_LABEL "pod-security.kubernetes.io/enforce"
 /* Both formats take the install namespace. */
-#define ALLOW_PRIVILEGED "`kubectl label --overwrite namespace %s " POD_SECURITY_LABEL "=privileged`"
-#define CHECK_PODS       "See `kubectl get pods -n %s -o wide`"
+#define ALLOW_PRIVILEGED    "`kubectl label --overwrite namespace %s " POD_SECURITY_LABEL "=privileged`"
+#define DIAGNOSE_CHECK_PODS "See `kubectl get pods -n %s -o wide`"
 
 struct diagnose_context {
         struct diagnose_result *result;
@@ -33,7 +33,7 @@ struct diagnose_context {
         bool is_final; /* The diagnosis is complete; further findings are dropped. */
 };
 
-static void add_finding(struct diagnose_context *ctx, enum diagnose_level level, const char *text)
+static void diagnose_add_finding(struct diagnose_context *ctx, enum diagnose_level level, const char *text)
 {
         struct diagnose_result *result = ctx->result;
         size_t at = result->n_findings;
@@ -88,19 +88,19 @@ struct diagnose_name_list {
         size_t n;
 };
 
-static void add_name(struct diagnose_name_list *l, const char *name)
+static void diagnose_add_name(struct diagnose_name_list *l, const char *name)
 {
-        if (l->n < NAMES_MAX)
+        if (l->n < DIAGNOSE_NAMES_MAX)
                 l->text =
                         arena_printf(l->model->arena, "%s%s%s", l->n ? l->text : "", l->n ? ", " : "", name);
         l->n++;
 }
 
-static const char *names_text(const struct diagnose_name_list *l)
+static const char *diagnose_names_text(const struct diagnose_name_list *l)
 {
-        if (l->n <= NAMES_MAX)
+        if (l->n <= DIAGNOSE_NAMES_MAX)
                 return l->n ? l->text : "";
-        return arena_printf(l->model->arena, "%s and %zu more", l->text, l->n - NAMES_MAX);
+        return arena_printf(l->model->arena, "%s and %zu more", l->text, l->n - DIAGNOSE_NAMES_MAX);
 }
 
 static struct diagnose_name_list nodes_with_status(
@@ -110,7 +110,7 @@ static struct diagnose_name_list nodes_with_status(
 
         for (size_t i = 0; i < m->tables->n_nodes; i++)
                 if (node_results[i].status == status)
-                        add_name(&l, m->tables->nodes[i].name);
+                        diagnose_add_name(&l, m->tables->nodes[i].name);
         return l;
 }
 
@@ -118,7 +118,7 @@ static struct diagnose_name_list nodes_with_status(
 static const char *describe_ineligible(
         struct model *m, enum elect_node_status status, const struct diagnose_name_list *l)
 {
-        const char *names = names_text(l);
+        const char *names = diagnose_names_text(l);
         bool one = l->n == 1;
 
         switch (status) {
@@ -142,7 +142,7 @@ static const char *describe_ineligible(
 static const char *fix_ineligible(struct model *m, enum elect_node_status status)
 {
         switch (status) {
-        case ELECT_NO_SPEAKER: return arena_printf(m->arena, CHECK_PODS, m->snap->ns);
+        case ELECT_NO_SPEAKER: return arena_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
         case ELECT_NETWORK_UNAVAILABLE: return "Check the network plugin (CNI) on those nodes";
         case ELECT_EXCLUDED: return "Remove the label, or set the chart value speaker.ignoreExcludeLB=true";
         case ELECT_NOT_COVERED: return "Correct the nodeSelectors of the L2Advertisement";
@@ -170,12 +170,13 @@ const char *diagnose_no_speaker(struct model *m)
         const char *ns = m->snap->ns, *pod_security = diagnose_pod_security(m);
 
         if (m->n_speaker_pods > 0)
-                return arena_printf(m->arena, "no speaker is ready (%zu Pod%s in namespace %s). " CHECK_PODS,
+                return arena_printf(m->arena,
+                        "no speaker is ready (%zu Pod%s in namespace %s). " DIAGNOSE_CHECK_PODS,
                         m->n_speaker_pods, m->n_speaker_pods == 1 ? "" : "s", ns, ns);
         if (pod_security)
                 return arena_printf(m->arena, "no speaker is running: %s", pod_security);
         if (!snapshot_knows(m->snap, SNAP_POD))
-                return arena_printf(m->arena, "no running speaker was found. " CHECK_PODS, ns);
+                return arena_printf(m->arena, "no running speaker was found. " DIAGNOSE_CHECK_PODS, ns);
         /* A cluster-wide Pod Security default, as in Talos, leaves no label on the namespace. */
         return arena_printf(m->arena,
                 "no speaker is running: namespace %s has no speaker Pod. See `kubectl describe daemonset -n %s`. "
@@ -183,7 +184,7 @@ const char *diagnose_no_speaker(struct model *m)
                 ns, ns, ns);
 }
 
-static const char *describe_no_candidate(
+static const char *l2_describe_no_candidate(
         struct diagnose_context *ctx, const struct elect_node_result *node_results)
 {
         struct model *m = ctx->model;
@@ -207,18 +208,18 @@ static const char *describe_no_candidate(
 }
 
 /* Names the speakers that run but are cut off from the memberlist cluster, or returns NULL. */
-static const char *describe_blocked_port(struct model *m)
+static const char *l2_describe_blocked_port(struct model *m)
 {
         struct diagnose_name_list l = { .model = m };
 
         for (size_t i = 0; i < m->tables->n_nodes; i++)
                 if (m->speakers[i].is_isolated)
-                        add_name(&l, m->speakers[i].node);
+                        diagnose_add_name(&l, m->speakers[i].node);
         if (l.n == 0)
                 return NULL;
         return arena_printf(m->arena,
                 "the other speakers cannot reach the speaker on %s. If the node is up, open TCP and UDP port 7946 between the nodes",
-                names_text(&l));
+                diagnose_names_text(&l));
 }
 
 /* ---- Link problems and replies from other hosts ---- */
@@ -231,12 +232,13 @@ static const char *describe_no_interface(struct model *m, const struct diagnose_
 
         for (size_t i = 0; i < m->tables->n_nodes; i++)
                 if (a->l2.election.node_results[i].status <= ELECT_ELIGIBLE)
-                        add_name(&l, m->tables->nodes[i].name);
+                        diagnose_add_name(&l, m->tables->nodes[i].name);
         if (allowed[0] == '\0')
                 lack = "no interface to announce on";
         else if (strchr(allowed, ','))
                 lack = "none of the interfaces ";
-        return arena_printf(m->arena, "%s %s %s%s", names_text(&l), l.n == 1 ? "has" : "have", lack, allowed);
+        return arena_printf(
+                m->arena, "%s %s %s%s", diagnose_names_text(&l), l.n == 1 ? "has" : "have", lack, allowed);
 }
 
 static bool has_legacy_candidate(const struct model *m, const struct model_election *e)
@@ -248,7 +250,7 @@ static bool has_legacy_candidate(const struct model *m, const struct model_elect
 }
 
 /* Describes the link problem that prevents @node from announcing the IP, or returns NULL. */
-static const char *describe_link_problem(
+static const char *l2_describe_link_problem(
         struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         const struct model_election *e = &a->l2.election;
@@ -270,9 +272,9 @@ static const char *describe_link_problem(
 
 /* Describes the fault that makes @node unfit for the IP, or returns NULL. Being off the IP's subnet is not a
  * fault, because a pool may be routed. */
-static const char *describe_fault(struct model *m, const struct diagnose_address_result *a, size_t node)
+static const char *l2_describe_fault(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
-        const char *link = describe_link_problem(m, a, node);
+        const char *link = l2_describe_link_problem(m, a, node);
         enum fitness f = link_rank_fitness(m, &a->l2.election, &a->claim->ip, node);
 
         if (link || f <= FITNESS_OFF_SUBNET)
@@ -280,8 +282,8 @@ static const char *describe_fault(struct model *m, const struct diagnose_address
         return arena_printf(m->arena, "node %s %s", m->tables->nodes[node].name, fitness_message(f));
 }
 
-/* Returns the advice for a fault from describe_fault(). */
-static const char *fix_fault(struct model *m, const struct diagnose_address_result *a, size_t node)
+/* Returns the advice for a fault from l2_describe_fault(). */
+static const char *l2_fix_fault(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         enum link_rank_state state = link_rank_classify(m, &a->l2.election, &a->claim->ip, node);
 
@@ -444,7 +446,7 @@ static const char *describe_no_endpoints(struct diagnose_context *ctx)
 
 /* Returns a clause that names an invalid or partly invalid L2Advertisement that may apply to @pool, or "" if
  * there is none. */
-static const char *describe_invalid_l2adv(struct model *m, const struct cluster_pool *pool)
+static const char *l2_describe_invalid_l2adv(struct model *m, const struct cluster_pool *pool)
 {
         SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
         {
@@ -458,7 +460,7 @@ static const char *describe_invalid_l2adv(struct model *m, const struct cluster_
         return "";
 }
 
-static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool)
+static const char *l2_describe_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool)
 {
         struct diagnose_name_list other = { .model = ctx->model };
         const struct snapshot_list *lists = ctx->model->snap->lists;
@@ -469,7 +471,7 @@ static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct 
         if (completeness_files_lack(ctx->model->snap, SNAP_L2ADV))
                 return "the files contain no L2Advertisement";
         for (size_t i = 0; i < pool->n_l2advs; i++)
-                add_name(&other, (*pool->l2advs[i]->object)->name);
+                diagnose_add_name(&other, (*pool->l2advs[i]->object)->name);
         if (other.n > 0)
                 ctx->fix = "Label the Service to match, or change the serviceSelectors";
         else if (!namespace_only_misplaced(ctx->model->snap, SNAP_L2ADV))
@@ -478,10 +480,10 @@ static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct 
         if (other.n > 0)
                 return arena_printf(ctx->model->arena,
                         "no L2Advertisement for pool \"%s\" selects this Service: serviceSelectors of %s do not match%s",
-                        name, names_text(&other), describe_invalid_l2adv(ctx->model, pool));
+                        name, diagnose_names_text(&other), l2_describe_invalid_l2adv(ctx->model, pool));
         return arena_printf(ctx->model->arena, "no L2Advertisement covers pool \"%s\"%s%s", name,
                 diagnose_describe_misplaced(ctx->model, SNAP_L2ADV),
-                describe_invalid_l2adv(ctx->model, pool));
+                l2_describe_invalid_l2adv(ctx->model, pool));
 }
 
 static const char *describe_no_pool(struct diagnose_context *ctx, const struct ip *ip)
@@ -498,10 +500,10 @@ static const char *describe_no_pool(struct diagnose_context *ctx, const struct i
                 m->arena, "no IPAddressPool contains it%s", diagnose_describe_misplaced(m, SNAP_POOL));
 }
 
-static void add_not_announced(
+static void diagnose_add_not_announced(
         struct diagnose_context *ctx, const struct diagnose_address_result *a, const char *cause)
 {
-        add_finding(ctx, DIAGNOSE_ERROR,
+        diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                 arena_printf(ctx->model->arena, "%s is not announced: %s", a->text, cause));
 }
 
@@ -514,7 +516,7 @@ bool diagnose_is_joining(const struct nodereport *r)
 /* Uses the elected speaker's report to explain why it does not announce @ip yet. */
 static const char *describe_delay(struct model *m, const struct nodereport *r, const struct ip *ip)
 {
-        const char *blocked_port = describe_blocked_port(m);
+        const char *blocked_port = l2_describe_blocked_port(m);
 
         for (size_t i = 0; r && i < r->n_blocked; i++)
                 if (ip_equal(&r->blocked[i].ip, ip) && r->blocked[i].reason == NODEREPORT_BLOCKED_BY_PEER)
@@ -582,13 +584,13 @@ static const char *describe_announced(struct model *m, const struct diagnose_add
         return arena_printf(m->arena, "%s until the failback delay of %s ends", text, a->l2.elected);
 }
 
-static bool owner_is_restarting(const struct model *m, const struct model_election *e)
+static bool l2_owner_is_restarting(const struct model *m, const struct model_election *e)
 {
         return e->owner != SIZE_MAX && m->speakers[e->owner].is_restarting;
 }
 
 /* Reports a wrong or missing reply for the IP on the network, and returns true if there is one. */
-static bool check_replies(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+static bool l2_check_replies(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         struct model *m = ctx->model;
         const char *announcer = a->l2.announcer, *reported = ctx->result->service->network_problem;
@@ -599,18 +601,18 @@ static bool check_replies(struct diagnose_context *ctx, const struct diagnose_ad
                 describe_worst_selftest_failure(m, &a->claim->ip, is_announced ? announcer : a->l2.elected);
 
         if (peer)
-                add_finding(ctx, DIAGNOSE_ERROR,
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                         arena_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, announcer, peer));
         else if (conflict)
-                add_not_announced(ctx, a, conflict);
+                diagnose_add_not_announced(ctx, a, conflict);
         else if (failure && is_announced)
-                add_finding(ctx, DIAGNOSE_ERROR,
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                         arena_printf(m->arena, "%s is announced by %s, but %s", a->text, announcer, failure));
         else if (failure)
-                add_finding(ctx, DIAGNOSE_ERROR,
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                         arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->l2.elected, failure));
         else if (starts_with_address(reported, a->text))
-                add_finding(ctx, DIAGNOSE_ERROR, reported);
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR, reported);
         else
                 return false;
         return true;
@@ -628,16 +630,16 @@ static void diagnose_announced(struct diagnose_context *ctx, const struct diagno
         struct model *m = ctx->model;
         const struct model_election *e = &a->l2.election;
         /* A fault of the owner affects clients, so it takes precedence over one of the elected node. */
-        const bool owner_has_fault = e->owner != SIZE_MAX && describe_fault(m, a, e->owner);
+        const bool owner_has_fault = e->owner != SIZE_MAX && l2_describe_fault(m, a, e->owner);
         const size_t node = owner_has_fault ? e->owner : e->result.chosen;
-        const char *fault = describe_fault(m, a, node);
+        const char *fault = l2_describe_fault(m, a, node);
 
         if (!fault) {
-                add_finding(ctx, DIAGNOSE_OK, describe_announced(m, a));
+                diagnose_add_finding(ctx, DIAGNOSE_OK, describe_announced(m, a));
                 return;
         }
-        ctx->fix = fix_fault(m, a, node);
-        add_finding(ctx, DIAGNOSE_WARNING,
+        ctx->fix = l2_fix_fault(m, a, node);
+        diagnose_add_finding(ctx, DIAGNOSE_WARNING,
                 arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->l2.announcer, fault));
 }
 
@@ -656,7 +658,7 @@ static void diagnose_failover(
         else
                 text = arena_printf(
                         m->arena, "%s; whether %s announces it is not known", text, successor->node);
-        add_finding(ctx, DIAGNOSE_WARNING, text);
+        diagnose_add_finding(ctx, DIAGNOSE_WARNING, text);
 }
 
 /* Diagnoses an IP whose elected node has no fault but has not reported announcing it. */
@@ -667,20 +669,20 @@ static void diagnose_unreported(struct diagnose_context *ctx, const struct diagn
         const bool is_known = announcers_are_known(ctx);
 
         if (is_known && s->is_isolated)
-                add_finding(ctx, DIAGNOSE_WARNING,
+                diagnose_add_finding(ctx, DIAGNOSE_WARNING,
                         arena_printf(m->arena, "%s: %s is elected, but %s", a->text, s->node,
-                                describe_blocked_port(m)));
+                                l2_describe_blocked_port(m)));
         else if (lacks_status_reporting(m, s))
-                add_finding(ctx, DIAGNOSE_OK,
+                diagnose_add_finding(ctx, DIAGNOSE_OK,
                         arena_printf(m->arena,
                                 "%s is assigned to %s, whose speaker does not report what it announces",
                                 a->text, s->node));
         else if (is_known)
-                add_finding(ctx, DIAGNOSE_WARNING,
+                diagnose_add_finding(ctx, DIAGNOSE_WARNING,
                         arena_printf(m->arena, "%s: %s is elected, but %s", a->text, s->node,
                                 describe_delay(m, s->report, &a->claim->ip)));
         else
-                add_finding(
+                diagnose_add_finding(
                         ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is assigned to %s", a->text, s->node));
 }
 
@@ -692,29 +694,29 @@ static void diagnose_unannounced(struct diagnose_context *ctx, const struct diag
         const size_t elected = e->result.chosen;
         const bool has_successor = e->first != SIZE_MAX && e->first != elected;
         /* A node that is first in spite of its fault still starts to announce, unless its link is down. */
-        const char *fault =
-                e->first == elected ? describe_link_problem(m, a, elected) : describe_fault(m, a, elected);
+        const char *fault = e->first == elected ? l2_describe_link_problem(m, a, elected)
+                                                : l2_describe_fault(m, a, elected);
 
         if (!fault) {
                 diagnose_unreported(ctx, a);
         } else if (has_successor) {
                 diagnose_failover(ctx, a, fault);
         } else {
-                ctx->fix = fix_fault(m, a, elected);
-                add_not_announced(ctx, a, fault);
+                ctx->fix = l2_fix_fault(m, a, elected);
+                diagnose_add_not_announced(ctx, a, fault);
         }
 }
 
 /* Diagnoses an IP for which a node was elected, by checking whether that node really announces it. */
-static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+static void l2_diagnose_elected(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         struct model *m = ctx->model;
         const struct model_election *e = &a->l2.election;
 
-        if (check_replies(ctx, a))
+        if (l2_check_replies(ctx, a))
                 return;
-        if (owner_is_restarting(m, e))
-                add_finding(ctx, DIAGNOSE_OK,
+        if (l2_owner_is_restarting(m, e))
+                diagnose_add_finding(ctx, DIAGNOSE_OK,
                         arena_printf(m->arena, "%s stays on %s while the speaker on that node restarts",
                                 a->text, m->speakers[e->owner].node));
         else if (a->l2.announcer[0] != '\0')
@@ -724,7 +726,7 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
 }
 
 /* Adds notes about nodes that would be candidates if they were not excluded, down or unfit. */
-static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+static void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         static const enum elect_node_status statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE,
                 ELECT_NO_SPEAKER };
@@ -736,7 +738,7 @@ static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagn
                 struct diagnose_name_list l = nodes_with_status(m, a->l2.election.node_results, statuses[i]);
 
                 if (l.n > 0)
-                        add_finding(ctx, DIAGNOSE_NOTE, describe_ineligible(m, statuses[i], &l));
+                        diagnose_add_finding(ctx, DIAGNOSE_NOTE, describe_ineligible(m, statuses[i], &l));
         }
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct elect_node_result *p = &a->l2.election.node_results[i];
@@ -745,23 +747,23 @@ static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagn
                 if (p->status != ELECT_ELIGIBLE || i == a->l2.election.owner ||
                         link_rank_classify(m, &a->l2.election, &a->claim->ip, i) == LINK_RANK_NO_IFACE)
                         continue;
-                text = describe_link_problem(m, a, i);
+                text = l2_describe_link_problem(m, a, i);
                 if (text) {
-                        add_name(&without_link, m->tables->nodes[i].name);
+                        diagnose_add_name(&without_link, m->tables->nodes[i].name);
                         link = text;
-                } else if ((text = describe_fault(m, a, i))) {
-                        add_name(&unfit, m->tables->nodes[i].name);
+                } else if ((text = l2_describe_fault(m, a, i))) {
+                        diagnose_add_name(&unfit, m->tables->nodes[i].name);
                         fault = text;
                 }
         }
         if (unfit.n > 1)
-                fault = arena_printf(m->arena, "%s cannot take the IP over", names_text(&unfit));
+                fault = arena_printf(m->arena, "%s cannot take the IP over", diagnose_names_text(&unfit));
         if (without_link.n > 1)
-                link = arena_printf(
-                        m->arena, "%s have no working interface for the IP", names_text(&without_link));
-        add_finding(ctx, DIAGNOSE_NOTE, link);
-        add_finding(ctx, DIAGNOSE_NOTE, fault);
-        add_finding(ctx, DIAGNOSE_NOTE, describe_blocked_port(m));
+                link = arena_printf(m->arena, "%s have no working interface for the IP",
+                        diagnose_names_text(&without_link));
+        diagnose_add_finding(ctx, DIAGNOSE_NOTE, link);
+        diagnose_add_finding(ctx, DIAGNOSE_NOTE, fault);
+        diagnose_add_finding(ctx, DIAGNOSE_NOTE, l2_describe_blocked_port(m));
 }
 
 /* Adds a note if the elected node is not eligible for every Service on the IP. The IP has one owner, so that
@@ -774,7 +776,7 @@ static void note_unserved_sharers(struct diagnose_context *ctx, const struct dia
         for (size_t i = 0; i < e->n_claims; i++)
                 n_active += elect_claim_reason(&e->claims[i]) == ELECT_ANNOUNCED;
         if (n_served < n_active)
-                add_finding(ctx, DIAGNOSE_NOTE,
+                diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         arena_printf(ctx->model->arena,
                                 "no node is eligible for all Services that share %s, and %s is eligible for %zu of %zu",
                                 a->text, a->l2.elected, n_served, n_active));
@@ -785,7 +787,7 @@ static const char *l2_condition_reason(const struct model *m, const struct diagn
         if (a->l2.announcer[0] != '\0')
                 return "Announced";
         if (a->l2.reason == ELECT_ANNOUNCED)
-                return owner_is_restarting(m, &a->l2.election) ? "SpeakerRestarting" : "NotTaken";
+                return l2_owner_is_restarting(m, &a->l2.election) ? "SpeakerRestarting" : "NotTaken";
         if (a->l2.reason == ELECT_NO_ADVERTISEMENT)
                 return "NoAdvertisement";
         return m->speakers_known && m->n_alive_speakers == 0 ? "NoSpeaker" : "NoNode";
@@ -805,25 +807,25 @@ static const char *condition_reason(const struct model *m, const struct diagnose
 static void diagnose_not_elected(struct diagnose_context *ctx, struct diagnose_address_result *a)
 {
         struct model *m = ctx->model;
-        const char *invalid = describe_invalid_l2adv(m, a->pool), *cause;
+        const char *invalid = l2_describe_invalid_l2adv(m, a->pool), *cause;
         const bool has_invalid_l2adv = invalid[0] != '\0';
 
         if (a->l2.reason == ELECT_NO_ADVERTISEMENT)
-                cause = describe_no_l2adv(ctx, a->pool);
+                cause = l2_describe_no_l2adv(ctx, a->pool);
         else
-                cause = arena_printf(
-                        m->arena, "%s%s", describe_no_candidate(ctx, a->l2.election.node_results), invalid);
+                cause = arena_printf(m->arena, "%s%s",
+                        l2_describe_no_candidate(ctx, a->l2.election.node_results), invalid);
         if (has_invalid_l2adv)
                 ctx->fix = "Correct that L2Advertisement";
         if (has_invalid_l2adv && ctx->result->service->n_claims == 1)
                 a->l2.announcer = model_announcer(m, ctx->result->service, ANNOUNCEMENT_LAYER2, "");
         if (a->l2.announcer[0] != '\0')
-                add_finding(ctx, DIAGNOSE_WARNING,
+                diagnose_add_finding(ctx, DIAGNOSE_WARNING,
                         arena_printf(m->arena,
                                 "%s is announced by %s, but only until the speakers restart: %s", a->text,
                                 a->l2.announcer, cause));
         else
-                add_not_announced(ctx, a, cause);
+                diagnose_add_not_announced(ctx, a, cause);
 }
 
 static bool is_off_subnet(const struct model *m, const struct ip *ip)
@@ -840,14 +842,14 @@ static void add_notes(struct diagnose_context *ctx, const struct diagnose_addres
 
         note_unserved_sharers(ctx, a);
         if (!pool_of(*a->pool->object)->is_routed && is_off_subnet(m, &a->claim->ip))
-                add_finding(ctx, DIAGNOSE_NOTE,
+                diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         arena_printf(m->arena,
                                 "%s is outside every node's subnet, so clients need a route to it", a->text));
         if (a != ctx->result->addresses)
                 return;
         /* The notes about nodes are about the whole Service, so only its first IP adds them. */
         ctx->claim = NULL;
-        note_unusable_nodes(ctx, a);
+        l2_note_unusable_nodes(ctx, a);
         ctx->claim = a->claim;
 }
 
@@ -873,7 +875,7 @@ static int l2_elect(struct model *m, struct diagnose_address_result *a)
 static void l2_diagnose_address(struct diagnose_context *ctx, struct diagnose_address_result *a)
 {
         if (a->l2.reason == ELECT_ANNOUNCED) {
-                diagnose_elected(ctx, a);
+                l2_diagnose_elected(ctx, a);
                 add_notes(ctx, a);
         } else {
                 diagnose_not_elected(ctx, a);
@@ -900,11 +902,11 @@ static int diagnose_address(
         ctx->reason = condition_reason(m, a);
         ctx->claim = c;
         if (m->speakers_disabled)
-                add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is assigned", a->text));
+                diagnose_add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is assigned", a->text));
         else if (!a->pool)
-                add_not_announced(ctx, a, describe_no_pool(ctx, &c->ip));
+                diagnose_add_not_announced(ctx, a, describe_no_pool(ctx, &c->ip));
         else if (!model_has_endpoints(m, c->service))
-                add_not_announced(ctx, a, describe_no_endpoints(ctx));
+                diagnose_add_not_announced(ctx, a, describe_no_endpoints(ctx));
         else
                 l2_diagnose_address(ctx, a);
         ctx->claim = NULL;
@@ -924,7 +926,7 @@ static const char *describe_unranked(struct model *m, const struct diagnose_addr
                 return "runs MetalLB's speaker, which announces only if it wins the election";
         if (link_rank_classify(m, &a->l2.election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
                 return "has none of the L2Advertisement's interfaces";
-        return describe_fault(m, a, node);
+        return l2_describe_fault(m, a, node);
 }
 
 static const char *describe_ranked(struct model *m, const struct diagnose_address_result *a, size_t node)
@@ -932,7 +934,7 @@ static const char *describe_ranked(struct model *m, const struct diagnose_addres
         const struct elect_node_result *p = &a->l2.election.node_results[node];
         const struct model_speaker *s = &m->speakers[node];
         const char *text = with_weight(m, p->rank == 1 ? "first choice" : "standby", p);
-        const char *fault = describe_fault(m, a, node);
+        const char *fault = l2_describe_fault(m, a, node);
 
         if (s->is_restarting)
                 text = arena_printf(m->arena, "%s, its speaker is restarting", text);
@@ -1001,7 +1003,7 @@ static const char *describe_rejections(struct diagnose_context *ctx)
 
         /* List full pools first, because that is the cause that most users can fix. */
         for (int pass = 0; pass < 2; pass++)
-                for (size_t i = 0; i < rejections->n && n < NAMES_MAX; i++) {
+                for (size_t i = 0; i < rejections->n && n < DIAGNOSE_NAMES_MAX; i++) {
                         bool full = rejections->v[i].reason == IPAM_FULL ||
                                 rejections->v[i].reason == IPAM_REMAINDER_RESERVED;
 
@@ -1009,9 +1011,9 @@ static const char *describe_rejections(struct diagnose_context *ctx)
                                 text = arena_printf(ctx->model->arena, "%s%s%s", text, n++ ? "; " : "",
                                         describe_rejection(ctx, &rejections->v[i]));
                 }
-        if (rejections->n + rejections->n_omitted > NAMES_MAX)
+        if (rejections->n + rejections->n_omitted > DIAGNOSE_NAMES_MAX)
                 text = arena_printf(ctx->model->arena, "%s; and %zu more", text,
-                        rejections->n + rejections->n_omitted - NAMES_MAX);
+                        rejections->n + rejections->n_omitted - DIAGNOSE_NAMES_MAX);
         return text;
 }
 
@@ -1047,7 +1049,7 @@ static const char *fix_rejections(struct model *m, const struct ipam_rejection_l
         return ipam_rejection_fix(l);
 }
 
-static const char *describe_pending(struct diagnose_context *ctx)
+static const char *allocation_describe_pending(struct diagnose_context *ctx)
 {
         const struct condition *c = condition_get(&ctx->service->conditions, PLAN_CONDITION);
         const struct model_service *s = ctx->result->service;
@@ -1091,14 +1093,14 @@ static void diagnose_other_class(struct diagnose_context *ctx)
         if (!service_class)
                 service_class = "";
         if (ctx->model->snap->class_unknown) {
-                add_finding(ctx, DIAGNOSE_WARNING,
+                diagnose_add_finding(ctx, DIAGNOSE_WARNING,
                         arena_printf(ctx->model->arena,
                                 "the loadBalancerClass is \"%s\", but the class of this installation is unknown. Pass it with --lb-class",
                                 service_class));
                 return;
         }
         ctx->fix = "Recreate the Service with a matching loadBalancerClass";
-        add_finding(ctx, DIAGNOSE_ERROR,
+        diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                 arena_printf(ctx->model->arena,
                         "not handled by this installation: the loadBalancerClass is %s%s%s, but the controller handles %s%s%s",
                         service_class[0] ? "\"" : "", service_class[0] ? service_class : "not set",
@@ -1120,7 +1122,7 @@ static bool check_foreign_lb(struct diagnose_context *ctx)
                 return false;
         ctx->reason = "OtherLoadBalancer";
         /* k3s ServiceLB clears the status of Services of any class, so it has to be disabled. */
-        add_finding(ctx, DIAGNOSE_ERROR,
+        diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                 arena_printf(ctx->model->arena, "not handled by this installation: %s. %s", other,
                         is_servicelb
                                 ? "Disable it with `k3s server --disable servicelb`"
@@ -1142,7 +1144,7 @@ static const char *first_invalid_ip(const struct service *s)
 
 /* Adds notes about the addresses that the controller has skipped in the last hour, and about a conflict that
  * it has not resolved. */
-static void note_conflict_history(struct diagnose_context *ctx)
+static void l2_note_conflict_history(struct diagnose_context *ctx)
 {
         struct model *m = ctx->model;
         struct conflict_history h;
@@ -1152,13 +1154,13 @@ static void note_conflict_history(struct diagnose_context *ctx)
         plan_conflict_history(&h, ctx->service);
         for (const struct conflict_entry *e = h.v; e < h.v + h.n; e++) {
                 if (e->step == CONFLICT_KEPT && describe_conflict(m, &e->ip, ""))
-                        add_finding(ctx, DIAGNOSE_NOTE, conflict_describe(m->arena, &h, e));
+                        diagnose_add_finding(ctx, DIAGNOSE_NOTE, conflict_describe(m->arena, &h, e));
                 if (conflict_is_set_aside(e, m->snap->now_s))
                         skipped = arena_printf(m->arena, "%s%s%s (MAC %s)", skipped, *skipped ? ", " : "",
                                 ip_format(&e->ip, ip), e->mac);
         }
         if (*skipped)
-                add_finding(ctx, DIAGNOSE_NOTE,
+                diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         arena_printf(
                                 m->arena, "the controller skipped IPs that other hosts use: %s", skipped));
 }
@@ -1176,16 +1178,17 @@ static const char *describe_release(struct diagnose_context *ctx)
 }
 
 /* Compares the IPs that the Service has with what the allocator would do now. */
-static void diagnose_assignment(struct diagnose_context *ctx)
+static void allocation_diagnose(struct diagnose_context *ctx)
 {
         const struct model_service *s = ctx->result->service;
 
         switch (s->state) {
-        case PLAN_DEGRADED: add_finding(ctx, DIAGNOSE_WARNING, s->message); break;
-        case PLAN_PENDING: add_finding(ctx, DIAGNOSE_WARNING, describe_release(ctx)); break;
+        case PLAN_DEGRADED: diagnose_add_finding(ctx, DIAGNOSE_WARNING, s->message); break;
+        case PLAN_PENDING: diagnose_add_finding(ctx, DIAGNOSE_WARNING, describe_release(ctx)); break;
         case PLAN_ASSIGNED:
-                add_finding(ctx, DIAGNOSE_WARNING, describe_pending_reassignment(ctx));
-                add_finding(ctx, DIAGNOSE_WARNING, plan_annotation_typo(ctx->model->arena, s->object));
+                diagnose_add_finding(ctx, DIAGNOSE_WARNING, describe_pending_reassignment(ctx));
+                diagnose_add_finding(
+                        ctx, DIAGNOSE_WARNING, plan_annotation_typo(ctx->model->arena, s->object));
                 break;
         default: break;
         }
@@ -1196,10 +1199,11 @@ static void note_disabled_speakers(struct diagnose_context *ctx)
         bool applies = ctx->model->speakers_disabled && ctx->result->n_addresses > 0;
 
         if (applies)
-                add_finding(ctx, DIAGNOSE_NOTE, PODS_SPEAKERS_DISABLED ", so announcements are not checked");
+                diagnose_add_finding(
+                        ctx, DIAGNOSE_NOTE, PODS_SPEAKERS_DISABLED ", so announcements are not checked");
 }
 
-static void diagnose_spread_group(struct diagnose_context *ctx)
+static void l2_diagnose_spread_group(struct diagnose_context *ctx)
 {
         struct model *m = ctx->model;
         const char *problem = spread_groups_problem(m->groups, ctx->service);
@@ -1208,22 +1212,22 @@ static void diagnose_spread_group(struct diagnose_context *ctx)
         if (ctx->result->n_addresses == 0 || !spread_group_name(ctx->service) || m->groups != &m->own_groups)
                 return;
         if (problem)
-                add_finding(ctx, DIAGNOSE_WARNING, problem);
+                diagnose_add_finding(ctx, DIAGNOSE_WARNING, problem);
         else if (m->spread_off)
-                add_finding(ctx, DIAGNOSE_NOTE,
+                diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         arena_printf(m->arena, "spread groups are off: %s", m->spread_off));
         else if (m->snap->lists[SNAP_SERVICE].partial)
-                add_finding(ctx, DIAGNOSE_NOTE,
+                diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         "the other Services of its spread group cannot be listed, so the real order of the nodes may differ");
 }
 
-static void note_missing_family(struct diagnose_context *ctx)
+static void allocation_note_missing_family(struct diagnose_context *ctx)
 {
         const struct model_service *s = ctx->result->service;
         bool lacks_family = s->n_claims == 1 && s->state == PLAN_ASSIGNED && s->rejections;
 
         if (lacks_family)
-                add_finding(ctx, DIAGNOSE_NOTE,
+                diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         arena_printf(ctx->model->arena, "no IP of the second family: %s",
                                 describe_rejections(ctx)));
 }
@@ -1235,7 +1239,7 @@ static void diagnose_type_and_status(struct diagnose_context *ctx)
         struct model *m = ctx->model;
 
         if (s->reason == ELECT_NOT_LOAD_BALANCER) {
-                add_finding(ctx, DIAGNOSE_ERROR,
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                         "not of type LoadBalancer, so it gets no external IP. Set spec.type to LoadBalancer");
                 return;
         }
@@ -1246,12 +1250,12 @@ static void diagnose_type_and_status(struct diagnose_context *ctx)
         if (check_foreign_lb(ctx))
                 return;
         if (s->reason == ELECT_NO_IP) {
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "no external IP: %s", describe_pending(ctx)));
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "no external IP: %s", allocation_describe_pending(ctx)));
         } else if (s->reason == ELECT_INVALID_IP) {
                 ctx->reason = "InvalidIP";
                 ctx->fix = "Check which controller writes the status of this Service";
-                add_finding(ctx, DIAGNOSE_ERROR,
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                         arena_printf(m->arena,
                                 "not announced: the status contains \"%s\", which is not an IP address",
                                 first_invalid_ip(s->object)));
@@ -1278,11 +1282,11 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
                         return r;
         }
         if (s->n_claims > 0 && m->ipam)
-                diagnose_assignment(&ctx);
+                allocation_diagnose(&ctx);
         note_disabled_speakers(&ctx);
-        diagnose_spread_group(&ctx);
-        note_missing_family(&ctx);
-        note_conflict_history(&ctx);
+        l2_diagnose_spread_group(&ctx);
+        allocation_note_missing_family(&ctx);
+        l2_note_conflict_history(&ctx);
         assert(ret->n_findings > 0);
         return 0;
 }
