@@ -7,6 +7,8 @@
 #include "cli/commands/check_rbac.h"
 #include "cli/commands/table.h"
 #include "common/base/err.h"
+#include "common/diagnose/describe.h"
+#include "common/diagnose/layer2/layer2.h"
 #include "common/diagnose/service.h"
 
 enum cli_exit_code { /* Process exit codes. */

@@ -62,6 +62,9 @@ DEFINE_CLEANUP(struct announced_context, announced_free);
  * Services, or -ENOMEM. */
 int announced_diagnose(
         struct announced_context *a, const struct service *s, struct announced_result *ret) MUST_CHECK;
+/* Appends to the message, truncating it and replacing unprintable characters. A condition must be identical
+ * when it is read back from the API server. */
+void announced_append_message(struct announced_result *result, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Sets @ret to the reason "Announced" and a message that names @nodes, which must be sorted and not empty. */
 void announced_format_nodes(struct announced_result *ret, const char *const *nodes, size_t n);
 /* Checks whether one of the Service's IPs has no L2Advertisement, or none that selects a node. If so, changes

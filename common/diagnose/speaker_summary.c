@@ -8,7 +8,7 @@
 
 #include "common/base/fnv.h"
 #include "common/diagnose/condition.h"
-#include "common/diagnose/service.h"
+#include "common/diagnose/layer2/layer2.h"
 
 #define STATE_PREFIX "speaker-"
 

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the part that each node has in the election for an IP, or why it has none. Pure: no I/O, clock or
+ * logging. */
+#include <inttypes.h>
+
+#include "common/diagnose/layer2/internal.h"
+#include "common/diagnose/link_rank.h"
+
+static struct diagnose_name_list nodes_with_status(
+        struct model *m, const struct elect_node_result *node_results, enum elect_node_status status)
+{
+        struct diagnose_name_list l = { .model = m };
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                if (node_results[i].status == status)
+                        diagnose_add_name(&l, m->tables->nodes[i].name);
+        return l;
+}
+
+/* Returns a clause that explains why the nodes in @l are not candidates. */
+static const char *describe_ineligible(
+        struct model *m, enum elect_node_status status, const struct diagnose_name_list *l)
+{
+        const char *names = diagnose_names_text(l);
+        bool one = l->n == 1;
+
+        switch (status) {
+        case ELECT_NO_SPEAKER: return arena_printf(m->arena, "no running speaker on %s", names);
+        case ELECT_NETWORK_UNAVAILABLE:
+                return arena_printf(
+                        m->arena, "%s %s the condition NetworkUnavailable", names, one ? "has" : "have");
+        case ELECT_EXCLUDED:
+                return arena_printf(
+                        m->arena, "%s %s the label " NODE_EXCLUDE_LABEL, names, one ? "has" : "have");
+        case ELECT_NOT_COVERED:
+                return arena_printf(m->arena, "no L2Advertisement of the pool selects %s", names);
+        case ELECT_NO_LOCAL_ENDPOINT:
+                return arena_printf(
+                        m->arena, "externalTrafficPolicy is Local and no ready endpoint is on %s", names);
+        default: return arena_printf(m->arena, "%s: %s", names, elect_node_status_message(status));
+        }
+}
+
+/* Returns the advice that makes nodes with this status eligible, or NULL. */
+static const char *fix_ineligible(struct model *m, enum elect_node_status status)
+{
+        switch (status) {
+        case ELECT_NO_SPEAKER: return arena_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
+        case ELECT_NETWORK_UNAVAILABLE: return "Check the network plugin (CNI) on those nodes";
+        case ELECT_EXCLUDED: return "Remove the label, or set the chart value speaker.ignoreExcludeLB=true";
+        case ELECT_NOT_COVERED: return "Correct the nodeSelectors of the L2Advertisement";
+        case ELECT_NO_LOCAL_ENDPOINT:
+                return "Run a Pod on an eligible node, or set externalTrafficPolicy to Cluster";
+        default: return NULL;
+        }
+}
+
+const char *l2_describe_no_candidate(
+        struct diagnose_context *ctx, const struct elect_node_result *node_results)
+{
+        struct model *m = ctx->model;
+        const char *text = "";
+
+        if (m->tables->n_nodes == 0)
+                return snapshot_knows(m->snap, SNAP_NODE) ? "the cluster has no node" : "no node is known";
+        if (m->speakers_known && m->n_alive_speakers == 0)
+                return diagnose_no_speaker(m);
+        for (enum elect_node_status status = ELECT_NO_SPEAKER; status < ELECT_IP_NOT_ANNOUNCED; status++) {
+                struct diagnose_name_list l = nodes_with_status(m, node_results, status);
+
+                if (l.n == 0)
+                        continue;
+                text = arena_printf(
+                        m->arena, "%s%s%s", text, text[0] ? "; " : "", describe_ineligible(m, status, &l));
+                /* The nodes with the last status have passed the most checks, so one change makes them eligible. */
+                ctx->fix = fix_ineligible(m, status);
+        }
+        return arena_printf(m->arena, "no eligible node: %s", text);
+}
+
+void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+{
+        static const enum elect_node_status statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE,
+                ELECT_NO_SPEAKER };
+        struct model *m = ctx->model;
+        struct diagnose_name_list without_link = { .model = m }, unfit = { .model = m };
+        const char *link = NULL, *fault = NULL;
+
+        for (size_t i = 0; i < ARRAY_LEN(statuses); i++) {
+                struct diagnose_name_list l = nodes_with_status(m, a->l2.election.node_results, statuses[i]);
+
+                if (l.n > 0)
+                        diagnose_add_finding(ctx, DIAGNOSE_NOTE, describe_ineligible(m, statuses[i], &l));
+        }
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct elect_node_result *p = &a->l2.election.node_results[i];
+                const char *text;
+
+                if (p->status != ELECT_ELIGIBLE || i == a->l2.election.owner ||
+                        link_rank_classify(m, &a->l2.election, &a->claim->ip, i) == LINK_RANK_NO_IFACE)
+                        continue;
+                text = l2_describe_link_problem(m, a, i);
+                if (text) {
+                        diagnose_add_name(&without_link, m->tables->nodes[i].name);
+                        link = text;
+                } else if ((text = l2_describe_fault(m, a, i))) {
+                        diagnose_add_name(&unfit, m->tables->nodes[i].name);
+                        fault = text;
+                }
+        }
+        if (unfit.n > 1)
+                fault = arena_printf(m->arena, "%s cannot take the IP over", diagnose_names_text(&unfit));
+        if (without_link.n > 1)
+                link = arena_printf(m->arena, "%s have no working interface for the IP",
+                        diagnose_names_text(&without_link));
+        diagnose_add_finding(ctx, DIAGNOSE_NOTE, link);
+        diagnose_add_finding(ctx, DIAGNOSE_NOTE, fault);
+        diagnose_add_finding(ctx, DIAGNOSE_NOTE, l2_describe_blocked_port(m));
+}
+
+static const char *with_weight(struct model *m, const char *text, const struct elect_node_result *p)
+{
+        return p->score != 0 ? arena_printf(m->arena, "%s, preference weight %" PRId64, text, p->score)
+                             : text;
+}
+
+/* Describes a node that is eligible but has no place in the failover order. */
+static const char *describe_unranked(struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        if (m->speakers[node].is_legacy)
+                return "runs MetalLB's speaker, which announces only if it wins the election";
+        if (link_rank_classify(m, &a->l2.election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
+                return "has none of the L2Advertisement's interfaces";
+        return l2_describe_fault(m, a, node);
+}
+
+static const char *describe_ranked(struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        const struct elect_node_result *p = &a->l2.election.node_results[node];
+        const struct model_speaker *s = &m->speakers[node];
+        const char *text = with_weight(m, p->rank == 1 ? "first choice" : "standby", p);
+        const char *fault = l2_describe_fault(m, a, node);
+
+        if (s->is_restarting)
+                text = arena_printf(m->arena, "%s, its speaker is restarting", text);
+        else if (link_rank_is_held(m, &a->l2.election, node) && !s->report->no_failback)
+                text = arena_printf(m->arena, "%s, failback delay ends in %" PRId64 "s", text,
+                        s->report->failback_until_s - m->snap->now_s);
+        return fault ? arena_printf(m->arena, "%s, but %s", text, fault) : text;
+}
+
+const char *diagnose_describe_candidate(struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        const struct elect_node_result *p = &a->l2.election.node_results[node];
+
+        if (p->status == ELECT_IP_NOT_ANNOUNCED)
+                return "eligible, but the IP is not announced";
+        if (p->status == ELECT_EXCLUDED)
+                return "excluded by label " NODE_EXCLUDE_LABEL;
+        if (p->status > ELECT_ELIGIBLE)
+                return with_weight(m, elect_node_status_message(p->status), p);
+        return p->rank == 0 ? describe_unranked(m, a, node) : describe_ranked(m, a, node);
+}
+
+const char *diagnose_fitness_name(const struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        if (a->l2.election.node_results[node].status > ELECT_ELIGIBLE)
+                return NULL;
+        if (!m->speakers[node].report || m->speakers[node].is_legacy)
+                return "unknown";
+        return fitness_name(link_rank_fitness(m, &a->l2.election, &a->claim->ip, node));
+}

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* layer2 - the part of a diagnosis that is about layer 2: L2Advertisements, the election, interfaces, IP
+ * conflicts and failover. Pure: no I/O, clock or logging. */
+#include "common/diagnose/result.h"
+
+/* ---- The steps of diagnose_service() ---- */
+
+/* Runs the election for the IP and fills a->l2. Returns 0 or the error of model_elect(). */
+int l2_elect(struct model *m, struct diagnose_address_result *a) MUST_CHECK;
+/* Returns the condition reason for an IP that has a pool and endpoints. */
+const char *l2_condition_reason(const struct model *m, const struct diagnose_address_result *a);
+/* Adds the findings and the announcing node of an IP that has a pool and endpoints. Call l2_elect() first. */
+void l2_diagnose_address(struct diagnose_context *ctx, struct diagnose_address_result *a);
+/* Reports why the Service's spread group has no effect. */
+void l2_diagnose_spread_group(struct diagnose_context *ctx);
+/* Adds notes about the addresses that the controller has skipped in the last hour, and about a conflict that
+ * it has not resolved. */
+void l2_note_conflict_history(struct diagnose_context *ctx);
+
+/* ---- Nodes and their reports ---- */
+
+/* Describes the status of @node in the election for the IP, such as "standby" or "excluded by label
+ * ...". Faults that its speaker reports are included. The string is allocated in m->arena. */
+const char *diagnose_describe_candidate(
+        struct model *m, const struct diagnose_address_result *a, size_t node);
+
+/* Returns the static name of the fitness of @node for the IP, such as "fit" or "noLink". Returns "unknown" if
+ * the node's speaker publishes no report, and NULL if the node is not a candidate. */
+const char *diagnose_fitness_name(
+        const struct model *m, const struct diagnose_address_result *a, size_t node);
+
+/* Describes a failed self-test (a missing or wrong reply for an IP) or a conflict from the node report of @s:
+ * a clause, followed by a sentence of advice. The string is allocated in m->arena. */
+const char *diagnose_describe_selftest(
+        struct model *m, const struct model_speaker *s, const struct nodereport_address *failure);
+
+/* Returns true if the report entry @x shows that a host that is not a node uses the IP. */
+bool diagnose_is_ip_conflict(const struct model *m, const struct nodereport_address *x);
+/* Returns true if the self-test failure @x must be ignored, because @s is isolated and therefore does not know
+ * which node should reply. */
+bool diagnose_is_unreliable(
+        const struct model *m, const struct model_speaker *s, const struct nodereport_address *x);
+
+/* Returns true if the speaker has not joined memberlist and no peer has contacted it. A speaker that may not
+ * list Pods cannot look for peers, but peers can still find it. */
+bool diagnose_is_joining(const struct nodereport *r);
+
+/* Detects a live speaker that reaches fewer than half of the other live speakers over memberlist. This
+ * happens when port 7946 is blocked, and each part of the partitioned cluster then announces all IPs. Returns
+ * "@subject can reach 0 of 2 other speakers ..." in m->arena, or NULL if the speaker is not isolated. */
+const char *diagnose_isolation(struct model *m, const struct model_speaker *s, const char *subject);
+
+/* Message for a split brain. Its arguments are an IP and two nodes that both announce it because they cannot
+ * reach each other. */
+#define DIAGNOSE_SPLIT_BRAIN_FORMAT \
+        "%s is announced by %s and %s at once (split brain), because their speakers cannot reach each other. " DIAGNOSE_OPEN_PORT
+#define DIAGNOSE_OPEN_PORT "Open TCP and UDP port 7946 between the nodes"
+/* Advice for a pool without an L2Advertisement. Its arguments are the install namespace and the result of
+ * spare_pool_advice(). */
+#define DIAGNOSE_CREATE_L2ADV_FORMAT "Create an L2Advertisement for the pool in namespace %s%s"
