@@ -59,26 +59,38 @@ struct cli_state {
 
 /* ---- The Service argument ---- */
 
+/* Stores the namespace of "namespace/name", which is the first @n bytes of @arg. */
+static int set_explicit_namespace(struct cli_state *cli, const char *arg, size_t n, struct err *e)
+{
+        const char *flag = cli->opts.ns;
+        bool conflicts = flag && (strlen(flag) != n || strncmp(flag, arg, n) != 0);
+
+        if (conflicts)
+                return err_set(
+                        e, -EINVAL, "\"%s\" conflicts with -n %s. Give the namespace only once", arg, flag);
+        (void)snprintf(cli->ns, sizeof(cli->ns), "%.*s", (int)n, arg);
+        return 0;
+}
+
 /* Parses "name", "namespace/name", "svc/name" or an IP into cli->ns and cli->name. */
 static int parse_service_name(struct cli_state *cli, const char *arg, struct err *e)
 {
-        const char *slash = strchr(arg, '/'), *ns = cli->opts.ns;
+        const char *slash = strchr(arg, '/');
         size_t n = slash ? (size_t)(slash - arg) : 0;
         struct ip ip;
 
         (void)snprintf(cli->name, sizeof(cli->name), "%s", slash ? slash + 1 : arg);
-        if (slash && !cli_options_is_service_type(arg, n)) {
-                if (ns && (strlen(ns) != n || strncmp(ns, arg, n) != 0))
-                        return err_set(e, -EINVAL,
-                                "\"%s\" conflicts with -n %s. Give the namespace only once", arg, ns);
-                (void)snprintf(cli->ns, sizeof(cli->ns), "%.*s", (int)n, arg);
+        if (slash && !cli_options_is_service_type(arg, n))
+                return set_explicit_namespace(cli, arg, n, e);
+        if (cli->opts.ns) {
+                (void)snprintf(cli->ns, sizeof(cli->ns), "%s", cli->opts.ns);
                 return 0;
         }
-        if (!ns && (cli->opts.all_namespaces || ip_parse(&ip, cli->name) == 0))
+        if (cli->opts.all_namespaces || ip_parse(&ip, cli->name) == 0)
                 return 0;
-        if (slash && !ns && !memchr(arg, '.', n)) /* A prefix that contains a dot cannot be a namespace. */
+        if (slash && !memchr(arg, '.', n)) /* A prefix that contains a dot cannot be a namespace. */
                 (void)snprintf(cli->preferred_ns, sizeof(cli->preferred_ns), "%.*s", (int)n, arg);
-        (void)snprintf(cli->ns, sizeof(cli->ns), "%s", ns ? ns : cli->kube.ns ? cli->kube.ns : "default");
+        (void)snprintf(cli->ns, sizeof(cli->ns), "%s", cli->kube.ns ? cli->kube.ns : "default");
         return 0;
 }
 
@@ -98,6 +110,14 @@ static bool has_single_target(const struct cli_state *cli)
         struct ip ip;
 
         return cli->opts.command == CLI_CMD_WHY && cli->ns[0] != '\0' && ip_parse(&ip, cli->name) < 0;
+}
+
+/* Returns the namespace in which `why` looks for the Service, or NULL for all. */
+static const char *target_namespace(const struct cli_state *cli, const struct model *m)
+{
+        if (cli->preferred_ns[0] != '\0' && model_find_service(m, cli->preferred_ns, cli->name))
+                return cli->preferred_ns;
+        return cli->ns[0] != '\0' ? cli->ns : NULL;
 }
 
 /* ---- Loading the snapshot ---- */
@@ -234,14 +254,7 @@ static int dispatch_command(
                 out->service_ns = cli->opts.ns;
         switch (cli->opts.command) {
         case CLI_CMD_STATUS: r = cli_cmd_status(out, &m, cli->opts.format, e); break;
-        case CLI_CMD_WHY:
-                r = cli_cmd_why(out, &m,
-                        cli->preferred_ns[0] && model_find_service(&m, cli->preferred_ns, cli->name)
-                                ? cli->preferred_ns
-                                : cli->ns[0] ? cli->ns
-                                             : NULL,
-                        cli->name, e);
-                break;
+        case CLI_CMD_WHY: r = cli_cmd_why(out, &m, target_namespace(cli, &m), cli->name, e); break;
         case CLI_CMD_WHO: r = cli_cmd_who(out, &m, cli->opts.arg, e); break;
         case CLI_CMD_POOLS: r = cli_cmd_pools(out, &m, e); break;
         case CLI_CMD_SPEAKERS: r = cli_cmd_speakers(out, &m, e); break;
@@ -259,15 +272,14 @@ static int run_once(struct cli_state *cli, struct buf *out, struct err *e)
         struct cli_output output = { .buf = out,
                 .use_color = !cli->opts.no_color && isatty(STDOUT_FILENO) && !getenv("NO_COLOR"),
                 .format = cli->opts.format };
-        struct cli_check_probes probes;
+        struct cli_check_probes results, *probes = run_probes ? &results : NULL;
         int r;
 
         cli->current.ignore_exclude = cli->opts.ignore_exclude;
         cli->current.now_s = (int64_t)time(NULL);
-        r = is_offline(&cli->opts) ? load_from_files(cli, e)
-                                   : load_from_cluster(cli, run_probes ? &probes : NULL, e);
+        r = is_offline(&cli->opts) ? load_from_files(cli, e) : load_from_cluster(cli, probes, e);
         if (r == 0)
-                r = dispatch_command(cli, &output, run_probes ? &probes : NULL, e);
+                r = dispatch_command(cli, &output, probes, e);
         if (r >= 0 && !buf_ok(out))
                 r = -ENOMEM;
         snapshot_fini(&cli->current);
@@ -357,27 +369,41 @@ static int run_bug_report(struct cli_state *cli)
         return write_output(cli, &out);
 }
 
+/* Returns true if -n names the namespace of Services, and so says nothing about the installation. */
+static bool is_about_services(enum cli_command c)
+{
+        return c == CLI_CMD_WHY || c == CLI_CMD_STATUS || c == CLI_CMD_WHO;
+}
+
+/* Reads the input that stays the same in --watch mode: the kubeconfig, the argument and the files to apply. */
+static int prepare(struct cli_state *cli, struct err *e)
+{
+        int r = is_offline(&cli->opts) ? 0 : load_kubeconfig(cli, e);
+
+        if (r < 0)
+                return r;
+        if (!is_about_services(cli->opts.command))
+                cli->current.ns_hint = cli->opts.ns;
+        if (cli->opts.command == CLI_CMD_WHY)
+                return parse_why_argument(cli, e);
+        if (cli->opts.command == CLI_CMD_PLAN)
+                return read_files(&cli->to_apply, cli->opts.files, cli->opts.n_files, true, e);
+        return 0;
+}
+
 static int run_cluster_command(struct cli_state *cli)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
-        int r = 0;
+        int r = prepare(cli, &e);
 
-        if (!is_offline(&cli->opts))
-                r = load_kubeconfig(cli, &e);
-        if (cli->opts.command != CLI_CMD_WHY && cli->opts.command != CLI_CMD_STATUS &&
-                cli->opts.command != CLI_CMD_WHO)
-                cli->current.ns_hint = cli->opts.ns;
-        if (r == 0 && cli->opts.command == CLI_CMD_BUG_REPORT)
+        if (r < 0)
+                return print_error(cli, r, &e);
+        if (cli->opts.command == CLI_CMD_BUG_REPORT)
                 return run_bug_report(cli);
-        if (r == 0 && cli->opts.command == CLI_CMD_WHY)
-                r = parse_why_argument(cli, &e);
-        if (r == 0 && cli->opts.command == CLI_CMD_PLAN)
-                r = read_files(&cli->to_apply, cli->opts.files, cli->opts.n_files, true, &e);
-        if (r == 0 && cli->opts.watch && !is_offline(&cli->opts))
+        if (cli->opts.watch && !is_offline(&cli->opts))
                 return watch(cli);
-        if (r == 0)
-                r = run_once(cli, &out, &e);
+        r = run_once(cli, &out, &e);
         if (r < 0)
                 return print_error(cli, r, &e);
         return write_output(cli, &out) != 0 ? CLI_EXIT_ERROR : r;

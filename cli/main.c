@@ -10,8 +10,8 @@
 int main(int argc, char **argv)
 {
         static char complete[] = "__complete";
-        const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
-        const char *name = slash ? slash + 1 : argc > 0 ? argv[0] : "";
+        const char *path = argc > 0 ? argv[0] : "", *slash = strrchr(path, '/');
+        const char *name = slash ? slash + 1 : path;
         char **args;
         int r;
 

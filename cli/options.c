@@ -301,15 +301,9 @@ static int misplaced_flag_error(const struct cli_options *o, size_t flag, struct
                 command_name(o->command), buf_str(&b));
 }
 
-static int validate_options(const struct cli_options *o, unsigned seen, struct err *e)
+/* Checks what individual commands require. */
+static int check_command_input(const struct cli_options *o, struct err *e)
 {
-        if (o->help || o->version || o->command == CLI_CMD_HELP)
-                return 0;
-        if (!o->as && (o->as_uid || o->n_as_groups > 0))
-                return err_set(e, -EINVAL, "--as-group and --as-uid require --as");
-        for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-                if ((seen & (1u << i)) && !(flags[i].for_commands & FOR(o->command)))
-                        return misplaced_flag_error(o, i, e);
         if (o->command == CLI_CMD_WHY && !o->arg)
                 return err_set(e, -EINVAL, "why requires a Service or an IP: `why NAME -n NAMESPACE`");
         if (o->command == CLI_CMD_WHO && !o->arg)
@@ -321,6 +315,39 @@ static int validate_options(const struct cli_options *o, unsigned seen, struct e
         return 0;
 }
 
+static int validate_options(const struct cli_options *o, unsigned seen, struct err *e)
+{
+        if (o->help || o->version || o->command == CLI_CMD_HELP)
+                return 0;
+        if (!o->as && (o->as_uid || o->n_as_groups > 0))
+                return err_set(e, -EINVAL, "--as-group and --as-uid require --as");
+        for (size_t i = 0; i < ARRAY_LEN(flags); i++)
+                if ((seen & (1u << i)) && !(flags[i].for_commands & FOR(o->command)))
+                        return misplaced_flag_error(o, i, e);
+        return check_command_input(o, e);
+}
+
+/* Parses the flag @arg and sets its bit in @seen. @next is the argument after it, or NULL. Returns 1 if @next was
+ * the flag's value, 0 if not, or -EINVAL. */
+static int parse_flag(struct cli_options *o, unsigned *seen, const char *arg, const char *next, struct err *e)
+{
+        const char *value;
+        size_t f = find_flag(arg, &value);
+        bool takes_next;
+        int r;
+
+        if (f == SIZE_MAX)
+                return err_set(e, -EINVAL, "unknown flag %s: see --help", arg);
+        if (!flags[f].value && value)
+                return err_set(e, -EINVAL, "--%s takes no value", flags[f].name);
+        takes_next = flags[f].value && !value;
+        if (takes_next && !next)
+                return err_set(e, -EINVAL, "--%s needs a value (%s)", flags[f].name, flags[f].value);
+        *seen |= 1u << f;
+        r = set_flag(o, flags[f].id, takes_next ? next : value, e);
+        return r < 0 ? r : takes_next;
+}
+
 /* Parses @argv, which does not include the program name. Sets a bit in @ret_seen for each entry of flags[]. */
 static int parse_arguments(
         struct cli_options *ret, unsigned *ret_seen, int argc, char *const *argv, struct err *e)
@@ -328,40 +355,26 @@ static int parse_arguments(
         struct cli_options o = { .timeout_s = 15 };
         bool flags_ended = false;
         unsigned seen = 0;
-        int r;
 
         for (int i = 0; i < argc; i++) {
-                const char *arg = argv[i], *value;
-                size_t f;
+                const char *arg = argv[i], *next = i + 1 < argc ? argv[i + 1] : NULL;
+                bool is_flag = !flags_ended && arg[0] == '-' && arg[1] != '\0';
+                int r = 0;
 
                 if (o.command == CLI_CMD_COMPLETE) {
                         o.complete_args = argv + i;
                         o.n_complete_args = (size_t)(argc - i);
                         break;
                 }
-                if (!flags_ended && strcmp(arg, "--") == 0) {
-                        flags_ended = true;
-                        continue;
-                }
-                if (flags_ended || arg[0] != '-' || arg[1] == '\0') {
+                if (!is_flag)
                         r = parse_positional(&o, arg, e);
-                        if (r < 0)
-                                return r;
-                        continue;
-                }
-                f = find_flag(arg, &value);
-                if (f == SIZE_MAX)
-                        return err_set(e, -EINVAL, "unknown flag %s: see --help", arg);
-                if (!flags[f].value && value)
-                        return err_set(e, -EINVAL, "--%s takes no value", flags[f].name);
-                if (flags[f].value && !value && i + 1 < argc)
-                        value = argv[++i];
-                if (flags[f].value && !value)
-                        return err_set(e, -EINVAL, "--%s needs a value (%s)", flags[f].name, flags[f].value);
-                r = set_flag(&o, flags[f].id, value, e);
+                else if (strcmp(arg, "--") == 0)
+                        flags_ended = true;
+                else
+                        r = parse_flag(&o, &seen, arg, next, e);
                 if (r < 0)
                         return r;
-                seen |= 1u << f;
+                i += r;
         }
         if (o.all_namespaces)
                 o.ns = NULL;
@@ -542,43 +555,75 @@ void cli_options_complete_objects(
         buf_adds(out, ":4\n");
 }
 
+static bool expects_value(const char *arg)
+{
+        const char *unused;
+        size_t f = arg[0] == '-' && arg[1] != '\0' ? find_flag(arg, &unused) : SIZE_MAX;
+
+        return f != SIZE_MAX && flags[f].value;
+}
+
+static void complete_format(struct buf *out, enum cli_command c, const char *word)
+{
+        if (c != CLI_CMD_PLAN)
+                add_candidate(out, "wide", "", word);
+        add_candidate(out, "json", "", word);
+        add_candidate(out, "yaml", "", word);
+}
+
+static void complete_flag(struct buf *out, enum cli_command c, const char *word)
+{
+        for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+                CLEANUP(buf_fini) struct buf name = BUF_INIT;
+
+                buf_addf(&name, "--%s", flags[i].name);
+                if (flags[i].for_commands & (c == CLI_CMD_NONE ? FOR_CLUSTER_COMMANDS : FOR(c)))
+                        add_candidate(out, buf_str(&name), flags[i].help, word);
+        }
+}
+
+static void complete_positional(struct buf *out, enum cli_command c, const char *word)
+{
+        static const char *const shells[] = { "bash", "zsh", "fish" };
+
+        if (c == CLI_CMD_NONE || c == CLI_CMD_HELP)
+                for (size_t i = 0; i < ARRAY_LEN(commands); i++)
+                        add_candidate(out, commands[i].name, commands[i].help, word);
+        if (c == CLI_CMD_COMPLETION)
+                for (size_t i = 0; i < ARRAY_LEN(shells); i++)
+                        add_candidate(out, shells[i], "", word);
+}
+
+/* Writes the candidates for @word that need no cluster. Returns true if @word may also be a file name. */
+static bool complete_from_tables(struct buf *out, enum cli_command c, const char *before, const char *word)
+{
+        if (strcmp(before, "-o") == 0 || strcmp(before, "--output") == 0)
+                complete_format(out, c, word);
+        else if (expects_value(before))
+                return true;
+        else if (word[0] == '-')
+                complete_flag(out, c, word);
+        else
+                complete_positional(out, c, word);
+        return c == CLI_CMD_BUG_REPORT && word[0] != '-';
+}
+
 enum cli_completion cli_options_complete(
         struct buf *out, char *const *args, size_t n, struct cli_options *ret_typed)
 {
-        const char *last = n > 0 ? args[n - 1] : "", *before = n > 1 ? args[n - 2] : "", *unused;
+        const char *last = n > 0 ? args[n - 1] : "", *before = n > 1 ? args[n - 2] : "";
         enum cli_command c = CLI_CMD_NONE;
         enum cli_completion what = n > 0 && last[0] != '-'
                 ? find_cluster_completion(ret_typed, args, n - 1, before)
                 : CLI_COMPLETE_DONE;
-        bool files = false;
+        bool allows_files;
 
         if (what != CLI_COMPLETE_DONE)
                 return what;
-
         for (size_t i = 0; i + 1 < n && c == CLI_CMD_NONE; i++)
                 c = cli_options_find_command(args[i]);
-        if (strcmp(before, "-o") == 0 || strcmp(before, "--output") == 0) {
-                for (size_t i = c == CLI_CMD_PLAN; i < 3; i++)
-                        add_candidate(out, ((const char *const[]){ "wide", "json", "yaml" })[i], "", last);
-        } else if (before[0] == '-' && before[1] != '\0' && find_flag(before, &unused) != SIZE_MAX &&
-                flags[find_flag(before, &unused)].value) {
-                files = true;
-        } else if (last[0] == '-') {
-                for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
-                        CLEANUP(buf_fini) struct buf name = BUF_INIT;
-
-                        buf_addf(&name, "--%s", flags[i].name);
-                        if (flags[i].for_commands & (c == CLI_CMD_NONE ? FOR_CLUSTER_COMMANDS : FOR(c)))
-                                add_candidate(out, buf_str(&name), flags[i].help, last);
-                }
-        } else if (c == CLI_CMD_NONE || c == CLI_CMD_HELP) {
-                for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-                        add_candidate(out, commands[i].name, commands[i].help, last);
-        } else if (c == CLI_CMD_COMPLETION) {
-                for (size_t i = 0; i < 3; i++)
-                        add_candidate(out, ((const char *const[]){ "bash", "zsh", "fish" })[i], "", last);
-        }
+        allows_files = complete_from_tables(out, c, before, last);
         /* cobra's directive: ":0" allows file name completion and ":4" disables it. */
-        buf_adds(out, files || (c == CLI_CMD_BUG_REPORT && last[0] != '-') ? ":0\n" : ":4\n");
+        buf_adds(out, allows_files ? ":0\n" : ":4\n");
         return CLI_COMPLETE_DONE;
 }

@@ -339,6 +339,16 @@ static int request_list(
         return buf_ok(&b->body) ? r : -ENOMEM;
 }
 
+static void note_failed_list(struct bug_report *b, enum snapshot_kind kind, const char *part, int code)
+{
+        if (code == ERR_TOO_BIG)
+                add_note(b, &b->missing, part, "the list was cut at its size limit", false);
+        else if (code != ERR_MISSING)
+                add_note(b, &b->missing, part, b->error.text, code == ERR_DENIED);
+        else if (kind != SNAP_CIDR) /* Older API servers have no ServiceCIDRs. */
+                add_note(b, &b->missing, part, "the API server does not serve this resource", false);
+}
+
 /* Returns 0, also if the list is missing, or -ENOMEM. */
 static int collect_list(struct bug_report *b, const struct bug_report_list *l)
 {
@@ -352,13 +362,8 @@ static int collect_list(struct bug_report *b, const struct bug_report_list *l)
                 return r;
         if (r == 0 || b->n_items > 0)
                 add_file(b, "objects", part, ".json", buf_str(&b->body), b->body.len);
-        if (r == ERR_TOO_BIG)
-                add_note(b, &b->missing, part, "the list was cut at its size limit", false);
-        else if (r < 0 &&
-                !(r == ERR_MISSING && l->kind == SNAP_CIDR)) /* Older API servers have no ServiceCIDRs. */
-                add_note(b, &b->missing, part,
-                        r == ERR_MISSING ? "the API server does not serve this resource" : b->error.text,
-                        r == ERR_DENIED);
+        if (r < 0)
+                note_failed_list(b, l->kind, part, r);
         if (b->n_skipped > 0)
                 add_note(b, &b->missing, arena_printf(b->arena, "%zu %s", b->n_skipped, plural),
                         "too large, or not decodable", false);

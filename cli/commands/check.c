@@ -438,6 +438,30 @@ static void check_memberlist_port(struct check_report *c)
                         "the speakers will require this port: open TCP and UDP 7946 between all nodes");
 }
 
+/* Adds the rows about the speakers that @reporter cannot reach. @n_rows also counts the rows over the limit. */
+static void check_members(struct check_report *c, const struct model_speaker *reporter, size_t *n_rows)
+{
+        const char *isolation = diagnose_isolation(c->model, reporter, reporter->node);
+        const struct nodereport *r = reporter->report;
+
+        if (isolation) {
+                if ((*n_rows)++ < CLI_UNREACHABLE_PAIRS_MAX)
+                        check_add_row(c, CHECK_FAIL, "port 7946", "%s", isolation);
+                return;
+        }
+        for (size_t i = 0; i < r->n_members; i++) {
+                const struct model_speaker *s = model_find_speaker(c->model, r->members[i].name);
+                bool is_ready = s && s->pod && s->pod->ready;
+
+                if (!is_ready || r->members[i].state == NODEREPORT_ALIVE)
+                        continue;
+                if ((*n_rows)++ < CLI_UNREACHABLE_PAIRS_MAX)
+                        check_add_row(c, CHECK_FAIL, "port 7946",
+                                "%s reports %s as %s although its Pod is ready. " DIAGNOSE_OPEN_PORT,
+                                reporter->node, s->node, nodereport_member_state_name(r->members[i].state));
+        }
+}
+
 /* Infers from the member lists in the node reports whether the memberlist port 7946 is open between the
  * nodes. */
 static void check_memberlist_connectivity(struct check_report *c)
@@ -447,25 +471,11 @@ static void check_memberlist_connectivity(struct check_report *c)
         for (size_t i = 0; i < c->model->tables->n_nodes; i++) {
                 const struct model_speaker *reporter = &c->model->speakers[i];
                 const struct nodereport *r = reporter->report;
-                const char *isolation;
 
                 if (!r || !r->has_memberlist || !reporter->alive)
                         continue;
                 reports++;
-                isolation = diagnose_isolation(c->model, reporter, reporter->node);
-                if (isolation && n_unreachable++ < CLI_UNREACHABLE_PAIRS_MAX)
-                        check_add_row(c, CHECK_FAIL, "port 7946", "%s", isolation);
-                for (size_t k = 0; k < r->n_members && !isolation; k++) {
-                        const struct model_speaker *s = model_find_speaker(c->model, r->members[k].name);
-
-                        if (!s || !s->pod || !s->pod->ready || r->members[k].state == NODEREPORT_ALIVE)
-                                continue;
-                        if (n_unreachable++ >= CLI_UNREACHABLE_PAIRS_MAX)
-                                continue;
-                        check_add_row(c, CHECK_FAIL, "port 7946",
-                                "%s reports %s as %s although its Pod is ready. " DIAGNOSE_OPEN_PORT,
-                                reporter->node, s->node, nodereport_member_state_name(r->members[k].state));
-                }
+                check_members(c, reporter, &n_unreachable);
         }
         if (n_unreachable > CLI_UNREACHABLE_PAIRS_MAX)
                 check_add_row(c, CHECK_FAIL, "port 7946", "... and %zu more",

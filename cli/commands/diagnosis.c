@@ -6,10 +6,14 @@
 
 enum cli_color cli_level_color(enum diagnose_level l)
 {
-        return l == DIAGNOSE_ERROR      ? CLI_COLOR_BAD
-                : l == DIAGNOSE_WARNING ? CLI_COLOR_WARN
-                : l == DIAGNOSE_OK      ? CLI_COLOR_GOOD
-                                        : CLI_COLOR_NONE;
+        static const enum cli_color colors[] = {
+                [DIAGNOSE_OK] = CLI_COLOR_GOOD,
+                [DIAGNOSE_NOTE] = CLI_COLOR_NONE,
+                [DIAGNOSE_WARNING] = CLI_COLOR_WARN,
+                [DIAGNOSE_ERROR] = CLI_COLOR_BAD,
+        };
+
+        return colors[l];
 }
 
 int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)

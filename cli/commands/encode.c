@@ -7,6 +7,11 @@
 #include <inttypes.h>
 #include <string.h>
 
+void encode_fini(struct encode_doc *d)
+{
+        buf_fini(&d->text);
+}
+
 static void begin_member(struct encode_doc *d, const char *key)
 {
         if (!d->first && d->text.len > 0)

@@ -10,6 +10,8 @@ struct encode_doc {
         bool first; /* The next member is the first in its container and needs no comma. */
 };
 
+void encode_fini(struct encode_doc *d); /* Discards the document. Idempotent. */
+
 /* Opens an object ('{') or an array ('['). @key is NULL inside an array. */
 void encode_open(struct encode_doc *d, const char *key, char bracket);
 void encode_close(struct encode_doc *d, char bracket); /* Closes an object ('}') or an array (']'). */

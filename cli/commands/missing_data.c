@@ -14,20 +14,30 @@ static bool any_service_has_ip(const struct snapshot *s)
         return false;
 }
 
+static const char *note_about_list(
+        struct arena *a, const struct snapshot *s, unsigned kinds, enum snapshot_kind kind)
+{
+        const char *plural = snapshot_types[kind].api->plural;
+        bool is_missing_from_files = (kinds & (1u << kind)) && completeness_files_lack(s, kind);
+
+        if (s->lists[kind].state == SNAP_DENIED)
+                return arena_printf(a, "not allowed to read %s, so this result may be incomplete", plural);
+        if (s->lists[kind].state == SNAP_FAILED)
+                return arena_printf(a, "%s could not be read: %s", plural, s->lists[kind].error);
+        if (!is_missing_from_files)
+                return NULL;
+        if (kind == SNAP_ENDPOINTSLICE)
+                return "the files contain no EndpointSlice: every Service is assumed to have endpoints on every node";
+        if (kind == SNAP_L2STATUS && any_service_has_ip(s))
+                return "the files contain no ServiceL2Status: either no node announces a Service, or these objects were not saved";
+        return NULL;
+}
+
 const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, unsigned kinds, size_t i)
 {
-        const char *plural = i < SNAP_KINDS ? snapshot_types[i].api->plural : "";
-
         assert(i < CLI_N_MISSING_DATA_NOTES);
-        if (i < SNAP_KINDS && s->lists[i].state == SNAP_DENIED)
-                return arena_printf(a, "not allowed to read %s, so this result may be incomplete", plural);
-        if (i < SNAP_KINDS && s->lists[i].state == SNAP_FAILED)
-                return arena_printf(a, "%s could not be read: %s", plural, s->lists[i].error);
-        if (i == SNAP_ENDPOINTSLICE && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_ENDPOINTSLICE))
-                return "the files contain no EndpointSlice: every Service is assumed to have endpoints on every node";
-        if (i == SNAP_L2STATUS && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_L2STATUS) &&
-                any_service_has_ip(s))
-                return "the files contain no ServiceL2Status: either no node announces a Service, or these objects were not saved";
+        if (i < SNAP_KINDS)
+                return note_about_list(a, s, kinds, i);
         if (i == SNAP_KINDS && s->n_undecodable > 0)
                 return arena_printf(a, "%zu objects could not be decoded and are ignored", s->n_undecodable);
         if (i == SNAP_KINDS + 1 && s->class_unknown)

@@ -324,6 +324,12 @@ static int add_withdrawal(struct cli_plan *c, const struct model_service *old_sv
         return r;
 }
 
+/* NULL stands for no node. */
+static bool is_same_node(const char *a, const char *b)
+{
+        return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
 /* Compares the announcing node of an IP that the Service keeps. If the election gives the same node before
  * and after, the change does not move the IP. Otherwise the previous node in the output is the one that
  * reports announcing the IP or, if none does, the one elected before the change. */
@@ -340,12 +346,12 @@ static int compare_announcer(struct cli_plan *c, const struct model_service *old
         r = first_usable_candidate(&c->old_model, old_claim, &old_node);
         if (r == 0)
                 r = first_usable_candidate(&c->new_model, new_claim, &new_node);
-        if (r < 0 || (!old_node && !new_node) || (old_node && new_node && strcmp(old_node, new_node) == 0))
+        if (r < 0 || is_same_node(old_node, new_node))
                 return r;
         actual_node = model_announcer(&c->old_model, old_svc, ANNOUNCEMENT_LAYER2, new_node ? new_node : "");
         if (old_node && actual_node[0] != '\0')
                 old_node = actual_node;
-        if (old_node && new_node && strcmp(old_node, new_node) == 0)
+        if (is_same_node(old_node, new_node))
                 return 0;
         ip_format(&old_claim->ip, ip);
         if (!new_node)
@@ -572,7 +578,9 @@ static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
                 print_text(c);
                 cli_print_missing_data(c->out, c->current, ~0u);
         }
-        return r < 0 ? r : c->n > 0 ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
+        if (r < 0)
+                return r;
+        return c->n > 0 ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
 }
 
 int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change,

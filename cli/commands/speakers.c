@@ -15,6 +15,13 @@ static const char *format_ifaces(struct model *m, const struct nodereport *r)
         return t[0] ? t : "-";
 }
 
+static const char *format_failback(const struct model *m, const struct nodereport *r)
+{
+        if (r->no_failback)
+                return ", no failback";
+        return r->failback_until_s > m->snap->now_s ? ", in failback delay" : "";
+}
+
 static const char *format_membership(struct model *m, const struct nodereport *r)
 {
         static const char *const state_names[] = { "alive", "suspect", "dead", "left" };
@@ -30,9 +37,24 @@ static const char *format_membership(struct model *m, const struct nodereport *r
                                 state_names[i]);
         return arena_printf(m->arena, "%s%s%s%s", t[0] ? t : "none",
                 diagnose_is_joining(r) ? ", not joined" : "", r->leaving ? ", leaving" : "",
-                r->no_failback                                 ? ", no failback"
-                        : r->failback_until_s > m->snap->now_s ? ", in failback delay"
-                                                               : "");
+                format_failback(m, r));
+}
+
+/* Returns the version in the speaker's report or, without a report, its image tag. Returns NULL if there is neither. */
+static const char *version_of(const struct model_speaker *s)
+{
+        if (s->report)
+                return s->report->version;
+        return s->pod ? pods_image_tag(s->pod) : NULL;
+}
+
+static const char *format_version(const struct model_speaker *s)
+{
+        const char *tag = s->pod ? pods_image_tag(s->pod) : "";
+
+        if (s->report && s->report->version[0] != '\0')
+                return s->report->version;
+        return tag[0] != '\0' ? tag : "-";
 }
 
 static const char *format_speaker_state(const struct model *m, const struct model_speaker *s)
@@ -133,10 +155,7 @@ void cli_encode_speakers(struct encode_doc *d, struct model *m)
                 if (m->speakers_known)
                         encode_bool(d, "alive", x->alive);
                 encode_string(d, "pod", x->pod ? x->pod->meta.name : NULL);
-                encode_string(d, "version",
-                        x->report        ? x->report->version
-                                : x->pod ? pods_image_tag(x->pod)
-                                         : NULL);
+                encode_string(d, "version", version_of(x));
                 encode_members(d, x->report);
                 encode_open(d, "links", '[');
                 for (size_t k = 0; x->report && k < x->report->n_links; k++) {
@@ -180,14 +199,13 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct model_speaker *s = &m->speakers[i];
                 const struct nodereport *r = s->report;
-                const char *version = r && r->version[0] ? r->version : s->pod ? pods_image_tag(s->pod) : "";
 
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", s->node);
                 cli_table_add_cell(&table, !m->speakers_known || s->alive ? CLI_COLOR_NONE : CLI_COLOR_BAD,
                         "%s%s", format_speaker_state(m, s),
                         m->tables->nodes[i].excluded ? ", excluded by label" : "");
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", version[0] ? version : "-");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_version(s));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_membership(m, r));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_ifaces(m, r));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", s->pod ? s->pod->meta.name : "-");

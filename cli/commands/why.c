@@ -464,43 +464,51 @@ static int not_found(
                 ns ? ". Use -n NAMESPACE, or -A to search all namespaces" : "");
 }
 
+/* Adds the diagnosis of @s to the document @d, or prints it if the output is text. */
+static int explain_service(
+        struct cli_output *out, struct encode_doc *d, struct model *m, struct model_service *s)
+{
+        struct diagnose_result result;
+        int r = 0;
+
+        if (m->snap->conditions_only)
+                diagnose_from_conditions(&result, m, s);
+        else
+                r = diagnose_service(&result, m, s);
+        if (r < 0)
+                return r;
+        if (cli_is_document(out)) {
+                encode_diagnosis(d, m, &result);
+                return 0;
+        }
+        return m->snap->conditions_only ? print_conditions_only(out, m, &result)
+                                        : print_diagnosis(out, m, &result);
+}
+
 int cli_cmd_why(struct cli_output *out, struct model *m, const char *ns, const char *name, struct err *e)
 {
-        struct encode_doc d = { .first = true };
+        CLEANUP(encode_fini) struct encode_doc d = { .first = true };
         struct ip parsed;
         const struct ip *ip = ip_parse(&parsed, name) == 0 ? &parsed : NULL;
         size_t n = 0;
-        int r = 0;
 
         if (ns && !ip)
                 m->only_service = model_find_service(m, ns, name);
-        for (struct model_service *s = m->services; s && r == 0; s = s->hh.next) {
-                struct diagnose_result result;
+        encode_open(&d, NULL, '{');
+        encode_open(&d, "services", '[');
+        for (struct model_service *s = m->services; s; s = s->hh.next) {
+                int r;
 
                 if (!is_requested(s, ns, name, ip))
                         continue;
-                if (n == 0 && cli_is_document(out)) {
-                        encode_open(&d, NULL, '{');
-                        encode_open(&d, "services", '[');
-                }
                 if (n++ > 0 && !cli_is_document(out))
                         buf_addc(out->buf, '\n');
-                if (m->snap->conditions_only)
-                        diagnose_from_conditions(&result, m, s);
-                else
-                        r = diagnose_service(&result, m, s);
-                if (r == 0 && cli_is_document(out))
-                        encode_diagnosis(&d, m, &result);
-                else if (r == 0)
-                        r = m->snap->conditions_only ? print_conditions_only(out, m, &result)
-                                                     : print_diagnosis(out, m, &result);
+                r = explain_service(out, &d, m, s);
+                if (r < 0)
+                        return r;
         }
         if (n == 0)
                 return not_found(m, ns, name, ip, e);
-        if (r < 0 || !cli_is_document(out)) {
-                buf_fini(&d.text);
-                return r;
-        }
         encode_close(&d, ']');
-        return cli_finish_document(out, &d, m);
+        return cli_is_document(out) ? cli_finish_document(out, &d, m) : 0;
 }

@@ -501,22 +501,29 @@ static int round_preferred_namespace(struct fetch_state *f)
         return ns ? request_list(f, SNAP_SERVICE, ns, false) : 0;
 }
 
+/* Returns the namespace in which to list @kind, or NULL for all. */
+static const char *list_namespace(const struct fetch_state *f, enum snapshot_kind kind)
+{
+        if (snapshot_types[kind].is_metallb && f->snap->ns[0] != '\0')
+                return f->snap->ns;
+        switch (kind) {
+        case SNAP_EVENT:
+        case SNAP_ENDPOINTSLICE:
+        case SNAP_SERVICE: return f->service_ns;
+        case SNAP_CONFIGMAP: return "kube-system";
+        default: return NULL;
+        }
+}
+
 static int round_lists(struct fetch_state *f)
 {
         int r = 0;
 
         if (f->conf->service_preferred_ns && f->snap->lists[SNAP_SERVICE].n > 0)
                 f->service_ns = f->conf->service_preferred_ns;
-        for (size_t k = 0; k < SNAP_KINDS && r == 0; k++) {
-                bool is_per_service = k == SNAP_EVENT || k == SNAP_ENDPOINTSLICE || k == SNAP_SERVICE;
-                const char *ns = snapshot_types[k].is_metallb && f->snap->ns[0] ? f->snap->ns
-                        : is_per_service                                        ? f->service_ns
-                        : k == SNAP_CONFIGMAP                                   ? "kube-system"
-                                                                                : NULL;
-
+        for (size_t k = 0; k < SNAP_KINDS && r == 0; k++)
                 if ((f->conf->kinds & (1u << k)) && k != SNAP_POD)
-                        r = request_list(f, k, ns, false);
-        }
+                        r = request_list(f, k, list_namespace(f, k), false);
         if (r == 0 && (f->conf->kinds & (1u << SNAP_WORKLOAD)))
                 r = request_deployments(f);
         return r;

@@ -58,27 +58,45 @@ static bool is_allowed(struct arena *a, const struct kuberc_policy *policy, cons
         return policy->allow_all;
 }
 
+static bool is_kuberc_disabled(void)
+{
+        const char *path = getenv("KUBERC"), *gate = getenv("KUBECTL_KUBERC");
+
+        if (path && strcmp(path, "off") == 0)
+                return true;
+        return gate && strcasecmp(gate, "false") == 0;
+}
+
+/* Returns the path of the kuberc file, or NULL if the user has none. A file that $KUBERC names must exist. */
+static const char *find_kuberc(struct arena *a)
+{
+        const char *path = getenv("KUBERC"), *home = getenv("HOME");
+        bool is_absent;
+
+        if (path && path[0] != '\0')
+                return path;
+        path = arena_printf(a, "%s/.kube/kuberc", home ? home : "");
+        is_absent = access(path, F_OK) < 0 && (errno == ENOENT || errno == ENOTDIR);
+        return is_absent ? NULL : path;
+}
+
 int plugin_policy_check(const struct kube_conf *conf, struct err *e)
 {
-        const char *path = getenv("KUBERC"), *gate = getenv("KUBECTL_KUBERC"), *home = getenv("HOME");
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         CLEANUP(freep) char *text = NULL;
-        bool is_explicit = path && path[0] != '\0', allowed;
         struct kuberc_policy policy;
         struct file_stamp stamp;
         struct execcred x;
+        const char *path;
         int r;
 
-        if ((is_explicit && strcmp(path, "off") == 0) || (gate && strcasecmp(gate, "false") == 0))
+        if (is_kuberc_disabled())
                 return 0;
-        r = a ? execcred_parse_config(&x, a, conf, e) : -ENOMEM;
+        r = execcred_parse_config(&x, a, conf, e);
         if (r < 0)
                 return r;
-        if (!is_explicit)
-                path = arena_printf(a, "%s/.kube/kuberc", home ? home : "");
-        if (!arena_ok(a))
-                return -ENOMEM;
-        if (!is_explicit && access(path, F_OK) < 0 && (errno == ENOENT || errno == ENOTDIR))
+        path = find_kuberc(a);
+        if (!path)
                 return 0;
         r = file_read(&text, path, &stamp, e);
         if (r < 0)
@@ -86,13 +104,10 @@ int plugin_policy_check(const struct kube_conf *conf, struct err *e)
         r = kuberc_parse(&policy, a, text, strlen(text), e);
         if (r < 0)
                 return err_wrap(e, r, "%s", path);
-        allowed = is_allowed(a, &policy, x.command);
-        if (!arena_ok(a))
-                return -ENOMEM;
-        return allowed
-                ? 0
-                : err_set(e, -EPERM,
-                          "%s: credentialPluginPolicy forbids the credential plugin %s. To permit it, use the policy Allowlist "
-                          "and add it to credentialPluginAllowlist",
-                          path, x.command);
+        if (is_allowed(a, &policy, x.command))
+                return 0;
+        return err_set(e, -EPERM,
+                "%s: credentialPluginPolicy forbids the credential plugin %s. To permit it, use the policy Allowlist "
+                "and add it to credentialPluginAllowlist",
+                path, x.command);
 }

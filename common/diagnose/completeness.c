@@ -37,10 +37,12 @@ static bool lacks(const struct snapshot *s, unsigned kinds, enum snapshot_kind k
 int completeness_check_cluster(const struct snapshot *s, unsigned kinds, const char *file, struct err *e)
 {
         bool services = lacks(s, kinds, SNAP_SERVICE), nodes = lacks(s, kinds, SNAP_NODE);
-        const char *missing = services && nodes ? "Service and no Node" : nodes ? "Node" : "Service";
+        const char *missing = nodes ? "Node" : "Service";
 
         if (!services && !nodes)
                 return 0;
+        if (services && nodes)
+                missing = "Service and no Node";
         if (!file || strlen(file) > FILE_NAME_SHOWN_MAX)
                 return err_set(e, ERR_MISSING,
                         "the files contain no %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`",

@@ -95,8 +95,11 @@ void announced_format_nodes(struct announced_result *ret, const char *const *nod
 {
         *ret = (struct announced_result){ .reason = "Announced" };
         announced_append_message(ret, ANNOUNCED_NODES_PREFIX "%s", n > 1 ? "the nodes " : "node ");
-        for (size_t i = 0; i < n; i++)
-                announced_append_message(ret, "%s\"%s\"", i == 0 ? "" : i + 1 < n ? ", " : " and ", nodes[i]);
+        for (size_t i = 0; i < n; i++) {
+                if (i > 0)
+                        announced_append_message(ret, i + 1 < n ? ", " : " and ");
+                announced_append_message(ret, "\"%s\"", nodes[i]);
+        }
 }
 
 int announced_diagnose(struct announced_context *a, const struct service *s, struct announced_result *ret)

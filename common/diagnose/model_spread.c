@@ -17,27 +17,46 @@ static const char *describe_speaker(struct model *m, const struct model_speaker 
                 s->node);
 }
 
+/* Returns why the first speaker that is @alive, or is not, keeps spread groups off; or NULL. */
+static const char *find_cause(struct model *m, bool alive)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const char *text =
+                        m->speakers[i].alive == alive ? describe_speaker(m, &m->speakers[i]) : NULL;
+
+                if (text)
+                        return text;
+        }
+        return NULL;
+}
+
+static bool any_speaker_reports(const struct model *m, enum nodereport_spread state)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
+
+                if (s->alive && s->report && s->report->spread == state)
+                        return true;
+        }
+        return false;
+}
+
 const char *model_why_spread_is_off(struct model *m)
 {
         const enum snapshot_list_state states = m->snap->lists[SNAP_CONFSTATE].state;
-        const char *cause = NULL;
-        bool on = false, waiting = false;
+        const bool expects_reports =
+                m->n_speaker_pods > 0 && (states == SNAP_KNOWN || states == SNAP_NOT_SERVED);
+        const bool is_on = any_speaker_reports(m, NODEREPORT_SPREAD_ON);
+        const char *cause = find_cause(m, true);
 
-        for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                const struct model_speaker *s = &m->speakers[i];
-                const char *text = cause && !s->alive ? NULL : describe_speaker(m, s);
-
-                if (text && s->alive)
-                        return text;
-                cause = cause ? cause : text;
-                on |= s->alive && s->report && s->report->spread == NODEREPORT_SPREAD_ON;
-                waiting |= s->alive && s->report && s->report->spread == NODEREPORT_SPREAD_WAITING;
-        }
-        if (!on && !waiting && m->n_speaker_pods > 0 && (states == SNAP_KNOWN || states == SNAP_NOT_SERVED))
-                return "no running speaker reports that it uses them";
-        if (!waiting || (on && !cause))
-                return NULL;
-        return cause ? cause
+        if (cause)
+                return cause;
+        if (!any_speaker_reports(m, NODEREPORT_SPREAD_WAITING))
+                return !is_on && expects_reports ? "no running speaker reports that it uses them" : NULL;
+        cause = find_cause(m, false);
+        if (cause)
+                return cause;
+        return is_on ? NULL
                      : "a speaker that does not use them ran within the last hour. Upgrade it, or wait";
 }
 
