@@ -148,8 +148,7 @@ static int load_from_files(struct cli_state *cli, struct err *e)
 
         if (r == 0 && cli->opts.command != CLI_CMD_PLAN)
                 r = read_files(&cli->current, cli->opts.files, cli->opts.n_files, false, e);
-        if (r == 0)
-                r = snapshot_seal(&cli->current);
+        snapshot_seal(&cli->current);
         if (r == 0)
                 r = completeness_check_cluster(
                         &cli->current, command_kinds[cli->opts.command], only_file(cli), e);
@@ -163,9 +162,9 @@ static int load_from_files(struct cli_state *cli, struct err *e)
                 namespace_set(&cli->current, cli->opts.install_ns);
         else if (cli->current.ns[0] == '\0') /* A bug report records its namespace. */
                 namespace_set(&cli->current, namespace_detect(&cli->current));
-        r = namespace_filter(&cli->current);
+        namespace_filter(&cli->current);
         pods_detect_lb_class(&cli->current, cli->opts.lb_class);
-        return r;
+        return 0;
 }
 
 /* Returns the install namespace from --metallb-namespace, from $METALLB_NAMESPACE or, for `controller explain`,
@@ -232,7 +231,7 @@ static int load_kubeconfig(struct cli_state *cli, struct err *e)
         cli_options_impersonation(&headers, &cli->opts);
         free(cli->kube.impersonate_headers);
         cli->kube.impersonate_headers = buf_take(&headers);
-        return cli->kube.impersonate_headers ? 0 : -ENOMEM;
+        return 0;
 }
 
 /* ---- Running commands ---- */
@@ -262,7 +261,27 @@ static int dispatch_command(
         }
         if (r >= 0 && cli->opts.format <= CLI_FORMAT_WIDE)
                 cli_print_missing_data(out, &cli->current, command_kinds[cli->opts.command]);
+        if (bounded_is_full(m.arena))
+                r = ERR_TOO_BIG;
         model_fini(&m);
+        return r;
+}
+
+static int run_within_limits(
+        struct cli_state *cli, struct cli_output *out, const struct cli_check_probes *probes, struct err *e)
+{
+        int r;
+
+        for (size_t k = 0; k < SNAP_KINDS; k++)
+                if (cli->current.lists[k].n > CLI_OBJECTS_MAX)
+                        return err_set(e, ERR_TOO_BIG,
+                                "there are more than %d %s. Save a part of them in a file, and pass it with --from",
+                                CLI_OBJECTS_MAX, snapshot_types[k].api->plural);
+        r = dispatch_command(cli, out, probes, e);
+        if (r == ERR_TOO_BIG)
+                return err_set(e, r,
+                        "the analysis needs more than %zu MiB of memory. Use `why NAME`, or pass fewer objects with --from",
+                        BOUNDED_ARENA_MAX >> 20);
         return r;
 }
 
@@ -279,9 +298,7 @@ static int run_once(struct cli_state *cli, struct buf *out, struct err *e)
         cli->current.now_s = (int64_t)time(NULL);
         r = is_offline(&cli->opts) ? load_from_files(cli, e) : load_from_cluster(cli, probes, e);
         if (r == 0)
-                r = dispatch_command(cli, &output, probes, e);
-        if (r >= 0 && !buf_ok(out))
-                r = -ENOMEM;
+                r = run_within_limits(cli, &output, probes, e);
         snapshot_fini(&cli->current);
         cli->current.ns[0] = '\0';
         return r;
@@ -441,18 +458,18 @@ static void complete(struct cli_state *cli, struct buf *out)
         snapshot_fini(&cli->current);
 }
 
-static int print_version(struct buf *out, enum cli_format f)
+static void print_version(struct buf *out, enum cli_format f)
 {
         struct encode_doc d = { .first = true };
 
         if (f <= CLI_FORMAT_WIDE) {
                 buf_adds(out, VERSION "\n");
-                return 0;
+                return;
         }
         encode_open(&d, NULL, '{');
         encode_string(&d, "version", VERSION);
         encode_close(&d, '}');
-        return encode_finish(&d, out, f);
+        encode_finish(&d, out, f);
 }
 
 static int run_local_command(struct cli_state *cli)
@@ -474,7 +491,7 @@ static int run_local_command(struct cli_state *cli)
         } else if (c == CLI_CMD_COMPLETE) {
                 complete(cli, &out);
         } else {
-                r = print_version(&out, cli->opts.format);
+                print_version(&out, cli->opts.format);
         }
         if (r < 0)
                 return print_error(cli, r, &e);

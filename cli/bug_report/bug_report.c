@@ -79,8 +79,6 @@ static void add_note(
 {
         struct bug_report_note *n = arena_calloc(b->arena, 1, sizeof(*n));
 
-        if (!n)
-                return;
         *n = (struct bug_report_note){ part, arena_dup(b->arena, reason), denied, NULL };
         *(l->last ? &l->last->next : &l->first) = n;
         l->last = n;
@@ -124,7 +122,7 @@ static int on_data(void *ctx, const char *bytes, size_t len)
         if (b->body.len + len > LOG_READ_MAX)
                 return ERR_TOO_BIG;
         buf_add(&b->body, bytes, len);
-        return buf_ok(&b->body) ? 0 : -ENOMEM;
+        return 0;
 }
 
 static void on_done(void *ctx, const struct kube_response *res)
@@ -165,7 +163,7 @@ static int get(struct bug_report *b, const struct buf *path)
                 return err_set(&b->error, -ETIMEDOUT, "skipped after %d timeouts", TIMEOUTS_MAX);
         b->timed_out = false;
         uv_update_time(&b->loop);
-        r = buf_ok(path) ? kube_send(b->kube, &b->request, &call) : -ENOMEM;
+        r = kube_send(b->kube, &b->request, &call);
         if (r < 0)
                 return err_set(&b->error, r, "%s", err_name(r));
         uv_timer_start(&b->timer, on_timeout, (uint64_t)b->conf->timeout_s * 1000, 0);
@@ -249,8 +247,6 @@ static void remember_pod(struct bug_report *b, const struct object *o, const cJS
         struct bug_report_pod *p = arena_calloc(b->arena, 1, sizeof(*p));
         const cJSON *status;
 
-        if (!p)
-                return;
         *p = (struct bug_report_pod){ .object = o,
                 .next = b->pods,
                 .container = arena_dup(b->arena,
@@ -295,22 +291,22 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
                 r = snapshot_types[kind].decode(&o, json);
         b->n_skipped += r < 0;
         if (r < 0 || !is_wanted(&b->kept, kind, o))
-                return r == -ENOMEM ? r : 0;
+                return 0;
         /* Only the items of custom resources have these two, so add_type() writes them for all. */
         cJSON_DeleteItemFromObjectCaseSensitive(json, "apiVersion");
         cJSON_DeleteItemFromObjectCaseSensitive(json, "kind");
-        if (redact_object(json, kind) < 0 || !(text = cJSON_PrintUnformatted(json)))
-                return -ENOMEM;
+        redact_object(json, kind);
+        text = cJSON_PrintUnformatted(json);
         if (b->body.len + strlen(text) + TAR_BLOCK > BUG_REPORT_LIST_MAX)
                 return ERR_TOO_BIG;
         buf_adds(&b->body, b->n_items++ > 0 ? ",\n" : "\n");
         add_type(&b->body, b->list, "");
         buf_adds(&b->body, text + 1); /* Without its opening brace. The object has at least its metadata. */
         kept = o;
-        r = snapshot_add(&b->kept, kind, TAKE(o));
-        if (r == 0 && kind == SNAP_POD)
+        snapshot_add(&b->kept, kind, TAKE(o));
+        if (kind == SNAP_POD)
                 remember_pod(b, kept, json);
-        return r;
+        return 0;
 }
 
 static int request_list(
@@ -336,7 +332,7 @@ static int request_list(
                 r = err_set(&b->error, ERR_MALFORMED, "the response is not a complete list");
         b->stream = stream_free(b->stream);
         buf_adds(&b->body, "\n]}\n");
-        return buf_ok(&b->body) ? r : -ENOMEM;
+        return r;
 }
 
 static void note_failed_list(struct bug_report *b, enum snapshot_kind kind, const char *part, int code)
@@ -349,8 +345,7 @@ static void note_failed_list(struct bug_report *b, enum snapshot_kind kind, cons
                 add_note(b, &b->missing, part, "the API server does not serve this resource", false);
 }
 
-/* Returns 0, also if the list is missing, or -ENOMEM. */
-static int collect_list(struct bug_report *b, const struct bug_report_list *l)
+static void collect_list(struct bug_report *b, const struct bug_report_list *l)
 {
         const char *plural = l->plural ? l->plural : snapshot_types[l->kind].api->plural,
                    *part = l->file ? l->file : plural;
@@ -358,8 +353,6 @@ static int collect_list(struct bug_report *b, const struct bug_report_list *l)
 
         if (r == ERR_DENIED && !l->ns && snapshot_types[l->kind].is_metallb)
                 r = request_list(b, l, plural, namespace_fallback(&b->kept));
-        if (r == -ENOMEM)
-                return r;
         if (r == 0 || b->n_items > 0)
                 add_file(b, "objects", part, ".json", buf_str(&b->body), b->body.len);
         if (r < 0)
@@ -368,10 +361,11 @@ static int collect_list(struct bug_report *b, const struct bug_report_list *l)
                 add_note(b, &b->missing, arena_printf(b->arena, "%zu %s", b->n_skipped, plural),
                         "too large, or not decodable", false);
         /* Sealing frees duplicates, so the Pods, which b->pods points to, are sealed only after the logs. */
-        return l->kind == SNAP_POD ? 0 : snapshot_seal(&b->kept);
+        if (l->kind != SNAP_POD)
+                snapshot_seal(&b->kept);
 }
 
-static int collect_objects(struct bug_report *b)
+static void collect_objects(struct bug_report *b)
 {
         const struct bug_report_list own[] = {
                 { SNAP_CONFSTATE, .ns = b->conf->install_ns },
@@ -391,27 +385,24 @@ static int collect_objects(struct bug_report *b)
                 { SNAP_CONFIGMAP, .ns = "kube-system", .selector = "metadata.name=kubeadm-config", .file = "configmap-kubeadm-config" },
                 { SNAP_POD, .ns = b->kept.ns },
         };
-        int r = 0;
 
-        for (size_t i = 0; i < ARRAY_LEN(own) && r == 0; i++)
-                r = collect_list(b, &own[i]);
+        for (size_t i = 0; i < ARRAY_LEN(own); i++)
+                collect_list(b, &own[i]);
         namespace_set(&b->kept, b->conf->install_ns ? b->conf->install_ns : namespace_detect(&b->kept));
-        for (size_t i = 0; i < ARRAY_LEN(others) && r == 0; i++)
-                r = collect_list(b, &others[i]);
-        return r;
+        for (size_t i = 0; i < ARRAY_LEN(others); i++)
+                collect_list(b, &others[i]);
 }
 
-static int collect_events(struct bug_report *b)
+static void collect_events(struct bug_report *b)
 {
         const struct bug_report_list of_services = { SNAP_EVENT, .selector = "involvedObject.kind=Service" },
                                      of_installation = { SNAP_EVENT, .ns = b->kept.ns,
                                              .selector = "involvedObject.kind!=Service",
                                              .file = "events-installation" };
-        int r = snapshot_seal(&b->kept);
 
-        if (r == 0)
-                r = collect_list(b, &of_services);
-        return r == 0 ? collect_list(b, &of_installation) : r;
+        snapshot_seal(&b->kept);
+        collect_list(b, &of_services);
+        collect_list(b, &of_installation);
 }
 
 static void collect_node_reports(struct bug_report *b)
@@ -482,7 +473,7 @@ static void collect_logs(struct bug_report *b)
 /* ---- The archive ---- */
 
 /* Writes report.json, or with @file the summary for -o json and -o yaml. */
-static int write_manifest(struct buf *out, const struct bug_report *b, enum cli_format f, const char *file)
+static void write_manifest(struct buf *out, const struct bug_report *b, enum cli_format f, const char *file)
 {
         struct encode_doc d = { .first = true };
 
@@ -519,22 +510,23 @@ static int write_manifest(struct buf *out, const struct bug_report *b, enum cli_
                 encode_string(&d, NULL, n->part);
         encode_close(&d, ']');
         encode_close(&d, '}');
-        return encode_finish(&d, out, f);
+        encode_finish(&d, out, f);
 }
 
-static int write_summary(struct buf *out, const struct bug_report *b, const char *path)
+static void write_summary(struct buf *out, const struct bug_report *b, const char *path)
 {
         struct cli_output output = { .buf = out, .arena = b->arena };
 
-        if (b->conf->format > CLI_FORMAT_WIDE)
-                return write_manifest(out, b, b->conf->format, path);
+        if (b->conf->format > CLI_FORMAT_WIDE) {
+                write_manifest(out, b, b->conf->format, path);
+                return;
+        }
         cli_print_line(&output, CLI_COLOR_NONE, "wrote %s (%zu files, %zu KiB)",
                 strcmp(path, "-") == 0 ? "the archive" : path, b->files.n + 1, b->archive.len >> 10);
         for (const struct bug_report_note *n = b->missing.first; n; n = n->next)
                 cli_print_line(&output, CLI_COLOR_NONE, "missing: %s: %s", n->part, n->reason);
         cli_print_line(&output, CLI_COLOR_NONE,
                 "The archive has no Secrets, but it has names, IPs, MAC addresses and logs. Review it before you share it.");
-        return 0;
 }
 
 static int save(const struct buf *archive, const char *path, struct err *e)
@@ -564,21 +556,19 @@ static int collect(struct bug_report *b, struct err *e)
 {
         int r = collect_version(b, e);
 
-        if (r == 0)
-                r = collect_objects(b);
         if (r < 0)
                 return r;
+        collect_objects(b);
         collect_node_reports(b);
         collect_logs(b);
         /* Unreachable kubelets must not cost the events. */
         b->n_timeouts = MIN(b->n_timeouts, TIMEOUTS_MAX - 1u);
-        r = collect_events(b);
+        collect_events(b);
         buf_reset(&b->body);
-        if (r == 0)
-                r = write_manifest(&b->body, b, CLI_FORMAT_JSON, NULL);
+        write_manifest(&b->body, b, CLI_FORMAT_JSON, NULL);
         tar_add(&b->archive, BUG_REPORT_DIR, "report.json", buf_str(&b->body), b->body.len, b->conf->now_s);
         tar_end(&b->archive);
-        return r == 0 && (!buf_ok(&b->archive) || !arena_ok(b->arena)) ? -ENOMEM : r;
+        return 0;
 }
 
 static void on_closed(void *ctx)
@@ -621,11 +611,11 @@ int bug_report_write(struct buf *out, const struct bug_report_conf *conf, struct
         if (gmtime_r(&now, &tm))
                 (void)strftime(default_path, sizeof(default_path), BUG_REPORT_DIR "-%Y%m%d-%H%M%S.tar", &tm);
         b.arena = arena;
-        r = arena ? connect_and_collect(&b, e) : -ENOMEM;
+        r = connect_and_collect(&b, e);
         if (r == 0)
                 r = save(&b.archive, path, e);
         if (r == 0)
-                r = write_summary(out, &b, path);
+                write_summary(out, &b, path);
         snapshot_fini(&b.kept);
         buf_fini(&b.archive);
         buf_fini(&b.body);

@@ -37,5 +37,5 @@ struct bug_report_conf {
 int bug_report_write(struct buf *out, const struct bug_report_conf *conf, struct err *e) MUST_CHECK;
 
 /* Adds the objects of an archive to @s, marks the missing lists, and sets the namespace and the time. Returns 0,
- * -ENOMEM, or ERR_MALFORMED or ERR_TOO_BIG with a message. */
+ * or ERR_MALFORMED or ERR_TOO_BIG with a message. */
 int bug_report_read(struct snapshot *s, const char *bytes, size_t len, struct err *e) MUST_CHECK;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements bug_report_read() of bug_report.h. The archive comes from another person and is not trusted. Pure: no
  * I/O, clock or logging. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -82,7 +81,7 @@ int bug_report_read(struct snapshot *s, const char *bytes, size_t len, struct er
                 else if (strncmp(path, "objects/", 8) == 0 && path[8] != '.')
                         r = parse_entry(&list, &entry, e);
                 if (list)
-                        r = snapshot_add_json(s, list);
+                        r = snapshot_add_json(s, list, e);
                 if (r < 0)
                         return r;
         }

@@ -2,7 +2,6 @@
 /* Implements redact.h. Each allowlist is a string of words that are separated by spaces. */
 #include "cli/bug_report/redact.h"
 
-#include <errno.h>
 #include <string.h>
 
 #include "common/base/alloc.h"
@@ -69,61 +68,97 @@ static void redact_metadata(cJSON *metadata)
         }
 }
 
-/* Replaces all but the first @keep bytes of a string. Returns false on failure. */
-static bool redact_string(cJSON *item, size_t keep)
+/* cJSON_SetValuestring() fails only for an item that does not own a string. A secret must not survive that. */
+static void set_string(cJSON *item, const char *text)
+{
+        const char *stored = cJSON_SetValuestring(item, text);
+
+        assert(stored);
+}
+
+/* Replaces all but the first @keep bytes of a string. */
+static void redact_string(cJSON *item, size_t keep)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
         if (!cJSON_IsString(item))
-                return true;
+                return;
         buf_addf(&text, "%.*s" REDACTED, (int)keep, item->valuestring);
-        return buf_ok(&text) && cJSON_SetValuestring(item, buf_str(&text));
+        set_string(item, buf_str(&text));
+}
+
+struct redact_arg { /* One argument of a container. */
+        const char *text;
+        size_t n_dashes, name_end; /* name_end is the offset after the flag's name. */
+        bool is_flag, is_safe, has_value;
+};
+
+static struct redact_arg parse_arg(const cJSON *item)
+{
+        struct redact_arg a = { .text = cJSON_IsString(item) ? item->valuestring : "" };
+
+        a.n_dashes = strspn(a.text, "-");
+        a.name_end = a.n_dashes + strspn(a.text + a.n_dashes, "abcdefghijklmnopqrstuvwxyz0123456789-");
+        a.has_value = a.text[a.name_end] == '=';
+        a.is_flag = a.n_dashes > 0 && (a.text[a.name_end] == '\0' || a.has_value);
+        a.is_safe = a.is_flag && is_listed(safe_flags, a.text + a.n_dashes, a.name_end - a.n_dashes);
+        return a;
+}
+
+static bool is_value_of_safe_flag(const struct redact_arg *a, const struct redact_arg *previous)
+{
+        return previous->is_safe && !previous->has_value && a->n_dashes == 0;
+}
+
+static bool is_certainly_long_flag(const struct redact_arg *a, const struct redact_arg *previous)
+{
+        /* After an unknown flag, a word that looks like a flag may be its value. */
+        bool may_be_value = !previous->is_safe && previous->n_dashes > 0 && !previous->has_value;
+
+        if (!a->is_flag || a->n_dashes != 2)
+                return false;
+        return !may_be_value || a->has_value || strcmp(a->text, "--services") == 0;
 }
 
 /* Keeps the safe flags with their values, and the names of other long flags. */
-static bool redact_args(cJSON *args)
+static void redact_args(cJSON *args)
 {
-        bool ok = true, is_safe_value = false, may_be_value = false;
+        struct redact_arg previous = {
+                .is_safe = false
+        }; /* Its text is not used, because it may have been replaced. */
         cJSON *item;
 
         cJSON_ArrayForEach (item, args) {
-                const char *arg = cJSON_IsString(item) ? item->valuestring : "";
-                size_t dashes = strspn(arg, "-"),
-                       end = dashes + strspn(arg + dashes, "abcdefghijklmnopqrstuvwxyz0123456789-");
-                bool is_flag = dashes > 0 && (arg[end] == '\0' || arg[end] == '=');
-                bool is_safe = is_flag && is_listed(safe_flags, arg + dashes, end - dashes);
-                bool has_value = arg[end] == '=';
+                const struct redact_arg a = parse_arg(item);
+                bool is_kept = a.is_safe || is_value_of_safe_flag(&a, &previous);
+                bool keeps_name = is_certainly_long_flag(&a, &previous);
 
-                /* After an unknown flag, a word that looks like a flag may be its value. */
-                if (is_flag && !is_safe && dashes == 2 &&
-                        (!may_be_value || has_value || strcmp(arg, "--services") == 0))
-                        ok &= !has_value || redact_string(item, end + 1);
-                else if (!is_safe && !(is_safe_value && dashes == 0))
-                        ok &= redact_string(item, 0);
-                is_safe_value = is_safe && !has_value;
-                may_be_value = !is_safe && dashes > 0 && !has_value;
+                previous = a;
+                if (is_kept)
+                        continue;
+                if (!keeps_name)
+                        redact_string(item, 0);
+                else if (a.has_value)
+                        redact_string(item, a.name_end + 1);
         }
-        return ok;
 }
 
-static bool redact_pod_spec(cJSON *spec)
+static void redact_pod_spec(cJSON *spec)
 {
         cJSON *container, *variable;
-        bool ok = true;
 
         keep_only(spec,
                 "containers nodeName nodeSelector affinity tolerations hostNetwork serviceAccountName securityContext priorityClassName terminationGracePeriodSeconds");
         cJSON_ArrayForEach (container, member(spec, "containers")) {
                 keep_only(container, "name image args env envFrom ports resources securityContext");
-                ok &= redact_args(member(container, "args"));
+                redact_args(member(container, "args"));
                 cJSON_ArrayForEach (variable, member(container, "env")) {
                         const char *name = json_str_at(variable, "name", "");
 
                         if (!is_listed(safe_variables, name, strlen(name)))
-                                ok &= redact_string(member(variable, "value"), 0);
+                                redact_string(member(variable, "value"), 0);
                 }
         }
-        return ok;
 }
 
 /* A container's termination message is a part of its output. */
@@ -141,7 +176,7 @@ static void redact_pod_status(cJSON *status)
 }
 
 /* Reduces the YAML documents of kube-proxy and kubeadm to the settings that `check` reads. */
-static bool redact_configmap(cJSON *json)
+static void redact_configmap(cJSON *json)
 {
         cJSON *data = member(json, "data"), *item;
 
@@ -153,32 +188,29 @@ static bool redact_configmap(cJSON *json)
 
                 if (!cJSON_IsString(item))
                         continue;
-                if (yaml_parse(&conf, item->valuestring, strlen(item->valuestring), NULL) == -ENOMEM)
-                        return false;
+                /* A document that cannot be parsed leaves conf NULL and is dropped. */
+                (void)!yaml_parse(&conf, item->valuestring, strlen(item->valuestring), NULL);
                 keep_only(conf, "mode ipvs networking");
                 text = cJSON_IsObject(conf) ? cJSON_PrintUnformatted(conf) : xstrdup("");
-                if (!text || !cJSON_SetValuestring(item, text))
-                        return false;
+                set_string(item, text);
         }
-        return true;
 }
 
-int redact_object(cJSON *json, enum snapshot_kind kind)
+void redact_object(cJSON *json, enum snapshot_kind kind)
 {
         cJSON *template = member(member(json, "spec"), "template"), *hook;
-        bool ok = true;
 
         redact_metadata(member(json, "metadata"));
         switch (kind) {
         case SNAP_POD:
-                ok = redact_pod_spec(member(json, "spec"));
+                redact_pod_spec(member(json, "spec"));
                 redact_pod_status(member(json, "status"));
                 break;
         case SNAP_WORKLOAD:
                 redact_metadata(member(template, "metadata"));
-                ok = redact_pod_spec(member(template, "spec"));
+                redact_pod_spec(member(template, "spec"));
                 break;
-        case SNAP_CONFIGMAP: ok = redact_configmap(json); break;
+        case SNAP_CONFIGMAP: redact_configmap(json); break;
         case SNAP_NODE: keep_only(member(json, "status"), "addresses conditions nodeInfo"); break;
         case SNAP_WEBHOOK: /* A URL can contain a token. */
                 cJSON_ArrayForEach (hook, member(json, "webhooks"))
@@ -186,5 +218,4 @@ int redact_object(cJSON *json, enum snapshot_kind kind)
                 break;
         default: break;
         }
-        return ok ? 0 : -ENOMEM;
 }

@@ -9,5 +9,5 @@
 
 #define REDACTED "REDACTED"
 
-/* Redacts the object @json of @kind in place. Returns 0, or -ENOMEM, after which @json must be discarded. */
-int redact_object(cJSON *json, enum snapshot_kind kind) MUST_CHECK;
+/* Redacts the object @json of @kind in place. */
+void redact_object(cJSON *json, enum snapshot_kind kind);

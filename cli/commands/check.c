@@ -4,7 +4,6 @@
  * logging.
  *
  * Anything that the API cannot show is reported as unknown and is never guessed. */
-#include <errno.h>
 #include <string.h>
 
 #include "cli/commands/internal.h"
@@ -16,7 +15,7 @@
 
 static const char *append_name(struct check_report *c, const char *list, const char *name)
 {
-        return arena_printf(c->model->arena, "%s%s%s", list, list[0] ? ", " : "", name);
+        return bounded_printf(c->model->arena, "%s%s%s", list, list[0] ? ", " : "", name);
 }
 
 /* ---- The installation ---- */
@@ -43,7 +42,7 @@ static const char *missing_verbs(struct check_report *c, const struct cli_check_
 
         for (unsigned i = 0; (verb = check_rbac_verb(&check_rbac_rules[rule], i, &len)); i++)
                 if ((probes->permissions[rule].known & ~probes->permissions[rule].allowed) >> i & 1)
-                        text = arena_printf(
+                        text = bounded_printf(
                                 c->model->arena, "%s%s%.*s", text, text[0] ? ", " : "", (int)len, verb);
         return text;
 }
@@ -210,7 +209,7 @@ static const char *describe_kernel_reply(struct model *m)
 
                 for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++)
                         if (s->report->anomalies[k].reason == NODEREPORT_KERNEL)
-                                return arena_printf(m->arena, "%s: %s",
+                                return bounded_printf(m->arena, "%s: %s",
                                         ip_format(&s->report->anomalies[k].ip, ip),
                                         diagnose_describe_selftest(m, s, &s->report->anomalies[k]));
         }
@@ -350,7 +349,7 @@ static void check_ip_conflicts(struct check_report *c)
 /* ---- L2Advertisements ---- */
 
 /* A pool without a valid L2Advertisement is a failure if a Service has one of its IPs or if no pool is
- * advertised. Otherwise it may be a spare pool, and is a warning. Returns 0 or -ENOMEM. */
+ * advertised. Otherwise it may be a spare pool, and is a warning. Returns 0 or ERR_TOO_BIG. */
 static int check_advertisements(struct check_report *c)
 {
         struct model *m = c->model;
@@ -368,8 +367,9 @@ static int check_advertisements(struct check_report *c)
                         m->snap->ns, diagnose_describe_misplaced(m, SNAP_L2ADV));
                 return 0;
         }
-        if (announced_collect_speakers_from_model(&speakers, m) < 0 || model_load_ipam(m) < 0)
-                return -ENOMEM;
+        if (announced_collect_speakers_from_model(&speakers, m) < 0)
+                return ERR_TOO_BIG;
+        model_load_ipam(m);
         SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
         {
                 diagnose_l2adv_pool(&result, &input, pool_of(o));
@@ -539,7 +539,7 @@ static void check_nodes(struct check_report *c)
                 check_dead_nodes(c);
 }
 
-/* Returns 0 or -ENOMEM. */
+/* Returns 0 or ERR_TOO_BIG. */
 static int check_announcements(struct check_report *c)
 {
         if (c->model->speakers_disabled)
@@ -568,7 +568,8 @@ int cli_cmd_check(
                 check_nodes(&c);
         check_other_load_balancers(&c);
         check_ranges(&c);
-        if (check_announcements(&c) < 0 || check_print(out, &c) < 0 || !arena_ok(m->arena))
-                return -ENOMEM;
+        if (check_announcements(&c) < 0)
+                return ERR_TOO_BIG;
+        check_print(out, &c);
         return c.worst == CHECK_FAIL ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
 }

@@ -17,15 +17,15 @@ struct check_name_list {
 static void add_name(struct model *m, struct check_name_list *l, const char *name)
 {
         if (l->n < NAMES_MAX)
-                l->text = l->n > 0 ? arena_printf(m->arena, "%s, %s", l->text, name)
-                                   : arena_dup(m->arena, name);
+                l->text = l->n > 0 ? bounded_printf(m->arena, "%s, %s", l->text, name)
+                                   : bounded_dup(m->arena, name);
         l->n++;
 }
 
 static const char *format_names(struct model *m, const struct check_name_list *l)
 {
         return l->n <= NAMES_MAX ? l->text
-                                 : arena_printf(m->arena, "%s and %zu more", l->text, l->n - NAMES_MAX);
+                                 : bounded_printf(m->arena, "%s and %zu more", l->text, l->n - NAMES_MAX);
 }
 
 /* Returns the report of @node if its speaker is alive and has a forwarding check, which needs memberlist. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/commands/internal.h"
+#include "common/base/alloc.h"
 #include "common/base/yaml.h"
 
 /* Maximum number of rows that a check prints per pool, because a pool may have thousands of ranges. */
@@ -27,6 +28,11 @@ struct used_range_list {
         size_t n, cap;
 };
 
+static void used_range_list_fini(struct used_range_list *used)
+{
+        free(used->v);
+}
+
 /* ---- Collecting the ranges in use ---- */
 
 static void add_prefix(struct used_range_list *used, enum used_range_kind kind, const struct ip_prefix *net,
@@ -36,7 +42,7 @@ static void add_prefix(struct used_range_list *used, enum used_range_kind kind, 
 
         if (used->n < used->cap)
                 used->v[used->n++] = (struct used_range){ kind, ip_prefix_range(net), owner,
-                        arena_printf(used->c->model->arena, "%s/%u", ip_format(&net->ip, ip), net->len) };
+                        bounded_printf(used->c->model->arena, "%s/%u", ip_format(&net->ip, ip), net->len) };
 }
 
 static void add_ip(struct used_range_list *used, enum used_range_kind kind, const struct ip *ip,
@@ -51,11 +57,11 @@ static void add_prefix_list(struct used_range_list *used, enum used_range_kind k
 {
         while (text[0] != '\0') {
                 size_t n = strcspn(text, ",");
-                const char *one = arena_dup_n(used->c->model->arena, text, n);
+                const char *one = bounded_printf(used->c->model->arena, "%.*s", (int)n, text);
                 struct ip_prefix net;
 
                 text += n + (text[n] == ',');
-                if (one && ip_prefix_parse(&net, one, NULL) == 0)
+                if (ip_prefix_parse(&net, one, NULL) == 0)
                         add_prefix(used, kind, &net, NULL);
         }
 }
@@ -107,9 +113,7 @@ static void collect_used_ranges(struct used_range_list *used)
         used->cap += node_of(o)->n_addresses + node_of(o)->n_pod_cidrs;
         SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
         used->cap += service_of(o)->cluster_ips.n;
-        used->v = arena_calloc(used->c->model->arena, used->cap, sizeof(*used->v));
-        if (!used->v)
-                return;
+        used->v = xcalloc(used->cap, sizeof(*used->v));
         add_cluster_networks(used);
         SNAPSHOT_FOREACH(o, s, SNAP_NODE)
         add_node_ranges(used, o);
@@ -127,7 +131,7 @@ static const char *range_text(struct model *m, const struct pool *p, size_t i)
 
         if (p->addresses.n == p->n_ranges)
                 return p->addresses.v[i];
-        return arena_printf(
+        return bounded_printf(
                 m->arena, "%s-%s", ip_format(&p->ranges[i].first, a), ip_format(&p->ranges[i].last, b));
 }
 
@@ -137,16 +141,16 @@ static const char *describe_overlap(struct model *m, const struct used_range *us
 
         (void)ip_format(&used->range.first, ip);
         switch (used->kind) {
-        case POD_NET: return arena_printf(m->arena, "overlaps the Pod network (%s)", used->cidr);
+        case POD_NET: return bounded_printf(m->arena, "overlaps the Pod network (%s)", used->cidr);
         case POD_CIDR:
-                return arena_printf(
+                return bounded_printf(
                         m->arena, "overlaps the Pod network of node %s (%s)", used->owner->name, used->cidr);
-        case SERVICE_NET: return arena_printf(m->arena, "overlaps the Service network (%s)", used->cidr);
+        case SERVICE_NET: return bounded_printf(m->arena, "overlaps the Service network (%s)", used->cidr);
         case CLUSTER_IP:
-                return arena_printf(m->arena, "contains the cluster IP %s of Service %s/%s", ip,
+                return bounded_printf(m->arena, "contains the cluster IP %s of Service %s/%s", ip,
                         used->owner->ns, used->owner->name);
         default:
-                return arena_printf(m->arena, "contains the IP %s of node %s, which is never assigned", ip,
+                return bounded_printf(m->arena, "contains the IP %s of node %s, which is never assigned", ip,
                         used->owner->name);
         }
 }
@@ -195,7 +199,7 @@ static void check_range(struct check_pool_rows *rows, const struct used_range_li
                         first[k] && !is_redundant ? describe_overlap(rows->c->model, first[k]) : NULL;
 
                 if (text && n[k] > 1)
-                        text = arena_printf(rows->c->model->arena, "%s (and %zu more)", text, n[k] - 1);
+                        text = bounded_printf(rows->c->model->arena, "%s (and %zu more)", text, n[k] - 1);
                 if (text)
                         add_row(rows, k == NODE_IP ? CHECK_WARN : CHECK_FAIL, range, text);
         }
@@ -237,7 +241,7 @@ static void report_no_pools(struct check_report *c, const struct used_range_list
 
         for (size_t i = 0; i < used->n; i++)
                 if (used->v[i].kind == POD_NET || used->v[i].kind == SERVICE_NET)
-                        text = arena_printf(
+                        text = bounded_printf(
                                 c->model->arena, "%s%s%s", text, text[0] ? ", " : "", used->v[i].cidr);
         check_add_row(c, c->not_installed ? CHECK_OK : CHECK_WARN, "ranges",
                 "no IPAddressPool in %s. Create one%s%s", c->model->snap->ns,
@@ -246,7 +250,7 @@ static void report_no_pools(struct check_report *c, const struct used_range_list
 
 void check_ranges(struct check_report *c)
 {
-        struct used_range_list used = { .c = c };
+        CLEANUP(used_range_list_fini) struct used_range_list used = { .c = c };
         size_t n = 0;
 
         collect_used_ranges(&used);

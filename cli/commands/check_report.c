@@ -20,22 +20,23 @@ static const struct {
 
 void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...)
 {
-        struct check_row *row = arena_calloc(c->model->arena, 1, sizeof(*row));
+        struct check_row *row;
         char text[ROW_TEXT_MAX];
         va_list ap;
 
-        if (!row)
+        if (bounded_is_full(c->model->arena))
                 return;
+        row = arena_calloc(c->model->arena, 1, sizeof(*row));
         va_start(ap, fmt);
         (void)vsnprintf(text, sizeof(text), fmt, ap); /* A message that is too long is truncated. */
         va_end(ap);
-        *row = (struct check_row){ level, topic, arena_dup(c->model->arena, text), NULL };
+        *row = (struct check_row){ level, topic, bounded_dup(c->model->arena, text), NULL };
         *(c->last ? &c->last->next : &c->first) = row;
         c->last = row;
         c->worst = MAX(c->worst, level);
 }
 
-static int print_document(struct cli_output *out, const struct check_report *c)
+static void print_document(struct cli_output *out, const struct check_report *c)
 {
         struct encode_doc d = { .first = true };
 
@@ -51,15 +52,17 @@ static int print_document(struct cli_output *out, const struct check_report *c)
                 encode_close(&d, '}');
         }
         encode_close(&d, ']');
-        return cli_finish_document(out, &d, c->model);
+        cli_finish_document(out, &d, c->model);
 }
 
-int check_print(struct cli_output *out, const struct check_report *c)
+void check_print(struct cli_output *out, const struct check_report *c)
 {
         struct cli_table table = CLI_TABLE_INIT(out);
 
-        if (cli_is_document(out))
-                return print_document(out, c);
+        if (cli_is_document(out)) {
+                print_document(out, c);
+                return;
+        }
         /* The last pass takes all rows below CHECK_WARN. */
         for (enum check_level pass = CHECK_FAIL; pass >= CHECK_UNKNOWN; pass--)
                 for (const struct check_row *row = c->first; row; row = row->next) {
@@ -71,5 +74,4 @@ int check_print(struct cli_output *out, const struct check_report *c)
                         cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", row->text);
                 }
         cli_table_print(&table, 0);
-        return 0;
 }

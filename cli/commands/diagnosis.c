@@ -16,14 +16,14 @@ enum cli_color cli_level_color(enum diagnose_level l)
         return colors[l];
 }
 
-int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
+void cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
 {
         const struct elect_node_result *node_results = a->l2.election.node_results;
         size_t n = m->tables->n_nodes;
         struct cli_table table = CLI_TABLE_INIT(out);
 
         if (!node_results || n == 0)
-                return 0;
+                return;
         cli_table_add_row(&table);
         cli_table_add_cell(&table, CLI_COLOR_DIM, "RANK");
         cli_table_add_cell(&table, CLI_COLOR_DIM, "NODE");
@@ -51,7 +51,6 @@ int cli_print_candidates(struct cli_output *out, struct model *m, const struct d
                 }
         buf_addc(out->buf, '\n');
         cli_table_print(&table, 0);
-        return 0;
 }
 
 void cli_collect_moves(struct cli_move_list *l, const struct model *m, const struct model_claim *c)
@@ -146,7 +145,7 @@ void cli_encode_service(struct encode_doc *d, struct model *m, const struct diag
 static void add_warning(struct cli_pool_warnings *w, struct model *m, const char *text)
 {
         if (w->total++ < CLI_POOL_WARNINGS_MAX)
-                w->v[w->n++] = arena_dup(m->arena, text);
+                w->v[w->n++] = bounded_dup(m->arena, text);
 }
 
 void cli_warn_off_subnet(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
@@ -163,7 +162,7 @@ void cli_warn_entries(struct cli_pool_warnings *w, struct model *m, const struct
         char text[POOL_LINT_TEXT_MAX];
 
         if (p->ignored)
-                add_warning(w, m, arena_printf(m->arena, "%s. The entry is ignored", p->ignored));
+                add_warning(w, m, bounded_printf(m->arena, "%s. The entry is ignored", p->ignored));
         for (size_t i = 0; i < p->addresses.n; i++)
                 if (pool_lint_host_bits(text, p->addresses.v[i]))
                         add_warning(w, m, text);

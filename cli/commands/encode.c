@@ -3,7 +3,6 @@
  * documents, and those are a few levels deep. */
 #include "cli/commands/encode.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -121,20 +120,18 @@ static void add_yaml(struct buf *out, const cJSON *v, int indent, bool at_dash)
         }
 }
 
-int encode_finish(struct encode_doc *d, struct buf *out, enum cli_format f)
+void encode_finish(struct encode_doc *d, struct buf *out, enum cli_format f)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
-        int r = buf_ok(&d->text) ? json_parse(&tree, buf_str(&d->text), d->text.len) : -ENOMEM;
+        int r = json_parse(&tree, buf_str(&d->text), d->text.len);
 
+        assert(r == 0); /* The caller has closed every bracket, and all strings are escaped. */
         buf_fini(&d->text);
         d->first = false;
-        if (r < 0)
-                return r;
         if (f == CLI_FORMAT_YAML) {
                 add_yaml(out, tree, 0, false);
         } else {
                 add_json(out, tree, 0);
                 buf_addc(out, '\n');
         }
-        return buf_ok(out) ? 0 : -ENOMEM;
 }

@@ -20,5 +20,5 @@ void encode_string(struct encode_doc *d, const char *key, const char *text);
 void encode_int(struct encode_doc *d, const char *key, int64_t n);
 void encode_bool(struct encode_doc *d, const char *key, bool b);
 
-/* Pretty-prints the document to @out in format @f and empties @d. Returns 0 or -ENOMEM. */
-int encode_finish(struct encode_doc *d, struct buf *out, enum cli_format f) MUST_CHECK;
+/* Pretty-prints the document to @out in format @f and empties @d. */
+void encode_finish(struct encode_doc *d, struct buf *out, enum cli_format f);

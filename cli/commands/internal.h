@@ -32,8 +32,8 @@ struct check_report {
 void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...)
         PRINTF_LIKE(4, 5);
 
-/* Writes the results. The table starts with the failures and then the warnings. Returns 0 or -ENOMEM. */
-int check_print(struct cli_output *out, const struct check_report *c) MUST_CHECK;
+/* Writes the results. The table starts with the failures and then the warnings. */
+void check_print(struct cli_output *out, const struct check_report *c);
 
 /* ---- pools.c, speakers.c ---- */
 
@@ -44,8 +44,8 @@ void cli_encode_speakers(struct encode_doc *d, struct model *m);
 /* ---- missing_data.c ---- */
 
 /* Adds the member "notes" with the lists that could not be read, closes the top-level object and writes the
- * document. Returns 0 or -ENOMEM. */
-int cli_finish_document(struct cli_output *out, struct encode_doc *d, const struct model *m) MUST_CHECK;
+ * document. */
+void cli_finish_document(struct cli_output *out, struct encode_doc *d, const struct model *m);
 
 /* ---- check_ranges.c ---- */
 
@@ -61,8 +61,8 @@ void check_fitness(struct check_report *c);
 
 enum cli_color cli_level_color(enum diagnose_level l);
 /* Prints all nodes with their status in the election for one IP, candidates first and in rank order. Prints
- * nothing if the IP is in no pool. Returns 0. */
-int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a);
+ * nothing if the IP is in no pool. */
+void cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a);
 
 #define CLI_CANDIDATES_MAX 3 /* Number of nodes shown from the failover order of an IP. */
 

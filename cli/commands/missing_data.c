@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The notes that follow a command's output and name the data that the command could not read. Pure: no I/O,
  * clock or logging. */
-#include <errno.h>
 
 #include "cli/commands/internal.h"
 #include "common/diagnose/completeness.h"
@@ -21,9 +20,9 @@ static const char *note_about_list(
         bool is_missing_from_files = (kinds & (1u << kind)) && completeness_files_lack(s, kind);
 
         if (s->lists[kind].state == SNAP_DENIED)
-                return arena_printf(a, "not allowed to read %s, so this result may be incomplete", plural);
+                return bounded_printf(a, "not allowed to read %s, so this result may be incomplete", plural);
         if (s->lists[kind].state == SNAP_FAILED)
-                return arena_printf(a, "%s could not be read: %s", plural, s->lists[kind].error);
+                return bounded_printf(a, "%s could not be read: %s", plural, s->lists[kind].error);
         if (!is_missing_from_files)
                 return NULL;
         if (kind == SNAP_ENDPOINTSLICE)
@@ -39,7 +38,8 @@ const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, uns
         if (i < SNAP_KINDS)
                 return note_about_list(a, s, kinds, i);
         if (i == SNAP_KINDS && s->n_undecodable > 0)
-                return arena_printf(a, "%zu objects could not be decoded and are ignored", s->n_undecodable);
+                return bounded_printf(
+                        a, "%zu objects could not be decoded and are ignored", s->n_undecodable);
         if (i == SNAP_KINDS + 1 && s->class_unknown)
                 return "the loadBalancerClass of this installation is unknown. Pass it with --lb-class";
         return NULL;
@@ -55,15 +55,12 @@ void cli_print_missing_data(struct cli_output *out, const struct snapshot *s, un
         }
 }
 
-int cli_finish_document(struct cli_output *out, struct encode_doc *d, const struct model *m)
+void cli_finish_document(struct cli_output *out, struct encode_doc *d, const struct model *m)
 {
-        int r;
-
         encode_open(d, "notes", '[');
         for (size_t i = 0; i < CLI_N_MISSING_DATA_NOTES; i++)
                 encode_string(d, NULL, cli_missing_data_note(m->arena, m->snap, 0, i));
         encode_close(d, ']');
         encode_close(d, '}');
-        r = encode_finish(d, out->buf, out->format);
-        return arena_ok(m->arena) ? r : -ENOMEM;
+        encode_finish(d, out->buf, out->format);
 }

@@ -5,7 +5,6 @@
  * To predict IPs, an IP allocator (struct ipam) is loaded with the current allocations and given the proposed
  * pools, and every Service is reconciled again, as in the controller. To predict announcements, the election
  * for each IP is run on models (common/diagnose/model.h) of both the current and the proposed cluster. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -70,22 +69,18 @@ static void read_allocation(
         ret->n = assignment.n;
         for (size_t i = 0; i < assignment.n; i++) {
                 ret->ips[i] = assignment.ips[i];
-                ret->pools[i] = arena_dup(c->arena, assignment.pools[i]);
+                ret->pools[i] = bounded_dup(c->arena, assignment.pools[i]);
         }
 }
 
-static int set_new_pools(struct cli_plan *c)
+static void set_new_pools(struct cli_plan *c)
 {
         const struct snapshot_list *l = &c->proposed.lists[SNAP_POOL];
         const struct pool **pools = arena_calloc(c->arena, l->n + 1, sizeof(const struct pool *));
-        int r;
 
-        if (!pools)
-                return -ENOMEM;
         for (size_t i = 0; i < l->n; i++)
                 pools[i] = pool_of(l->v[i]);
-        r = ipam_set_pools(c->old_model.ipam, pools, l->n, 0);
-        return MIN(r, 0);
+        (void)!ipam_set_pools(c->old_model.ipam, pools, l->n, 0);
 }
 
 static int by_age(const void *a, const void *b)
@@ -105,28 +100,27 @@ static int replan_all(struct cli_plan *c)
         size_t n = c->current->lists[SNAP_SERVICE].n, budget = 4 * n + 16;
         struct model_service **v = arena_calloc(c->arena, n + 1, sizeof(struct model_service *));
         const char *key;
-        int r = v ? 0 : -ENOMEM;
+        int r = 0;
 
-        for (size_t i = 0; r == 0 && i < n; i++) {
+        for (size_t i = 0; i < n; i++) {
                 const struct object *o = c->current->lists[SNAP_SERVICE].v[i];
 
                 v[i] = model_find_service(&c->old_model, o->ns, o->name);
         }
-        if (r == 0)
-                qsort(v, n, sizeof(struct model_service *), by_age);
+        qsort(v, n, sizeof(struct model_service *), by_age);
         for (size_t i = 0; r == 0 && i < n; i++)
                 r = model_replan(&c->old_model, v[i]);
         while (r == 0 && budget-- > 0 && (key = ipam_next_runnable(c->old_model.ipam))) {
                 struct model_service *s;
 
                 HASH_FIND_STR(c->old_model.services, key, s);
-                r = s && s->object ? model_replan(&c->old_model, s) : 0;
+                r = s ? model_replan(&c->old_model, s) : 0;
         }
         return r;
 }
 
 /* Fills the proposed snapshot with copies of the Services that have their predicted IPs. */
-static int build_proposed_services(struct cli_plan *c)
+static void build_proposed_services(struct cli_plan *c)
 {
         const struct snapshot_list applied = c->proposed.lists[SNAP_SERVICE], *current = &applied;
         struct snapshot_list *l = &c->proposed.lists[SNAP_SERVICE];
@@ -135,8 +129,6 @@ static int build_proposed_services(struct cli_plan *c)
 
         *l = (struct snapshot_list){ .state = SNAP_KNOWN };
         l->v = arena_calloc(c->arena, current->n + 1, sizeof(const struct object *));
-        if (!arena_ok(c->arena))
-                return -ENOMEM;
         for (size_t i = 0; i < current->n; i++) {
                 const struct cli_plan_allocation *s = &c->after[i];
                 struct service_ingress *ingress = arena_calloc(c->arena, s->n, sizeof(*ingress));
@@ -147,23 +139,22 @@ static int build_proposed_services(struct cli_plan *c)
                         continue;
                 copies[i].ingress = ingress;
                 copies[i].n_ingress = s->n;
-                for (size_t k = 0; ingress && k < s->n; k++)
-                        ingress[k] = (struct service_ingress){ .ip = arena_dup(
+                for (size_t k = 0; k < s->n; k++)
+                        ingress[k] = (struct service_ingress){ .ip = bounded_dup(
                                                                        c->arena, ip_format(&s->ips[k], text)),
                                 .hostname = "",
                                 .ip_mode = "" };
         }
-        return arena_ok(c->arena) ? 0 : -ENOMEM;
 }
 
-static int read_allocations(struct cli_plan *c, struct cli_plan_allocation **ret)
+static struct cli_plan_allocation *read_allocations(struct cli_plan *c)
 {
         const struct snapshot_list *l = &c->current->lists[SNAP_SERVICE];
+        struct cli_plan_allocation *v = arena_calloc(c->arena, l->n + 1, sizeof(*v));
 
-        *ret = arena_calloc(c->arena, l->n + 1, sizeof(**ret));
-        for (size_t i = 0; *ret && i < l->n; i++)
-                read_allocation(c, &(*ret)[i], model_find_service(&c->old_model, l->v[i]->ns, l->v[i]->name));
-        return *ret ? 0 : -ENOMEM;
+        for (size_t i = 0; i < l->n; i++)
+                read_allocation(c, &v[i], model_find_service(&c->old_model, l->v[i]->ns, l->v[i]->name));
+        return v;
 }
 
 /* Computes the allocations before and after the change. A Service that is only waiting for the controller
@@ -171,23 +162,22 @@ static int read_allocations(struct cli_plan *c, struct cli_plan_allocation **ret
  * baseline). The allocator is then reset and run with the proposed pools. */
 static int simulate_allocation(struct cli_plan *c)
 {
-        int r = model_load_ipam(&c->old_model);
+        int r;
 
-        if (r == 0)
-                r = read_allocations(c, &c->before);
-        if (r == 0)
-                r = replan_all(c);
-        if (r == 0)
-                r = read_allocations(c, &c->baseline);
-        if (r == 0)
-                r = model_load_ipam(&c->old_model);
-        if (r == 0)
-                r = set_new_pools(c);
-        if (r == 0)
-                r = replan_all(c);
-        if (r == 0)
-                r = read_allocations(c, &c->after);
-        return r == 0 ? build_proposed_services(c) : r;
+        model_load_ipam(&c->old_model);
+        c->before = read_allocations(c);
+        r = replan_all(c);
+        if (r < 0)
+                return r;
+        c->baseline = read_allocations(c);
+        model_load_ipam(&c->old_model);
+        set_new_pools(c);
+        r = replan_all(c);
+        if (r < 0)
+                return r;
+        c->after = read_allocations(c);
+        build_proposed_services(c);
+        return 0;
 }
 
 /* ---- Comparing ---- */
@@ -213,7 +203,7 @@ static const char *format_allocation(struct cli_plan *c, const struct cli_plan_a
         const char *t = "";
 
         for (size_t i = 0; i < s->n; i++)
-                t = arena_printf(
+                t = bounded_printf(
                         c->arena, "%s%s%s (%s)", t, i ? "," : "", ip_format(&s->ips[i], text), s->pools[i]);
         return t;
 }
@@ -256,7 +246,7 @@ static const char *describe_release(struct cli_plan *c, const struct model_servi
 
         if (s->message[0] || !s->rejections)
                 return s->message;
-        return arena_dup(c->arena, ipam_format_rejections(s->rejections, text));
+        return bounded_dup(c->arena, ipam_format_rejections(s->rejections, text));
 }
 
 static void compare_addresses(struct cli_plan *c, const struct model_service *s, size_t i)
@@ -273,11 +263,11 @@ static void compare_addresses(struct cli_plan *c, const struct model_service *s,
                 add_change(c, s, ASSIGNED, before, after, format_allocation(c, &gained));
         else if (gained.n == 0)
                 add_change(c, s, RELEASED, before, after,
-                        arena_printf(
+                        bounded_printf(
                                 c->arena, "%s: %s", format_allocation(c, &lost), describe_release(c, s)));
         else
                 add_change(
-                        c, s, RENUMBERED, before, after, arena_printf(c->arena, "%s -> %s", before, after));
+                        c, s, RENUMBERED, before, after, bounded_printf(c->arena, "%s -> %s", before, after));
 }
 
 /* Finds the highest-ranked candidate whose link is up. *ret is NULL if there is none. Failback delays are
@@ -319,7 +309,7 @@ static int add_withdrawal(struct cli_plan *c, const struct model_service *old_sv
 
         if (r == 0)
                 add_change(c, old_svc, WITHDRAWN, before, NULL,
-                        arena_dup(
+                        bounded_dup(
                                 c->arena, diagnose_claim_summary(&c->new_model, &result, new_claim, &level)));
         return r;
 }
@@ -358,10 +348,10 @@ static int compare_announcer(struct cli_plan *c, const struct model_service *old
                 return add_withdrawal(c, old_svc, new_svc, new_claim, old_node);
         if (old_node)
                 add_change(c, old_svc, MOVED, old_node, new_node,
-                        arena_printf(c->arena, "%s: %s -> %s", ip, old_node, new_node));
+                        bounded_printf(c->arena, "%s: %s -> %s", ip, old_node, new_node));
         else
                 add_change(c, old_svc, ANNOUNCED, NULL, new_node,
-                        arena_printf(c->arena, "%s by %s", ip, new_node));
+                        bounded_printf(c->arena, "%s by %s", ip, new_node));
         return 0;
 }
 
@@ -424,8 +414,6 @@ static int compare_all(struct cli_plan *c)
 
         c->cap = 3 * l->n;
         c->changes = arena_calloc(c->arena, c->cap + 1, sizeof(*c->changes));
-        if (!c->changes)
-                return -ENOMEM;
         for (size_t i = 0; i < l->n && r == 0; i++) {
                 struct model_service *old_svc = model_find_service(&c->old_model, l->v[i]->ns, l->v[i]->name);
                 struct model_service *new_svc = model_find_service(&c->new_model, l->v[i]->ns, l->v[i]->name);
@@ -436,7 +424,7 @@ static int compare_all(struct cli_plan *c)
                 for (size_t k = 0; k < new_svc->n_claims && r == 0; k++)
                         r = compare_new_ip(c, old_svc, new_svc, &new_svc->claims[k]);
         }
-        return r == 0 && !arena_ok(c->arena) ? -ENOMEM : r;
+        return r;
 }
 
 /* ---- Output ---- */
@@ -498,7 +486,7 @@ static int check_known(const struct cli_plan *c, struct err *e)
         return r < 0 ? r : completeness_check_namespace_labels(&c->proposed, e);
 }
 
-static int print_document(const struct cli_plan *c, enum cli_format f)
+static void print_document(const struct cli_plan *c, enum cli_format f)
 {
         struct encode_doc d = { .first = true };
 
@@ -529,7 +517,7 @@ static int print_document(const struct cli_plan *c, enum cli_format f)
                 encode_string(&d, NULL, cli_missing_data_note(c->arena, c->current, ~0u, i));
         encode_close(&d, ']');
         encode_close(&d, '}');
-        return encode_finish(&d, c->out->buf, f);
+        encode_finish(&d, c->out->buf, f);
 }
 
 static int add_webhook_warnings(struct cli_plan *c)
@@ -569,17 +557,16 @@ static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
                 return r;
         warn_about_pools(c);
         warn_about_spread_groups(c);
-        if (!arena_ok(c->old_model.arena) || !arena_ok(c->arena))
-                return -ENOMEM;
         qsort(c->changes, c->n, sizeof(*c->changes), by_kind_and_key);
         if (f == CLI_FORMAT_JSON || f == CLI_FORMAT_YAML)
-                r = print_document(c, f);
+                print_document(c, f);
         else {
                 print_text(c);
                 cli_print_missing_data(c->out, c->current, ~0u);
         }
-        if (r < 0)
-                return r;
+        if (bounded_is_full(c->arena) || bounded_is_full(c->old_model.arena) ||
+                bounded_is_full(c->new_model.arena))
+                return ERR_TOO_BIG;
         return c->n > 0 ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
 }
 
@@ -590,8 +577,6 @@ int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const s
         struct cli_plan c = { .out = out, .arena = a, .current = current, .proposed = *current };
         int r;
 
-        if (!a)
-                return -ENOMEM;
         out->arena = a;
         c.files = (struct plan_apply){ .arena = a, .current = current, .files = change, .prune = prune };
         r = completeness_check_pools(current, e);

@@ -11,6 +11,7 @@
 #include "common/api/l2adv.h"
 #include "common/api/order.h"
 #include "common/base/alloc.h"
+#include "common/diagnose/bounded.h"
 #include "common/diagnose/l2adv.h"
 #include "common/diagnose/namespace.h"
 #include "common/election/spread_group.h"
@@ -20,14 +21,15 @@
 
 static void PRINTF_LIKE(3, 0) add_note(struct plan_apply *apply, bool is_warning, const char *fmt, va_list ap)
 {
-        struct plan_apply_note *n = arena_calloc(apply->arena, 1, sizeof(*n));
+        struct plan_apply_note *n;
         char text[NOTE_MAX];
 
         assert(apply->next_note); /* Set by plan_apply_files(). */
-        if (!n)
+        if (bounded_is_full(apply->arena))
                 return;
+        n = arena_calloc(apply->arena, 1, sizeof(*n));
         (void)vsnprintf(text, sizeof(text), fmt, ap); /* A note that is too long is truncated. */
-        n->text = arena_dup(apply->arena, text);
+        n->text = bounded_dup(apply->arena, text);
         n->is_warning = is_warning;
         *apply->next_note = n;
         apply->next_note = &n->next;
@@ -83,7 +85,7 @@ static struct plan_apply_name *find_name(
         return index->n > 0 ? bsearch(&key, index->v, index->n, sizeof(key), compare_names) : NULL;
 }
 
-static int build_index(struct plan_apply *apply, enum snapshot_kind kind)
+static void build_index(struct plan_apply *apply, enum snapshot_kind kind)
 {
         const struct snapshot_list *current = &apply->current->lists[kind],
                                    *files = &apply->files->lists[kind];
@@ -91,8 +93,6 @@ static int build_index(struct plan_apply *apply, enum snapshot_kind kind)
         size_t total = current->n + files->n, n = 0;
         struct plan_apply_name *v = arena_calloc(apply->arena, total + 1, sizeof(*v));
 
-        if (!v)
-                return -ENOMEM;
         for (size_t i = 0; i < total; i++)
                 v[i].name = (i < current->n ? current->v[i] : files->v[i - current->n])->name;
         qsort(v, total, sizeof(*v), compare_names);
@@ -108,7 +108,6 @@ static int build_index(struct plan_apply *apply, enum snapshot_kind kind)
         for (size_t i = 0; i < files->n; i++)
                 find_name(apply, kind, files->v[i]->name)->in_files |=
                         !is_in_other_namespace(apply, files->v[i]);
-        return 0;
 }
 
 bool plan_apply_files_contain(const struct plan_apply *apply, enum snapshot_kind kind, const char *name)
@@ -168,14 +167,12 @@ static size_t collect_ranges(
 }
 
 /* Groups the pools, so that each pool is validated against its own group instead of against all pools. */
-static int group_pools(struct plan_apply *apply)
+static void group_pools(struct plan_apply *apply)
 {
         size_t n = collect_ranges(apply, apply->files, NULL, collect_ranges(apply, apply->current, NULL, 0));
         CLEANUP(freep) struct plan_apply_range *v = xcalloc(n + 1, sizeof(*v));
         size_t farthest = 0; /* The range that ends last so far. */
 
-        if (!v)
-                return -ENOMEM;
         (void)collect_ranges(apply, apply->files, v, collect_ranges(apply, apply->current, v, 0));
         qsort(v, n, sizeof(*v), compare_ranges);
         for (size_t i = 1; i < n; i++) {
@@ -184,11 +181,10 @@ static int group_pools(struct plan_apply *apply)
                 if (ip_cmp(&v[i].range->last, &v[farthest].range->last) > 0)
                         farthest = i;
         }
-        return 0;
 }
 
 /* Like overlap_check() for the pools in @l that are in the group of @p. */
-static int check_group(struct overlap *ret, const struct plan_apply *apply, const struct snapshot_list *l,
+static void check_group(struct overlap *ret, const struct plan_apply *apply, const struct snapshot_list *l,
         const struct pool *p)
 {
         const struct plan_apply_name *first = find_name(apply, SNAP_POOL, p->meta.name), *x;
@@ -198,12 +194,10 @@ static int check_group(struct overlap *ret, const struct plan_apply *apply, cons
         for (x = first->next_in_group; x != first; x = x->next_in_group)
                 size++;
         v = xcalloc(size, sizeof(const struct object *));
-        if (!v)
-                return -ENOMEM;
         for (size_t i = 0; i < size; i++, x = x->next_in_group)
                 if (x->at != SIZE_MAX)
                         v[n++] = l->v[x->at];
-        return overlap_check(ret, v, n, p);
+        (void)!overlap_check(ret, v, n, p);
 }
 
 /* ---- Overlap validation, as in the webhook ---- */
@@ -217,7 +211,7 @@ static const char *ordering_hint(const struct plan_apply *apply, const struct ob
         SNAPSHOT_FOREACH(f, apply->files, SNAP_POOL)
         {
                 if (later && other && strcmp(f->name, other) == 0)
-                        return arena_printf(apply->arena, " (apply \"%s\" first)", other);
+                        return bounded_printf(apply->arena, " (apply \"%s\" first)", other);
                 later |= f == o;
         }
         return "";
@@ -227,14 +221,13 @@ static int validate_overlap(struct plan_apply *apply, const struct snapshot_list
         size_t at, struct err *e)
 {
         CLEANUP(overlap_fini) struct overlap o = { 0 };
-        int r;
 
         /* Unchanged ranges cannot create a new overlap. */
         if (at != SIZE_MAX && pool_same_ranges(p, pool_of(l->v[at])))
                 return 0;
-        r = check_group(&o, apply, l, p);
-        if (r < 0 || !o.error || o.is_tolerable)
-                return r;
+        check_group(&o, apply, l, p);
+        if (!o.error || o.is_tolerable)
+                return 0;
         if (o.invalidated_pool)
                 return err_set(e, -EINVAL,
                         "IPAddressPool %s would be rejected: \"%s\" could no longer be used: %s%s",
@@ -246,24 +239,22 @@ static int validate_overlap(struct plan_apply *apply, const struct snapshot_list
 
 /* Adds a note for each pool in the files that cannot assign IPs because another pool still overlaps its
  * ranges. */
-static int note_blocked_pools(struct plan_apply *apply, const struct snapshot_list *l)
+static void note_blocked_pools(struct plan_apply *apply, const struct snapshot_list *l)
 {
         CLEANUP(ipam_freep) struct ipam *m = NULL;
         const struct pool **v = arena_calloc(apply->arena, l->n + 1, sizeof(const struct pool *));
         const struct ipam_conf conf = { 0 };
         struct ipam_pool_info info;
-        int r = v ? ipam_new(&m, &conf) : -ENOMEM;
 
-        for (size_t i = 0; r == 0 && i < l->n; i++)
+        (void)!ipam_new(&m, &conf);
+        for (size_t i = 0; i < l->n; i++)
                 v[i] = pool_of(l->v[i]);
-        if (r == 0)
-                r = ipam_set_pools(m, v, l->n, 0);
-        for (size_t i = 0; r >= 0 && ipam_pool_at(m, i, &info); i++)
+        (void)!ipam_set_pools(m, v, l->n, 0);
+        for (size_t i = 0; ipam_pool_at(m, i, &info); i++)
                 if (info.overlaps_with && plan_apply_files_contain(apply, SNAP_POOL, info.name))
                         plan_apply_add_note(apply,
                                 "IPAddressPool %s assigns no IPs while it overlaps %s. Remove the overlap from one of them",
                                 info.name, info.overlaps_with);
-        return MIN(r, 0);
 }
 
 /* ---- Applying the objects in order ---- */
@@ -340,21 +331,17 @@ static int apply_kind(
         const struct snapshot_list *current = &apply->current->lists[kind],
                                    *files = &apply->files->lists[kind];
         size_t max = kind == SNAP_POOL ? PLAN_APPLY_POOLS_MAX : PLAN_APPLY_L2ADVS_MAX;
-        int r;
+        int r = 0;
 
         if (files->n > max)
                 return err_set(e, -EINVAL,
                         "the files contain %zu %s objects, but plan accepts at most %zu: plan fewer files at a time",
                         files->n, snapshot_types[kind].api->kind, max);
-        r = build_index(apply, kind);
-        if (r == 0 && kind == SNAP_POOL)
-                r = group_pools(apply);
-        if (r < 0)
-                return r;
+        build_index(apply, kind);
+        if (kind == SNAP_POOL)
+                group_pools(apply);
         *l = (struct snapshot_list){ .state = SNAP_KNOWN };
         l->v = arena_calloc(apply->arena, current->n + files->n + 1, sizeof(const struct object *));
-        if (!l->v)
-                return -ENOMEM;
         for (size_t i = 0; i < current->n; i++)
                 l->v[l->n++] = current->v[i];
         for (size_t i = 0; i < files->n && r == 0; i++)
@@ -362,7 +349,7 @@ static int apply_kind(
         if (r == 0 && apply->prune)
                 prune_list(apply, l, kind);
         if (r == 0 && kind == SNAP_POOL)
-                r = note_blocked_pools(apply, l);
+                note_blocked_pools(apply, l);
         object_sort_by_name(l->v, l->n);
         return r;
 }
@@ -386,7 +373,7 @@ static size_t find_service(const struct snapshot_list *l, const struct object *o
         return at;
 }
 
-/* Returns a copy of @s that is in @group, or in no group if that is NULL. Returns NULL if memory runs out. */
+/* Returns a copy of @s that is in @group, or in no group if that is NULL. */
 static const struct object *with_spread_group(struct arena *a, const struct service *s, const char *group)
 {
         static const char key[] = "metallb.io/" SPREAD_ANNOTATION;
@@ -394,8 +381,6 @@ static const struct object *with_spread_group(struct arena *a, const struct serv
         struct kv *v = arena_calloc(a, s->meta.annotations.n + 1, sizeof(*v));
         size_t n = 0, i = 0;
 
-        if (!copy || !v)
-                return NULL;
         for (; i < s->meta.annotations.n && strcmp(s->meta.annotations.v[i].key, key) < 0; i++)
                 v[n++] = s->meta.annotations.v[i];
         v[n++] = (struct kv){ key, group ? group : "" };
@@ -419,14 +404,12 @@ static bool warn_about_typo(struct plan_apply *apply, const struct object *o)
 }
 
 /* Applies the spread groups of the Services in the files to @l. Returns the number of those Services that are
- * or were in a group or have a misspelled annotation, or -ENOMEM. */
+ * or were in a group or have a misspelled annotation, or ERR_TOO_BIG. */
 static int apply_spread_groups(struct plan_apply *apply, struct snapshot_list *l)
 {
         const struct object **v = arena_calloc(apply->arena, l->n + 1, sizeof(const struct object *));
         int n = 0;
 
-        if (!v)
-                return -ENOMEM;
         for (size_t i = 0; i < l->n; i++)
                 v[i] = l->v[i];
         l->v = v;
@@ -439,12 +422,14 @@ static int apply_spread_groups(struct plan_apply *apply, struct snapshot_list *l
 
                 if (!is_relevant)
                         continue;
+                if (bounded_is_full(apply->arena))
+                        return ERR_TOO_BIG;
                 n++;
                 if (at == SIZE_MAX)
                         plan_apply_add_note(apply, "Service %s is new%s: ignored", o->name,
                                 o->ns[0] != '\0' ? "" : ", or needs metadata.namespace");
-                else if (!(v[at] = with_spread_group(apply->arena, service_of(v[at]), group)))
-                        return -ENOMEM;
+                else
+                        v[at] = with_spread_group(apply->arena, service_of(v[at]), group);
         }
         if (n > 0)
                 plan_apply_add_note(apply, "of the Services in the files, only the spread group is compared");
@@ -501,5 +486,5 @@ int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct
         if (r == 0 && n_other > 0)
                 plan_apply_add_note(apply, "%zu object%s of other kinds in the files: ignored", n_other,
                         n_other == 1 ? "" : "s");
-        return r == 0 && !arena_ok(apply->arena) ? -ENOMEM : r;
+        return r < 0 ? r : bounded_check(apply->arena);
 }

@@ -39,7 +39,7 @@ struct plan_apply {
 /* Fills the pool, L2Advertisement and Service lists of @proposed. Of a Service in the files, only the spread
  * group applies. The lists are allocated in apply->arena and borrow
  * their objects from apply->current and apply->files. Sets the namespace and creation time of the objects in
- * the files. Returns 0, -EINVAL with a message, or -ENOMEM. */
+ * the files. Returns 0, -EINVAL with a message, or ERR_TOO_BIG if the arena is full. */
 int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct err *e) MUST_CHECK;
 
 /* Adds the warnings that the webhooks would give for objects that are accepted but do not have their intended

@@ -16,19 +16,21 @@ static const char *format_family_counts(
         struct model *m, const struct ipam_counts *c, const int64_t v[static 2])
 {
         if (is_dual_stack(c))
-                return arena_printf(m->arena, "%" PRId64 "+%" PRId64, v[0], v[1]);
-        return arena_printf(m->arena, "%" PRId64, v[c->capacity[0] == 0 && c->capacity[1] > 0]);
+                return bounded_printf(m->arena, "%" PRId64 "+%" PRId64, v[0], v[1]);
+        return bounded_printf(m->arena, "%" PRId64, v[c->capacity[0] == 0 && c->capacity[1] > 0]);
 }
 
 static const char *format_l2advs(struct model *m, const struct object *pool)
 {
-        const char *t = "";
+        CLEANUP(buf_fini) struct buf names = BUF_INIT;
 
         SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        if (l2adv_selects_pool(l2adv_of(o), pool))
-                t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? "," : "", o->name,
-                        l2adv_of(o)->error ? "(invalid)" : "");
-        return t[0] ? t : "-";
+        {
+                if (l2adv_selects_pool(l2adv_of(o), pool))
+                        buf_addf(&names, "%s%s%s", names.len > 0 ? "," : "", o->name,
+                                l2adv_of(o)->error ? "(invalid)" : "");
+        }
+        return names.len > 0 ? bounded_dup(m->arena, buf_str(&names)) : "-";
 }
 
 static void encode_pool_spec(struct encode_doc *d, const struct model *m, const struct object *pool)
@@ -138,7 +140,8 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 encode_open(&d, NULL, '{');
                 encode_string(&d, "namespace", m->snap->ns);
                 cli_encode_pools(&d, m);
-                return cli_finish_document(out, &d, m);
+                cli_finish_document(out, &d, m);
+                return 0;
         }
         if (ipam_n_pools(m->ipam) == 0) {
                 if (completeness_files_lack(m->snap, SNAP_POOL))

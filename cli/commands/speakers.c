@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The `speakers` command, which prints the state, interfaces and memberlist view of each node's speaker.
  * Pure: no I/O, clock or logging. */
-#include <errno.h>
 
 #include "cli/commands/internal.h"
 
@@ -10,7 +9,7 @@ static const char *format_ifaces(struct model *m, const struct nodereport *r)
         const char *t = "";
 
         for (size_t i = 0; r && i < r->n_links; i++)
-                t = arena_printf(m->arena, "%s%s%s%s", t, i ? "," : "", r->links[i].name,
+                t = bounded_printf(m->arena, "%s%s%s%s", t, i ? "," : "", r->links[i].name,
                         r->links[i].up ? "" : "(down)");
         return t[0] ? t : "-";
 }
@@ -33,9 +32,9 @@ static const char *format_membership(struct model *m, const struct nodereport *r
                 return "memberlist off";
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 if (r->state_counts[i] > 0)
-                        t = arena_printf(m->arena, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i],
+                        t = bounded_printf(m->arena, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i],
                                 state_names[i]);
-        return arena_printf(m->arena, "%s%s%s%s", t[0] ? t : "none",
+        return bounded_printf(m->arena, "%s%s%s%s", t[0] ? t : "none",
                 diagnose_is_joining(r) ? ", not joined" : "", r->leaving ? ", leaving" : "",
                 format_failback(m, r));
 }
@@ -103,7 +102,7 @@ static void print_speaker_problems(struct cli_output *out, struct model *m)
                                 k < r->n_blocked ? "does not announce" : "reports a failed self-test for",
                                 ip_format(&x->ip, ip),
                                 x->reason == NODEREPORT_BLOCKED_BY_PEER
-                                        ? arena_printf(m->arena, "another node (MAC %s) still announces it",
+                                        ? bounded_printf(m->arena, "another node (MAC %s) still announces it",
                                                   diagnose_format_mac(m->arena, x->mac))
                                         : diagnose_describe_selftest(m, &m->speakers[i], x));
                 }
@@ -120,8 +119,8 @@ static void print_alive_members(struct cli_output *out, struct model *m)
 
                 for (size_t k = 0; r && k < r->n_members; k++)
                         if (r->members[k].state == NODEREPORT_ALIVE)
-                                t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? " " : "", r->members[k].name,
-                                        r->members[k].is_native ? "" : "(MetalLB)");
+                                t = bounded_printf(m->arena, "%s%s%s%s", t, t[0] ? " " : "",
+                                        r->members[k].name, r->members[k].is_native ? "" : "(MetalLB)");
                 if (!r || !r->has_memberlist)
                         continue;
                 cli_table_add_row(&table);
@@ -185,7 +184,8 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
                 encode_open(&d, NULL, '{');
                 encode_string(&d, "namespace", m->snap->ns);
                 cli_encode_speakers(&d, m);
-                return cli_finish_document(out, &d, m);
+                cli_finish_document(out, &d, m);
+                return 0;
         }
         if (m->speakers_disabled) {
                 cli_print_line(out, CLI_COLOR_NONE, PODS_SPEAKERS_DISABLED);
@@ -213,5 +213,5 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
         cli_table_print(&table, 0);
         print_alive_members(out, m);
         print_speaker_problems(out, m);
-        return arena_ok(m->arena) ? 0 : -ENOMEM;
+        return 0;
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The `status` command, which prints the problems first and then all Services, pools and speakers. Pure: no
  * I/O, clock or logging. */
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -63,7 +62,7 @@ static int diagnose_services(struct cli_status *s)
         for (x = s->model->services; x && r == 0; x = x->hh.next) {
                 struct diagnose_result *result = &s->results[s->n];
 
-                if (!x->object || x->reason == ELECT_NOT_LOAD_BALANCER ||
+                if (x->reason == ELECT_NOT_LOAD_BALANCER ||
                         (s->service_ns && strcmp(x->object->meta.ns, s->service_ns) != 0))
                         continue;
                 if (x->reason == ELECT_OTHER_CLASS) {
@@ -98,27 +97,28 @@ static void diagnose_pools(struct cli_status *s)
         struct model *m = s->model;
 
         for (size_t i = 0; m->ipam && i < ipam_n_pools(m->ipam); i++) {
-                struct diagnose_l2adv_result *result = arena_calloc(m->arena, 1, sizeof(*result));
+                struct diagnose_l2adv_result result;
                 struct ipam_pool_info info;
                 const struct object *o;
 
-                if (!result || !ipam_pool_at(m->ipam, i, &info))
+                if (!ipam_pool_at(m->ipam, i, &info))
                         continue;
                 o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
                 if (info.error) {
                         add_problem(s, DIAGNOSE_ERROR, "IPAddressPool", info.name,
-                                arena_dup(m->arena, info.error));
+                                bounded_dup(m->arena, info.error));
                         continue;
                 }
                 if (o) {
                         add_pool_warnings(s, pool_of(o));
-                        diagnose_l2adv_pool(result, &s->l2adv_input, pool_of(o));
+                        diagnose_l2adv_pool(&result, &s->l2adv_input, pool_of(o));
                 }
-                if (o && !result->ok)
-                        add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name, result->message);
+                if (o && !result.ok)
+                        add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name,
+                                bounded_dup(m->arena, result.message));
                 if (info.counts.available[0] + info.counts.available[1] == 0)
                         add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name,
-                                arena_printf(m->arena,
+                                bounded_printf(m->arena,
                                         "no IP is free (%" PRId64 " of %" PRId64
                                         " in use). Add addresses to the pool",
                                         info.counts.assigned[0] + info.counts.assigned[1],
@@ -126,13 +126,12 @@ static void diagnose_pools(struct cli_status *s)
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
         {
-                struct diagnose_l2adv_result *result = arena_calloc(m->arena, 1, sizeof(*result));
+                struct diagnose_l2adv_result result;
 
-                if (!result)
-                        return;
-                diagnose_l2adv(result, &s->l2adv_input, l2adv_of(o));
-                if (!result->ok)
-                        add_problem(s, DIAGNOSE_WARNING, "L2Advertisement", o->name, result->message);
+                diagnose_l2adv(&result, &s->l2adv_input, l2adv_of(o));
+                if (!result.ok)
+                        add_problem(s, DIAGNOSE_WARNING, "L2Advertisement", o->name,
+                                bounded_dup(m->arena, result.message));
         }
 }
 
@@ -217,8 +216,6 @@ static int diagnose_all(struct cli_status *s)
                 l[SNAP_CONFSTATE].n + s->model->tables->n_nodes + 2;
         s->results = arena_calloc(s->model->arena, n + 1, sizeof(*s->results));
         s->problems = arena_calloc(s->model->arena, s->problems_cap, sizeof(*s->problems));
-        if (!arena_ok(s->model->arena))
-                return -ENOMEM;
         s->l2adv_input = diagnose_l2adv_input_of(s->model->snap, &s->speakers);
         r = announced_collect_speakers_from_model(&s->speakers, s->model);
         if (r == 0)
@@ -234,7 +231,7 @@ static int diagnose_all(struct cli_status *s)
                 return r;
         diagnose_pools(s);
         qsort(s->problems, s->n_problems, sizeof(*s->problems), by_level);
-        return arena_ok(s->model->arena) ? 0 : -ENOMEM;
+        return 0;
 }
 
 /* ---- Text output ---- */
@@ -268,7 +265,7 @@ static const char *format_addresses(struct model *m, const struct diagnose_resul
         const char *t = "";
 
         for (size_t i = 0; i < result->n_addresses; i++)
-                t = arena_printf(m->arena, "%s%s%s", t, i ? "," : "", result->addresses[i].text);
+                t = bounded_printf(m->arena, "%s%s%s", t, i ? "," : "", result->addresses[i].text);
         return t[0] ? t : "<pending>";
 }
 
@@ -291,7 +288,7 @@ static const char *format_candidates(struct model *m, const struct diagnose_resu
         for (uint32_t rank = 1; e && e->node_results && rank <= CLI_CANDIDATES_MAX; rank++)
                 for (size_t i = 0; i < m->tables->n_nodes; i++)
                         if (e->node_results[i].rank == rank)
-                                t = arena_printf(
+                                t = bounded_printf(
                                         m->arena, "%s%s%s", t, t[0] ? "," : "", m->tables->nodes[i].name);
         return t[0] ? t : "-";
 }
@@ -411,7 +408,7 @@ static void encode_controller(struct encode_doc *d, const struct cli_status *s)
         encode_close(d, '}');
 }
 
-static int print_document(struct cli_output *out, const struct cli_status *s, enum cli_format f)
+static void print_document(struct cli_output *out, const struct cli_status *s, enum cli_format f)
 {
         struct encode_doc d = { .first = true };
 
@@ -440,7 +437,7 @@ static int print_document(struct cli_output *out, const struct cli_status *s, en
         cli_encode_pools(&d, s->model);
         cli_encode_speakers(&d, s->model);
         encode_close(&d, '}');
-        return encode_finish(&d, out->buf, f);
+        encode_finish(&d, out->buf, f);
 }
 
 int cli_cmd_status(struct cli_output *out, struct model *m, enum cli_format f, struct err *e)
@@ -448,9 +445,10 @@ int cli_cmd_status(struct cli_output *out, struct model *m, enum cli_format f, s
         struct cli_status s = { .model = m, .service_ns = out->service_ns };
         int r = diagnose_all(&s);
 
-        if (r == 0)
-                r = f == CLI_FORMAT_JSON || f == CLI_FORMAT_YAML ? print_document(out, &s, f)
-                                                                 : print_all(out, &s, e);
+        if (r == 0 && f > CLI_FORMAT_WIDE)
+                print_document(out, &s, f);
+        else if (r == 0)
+                r = print_all(out, &s, e);
         announced_speakers_fini(&s.speakers);
         return r;
 }

@@ -2,6 +2,7 @@
 /* Implements table.h. Rows are kept in the arena until the table is printed, because the column widths depend
  * on all rows. */
 #include "cli/commands/table.h"
+#include "common/diagnose/bounded.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -43,18 +44,9 @@ char *cli_sanitize(char *text)
 
 static const char *PRINTF_LIKE(2, 0) format_sanitized(struct arena *a, const char *fmt, va_list ap)
 {
-        char small[512];
-        va_list again;
-        char *big;
-        int n;
+        char *text = bounded_vprintf(a, fmt, ap);
 
-        va_copy(again, ap);
-        n = vsnprintf(small, sizeof(small), fmt, ap);
-        big = n >= 0 ? arena_calloc(a, 1, (size_t)n + 1) : NULL;
-        if (big)
-                (void)vsnprintf(big, (size_t)n + 1, fmt, again);
-        va_end(again);
-        return big ? cli_sanitize(big) : "";
+        return text ? cli_sanitize(text) : "";
 }
 
 static void write_colored(struct cli_output *out, enum cli_color color, const char *text)
@@ -89,10 +81,11 @@ void cli_print_line(struct cli_output *out, enum cli_color color, const char *fm
 
 void cli_table_add_row(struct cli_table *table)
 {
-        struct cli_table_row *r = arena_calloc(table->out->arena, 1, sizeof(*r));
+        struct cli_table_row *r;
 
-        if (!r)
+        if (bounded_is_full(table->out->arena))
                 return;
+        r = arena_calloc(table->out->arena, 1, sizeof(*r));
         if (table->last)
                 table->last->next = r;
         else

@@ -69,7 +69,7 @@ static int print_other_owners(
                 struct diagnose_result result;
                 int r;
 
-                if (!s->object || !service_find_ingress(s->object->ingress, s->object->n_ingress, ip))
+                if (!service_find_ingress(s->object->ingress, s->object->n_ingress, ip))
                         continue;
                 r = diagnose_service(&result, m, s);
                 if (r < 0)
@@ -87,7 +87,7 @@ static int print_document(struct cli_output *out, struct model *m, const struct 
         struct encode_doc d = { .first = true };
         char text[IP_TEXT_MAX];
         bool is_reserved = false;
-        int r = 0, finished;
+        int r = 0;
 
         encode_open(&d, NULL, '{');
         encode_string(&d, "ip", ip_format(ip, text));
@@ -118,8 +118,8 @@ static int print_document(struct cli_output *out, struct model *m, const struct 
                 encode_close(&d, '}');
         }
         encode_close(&d, ']');
-        finished = cli_finish_document(out, &d, m);
-        return r < 0 ? r : finished;
+        cli_finish_document(out, &d, m);
+        return r;
 }
 
 int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, struct err *e)
@@ -148,11 +148,9 @@ int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, st
                 if (r < 0)
                         return r;
                 print_claim_summary(out, m, &result, c);
-                for (size_t i = 0; i < result.n_addresses && r == 0 && !c->next; i++)
+                for (size_t i = 0; i < result.n_addresses && !c->next; i++)
                         if (result.addresses[i].claim == c)
-                                r = cli_print_candidates(out, m, &result.addresses[i]);
-                if (r < 0)
-                        return r;
+                                cli_print_candidates(out, m, &result.addresses[i]);
         }
         return 0;
 }

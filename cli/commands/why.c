@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The `why` command, which explains the state of one Service. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/commands/internal.h"
 #include "common/api/event.h"
+#include "common/base/alloc.h"
 #include "common/diagnose/condition.h"
 #include "common/ipam/plan.h"
 
@@ -121,16 +121,15 @@ static void print_silent_nodes(struct cli_output *out, const struct model *m, co
 }
 
 /* Prints the node that each member of the Service's spread group has while all nodes are usable. */
-static int print_spread_group(struct cli_output *out, struct model *m, const struct diagnose_result *result)
+static void print_spread_group(struct cli_output *out, struct model *m, const struct diagnose_result *result)
 {
         struct elect_order orders[SPREAD_MEMBERS_MAX];
         struct spread_group group;
 
         if (m->spread_off || result->n_addresses == 0 || !result->addresses[0].pool ||
                 !spread_groups_find(m->groups, &result->addresses[0].l2.election.key, &group))
-                return 0;
-        if (spread_place(orders, group.n, &group, m->cluster, m->elect) < 0)
-                return -ENOMEM;
+                return;
+        (void)!spread_place(orders, group.n, &group, m->cluster, m->elect);
         cli_print(out, CLI_COLOR_DIM, "spread      ");
         cli_print(out, CLI_COLOR_NONE, "group %s places", group.name);
         for (size_t i = 0; i < group.n; i++)
@@ -138,7 +137,6 @@ static int print_spread_group(struct cli_output *out, struct model *m, const str
                         group.members[i].service->meta.name,
                         orders[i].n > 0 ? m->tables->nodes[orders[i].nodes[0]].name : "no node");
         buf_addc(out->buf, '\n');
-        return 0;
 }
 
 /* Returns true if the pool's status shows no free IP for the request. The status is used only when the other
@@ -151,36 +149,35 @@ static bool is_full_by_status(const struct model *m, const struct request *q, co
 
 /* Describes whether the pool could assign this Service an IP, by running a trial allocation with a copy of its
  * request. */
-static int describe_trial_allocation(struct model *m, const struct request *original,
-        const struct ipam_pool_info *info, const struct pool *spec, const char **ret)
+static const char *describe_trial_allocation(struct model *m, const struct request *original,
+        const struct ipam_pool_info *info, const struct pool *spec)
 {
+        CLEANUP(buf_fini) struct buf key = BUF_INIT;
         struct request q = *original;
         struct ipam_rejection_list rejections = { 0 };
         struct ipam_assignment allocation;
         char text[IPAM_MESSAGE_MAX];
+        const char *result;
         int r;
 
-        if (!info->auto_assign && original->pool[0] == '\0' && original->n_ips == 0) {
-                *ret = "used only on request (autoAssign is false)";
-                return 0;
-        }
-        q.key = arena_printf(m->arena, "%s (as a trial)", original->key);
+        if (!info->auto_assign && original->pool[0] == '\0' && original->n_ips == 0)
+                return "used only on request (autoAssign is false)";
+        buf_addf(&key, "%s (as a trial)", original->key);
+        q.key = buf_str(&key);
         q.pool = info->name;
         q.n_ips = 0;
-        r = ipam_claim(m->ipam, &q, NULL, 0, 0, NULL);
-        if (r < 0)
-                return r;
+        (void)!ipam_claim(m->ipam, &q, NULL, 0, 0, NULL);
         r = ipam_allocate(m->ipam, &q, 0, &rejections);
         if (r == 0 && is_full_by_status(m, original, spec))
-                *ret = "has no free IP";
+                result = "has no free IP";
         else if (r == 0 && m->snap->lists[SNAP_SERVICE].single_service)
-                *ret = "could also assign an IP";
+                result = "could also assign an IP";
         else if (r == 0 && ipam_get_assignment(m->ipam, q.key, &allocation) && allocation.n > 0)
-                *ret = arena_printf(m->arena, "could assign %s", ip_format(&allocation.ips[0], text));
+                result = bounded_printf(m->arena, "could assign %s", ip_format(&allocation.ips[0], text));
         else
-                *ret = arena_dup(m->arena, ipam_format_rejections(&rejections, text));
+                result = bounded_dup(m->arena, ipam_format_rejections(&rejections, text));
         (void)ipam_release(m->ipam, q.key, 0);
-        return r == -ENOMEM ? r : 0;
+        return result;
 }
 
 static bool has_ip_from_pool(const struct diagnose_result *result, const char *pool)
@@ -203,12 +200,12 @@ static const char *format_usage(struct model *m, const struct ipam_pool_info *i,
 
         if (single_service && (!pool || !pool->has_status))
                 return "?";
-        return arena_printf(m->arena, "%" PRId64 " of %" PRId64,
+        return bounded_printf(m->arena, "%" PRId64 " of %" PRId64,
                 single_service ? MAX(used, pool->assigned4 + pool->assigned6) : used,
                 i->counts.capacity[0] + i->counts.capacity[1]);
 }
 
-static int print_pools(struct cli_output *out, struct model *m, const struct diagnose_result *result,
+static void print_pools(struct cli_output *out, struct model *m, const struct diagnose_result *result,
         const struct request *q)
 {
         struct cli_table table = CLI_TABLE_INIT(out);
@@ -221,8 +218,7 @@ static int print_pools(struct cli_output *out, struct model *m, const struct dia
                 struct ipam_pool_info info;
                 const struct pool *pool;
                 const struct object *o;
-                const char *text = "";
-                int r = 0;
+                const char *text;
 
                 if (!ipam_pool_at(m->ipam, i, &info))
                         continue;
@@ -231,11 +227,9 @@ static int print_pools(struct cli_output *out, struct model *m, const struct dia
                 if (has_ip_from_pool(result, info.name))
                         text = "assigned the IP";
                 else if (info.error)
-                        text = arena_printf(m->arena, "invalid: %s", info.error);
+                        text = bounded_printf(m->arena, "invalid: %s", info.error);
                 else
-                        r = describe_trial_allocation(m, q, &info, pool, &text);
-                if (r < 0)
-                        return r;
+                        text = describe_trial_allocation(m, q, &info, pool);
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.name);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", pool ? diagnose_format_ranges(m, pool) : "");
@@ -246,7 +240,6 @@ static int print_pools(struct cli_output *out, struct model *m, const struct dia
                 buf_addc(out->buf, '\n');
                 cli_table_print(&table, 0);
         }
-        return 0;
 }
 
 /* ---- Moves ---- */
@@ -308,16 +301,14 @@ static int by_time(const void *a, const void *b)
         return (x->last_s < y->last_s) - (x->last_s > y->last_s);
 }
 
-static int print_events(struct cli_output *out, struct model *m, const struct service *s)
+static void print_events(struct cli_output *out, struct model *m, const struct service *s)
 {
-        const struct event **events =
-                arena_calloc(m->arena, m->snap->lists[SNAP_EVENT].n + 1, sizeof(const struct event *));
+        CLEANUP(freep)
+        const struct event **events = xcalloc(m->snap->lists[SNAP_EVENT].n + 1, sizeof(const struct event *));
         struct cli_table table = CLI_TABLE_INIT(out);
         char age[CLI_AGE_MAX];
         size_t n = 0;
 
-        if (!events)
-                return -ENOMEM;
         SNAPSHOT_FOREACH(o, m->snap, SNAP_EVENT)
         {
                 const struct event *e = event_of(o);
@@ -335,7 +326,7 @@ static int print_events(struct cli_output *out, struct model *m, const struct se
                         events[i]->reason);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s%s", events[i]->message,
                         events[i]->count > 1
-                                ? arena_printf(m->arena, " (%" PRId64 " times)", events[i]->count)
+                                ? bounded_printf(m->arena, " (%" PRId64 " times)", events[i]->count)
                                 : "");
         }
         if (table.n > 0) {
@@ -343,39 +334,34 @@ static int print_events(struct cli_output *out, struct model *m, const struct se
                 cli_print_line(out, CLI_COLOR_DIM, "LAST EVENTS");
                 cli_table_print(&table, 0);
         }
-        return 0;
 }
 
 /* ---- The command ---- */
 
-static int print_diagnosis(struct cli_output *out, struct model *m, const struct diagnose_result *result)
+static void print_diagnosis(struct cli_output *out, struct model *m, const struct diagnose_result *result)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         const struct object *ns =
                 snapshot_find(m->snap, SNAP_NAMESPACE, "", result->service->object->meta.ns);
         struct request q;
-        int r = a ? request_init(&q, a, result->service->object, ns ? &ns->labels : NULL) : -ENOMEM;
 
-        if (r < 0)
-                return r;
+        (void)!request_init(&q, a, result->service->object, ns ? &ns->labels : NULL);
         print_summary(out, m, result);
         if (result->service->reason == ELECT_NOT_LOAD_BALANCER ||
                 result->service->reason == ELECT_OTHER_CLASS)
-                return 0;
+                return;
         buf_addc(out->buf, '\n');
         print_address(out, result, &q);
         if (snapshot_knows(m->snap, SNAP_ENDPOINTSLICE))
                 print_endpoints(out, result);
         print_silent_nodes(out, m, result->service);
-        r = print_spread_group(out, m, result);
-        if (r == 0 && q.error == REQUEST_OK)
-                r = print_pools(out, m, result, &q);
-        for (size_t i = 0; i < result->n_addresses && r == 0; i++)
-                r = cli_print_candidates(out, m, &result->addresses[i]);
-        if (r < 0)
-                return r;
+        print_spread_group(out, m, result);
+        if (q.error == REQUEST_OK)
+                print_pools(out, m, result, &q);
+        for (size_t i = 0; i < result->n_addresses; i++)
+                cli_print_candidates(out, m, &result->addresses[i]);
         print_moves(out, m, result);
-        return print_events(out, m, result->service->object);
+        print_events(out, m, result->service->object);
 }
 
 /* Builds a diagnosis from the conditions that the controller wrote on the Service, for a user who may not read
@@ -398,17 +384,17 @@ static void diagnose_from_conditions(
                 f.text = allocated->message;
         } else if (announced && *ip) {
                 f.level = strcmp(announced->status, "True") == 0 ? DIAGNOSE_OK : DIAGNOSE_ERROR;
-                f.text = arena_printf(m->arena, "%s: %s", ip, announced->message);
+                f.text = bounded_printf(m->arena, "%s: %s", ip, announced->message);
         } else if (is_only_assigned) {
                 f.level = DIAGNOSE_NOTE;
-                f.text = arena_printf(m->arena,
+                f.text = bounded_printf(m->arena,
                         "%s is assigned; the controller does not report whether it is announced", ip);
         } else if (*ip) {
-                f.text = arena_printf(
+                f.text = bounded_printf(
                         m->arena, "%s: the Service has no Announced condition. " ASK_ADMINISTRATOR, ip);
         } else if (in) {
-                f.text =
-                        arena_printf(m->arena, "%s: the status contains a host name and no IP", in->hostname);
+                f.text = bounded_printf(
+                        m->arena, "%s: the status contains a host name and no IP", in->hostname);
         } else {
                 f.text =
                         "no external IP, and no condition on the Service gives the cause. " ASK_ADMINISTRATOR;
@@ -416,7 +402,7 @@ static void diagnose_from_conditions(
         *ret = (struct diagnose_result){ .service = s, .level = f.level, .findings = { f }, .n_findings = 1 };
 }
 
-static int print_conditions_only(
+static void print_conditions_only(
         struct cli_output *out, struct model *m, const struct diagnose_result *result)
 {
         const struct condition *allocated =
@@ -425,7 +411,7 @@ static int print_conditions_only(
         print_summary(out, m, result);
         if (allocated && strcmp(allocated->status, "True") == 0)
                 cli_print_line(out, CLI_COLOR_NONE, "  %s", allocated->message);
-        return print_events(out, m, result->service->object);
+        print_events(out, m, result->service->object);
 }
 
 static void encode_diagnosis(struct encode_doc *d, struct model *m, const struct diagnose_result *result)
@@ -451,7 +437,7 @@ static bool is_requested(const struct model_service *s, const char *ns, const ch
 static int not_found(
         const struct model *m, const char *ns, const char *name, const struct ip *ip, struct err *e)
 {
-        const char *where = ns ? arena_printf(m->arena, "namespace %s", ns) : "any namespace";
+        const char *where = ns ? bounded_printf(m->arena, "namespace %s", ns) : "any namespace";
 
         for (const struct model_service *s = m->services; s; s = s->hh.next)
                 if (is_requested(s, NULL, name, ip))
@@ -477,12 +463,13 @@ static int explain_service(
                 r = diagnose_service(&result, m, s);
         if (r < 0)
                 return r;
-        if (cli_is_document(out)) {
+        if (cli_is_document(out))
                 encode_diagnosis(d, m, &result);
-                return 0;
-        }
-        return m->snap->conditions_only ? print_conditions_only(out, m, &result)
-                                        : print_diagnosis(out, m, &result);
+        else if (m->snap->conditions_only)
+                print_conditions_only(out, m, &result);
+        else
+                print_diagnosis(out, m, &result);
+        return 0;
 }
 
 int cli_cmd_why(struct cli_output *out, struct model *m, const char *ns, const char *name, struct err *e)
@@ -510,5 +497,7 @@ int cli_cmd_why(struct cli_output *out, struct model *m, const char *ns, const c
         if (n == 0)
                 return not_found(m, ns, name, ip, e);
         encode_close(&d, ']');
-        return cli_is_document(out) ? cli_finish_document(out, &d, m) : 0;
+        if (cli_is_document(out))
+                cli_finish_document(out, &d, m);
+        return 0;
 }

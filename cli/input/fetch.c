@@ -39,7 +39,6 @@ struct fetch_list { /* One list request. */
         enum snapshot_kind kind;
         struct stream *stream;
         bool narrowed; /* The cluster-wide list was forbidden, and this is the retry in one namespace. */
-        char path[1024];
 };
 
 struct fetch_access_review { /* One SubjectAccessReview, for one verb of one RBAC rule. */
@@ -96,9 +95,10 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
         if (r == 0)
                 r = snapshot_types[list->kind].decode(&o, json);
         if (r == 0)
-                return snapshot_add(list->fetch->snap, list->kind, o);
-        list->fetch->snap->n_undecodable += r != -ENOMEM;
-        return r == -ENOMEM ? r : 0;
+                snapshot_add(list->fetch->snap, list->kind, o);
+        else
+                list->fetch->snap->n_undecodable++;
+        return 0;
 }
 
 static int on_data(void *ctx, const char *bytes, size_t len)
@@ -173,10 +173,10 @@ static void on_list(void *ctx, const struct kube_response *res)
         advance(f);
 }
 
-static int send_list_request(struct fetch_state *f, struct fetch_list *list)
+static int send_list_request(struct fetch_state *f, struct fetch_list *list, const char *path)
 {
         struct kube_call call = { .method = "GET",
-                .path = list->path,
+                .path = path,
                 .stream = true,
                 .on_data = on_data,
                 .on_done = on_list,
@@ -190,14 +190,6 @@ static int send_list_request(struct fetch_state *f, struct fetch_list *list)
         else
                 f->n_in_flight++;
         return r;
-}
-
-static int set_path(struct fetch_list *list, const struct buf *b)
-{
-        if (!buf_ok(b) || b->len >= sizeof(list->path))
-                return -ENOMEM;
-        memcpy(list->path, buf_str(b), b->len + 1);
-        return 0;
 }
 
 static void add_query(struct buf *b, const char *text, const char *value)
@@ -236,7 +228,7 @@ static int request_list(struct fetch_state *f, enum snapshot_kind kind, const ch
                 buf_adds(&b, ",metallb.io%2Fservice-namespace%3D");
                 buf_add_url(&b, f->service_ns);
         }
-        return set_path(list, &b) < 0 ? -ENOMEM : send_list_request(f, list);
+        return send_list_request(f, list, buf_str(&b));
 }
 
 /* Lists Deployments. They are stored in SNAP_WORKLOAD together with the DaemonSets. */
@@ -247,7 +239,7 @@ static int request_deployments(struct fetch_state *f)
 
         *list = (struct fetch_list){ .fetch = f, .kind = SNAP_WORKLOAD };
         kube_path(&b, "apps", "v1", NULL, "deployments", NULL, NULL);
-        return set_path(list, &b) < 0 ? -ENOMEM : send_list_request(f, list);
+        return send_list_request(f, list, buf_str(&b));
 }
 
 /* ---- RBAC probes ---- */
@@ -335,8 +327,6 @@ static int request_access_review(struct fetch_state *f, struct fetch_access_revi
                 buf_add_json(&b, f->snap->ns);
         }
         buf_adds(&b, "}}}");
-        if (!buf_ok(&b))
-                return -ENOMEM;
         call.body = b.p;
         call.body_len = b.len;
         r = kube_send(f->kube, NULL, &call);
@@ -376,8 +366,6 @@ static int dry_run_invalid_pool(struct fetch_state *f)
                 "\"invalid-on-purpose\",\"namespace\":");
         buf_add_json(&body, f->snap->ns);
         buf_adds(&body, "},\"spec\":{\"addresses\":[\"198.51.100.9-198.51.100.1\"]}}");
-        if (!buf_ok(&path) || !buf_ok(&body))
-                return -ENOMEM;
         call.path = buf_str(&path);
         call.body = buf_str(&body);
         call.body_len = body.len;
@@ -446,10 +434,8 @@ static void on_service(void *ctx, const struct kube_response *res)
                 r = json_parse(&json, res->body, res->len);
         if (r == 0)
                 r = snapshot_decode_status_manager(&o, json);
-        if (r == 0)
-                r = snapshot_add(f->snap, SNAP_STATUS_MANAGER, o);
-        if (r == -ENOMEM) /* After any other error the field manager just stays unknown. */
-                return finish(f, r);
+        if (r == 0) /* After an error the field manager just stays unknown. */
+                snapshot_add(f->snap, SNAP_STATUS_MANAGER, o);
         advance(f);
 }
 
@@ -460,8 +446,6 @@ static int request_service(struct fetch_state *f, const struct object *o)
         int r;
 
         kube_path(&b, "", "v1", o->ns, "services", o->name, NULL);
-        if (!buf_ok(&b))
-                return -ENOMEM;
         call.path = buf_str(&b);
         r = kube_send(f->kube, NULL, &call);
         f->n_in_flight += r == 0;
@@ -676,10 +660,8 @@ int fetch_from_cluster(struct snapshot *ret, const struct fetch_conf *conf, stru
                 r = check_required_lists(ret, conf->kinds, conf->probes != NULL, e);
         if (r < 0)
                 return r;
-        r = namespace_filter(ret);
-        if (r == 0)
-                r = snapshot_seal(ret);
-        if (r == 0)
-                pods_detect_lb_class(ret, conf->lb_class);
-        return r;
+        namespace_filter(ret);
+        snapshot_seal(ret);
+        pods_detect_lb_class(ret, conf->lb_class);
+        return 0;
 }

@@ -18,8 +18,6 @@ static int read_allowlist(struct kuberc_policy *ret, struct arena *a, const cJSO
                 return err_set(
                         e, -EINVAL, "credentialPluginAllowlist is empty: list a command, or use DenyAll");
         p.allowlist = arena_calloc(a, (size_t)cJSON_GetArraySize(list), sizeof(*p.allowlist));
-        if (!p.allowlist)
-                return -ENOMEM;
         cJSON_ArrayForEach (item, list) {
                 /* kubectl 1.35 calls the field `name`, and later versions call it `command`. */
                 const char *name = json_str_at(item, "name", ""), *command = json_str_at(item, "command", "");
@@ -32,8 +30,6 @@ static int read_allowlist(struct kuberc_policy *ret, struct arena *a, const cJSO
                                 p.n_allowlist + 1);
                 p.allowlist[p.n_allowlist++] = arena_dup(a, command);
         }
-        if (!arena_ok(a))
-                return -ENOMEM;
         *ret = p;
         return 0;
 }

@@ -13,6 +13,6 @@ struct kuberc_policy {
 };
 
 /* Parses the first Preference in @text, which may have up to YAML_BYTES_MAX bytes. An empty file allows all
- * plugins. The result is allocated in @a. Returns 0, -ENOMEM, or another negative code with a message in @e. */
+ * plugins. The result is allocated in @a. Returns 0, or a negative code with a message in @e. */
 int kuberc_parse(
         struct kuberc_policy *ret, struct arena *a, const char *text, size_t len, struct err *e) MUST_CHECK;

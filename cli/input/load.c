@@ -21,9 +21,8 @@ static int read_all(struct buf *ret, const char *path, struct err *e)
         int r = strcmp(path, "-") == 0 ? read_file_fd(ret, fileno(stdin), FETCH_FILE_MAX)
                                        : read_file(ret, path, 0, FETCH_FILE_MAX);
 
-        if (r == ERR_TOO_BIG || r == -ENOMEM)
-                return err_set(
-                        e, ERR_TOO_BIG, "%s: larger than %zu bytes, or out of memory", path, FETCH_FILE_MAX);
+        if (r == ERR_TOO_BIG)
+                return err_set(e, ERR_TOO_BIG, "%s: larger than %zu bytes", path, FETCH_FILE_MAX);
         return r < 0 ? err_set(e, r, "%s: %s", path, strerror(-r)) : 0;
 }
 
@@ -49,7 +48,7 @@ static int load_directory(struct snapshot *s, const char *path, bool to_apply, s
 
                 buf_addf(&file, "%s/%s", path, found[i]->d_name);
                 if (r == 0)
-                        r = buf_ok(&file) ? fetch_from_file(s, buf_str(&file), to_apply, e) : -ENOMEM;
+                        r = fetch_from_file(s, buf_str(&file), to_apply, e);
                 free(found[i]);
         }
         free(found);
@@ -64,7 +63,7 @@ static int parse(cJSON **ret, const struct buf *text, struct err *e)
 
         if (r == ERR_MALFORMED)
                 r = json_parse_all(ret, buf_str(text), text->len);
-        if (r < 0 && r != -ENOMEM)
+        if (r < 0)
                 r = yaml_parse_large(ret, buf_str(text), text->len, FETCH_FILE_MAX / 10, e);
         if (r == ERR_TOO_BIG && text->len > FETCH_FILE_MAX / 10)
                 (void)err_set(e, r, "too large for YAML: save it with -o json");
@@ -106,5 +105,7 @@ int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct 
                 return err_wrap(e, r, "%s", path);
         r = to_apply ? check_to_apply(tree, &text, e) : 0;
         buf_fini(&text);
-        return r < 0 ? err_wrap(e, r, "%s", path) : snapshot_add_json(s, tree);
+        if (r == 0)
+                r = snapshot_add_json(s, tree, e);
+        return r < 0 ? err_wrap(e, r, "%s", path) : 0;
 }

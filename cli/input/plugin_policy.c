@@ -49,7 +49,8 @@ static bool is_allowed(struct arena *a, const struct kuberc_policy *policy, cons
         const char *file = find_executable(a, command);
 
         for (size_t i = 0; i < policy->n_allowlist; i++) {
-                const char *listed = find_executable(a, policy->allowlist[i]);
+                CLEANUP(arena_freep) struct arena *scratch = arena_new(4096);
+                const char *listed = find_executable(scratch, policy->allowlist[i]);
 
                 if (strcmp(command, policy->allowlist[i]) == 0 ||
                         (file && listed && strcmp(file, listed) == 0))

@@ -7,6 +7,6 @@
  * YAML, and may be enforcing a policy in that file. */
 #include "common/kube/config/conf.h"
 
-/* Returns 0 if the plugin in conf->exec may run. Otherwise returns -ENOMEM or, with a message in @e, -EPERM or
- * another negative code. */
+/* Returns 0 if the plugin in conf->exec may run. Otherwise returns -EPERM or another negative code, with a
+ * message in @e. */
 int plugin_policy_check(const struct kube_conf *conf, struct err *e) MUST_CHECK;

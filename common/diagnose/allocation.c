@@ -17,23 +17,23 @@ static const char *describe_rejection(struct diagnose_context *ctx, const struct
         size_t v6 = f->family == IP_V6;
 
         if (f->reason == IPAM_INVALID_POOL && ipam_pool_get(ctx->model->ipam, f->pool, &info) && info.error)
-                return arena_printf(ctx->model->arena, "pool \"%s\" is invalid: %s", f->pool, info.error);
+                return bounded_printf(ctx->model->arena, "pool \"%s\" is invalid: %s", f->pool, info.error);
         if ((f->reason == IPAM_FULL || f->reason == IPAM_REMAINDER_RESERVED) &&
                 ipam_pool_get(ctx->model->ipam, f->pool, &info)) {
                 if (f->family == IP_NONE)
                         v6 = info.counts.capacity[0] == 0;
                 if (info.counts.reserved[v6] == 0)
-                        return arena_printf(ctx->model->arena,
+                        return bounded_printf(ctx->model->arena,
                                 "pool \"%s\" is full (%" PRId64 " of %" PRId64 "%s addresses in use)",
                                 f->pool, info.counts.assigned[v6], info.counts.capacity[v6],
                                 v6 ? " IPv6" : "");
-                return arena_printf(ctx->model->arena,
+                return bounded_printf(ctx->model->arena,
                         "pool \"%s\" is full (%" PRId64 " of %" PRId64 "%s addresses in use, %" PRId64
                         " reserved)",
                         f->pool, info.counts.assigned[v6], info.counts.capacity[v6], v6 ? " IPv6" : "",
                         info.counts.reserved[v6]);
         }
-        return arena_dup(ctx->model->arena, ipam_format_rejections(&one, text));
+        return bounded_dup(ctx->model->arena, ipam_format_rejections(&one, text));
 }
 
 static const char *describe_rejections(struct diagnose_context *ctx)
@@ -49,11 +49,11 @@ static const char *describe_rejections(struct diagnose_context *ctx)
                                 rejections->v[i].reason == IPAM_REMAINDER_RESERVED;
 
                         if (full == (pass == 0))
-                                text = arena_printf(ctx->model->arena, "%s%s%s", text, n++ ? "; " : "",
+                                text = bounded_printf(ctx->model->arena, "%s%s%s", text, n++ ? "; " : "",
                                         describe_rejection(ctx, &rejections->v[i]));
                 }
         if (rejections->n + rejections->n_omitted > DIAGNOSE_NAMES_MAX)
-                text = arena_printf(ctx->model->arena, "%s; and %zu more", text,
+                text = bounded_printf(ctx->model->arena, "%s; and %zu more", text,
                         rejections->n + rejections->n_omitted - DIAGNOSE_NAMES_MAX);
         return text;
 }
@@ -63,7 +63,8 @@ static const char *describe_controller_state(struct diagnose_context *ctx)
         const struct model *m = ctx->model;
         bool any = false;
 
-        ctx->fix = arena_printf(m->arena, "Check the controller's Pod and log in namespace %s", m->snap->ns);
+        ctx->fix =
+                bounded_printf(m->arena, "Check the controller's Pod and log in namespace %s", m->snap->ns);
 
         SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
         {
@@ -83,7 +84,7 @@ static const char *describe_controller_state(struct diagnose_context *ctx)
 static const char *fix_rejections(struct model *m, const struct ipam_rejection_list *l)
 {
         if (l->v[0].reason == IPAM_NO_POOLS)
-                return arena_printf(m->arena, "Create an IPAddressPool in namespace %s", m->snap->ns);
+                return bounded_printf(m->arena, "Create an IPAddressPool in namespace %s", m->snap->ns);
         for (size_t i = 0; i < l->n; i++)
                 if (l->v[i].reason == IPAM_FULL || l->v[i].reason == IPAM_REMAINDER_RESERVED)
                         return ipam_rejection_fix(&(struct ipam_rejection_list){ .v = { l->v[i] }, .n = 1 });
@@ -99,18 +100,19 @@ const char *allocation_describe_pending(struct diagnose_context *ctx)
         if (completeness_files_lack(ctx->model->snap, SNAP_POOL))
                 return "the files contain no IPAddressPool";
         if (!ctx->model->ipam)
-                return c && strcmp(c->status, "False") == 0 ? arena_dup(ctx->model->arena, c->message)
+                return c && strcmp(c->status, "False") == 0 ? bounded_dup(ctx->model->arena, c->message)
                                                             : describe_controller_state(ctx);
         if (s->rejections && completeness_check_namespace_labels(ctx->model->snap, &e) < 0)
-                return arena_dup(ctx->model->arena, e.text);
+                return bounded_dup(ctx->model->arena, e.text);
         if (s->rejections && !namespace_only_misplaced(ctx->model->snap, SNAP_POOL))
                 ctx->fix = fix_rejections(ctx->model, s->rejections);
         if (s->rejections)
-                return arena_printf(ctx->model->arena, "%s%s", describe_rejections(ctx),
+                return bounded_printf(ctx->model->arena, "%s%s", describe_rejections(ctx),
                         diagnose_describe_misplaced(ctx->model, SNAP_POOL));
         if (s->state == PLAN_PENDING)
                 return s->message;
-        return arena_printf(ctx->model->arena, "an IP is available, but %s", describe_controller_state(ctx));
+        return bounded_printf(
+                ctx->model->arena, "an IP is available, but %s", describe_controller_state(ctx));
 }
 
 /* Describes a Service whose IP differs from what the allocator would assign now, because its request or a
@@ -123,7 +125,7 @@ static const char *describe_pending_reassignment(struct diagnose_context *ctx)
 
         if (!s->planned_ips || completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
                 return NULL;
-        return arena_printf(ctx->model->arena, "the Service should have %s, but %s",
+        return bounded_printf(ctx->model->arena, "the Service should have %s, but %s",
                 single_service ? "another IP" : s->planned_ips, describe_controller_state(ctx));
 }
 
@@ -135,7 +137,7 @@ static const char *describe_release(struct diagnose_context *ctx)
                 return NULL;
         if (completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
                 return NULL;
-        return arena_printf(ctx->model->arena, "the controller will release the Service's IP: %s",
+        return bounded_printf(ctx->model->arena, "the controller will release the Service's IP: %s",
                 s->rejections ? describe_rejections(ctx) : s->message);
 }
 
@@ -162,6 +164,6 @@ void allocation_note_missing_family(struct diagnose_context *ctx)
 
         if (lacks_family)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(ctx->model->arena, "no IP of the second family: %s",
+                        bounded_printf(ctx->model->arena, "no IP of the second family: %s",
                                 describe_rejections(ctx)));
 }

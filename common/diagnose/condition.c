@@ -30,8 +30,6 @@ int announced_new(struct announced_context **ret, const struct announced_lists *
         size_t n = MIN(strlen(l->ns), sizeof(a->snap.ns) - 1);
         int r;
 
-        if (!a)
-                return -ENOMEM;
         memcpy(a->snap.ns, l->ns, n);
         a->snap.lb_class = l->lb_class;
         a->snap.now_s = l->now_s;
@@ -47,9 +45,8 @@ int announced_new(struct announced_context **ret, const struct announced_lists *
         /* The ServiceL2Status list is marked as known and left empty, because only Services that no node
          * announces are diagnosed. */
         a->snap.lists[SNAP_L2STATUS].state = SNAP_KNOWN;
-        r = snapshot_seal(&a->snap);
-        if (r == 0)
-                r = model_init(&a->model, &a->snap);
+        snapshot_seal(&a->snap);
+        r = model_init(&a->model, &a->snap);
         if (r < 0)
                 return r;
         if (l->spread_groups)
@@ -72,6 +69,7 @@ int announced_collect_speakers(struct announced_speakers *ret, const struct anno
         CLEANUP(announced_freep) struct announced_context *a = NULL;
         int r = announced_new(&a, l);
 
+        *ret = (struct announced_speakers){ .any_reported = true };
         return r < 0 ? r : announced_collect_speakers_from_model(ret, &a->model);
 }
 
@@ -110,8 +108,6 @@ int announced_diagnose(struct announced_context *a, const struct service *s, str
         struct diagnose_result diagnosis;
         int r;
 
-        if (!scratch)
-                return -ENOMEM;
         if (!o)
                 return -ENOENT;
         /* Use a scratch arena, so that diagnosing ten thousand Services keeps only one diagnosis in memory at

@@ -53,13 +53,13 @@ struct announced_result {
 
 struct announced_context;
 
-/* Builds the cluster model that announced_diagnose() uses. Returns 0 or -ENOMEM. */
+/* Builds the cluster model that announced_diagnose() uses. Returns 0 or ERR_TOO_BIG. */
 int announced_new(struct announced_context **ret, const struct announced_lists *l) MUST_CHECK;
 struct announced_context *announced_free(struct announced_context *a); /* Accepts NULL. Returns NULL. */
 DEFINE_CLEANUP(struct announced_context, announced_free);
 
 /* Explains why no node announces @s, which must have an IP. Returns 0, -ENOENT if @s is not in the list of
- * Services, or -ENOMEM. */
+ * Services, or ERR_TOO_BIG. */
 int announced_diagnose(
         struct announced_context *a, const struct service *s, struct announced_result *ret) MUST_CHECK;
 /* Appends to the message, truncating it and replacing unprintable characters. A condition must be identical
@@ -120,7 +120,8 @@ struct announced_speakers {
         struct conflict_report *conflicts;
         size_t n_conflicts;
 };
-/* Fills @ret from the nodes, ConfigurationStates and Pods in @l. Returns 0 or -ENOMEM. */
+/* Fills @ret from the nodes, ConfigurationStates and Pods in @l. Returns 0, or ERR_TOO_BIG (bounded.h) and
+ * a summary in which nothing is known. */
 int announced_collect_speakers(struct announced_speakers *ret, const struct announced_lists *l) MUST_CHECK;
 struct model; /* Defined in common/diagnose/model.h, for callers that may include that header. */
 int announced_collect_speakers_from_model(struct announced_speakers *ret, struct model *m) MUST_CHECK;

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/base/mac.h"
 #include "common/diagnose/namespace.h"
 
@@ -15,8 +16,8 @@
 void diagnose_add_name(struct diagnose_name_list *l, const char *name)
 {
         if (l->n < DIAGNOSE_NAMES_MAX)
-                l->text =
-                        arena_printf(l->model->arena, "%s%s%s", l->n ? l->text : "", l->n ? ", " : "", name);
+                l->text = bounded_printf(
+                        l->model->arena, "%s%s%s", l->n ? l->text : "", l->n ? ", " : "", name);
         l->n++;
 }
 
@@ -24,35 +25,31 @@ const char *diagnose_names_text(const struct diagnose_name_list *l)
 {
         if (l->n <= DIAGNOSE_NAMES_MAX)
                 return l->n ? l->text : "";
-        return arena_printf(l->model->arena, "%s and %zu more", l->text, l->n - DIAGNOSE_NAMES_MAX);
+        return bounded_printf(l->model->arena, "%s and %zu more", l->text, l->n - DIAGNOSE_NAMES_MAX);
 }
 
 const char *diagnose_format_mac(struct arena *a, const uint8_t mac[static 6])
 {
         char text[MAC_TEXT_MAX];
-        const char *t = arena_dup(a, mac_format(mac, text));
 
-        return t ? t : "";
+        return bounded_dup(a, mac_format(mac, text));
 }
 
 const char *diagnose_format_ranges(struct model *m, const struct pool *p)
 {
-        size_t len = 1; /* Compute the length first, because a pool may have thousands of ranges. */
-        char *text, *end;
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
         for (size_t i = 0; i < p->addresses.n; i++)
-                len += strlen(p->addresses.v[i]) + 1;
-        text = end = arena_calloc(m->arena, len, 1);
-        for (size_t i = 0; text && i < p->addresses.n; i++)
-                end = stpcpy(stpcpy(end, i ? "," : ""), p->addresses.v[i]);
-        return text ? text : "";
+                buf_addf(&text, "%s%s", i ? "," : "", p->addresses.v[i]);
+        return bounded_dup(m->arena, buf_str(&text));
 }
 
 const char *diagnose_describe_misplaced(struct model *m, enum snapshot_kind kind)
 {
         const struct object *o = namespace_only_misplaced(m->snap, kind);
 
-        return o ? arena_printf(m->arena, "; %s %s is in namespace %s, where it is ignored (create it in %s)",
+        return o ? bounded_printf(m->arena,
+                           "; %s %s is in namespace %s, where it is ignored (create it in %s)",
                            snapshot_types[kind].api->kind, o->name, o->ns, m->snap->ns)
                  : "";
 }
@@ -64,7 +61,7 @@ const char *diagnose_pod_security(struct model *m)
 
         if (!level || strcmp(level, "privileged") == 0)
                 return NULL;
-        return arena_printf(m->arena,
+        return bounded_printf(m->arena,
                 "namespace %s has the label " POD_SECURITY_LABEL
                 "=%s, which rejects speaker Pods. Run " ALLOW_PRIVILEGED,
                 m->snap->ns, level, m->snap->ns);
@@ -75,15 +72,15 @@ const char *diagnose_no_speaker(struct model *m)
         const char *ns = m->snap->ns, *pod_security = diagnose_pod_security(m);
 
         if (m->n_speaker_pods > 0)
-                return arena_printf(m->arena,
+                return bounded_printf(m->arena,
                         "no speaker is ready (%zu Pod%s in namespace %s). " DIAGNOSE_CHECK_PODS,
                         m->n_speaker_pods, m->n_speaker_pods == 1 ? "" : "s", ns, ns);
         if (pod_security)
-                return arena_printf(m->arena, "no speaker is running: %s", pod_security);
+                return bounded_printf(m->arena, "no speaker is running: %s", pod_security);
         if (!snapshot_knows(m->snap, SNAP_POD))
-                return arena_printf(m->arena, "no running speaker was found. " DIAGNOSE_CHECK_PODS, ns);
+                return bounded_printf(m->arena, "no running speaker was found. " DIAGNOSE_CHECK_PODS, ns);
         /* A cluster-wide Pod Security default, as in Talos, leaves no label on the namespace. */
-        return arena_printf(m->arena,
+        return bounded_printf(m->arena,
                 "no speaker is running: namespace %s has no speaker Pod. See `kubectl describe daemonset -n %s`. "
                 "If Pod Security rejects the Pods, run " ALLOW_PRIVILEGED,
                 ns, ns, ns);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements foreign_lb.h. */
 #include "common/diagnose/foreign_lb.h"
+#include "common/base/buf.h"
 
 #include <string.h>
 
@@ -66,15 +67,14 @@ static bool is_node_ip(const struct snapshot *s, const char *text)
 
 const char *foreign_lb_describe(struct model *m, const struct model_service *s, bool *ret_is_servicelb)
 {
-        const char *manager = manager_of(m->snap, &s->object->meta), *author = balancer_name(manager),
-                   *ingress_text = "";
+        const char *manager = manager_of(m->snap, &s->object->meta), *author = balancer_name(manager);
+        CLEANUP(buf_fini) struct buf ingress = BUF_INIT;
         bool all_node_ips = s->object->n_ingress > 0, has_hostname = false;
 
         for (size_t i = 0; i < s->object->n_ingress; i++) {
                 const struct service_ingress *in = &s->object->ingress[i];
 
-                ingress_text = arena_printf(
-                        m->arena, "%s%s%s", ingress_text, i ? ", " : "", in->ip[0] ? in->ip : in->hostname);
+                buf_addf(&ingress, "%s%s", i ? ", " : "", in->ip[0] ? in->ip : in->hostname);
                 has_hostname |= in->hostname[0] != '\0' && in->ip[0] == '\0';
                 all_node_ips &= is_node_ip(m->snap, in->ip);
         }
@@ -84,13 +84,13 @@ const char *foreign_lb_describe(struct model *m, const struct model_service *s, 
                 author = manager;
         *ret_is_servicelb = author ? author == servicelb : all_node_ips;
         if (author && s->object->n_ingress > 0)
-                return arena_printf(m->arena, "the status contains %s%s, which %s wrote",
-                        all_node_ips ? "node IPs " : "", ingress_text, author);
+                return bounded_printf(m->arena, "the status contains %s%s, which %s wrote",
+                        all_node_ips ? "node IPs " : "", buf_str(&ingress), author);
         if (all_node_ips)
-                return arena_printf(m->arena, "the status contains node IPs %s, as written by k3s ServiceLB",
-                        ingress_text);
+                return bounded_printf(m->arena,
+                        "the status contains node IPs %s, as written by k3s ServiceLB", buf_str(&ingress));
         return has_hostname
-                ? arena_printf(m->arena, "the status contains %s, as written by cloud load balancers",
-                          ingress_text)
+                ? bounded_printf(m->arena, "the status contains %s, as written by cloud load balancers",
+                          buf_str(&ingress))
                 : NULL;
 }

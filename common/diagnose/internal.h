@@ -10,13 +10,13 @@
  *   5. model_elect.c, link_rank.c, model_ipam.c: the election and the allocator, run on the model.
  *   6. model.c, model_speakers.c, model_spread.c: the model, which indexes a snapshot.
  *   7. announcement.c, completeness.c, namespace.c, pods.c: queries, checks and filters on a snapshot.
- *   8. snapshot.c, snapshot_summary.c: the decoded objects. */
+ *   8. snapshot.c, snapshot_summary.c, bounded.c: the decoded objects, and the limit on memory. */
 #include "common/diagnose/model.h"
 
 /* ---- model_speakers.c ---- */
 
 /* Fills m->speakers and m->reachable, which must be allocated, and stores each node's liveness in
- * m->tables->nodes for the election. Returns 0 or -ENOMEM. */
+ * m->tables->nodes for the election. Returns 0 or ERR_TOO_BIG. */
 int model_read_speakers(struct model *m) MUST_CHECK;
 
 /* ---- model_spread.c ---- */

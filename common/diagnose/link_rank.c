@@ -2,8 +2,9 @@
 /* Implements link_rank.h. A node may use the interfaces of every L2Advertisement that takes part in the
  * election and selects that node. */
 #include "common/diagnose/link_rank.h"
+#include "common/base/alloc.h"
+#include "common/base/buf.h"
 
-#include <errno.h>
 #include <string.h>
 
 /* ---- Allowed interfaces ---- */
@@ -37,7 +38,7 @@ static bool iface_is_allowed(const struct model_election *e, size_t node, const 
 
 const char *link_rank_allowed_ifaces(struct model *m, const struct model_election *e)
 {
-        const char *text = "";
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
         for (size_t c = 0; c < e->n_claims; c++)
                 for (size_t i = 0; i < e->claims[c].n_l2advs; i++) {
@@ -48,11 +49,10 @@ const char *link_rank_allowed_ifaces(struct model *m, const struct model_electio
                         for (size_t k = 0; k < l->n; k++)
                                 /* The duplicate check also drops a name that is a substring of an earlier
                                  * one, which is acceptable in a message. */
-                                if (!strstr(text, l->v[k]))
-                                        text = arena_printf(
-                                                m->arena, "%s%s%s", text, text[0] ? ", " : "", l->v[k]);
+                                if (!strstr(buf_str(&text), l->v[k]))
+                                        buf_addf(&text, "%s%s", text.len > 0 ? ", " : "", l->v[k]);
                 }
-        return text;
+        return bounded_dup(m->arena, buf_str(&text));
 }
 
 /* ---- Link state of a node ---- */
@@ -117,7 +117,8 @@ const char *link_rank_down_ifaces(
         for (size_t i = 0; i < r->n_links; i++)
                 if (iface_is_allowed(e, node, r->links[i].name) &&
                         (s.n[1] == 0 || is_on_subnet(&r->links[i], ip)))
-                        text = arena_printf(m->arena, "%s%s%s", text, text[0] ? ", " : "", r->links[i].name);
+                        text = bounded_printf(
+                                m->arena, "%s%s%s", text, text[0] ? ", " : "", r->links[i].name);
         return text;
 }
 
@@ -217,19 +218,19 @@ static size_t find_owner(const struct model *m, const struct model_election *e,
         return SIZE_MAX;
 }
 
-int link_rank_reorder(struct model *m, struct model_election *e, struct elect_node_result *node_results,
+void link_rank_reorder(struct model *m, struct model_election *e, struct elect_node_result *node_results,
         const struct ip *ip, const struct model_service *service)
 {
-        size_t n = e->result.n_candidates, *nodes, *order, n_order, owner;
-        struct fitness_candidate *candidates;
+        CLEANUP(freep) size_t *nodes = NULL; /* The candidates in election order. */
+        CLEANUP(freep) size_t *order = NULL;
+        CLEANUP(freep) struct fitness_candidate *candidates = NULL;
+        size_t n = e->result.n_candidates, n_order, owner;
 
         if (e->result.chosen == SIZE_MAX)
-                return 0;
-        nodes = arena_calloc(m->arena, n, sizeof(*nodes)); /* The candidates in election order. */
-        order = arena_calloc(m->arena, n, sizeof(*order));
-        candidates = arena_calloc(m->arena, n, sizeof(*candidates));
-        if (!nodes || !order || !candidates)
-                return -ENOMEM;
+                return;
+        nodes = xcalloc(n, sizeof(*nodes));
+        order = xcalloc(n, sizeof(*order));
+        candidates = xcalloc(n, sizeof(*candidates));
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 if (node_results[i].rank > 0)
                         nodes[node_results[i].rank - 1] = i;
@@ -258,5 +259,4 @@ int link_rank_reorder(struct model *m, struct model_election *e, struct elect_no
         for (size_t i = 0; i < n_order; i++)
                 node_results[nodes[order[i]]].rank = (uint32_t)i + 1;
         e->first = n_order > 0 ? nodes[order[0]] : SIZE_MAX;
-        return 0;
 }

@@ -41,6 +41,6 @@ bool link_rank_same_segment(
 
 /* Orders the candidates of the election @e by fitness: updates the elected node, e->owner, e->first and the
  * ranks in @node_results. If no candidate has an allowed interface, the original winner stays elected although
- * it cannot announce. See model_elect() for @service. Returns 0 or -ENOMEM. */
-int link_rank_reorder(struct model *m, struct model_election *e, struct elect_node_result *node_results,
-        const struct ip *ip, const struct model_service *service) MUST_CHECK;
+ * it cannot announce. See model_elect() for @service. */
+void link_rank_reorder(struct model *m, struct model_election *e, struct elect_node_result *node_results,
+        const struct ip *ip, const struct model_service *service);

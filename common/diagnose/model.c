@@ -3,7 +3,6 @@
  * that announce them. */
 #include "common/diagnose/model.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,23 +12,15 @@
 
 /* ---- Indexing Services and IPs ---- */
 
-static struct model_service *get_service(struct model *m, const char *ns, const char *name, bool create)
+static struct model_service *add_service(struct model *m, const struct object *o)
 {
-        struct model_service *s;
-        const char *key = arena_printf(m->arena, "%s/%s", ns, name);
+        struct model_service *s = arena_calloc(m->arena, 1, sizeof(*s));
 
-        if (!arena_ok(m->arena))
-                return NULL;
-        HASH_FIND_STR(m->services, key, s);
-        if (s || !create)
-                return s;
-        s = arena_calloc(m->arena, 1, sizeof(*s));
-        if (!s)
-                return NULL;
-        s->key = key;
+        s->key = arena_printf(m->arena, "%s/%s", o->ns, o->name);
+        s->object = service_of(o);
         s->message = "";
         HASH_ADD_KEYPTR(hh, m->services, s->key, strlen(s->key), s);
-        return s->hh.tbl ? s : NULL;
+        return s;
 }
 
 struct model_service *model_find_service(const struct model *m, const char *ns, const char *name)
@@ -44,7 +35,7 @@ struct model_service *model_find_service(const struct model *m, const char *ns, 
         key[ns_len] = '/';
         memcpy(key + ns_len + 1, name, name_len + 1);
         HASH_FIND(hh, m->services, key, ns_len + name_len + 1, s);
-        return s && s->object ? s : NULL;
+        return s;
 }
 
 struct model_address *model_find_address(const struct model *m, const struct ip *ip)
@@ -62,36 +53,27 @@ static struct model_address *get_or_add_address(struct model *m, const struct ip
         if (address)
                 return address;
         address = arena_calloc(m->arena, 1, sizeof(*address));
-        if (!address)
-                return NULL;
         address->ip = *ip;
         HASH_ADD(hh, m->addresses, ip, sizeof(address->ip), address);
-        return address->hh.tbl ? address : NULL;
+        return address;
 }
 
-static int add_claims(struct model *m, struct model_service *s)
+static void add_claims(struct model *m, struct model_service *s)
 {
         struct ip *ips = arena_calloc(m->arena, s->object->n_ingress + 1, sizeof(*ips));
         size_t n;
 
-        if (!ips)
-                return -ENOMEM;
         s->reason = claim_addresses(s->object, m->snap->lb_class, ips, &n);
         s->claims = arena_calloc(m->arena, n + 1, sizeof(*s->claims));
-        if (!s->claims)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
                 struct model_claim *c = &s->claims[s->n_claims++];
                 struct model_address *address = get_or_add_address(m, &ips[i]);
 
-                if (!address)
-                        return -ENOMEM;
                 *c = (struct model_claim){
                         .ip = ips[i], .service = s, .address = address, .next = address->claims
                 };
                 address->claims = c;
         }
-        return 0;
 }
 
 static const struct service *next_service(void *ctx)
@@ -142,7 +124,7 @@ static void parse_l2_announcers(struct model *m, struct model_service *s, const 
                 end = strchr(++text, '"');
                 if (!end)
                         return; /* The closing quote is missing, so the message was truncated. */
-                node = arena_dup_n(m->arena, text, (size_t)(end - text));
+                node = bounded_printf(m->arena, "%.*s", (int)(end - text), text);
                 if (!announcement_add_node(&s->announcers, m->arena, ANNOUNCEMENT_LAYER2, node))
                         return;
         }
@@ -232,13 +214,11 @@ static int add_services(struct model *m)
 
         SNAPSHOT_FOREACH(o, m->snap, SNAP_SERVICE)
         {
-                s = get_service(m, o->ns, o->name, true);
-                if (!s)
-                        return -ENOMEM;
-                s->object = service_of(o);
-                if (add_claims(m, s) < 0 ||
-                        spread_groups_update(&m->own_groups, NULL, s->object, m->snap->lb_class) < 0)
-                        return -ENOMEM;
+                if (bounded_is_full(m->arena))
+                        return ERR_TOO_BIG;
+                s = add_service(m, o);
+                add_claims(m, s);
+                (void)!spread_groups_update(&m->own_groups, NULL, s->object, m->snap->lb_class);
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_ENDPOINTSLICE)
         {
@@ -248,8 +228,6 @@ static int add_services(struct model *m)
                 if (!s)
                         continue;
                 e = arena_calloc(m->arena, 1, sizeof(*e));
-                if (!e)
-                        return -ENOMEM;
                 *e = (struct model_endpoints){ endpointslice_of(o), s->endpointslices };
                 s->endpointslices = e;
                 s->any_endpoint |= claim_has_usable_endpoint(e->eps);
@@ -260,32 +238,34 @@ static int add_services(struct model *m)
         }
         if (!snapshot_knows(m->snap, SNAP_L2STATUS))
                 infer_l2_announcers(m);
-        return arena_ok(m->arena) ? 0 : -ENOMEM;
+        return bounded_check(m->arena);
 }
 
 static int build(struct model *m)
 {
-        int r = cluster_new(&m->cluster, "", false, 0, &m->members);
+        int r;
 
-        if (r < 0)
-                return r;
+        (void)!elect_new(&m->elect);
+        (void)!cluster_new(&m->cluster, "", false, 0, &m->members);
         SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
-        if (cluster_update_node(m->cluster, NULL, o, 0) < 0)
-                return -ENOMEM;
+        {
+                (void)!cluster_update_node(m->cluster, NULL, o, 0);
+        }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
-        if (cluster_update_pool(m->cluster, NULL, o, 0) < 0)
-                return -ENOMEM;
+        {
+                (void)!cluster_update_pool(m->cluster, NULL, o, 0);
+        }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        if (cluster_update_l2adv(m->cluster, NULL, o, 0) < 0)
-                return -ENOMEM;
-        r = cluster_build(m->cluster);
-        if (r < 0)
-                return r;
+        {
+                (void)!cluster_update_l2adv(m->cluster, NULL, o, 0);
+        }
+        (void)!cluster_build(m->cluster);
         m->tables = cluster_tables(m->cluster);
         m->speakers = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->speakers));
         m->reachable = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->reachable));
-        if (!m->speakers || !m->reachable || model_read_speakers(m) < 0)
-                return -ENOMEM;
+        r = model_read_speakers(m);
+        if (r < 0)
+                return r;
         m->groups = &m->own_groups;
         m->spread_off = m->speakers_disabled ? "there are no speakers" : model_why_spread_is_off(m);
         model_mark_spread_nodes(m);
@@ -297,9 +277,7 @@ int model_init(struct model *ret, const struct snapshot *s)
         int r;
 
         *ret = (struct model){ .snap = s, .arena = arena_new(1 << 20) };
-        r = ret->arena ? elect_new(&ret->elect) : -ENOMEM;
-        if (r == 0)
-                r = build(ret);
+        r = build(ret);
         if (r < 0)
                 model_fini(ret);
         return r;

@@ -5,13 +5,14 @@
  * speakers report, and what the allocator would do. Pure: no I/O, clock or logging.
  *
  * The model runs the same election and fitness code (common/election) as the speaker, and the same
- * allocation code (common/ipam) as the controller. */
+ * allocation code (common/ipam) as the controller. ERR_TOO_BIG means that the model's arena is full (bounded.h). */
 #include "common/api/misc.h"
 #include "common/api/nodereport.h"
 #include "common/api/pool_lint.h"
 #include "common/api/service.h"
 #include "common/base/table.h"
 #include "common/diagnose/announcement.h"
+#include "common/diagnose/bounded.h"
 #include "common/diagnose/pods.h"
 #include "common/election/claim.h"
 #include "common/election/spread.h"
@@ -32,7 +33,7 @@ struct model_endpoints {
 struct model_service {
         UT_hash_handle hh; /* Keyed by the "key" field. */
         const char *key; /* "namespace/name". */
-        const struct service *object; /* The Service object. Always set once the model is built. */
+        const struct service *object;
         struct model_endpoints *endpointslices;
         /* ELECT_ANNOUNCED if the Service claims IPs, otherwise the reason why it does not. */
         enum elect_reason reason;
@@ -109,7 +110,7 @@ struct model {
         const struct model_service *only_service;
 };
 
-/* Builds the model. @s is borrowed and must have been sorted by snapshot_seal(). Returns 0 or -ENOMEM. */
+/* Builds the model. @s is borrowed and must have been sorted by snapshot_seal(). Returns 0 or ERR_TOO_BIG. */
 int model_init(struct model *ret, const struct snapshot *s) MUST_CHECK;
 void model_fini(struct model *m); /* Idempotent. */
 
@@ -139,7 +140,7 @@ struct model_election { /* The layer 2 election for one IP. */
 
 /* Runs the speaker's election for @address and orders the candidates by fitness (link_rank.h). The node that
  * announces @service counts as the IP's owner; if @service is NULL, the IP has no owner. The result is
- * allocated in the model's arena. Returns 0 or -ENOMEM. */
+ * allocated in the model's arena. Returns 0 or ERR_TOO_BIG. */
 int model_elect(struct model *m, const struct model_address *address, const struct model_service *service,
         struct model_election *ret) MUST_CHECK;
 /* Returns the result of the election for one claim: ELECT_ANNOUNCED, or the reason why no node announces
@@ -147,17 +148,15 @@ int model_elect(struct model *m, const struct model_address *address, const stru
 enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c);
 
 /* Loads the IPs from every Service's status into m->ipam, as the controller does at startup. Calling it again
- * resets m->ipam. The IPs of Services that are missing from the snapshot count as free. Returns 0 or
- * -ENOMEM. */
-int model_load_ipam(struct model *m) MUST_CHECK;
+ * resets m->ipam. The IPs of Services that are missing from the snapshot count as free. */
+void model_load_ipam(struct model *m);
 
 /* Runs the controller's allocation rules for each Service and sets its state, message and rejections. Each
  * trial allocation is undone, so m->ipam ends up with the IPs that the Services really have. Only the first
- * call does any work. The IPs of Services that are missing from the snapshot count as free. Returns 0 or
- * -ENOMEM. */
+ * call does any work. The IPs of Services that are missing from the snapshot count as free. Returns 0 or ERR_TOO_BIG. */
 int model_simulate_allocation(struct model *m) MUST_CHECK;
 
-/* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or -ENOMEM. */
+/* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or ERR_TOO_BIG. */
 int model_replan(struct model *m, struct model_service *s) MUST_CHECK;
 
 /* Returns a node that reports announcing the Service by @protocol, preferring @preferred if there are several. A node

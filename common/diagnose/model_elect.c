@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The part of model.h that runs the speaker's election for one IP. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <string.h>
 
 #include "common/diagnose/link_rank.h"
@@ -12,13 +11,13 @@ static int fill_claims(struct model *m, const struct model_address *address, con
         size_t n = 0;
 
         for (const struct model_claim *c = address->claims; c; c = c->next, n++) {
-                const struct elect_l2adv **l2advs =
-                        arena_calloc(m->arena, pool->n_l2advs + 1, sizeof(const struct elect_l2adv *));
-                uint64_t *local =
-                        arena_calloc(m->arena, ELECT_BITMAP_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
+                const struct elect_l2adv **l2advs;
+                uint64_t *local;
 
-                if (!arena_ok(m->arena))
-                        return -ENOMEM;
+                if (bounded_is_full(m->arena))
+                        return ERR_TOO_BIG;
+                l2advs = arena_calloc(m->arena, pool->n_l2advs + 1, sizeof(const struct elect_l2adv *));
+                local = arena_calloc(m->arena, ELECT_BITMAP_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
                 claim_fill(&claims[n], c->service->object, model_has_endpoints(m, c->service), pool, l2advs,
                         local);
                 /* If EndpointSlices are unknown, assume that every node has an endpoint. */
@@ -53,26 +52,29 @@ int model_elect(struct model *m, const struct model_address *address, const stru
         };
         if (!ret->pool)
                 return 0;
+        if (bounded_is_full(m->arena))
+                return ERR_TOO_BIG;
         for (const struct model_claim *c = address->claims; c; c = c->next)
                 n++;
         claims = arena_calloc(m->arena, n + 1, sizeof(*claims));
         node_results = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*node_results));
-        if (!arena_ok(m->arena) || fill_claims(m, address, ret->pool, &in, claims, &key) < 0)
-                return -ENOMEM;
+        r = fill_claims(m, address, ret->pool, &in, claims, &key);
+        if (r < 0)
+                return r;
         in.key = ip_format(&key, text);
         in.claims = claims;
         ret->key = key;
-        if (!m->spread_off && spread_apply(&in, &key, m->groups, m->cluster, m->elect) < 0)
-                return -ENOMEM;
-        r = elect_run(&ret->result, m->elect, &in, node_results);
-        if (r == 0)
-                r = elect_rank(m->elect, &in, node_results);
+        if (!m->spread_off)
+                (void)!spread_apply(&in, &key, m->groups, m->cluster, m->elect);
+        (void)!elect_run(&ret->result, m->elect, &in, node_results);
+        (void)!elect_rank(m->elect, &in, node_results);
         ret->claims = claims;
         ret->n_claims = n;
         if (m->speakers_disabled)
-                return r;
+                return 0;
         ret->node_results = node_results;
-        return r == 0 ? link_rank_reorder(m, ret, node_results, &address->ip, service) : r;
+        link_rank_reorder(m, ret, node_results, &address->ip, service);
+        return 0;
 }
 
 enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The part of model.h that estimates which speakers are alive and which of them can reach each other, from
  * their Pods and their node reports. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <string.h>
 
 #include "common/diagnose/internal.h"
@@ -31,15 +30,16 @@ static struct model_speaker *speaker_at(struct model *m, const char *node)
         return s ? &m->speakers[s - m->speakers] : NULL;
 }
 
-static int read_report(struct model *m, struct model_speaker *s)
+static void read_report(struct model *m, struct model_speaker *s)
 {
         const char *text = kv_get(&s->state->annotations, NODEREPORT_ANNOTATION);
-        struct nodereport *report = text ? arena_calloc(m->arena, 1, sizeof(*report)) : NULL;
-        int r = report ? nodereport_decode(report, m->arena, text) : 0;
+        struct nodereport *report;
 
-        if (r == 0)
+        if (!text)
+                return;
+        report = arena_calloc(m->arena, 1, sizeof(*report));
+        if (nodereport_decode(report, m->arena, text) == 0)
                 s->report = report;
-        return r == -ENOMEM || !arena_ok(m->arena) ? -ENOMEM : 0;
 }
 
 /* Returns true if @s reports @node as dead. If two speakers report each other as dead, the network between
@@ -110,8 +110,6 @@ static void build_reachable(struct model *m, size_t from)
         const struct nodereport *r = m->speakers[from].report;
         uint64_t *reachable = m->reachable[from] = arena_calloc(m->arena, bitmap_len, sizeof(*reachable));
 
-        if (!reachable)
-                return;
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 total += r->state_counts[i];
         if (total > r->n_members) /* The member list is abbreviated, so unlisted members are alive. */
@@ -175,17 +173,22 @@ static bool is_isolated(const struct model *m, size_t i)
         return 2 * n_partitioned >= m->n_alive_speakers;
 }
 
-static int collect_subnets(struct model *m)
+static void collect_subnets(struct model *m)
 {
-        for (size_t i = 0; i < m->tables->n_nodes && !m->subnets.is_incomplete; i++) {
-                const struct nodereport *r = m->speakers[i].report;
+        for (size_t i = 0; i < m->tables->n_nodes && !m->subnets.is_incomplete; i++)
+                if (m->speakers[i].report || m->speakers[i].alive)
+                        pool_lint_subnets_add(&m->subnets, m->speakers[i].report);
+}
 
-                if (r || m->speakers[i].alive)
-                        pool_lint_subnets_add(&m->subnets, r);
-                /* A complete report below the limit makes the list incomplete only if memory ran out. */
-                if (m->subnets.is_incomplete && r && nodereport_has_all_links(r) &&
-                        m->subnets.n < POOL_LINT_SUBNETS_MAX)
-                        return -ENOMEM;
+static int build_all_reachable(struct model *m)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
+
+                if (bounded_is_full(m->arena))
+                        return ERR_TOO_BIG;
+                if (s->alive && s->report && s->report->has_memberlist)
+                        build_reachable(m, i);
         }
         return 0;
 }
@@ -224,8 +227,9 @@ static int read_states(struct model *m)
                         continue;
                 s->state = o;
                 m->speakers_known = true;
-                if (read_report(m, s) < 0)
-                        return -ENOMEM;
+                read_report(m, s);
+                if (bounded_is_full(m->arena))
+                        return ERR_TOO_BIG;
         }
         return 0;
 }
@@ -241,7 +245,7 @@ int model_read_speakers(struct model *m)
         pods_known = read_pods(m);
         m->speakers_known = pods_known || m->speakers_disabled || snapshot_knows(m->snap, SNAP_POD);
         if (read_states(m) < 0)
-                return -ENOMEM;
+                return ERR_TOO_BIG;
         mark_running_speakers(m, pods_known);
         process_reports(m);
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
@@ -249,8 +253,6 @@ int model_read_speakers(struct model *m)
 
                 s->alive = s->is_running ? s->down_votes <= s->alive_votes : s->down_votes < s->alive_votes;
                 s->is_restarting &= !s->alive;
-                if (s->alive && s->report && s->report->has_memberlist)
-                        build_reachable(m, i);
                 m->n_alive_speakers += s->alive;
                 m->tables->nodes[i].has_speaker = s->alive || s->is_restarting || !m->speakers_known;
                 m->tables->nodes[i].excluded &= !m->ignore_exclude;
@@ -258,7 +260,10 @@ int model_read_speakers(struct model *m)
                  * the readiness of the Node and of its speaker Pod. */
                 m->tables->nodes[i].last_resort = false;
         }
+        if (build_all_reachable(m) < 0)
+                return ERR_TOO_BIG;
         for (size_t i = 0; i < m->tables->n_nodes; i++)
                 m->speakers[i].is_isolated = is_isolated(m, i);
-        return collect_subnets(m);
+        collect_subnets(m);
+        return 0;
 }

@@ -12,7 +12,7 @@ static const char *describe_speaker(struct model *m, const struct model_speaker 
                 return "memberlist is disabled. Set the chart value speaker.memberlist.enabled=true";
         if (r ? r->spread != NODEREPORT_SPREAD_OFF || !r->joined : !s->is_legacy)
                 return NULL;
-        return arena_printf(m->arena,
+        return bounded_printf(m->arena,
                 "the speaker on %s does not use them. Upgrade it, and do not set --spread-groups=false",
                 s->node);
 }

@@ -78,10 +78,8 @@ static bool should_keep(const struct snapshot *s, enum snapshot_kind kind, const
         return (!snapshot_types[kind].is_metallb && kind != SNAP_POD) || strcmp(o->ns, s->ns) == 0;
 }
 
-int namespace_filter(struct snapshot *s)
+void namespace_filter(struct snapshot *s)
 {
-        int r = 0;
-
         for (size_t k = 0; k < SNAP_KINDS; k++) {
                 struct snapshot_list *l = &s->lists[k];
                 size_t n = 0;
@@ -93,7 +91,7 @@ int namespace_filter(struct snapshot *s)
                         if (should_keep(s, k, o))
                                 l->v[n++] = o;
                         else if (k == SNAP_POOL || k == SNAP_L2ADV)
-                                r = MIN(snapshot_add_misplaced(s, k, o), r);
+                                snapshot_add_misplaced(s, k, o);
                         else
                                 (void)object_free(o);
                 }
@@ -103,7 +101,6 @@ int namespace_filter(struct snapshot *s)
                         l->state = SNAP_UNKNOWN;
                 l->n = n;
         }
-        return r;
 }
 
 const struct object *namespace_only_misplaced(const struct snapshot *s, enum snapshot_kind kind)

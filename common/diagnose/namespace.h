@@ -19,8 +19,8 @@ const char *namespace_fallback(const struct snapshot *s);
 /* Sets the install namespace of @s, truncating @ns if it does not fit. */
 void namespace_set(struct snapshot *s, const char *ns);
 /* Removes the metallb.io objects and Pods that are outside s->ns. Removed pools and L2Advertisements are
- * moved to s->misplaced. Returns 0 or -ENOMEM. */
-int namespace_filter(struct snapshot *s) MUST_CHECK;
+ * moved to s->misplaced. */
+void namespace_filter(struct snapshot *s);
 /* If objects of @kind (SNAP_POOL or SNAP_L2ADV) exist only in other namespaces, returns one of them.
  * Otherwise returns NULL. */
 const struct object *namespace_only_misplaced(const struct snapshot *s, enum snapshot_kind kind);

@@ -11,7 +11,7 @@ void diagnose_add_finding(struct diagnose_context *ctx, enum diagnose_level leve
         if (at == DIAGNOSE_FINDINGS_MAX || !text || ctx->is_final)
                 return;
         if (fix)
-                text = arena_printf(ctx->model->arena, "%s. %s", text, fix);
+                text = bounded_printf(ctx->model->arena, "%s. %s", text, fix);
         for (; at > 0 && result->findings[at - 1].level < level; at--)
                 result->findings[at] = result->findings[at - 1];
         result->findings[at] = (struct diagnose_finding){ level, ctx->reason, text, ctx->claim };
@@ -23,7 +23,7 @@ void diagnose_add_not_announced(
         struct diagnose_context *ctx, const struct diagnose_address_result *a, const char *cause)
 {
         diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                arena_printf(ctx->model->arena, "%s is not announced: %s", a->text, cause));
+                bounded_printf(ctx->model->arena, "%s is not announced: %s", a->text, cause));
 }
 
 static bool applies_to_claim(const struct diagnose_finding *f, const struct model_claim *c)
@@ -54,7 +54,7 @@ const char *diagnose_claim_summary(struct model *m, const struct diagnose_result
                                 applies_to_claim(&result->findings[i], c))
                                 text = n++ == 0
                                         ? result->findings[i].text
-                                        : arena_printf(m->arena, "%s; %s", text, result->findings[i].text);
+                                        : bounded_printf(m->arena, "%s; %s", text, result->findings[i].text);
         return text;
 }
 

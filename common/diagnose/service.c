@@ -21,7 +21,7 @@ static const char *describe_no_endpoints(struct diagnose_context *ctx)
                         not_usable += e->eps->nodes[i].not_usable;
         if (not_usable > 0) {
                 ctx->fix = "Check the readiness probes of its Pods";
-                return arena_printf(
+                return bounded_printf(
                         ctx->model->arena, "the Service has no ready endpoint (%zu not ready)", not_usable);
         }
         if (ctx->service->selector.n == 0) {
@@ -42,7 +42,7 @@ static const char *describe_no_pool(struct diagnose_context *ctx, const struct i
                 return "the files contain no IPAddressPool";
         if (!namespace_only_misplaced(m->snap, SNAP_POOL))
                 ctx->fix = "Add the IP to a pool, or request an IP from an existing pool";
-        return arena_printf(
+        return bounded_printf(
                 m->arena, "no IPAddressPool contains it%s", diagnose_describe_misplaced(m, SNAP_POOL));
 }
 
@@ -64,7 +64,7 @@ static int diagnose_address(
         int r;
 
         *a = (struct diagnose_address_result){ .claim = c,
-                .text = arena_dup(m->arena, ip_format(&c->ip, text)),
+                .text = bounded_dup(m->arena, ip_format(&c->ip, text)),
                 .pool = model_find_pool(m, c->address) };
         r = l2_elect(m, a);
         if (r < 0)
@@ -72,7 +72,7 @@ static int diagnose_address(
         ctx->reason = condition_reason(m, a);
         ctx->claim = c;
         if (m->speakers_disabled)
-                diagnose_add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is assigned", a->text));
+                diagnose_add_finding(ctx, DIAGNOSE_OK, bounded_printf(m->arena, "%s is assigned", a->text));
         else if (!a->pool)
                 diagnose_add_not_announced(ctx, a, describe_no_pool(ctx, &c->ip));
         else if (!model_has_endpoints(m, c->service))
@@ -91,14 +91,14 @@ static void diagnose_other_class(struct diagnose_context *ctx)
                 service_class = "";
         if (ctx->model->snap->class_unknown) {
                 diagnose_add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(ctx->model->arena,
+                        bounded_printf(ctx->model->arena,
                                 "the loadBalancerClass is \"%s\", but the class of this installation is unknown. Pass it with --lb-class",
                                 service_class));
                 return;
         }
         ctx->fix = "Recreate the Service with a matching loadBalancerClass";
         diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                arena_printf(ctx->model->arena,
+                bounded_printf(ctx->model->arena,
                         "not handled by this installation: the loadBalancerClass is %s%s%s, but the controller handles %s%s%s",
                         service_class[0] ? "\"" : "", service_class[0] ? service_class : "not set",
                         service_class[0] ? "\"" : "", installed_class[0] ? "\"" : "",
@@ -120,7 +120,7 @@ static bool check_foreign_lb(struct diagnose_context *ctx)
         ctx->reason = "OtherLoadBalancer";
         /* k3s ServiceLB clears the status of Services of any class, so it has to be disabled. */
         diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                arena_printf(ctx->model->arena, "not handled by this installation: %s. %s", other,
+                bounded_printf(ctx->model->arena, "not handled by this installation: %s. %s", other,
                         is_servicelb
                                 ? "Disable it with `k3s server --disable servicelb`"
                                 : "Remove one of the two load balancers, or give each its own loadBalancerClass"));
@@ -167,12 +167,12 @@ static void diagnose_type_and_status(struct diagnose_context *ctx)
                 return;
         if (s->reason == ELECT_NO_IP) {
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "no external IP: %s", allocation_describe_pending(ctx)));
+                        bounded_printf(m->arena, "no external IP: %s", allocation_describe_pending(ctx)));
         } else if (s->reason == ELECT_INVALID_IP) {
                 ctx->reason = "InvalidIP";
                 ctx->fix = "Check which controller writes the status of this Service";
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena,
+                        bounded_printf(m->arena,
                                 "not announced: the status contains \"%s\", which is not an IP address",
                                 first_invalid_ip(s->object)));
         }
@@ -184,9 +184,11 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
                 .result = ret, .model = m, .service = s->object, .reason = "NoAddress"
         };
         bool can_simulate = !m->snap->lists[SNAP_SERVICE].partial && snapshot_knows(m->snap, SNAP_POOL);
-        int r = can_simulate ? model_simulate_allocation(m) : 0;
+        int r = bounded_check(m->arena);
 
         *ret = (struct diagnose_result){ .service = s };
+        if (r == 0 && can_simulate)
+                r = model_simulate_allocation(m);
         if (r < 0)
                 return r;
         diagnose_type_and_status(&ctx);
@@ -204,5 +206,5 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         allocation_note_missing_family(&ctx);
         l2_note_conflict_history(&ctx);
         assert(ret->n_findings > 0);
-        return 0;
+        return bounded_check(m->arena);
 }

@@ -12,5 +12,5 @@
 #include "common/diagnose/result.h"
 
 /* Diagnoses @s. Strings are allocated in m->arena. Calls model_simulate_allocation(), unless the list of
- * Services is partial or the pools are unknown. Returns 0 or -ENOMEM. */
+ * Services is partial or the pools are unknown. Returns 0 or ERR_TOO_BIG. */
 int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s) MUST_CHECK;

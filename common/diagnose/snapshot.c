@@ -2,7 +2,6 @@
 /* Implements snapshot.h: the table of kinds and the object lists. */
 #include "common/diagnose/snapshot.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -72,40 +71,48 @@ void snapshot_fini(struct snapshot *s)
         s->n_undecodable = s->n_other_kinds = 0;
 }
 
-static int list_add(struct snapshot_list *l, struct object *o)
+static void list_add(struct snapshot_list *l, struct object *o)
 {
-        if (ARRAY_RESERVE(l->v, l->cap, l->n + 1) < 0) {
-                (void)object_free(o);
-                return -ENOMEM;
-        }
+        ARRAY_RESERVE(l->v, l->cap, l->n + 1);
         l->v[l->n++] = o;
-        return 0;
 }
 
-int snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o)
+void snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o)
 {
-        return list_add(&s->lists[kind], o);
+        list_add(&s->lists[kind], o);
 }
 
-int snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct object *o)
+void snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct object *o)
 {
         assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
-        return list_add(&s->misplaced[kind == SNAP_L2ADV], o);
+        list_add(&s->misplaced[kind == SNAP_L2ADV], o);
 }
 
-static int add_one(struct snapshot *s, enum snapshot_kind kind, const cJSON *json)
+static void add_one(struct snapshot *s, enum snapshot_kind kind, const cJSON *json)
 {
         struct object *o;
-        int r = snapshot_types[kind].decode(&o, json);
 
-        if (r == -ENOMEM)
-                return r;
         s->lists[kind].state = SNAP_KNOWN;
-        if (r < 0) {
+        if (snapshot_types[kind].decode(&o, json) < 0)
                 s->n_undecodable++;
-                return 0;
-        }
-        return snapshot_add(s, kind, o);
+        else
+                snapshot_add(s, kind, o);
+}
+
+/* Returns at most the length of @json as text, and at least two bytes for each value in it. The recursion is bounded,
+ * because the parser limits the nesting depth. */
+static size_t min_text_len(const cJSON *json)
+{
+        size_t len = 2;
+        const cJSON *item;
+
+        if (json->string)
+                len += strlen(json->string);
+        if (cJSON_IsString(json))
+                len += strlen(json->valuestring);
+        cJSON_ArrayForEach (item, json)
+                len += min_text_len(item);
+        return len;
 }
 
 static enum snapshot_kind kind_of(const cJSON *json, const char *suffix)
@@ -139,11 +146,10 @@ static void mark_list_known(struct snapshot *s, const cJSON *json)
                 s->lists[kind].state = SNAP_KNOWN;
 }
 
-int snapshot_add_json(struct snapshot *s, const cJSON *json)
+int snapshot_add_json(struct snapshot *s, const cJSON *json, struct err *e)
 {
         const cJSON *items = NULL, *item;
         enum snapshot_kind kind;
-        int r = 0;
 
         if (cJSON_IsArray(json))
                 items = json;
@@ -151,21 +157,26 @@ int snapshot_add_json(struct snapshot *s, const cJSON *json)
                 mark_list_known(s, json);
         if (items) { /* The recursion is bounded, because the parser limits the nesting depth. */
                 cJSON_ArrayForEach (item, items) {
-                        r = snapshot_add_json(s, item);
+                        int r = snapshot_add_json(s, item, e);
+
                         if (r < 0)
                                 return r;
                 }
                 return 0;
         }
         kind = kind_of(json, "");
-        if (kind == SNAP_SERVICE && json_at(json, "metadata.managedFields")) {
-                r = add_one(s, SNAP_STATUS_MANAGER, json);
-                if (r < 0)
-                        return r;
+        if (kind == SNAP_KINDS) {
+                s->n_other_kinds++;
+                return 0;
         }
-        if (kind != SNAP_KINDS)
-                return add_one(s, kind, json);
-        s->n_other_kinds++;
+        if (min_text_len(json) > SNAPSHOT_OBJECT_MAX)
+                return err_set(e, ERR_TOO_BIG,
+                        "%s %.60s is larger than %zu MiB, which no API server stores. Shorten or remove it",
+                        json_str_at(json, "kind", ""), json_str_at(json, "metadata.name", ""),
+                        SNAPSHOT_OBJECT_MAX >> 20);
+        if (kind == SNAP_SERVICE && json_at(json, "metadata.managedFields"))
+                add_one(s, SNAP_STATUS_MANAGER, json);
+        add_one(s, kind, json);
         return 0;
 }
 
@@ -197,8 +208,6 @@ int snapshot_seal(struct snapshot *s)
                 CLEANUP(freep) struct snapshot_sort_entry *sorted = xcalloc(l->n + 1, sizeof(*sorted));
                 size_t n = 0;
 
-                if (!sorted)
-                        return -ENOMEM;
                 for (size_t i = 0; i < l->n; i++)
                         sorted[i] = (struct snapshot_sort_entry){ l->v[i], i };
                 qsort(sorted, l->n, sizeof(*sorted), by_key_and_index);

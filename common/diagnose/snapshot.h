@@ -84,17 +84,20 @@ struct snapshot {
 /* Frees all lists and resets the counters, but keeps the namespace, flags and time. Idempotent. */
 void snapshot_fini(struct snapshot *s);
 
-/* Adds @o to the list of @kind. Takes ownership of @o even on failure. Returns 0 or -ENOMEM. */
-int snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o) MUST_CHECK;
+/* Maximum size of one object in a file, in bytes of JSON. The API server accepts at most 3 MiB. */
+#define SNAPSHOT_OBJECT_MAX ((size_t)4 << 20)
+
+/* Adds @o to the list of @kind, and takes ownership of it. */
+void snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o);
 /* Like snapshot_add(), for an object outside the install namespace. @kind must be SNAP_POOL or SNAP_L2ADV. */
-int snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct object *o) MUST_CHECK;
+void snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct object *o);
 /* Adds the content of a file: one object, or Lists nested to any depth. Each object goes into the list for
- * its "kind" field, and that list becomes SNAP_KNOWN. Unusable objects are skipped and counted. Returns 0 or
- * -ENOMEM. */
-int snapshot_add_json(struct snapshot *s, const cJSON *json) MUST_CHECK;
+ * its "kind" field, and that list becomes SNAP_KNOWN. Unusable objects are skipped and counted. Returns 0, or
+ * ERR_TOO_BIG with a message if an object exceeds SNAPSHOT_OBJECT_MAX. */
+int snapshot_add_json(struct snapshot *s, const cJSON *json, struct err *e) MUST_CHECK;
 /* Seals the snapshot, which means sorting all lists by namespace and name. If an object was added twice, the
- * later version is kept. Returns 0 or -ENOMEM. */
-int snapshot_seal(struct snapshot *s) MUST_CHECK;
+ * later version is kept. */
+int snapshot_seal(struct snapshot *s); /* CANNOT_FAIL */
 
 /* Returns the object, or NULL. snapshot_seal() must have been called on @s. @ns is "" for a cluster-scoped
  * kind. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The decoders for struct snapshot_summary, which keep only the few fields of an object that the diagnostics
  * read. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <string.h>
 
 #include "common/api/service.h"
@@ -31,7 +30,7 @@ static int fill_webhook(struct object *o, const cJSON *json)
         }
         if (!summary->text)
                 summary->text = "";
-        return buf_ok(&b) ? 0 : -ENOMEM;
+        return 0;
 }
 
 static int fill_configmap(struct object *o, const cJSON *json)
@@ -101,7 +100,7 @@ static int fill_workload(struct object *o, const cJSON *json)
                 if (!is_control_plane_only_kube_vip(c))
                         buf_addf(&b, " %s", json_str_at(c, "image", ""));
         summary->text = arena_text(o->arena, &b);
-        return buf_ok(&b) ? 0 : -ENOMEM;
+        return 0;
 }
 
 static int fill_cidr(struct object *o, const cJSON *json)
@@ -113,7 +112,7 @@ static int fill_cidr(struct object *o, const cJSON *json)
                 if (cJSON_IsString(item))
                         buf_addf(&b, "%s%s", b.len > 0 ? "," : "", item->valuestring);
         ((struct snapshot_summary *)o)->text = arena_text(o->arena, &b);
-        return buf_ok(&b) ? 0 : -ENOMEM;
+        return 0;
 }
 
 static int fill_status_manager(struct object *o, const cJSON *json)

@@ -2,7 +2,6 @@
 /* Builds and searches struct announced_speakers of condition.h, a summary of the speakers' node reports. The
  * summary copies what it needs from the cluster model (model.h), so it stays valid after the model and its
  * objects are freed. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -39,7 +38,7 @@ static int by_address(const void *x, const void *y)
         return c != 0 ? c : strcmp(a->message, b->message);
 }
 
-static int copy_ifaces(struct announced_speakers *to, struct announced_node *n, const struct nodereport *r)
+static void copy_ifaces(struct announced_speakers *to, struct announced_node *n, const struct nodereport *r)
 {
         size_t capacity = 1;
 
@@ -47,63 +46,53 @@ static int copy_ifaces(struct announced_speakers *to, struct announced_node *n, 
                 capacity += r->links[i].n_subnets;
         n->ifaces.v = arena_calloc(to->arena, r->n_links + 1, sizeof(*n->ifaces.v));
         n->subnets = arena_calloc(to->arena, capacity, sizeof(*n->subnets));
-        if (!n->ifaces.v || !n->subnets)
-                return -ENOMEM;
         for (; n->ifaces.n < r->n_links; n->ifaces.n++) {
                 const struct nodereport_link *l = &r->links[n->ifaces.n];
 
-                n->ifaces.v[n->ifaces.n] = arena_dup(to->arena, l->name);
+                n->ifaces.v[n->ifaces.n] = bounded_dup(to->arena, l->name);
                 to->ifaces_hash = fnv_text(to->ifaces_hash, l->name);
                 for (size_t i = 0; i < l->n_subnets; i++)
                         n->subnets[n->n_subnets++] = l->subnets[i];
         }
-        return 0;
 }
 
 static uint64_t *copy_reachable(struct arena *a, const uint64_t *reachable, size_t n_nodes)
 {
         size_t size = ELECT_BITMAP_WORDS(n_nodes) * sizeof(*reachable);
-        uint64_t *copy = reachable ? arena_calloc(a, 1, size) : NULL;
 
-        return copy ? memcpy(copy, reachable, size) : NULL;
+        return reachable ? memcpy(arena_calloc(a, 1, size), reachable, size) : NULL;
 }
 
-static int collect_nodes(struct announced_speakers *to, const struct model *m)
+static void collect_nodes(struct announced_speakers *to, const struct model *m)
 {
-        int r = 0;
-
         if (m->tables->n_nodes == 0 || (m->n_speaker_pods == 0 && !to->any_reported))
-                return 0;
+                return;
         to->nodes = arena_calloc(to->arena, m->tables->n_nodes, sizeof(*to->nodes));
         to->reachable = arena_calloc(to->arena, m->tables->n_nodes, sizeof(*to->reachable));
-        if (!to->nodes || !to->reachable)
-                return -ENOMEM;
-        for (; to->n_nodes < m->tables->n_nodes && r == 0; to->n_nodes++) {
+        for (; to->n_nodes < m->tables->n_nodes && !bounded_is_full(to->arena); to->n_nodes++) {
                 const struct model_speaker *s = &m->speakers[to->n_nodes];
                 struct announced_node *n = &to->nodes[to->n_nodes];
                 bool has_speaker = s->pod || s->state || !snapshot_knows(m->snap, SNAP_POD);
 
-                *n = (struct announced_node){ .name = arena_dup(to->arena, s->node),
+                *n = (struct announced_node){ .name = bounded_dup(to->arena, s->node),
                         .alive = s->alive,
                         .is_restarting = s->is_restarting };
                 n->ifaces_incomplete = s->report ? !nodereport_has_all_links(s->report) : has_speaker;
                 to->ifaces_hash = fnv_byte(fnv_text(to->ifaces_hash, s->node), n->ifaces_incomplete);
-                r = s->report ? copy_ifaces(to, n, s->report) : 0;
+                if (s->report)
+                        copy_ifaces(to, n, s->report);
                 to->reachable[to->n_nodes] =
                         copy_reachable(to->arena, m->reachable[to->n_nodes], m->tables->n_nodes);
         }
-        return r;
 }
 
-static int collect_selftest_failures(struct announced_speakers *to, struct model *m)
+static void collect_selftest_failures(struct announced_speakers *to, struct model *m)
 {
         size_t capacity = 0;
 
         for (size_t i = 0; i < m->tables->n_nodes; i++)
                 capacity += m->speakers[i].report ? m->speakers[i].report->n_anomalies : 0;
         to->failures = arena_calloc(to->arena, capacity + 1, sizeof(*to->failures));
-        if (!to->failures)
-                return -ENOMEM;
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct model_speaker *s = &m->speakers[i];
 
@@ -114,32 +103,27 @@ static int collect_selftest_failures(struct announced_speakers *to, struct model
                                 continue;
                         to->failures[to->n_failures++] = (struct announced_selftest_failure){ x->ip,
                                 x->reason,
-                                arena_dup(to->arena, x->reason == NODEREPORT_KERNEL ? s->node : x->node),
-                                arena_dup(to->arena, diagnose_describe_selftest(m, s, x)) };
+                                bounded_dup(to->arena, x->reason == NODEREPORT_KERNEL ? s->node : x->node),
+                                bounded_dup(to->arena, diagnose_describe_selftest(m, s, x)) };
                 }
         }
-        if (!arena_ok(m->arena) || !arena_ok(to->arena))
-                return -ENOMEM;
         if (to->n_failures > 1)
                 qsort(to->failures, to->n_failures, sizeof(*to->failures), by_address);
-        return 0;
 }
 
 /* Collects nothing while a speaker of MetalLB runs or a speaker is isolated. Such a speaker may announce an IP
  * without the others knowing, and they may take its node for another host. */
-static int collect_conflicts(struct announced_speakers *to, const struct model *m)
+static void collect_conflicts(struct announced_speakers *to, const struct model *m)
 {
         const struct model_speaker *end = m->speakers + m->tables->n_nodes;
         size_t capacity = 1;
 
         for (const struct model_speaker *s = m->speakers; s < end; s++) {
                 if (s->alive && (!s->report || s->is_legacy || s->is_isolated))
-                        return 0;
+                        return;
                 capacity += s->alive ? s->report->n_blocked : 0;
         }
         to->conflicts = arena_calloc(to->arena, capacity, sizeof(*to->conflicts));
-        if (!to->conflicts)
-                return -ENOMEM;
         for (const struct model_speaker *s = m->speakers; s < end; s++)
                 for (size_t k = 0; s->alive && k < s->report->n_blocked; k++) {
                         const struct nodereport_address *x = &s->report->blocked[k];
@@ -150,7 +134,6 @@ static int collect_conflicts(struct announced_speakers *to, const struct model *
                                 (struct conflict_report){ .ip = x->ip, .since_s = x->since_s };
                         mac_format(x->mac, to->conflicts[to->n_conflicts++].mac);
                 }
-        return 0;
 }
 
 int announced_collect_speakers_from_model(struct announced_speakers *ret, struct model *m)
@@ -159,21 +142,19 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
                 .no_pods = snapshot_knows(m->snap, SNAP_POD) && m->n_speaker_pods == 0,
                 .arena = arena_new(1024),
                 .ifaces_hash = FNV_BASIS };
-        int r = s.arena ? 0 : -ENOMEM;
 
         SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
         s.any_reported |= announced_state_node_name(o) != NULL;
-        if (r == 0)
-                r = collect_nodes(&s, m);
-        if (r == 0)
-                r = collect_selftest_failures(&s, m);
-        if (r == 0)
-                r = collect_conflicts(&s, m);
-        if (r < 0)
+        /* These two come first, because their arrays are limited only by the size of the model. */
+        collect_conflicts(&s, m);
+        collect_selftest_failures(&s, m);
+        collect_nodes(&s, m);
+        if (bounded_is_full(s.arena) || bounded_is_full(m->arena)) {
                 announced_speakers_fini(&s);
-        else
-                *ret = s;
-        return r;
+                return ERR_TOO_BIG;
+        }
+        *ret = s;
+        return 0;
 }
 
 void announced_speakers_fini(struct announced_speakers *s)

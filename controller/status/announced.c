@@ -8,7 +8,6 @@
  * The "speaker summary" (speaker_health.h) says which speakers are alive and what they observe on the LAN. */
 #include "controller/status/announced.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -168,7 +167,6 @@ static int compare_entries(struct tree_node *x, struct tree_node *y)
                 container_of(y, struct announced_entry, node)->key);
 }
 
-/* This lookup must not allocate: if it failed in drop_ref(), a ref to a freed object would remain. */
 static struct announced_entry *entry_find(struct announced_status *a, const char *ns, const char *name)
 {
         const struct announced_key key = { ns, name };
@@ -187,8 +185,6 @@ static struct announced_entry *entry_get_or_create(
         if (entry)
                 return entry;
         entry = xcalloc(1, sizeof(*entry) + 2 * n_ns + n_name);
-        if (!entry)
-                return NULL;
         memcpy(entry->key, ns, n_ns);
         entry->key[n_ns - 1] = '/';
         entry->name = memcpy(entry->key + n_ns, name, n_name);
@@ -476,7 +472,7 @@ static void notify_multi_ip_services(struct announced_status *a)
 
 /* ---- diagnosing unannounced Services ---- */
 
-static int collect_unannounced(
+static void collect_unannounced(
         const struct announced_status *a, struct announced_list *l, struct arena *arena)
 {
         const struct announced_entry *entry;
@@ -486,8 +482,6 @@ static int collect_unannounced(
         n++;
         l->known = true;
         l->v = arena_calloc(arena, n, sizeof(const struct object *));
-        if (!l->v)
-                return -ENOMEM;
         TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
         {
                 const struct object *o = informer_get(a->conf.services, entry->ns, entry->name);
@@ -495,7 +489,13 @@ static int collect_unannounced(
                 if (o)
                         l->v[l->n++] = o;
         }
-        return 0;
+}
+
+/* Fills the pools and the L2Advertisements of @l from the caches. */
+static void collect_config(const struct announced_status *a, struct announced_lists *l, struct arena *arena)
+{
+        (void)!speaker_health_collect_informer(&l->pools, arena, a->conf.pools);
+        (void)!speaker_health_collect_informer(&l->l2advs, arena, a->conf.l2advs(a->conf.ctx));
 }
 
 /* True if no L2Advertisement covers the Service's pools; sets @ret in that case. */
@@ -505,9 +505,8 @@ static bool is_uncovered(
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         struct announced_lists l;
 
-        return arena && speaker_health_collect_informer(&l.pools, arena, a->conf.pools) == 0 &&
-                speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx)) == 0 &&
-                announced_check_uncovered(ret, s, &l);
+        collect_config(a, &l, arena);
+        return announced_check_uncovered(ret, s, &l);
 }
 
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
@@ -527,7 +526,7 @@ static bool diagnose_entry(
                 return false;
         }
         /* The Service is not cached, became unannounced after the list started, or is still in its grace
-         * period; or memory ran out. The next round tries again. */
+         * period; or its diagnosis is too large. The next round tries again. */
         if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry) ||
                 announced_diagnose(model, service_of(o), &diagnosis) < 0)
                 return false;
@@ -544,8 +543,6 @@ static bool diagnose_entry(
                 return false;
         if (!entry->diagnosis)
                 entry->diagnosis = xmalloc(sizeof(*entry->diagnosis));
-        if (!entry->diagnosis)
-                return false;
         *entry->diagnosis = diagnosis;
         if (!diagnosis.is_unknown)
                 log_info("a Service is not announced", F_STR("service", entry->key),
@@ -593,20 +590,14 @@ static int diagnose_from_caches(struct announced_status *a)
                 .lb_class = a->conf.lb_class,
                 .now_s = (int64_t)time(NULL),
                 .spread_groups = &a->spread.groups };
-        int r = arena ? collect_unannounced(a, &l.services, arena) : -ENOMEM;
+        int r;
 
         assert(a->speakers && a->eps_list);
-        if (r == 0)
-                r = speaker_health_collect(a->speakers, &l, arena);
-        if (r == 0)
-                r = speaker_health_collect_informer(&l.pools, arena, a->conf.pools);
-        if (r == 0)
-                r = speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx));
-        if (r == 0)
-                r = speaker_health_collect_informer(
-                        &l.endpointslices, arena, list_once_informer(a->eps_list, 0));
-        if (r == 0)
-                r = announced_new(&model, &l);
+        collect_unannounced(a, &l.services, arena);
+        collect_config(a, &l, arena);
+        (void)!speaker_health_collect(a->speakers, &l, arena);
+        (void)!speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
+        r = announced_new(&model, &l);
         return r < 0 ? r : diagnose_batch(a, model);
 }
 
@@ -627,7 +618,7 @@ static void finish_list(struct announced_status *a)
 
 static void continue_diagnosis(struct announced_status *a)
 {
-        /* If out of memory, end this round. The next round tries again. */
+        /* If the model is too large, end this round. The next round tries again. */
         a->is_diagnosing = diagnose_from_caches(a) > 0;
         if (a->is_diagnosing)
                 return;
@@ -706,7 +697,7 @@ static void on_timer(uv_timer_t *t)
                  * periods. */
                 update_stale_deadline(a);
         if (next_list_ms(a) <= now(a) && list_endpointslices(a) < 0)
-                a->not_before_ms = now(a) + RESYNC_MIN_MS; /* Out of memory; retry later. */
+                a->not_before_ms = now(a) + RESYNC_MIN_MS; /* Retry later. */
         arm_timer(a);
 }
 
@@ -739,9 +730,7 @@ static void add_ref(struct announced_status *a, const struct object *o)
         if (s->node[0] == '\0' || s->service_name[0] == '\0')
                 return; /* The speaker writes the status in a second request. */
         entry = entry_get_or_create(a, s->service_ns, s->service_name);
-        ref = entry ? xcalloc(1, sizeof(*ref)) : NULL;
-        if (!ref)
-                return; /* Out of memory: the condition will not name this node. */
+        ref = xcalloc(1, sizeof(*ref));
         ref->o = o;
         ref->next = entry->refs[ANNOUNCEMENT_LAYER2];
         entry->refs[ANNOUNCEMENT_LAYER2] = ref;
@@ -893,10 +882,9 @@ static bool is_partly_announced(struct announced_status *a, const struct service
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         struct announced_lists l;
 
-        return arena && speaker_health_collect_informer(&l.pools, arena, a->conf.pools) == 0 &&
-                speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx)) == 0 &&
-                speaker_health_collect_informer(&l.nodes, arena, nodes_of(a)) == 0 &&
-                announced_check_partial(&a->last_condition, s, &l);
+        collect_config(a, &l, arena);
+        (void)!speaker_health_collect_informer(&l.nodes, arena, nodes_of(a));
+        return announced_check_partial(&a->last_condition, s, &l);
 }
 
 static struct patch_announced condition_from_l2_refs(
@@ -985,7 +973,7 @@ struct patch_announced announced_status_desired(
         struct announced_status *a, const char *ns, const char *name, const struct service *s)
 {
         struct announced_entry *entry = s ? entry_get_or_create(a, ns, name) : entry_find(a, ns, name);
-        struct patch_announced desired = { .action = s ? PATCH_KEEP : PATCH_REMOVE };
+        struct patch_announced desired = { .action = PATCH_REMOVE };
         uint64_t hash = s ? hash_service(s) : 0;
 
         announced_spread_update(
@@ -1066,8 +1054,6 @@ int announced_status_new(struct announced_status **ret, const struct announced_s
         struct announced_status *a = xcalloc(1, sizeof(*a));
         int r;
 
-        if (!a)
-                return -ENOMEM;
         a->conf = *conf;
         a->spread = (struct announced_spread){
                 .lb_class = conf->lb_class, .warn = warn_about_spread_group, .ctx = a

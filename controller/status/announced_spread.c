@@ -63,12 +63,15 @@ void announced_spread_update(
         CLEANUP(object_freep) struct object *old = e ? e->o : NULL;
         struct announced_spread_members affected = { .n = 0 };
 
-        if (!e && (!now || !(e = xcalloc(1, sizeof(*e)))))
+        if (!e && !now)
                 return;
+        if (!e)
+                e = xcalloc(1, sizeof(*e));
         spread_groups_each_dependent(&s->groups, service_of(old), collect, &affected);
         if (old)
                 tree_remove(&s->services, &e->node);
-        if (spread_groups_update(&s->groups, service_of(old), now, s->lb_class) == 0 && now) {
+        (void)!spread_groups_update(&s->groups, service_of(old), now, s->lb_class);
+        if (now) {
                 e->o = object_ref(o);
                 (void)tree_insert(&s->services, &e->node, order_by_name); /* The name is not in the tree. */
                 check(s, e);

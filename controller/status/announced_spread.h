@@ -16,7 +16,7 @@ struct announced_spread { /* Zero-initialize, and then set the first three field
 };
 
 /* Records the current version of a Service, and takes a reference to it if it has the annotation. @o is NULL if
- * the Service is deleted or has no IP. If memory runs out, the Service is left out until its next update. */
+ * the Service is deleted or has no IP. */
 void announced_spread_update(
         struct announced_spread *s, const char *ns, const char *name, const struct object *o);
 void announced_spread_fini(struct announced_spread *s);

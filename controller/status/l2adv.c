@@ -4,7 +4,6 @@
  * returns to the event loop. */
 #include "controller/status/l2adv.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,8 +45,7 @@ void l2adv_status_end_batch(struct l2adv_status *s)
         s->snapshot = (struct diagnose_l2adv_input){ .pools = NULL };
 }
 
-/* Returns the snapshot of the current batch, which is built and sorted on first use. Returns NULL if out of
- * memory. */
+/* Returns the snapshot of the current batch, which is built and sorted on first use. */
 static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
 {
         const struct informer *nodes = s->conf.nodes(s->conf.ctx);
@@ -62,10 +60,7 @@ static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
         snapshot->pools = informer_list_by_name(s->conf.pools, &snapshot->n_pools);
         snapshot->l2advs = informer_list_by_name(s->conf.l2advs(s->conf.ctx), &snapshot->n_l2advs);
         snapshot->nodes = informer_list_by_name(nodes, &snapshot->n_nodes);
-        if (snapshot->pools && snapshot->l2advs && snapshot->nodes)
-                return snapshot;
-        l2adv_status_end_batch(s);
-        return NULL;
+        return snapshot;
 }
 
 static int find_service(void *ctx, const struct object *o)
@@ -104,8 +99,6 @@ static bool is_new_problem(struct l2adv_status *s, const char *kind, const char 
         bool is_new;
 
         buf_addf(&key, "%s/%s", kind, name);
-        if (!buf_ok(&key))
-                return false;
         n = tree_find(&s->problems, buf_str(&key), problem_key_cmp);
         problem = n ? container_of(n, struct logged_problem, node) : NULL;
         if (result->ok) {
@@ -116,8 +109,6 @@ static bool is_new_problem(struct l2adv_status *s, const char *kind, const char 
         }
         if (!problem) {
                 problem = xcalloc(1, sizeof(*problem) + key.len + 1);
-                if (!problem)
-                        return false; /* Out of memory. The next reconcile tries again. */
                 memcpy(problem->key, key.p, key.len + 1);
                 /* Cannot fail: the key is not in the tree. */
                 (void)tree_insert(&s->problems, &problem->node, problem_cmp);
@@ -211,7 +202,7 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
         struct diagnose_l2adv_result result;
         uv_timeval64_t wall = { 0 };
 
-        if (!snapshot || (s->speakers_pending && l->interfaces.n > 0))
+        if (s->speakers_pending && l->interfaces.n > 0)
                 /* l2adv_status_enqueue_with_ifaces() enqueues the object again once the interfaces are
                  * known. */
                 return false;
@@ -318,7 +309,7 @@ int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *
                 .build_patch = build_patch,
                 .on_batch_done = on_batch_done,
                 .ctx = s };
-        int r = s ? cr_sync_new(&s->sync, &sync_conf) : -ENOMEM;
+        int r = cr_sync_new(&s->sync, &sync_conf);
 
         if (r < 0) {
                 free(s);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the reader of bug reports. Every entry must lie inside the archive, and every rejection must have a
  * message. The input is also read as the content of the files, because mutations rarely keep a checksum valid. */
-#include <errno.h>
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -18,7 +17,7 @@ static void read_archive(const char *bytes, size_t len)
         struct err e = { "" };
         int r = bug_report_read(&s, bytes, len, &e);
 
-        if (r < 0 && r != -ENOMEM && e.text[0] == '\0')
+        if (r < 0 && e.text[0] == '\0')
                 abort();
         snapshot_fini(&s);
         while (tar_next(&reader, &entry, NULL) > 0)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the kuberc parser. A file must either be rejected with a message, or give a policy whose allowlist
  * has no empty command. */
-#include <errno.h>
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -14,9 +13,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         struct kuberc_policy p = { .allow_all = false };
         struct err e = { "" };
-        int r = a ? kuberc_parse(&p, a, (const char *)data, size, &e) : -ENOMEM;
+        int r = kuberc_parse(&p, a, (const char *)data, size, &e);
 
-        if (r < 0 && r != -ENOMEM && e.text[0] == '\0')
+        if (r < 0 && e.text[0] == '\0')
                 abort();
         if (p.allow_all && (r < 0 || p.n_allowlist > 0))
                 abort();

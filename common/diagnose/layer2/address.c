@@ -45,7 +45,7 @@ static void diagnose_not_elected(struct diagnose_context *ctx, struct diagnose_a
         if (a->l2.reason == ELECT_NO_ADVERTISEMENT)
                 cause = l2_describe_no_l2adv(ctx, a->pool);
         else
-                cause = arena_printf(m->arena, "%s%s",
+                cause = bounded_printf(m->arena, "%s%s",
                         l2_describe_no_candidate(ctx, a->l2.election.node_results), invalid);
         if (has_invalid_l2adv)
                 ctx->fix = "Correct that L2Advertisement";
@@ -53,7 +53,7 @@ static void diagnose_not_elected(struct diagnose_context *ctx, struct diagnose_a
                 a->l2.announcer = model_announcer(m, ctx->result->service, ANNOUNCEMENT_LAYER2, "");
         if (a->l2.announcer[0] != '\0')
                 diagnose_add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena,
+                        bounded_printf(m->arena,
                                 "%s is announced by %s, but only until the speakers restart: %s", a->text,
                                 a->l2.announcer, cause));
         else
@@ -71,7 +71,7 @@ static void note_unserved_sharers(struct diagnose_context *ctx, const struct dia
                 n_active += elect_claim_reason(&e->claims[i]) == ELECT_ANNOUNCED;
         if (n_served < n_active)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(ctx->model->arena,
+                        bounded_printf(ctx->model->arena,
                                 "no node is eligible for all Services that share %s, and %s is eligible for %zu of %zu",
                                 a->text, a->l2.elected, n_served, n_active));
 }
@@ -91,7 +91,7 @@ static void add_notes(struct diagnose_context *ctx, const struct diagnose_addres
         note_unserved_sharers(ctx, a);
         if (!pool_of(*a->pool->object)->is_routed && is_off_subnet(m, &a->claim->ip))
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(m->arena,
+                        bounded_printf(m->arena,
                                 "%s is outside every node's subnet, so clients need a route to it", a->text));
         if (a != ctx->result->addresses)
                 return;
@@ -126,7 +126,7 @@ void l2_diagnose_spread_group(struct diagnose_context *ctx)
                 diagnose_add_finding(ctx, DIAGNOSE_WARNING, problem);
         else if (m->spread_off)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(m->arena, "spread groups are off: %s", m->spread_off));
+                        bounded_printf(m->arena, "spread groups are off: %s", m->spread_off));
         else if (m->snap->lists[SNAP_SERVICE].partial)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         "the other Services of its spread group cannot be listed, so the real order of the nodes may differ");

@@ -14,7 +14,7 @@ const char *l2_describe_invalid_l2adv(struct model *m, const struct cluster_pool
 
                 if ((l->error || l->has_invalid_selector) &&
                         (l->pool_selectors.n > 0 || l2adv_selects_pool(l, *pool->object)))
-                        return arena_printf(m->arena, "; L2Advertisement %s is invalid: %s", o->name,
+                        return bounded_printf(m->arena, "; L2Advertisement %s is invalid: %s", o->name,
                                 l2adv_config_error(l));
         }
         return "";
@@ -35,13 +35,14 @@ const char *l2_describe_no_l2adv(struct diagnose_context *ctx, const struct clus
         if (other.n > 0)
                 ctx->fix = "Label the Service to match, or change the serviceSelectors";
         else if (!namespace_only_misplaced(ctx->model->snap, SNAP_L2ADV))
-                ctx->fix = arena_printf(ctx->model->arena, DIAGNOSE_CREATE_L2ADV_FORMAT, ctx->model->snap->ns,
-                        spare_pool_advice(ctx->service, pool_of(*pool->object), &config));
+                ctx->fix =
+                        bounded_printf(ctx->model->arena, DIAGNOSE_CREATE_L2ADV_FORMAT, ctx->model->snap->ns,
+                                spare_pool_advice(ctx->service, pool_of(*pool->object), &config));
         if (other.n > 0)
-                return arena_printf(ctx->model->arena,
+                return bounded_printf(ctx->model->arena,
                         "no L2Advertisement for pool \"%s\" selects this Service: serviceSelectors of %s do not match%s",
                         name, diagnose_names_text(&other), l2_describe_invalid_l2adv(ctx->model, pool));
-        return arena_printf(ctx->model->arena, "no L2Advertisement covers pool \"%s\"%s%s", name,
+        return bounded_printf(ctx->model->arena, "no L2Advertisement covers pool \"%s\"%s%s", name,
                 diagnose_describe_misplaced(ctx->model, SNAP_L2ADV),
                 l2_describe_invalid_l2adv(ctx->model, pool));
 }

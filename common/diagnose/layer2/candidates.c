@@ -25,19 +25,19 @@ static const char *describe_ineligible(
         bool one = l->n == 1;
 
         switch (status) {
-        case ELECT_NO_SPEAKER: return arena_printf(m->arena, "no running speaker on %s", names);
+        case ELECT_NO_SPEAKER: return bounded_printf(m->arena, "no running speaker on %s", names);
         case ELECT_NETWORK_UNAVAILABLE:
-                return arena_printf(
+                return bounded_printf(
                         m->arena, "%s %s the condition NetworkUnavailable", names, one ? "has" : "have");
         case ELECT_EXCLUDED:
-                return arena_printf(
+                return bounded_printf(
                         m->arena, "%s %s the label " NODE_EXCLUDE_LABEL, names, one ? "has" : "have");
         case ELECT_NOT_COVERED:
-                return arena_printf(m->arena, "no L2Advertisement of the pool selects %s", names);
+                return bounded_printf(m->arena, "no L2Advertisement of the pool selects %s", names);
         case ELECT_NO_LOCAL_ENDPOINT:
-                return arena_printf(
+                return bounded_printf(
                         m->arena, "externalTrafficPolicy is Local and no ready endpoint is on %s", names);
-        default: return arena_printf(m->arena, "%s: %s", names, elect_node_status_message(status));
+        default: return bounded_printf(m->arena, "%s: %s", names, elect_node_status_message(status));
         }
 }
 
@@ -45,7 +45,7 @@ static const char *describe_ineligible(
 static const char *fix_ineligible(struct model *m, enum elect_node_status status)
 {
         switch (status) {
-        case ELECT_NO_SPEAKER: return arena_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
+        case ELECT_NO_SPEAKER: return bounded_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
         case ELECT_NETWORK_UNAVAILABLE: return "Check the network plugin (CNI) on those nodes";
         case ELECT_EXCLUDED: return "Remove the label, or set the chart value speaker.ignoreExcludeLB=true";
         case ELECT_NOT_COVERED: return "Correct the nodeSelectors of the L2Advertisement";
@@ -70,12 +70,12 @@ const char *l2_describe_no_candidate(
 
                 if (l.n == 0)
                         continue;
-                text = arena_printf(
+                text = bounded_printf(
                         m->arena, "%s%s%s", text, text[0] ? "; " : "", describe_ineligible(m, status, &l));
                 /* The nodes with the last status have passed the most checks, so one change makes them eligible. */
                 ctx->fix = fix_ineligible(m, status);
         }
-        return arena_printf(m->arena, "no eligible node: %s", text);
+        return bounded_printf(m->arena, "no eligible node: %s", text);
 }
 
 void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
@@ -109,9 +109,9 @@ void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_
                 }
         }
         if (unfit.n > 1)
-                fault = arena_printf(m->arena, "%s cannot take the IP over", diagnose_names_text(&unfit));
+                fault = bounded_printf(m->arena, "%s cannot take the IP over", diagnose_names_text(&unfit));
         if (without_link.n > 1)
-                link = arena_printf(m->arena, "%s have no working interface for the IP",
+                link = bounded_printf(m->arena, "%s have no working interface for the IP",
                         diagnose_names_text(&without_link));
         diagnose_add_finding(ctx, DIAGNOSE_NOTE, link);
         diagnose_add_finding(ctx, DIAGNOSE_NOTE, fault);
@@ -120,7 +120,7 @@ void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_
 
 static const char *with_weight(struct model *m, const char *text, const struct elect_node_result *p)
 {
-        return p->score != 0 ? arena_printf(m->arena, "%s, preference weight %" PRId64, text, p->score)
+        return p->score != 0 ? bounded_printf(m->arena, "%s, preference weight %" PRId64, text, p->score)
                              : text;
 }
 
@@ -142,11 +142,11 @@ static const char *describe_ranked(struct model *m, const struct diagnose_addres
         const char *fault = l2_describe_fault(m, a, node);
 
         if (s->is_restarting)
-                text = arena_printf(m->arena, "%s, its speaker is restarting", text);
+                text = bounded_printf(m->arena, "%s, its speaker is restarting", text);
         else if (link_rank_is_held(m, &a->l2.election, node) && !s->report->no_failback)
-                text = arena_printf(m->arena, "%s, failback delay ends in %" PRId64 "s", text,
+                text = bounded_printf(m->arena, "%s, failback delay ends in %" PRId64 "s", text,
                         s->report->failback_until_s - m->snap->now_s);
-        return fault ? arena_printf(m->arena, "%s, but %s", text, fault) : text;
+        return fault ? bounded_printf(m->arena, "%s, but %s", text, fault) : text;
 }
 
 const char *diagnose_describe_candidate(struct model *m, const struct diagnose_address_result *a, size_t node)

@@ -12,7 +12,7 @@ static const char *describe_delay(struct model *m, const struct nodereport *r, c
 
         for (size_t i = 0; r && i < r->n_blocked; i++)
                 if (ip_equal(&r->blocked[i].ip, ip) && r->blocked[i].reason == NODEREPORT_BLOCKED_BY_PEER)
-                        return arena_printf(m->arena, "another node (%s) still announces it%s%s",
+                        return bounded_printf(m->arena, "another node (%s) still announces it%s%s",
                                 r->blocked[i].node[0] ? r->blocked[i].node
                                                       : diagnose_format_mac(m->arena, r->blocked[i].mac),
                                 blocked_port ? ": " : "", blocked_port ? blocked_port : "");
@@ -36,17 +36,17 @@ static bool lacks_status_reporting(const struct model *m, const struct model_spe
 static const char *describe_announced(struct model *m, const struct diagnose_address_result *a)
 {
         const struct model_election *e = &a->l2.election;
-        const char *text = arena_printf(m->arena, "%s is announced by %s", a->text, a->l2.announcer);
+        const char *text = bounded_printf(m->arena, "%s is announced by %s", a->text, a->l2.announcer);
 
         if (e->first != SIZE_MAX && e->first != e->owner && !m->speakers[e->first].is_restarting)
-                return arena_printf(
+                return bounded_printf(
                         m->arena, "%s, although %s ranks first", text, m->speakers[e->first].node);
         if (!link_rank_is_held(m, e, e->result.chosen))
                 return text;
         if (m->speakers[e->result.chosen].report->no_failback)
-                return arena_printf(
+                return bounded_printf(
                         m->arena, "%s; %s does not fail back (--failback-delay=never)", text, a->l2.elected);
-        return arena_printf(m->arena, "%s until the failback delay of %s ends", text, a->l2.elected);
+        return bounded_printf(m->arena, "%s until the failback delay of %s ends", text, a->l2.elected);
 }
 
 bool l2_owner_is_restarting(const struct model *m, const struct model_election *e)
@@ -76,7 +76,7 @@ static void diagnose_announced(struct diagnose_context *ctx, const struct diagno
         }
         ctx->fix = l2_fix_fault(m, a, node);
         diagnose_add_finding(ctx, DIAGNOSE_WARNING,
-                arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->l2.announcer, fault));
+                bounded_printf(m->arena, "%s is announced by %s, but %s", a->text, a->l2.announcer, fault));
 }
 
 /* Diagnoses an IP that moves to the first node of the failover order, because the elected node has @fault. */
@@ -86,13 +86,13 @@ static void diagnose_failover(
         struct model *m = ctx->model;
         const struct model_speaker *successor = &m->speakers[a->l2.election.first];
         const char *text =
-                arena_printf(m->arena, "%s: %s, so it fails over to %s", a->text, fault, successor->node);
+                bounded_printf(m->arena, "%s: %s, so it fails over to %s", a->text, fault, successor->node);
 
         if (announcers_are_known(ctx))
-                text = arena_printf(
+                text = bounded_printf(
                         m->arena, "%s, but %s", text, describe_delay(m, successor->report, &a->claim->ip));
         else
-                text = arena_printf(
+                text = bounded_printf(
                         m->arena, "%s; whether %s announces it is not known", text, successor->node);
         diagnose_add_finding(ctx, DIAGNOSE_WARNING, text);
 }
@@ -106,20 +106,20 @@ static void diagnose_unreported(struct diagnose_context *ctx, const struct diagn
 
         if (is_known && s->is_isolated)
                 diagnose_add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, s->node,
+                        bounded_printf(m->arena, "%s: %s is elected, but %s", a->text, s->node,
                                 l2_describe_blocked_port(m)));
         else if (lacks_status_reporting(m, s))
                 diagnose_add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena,
+                        bounded_printf(m->arena,
                                 "%s is assigned to %s, whose speaker does not report what it announces",
                                 a->text, s->node));
         else if (is_known)
                 diagnose_add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, s->node,
+                        bounded_printf(m->arena, "%s: %s is elected, but %s", a->text, s->node,
                                 describe_delay(m, s->report, &a->claim->ip)));
         else
                 diagnose_add_finding(
-                        ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is assigned to %s", a->text, s->node));
+                        ctx, DIAGNOSE_OK, bounded_printf(m->arena, "%s is assigned to %s", a->text, s->node));
 }
 
 /* Diagnoses an IP that no node reports announcing. */
@@ -152,7 +152,7 @@ void l2_diagnose_elected(struct diagnose_context *ctx, const struct diagnose_add
                 return;
         if (l2_owner_is_restarting(m, e))
                 diagnose_add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena, "%s stays on %s while the speaker on that node restarts",
+                        bounded_printf(m->arena, "%s stays on %s while the speaker on that node restarts",
                                 a->text, m->speakers[e->owner].node));
         else if (a->l2.announcer[0] != '\0')
                 diagnose_announced(ctx, a);

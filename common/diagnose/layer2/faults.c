@@ -19,7 +19,7 @@ static const char *describe_no_interface(struct model *m, const struct diagnose_
                 lack = "no interface to announce on";
         else if (strchr(allowed, ','))
                 lack = "none of the interfaces ";
-        return arena_printf(
+        return bounded_printf(
                 m->arena, "%s %s %s%s", diagnose_names_text(&l), l.n == 1 ? "has" : "have", lack, allowed);
 }
 
@@ -39,14 +39,14 @@ const char *l2_describe_link_problem(struct model *m, const struct diagnose_addr
         bool another_may_announce;
 
         if (down[0] != '\0')
-                return arena_printf(m->arena, "interface %s of node %s is down", down, name);
+                return bounded_printf(m->arena, "interface %s of node %s is down", down, name);
         if (link_rank_classify(m, e, &a->claim->ip, node) != LINK_RANK_NO_IFACE)
                 return NULL;
         /* Name all candidates only if none can announce. Legacy speakers report no interfaces. */
         another_may_announce = e->first != SIZE_MAX || has_legacy_candidate(m, e);
         if (another_may_announce)
-                return arena_printf(m->arena, "node %s has none of the L2Advertisement's interfaces", name);
-        return arena_printf(m->arena, "%s%s",
+                return bounded_printf(m->arena, "node %s has none of the L2Advertisement's interfaces", name);
+        return bounded_printf(m->arena, "%s%s",
                 a->l2.announcer[0] ? "" : "no eligible node: ", describe_no_interface(m, a));
 }
 
@@ -57,7 +57,7 @@ const char *l2_describe_fault(struct model *m, const struct diagnose_address_res
 
         if (link || f <= FITNESS_OFF_SUBNET)
                 return link;
-        return arena_printf(m->arena, "node %s %s", m->tables->nodes[node].name, fitness_message(f));
+        return bounded_printf(m->arena, "node %s %s", m->tables->nodes[node].name, fitness_message(f));
 }
 
 const char *l2_fix_fault(struct model *m, const struct diagnose_address_result *a, size_t node)

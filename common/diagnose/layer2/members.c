@@ -13,7 +13,7 @@ const char *l2_describe_blocked_port(struct model *m)
                         diagnose_add_name(&l, m->speakers[i].node);
         if (l.n == 0)
                 return NULL;
-        return arena_printf(m->arena,
+        return bounded_printf(m->arena,
                 "the other speakers cannot reach the speaker on %s. If the node is up, open TCP and UDP port 7946 between the nodes",
                 diagnose_names_text(&l));
 }
@@ -29,7 +29,7 @@ const char *diagnose_isolation(struct model *m, const struct model_speaker *s, c
         n_reachable = r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT];
         n_reachable -= n_reachable > 0; /* Do not count the speaker itself. */
         return 2 * n_reachable < others
-                ? arena_printf(m->arena, "%s can reach %zu of %zu other speakers. " DIAGNOSE_OPEN_PORT,
+                ? bounded_printf(m->arena, "%s can reach %zu of %zu other speakers. " DIAGNOSE_OPEN_PORT,
                           subject, n_reachable, others)
                 : NULL;
 }

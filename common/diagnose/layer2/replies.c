@@ -39,21 +39,21 @@ const char *diagnose_describe_selftest(
         const char *mac = diagnose_format_mac(m->arena, failure->mac), *observer;
 
         if (failure->reason == NODEREPORT_NO_REPLY)
-                return arena_printf(m->arena,
+                return bounded_printf(m->arena,
                         "ARP/NDP probes from %s get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP",
                         s->node);
         if (failure->reason == NODEREPORT_KERNEL)
-                return arena_printf(m->arena,
+                return bounded_printf(m->arena,
                         "the kernel of %s also replies to ARP for it, because the IP is on %s. Set strictARP: true in the kube-proxy configuration",
                         s->node, failure->iface);
-        observer = arena_printf(
+        observer = bounded_printf(
                 m->arena, "detected by %s%s%s", s->node, failure->iface[0] ? " on " : "", failure->iface);
         if (!other)
-                return arena_printf(m->arena,
+                return bounded_printf(m->arena,
                         "another host (MAC %s) uses the IP (IP address conflict, %s). "
                         "Change that host's IP, and exclude the pool from DHCP or list the IP in the pool annotation metallb.io/" POOL_RESERVED_ANNOTATION,
                         mac, observer);
-        return arena_printf(m->arena, "node %s (MAC %s) replies for it%s (%s). %s", other->node, mac,
+        return bounded_printf(m->arena, "node %s (MAC %s) replies for it%s (%s). %s", other->node, mac,
                 failure->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead", observer,
                 other->is_isolated || s->is_isolated
                         ? DIAGNOSE_OPEN_PORT
@@ -153,15 +153,17 @@ bool l2_check_replies(struct diagnose_context *ctx, const struct diagnose_addres
 
         if (peer)
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, announcer, peer));
+                        bounded_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, announcer, peer));
         else if (conflict)
                 diagnose_add_not_announced(ctx, a, conflict);
         else if (failure && is_announced)
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s is announced by %s, but %s", a->text, announcer, failure));
+                        bounded_printf(
+                                m->arena, "%s is announced by %s, but %s", a->text, announcer, failure));
         else if (failure)
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->l2.elected, failure));
+                        bounded_printf(
+                                m->arena, "%s: %s is elected, but %s", a->text, a->l2.elected, failure));
         else if (starts_with_address(reported, a->text))
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR, reported);
         else
@@ -181,11 +183,11 @@ void l2_note_conflict_history(struct diagnose_context *ctx)
                 if (e->step == CONFLICT_KEPT && describe_conflict(m, &e->ip, ""))
                         diagnose_add_finding(ctx, DIAGNOSE_NOTE, conflict_describe(m->arena, &h, e));
                 if (conflict_is_set_aside(e, m->snap->now_s))
-                        skipped = arena_printf(m->arena, "%s%s%s (MAC %s)", skipped, *skipped ? ", " : "",
+                        skipped = bounded_printf(m->arena, "%s%s%s (MAC %s)", skipped, *skipped ? ", " : "",
                                 ip_format(&e->ip, ip), e->mac);
         }
         if (*skipped)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(
+                        bounded_printf(
                                 m->arena, "the controller skipped IPs that other hosts use: %s", skipped));
 }

@@ -163,6 +163,25 @@ TEST(write_error_is_reported)
         ck_assert(close(fd) == 0 && close(full) == 0 && close(saved[0]) == 0 && close(saved[1]) == 0);
 }
 
+TEST(too_many_objects_are_an_error, .timeout_s = 60)
+{
+        char path[] = "/tmp/check_cli_main.XXXXXX", line[64], out[OUT_MAX];
+        CLEANUP(buf_fini) struct buf json = BUF_INIT;
+        int fd = mkstemp(path), r;
+
+        ck_assert(fd >= 0 && close(fd) == 0);
+        for (int i = 0; i <= CLI_OBJECTS_MAX; i++)
+                buf_addf(&json, "%c{\"apiVersion\":\"v1\",\"kind\":\"Node\",\"metadata\":{\"name\":\"n%d\"}}",
+                        i ? ',' : '[', i);
+        buf_addc(&json, ']');
+        write_file(path, buf_str(&json));
+        (void)snprintf(line, sizeof(line), "speakers --from %s", path);
+        r = run("it", line, out);
+        ck_assert_int_eq(unlink(path), 0);
+        ck_assert_int_eq(r, 1);
+        ck_assert_msg(strstr(out, "more than 200000 nodes"), "%.200s", out);
+}
+
 #define PROMPT "$ kubectl metallb "
 
 /* Runs every command in test/unit/golden/answers.txt on the recorded cluster and compares the output. On a

@@ -39,11 +39,11 @@ TEST(install_namespace_is_detected, .rows = ARRAY_LEN(namespace_cases))
         struct snapshot s = SNAPSHOT_INIT;
 
         fixture_add_yaml(&s, namespace_cases[_i].objects);
-        ck_assert_int_eq(snapshot_seal(&s), 0);
+        snapshot_seal(&s);
         ck_assert_msg(strcmp(namespace_detect(&s), namespace_cases[_i].ns) == 0, "%s: %s",
                 namespace_cases[_i].name, namespace_detect(&s));
         namespace_set(&s, namespace_detect(&s));
-        ck_assert_int_eq(namespace_filter(&s), 0);
+        namespace_filter(&s);
         ck_assert_str_eq(s.ns, namespace_cases[_i].ns);
         SNAPSHOT_FOREACH(o, &s, SNAP_POOL)
         ck_assert_str_eq(o->ns, namespace_cases[_i].ns);
@@ -72,9 +72,9 @@ TEST(misplaced_object_is_reported_as_cause, .rows = ARRAY_LEN(misplaced_cases))
 
         s.from_files = true;
         fixture_add_yaml(&s, misplaced_cases[_i].objects);
-        ck_assert_int_eq(snapshot_seal(&s), 0);
+        snapshot_seal(&s);
         namespace_set(&s, "metallb-system");
-        ck_assert_int_eq(namespace_filter(&s), 0);
+        namespace_filter(&s);
         ck_assert_int_eq(model_init(&m, &s), 0);
         ck_assert_int_eq(diagnose_service(&v, &m, model_find_service(&m, "shop", "web")), 0);
         ck_assert_str_eq(diagnose_summary(&m, &v), misplaced_cases[_i].summary);
@@ -94,7 +94,7 @@ TEST(pools_command_names_misplaced_pool)
         fixture_add_yaml(
                 &s, IN("IPAddressPool", "default", "a") IN("ConfigurationState", "lb", "speaker-n1"));
         namespace_set(&s, namespace_detect(&s));
-        ck_assert_int_eq(namespace_filter(&s), 0);
+        namespace_filter(&s);
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
         ck_assert_int_eq(cli_cmd_pools(&p, &m, NULL), 0);
@@ -111,7 +111,7 @@ TEST(unrelated_pods_leave_pod_list_unknown)
 
         fixture_add_yaml(&s, INGRESS);
         namespace_set(&s, "lb");
-        ck_assert_int_eq(namespace_filter(&s), 0);
+        namespace_filter(&s);
         ck_assert(!snapshot_knows(&s, SNAP_POD));
         snapshot_fini(&s);
 }

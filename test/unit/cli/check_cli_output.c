@@ -184,7 +184,7 @@ static void add_yaml(struct snapshot *s, const char *text)
         CLEANUP(json_deletep) cJSON *tree = NULL;
 
         ck_assert_int_eq(yaml_parse_all(&tree, text, strlen(text), NULL), 0);
-        ck_assert_int_eq(snapshot_add_json(s, tree), 0);
+        ck_assert_int_eq(snapshot_add_json(s, tree, NULL), 0);
 }
 
 TEST(lists_and_documents_are_loaded_by_kind)
@@ -199,7 +199,7 @@ TEST(lists_and_documents_are_loaded_by_kind)
                 "{apiVersion: v1, kind: Node, metadata: {}}\n---\n"
                 "{apiVersion: other/v1, kind: Service, metadata: {name: knative}}\n---\n"
                 "{apiVersion: v1, kind: Node, metadata: {name: a, labels: {new: ''}}}\n");
-        ck_assert_int_eq(snapshot_seal(&s), 0);
+        snapshot_seal(&s);
         ck_assert_uint_eq(s.lists[SNAP_NODE].n, 2);
         ck_assert_ptr_nonnull(kv_get(&snapshot_find(&s, SNAP_NODE, "", "a")->labels, "new"));
         ck_assert_ptr_null(snapshot_find(&s, SNAP_NODE, "", "c"));
@@ -252,7 +252,7 @@ TEST(ages_are_formatted_like_kubectl, .rows = ARRAY_LEN(ages))
                 ck_assert_str_eq(text, ages[_i].text);
 }
 
-static int make_doc(struct buf *out, enum cli_format f)
+static void make_doc(struct buf *out, enum cli_format f)
 {
         struct encode_doc d = { .first = true };
 
@@ -269,7 +269,7 @@ static int make_doc(struct buf *out, enum cli_format f)
         encode_string(&d, NULL, "yes");
         encode_close(&d, ']');
         encode_close(&d, '}');
-        return encode_finish(&d, out, f);
+        encode_finish(&d, out, f);
 }
 
 TEST(encoded_documents_round_trip, .rows = 2)
@@ -279,7 +279,7 @@ TEST(encoded_documents_round_trip, .rows = 2)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) char *again = NULL;
 
-        ck_assert_int_eq(make_doc(&out, formats[_i]), 0);
+        make_doc(&out, formats[_i]);
         ck_assert_int_eq(yaml_parse(&tree, buf_str(&out), out.len, NULL), 0);
         again = cJSON_PrintUnformatted(tree);
         ck_assert_str_eq(

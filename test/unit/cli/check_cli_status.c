@@ -3,7 +3,6 @@
 #include <errno.h>
 
 #include "cli/commands/commands.h"
-#include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
 
 #define OTHER_CLASS_SERVICE(name, ip) SERVICE(name, ip, ", loadBalancerClass: x/y")
@@ -121,7 +120,7 @@ static int run_status(struct buf *out, const struct snapshot *s, enum cli_format
         p.arena = m.arena;
         r = cli_cmd_status(&p, &m, f, NULL);
         model_fini(&m);
-        return r >= 0 && !buf_ok(out) ? -ENOMEM : r;
+        return r;
 }
 
 TEST(status_prints_expected_text, .rows = ARRAY_LEN(cases))
@@ -159,20 +158,6 @@ TEST(document_has_fitness_and_moves)
                                 "    - unixTime: 1799999990\n      from: \"n1\"\n      to: \"n2\"\n      cause: \"notForwarding\"\n"
                                 "pools:"),
                 "%s", buf_str(&out));
-        snapshot_fini(&s);
-}
-
-static int run_status_in_format(struct buf *out, const struct snapshot *s, int i)
-{
-        return run_status(out, s, i == 0 ? CLI_FORMAT_WIDE : CLI_FORMAT_JSON);
-}
-
-TEST(status_handles_allocation_failure, .rows = 2)
-{
-        struct snapshot s;
-
-        fixture_build(&s, "");
-        fixture_fail_each_allocation(run_status_in_format, &s, _i, 0);
         snapshot_fini(&s);
 }
 

@@ -6,7 +6,6 @@
 
 #include "cli/commands/commands.h"
 #include "speaker/layer2/failover/event.h"
-#include "test/lib/alloc_fault.h"
 #include "test/unit/cli/fixture.h"
 
 #define USE_CLASS_HINT         "Remove one of the two load balancers, or give each its own loadBalancerClass"
@@ -453,8 +452,6 @@ static int run_why(struct buf *out, const struct snapshot *s)
                 return r;
         p.arena = m.arena;
         r = cli_cmd_why(&p, &m, "shop", "web", NULL);
-        if (r >= 0 && !buf_ok(out))
-                r = -ENOMEM;
         model_fini(&m);
         return r;
 }
@@ -630,21 +627,6 @@ TEST(why_explains_every_cause_of_a_move, .first_row = FAILOVER_MOVE_NONE + 1, .r
         ck_assert_msg(strstr(buf_str(&out), "CAUSE\n1s    192.168.1.240   n2     n1   the ") &&
                         strstr(buf_str(&out), "\n8s ") && !strstr(buf_str(&out), "\n9s "),
                 "%s:\n%s", cause, buf_str(&out));
-        snapshot_fini(&s);
-}
-
-static int run_why_case(struct buf *out, const struct snapshot *s, int i)
-{
-        (void)i;
-        return run_why(out, s);
-}
-
-TEST(why_handles_allocation_failure, .rows = 3)
-{
-        struct snapshot s;
-
-        fixture_build(&s, causes[_i].objects);
-        fixture_fail_each_allocation(run_why_case, &s, _i, 0);
         snapshot_fini(&s);
 }
 

@@ -7,7 +7,6 @@
 
 #include "common/base/yaml.h"
 #include "common/diagnose/snapshot.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define META(name) "metadata: {name: " name "}\n"
@@ -96,7 +95,7 @@ static inline void fixture_add_yaml(struct snapshot *s, const char *yaml)
         int r = yaml_parse_all(&tree, yaml, strlen(yaml), &e);
 
         ck_assert_msg(r == 0, "%s", e.text);
-        ck_assert_int_eq(snapshot_add_json(s, tree), 0);
+        ck_assert_int_eq(snapshot_add_json(s, tree, NULL), 0);
 }
 
 /* Builds the fixture cluster. Each object in @objects is added, or replaces the object of the same name. */
@@ -108,26 +107,5 @@ static inline void fixture_build(struct snapshot *s, const char *objects)
         fixture_add_yaml(s, base_cluster);
         fixture_add_yaml(s, base_speakers);
         fixture_add_yaml(s, objects);
-        ck_assert_int_eq(snapshot_seal(s), 0);
-}
-
-/* Runs @command repeatedly and fails each memory allocation in turn. The command must return -ENOMEM if an
- * allocation failed, and @want otherwise. */
-static inline void fixture_fail_each_allocation(
-        int (*command)(struct buf *out, const struct snapshot *s, int i), const struct snapshot *s, int i,
-        int want)
-{
-        for (unsigned n = 0;; n++) {
-                struct buf out = BUF_INIT;
-                int r;
-
-                alloc_fault_arm(n);
-                r = command(&out, s, i);
-                buf_fini(&out);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, want);
-                        return;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-        }
+        snapshot_seal(s);
 }

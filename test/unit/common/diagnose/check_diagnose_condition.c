@@ -13,7 +13,6 @@
 #include "common/api/misc.h"
 #include "common/api/node.h"
 #include "common/base/buf.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
@@ -535,54 +534,6 @@ TEST(reports_partly_announced_service, .rows = ARRAY_LEN(partial_cases))
         ck_assert_str_eq(result.message, want ? want : "announced by node \"n1\"");
         s.l.l2advs.known = false;
         ck_assert(!announced_check_partial(&result, service_of(s.v[0][0]), &s.l));
-        fixture_fini(&s);
-}
-
-TEST(diagnosis_handles_allocation_failure)
-{
-        struct fixture s;
-
-        build_case(&s, 5);
-        for (unsigned n = 0;; n++) {
-                struct announced_context *a = NULL;
-                struct announced_result result;
-                int r;
-
-                alloc_fault_arm(n);
-                r = announced_new(&a, &s.l);
-                if (r == 0)
-                        r = announced_diagnose(a, service_of(s.v[0][0]), &result);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        (void)announced_free(a);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                (void)announced_free(a);
-        }
-        fixture_fini(&s);
-}
-
-TEST(speaker_summary_handles_allocation_failure)
-{
-        struct fixture s;
-
-        fixture_init(&s);
-        for (size_t i = 0; selftest_cases[2].lines[i]; i++)
-                add_object(&s, selftest_cases[2].lines[i]);
-        for (unsigned n = 0;; n++) {
-                struct announced_speakers speakers = { .arena = NULL };
-                int r;
-
-                alloc_fault_arm(n);
-                r = announced_collect_speakers(&speakers, &s.l);
-                announced_speakers_fini(&speakers);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-        }
         fixture_fini(&s);
 }
 

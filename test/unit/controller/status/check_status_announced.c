@@ -10,7 +10,6 @@
 #include "common/base/json.h"
 #include "common/diagnose/condition.h"
 #include "controller/status/announced_event.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
@@ -150,26 +149,19 @@ TEST(missing_advertisement_is_written_with_the_ip, .rows = 2)
         controller_fixture_fini(&s);
 }
 
-/* The informer frees a deleted ServiceL2Status, so no reference to it may remain, whichever allocation fails
- * while the deletion is processed. */
-TEST(deleted_l2status_is_dropped_if_out_of_memory)
+/* The informer frees a deleted ServiceL2Status, so no reference to it may remain. */
+TEST(deleted_l2status_is_dropped)
 {
         struct controller_fixture s;
-        bool failed = true;
 
         setup(&s);
         put_l2status(&s, "l2-a", "n1");
         controller_fixture_start(&s);
         wait_for(&s, "announced by node \"n1\"");
-        for (unsigned n = 0; failed; n++) {
-                put_l2status(&s, "l2-b", "n1");
-                fake_run_for(&s.loop, 10000);
-                fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-b");
-                alloc_fault_arm(n);
-                fake_run_for(&s.loop, 20);
-                failed = alloc_fault_disarm();
-                fake_run_for(&s.loop, 10000);
-        }
+        put_l2status(&s, "l2-b", "n1");
+        fake_run_for(&s.loop, 10000);
+        fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-b");
+        fake_run_for(&s.loop, 10000);
         fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
         wait_for(&s, NO_L2ADV);
         controller_fixture_fini(&s);
