@@ -392,7 +392,8 @@ static bool is_about_services(enum cli_command c)
         return c == CLI_CMD_WHY || c == CLI_CMD_STATUS || c == CLI_CMD_WHO;
 }
 
-/* Reads the input that stays the same in --watch mode: the kubeconfig, the argument and the files to apply. */
+/* Reads the input that stays the same in --watch mode: the kubeconfig, the argument and the files to
+ * apply. */
 static int prepare(struct cli_state *cli, struct err *e)
 {
         int r = is_offline(&cli->opts) ? 0 : load_kubeconfig(cli, e);

@@ -4,7 +4,8 @@
  * image, as `controller explain ...`. */
 #include "common/base/base.h"
 
-/* Maximum number of objects of one kind. It limits the arrays that common/diagnose/bounded.h does not check. */
+/* Maximum number of objects of one kind. It limits the arrays that common/diagnose/bounded.h does not
+ * check. */
 #define CLI_OBJECTS_MAX 200000
 
 /* Runs the tool: parses the command line (skipping argv[0]), reads the cluster, prints the result and returns

@@ -327,8 +327,8 @@ static int validate_options(const struct cli_options *o, unsigned seen, struct e
         return check_command_input(o, e);
 }
 
-/* Parses the flag @arg and sets its bit in @seen. @next is the argument after it, or NULL. Returns 1 if @next was
- * the flag's value, 0 if not, or -EINVAL. */
+/* Parses the flag @arg and sets its bit in @seen. @next is the argument after it, or NULL. Returns 1 if @next
+ * was the flag's value, 0 if not, or -EINVAL. */
 static int parse_flag(struct cli_options *o, unsigned *seen, const char *arg, const char *next, struct err *e)
 {
         const char *value;

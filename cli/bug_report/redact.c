@@ -68,7 +68,8 @@ static void redact_metadata(cJSON *metadata)
         }
 }
 
-/* cJSON_SetValuestring() fails only for an item that does not own a string. A secret must not survive that. */
+/* cJSON_SetValuestring() fails only for an item that does not own a string. A secret must not survive
+ * that. */
 static void set_string(cJSON *item, const char *text)
 {
         const char *stored = cJSON_SetValuestring(item, text);

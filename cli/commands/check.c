@@ -438,7 +438,8 @@ static void check_memberlist_port(struct check_report *c)
                         "the speakers will require this port: open TCP and UDP 7946 between all nodes");
 }
 
-/* Adds the rows about the speakers that @reporter cannot reach. @n_rows also counts the rows over the limit. */
+/* Adds the rows about the speakers that @reporter cannot reach. @n_rows also counts the rows over the
+ * limit. */
 static void check_members(struct check_report *c, const struct model_speaker *reporter, size_t *n_rows)
 {
         const char *isolation = diagnose_isolation(c->model, reporter, reporter->node);

@@ -4,7 +4,8 @@
  * a struct cli_output. Pure: no I/O, clock or logging.
  *
  * Every command returns an enum cli_exit_code, or a negative error code with a message in @e. ERR_TOO_BIG has
- * no message. The caller must discard the output if the arena of the model is full (common/diagnose/bounded.h). */
+ * no message. The caller must discard the output if the arena of the model is full
+ * (common/diagnose/bounded.h). */
 #include "cli/commands/check_rbac.h"
 #include "cli/commands/table.h"
 #include "common/base/err.h"

@@ -39,7 +39,8 @@ static const char *format_membership(struct model *m, const struct nodereport *r
                 format_failback(m, r));
 }
 
-/* Returns the version in the speaker's report or, without a report, its image tag. Returns NULL if there is neither. */
+/* Returns the version in the speaker's report or, without a report, its image tag. Returns NULL if there is
+ * neither. */
 static const char *version_of(const struct model_speaker *s)
 {
         if (s->report)

@@ -80,7 +80,8 @@ static const char *describe_controller_state(struct diagnose_context *ctx)
                                                  : "the controller has not assigned it";
 }
 
-/* Returns the advice for a Service that no pool accepts. A full pool comes first, as in describe_rejections(). */
+/* Returns the advice for a Service that no pool accepts. A full pool comes first, as in
+ * describe_rejections(). */
 static const char *fix_rejections(struct model *m, const struct ipam_rejection_list *l)
 {
         if (l->v[0].reason == IPAM_NO_POOLS)

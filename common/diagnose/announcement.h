@@ -2,8 +2,8 @@
 #pragma once
 /* announcement - says which nodes announce a Service, and by which protocol. Pure: no I/O, clock or logging.
  *
- * For each protocol, a speaker writes one status object per Service that its node announces. The protocols are
- * independent of each other, so every list of nodes belongs to one protocol. */
+ * For each protocol, a speaker writes one status object per Service that its node announces. The protocols
+ * are independent of each other, so every list of nodes belongs to one protocol. */
 #include "common/diagnose/snapshot.h"
 
 enum announcement_protocol { ANNOUNCEMENT_LAYER2, ANNOUNCEMENT_N_PROTOCOLS };

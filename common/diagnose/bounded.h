@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* bounded - keeps the arena of a diagnosis below the size at which the process would end (arena.h). Pure: no I/O,
- * clock or logging.
+/* bounded - keeps the arena of a diagnosis below the size at which the process would end (arena.h). Pure: no
+ * I/O, clock or logging.
  *
- * A diagnosis needs memory for each pair of a Service and a node, and for each pair of Services on one IP. No limit
- * on the size of the input can therefore limit its arena. Instead the arena counts as full at BOUNDED_ARENA_MAX,
- * and the diagnosis then ends with ERR_TOO_BIG. These rules keep it within the remaining 256 MiB:
+ * A diagnosis needs memory for each pair of a Service and a node, and for each pair of Services on one IP. No
+ * limit on the size of the input can therefore limit its arena. Instead the arena counts as full at
+ * BOUNDED_ARENA_MAX, and the diagnosis then ends with ERR_TOO_BIG. These rules keep it within the remaining
+ * 256 MiB:
  * - Text is allocated with the functions below.
  * - A loop that allocates anything else for each object checks the arena in each iteration.
  * - An array has one small element per object of a kind, or per item of one object. Others go on the heap.

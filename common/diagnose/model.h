@@ -4,8 +4,8 @@
  * (have it in their status), which node is elected for it, which node reports that it announces it, what the
  * speakers report, and what the allocator would do. Pure: no I/O, clock or logging.
  *
- * The model runs the same election and fitness code (common/election) as the speaker, and the same
- * allocation code (common/ipam) as the controller. ERR_TOO_BIG means that the model's arena is full (bounded.h). */
+ * The model runs the same election and fitness code (common/election) as the speaker, and the same allocation
+ * code (common/ipam) as the controller. ERR_TOO_BIG means that the model's arena is full (bounded.h). */
 #include "common/api/misc.h"
 #include "common/api/nodereport.h"
 #include "common/api/pool_lint.h"
@@ -40,8 +40,9 @@ struct model_service {
         struct model_claim *claims;
         size_t n_claims;
         bool any_endpoint;
-        /* The nodes named by the Service's status objects, whether or not their speakers are alive. If ServiceL2Statuses cannot be read, the nodes named by its
-         * Announced condition or by its latest nodeAssigned event. */
+        /* The nodes named by the Service's status objects, whether or not their speakers are alive. If
+         * ServiceL2Statuses cannot be read, the nodes named by its Announced condition or by its latest
+         * nodeAssigned event. */
         struct announcement_nodes announcers;
         const struct event *assigned_event; /* The latest nodeAssigned event, or NULL. */
         bool reported_unannounced; /* The Announced condition says that no node announces the Service. */
@@ -153,14 +154,16 @@ void model_load_ipam(struct model *m);
 
 /* Runs the controller's allocation rules for each Service and sets its state, message and rejections. Each
  * trial allocation is undone, so m->ipam ends up with the IPs that the Services really have. Only the first
- * call does any work. The IPs of Services that are missing from the snapshot count as free. Returns 0 or ERR_TOO_BIG. */
+ * call does any work. The IPs of Services that are missing from the snapshot count as free. Returns 0 or
+ * ERR_TOO_BIG. */
 int model_simulate_allocation(struct model *m) MUST_CHECK;
 
 /* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or ERR_TOO_BIG. */
 int model_replan(struct model *m, struct model_service *s) MUST_CHECK;
 
-/* Returns a node that reports announcing the Service by @protocol, preferring @preferred if there are several. A node
- * whose speaker is restarting counts only if there is no other. Returns "" if there is none. */
+/* Returns a node that reports announcing the Service by @protocol, preferring @preferred if there are
+ * several. A node whose speaker is restarting counts only if there is no other. Returns "" if there is
+ * none. */
 const char *model_announcer(const struct model *m, const struct model_service *s,
         enum announcement_protocol protocol, const char *preferred);
 /* Returns true if model_announcer() finds a node for any protocol. */

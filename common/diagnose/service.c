@@ -52,7 +52,7 @@ static const char *condition_reason(const struct model *m, const struct diagnose
                 return "NotInAnyPool";
         if (!model_has_endpoints(m, a->claim->service))
                 return "NoEndpoints";
-        return l2_condition_reason(m, a);
+        return diagnose_l2_condition_reason(m, a);
 }
 
 /* Checks what every protocol requires of an IP, and then hands it to layer 2. */
@@ -66,7 +66,7 @@ static int diagnose_address(
         *a = (struct diagnose_address_result){ .claim = c,
                 .text = bounded_dup(m->arena, ip_format(&c->ip, text)),
                 .pool = model_find_pool(m, c->address) };
-        r = l2_elect(m, a);
+        r = diagnose_l2_elect(m, a);
         if (r < 0)
                 return r;
         ctx->reason = condition_reason(m, a);
@@ -78,7 +78,7 @@ static int diagnose_address(
         else if (!model_has_endpoints(m, c->service))
                 diagnose_add_not_announced(ctx, a, describe_no_endpoints(ctx));
         else
-                l2_diagnose_address(ctx, a);
+                diagnose_l2_address(ctx, a);
         ctx->claim = NULL;
         return 0;
 }
@@ -202,9 +202,9 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         if (s->n_claims > 0 && m->ipam)
                 allocation_diagnose(&ctx);
         note_disabled_speakers(&ctx);
-        l2_diagnose_spread_group(&ctx);
+        diagnose_l2_spread_group(&ctx);
         allocation_note_missing_family(&ctx);
-        l2_note_conflict_history(&ctx);
+        diagnose_l2_note_conflict_history(&ctx);
         assert(ret->n_findings > 0);
         return bounded_check(m->arena);
 }

@@ -7,8 +7,8 @@
  * (common/diagnose/condition.h). Each finding comes from one observable fact: an election result, a rejected
  * allocation or a speaker's report.
  *
- * This module checks what holds for every protocol: the type and class, the allocation (allocation.h), the pool
- * and the endpoints. It leaves the rest to layer2/layer2.h. */
+ * This module checks what holds for every protocol: the type and class, the allocation (allocation.h), the
+ * pool and the endpoints. It leaves the rest to layer2/layer2.h. */
 #include "common/diagnose/result.h"
 
 /* Diagnoses @s. Strings are allocated in m->arena. Calls model_simulate_allocation(), unless the list of

@@ -99,8 +99,8 @@ static void add_one(struct snapshot *s, enum snapshot_kind kind, const cJSON *js
                 snapshot_add(s, kind, o);
 }
 
-/* Returns at most the length of @json as text, and at least two bytes for each value in it. The recursion is bounded,
- * because the parser limits the nesting depth. */
+/* Returns at most the length of @json as text, and at least two bytes for each value in it. The recursion is
+ * bounded, because the parser limits the nesting depth. */
 static size_t min_text_len(const cJSON *json)
 {
         size_t len = 2;

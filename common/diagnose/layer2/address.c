@@ -4,7 +4,7 @@
 
 #include "common/diagnose/layer2/internal.h"
 
-int l2_elect(struct model *m, struct diagnose_address_result *a)
+int diagnose_l2_elect(struct model *m, struct diagnose_address_result *a)
 {
         const struct model_claim *c = a->claim;
         struct diagnose_l2_result *l2 = &a->l2;
@@ -23,7 +23,7 @@ int l2_elect(struct model *m, struct diagnose_address_result *a)
         return 0;
 }
 
-const char *l2_condition_reason(const struct model *m, const struct diagnose_address_result *a)
+const char *diagnose_l2_condition_reason(const struct model *m, const struct diagnose_address_result *a)
 {
         if (a->l2.announcer[0] != '\0')
                 return "Announced";
@@ -101,7 +101,7 @@ static void add_notes(struct diagnose_context *ctx, const struct diagnose_addres
         ctx->claim = a->claim;
 }
 
-void l2_diagnose_address(struct diagnose_context *ctx, struct diagnose_address_result *a)
+void diagnose_l2_address(struct diagnose_context *ctx, struct diagnose_address_result *a)
 {
         if (a->l2.reason == ELECT_ANNOUNCED) {
                 l2_diagnose_elected(ctx, a);
@@ -114,7 +114,7 @@ void l2_diagnose_address(struct diagnose_context *ctx, struct diagnose_address_r
                         &a->announcers, ctx->model->arena, ANNOUNCEMENT_LAYER2, a->l2.announcer);
 }
 
-void l2_diagnose_spread_group(struct diagnose_context *ctx)
+void diagnose_l2_spread_group(struct diagnose_context *ctx)
 {
         struct model *m = ctx->model;
         const char *problem = spread_groups_problem(m->groups, ctx->service);

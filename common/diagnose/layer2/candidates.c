@@ -72,7 +72,8 @@ const char *l2_describe_no_candidate(
                         continue;
                 text = bounded_printf(
                         m->arena, "%s%s%s", text, text[0] ? "; " : "", describe_ineligible(m, status, &l));
-                /* The nodes with the last status have passed the most checks, so one change makes them eligible. */
+                /* The nodes with the last status have passed the most checks, so one change makes them
+                 * eligible. */
                 ctx->fix = fix_ineligible(m, status);
         }
         return bounded_printf(m->arena, "no eligible node: %s", text);

@@ -7,16 +7,17 @@
 /* ---- The steps of diagnose_service() ---- */
 
 /* Runs the election for the IP and fills a->l2. Returns 0 or the error of model_elect(). */
-int l2_elect(struct model *m, struct diagnose_address_result *a) MUST_CHECK;
+int diagnose_l2_elect(struct model *m, struct diagnose_address_result *a) MUST_CHECK;
 /* Returns the condition reason for an IP that has a pool and endpoints. */
-const char *l2_condition_reason(const struct model *m, const struct diagnose_address_result *a);
-/* Adds the findings and the announcing node of an IP that has a pool and endpoints. Call l2_elect() first. */
-void l2_diagnose_address(struct diagnose_context *ctx, struct diagnose_address_result *a);
+const char *diagnose_l2_condition_reason(const struct model *m, const struct diagnose_address_result *a);
+/* Adds the findings and the announcing node of an IP that has a pool and endpoints. Call diagnose_l2_elect()
+ * first. */
+void diagnose_l2_address(struct diagnose_context *ctx, struct diagnose_address_result *a);
 /* Reports why the Service's spread group has no effect. */
-void l2_diagnose_spread_group(struct diagnose_context *ctx);
+void diagnose_l2_spread_group(struct diagnose_context *ctx);
 /* Adds notes about the addresses that the controller has skipped in the last hour, and about a conflict that
  * it has not resolved. */
-void l2_note_conflict_history(struct diagnose_context *ctx);
+void diagnose_l2_note_conflict_history(struct diagnose_context *ctx);
 
 /* ---- Nodes and their reports ---- */
 
@@ -37,8 +38,8 @@ const char *diagnose_describe_selftest(
 
 /* Returns true if the report entry @x shows that a host that is not a node uses the IP. */
 bool diagnose_is_ip_conflict(const struct model *m, const struct nodereport_address *x);
-/* Returns true if the self-test failure @x must be ignored, because @s is isolated and therefore does not know
- * which node should reply. */
+/* Returns true if the self-test failure @x must be ignored, because @s is isolated and therefore does not
+ * know which node should reply. */
 bool diagnose_is_unreliable(
         const struct model *m, const struct model_speaker *s, const struct nodereport_address *x);
 

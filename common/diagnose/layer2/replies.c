@@ -171,7 +171,7 @@ bool l2_check_replies(struct diagnose_context *ctx, const struct diagnose_addres
         return true;
 }
 
-void l2_note_conflict_history(struct diagnose_context *ctx)
+void diagnose_l2_note_conflict_history(struct diagnose_context *ctx)
 {
         struct model *m = ctx->model;
         struct conflict_history h;
