@@ -59,26 +59,38 @@ struct cli_state {
 
 /* ---- The Service argument ---- */
 
+/* Stores the namespace of "namespace/name", which is the first @n bytes of @arg. */
+static int set_explicit_namespace(struct cli_state *cli, const char *arg, size_t n, struct err *e)
+{
+        const char *flag = cli->opts.ns;
+        bool conflicts = flag && (strlen(flag) != n || strncmp(flag, arg, n) != 0);
+
+        if (conflicts)
+                return err_set(
+                        e, -EINVAL, "\"%s\" conflicts with -n %s. Give the namespace only once", arg, flag);
+        (void)snprintf(cli->ns, sizeof(cli->ns), "%.*s", (int)n, arg);
+        return 0;
+}
+
 /* Parses "name", "namespace/name", "svc/name" or an IP into cli->ns and cli->name. */
 static int parse_service_name(struct cli_state *cli, const char *arg, struct err *e)
 {
-        const char *slash = strchr(arg, '/'), *ns = cli->opts.ns;
+        const char *slash = strchr(arg, '/');
         size_t n = slash ? (size_t)(slash - arg) : 0;
         struct ip ip;
 
         (void)snprintf(cli->name, sizeof(cli->name), "%s", slash ? slash + 1 : arg);
-        if (slash && !cli_options_is_service_type(arg, n)) {
-                if (ns && (strlen(ns) != n || strncmp(ns, arg, n) != 0))
-                        return err_set(e, -EINVAL,
-                                "\"%s\" conflicts with -n %s. Give the namespace only once", arg, ns);
-                (void)snprintf(cli->ns, sizeof(cli->ns), "%.*s", (int)n, arg);
+        if (slash && !cli_options_is_service_type(arg, n))
+                return set_explicit_namespace(cli, arg, n, e);
+        if (cli->opts.ns) {
+                (void)snprintf(cli->ns, sizeof(cli->ns), "%s", cli->opts.ns);
                 return 0;
         }
-        if (!ns && (cli->opts.all_namespaces || ip_parse(&ip, cli->name) == 0))
+        if (cli->opts.all_namespaces || ip_parse(&ip, cli->name) == 0)
                 return 0;
-        if (slash && !ns && !memchr(arg, '.', n)) /* A prefix that contains a dot cannot be a namespace. */
+        if (slash && !memchr(arg, '.', n)) /* A prefix that contains a dot cannot be a namespace. */
                 (void)snprintf(cli->preferred_ns, sizeof(cli->preferred_ns), "%.*s", (int)n, arg);
-        (void)snprintf(cli->ns, sizeof(cli->ns), "%s", ns ? ns : cli->kube.ns ? cli->kube.ns : "default");
+        (void)snprintf(cli->ns, sizeof(cli->ns), "%s", cli->kube.ns ? cli->kube.ns : "default");
         return 0;
 }
 
@@ -98,6 +110,14 @@ static bool has_single_target(const struct cli_state *cli)
         struct ip ip;
 
         return cli->opts.command == CLI_CMD_WHY && cli->ns[0] != '\0' && ip_parse(&ip, cli->name) < 0;
+}
+
+/* Returns the namespace in which `why` looks for the Service, or NULL for all. */
+static const char *target_namespace(const struct cli_state *cli, const struct model *m)
+{
+        if (cli->preferred_ns[0] != '\0' && model_find_service(m, cli->preferred_ns, cli->name))
+                return cli->preferred_ns;
+        return cli->ns[0] != '\0' ? cli->ns : NULL;
 }
 
 /* ---- Loading the snapshot ---- */
@@ -128,8 +148,7 @@ static int load_from_files(struct cli_state *cli, struct err *e)
 
         if (r == 0 && cli->opts.command != CLI_CMD_PLAN)
                 r = read_files(&cli->current, cli->opts.files, cli->opts.n_files, false, e);
-        if (r == 0)
-                r = snapshot_seal(&cli->current);
+        snapshot_seal(&cli->current);
         if (r == 0)
                 r = completeness_check_cluster(
                         &cli->current, command_kinds[cli->opts.command], only_file(cli), e);
@@ -143,9 +162,9 @@ static int load_from_files(struct cli_state *cli, struct err *e)
                 namespace_set(&cli->current, cli->opts.install_ns);
         else if (cli->current.ns[0] == '\0') /* A bug report records its namespace. */
                 namespace_set(&cli->current, namespace_detect(&cli->current));
-        r = namespace_filter(&cli->current);
+        namespace_filter(&cli->current);
         pods_detect_lb_class(&cli->current, cli->opts.lb_class);
-        return r;
+        return 0;
 }
 
 /* Returns the install namespace from --metallb-namespace, from $METALLB_NAMESPACE or, for `controller explain`,
@@ -212,7 +231,7 @@ static int load_kubeconfig(struct cli_state *cli, struct err *e)
         cli_options_impersonation(&headers, &cli->opts);
         free(cli->kube.impersonate_headers);
         cli->kube.impersonate_headers = buf_take(&headers);
-        return cli->kube.impersonate_headers ? 0 : -ENOMEM;
+        return 0;
 }
 
 /* ---- Running commands ---- */
@@ -234,14 +253,7 @@ static int dispatch_command(
                 out->service_ns = cli->opts.ns;
         switch (cli->opts.command) {
         case CLI_CMD_STATUS: r = cli_cmd_status(out, &m, cli->opts.format, e); break;
-        case CLI_CMD_WHY:
-                r = cli_cmd_why(out, &m,
-                        cli->preferred_ns[0] && model_find_service(&m, cli->preferred_ns, cli->name)
-                                ? cli->preferred_ns
-                                : cli->ns[0] ? cli->ns
-                                             : NULL,
-                        cli->name, e);
-                break;
+        case CLI_CMD_WHY: r = cli_cmd_why(out, &m, target_namespace(cli, &m), cli->name, e); break;
         case CLI_CMD_WHO: r = cli_cmd_who(out, &m, cli->opts.arg, e); break;
         case CLI_CMD_POOLS: r = cli_cmd_pools(out, &m, e); break;
         case CLI_CMD_SPEAKERS: r = cli_cmd_speakers(out, &m, e); break;
@@ -249,7 +261,27 @@ static int dispatch_command(
         }
         if (r >= 0 && cli->opts.format <= CLI_FORMAT_WIDE)
                 cli_print_missing_data(out, &cli->current, command_kinds[cli->opts.command]);
+        if (bounded_is_full(m.arena))
+                r = ERR_TOO_BIG;
         model_fini(&m);
+        return r;
+}
+
+static int run_within_limits(
+        struct cli_state *cli, struct cli_output *out, const struct cli_check_probes *probes, struct err *e)
+{
+        int r;
+
+        for (size_t k = 0; k < SNAP_KINDS; k++)
+                if (cli->current.lists[k].n > CLI_OBJECTS_MAX)
+                        return err_set(e, ERR_TOO_BIG,
+                                "there are more than %d %s. Save a part of them in a file, and pass it with --from",
+                                CLI_OBJECTS_MAX, snapshot_types[k].api->plural);
+        r = dispatch_command(cli, out, probes, e);
+        if (r == ERR_TOO_BIG)
+                return err_set(e, r,
+                        "the analysis needs more than %zu MiB of memory. Use `why NAME`, or pass fewer objects with --from",
+                        BOUNDED_ARENA_MAX >> 20);
         return r;
 }
 
@@ -259,17 +291,14 @@ static int run_once(struct cli_state *cli, struct buf *out, struct err *e)
         struct cli_output output = { .buf = out,
                 .use_color = !cli->opts.no_color && isatty(STDOUT_FILENO) && !getenv("NO_COLOR"),
                 .format = cli->opts.format };
-        struct cli_check_probes probes;
+        struct cli_check_probes results, *probes = run_probes ? &results : NULL;
         int r;
 
         cli->current.ignore_exclude = cli->opts.ignore_exclude;
         cli->current.now_s = (int64_t)time(NULL);
-        r = is_offline(&cli->opts) ? load_from_files(cli, e)
-                                   : load_from_cluster(cli, run_probes ? &probes : NULL, e);
+        r = is_offline(&cli->opts) ? load_from_files(cli, e) : load_from_cluster(cli, probes, e);
         if (r == 0)
-                r = dispatch_command(cli, &output, run_probes ? &probes : NULL, e);
-        if (r >= 0 && !buf_ok(out))
-                r = -ENOMEM;
+                r = run_within_limits(cli, &output, probes, e);
         snapshot_fini(&cli->current);
         cli->current.ns[0] = '\0';
         return r;
@@ -357,27 +386,42 @@ static int run_bug_report(struct cli_state *cli)
         return write_output(cli, &out);
 }
 
+/* Returns true if -n names the namespace of Services, and so says nothing about the installation. */
+static bool is_about_services(enum cli_command c)
+{
+        return c == CLI_CMD_WHY || c == CLI_CMD_STATUS || c == CLI_CMD_WHO;
+}
+
+/* Reads the input that stays the same in --watch mode: the kubeconfig, the argument and the files to
+ * apply. */
+static int prepare(struct cli_state *cli, struct err *e)
+{
+        int r = is_offline(&cli->opts) ? 0 : load_kubeconfig(cli, e);
+
+        if (r < 0)
+                return r;
+        if (!is_about_services(cli->opts.command))
+                cli->current.ns_hint = cli->opts.ns;
+        if (cli->opts.command == CLI_CMD_WHY)
+                return parse_why_argument(cli, e);
+        if (cli->opts.command == CLI_CMD_PLAN)
+                return read_files(&cli->to_apply, cli->opts.files, cli->opts.n_files, true, e);
+        return 0;
+}
+
 static int run_cluster_command(struct cli_state *cli)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
-        int r = 0;
+        int r = prepare(cli, &e);
 
-        if (!is_offline(&cli->opts))
-                r = load_kubeconfig(cli, &e);
-        if (cli->opts.command != CLI_CMD_WHY && cli->opts.command != CLI_CMD_STATUS &&
-                cli->opts.command != CLI_CMD_WHO)
-                cli->current.ns_hint = cli->opts.ns;
-        if (r == 0 && cli->opts.command == CLI_CMD_BUG_REPORT)
+        if (r < 0)
+                return print_error(cli, r, &e);
+        if (cli->opts.command == CLI_CMD_BUG_REPORT)
                 return run_bug_report(cli);
-        if (r == 0 && cli->opts.command == CLI_CMD_WHY)
-                r = parse_why_argument(cli, &e);
-        if (r == 0 && cli->opts.command == CLI_CMD_PLAN)
-                r = read_files(&cli->to_apply, cli->opts.files, cli->opts.n_files, true, &e);
-        if (r == 0 && cli->opts.watch && !is_offline(&cli->opts))
+        if (cli->opts.watch && !is_offline(&cli->opts))
                 return watch(cli);
-        if (r == 0)
-                r = run_once(cli, &out, &e);
+        r = run_once(cli, &out, &e);
         if (r < 0)
                 return print_error(cli, r, &e);
         return write_output(cli, &out) != 0 ? CLI_EXIT_ERROR : r;
@@ -415,18 +459,18 @@ static void complete(struct cli_state *cli, struct buf *out)
         snapshot_fini(&cli->current);
 }
 
-static int print_version(struct buf *out, enum cli_format f)
+static void print_version(struct buf *out, enum cli_format f)
 {
         struct encode_doc d = { .first = true };
 
         if (f <= CLI_FORMAT_WIDE) {
                 buf_adds(out, VERSION "\n");
-                return 0;
+                return;
         }
         encode_open(&d, NULL, '{');
         encode_string(&d, "version", VERSION);
         encode_close(&d, '}');
-        return encode_finish(&d, out, f);
+        encode_finish(&d, out, f);
 }
 
 static int run_local_command(struct cli_state *cli)
@@ -448,7 +492,7 @@ static int run_local_command(struct cli_state *cli)
         } else if (c == CLI_CMD_COMPLETE) {
                 complete(cli, &out);
         } else {
-                r = print_version(&out, cli->opts.format);
+                print_version(&out, cli->opts.format);
         }
         if (r < 0)
                 return print_error(cli, r, &e);

@@ -6,20 +6,24 @@
 
 enum cli_color cli_level_color(enum diagnose_level l)
 {
-        return l == DIAGNOSE_ERROR      ? CLI_COLOR_BAD
-                : l == DIAGNOSE_WARNING ? CLI_COLOR_WARN
-                : l == DIAGNOSE_OK      ? CLI_COLOR_GOOD
-                                        : CLI_COLOR_NONE;
+        static const enum cli_color colors[] = {
+                [DIAGNOSE_OK] = CLI_COLOR_GOOD,
+                [DIAGNOSE_NOTE] = CLI_COLOR_NONE,
+                [DIAGNOSE_WARNING] = CLI_COLOR_WARN,
+                [DIAGNOSE_ERROR] = CLI_COLOR_BAD,
+        };
+
+        return colors[l];
 }
 
-int cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
+void cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
 {
-        const struct elect_node_result *node_results = a->election.node_results;
+        const struct elect_node_result *node_results = a->l2.election.node_results;
         size_t n = m->tables->n_nodes;
         struct cli_table table = CLI_TABLE_INIT(out);
 
         if (!node_results || n == 0)
-                return 0;
+                return;
         cli_table_add_row(&table);
         cli_table_add_cell(&table, CLI_COLOR_DIM, "RANK");
         cli_table_add_cell(&table, CLI_COLOR_DIM, "NODE");
@@ -39,14 +43,14 @@ int cli_print_candidates(struct cli_output *out, struct model *m, const struct d
                         cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", m->tables->nodes[i].name);
                         cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", fitness ? fitness : "-");
                         cli_table_add_cell(&table,
-                                strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD
-                                                                                    : CLI_COLOR_NONE,
-                                "%s%s", strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? "active; " : "",
+                                strcmp(a->l2.announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD
+                                                                                       : CLI_COLOR_NONE,
+                                "%s%s",
+                                strcmp(a->l2.announcer, m->tables->nodes[i].name) == 0 ? "active; " : "",
                                 diagnose_describe_candidate(m, a, i));
                 }
         buf_addc(out->buf, '\n');
         cli_table_print(&table, 0);
-        return 0;
 }
 
 void cli_collect_moves(struct cli_move_list *l, const struct model *m, const struct model_claim *c)
@@ -77,9 +81,9 @@ static void encode_candidates(
         struct encode_doc *d, const struct model *m, const struct diagnose_address_result *a)
 {
         encode_open(d, "candidates", '[');
-        for (uint32_t rank = 1; a->election.node_results && rank <= CLI_CANDIDATES_MAX; rank++)
+        for (uint32_t rank = 1; a->l2.election.node_results && rank <= CLI_CANDIDATES_MAX; rank++)
                 for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                        if (a->election.node_results[i].rank != rank)
+                        if (a->l2.election.node_results[i].rank != rank)
                                 continue;
                         encode_open(d, NULL, '{');
                         encode_string(d, "node", m->speakers[i].node);
@@ -123,12 +127,11 @@ void cli_encode_service(struct encode_doc *d, struct model *m, const struct diag
 
                 encode_open(d, NULL, '{');
                 encode_string(d, "ip", a->text);
-                encode_string(d, "pool", a->election.pool ? (*a->election.pool->object)->name : NULL);
-                encode_string(d, "elected", a->elected[0] ? a->elected : NULL);
-                encode_string(d, "announcedBy", a->announcer[0] ? a->announcer : NULL);
-                encode_string(d, "reason", elect_reason_name(a->reason));
-                if (!m->spread_off && a->election.pool &&
-                        spread_groups_find(m->groups, &a->election.key, &group))
+                encode_string(d, "pool", a->pool ? (*a->pool->object)->name : NULL);
+                encode_string(d, "elected", a->l2.elected[0] ? a->l2.elected : NULL);
+                encode_string(d, "announcedBy", announcement_first_node(&a->announcers));
+                encode_string(d, "reason", elect_reason_name(a->l2.reason));
+                if (!m->spread_off && a->pool && spread_groups_find(m->groups, &a->l2.election.key, &group))
                         encode_string(d, "spreadGroup", group.name);
                 encode_candidates(d, m, a);
                 encode_moves(d, m, a->claim);
@@ -142,7 +145,7 @@ void cli_encode_service(struct encode_doc *d, struct model *m, const struct diag
 static void add_warning(struct cli_pool_warnings *w, struct model *m, const char *text)
 {
         if (w->total++ < CLI_POOL_WARNINGS_MAX)
-                w->v[w->n++] = arena_dup(m->arena, text);
+                w->v[w->n++] = bounded_dup(m->arena, text);
 }
 
 void cli_warn_off_subnet(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
@@ -159,7 +162,7 @@ void cli_warn_entries(struct cli_pool_warnings *w, struct model *m, const struct
         char text[POOL_LINT_TEXT_MAX];
 
         if (p->ignored)
-                add_warning(w, m, arena_printf(m->arena, "%s. The entry is ignored", p->ignored));
+                add_warning(w, m, bounded_printf(m->arena, "%s. The entry is ignored", p->ignored));
         for (size_t i = 0; i < p->addresses.n; i++)
                 if (pool_lint_host_bits(text, p->addresses.v[i]))
                         add_warning(w, m, text);

@@ -10,6 +10,8 @@ struct encode_doc {
         bool first; /* The next member is the first in its container and needs no comma. */
 };
 
+void encode_fini(struct encode_doc *d); /* Discards the document. Idempotent. */
+
 /* Opens an object ('{') or an array ('['). @key is NULL inside an array. */
 void encode_open(struct encode_doc *d, const char *key, char bracket);
 void encode_close(struct encode_doc *d, char bracket); /* Closes an object ('}') or an array (']'). */
@@ -18,5 +20,5 @@ void encode_string(struct encode_doc *d, const char *key, const char *text);
 void encode_int(struct encode_doc *d, const char *key, int64_t n);
 void encode_bool(struct encode_doc *d, const char *key, bool b);
 
-/* Pretty-prints the document to @out in format @f and empties @d. Returns 0 or -ENOMEM. */
-int encode_finish(struct encode_doc *d, struct buf *out, enum cli_format f) MUST_CHECK;
+/* Pretty-prints the document to @out in format @f and empties @d. */
+void encode_finish(struct encode_doc *d, struct buf *out, enum cli_format f);

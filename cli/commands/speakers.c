@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The `speakers` command, which prints the state, interfaces and memberlist view of each node's speaker.
  * Pure: no I/O, clock or logging. */
-#include <errno.h>
 
 #include "cli/commands/internal.h"
 
@@ -10,9 +9,16 @@ static const char *format_ifaces(struct model *m, const struct nodereport *r)
         const char *t = "";
 
         for (size_t i = 0; r && i < r->n_links; i++)
-                t = arena_printf(m->arena, "%s%s%s%s", t, i ? "," : "", r->links[i].name,
+                t = bounded_printf(m->arena, "%s%s%s%s", t, i ? "," : "", r->links[i].name,
                         r->links[i].up ? "" : "(down)");
         return t[0] ? t : "-";
+}
+
+static const char *format_failback(const struct model *m, const struct nodereport *r)
+{
+        if (r->no_failback)
+                return ", no failback";
+        return r->failback_until_s > m->snap->now_s ? ", in failback delay" : "";
 }
 
 static const char *format_membership(struct model *m, const struct nodereport *r)
@@ -26,13 +32,29 @@ static const char *format_membership(struct model *m, const struct nodereport *r
                 return "memberlist off";
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 if (r->state_counts[i] > 0)
-                        t = arena_printf(m->arena, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i],
+                        t = bounded_printf(m->arena, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i],
                                 state_names[i]);
-        return arena_printf(m->arena, "%s%s%s%s", t[0] ? t : "none",
+        return bounded_printf(m->arena, "%s%s%s%s", t[0] ? t : "none",
                 diagnose_is_joining(r) ? ", not joined" : "", r->leaving ? ", leaving" : "",
-                r->no_failback                                 ? ", no failback"
-                        : r->failback_until_s > m->snap->now_s ? ", in failback delay"
-                                                               : "");
+                format_failback(m, r));
+}
+
+/* Returns the version in the speaker's report or, without a report, its image tag. Returns NULL if there is
+ * neither. */
+static const char *version_of(const struct model_speaker *s)
+{
+        if (s->report)
+                return s->report->version;
+        return s->pod ? pods_image_tag(s->pod) : NULL;
+}
+
+static const char *format_version(const struct model_speaker *s)
+{
+        const char *tag = s->pod ? pods_image_tag(s->pod) : "";
+
+        if (s->report && s->report->version[0] != '\0')
+                return s->report->version;
+        return tag[0] != '\0' ? tag : "-";
 }
 
 static const char *format_speaker_state(const struct model *m, const struct model_speaker *s)
@@ -81,7 +103,7 @@ static void print_speaker_problems(struct cli_output *out, struct model *m)
                                 k < r->n_blocked ? "does not announce" : "reports a failed self-test for",
                                 ip_format(&x->ip, ip),
                                 x->reason == NODEREPORT_BLOCKED_BY_PEER
-                                        ? arena_printf(m->arena, "another node (MAC %s) still announces it",
+                                        ? bounded_printf(m->arena, "another node (MAC %s) still announces it",
                                                   diagnose_format_mac(m->arena, x->mac))
                                         : diagnose_describe_selftest(m, &m->speakers[i], x));
                 }
@@ -98,8 +120,8 @@ static void print_alive_members(struct cli_output *out, struct model *m)
 
                 for (size_t k = 0; r && k < r->n_members; k++)
                         if (r->members[k].state == NODEREPORT_ALIVE)
-                                t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? " " : "", r->members[k].name,
-                                        r->members[k].is_native ? "" : "(MetalLB)");
+                                t = bounded_printf(m->arena, "%s%s%s%s", t, t[0] ? " " : "",
+                                        r->members[k].name, r->members[k].is_native ? "" : "(MetalLB)");
                 if (!r || !r->has_memberlist)
                         continue;
                 cli_table_add_row(&table);
@@ -133,10 +155,7 @@ void cli_encode_speakers(struct encode_doc *d, struct model *m)
                 if (m->speakers_known)
                         encode_bool(d, "alive", x->alive);
                 encode_string(d, "pod", x->pod ? x->pod->meta.name : NULL);
-                encode_string(d, "version",
-                        x->report        ? x->report->version
-                                : x->pod ? pods_image_tag(x->pod)
-                                         : NULL);
+                encode_string(d, "version", version_of(x));
                 encode_members(d, x->report);
                 encode_open(d, "links", '[');
                 for (size_t k = 0; x->report && k < x->report->n_links; k++) {
@@ -166,7 +185,8 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
                 encode_open(&d, NULL, '{');
                 encode_string(&d, "namespace", m->snap->ns);
                 cli_encode_speakers(&d, m);
-                return cli_finish_document(out, &d, m);
+                cli_finish_document(out, &d, m);
+                return 0;
         }
         if (m->speakers_disabled) {
                 cli_print_line(out, CLI_COLOR_NONE, PODS_SPEAKERS_DISABLED);
@@ -180,14 +200,13 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct model_speaker *s = &m->speakers[i];
                 const struct nodereport *r = s->report;
-                const char *version = r && r->version[0] ? r->version : s->pod ? pods_image_tag(s->pod) : "";
 
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", s->node);
                 cli_table_add_cell(&table, !m->speakers_known || s->alive ? CLI_COLOR_NONE : CLI_COLOR_BAD,
                         "%s%s", format_speaker_state(m, s),
                         m->tables->nodes[i].excluded ? ", excluded by label" : "");
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", version[0] ? version : "-");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_version(s));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_membership(m, r));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_ifaces(m, r));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", s->pod ? s->pod->meta.name : "-");
@@ -195,5 +214,5 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
         cli_table_print(&table, 0);
         print_alive_members(out, m);
         print_speaker_problems(out, m);
-        return arena_ok(m->arena) ? 0 : -ENOMEM;
+        return 0;
 }

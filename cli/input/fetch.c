@@ -19,6 +19,7 @@
 
 #include "common/api/misc.h"
 #include "common/api/service.h"
+#include "common/diagnose/announcement.h"
 #include "common/diagnose/foreign_lb.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
@@ -38,7 +39,6 @@ struct fetch_list { /* One list request. */
         enum snapshot_kind kind;
         struct stream *stream;
         bool narrowed; /* The cluster-wide list was forbidden, and this is the retry in one namespace. */
-        char path[1024];
 };
 
 struct fetch_access_review { /* One SubjectAccessReview, for one verb of one RBAC rule. */
@@ -95,9 +95,10 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
         if (r == 0)
                 r = snapshot_types[list->kind].decode(&o, json);
         if (r == 0)
-                return snapshot_add(list->fetch->snap, list->kind, o);
-        list->fetch->snap->n_undecodable += r != -ENOMEM;
-        return r == -ENOMEM ? r : 0;
+                snapshot_add(list->fetch->snap, list->kind, o);
+        else
+                list->fetch->snap->n_undecodable++;
+        return 0;
 }
 
 static int on_data(void *ctx, const char *bytes, size_t len)
@@ -172,10 +173,10 @@ static void on_list(void *ctx, const struct kube_response *res)
         advance(f);
 }
 
-static int send_list_request(struct fetch_state *f, struct fetch_list *list)
+static int send_list_request(struct fetch_state *f, struct fetch_list *list, const char *path)
 {
         struct kube_call call = { .method = "GET",
-                .path = list->path,
+                .path = path,
                 .stream = true,
                 .on_data = on_data,
                 .on_done = on_list,
@@ -189,14 +190,6 @@ static int send_list_request(struct fetch_state *f, struct fetch_list *list)
         else
                 f->n_in_flight++;
         return r;
-}
-
-static int set_path(struct fetch_list *list, const struct buf *b)
-{
-        if (!buf_ok(b) || b->len >= sizeof(list->path))
-                return -ENOMEM;
-        memcpy(list->path, buf_str(b), b->len + 1);
-        return 0;
 }
 
 static void add_query(struct buf *b, const char *text, const char *value)
@@ -235,7 +228,7 @@ static int request_list(struct fetch_state *f, enum snapshot_kind kind, const ch
                 buf_adds(&b, ",metallb.io%2Fservice-namespace%3D");
                 buf_add_url(&b, f->service_ns);
         }
-        return set_path(list, &b) < 0 ? -ENOMEM : send_list_request(f, list);
+        return send_list_request(f, list, buf_str(&b));
 }
 
 /* Lists Deployments. They are stored in SNAP_WORKLOAD together with the DaemonSets. */
@@ -246,7 +239,7 @@ static int request_deployments(struct fetch_state *f)
 
         *list = (struct fetch_list){ .fetch = f, .kind = SNAP_WORKLOAD };
         kube_path(&b, "apps", "v1", NULL, "deployments", NULL, NULL);
-        return set_path(list, &b) < 0 ? -ENOMEM : send_list_request(f, list);
+        return send_list_request(f, list, buf_str(&b));
 }
 
 /* ---- RBAC probes ---- */
@@ -334,8 +327,6 @@ static int request_access_review(struct fetch_state *f, struct fetch_access_revi
                 buf_add_json(&b, f->snap->ns);
         }
         buf_adds(&b, "}}}");
-        if (!buf_ok(&b))
-                return -ENOMEM;
         call.body = b.p;
         call.body_len = b.len;
         r = kube_send(f->kube, NULL, &call);
@@ -375,8 +366,6 @@ static int dry_run_invalid_pool(struct fetch_state *f)
                 "\"invalid-on-purpose\",\"namespace\":");
         buf_add_json(&body, f->snap->ns);
         buf_adds(&body, "},\"spec\":{\"addresses\":[\"198.51.100.9-198.51.100.1\"]}}");
-        if (!buf_ok(&path) || !buf_ok(&body))
-                return -ENOMEM;
         call.path = buf_str(&path);
         call.body = buf_str(&body);
         call.body_len = body.len;
@@ -445,20 +434,9 @@ static void on_service(void *ctx, const struct kube_response *res)
                 r = json_parse(&json, res->body, res->len);
         if (r == 0)
                 r = snapshot_decode_status_manager(&o, json);
-        if (r == 0)
-                r = snapshot_add(f->snap, SNAP_STATUS_MANAGER, o);
-        if (r == -ENOMEM) /* After any other error the field manager just stays unknown. */
-                return finish(f, r);
+        if (r == 0) /* After an error the field manager just stays unknown. */
+                snapshot_add(f->snap, SNAP_STATUS_MANAGER, o);
         advance(f);
-}
-
-static bool is_announced(const struct snapshot *s, const struct object *o)
-{
-        SNAPSHOT_FOREACH(l, s, SNAP_L2STATUS)
-        if (l2status_of(l)->node[0] != '\0' && strcmp(l2status_of(l)->service_name, o->name) == 0 &&
-                strcmp(l2status_of(l)->service_ns, o->ns) == 0)
-                return true;
-        return false;
 }
 
 static int request_service(struct fetch_state *f, const struct object *o)
@@ -468,8 +446,6 @@ static int request_service(struct fetch_state *f, const struct object *o)
         int r;
 
         kube_path(&b, "", "v1", o->ns, "services", o->name, NULL);
-        if (!buf_ok(&b))
-                return -ENOMEM;
         call.path = buf_str(&b);
         r = kube_send(f->kube, NULL, &call);
         f->n_in_flight += r == 0;
@@ -489,8 +465,8 @@ static int round_status_managers(struct fetch_state *f)
 
                 if (s != target && !(by_ip && service_find_ingress(s->ingress, s->n_ingress, &ip)))
                         continue;
-                /* is_announced() scans all ServiceL2Statuses, so it is called last. */
-                if (s->n_ingress == 0 || is_announced(f->snap, l->v[i]))
+                /* announcement_is_reported() scans all status objects, so it is called last. */
+                if (s->n_ingress == 0 || announcement_is_reported(f->snap, l->v[i]))
                         continue;
                 r = request_service(f, l->v[i]);
                 n++;
@@ -509,22 +485,29 @@ static int round_preferred_namespace(struct fetch_state *f)
         return ns ? request_list(f, SNAP_SERVICE, ns, false) : 0;
 }
 
+/* Returns the namespace in which to list @kind, or NULL for all. */
+static const char *list_namespace(const struct fetch_state *f, enum snapshot_kind kind)
+{
+        if (snapshot_types[kind].is_metallb && f->snap->ns[0] != '\0')
+                return f->snap->ns;
+        switch (kind) {
+        case SNAP_EVENT:
+        case SNAP_ENDPOINTSLICE:
+        case SNAP_SERVICE: return f->service_ns;
+        case SNAP_CONFIGMAP: return "kube-system";
+        default: return NULL;
+        }
+}
+
 static int round_lists(struct fetch_state *f)
 {
         int r = 0;
 
         if (f->conf->service_preferred_ns && f->snap->lists[SNAP_SERVICE].n > 0)
                 f->service_ns = f->conf->service_preferred_ns;
-        for (size_t k = 0; k < SNAP_KINDS && r == 0; k++) {
-                bool is_per_service = k == SNAP_EVENT || k == SNAP_ENDPOINTSLICE || k == SNAP_SERVICE;
-                const char *ns = snapshot_types[k].is_metallb && f->snap->ns[0] ? f->snap->ns
-                        : is_per_service                                        ? f->service_ns
-                        : k == SNAP_CONFIGMAP                                   ? "kube-system"
-                                                                                : NULL;
-
+        for (size_t k = 0; k < SNAP_KINDS && r == 0; k++)
                 if ((f->conf->kinds & (1u << k)) && k != SNAP_POD)
-                        r = request_list(f, k, ns, false);
-        }
+                        r = request_list(f, k, list_namespace(f, k), false);
         if (r == 0 && (f->conf->kinds & (1u << SNAP_WORKLOAD)))
                 r = request_deployments(f);
         return r;
@@ -677,10 +660,8 @@ int fetch_from_cluster(struct snapshot *ret, const struct fetch_conf *conf, stru
                 r = check_required_lists(ret, conf->kinds, conf->probes != NULL, e);
         if (r < 0)
                 return r;
-        r = namespace_filter(ret);
-        if (r == 0)
-                r = snapshot_seal(ret);
-        if (r == 0)
-                pods_detect_lb_class(ret, conf->lb_class);
-        return r;
+        namespace_filter(ret);
+        snapshot_seal(ret);
+        pods_detect_lb_class(ret, conf->lb_class);
+        return 0;
 }

@@ -3,7 +3,6 @@
  * that announce them. */
 #include "common/diagnose/model.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,23 +12,15 @@
 
 /* ---- Indexing Services and IPs ---- */
 
-static struct model_service *get_service(struct model *m, const char *ns, const char *name, bool create)
+static struct model_service *add_service(struct model *m, const struct object *o)
 {
-        struct model_service *s;
-        const char *key = arena_printf(m->arena, "%s/%s", ns, name);
+        struct model_service *s = arena_calloc(m->arena, 1, sizeof(*s));
 
-        if (!arena_ok(m->arena))
-                return NULL;
-        HASH_FIND_STR(m->services, key, s);
-        if (s || !create)
-                return s;
-        s = arena_calloc(m->arena, 1, sizeof(*s));
-        if (!s)
-                return NULL;
-        s->key = key;
+        s->key = arena_printf(m->arena, "%s/%s", o->ns, o->name);
+        s->object = service_of(o);
         s->message = "";
         HASH_ADD_KEYPTR(hh, m->services, s->key, strlen(s->key), s);
-        return s->hh.tbl ? s : NULL;
+        return s;
 }
 
 struct model_service *model_find_service(const struct model *m, const char *ns, const char *name)
@@ -44,7 +35,7 @@ struct model_service *model_find_service(const struct model *m, const char *ns, 
         key[ns_len] = '/';
         memcpy(key + ns_len + 1, name, name_len + 1);
         HASH_FIND(hh, m->services, key, ns_len + name_len + 1, s);
-        return s && s->object ? s : NULL;
+        return s;
 }
 
 struct model_address *model_find_address(const struct model *m, const struct ip *ip)
@@ -62,86 +53,160 @@ static struct model_address *get_or_add_address(struct model *m, const struct ip
         if (address)
                 return address;
         address = arena_calloc(m->arena, 1, sizeof(*address));
-        if (!address)
-                return NULL;
         address->ip = *ip;
         HASH_ADD(hh, m->addresses, ip, sizeof(address->ip), address);
-        return address->hh.tbl ? address : NULL;
+        return address;
 }
 
-static int add_claims(struct model *m, struct model_service *s)
+static void add_claims(struct model *m, struct model_service *s)
 {
         struct ip *ips = arena_calloc(m->arena, s->object->n_ingress + 1, sizeof(*ips));
         size_t n;
 
-        if (!ips)
-                return -ENOMEM;
         s->reason = claim_addresses(s->object, m->snap->lb_class, ips, &n);
         s->claims = arena_calloc(m->arena, n + 1, sizeof(*s->claims));
-        if (!s->claims)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
                 struct model_claim *c = &s->claims[s->n_claims++];
                 struct model_address *address = get_or_add_address(m, &ips[i]);
 
-                if (!address)
-                        return -ENOMEM;
                 *c = (struct model_claim){
                         .ip = ips[i], .service = s, .address = address, .next = address->claims
                 };
                 address->claims = c;
         }
-        return 0;
+}
+
+static const struct service *next_service(void *ctx)
+{
+        const struct model_claim **at = ctx;
+        const struct service *s = NULL;
+
+        for (; *at && !s; *at = (*at)->next)
+                s = (*at)->service->object;
+        return s;
+}
+
+const struct cluster_pool *model_find_pool(const struct model *m, const struct model_address *address)
+{
+        const struct model_claim *at = address->claims;
+
+        return claim_find_pool(m->cluster, &address->ip, next_service, &at);
+}
+
+bool model_has_endpoints(const struct model *m, const struct model_service *s)
+{
+        return s->any_endpoint || !snapshot_knows(m->snap, SNAP_ENDPOINTSLICE);
+}
+
+/* ---- The announcing nodes ---- */
+
+static void read_announcers(struct model *m, enum announcement_protocol protocol)
+{
+        SNAPSHOT_FOREACH(o, m->snap, announcement_status_kind(protocol))
+        {
+                const struct announcement_status status = announcement_read(protocol, o);
+                struct model_service *s = model_find_service(m, status.service_ns, status.service_name);
+
+                if (s && status.node[0] != '\0')
+                        (void)announcement_add_node(&s->announcers, m->arena, protocol, status.node);
+        }
 }
 
 /* Parses node names from a condition or event message: the first run of quoted names, separated by commas or
  * by "and". Parsing stops there, because later text may quote a pool name. */
-static void parse_announcers(struct model *m, struct model_service *s, const char *text)
+static void parse_l2_announcers(struct model *m, struct model_service *s, const char *text)
 {
         const char *end;
 
-        for (text = strchr(text, '"'); text && *text == '"' && s->n_announcers < ARRAY_LEN(s->announcers);
-                text = end + 1 + strspn(end + 1, ", and")) {
+        for (text = strchr(text, '"'); text && *text == '"'; text = end + 1 + strspn(end + 1, ", and")) {
+                const char *node;
+
                 end = strchr(++text, '"');
                 if (!end)
                         return; /* The closing quote is missing, so the message was truncated. */
-                s->announcers[s->n_announcers++] = arena_dup_n(m->arena, text, (size_t)(end - text));
+                node = bounded_printf(m->arena, "%.*s", (int)(end - text), text);
+                if (!announcement_add_node(&s->announcers, m->arena, ANNOUNCEMENT_LAYER2, node))
+                        return;
         }
+}
+
+static void find_assigned_events(struct model *m)
+{
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_EVENT)
+        {
+                const struct event *e = event_of(o);
+                bool is_l2_assignment =
+                        strcmp(e->reason, "nodeAssigned") == 0 && strstr(e->message, "\"layer2\"");
+                struct model_service *s =
+                        is_l2_assignment ? model_find_service(m, e->involved_ns, e->involved_name) : NULL;
+
+                if (!s)
+                        continue;
+                if (!s->assigned_event || e->last_s > s->assigned_event->last_s)
+                        s->assigned_event = e;
+        }
+}
+
+static void read_announced_condition(struct model *m, struct model_service *s, const struct condition *c)
+{
+        bool lists_nodes = strncmp(c->message, ANNOUNCED_NODES_PREFIX, strlen(ANNOUNCED_NODES_PREFIX)) == 0;
+        bool has_network_problem = strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
+                strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0;
+
+        if (has_network_problem)
+                s->network_problem = c->message;
+        if (lists_nodes)
+                parse_l2_announcers(m, s, c->message);
+        s->reported_unannounced = !lists_nodes && !has_network_problem;
 }
 
 /* Finds the announcing nodes when ServiceL2Statuses cannot be read. The controller can read them and
  * summarises them in the Announced condition. Without that condition, the speakers' latest nodeAssigned event
  * is used, whose text is the same as in MetalLB. */
-static void infer_announcers(struct model *m)
+static void infer_l2_announcers(struct model *m)
 {
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_EVENT)
-        {
-                const struct event *e = event_of(o);
-                struct model_service *s =
-                        strcmp(e->reason, "nodeAssigned") == 0 && strstr(e->message, "\"layer2\"")
-                        ? model_find_service(m, e->involved_ns, e->involved_name)
-                        : NULL;
-
-                if (s && (!s->assigned_event || e->last_s > s->assigned_event->last_s))
-                        s->assigned_event = e;
-        }
+        find_assigned_events(m);
         for (struct model_service *s = m->services; s; s = s->hh.next) {
-                const struct condition *c =
-                        s->object ? condition_get(&s->object->conditions, ANNOUNCED_CONDITION) : NULL;
-                bool lists_nodes =
-                        c && strncmp(c->message, ANNOUNCED_NODES_PREFIX, strlen(ANNOUNCED_NODES_PREFIX)) == 0;
+                const struct condition *c = condition_get(&s->object->conditions, ANNOUNCED_CONDITION);
 
-                if (c &&
-                        (strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
-                                strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0))
-                        s->network_problem = c->message;
-                s->reported_unannounced = c && !lists_nodes && !s->network_problem;
-                if (lists_nodes)
-                        parse_announcers(m, s, c->message);
-                else if (!c && s->assigned_event)
-                        parse_announcers(m, s, s->assigned_event->message);
+                if (c)
+                        read_announced_condition(m, s, c);
+                else if (s->assigned_event)
+                        parse_l2_announcers(m, s, s->assigned_event->message);
         }
 }
+
+const char *model_announcer(const struct model *m, const struct model_service *s,
+        enum announcement_protocol protocol, const char *preferred)
+{
+        const struct str_list *nodes = &s->announcers.by[protocol];
+        const char *best = "", *restarting = "";
+
+        for (size_t i = 0; i < nodes->n; i++) {
+                const struct model_speaker *sp = model_find_speaker(m, nodes->v[i]);
+
+                if (sp && sp->is_restarting)
+                        restarting = sp->node;
+                /* Skip a stale status from a node that was deleted or whose speaker is down. */
+                if (!sp || (m->speakers_known && !sp->alive))
+                        continue;
+                if (best[0] == '\0' || strcmp(nodes->v[i], preferred) == 0)
+                        best = nodes->v[i];
+        }
+        return best[0] != '\0' ? best : restarting;
+}
+
+bool model_is_announced(const struct model *m, const struct model_service *s)
+{
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                if (model_announcer(m, s, p, "")[0] != '\0')
+                        return true;
+        }
+        return false;
+}
+
+/* ---- Building the model ---- */
 
 static int add_services(struct model *m)
 {
@@ -149,13 +214,11 @@ static int add_services(struct model *m)
 
         SNAPSHOT_FOREACH(o, m->snap, SNAP_SERVICE)
         {
-                s = get_service(m, o->ns, o->name, true);
-                if (!s)
-                        return -ENOMEM;
-                s->object = service_of(o);
-                if (add_claims(m, s) < 0 ||
-                        spread_groups_update(&m->own_groups, NULL, s->object, m->snap->lb_class) < 0)
-                        return -ENOMEM;
+                if (bounded_is_full(m->arena))
+                        return ERR_TOO_BIG;
+                s = add_service(m, o);
+                add_claims(m, s);
+                (void)!spread_groups_update(&m->own_groups, NULL, s->object, m->snap->lb_class);
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_ENDPOINTSLICE)
         {
@@ -165,69 +228,44 @@ static int add_services(struct model *m)
                 if (!s)
                         continue;
                 e = arena_calloc(m->arena, 1, sizeof(*e));
-                if (!e)
-                        return -ENOMEM;
                 *e = (struct model_endpoints){ endpointslice_of(o), s->endpointslices };
                 s->endpointslices = e;
                 s->any_endpoint |= claim_has_usable_endpoint(e->eps);
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2STATUS)
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
         {
-                const struct l2status *l = l2status_of(o);
-
-                s = model_find_service(m, l->service_ns, l->service_name);
-                if (s && l->node[0] != '\0' && s->n_announcers < ARRAY_LEN(s->announcers))
-                        s->announcers[s->n_announcers++] = l->node;
+                read_announcers(m, p);
         }
         if (!snapshot_knows(m->snap, SNAP_L2STATUS))
-                infer_announcers(m);
-        return arena_ok(m->arena) ? 0 : -ENOMEM;
+                infer_l2_announcers(m);
+        return bounded_check(m->arena);
 }
-
-const char *model_announcer(const struct model *m, const struct model_service *s, const char *elected)
-{
-        const char *best = "", *restarting = "";
-
-        for (size_t i = 0; i < s->n_announcers; i++) {
-                const struct model_speaker *sp = model_find_speaker(m, s->announcers[i]);
-
-                if (sp && sp->is_restarting)
-                        restarting = sp->node;
-                if (!sp || (m->speakers_known && !sp->alive))
-                        /* Skip a stale ServiceL2Status from a node that was deleted or whose speaker is
-                         * down. */
-                        continue;
-                if (best[0] == '\0' || strcmp(s->announcers[i], elected) == 0)
-                        best = s->announcers[i];
-        }
-        return best[0] != '\0' ? best : restarting;
-}
-
-/* ---- Building the model ---- */
 
 static int build(struct model *m)
 {
-        int r = cluster_new(&m->cluster, "", false, 0, &m->members);
+        int r;
 
-        if (r < 0)
-                return r;
+        (void)!elect_new(&m->elect);
+        (void)!cluster_new(&m->cluster, "", false, 0, &m->members);
         SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
-        if (cluster_update_node(m->cluster, NULL, o, 0) < 0)
-                return -ENOMEM;
+        {
+                (void)!cluster_update_node(m->cluster, NULL, o, 0);
+        }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
-        if (cluster_update_pool(m->cluster, NULL, o, 0) < 0)
-                return -ENOMEM;
+        {
+                (void)!cluster_update_pool(m->cluster, NULL, o, 0);
+        }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        if (cluster_update_l2adv(m->cluster, NULL, o, 0) < 0)
-                return -ENOMEM;
-        r = cluster_build(m->cluster);
-        if (r < 0)
-                return r;
+        {
+                (void)!cluster_update_l2adv(m->cluster, NULL, o, 0);
+        }
+        (void)!cluster_build(m->cluster);
         m->tables = cluster_tables(m->cluster);
         m->speakers = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->speakers));
         m->reachable = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->reachable));
-        if (!m->speakers || !m->reachable || model_read_speakers(m) < 0)
-                return -ENOMEM;
+        r = model_read_speakers(m);
+        if (r < 0)
+                return r;
         m->groups = &m->own_groups;
         m->spread_off = m->speakers_disabled ? "there are no speakers" : model_why_spread_is_off(m);
         model_mark_spread_nodes(m);
@@ -239,9 +277,7 @@ int model_init(struct model *ret, const struct snapshot *s)
         int r;
 
         *ret = (struct model){ .snap = s, .arena = arena_new(1 << 20) };
-        r = ret->arena ? elect_new(&ret->elect) : -ENOMEM;
-        if (r == 0)
-                r = build(ret);
+        r = build(ret);
         if (r < 0)
                 model_fini(ret);
         return r;

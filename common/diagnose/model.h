@@ -4,13 +4,15 @@
  * (have it in their status), which node is elected for it, which node reports that it announces it, what the
  * speakers report, and what the allocator would do. Pure: no I/O, clock or logging.
  *
- * The model runs the same election and fitness code (common/election) as the speaker, and the same
- * allocation code (common/ipam) as the controller. */
+ * The model runs the same election and fitness code (common/election) as the speaker, and the same allocation
+ * code (common/ipam) as the controller. ERR_TOO_BIG means that the model's arena is full (bounded.h). */
 #include "common/api/misc.h"
 #include "common/api/nodereport.h"
 #include "common/api/pool_lint.h"
 #include "common/api/service.h"
 #include "common/base/table.h"
+#include "common/diagnose/announcement.h"
+#include "common/diagnose/bounded.h"
 #include "common/diagnose/pods.h"
 #include "common/election/claim.h"
 #include "common/election/spread.h"
@@ -31,17 +33,17 @@ struct model_endpoints {
 struct model_service {
         UT_hash_handle hh; /* Keyed by the "key" field. */
         const char *key; /* "namespace/name". */
-        const struct service *object; /* The Service object. Always set once the model is built. */
+        const struct service *object;
         struct model_endpoints *endpointslices;
         /* ELECT_ANNOUNCED if the Service claims IPs, otherwise the reason why it does not. */
         enum elect_reason reason;
         struct model_claim *claims;
         size_t n_claims;
         bool any_endpoint;
-        /* The nodes named by the Service's ServiceL2Statuses. If those cannot be read, the nodes named by its
-         * Announced condition or by its latest nodeAssigned event. */
-        const char *announcers[4];
-        size_t n_announcers;
+        /* The nodes named by the Service's status objects, whether or not their speakers are alive. If
+         * ServiceL2Statuses cannot be read, the nodes named by its Announced condition or by its latest
+         * nodeAssigned event. */
+        struct announcement_nodes announcers;
         const struct event *assigned_event; /* The latest nodeAssigned event, or NULL. */
         bool reported_unannounced; /* The Announced condition says that no node announces the Service. */
         /* The message of the Announced condition if it says that an IP is announced but has a problem on the
@@ -109,14 +111,19 @@ struct model {
         const struct model_service *only_service;
 };
 
-/* Builds the model. @s is borrowed and must have been sorted by snapshot_seal(). Returns 0 or -ENOMEM. */
+/* Builds the model. @s is borrowed and must have been sorted by snapshot_seal(). Returns 0 or ERR_TOO_BIG. */
 int model_init(struct model *ret, const struct snapshot *s) MUST_CHECK;
 void model_fini(struct model *m); /* Idempotent. */
 
 struct model_service *model_find_service(const struct model *m, const char *ns, const char *name);
 struct model_address *model_find_address(const struct model *m, const struct ip *ip);
 
-struct model_election {
+/* Returns the pool that the IP belongs to, or NULL if speakers may not announce the IP. */
+const struct cluster_pool *model_find_pool(const struct model *m, const struct model_address *address);
+/* Returns true if the Service has a usable endpoint, or if EndpointSlices are unknown. */
+bool model_has_endpoints(const struct model *m, const struct model_service *s);
+
+struct model_election { /* The layer 2 election for one IP. */
         const struct cluster_pool *pool; /* NULL if the IP is in no pool. */
         /* result.chosen is the elected node: the one that owns the IP once all faults and failback delays have
          * ended. */
@@ -134,7 +141,7 @@ struct model_election {
 
 /* Runs the speaker's election for @address and orders the candidates by fitness (link_rank.h). The node that
  * announces @service counts as the IP's owner; if @service is NULL, the IP has no owner. The result is
- * allocated in the model's arena. Returns 0 or -ENOMEM. */
+ * allocated in the model's arena. Returns 0 or ERR_TOO_BIG. */
 int model_elect(struct model *m, const struct model_address *address, const struct model_service *service,
         struct model_election *ret) MUST_CHECK;
 /* Returns the result of the election for one claim: ELECT_ANNOUNCED, or the reason why no node announces
@@ -142,22 +149,25 @@ int model_elect(struct model *m, const struct model_address *address, const stru
 enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c);
 
 /* Loads the IPs from every Service's status into m->ipam, as the controller does at startup. Calling it again
- * resets m->ipam. The IPs of Services that are missing from the snapshot count as free. Returns 0 or
- * -ENOMEM. */
-int model_load_ipam(struct model *m) MUST_CHECK;
+ * resets m->ipam. The IPs of Services that are missing from the snapshot count as free. */
+void model_load_ipam(struct model *m);
 
 /* Runs the controller's allocation rules for each Service and sets its state, message and rejections. Each
  * trial allocation is undone, so m->ipam ends up with the IPs that the Services really have. Only the first
  * call does any work. The IPs of Services that are missing from the snapshot count as free. Returns 0 or
- * -ENOMEM. */
+ * ERR_TOO_BIG. */
 int model_simulate_allocation(struct model *m) MUST_CHECK;
 
-/* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or -ENOMEM. */
+/* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or ERR_TOO_BIG. */
 int model_replan(struct model *m, struct model_service *s) MUST_CHECK;
 
-/* Returns a node that reports announcing the Service, preferring @elected if there are several. A node
- * whose speaker is restarting counts only if there is no other. Returns "" if there is none. */
-const char *model_announcer(const struct model *m, const struct model_service *s, const char *elected);
+/* Returns a node that reports announcing the Service by @protocol, preferring @preferred if there are
+ * several. A node whose speaker is restarting counts only if there is no other. Returns "" if there is
+ * none. */
+const char *model_announcer(const struct model *m, const struct model_service *s,
+        enum announcement_protocol protocol, const char *preferred);
+/* Returns true if model_announcer() finds a node for any protocol. */
+bool model_is_announced(const struct model *m, const struct model_service *s);
 
 /* Returns the speaker entry of @node, or NULL if there is no such Node. */
 const struct model_speaker *model_find_speaker(const struct model *m, const char *node);

@@ -3,419 +3,14 @@
  * functions choose the findings (the messages of a diagnosis, each with a severity). */
 #include "common/diagnose/service.h"
 
-#include <errno.h>
-#include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "common/base/buf.h"
-#include "common/base/mac.h"
+#include "common/diagnose/allocation.h"
 #include "common/diagnose/completeness.h"
+#include "common/diagnose/describe.h"
 #include "common/diagnose/foreign_lb.h"
-#include "common/diagnose/link_rank.h"
+#include "common/diagnose/layer2/layer2.h"
 #include "common/diagnose/namespace.h"
-#include "common/diagnose/spare_pool.h"
-
-#define NAMES_MAX 6 /* Maximum number of entries shown in one list. */
-
-#define POD_SECURITY_LABEL "pod-security.kubernetes.io/enforce"
-/* Both formats take the install namespace. */
-#define ALLOW_PRIVILEGED "`kubectl label --overwrite namespace %s " POD_SECURITY_LABEL "=privileged`"
-#define CHECK_PODS       "See `kubectl get pods -n %s -o wide`"
-
-struct diagnose_context {
-        struct diagnose_result *result;
-        struct model *model;
-        const struct service *service;
-        const char *reason; /* Condition reason given to the findings that are added next. */
-        const struct model_claim *claim; /* The Service's IP that the findings added next are about. */
-        const char *fix; /* Advice that is appended to the next finding; may be NULL. */
-        bool is_final; /* The diagnosis is complete; further findings are dropped. */
-};
-
-static void add_finding(struct diagnose_context *ctx, enum diagnose_level level, const char *text)
-{
-        struct diagnose_result *result = ctx->result;
-        size_t at = result->n_findings;
-        const char *fix = TAKE(ctx->fix);
-
-        if (at == DIAGNOSE_FINDINGS_MAX || !text || ctx->is_final)
-                return;
-        if (fix)
-                text = arena_printf(ctx->model->arena, "%s. %s", text, fix);
-        for (; at > 0 && result->findings[at - 1].level < level; at--)
-                result->findings[at] = result->findings[at - 1];
-        result->findings[at] = (struct diagnose_finding){ level, ctx->reason, text, ctx->claim };
-        result->n_findings++;
-        result->level = MAX(result->level, level);
-}
-
-const char *diagnose_format_mac(struct arena *a, const uint8_t mac[static 6])
-{
-        char text[MAC_TEXT_MAX];
-        const char *t = arena_dup(a, mac_format(mac, text));
-
-        return t ? t : "";
-}
-
-const char *diagnose_format_ranges(struct model *m, const struct pool *p)
-{
-        size_t len = 1; /* Compute the length first, because a pool may have thousands of ranges. */
-        char *text, *end;
-
-        for (size_t i = 0; i < p->addresses.n; i++)
-                len += strlen(p->addresses.v[i]) + 1;
-        text = end = arena_calloc(m->arena, len, 1);
-        for (size_t i = 0; text && i < p->addresses.n; i++)
-                end = stpcpy(stpcpy(end, i ? "," : ""), p->addresses.v[i]);
-        return text ? text : "";
-}
-
-const char *diagnose_describe_misplaced(struct model *m, enum snapshot_kind kind)
-{
-        const struct object *o = namespace_only_misplaced(m->snap, kind);
-
-        return o ? arena_printf(m->arena, "; %s %s is in namespace %s, where it is ignored (create it in %s)",
-                           snapshot_types[kind].api->kind, o->name, o->ns, m->snap->ns)
-                 : "";
-}
-
-/* ---- Lists of nodes ---- */
-
-struct diagnose_name_list {
-        struct model *model;
-        const char *text;
-        size_t n;
-};
-
-static void add_name(struct diagnose_name_list *l, const char *name)
-{
-        if (l->n < NAMES_MAX)
-                l->text =
-                        arena_printf(l->model->arena, "%s%s%s", l->n ? l->text : "", l->n ? ", " : "", name);
-        l->n++;
-}
-
-static const char *names_text(const struct diagnose_name_list *l)
-{
-        if (l->n <= NAMES_MAX)
-                return l->n ? l->text : "";
-        return arena_printf(l->model->arena, "%s and %zu more", l->text, l->n - NAMES_MAX);
-}
-
-static struct diagnose_name_list nodes_with_status(
-        struct model *m, const struct elect_node_result *node_results, enum elect_node_status status)
-{
-        struct diagnose_name_list l = { .model = m };
-
-        for (size_t i = 0; i < m->tables->n_nodes; i++)
-                if (node_results[i].status == status)
-                        add_name(&l, m->tables->nodes[i].name);
-        return l;
-}
-
-/* Returns a clause that explains why the nodes in @l are not candidates. */
-static const char *describe_ineligible(
-        struct model *m, enum elect_node_status status, const struct diagnose_name_list *l)
-{
-        const char *names = names_text(l);
-        bool one = l->n == 1;
-
-        switch (status) {
-        case ELECT_NO_SPEAKER: return arena_printf(m->arena, "no running speaker on %s", names);
-        case ELECT_NETWORK_UNAVAILABLE:
-                return arena_printf(
-                        m->arena, "%s %s the condition NetworkUnavailable", names, one ? "has" : "have");
-        case ELECT_EXCLUDED:
-                return arena_printf(
-                        m->arena, "%s %s the label " NODE_EXCLUDE_LABEL, names, one ? "has" : "have");
-        case ELECT_NOT_COVERED:
-                return arena_printf(m->arena, "no L2Advertisement of the pool selects %s", names);
-        case ELECT_NO_LOCAL_ENDPOINT:
-                return arena_printf(
-                        m->arena, "externalTrafficPolicy is Local and no ready endpoint is on %s", names);
-        default: return arena_printf(m->arena, "%s: %s", names, elect_node_status_message(status));
-        }
-}
-
-/* Returns the advice that makes nodes with this status eligible, or NULL. */
-static const char *fix_ineligible(struct model *m, enum elect_node_status status)
-{
-        switch (status) {
-        case ELECT_NO_SPEAKER: return arena_printf(m->arena, CHECK_PODS, m->snap->ns);
-        case ELECT_NETWORK_UNAVAILABLE: return "Check the network plugin (CNI) on those nodes";
-        case ELECT_EXCLUDED: return "Remove the label, or set the chart value speaker.ignoreExcludeLB=true";
-        case ELECT_NOT_COVERED: return "Correct the nodeSelectors of the L2Advertisement";
-        case ELECT_NO_LOCAL_ENDPOINT:
-                return "Run a Pod on an eligible node, or set externalTrafficPolicy to Cluster";
-        default: return NULL;
-        }
-}
-
-const char *diagnose_pod_security(struct model *m)
-{
-        const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", m->snap->ns);
-        const char *level = ns ? kv_get(&ns->labels, POD_SECURITY_LABEL) : NULL;
-
-        if (!level || strcmp(level, "privileged") == 0)
-                return NULL;
-        return arena_printf(m->arena,
-                "namespace %s has the label " POD_SECURITY_LABEL
-                "=%s, which rejects speaker Pods. Run " ALLOW_PRIVILEGED,
-                m->snap->ns, level, m->snap->ns);
-}
-
-const char *diagnose_no_speaker(struct model *m)
-{
-        const char *ns = m->snap->ns, *pod_security = diagnose_pod_security(m);
-
-        if (m->n_speaker_pods > 0)
-                return arena_printf(m->arena, "no speaker is ready (%zu Pod%s in namespace %s). " CHECK_PODS,
-                        m->n_speaker_pods, m->n_speaker_pods == 1 ? "" : "s", ns, ns);
-        if (pod_security)
-                return arena_printf(m->arena, "no speaker is running: %s", pod_security);
-        if (!snapshot_knows(m->snap, SNAP_POD))
-                return arena_printf(m->arena, "no running speaker was found. " CHECK_PODS, ns);
-        /* A cluster-wide Pod Security default, as in Talos, leaves no label on the namespace. */
-        return arena_printf(m->arena,
-                "no speaker is running: namespace %s has no speaker Pod. See `kubectl describe daemonset -n %s`. "
-                "If Pod Security rejects the Pods, run " ALLOW_PRIVILEGED,
-                ns, ns, ns);
-}
-
-static const char *describe_no_candidate(
-        struct diagnose_context *ctx, const struct elect_node_result *node_results)
-{
-        struct model *m = ctx->model;
-        const char *text = "";
-
-        if (m->tables->n_nodes == 0)
-                return snapshot_knows(m->snap, SNAP_NODE) ? "the cluster has no node" : "no node is known";
-        if (m->speakers_known && m->n_alive_speakers == 0)
-                return diagnose_no_speaker(m);
-        for (enum elect_node_status status = ELECT_NO_SPEAKER; status < ELECT_IP_NOT_ANNOUNCED; status++) {
-                struct diagnose_name_list l = nodes_with_status(m, node_results, status);
-
-                if (l.n == 0)
-                        continue;
-                text = arena_printf(
-                        m->arena, "%s%s%s", text, text[0] ? "; " : "", describe_ineligible(m, status, &l));
-                /* The nodes with the last status have passed the most checks, so one change makes them eligible. */
-                ctx->fix = fix_ineligible(m, status);
-        }
-        return arena_printf(m->arena, "no eligible node: %s", text);
-}
-
-/* Names the speakers that run but are cut off from the memberlist cluster, or returns NULL. */
-static const char *describe_blocked_port(struct model *m)
-{
-        struct diagnose_name_list l = { .model = m };
-
-        for (size_t i = 0; i < m->tables->n_nodes; i++)
-                if (m->speakers[i].is_isolated)
-                        add_name(&l, m->speakers[i].node);
-        if (l.n == 0)
-                return NULL;
-        return arena_printf(m->arena,
-                "the other speakers cannot reach the speaker on %s. If the node is up, open TCP and UDP port 7946 between the nodes",
-                names_text(&l));
-}
-
-/* ---- Link problems and replies from other hosts ---- */
-
-/* Returns a clause saying that the candidates have none of the allowed interfaces. */
-static const char *describe_no_interface(struct model *m, const struct diagnose_address_result *a)
-{
-        const char *allowed = link_rank_allowed_ifaces(m, &a->election);
-        struct diagnose_name_list l = { .model = m };
-
-        for (size_t i = 0; i < m->tables->n_nodes; i++)
-                if (a->election.node_results[i].status <= ELECT_ELIGIBLE)
-                        add_name(&l, m->tables->nodes[i].name);
-        return arena_printf(m->arena, "%s %s %s%s", names_text(&l), l.n == 1 ? "has" : "have",
-                !allowed[0]                    ? "no interface to announce on"
-                        : strchr(allowed, ',') ? "none of the interfaces "
-                                               : "no interface ",
-                allowed);
-}
-
-static bool has_legacy_candidate(const struct model *m, const struct model_election *e)
-{
-        for (size_t i = 0; i < m->tables->n_nodes; i++)
-                if (m->speakers[i].is_legacy && e->node_results[i].status <= ELECT_ELIGIBLE)
-                        return true;
-        return false;
-}
-
-/* Describes the link problem that prevents @node from announcing the IP, or returns NULL. */
-static const char *describe_link_problem(
-        struct model *m, const struct diagnose_address_result *a, size_t node)
-{
-        const char *down, *name = m->tables->nodes[node].name;
-
-        if (link_rank_classify(m, &a->election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
-                /* Name all candidates only if none can announce. Legacy speakers report no interfaces. */
-                return a->election.first != SIZE_MAX || has_legacy_candidate(m, &a->election)
-                        ? arena_printf(m->arena, "node %s has none of the L2Advertisement's interfaces", name)
-                        : arena_printf(m->arena, "%s%s",
-                                  a->announcer[0] ? "" : "no eligible node: ", describe_no_interface(m, a));
-        down = link_rank_down_ifaces(m, &a->election, &a->claim->ip, node);
-        return down[0] ? arena_printf(m->arena, "interface %s of node %s is down", down, name) : NULL;
-}
-
-/* Describes the fault that makes @node unfit for the IP, or returns NULL. Being off the IP's subnet is not a
- * fault, because a pool may be routed. */
-static const char *describe_fault(struct model *m, const struct diagnose_address_result *a, size_t node)
-{
-        const char *link = describe_link_problem(m, a, node);
-        enum fitness f = link_rank_fitness(m, &a->election, &a->claim->ip, node);
-
-        if (link || f <= FITNESS_OFF_SUBNET)
-                return link;
-        return arena_printf(m->arena, "node %s %s", m->tables->nodes[node].name, fitness_message(f));
-}
-
-/* Returns the advice for a fault from describe_fault(). */
-static const char *fix_fault(struct model *m, const struct diagnose_address_result *a, size_t node)
-{
-        enum link_rank_state state = link_rank_classify(m, &a->election, &a->claim->ip, node);
-
-        if (state == LINK_RANK_NO_IFACE)
-                return "Correct spec.interfaces of the L2Advertisement";
-        if (state == LINK_RANK_DOWN)
-                return "Check the node's network link";
-        switch (link_rank_fitness(m, &a->election, &a->claim->ip, node)) {
-        case FITNESS_NOT_FORWARDING: return "Check kube-proxy and IP forwarding on that node";
-        case FITNESS_CUT_OFF: return "Check the node's route and firewall to the control plane";
-        default: return NULL;
-        }
-}
-
-/* Returns the speaker whose node has the MAC address, or NULL if it belongs to another host. */
-static const struct model_speaker *find_mac(const struct model *m, const uint8_t mac[static 6])
-{
-        for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                const struct nodereport *r = m->speakers[i].report;
-
-                for (size_t k = 0; r && k < r->n_links; k++)
-                        if (memcmp(r->links[k].mac, mac, 6) == 0)
-                                return &m->speakers[i];
-        }
-        return NULL;
-}
-
-bool diagnose_is_ip_conflict(const struct model *m, const struct nodereport_address *x)
-{
-        return (x->reason == NODEREPORT_CONFLICT || x->reason == NODEREPORT_WRONG_REPLY ||
-                       x->reason == NODEREPORT_EXTRA_REPLY) &&
-                !find_mac(m, x->mac);
-}
-
-bool diagnose_is_unreliable(
-        const struct model *m, const struct model_speaker *s, const struct nodereport_address *x)
-{
-        return s->is_isolated && x->reason != NODEREPORT_KERNEL && !diagnose_is_ip_conflict(m, x);
-}
-
-const char *diagnose_describe_selftest(
-        struct model *m, const struct model_speaker *s, const struct nodereport_address *failure)
-{
-        const struct model_speaker *other = find_mac(m, failure->mac);
-        const char *mac = diagnose_format_mac(m->arena, failure->mac), *observer;
-
-        if (failure->reason == NODEREPORT_NO_REPLY)
-                return arena_printf(m->arena,
-                        "ARP/NDP probes from %s get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP",
-                        s->node);
-        if (failure->reason == NODEREPORT_KERNEL)
-                return arena_printf(m->arena,
-                        "the kernel of %s also replies to ARP for it, because the IP is on %s. Set strictARP: true in the kube-proxy configuration",
-                        s->node, failure->iface);
-        observer = arena_printf(
-                m->arena, "detected by %s%s%s", s->node, failure->iface[0] ? " on " : "", failure->iface);
-        if (!other)
-                return arena_printf(m->arena,
-                        "another host (MAC %s) uses the IP (IP address conflict, %s). "
-                        "Change that host's IP, and exclude the pool from DHCP or list the IP in the pool annotation metallb.io/" POOL_RESERVED_ANNOTATION,
-                        mac, observer);
-        return arena_printf(m->arena, "node %s (MAC %s) replies for it%s (%s). %s", other->node, mac,
-                failure->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead", observer,
-                other->is_isolated || s->is_isolated
-                        ? DIAGNOSE_OPEN_PORT
-                        : "Check that node for strictARP, proxy ARP and a blocked port 7946");
-}
-
-/* Describes the foreign host that blocks a node from announcing @ip, or returns NULL. If @announcer is not
- * "", only the report of that node is considered. */
-static const char *describe_conflict(struct model *m, const struct ip *ip, const char *announcer)
-{
-        for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                const struct model_speaker *s = &m->speakers[i];
-
-                if (announcer[0] != '\0' && strcmp(announcer, s->node) != 0)
-                        continue;
-                for (size_t k = 0; s->alive && s->report && k < s->report->n_blocked; k++) {
-                        const struct nodereport_address *x = &s->report->blocked[k];
-
-                        if (ip_equal(&x->ip, ip) && x->reason == NODEREPORT_CONFLICT)
-                                return diagnose_describe_selftest(m, s, x);
-                }
-        }
-        return NULL;
-}
-
-/* Returns true if a self-test failure (a missing or wrong reply for an IP that a speaker reported) no longer
- * applies now that @node announces the IP: the IP has moved, or the node whose kernel replied has become the
- * announcer. */
-static bool failure_is_stale(
-        const struct model_speaker *s, const struct nodereport_address *x, const char *node)
-{
-        if (x->reason == NODEREPORT_KERNEL)
-                return strcmp(s->node, node) == 0;
-        return x->node[0] != '\0' && strcmp(x->node, node) != 0;
-}
-
-/* Describes the most significant self-test failure for @ip, which @node announces. A reply from a node's
- * kernel ranks first, then an extra reply, a wrong reply and a missing reply. Returns NULL if there is no
- * failure. */
-static const char *describe_worst_selftest_failure(struct model *m, const struct ip *ip, const char *node)
-{
-        const struct nodereport_address *worst = NULL;
-        const struct model_speaker *by = NULL;
-
-        for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                const struct model_speaker *s = &m->speakers[i];
-
-                for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++) {
-                        const struct nodereport_address *x = &s->report->anomalies[k];
-
-                        if (!ip_equal(&x->ip, ip) || failure_is_stale(s, x, node) ||
-                                diagnose_is_unreliable(m, s, x) || (worst && x->reason <= worst->reason))
-                                continue;
-                        worst = x;
-                        by = s;
-                }
-        }
-        return worst ? diagnose_describe_selftest(m, by, worst) : NULL;
-}
-
-const char *diagnose_isolation(struct model *m, const struct model_speaker *s, const char *subject)
-{
-        const struct nodereport *r = s->report;
-        size_t others = m->n_alive_speakers - 1, n_reachable = 0;
-
-        assert(s->alive); /* n_alive_speakers counts @s, so the subtraction above cannot wrap. */
-        if (!r || !r->has_memberlist)
-                return NULL;
-        n_reachable = r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT];
-        n_reachable -= n_reachable > 0; /* Do not count the speaker itself. */
-        return 2 * n_reachable < others
-                ? arena_printf(m->arena, "%s can reach %zu of %zu other speakers. " DIAGNOSE_OPEN_PORT,
-                          subject, n_reachable, others)
-                : NULL;
-}
-
-/* ---- Diagnosing one IP ---- */
 
 static const char *describe_no_endpoints(struct diagnose_context *ctx)
 {
@@ -424,353 +19,43 @@ static const char *describe_no_endpoints(struct diagnose_context *ctx)
         for (const struct model_endpoints *e = ctx->result->service->endpointslices; e; e = e->next)
                 for (size_t i = 0; i < e->eps->n_nodes; i++)
                         not_usable += e->eps->nodes[i].not_usable;
-        ctx->fix = not_usable > 0               ? "Check the readiness probes of its Pods"
-                : ctx->service->selector.n == 0 ? "Add a selector, or create an EndpointSlice"
-                                                : "Start the Pods, or correct spec.selector";
-        if (not_usable > 0)
-                return arena_printf(
+        if (not_usable > 0) {
+                ctx->fix = "Check the readiness probes of its Pods";
+                return bounded_printf(
                         ctx->model->arena, "the Service has no ready endpoint (%zu not ready)", not_usable);
-        if (ctx->service->selector.n == 0)
+        }
+        if (ctx->service->selector.n == 0) {
+                ctx->fix = "Add a selector, or create an EndpointSlice";
                 return "the Service has no endpoints: it has no selector and no EndpointSlice";
+        }
+        ctx->fix = "Start the Pods, or correct spec.selector";
         return "the Service has no endpoints: no running Pod matches its selector";
 }
 
-/* Returns a clause that names an invalid or partly invalid L2Advertisement that may apply to @pool, or "" if
- * there is none. */
-static const char *describe_invalid_l2adv(struct model *m, const struct cluster_pool *pool)
-{
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        {
-                const struct l2adv *l = l2adv_of(o);
-
-                if ((l->error || l->has_invalid_selector) &&
-                        (l->pool_selectors.n > 0 || l2adv_selects_pool(l, *pool->object)))
-                        return arena_printf(m->arena, "; L2Advertisement %s is invalid: %s", o->name,
-                                l2adv_config_error(l));
-        }
-        return "";
-}
-
-static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool)
-{
-        struct diagnose_name_list other = { .model = ctx->model };
-        const struct snapshot_list *lists = ctx->model->snap->lists;
-        const struct spare_pool_config config = { lists[SNAP_POOL].v, lists[SNAP_POOL].n, lists[SNAP_L2ADV].v,
-                lists[SNAP_L2ADV].n };
-        const char *name = (*pool->object)->name;
-
-        if (completeness_files_lack(ctx->model->snap, SNAP_L2ADV))
-                return "the files contain no L2Advertisement";
-        for (size_t i = 0; i < pool->n_l2advs; i++)
-                add_name(&other, (*pool->l2advs[i]->object)->name);
-        if (other.n > 0)
-                ctx->fix = "Label the Service to match, or change the serviceSelectors";
-        else if (!namespace_only_misplaced(ctx->model->snap, SNAP_L2ADV))
-                ctx->fix = arena_printf(ctx->model->arena, DIAGNOSE_CREATE_L2ADV_FORMAT, ctx->model->snap->ns,
-                        spare_pool_advice(ctx->service, pool_of(*pool->object), &config));
-        if (other.n > 0)
-                return arena_printf(ctx->model->arena,
-                        "no L2Advertisement for pool \"%s\" selects this Service: serviceSelectors of %s do not match%s",
-                        name, names_text(&other), describe_invalid_l2adv(ctx->model, pool));
-        return arena_printf(ctx->model->arena, "no L2Advertisement covers pool \"%s\"%s%s", name,
-                diagnose_describe_misplaced(ctx->model, SNAP_L2ADV),
-                describe_invalid_l2adv(ctx->model, pool));
-}
-
-static const char *describe_not_announced(
-        struct diagnose_context *ctx, const struct diagnose_address_result *a)
-{
-        switch (a->reason) {
-        case ELECT_IP_NOT_ALLOWED:
-                if (cluster_is_node_ip(ctx->model->cluster, &a->claim->ip))
-                        return "the IP belongs to a node. Request another IP";
-                if (completeness_files_lack(ctx->model->snap, SNAP_POOL))
-                        return "the files contain no IPAddressPool";
-                if (!namespace_only_misplaced(ctx->model->snap, SNAP_POOL))
-                        ctx->fix = "Add the IP to a pool, or request an IP from an existing pool";
-                return arena_printf(ctx->model->arena, "no IPAddressPool contains it%s",
-                        diagnose_describe_misplaced(ctx->model, SNAP_POOL));
-        case ELECT_NO_ENDPOINTS: return describe_no_endpoints(ctx);
-        case ELECT_NO_ADVERTISEMENT: return describe_no_l2adv(ctx, a->election.pool);
-        case ELECT_NO_CANDIDATE:
-                return arena_printf(ctx->model->arena, "%s%s",
-                        describe_no_candidate(ctx, a->election.node_results),
-                        describe_invalid_l2adv(ctx->model, a->election.pool));
-        default: return elect_reason_message(a->reason);
-        }
-}
-
-bool diagnose_is_joining(const struct nodereport *r)
-{
-        return r->has_memberlist && !r->joined &&
-                r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT] <= 1;
-}
-
-/* Uses the elected speaker's report to explain why it does not announce @ip yet. */
-static const char *describe_delay(struct model *m, const struct nodereport *r, const struct ip *ip)
-{
-        const char *blocked_port = describe_blocked_port(m);
-
-        for (size_t i = 0; r && i < r->n_blocked; i++)
-                if (ip_equal(&r->blocked[i].ip, ip) && r->blocked[i].reason == NODEREPORT_BLOCKED_BY_PEER)
-                        return arena_printf(m->arena, "another node (%s) still announces it%s%s",
-                                r->blocked[i].node[0] ? r->blocked[i].node
-                                                      : diagnose_format_mac(m->arena, r->blocked[i].mac),
-                                blocked_port ? ": " : "", blocked_port ? blocked_port : "");
-        if (r && r->has_memberlist && r->leaving)
-                return "its speaker is shutting down";
-        if (r && diagnose_is_joining(r))
-                return "its speaker is still joining the memberlist cluster";
-        if (r && r->failback_until_s > m->snap->now_s)
-                return "its speaker is waiting for the failback delay to end";
-        return "no speaker has reported announcing it yet";
-}
-
-/* Returns another node that announces the IP on the same network segment because it cannot reach the
- * announcer (split brain), or NULL. */
-static const char *find_conflicting_peer(
-        const struct diagnose_context *ctx, const struct diagnose_address_result *a)
-{
-        const struct model_speaker *by = model_find_speaker(ctx->model, a->announcer);
-        const struct model_service *s = ctx->result->service;
-
-        for (size_t i = 0; i < s->n_announcers && by; i++) {
-                const struct model_speaker *x = model_find_speaker(ctx->model, s->announcers[i]);
-
-                if (x && x->alive && x != by &&
-                        model_is_partitioned(ctx->model->reachable, ctx->model->tables->n_nodes,
-                                (size_t)(x - ctx->model->speakers), (size_t)(by - ctx->model->speakers)) &&
-                        link_rank_same_segment(x, by, &a->claim->ip))
-                        return x->node;
-        }
-        return NULL;
-}
-
-/* Returns true for a ready speaker without a ConfigurationState. MetalLB speakers before 0.14.6 do not report
- * what they announce. */
-static bool lacks_status_reporting(const struct model *m, const struct model_speaker *s)
-{
-        return s && s->pod && s->pod->ready && !s->state && snapshot_knows(m->snap, SNAP_CONFSTATE);
-}
-
-static bool starts_with_address(const char *message, const char *address)
-{
-        size_t n = strlen(address);
-
-        return message && strncmp(message, address, n) == 0 && message[n] == ' ';
-}
-
-/* Describes an IP whose announcer has no fault, and says why the announcer is not the elected node. */
-static const char *describe_announced(struct model *m, const struct diagnose_address_result *a)
-{
-        const struct model_election *e = &a->election;
-        const char *text = arena_printf(m->arena, "%s is announced by %s", a->text, a->announcer);
-
-        if (e->first != SIZE_MAX && e->first != e->owner && !m->speakers[e->first].is_restarting)
-                return arena_printf(
-                        m->arena, "%s, although %s ranks first", text, m->speakers[e->first].node);
-        if (!link_rank_is_held(m, e, e->result.chosen))
-                return text;
-        if (m->speakers[e->result.chosen].report->no_failback)
-                return arena_printf(
-                        m->arena, "%s; %s does not fail back (--failback-delay=never)", text, a->elected);
-        return arena_printf(m->arena, "%s until the failback delay of %s ends", text, a->elected);
-}
-
-static bool owner_is_restarting(const struct model *m, const struct model_election *e)
-{
-        return e->owner != SIZE_MAX && m->speakers[e->owner].is_restarting;
-}
-
-/* Diagnoses an IP for which a node was elected, by checking whether that node really announces it. */
-static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+static const char *describe_no_pool(struct diagnose_context *ctx, const struct ip *ip)
 {
         struct model *m = ctx->model;
-        const struct model_speaker *s = model_find_speaker(m, a->elected);
-        const struct model_election *e = &a->election;
-        const char *fault = describe_fault(m, a, e->result.chosen);
-        const char *owner_fault = e->owner != SIZE_MAX ? describe_fault(m, a, e->owner) : NULL;
-        const char *conflict = describe_conflict(m, &a->claim->ip, a->announcer);
-        const char *failure = describe_worst_selftest_failure(
-                m, &a->claim->ip, a->announcer[0] ? a->announcer : a->elected);
-        const char *peer = find_conflicting_peer(ctx, a), *successor = NULL, *fix, *fault_and_fix;
-        bool announcers_known =
-                snapshot_knows(m->snap, SNAP_L2STATUS) || ctx->result->service->reported_unannounced;
 
-        if (fault && e->first != SIZE_MAX && e->first != e->result.chosen)
-                successor = m->speakers[e->first].node;
-        if (owner_fault) /* A fault of the owner affects clients, so it takes precedence. */
-                fault = owner_fault;
-        /* A node that is first in spite of its fault still starts to announce, unless its link is down. */
-        if (a->announcer[0] == '\0' && e->first == e->result.chosen)
-                fault = describe_link_problem(m, a, e->first);
-        fix = fault ? fix_fault(m, a, owner_fault ? e->owner : e->result.chosen) : NULL;
-        fault_and_fix = fix ? arena_printf(m->arena, "%s. %s", fault, fix) : fault;
-
-        if (peer)
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, a->announcer, peer));
-        else if (conflict)
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s is not announced: %s", a->text, conflict));
-        else if (failure && a->announcer[0] != '\0')
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(
-                                m->arena, "%s is announced by %s, but %s", a->text, a->announcer, failure));
-        else if (failure)
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected, failure));
-        else if (starts_with_address(ctx->result->service->network_problem, a->text))
-                add_finding(ctx, DIAGNOSE_ERROR, ctx->result->service->network_problem);
-        else if (owner_is_restarting(m, e))
-                add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena, "%s stays on %s while the speaker on that node restarts",
-                                a->text, m->speakers[e->owner].node));
-        else if (a->announcer[0] == '\0' && successor && announcers_known)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s, so it fails over to %s, but %s", a->text, fault,
-                                successor,
-                                describe_delay(m, model_find_speaker(m, successor)->report, &a->claim->ip)));
-        else if (a->announcer[0] == '\0' && successor)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena,
-                                "%s: %s, so it fails over to %s; whether %s announces it is not known",
-                                a->text, fault, successor, successor));
-        else if (a->announcer[0] == '\0' && fault)
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s is not announced: %s", a->text, fault_and_fix));
-        else if (a->announcer[0] == '\0' && announcers_known && s && s->is_isolated)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected,
-                                describe_blocked_port(m)));
-        else if (a->announcer[0] == '\0' && lacks_status_reporting(m, s))
-                add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena,
-                                "%s is assigned to %s, whose speaker does not report what it announces",
-                                a->text, a->elected));
-        else if (a->announcer[0] == '\0' && announcers_known)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected,
-                                describe_delay(m, s ? s->report : NULL, &a->claim->ip)));
-        else if (a->announcer[0] == '\0')
-                add_finding(ctx, DIAGNOSE_OK,
-                        arena_printf(m->arena, "%s is assigned to %s", a->text, a->elected));
-        else if (fault)
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->announcer,
-                                fault_and_fix));
-        else
-                add_finding(ctx, DIAGNOSE_OK, describe_announced(m, a));
+        if (cluster_is_node_ip(m->cluster, ip))
+                return "the IP belongs to a node. Request another IP";
+        if (completeness_files_lack(m->snap, SNAP_POOL))
+                return "the files contain no IPAddressPool";
+        if (!namespace_only_misplaced(m->snap, SNAP_POOL))
+                ctx->fix = "Add the IP to a pool, or request an IP from an existing pool";
+        return bounded_printf(
+                m->arena, "no IPAddressPool contains it%s", diagnose_describe_misplaced(m, SNAP_POOL));
 }
-
-/* Adds notes about nodes that would be candidates if they were not excluded, down or unfit. */
-static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
-{
-        static const enum elect_node_status statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE,
-                ELECT_NO_SPEAKER };
-        struct model *m = ctx->model;
-        struct diagnose_name_list without_link = { .model = m }, unfit = { .model = m };
-        const char *link = NULL, *fault = NULL;
-
-        for (size_t i = 0; i < ARRAY_LEN(statuses); i++) {
-                struct diagnose_name_list l = nodes_with_status(m, a->election.node_results, statuses[i]);
-
-                if (l.n > 0)
-                        add_finding(ctx, DIAGNOSE_NOTE, describe_ineligible(m, statuses[i], &l));
-        }
-        for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                const struct elect_node_result *p = &a->election.node_results[i];
-                const char *text;
-
-                if (p->status != ELECT_ELIGIBLE || i == a->election.owner ||
-                        link_rank_classify(m, &a->election, &a->claim->ip, i) == LINK_RANK_NO_IFACE)
-                        continue;
-                text = describe_link_problem(m, a, i);
-                if (text) {
-                        add_name(&without_link, m->tables->nodes[i].name);
-                        link = text;
-                } else if ((text = describe_fault(m, a, i))) {
-                        add_name(&unfit, m->tables->nodes[i].name);
-                        fault = text;
-                }
-        }
-        if (unfit.n > 1)
-                fault = arena_printf(m->arena, "%s cannot take the IP over", names_text(&unfit));
-        if (without_link.n > 1)
-                link = arena_printf(
-                        m->arena, "%s have no working interface for the IP", names_text(&without_link));
-        add_finding(ctx, DIAGNOSE_NOTE, link);
-        add_finding(ctx, DIAGNOSE_NOTE, fault);
-        add_finding(ctx, DIAGNOSE_NOTE, describe_blocked_port(m));
-}
-
-/* Adds a note if the elected node is not eligible for every Service on the IP. The IP has one owner, so that
- * node also gets the traffic of the others. */
-static void note_unserved_sharers(struct diagnose_context *ctx, const struct diagnose_address_result *a)
-{
-        const struct model_election *e = &a->election;
-        size_t n_served = e->node_results[e->result.chosen].n_served, n_active = 0;
-
-        for (size_t i = 0; i < e->n_claims; i++)
-                n_active += elect_claim_reason(&e->claims[i]) == ELECT_ANNOUNCED;
-        if (n_served < n_active)
-                add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(ctx->model->arena,
-                                "no node is eligible for all Services that share %s, and %s is eligible for %zu of %zu",
-                                a->text, a->elected, n_served, n_active));
-}
-
-static const char *const condition_reasons[ELECT_N_REASONS] = {
-        [ELECT_ANNOUNCED] = "NotTaken",
-        [ELECT_IP_NOT_ALLOWED] = "NotInAnyPool",
-        [ELECT_NO_ENDPOINTS] = "NoEndpoints",
-        [ELECT_NO_ADVERTISEMENT] = "NoAdvertisement",
-        [ELECT_NO_CANDIDATE] = "NoNode",
-};
 
 static const char *condition_reason(const struct model *m, const struct diagnose_address_result *a)
 {
-        if (a->announcer[0] != '\0')
-                return "Announced";
-        if (a->reason == ELECT_ANNOUNCED && owner_is_restarting(m, &a->election))
-                return "SpeakerRestarting";
-        if (a->reason == ELECT_NO_CANDIDATE && m->speakers_known && m->n_alive_speakers == 0)
-                return "NoSpeaker";
-        return condition_reasons[a->reason] ? condition_reasons[a->reason] : "Unknown";
+        if (!a->pool)
+                return "NotInAnyPool";
+        if (!model_has_endpoints(m, a->claim->service))
+                return "NoEndpoints";
+        return diagnose_l2_condition_reason(m, a);
 }
 
-/* Diagnoses an IP for which no node was elected. The IP may still be announced, because running speakers keep
- * using the last valid version of an L2Advertisement that has become invalid. */
-static void diagnose_not_elected(struct diagnose_context *ctx, struct diagnose_address_result *a)
-{
-        struct model *m = ctx->model;
-        bool uses_last_valid = (a->reason == ELECT_NO_ADVERTISEMENT || a->reason == ELECT_NO_CANDIDATE) &&
-                ctx->result->service->n_claims == 1 && describe_invalid_l2adv(m, a->election.pool)[0] != '\0';
-        const char *cause = describe_not_announced(ctx, a);
-
-        if ((a->reason == ELECT_NO_ADVERTISEMENT || a->reason == ELECT_NO_CANDIDATE) &&
-                describe_invalid_l2adv(m, a->election.pool)[0] != '\0')
-                ctx->fix = "Correct that L2Advertisement";
-        if (uses_last_valid)
-                a->announcer = model_announcer(m, ctx->result->service, "");
-        if (a->announcer[0] != '\0')
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(m->arena,
-                                "%s is announced by %s, but only until the speakers restart: %s", a->text,
-                                a->announcer, cause));
-        else
-                add_finding(ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "%s is not announced: %s", a->text, cause));
-}
-
-static bool is_off_subnet(const struct model *m, const struct ip *ip)
-{
-        for (size_t i = 0; i < m->subnets.n; i++)
-                if (ip_prefix_has(&m->subnets.v[i].prefix, ip))
-                        return false;
-        return pool_lint_subnets_known(&m->subnets);
-}
-
+/* Checks what every protocol requires of an IP, and then hands it to layer 2. */
 static int diagnose_address(
         struct diagnose_context *ctx, struct diagnose_address_result *a, const struct model_claim *c)
 {
@@ -778,200 +63,24 @@ static int diagnose_address(
         struct model *m = ctx->model;
         int r;
 
-        a->claim = c;
-        a->text = arena_dup(m->arena, ip_format(&c->ip, text));
-        a->elected = a->announcer = "";
-        r = model_elect(m, c->address, ctx->result->service, &a->election);
+        *a = (struct diagnose_address_result){ .claim = c,
+                .text = bounded_dup(m->arena, ip_format(&c->ip, text)),
+                .pool = model_find_pool(m, c->address) };
+        r = diagnose_l2_elect(m, a);
         if (r < 0)
                 return r;
-        a->reason = model_claim_reason(&a->election, c);
-        if (a->election.result.chosen != SIZE_MAX)
-                a->elected = m->tables->nodes[a->election.result.chosen].name;
-        /* Announcers are reported per Service, not per IP. If no node is elected for this IP, any reported
-         * node is taken to announce another IP of the Service. */
-        if (a->reason == ELECT_ANNOUNCED)
-                a->announcer = model_announcer(m, ctx->result->service, a->elected);
         ctx->reason = condition_reason(m, a);
         ctx->claim = c;
-        if (m->speakers_disabled) {
-                add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is assigned", a->text));
-                return 0;
-        }
-        if (a->reason != ELECT_ANNOUNCED) {
-                diagnose_not_elected(ctx, a);
-                return 0;
-        }
-        diagnose_elected(ctx, a);
-        note_unserved_sharers(ctx, a);
-        if (!pool_of(*a->election.pool->object)->is_routed && is_off_subnet(m, &c->ip))
-                add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(m->arena,
-                                "%s is outside every node's subnet, so clients need a route to it", a->text));
+        if (m->speakers_disabled)
+                diagnose_add_finding(ctx, DIAGNOSE_OK, bounded_printf(m->arena, "%s is assigned", a->text));
+        else if (!a->pool)
+                diagnose_add_not_announced(ctx, a, describe_no_pool(ctx, &c->ip));
+        else if (!model_has_endpoints(m, c->service))
+                diagnose_add_not_announced(ctx, a, describe_no_endpoints(ctx));
+        else
+                diagnose_l2_address(ctx, a);
         ctx->claim = NULL;
-        if (a == ctx->result->addresses)
-                note_unusable_nodes(ctx, a);
         return 0;
-}
-
-const char *diagnose_describe_candidate(struct model *m, const struct diagnose_address_result *a, size_t node)
-{
-        const struct elect_node_result *p = &a->election.node_results[node];
-        const struct model_speaker *s = &m->speakers[node];
-        const char *fault, *text = p->rank == 1 ? "first choice" : "standby";
-
-        if (p->status == ELECT_IP_NOT_ANNOUNCED)
-                return "eligible, but the IP is not announced";
-        if (p->status == ELECT_EXCLUDED)
-                return "excluded by label " NODE_EXCLUDE_LABEL;
-        if (p->status > ELECT_ELIGIBLE)
-                text = elect_node_status_message(p->status);
-        else if (p->rank == 0 && s->is_legacy)
-                return "runs MetalLB's speaker, which announces only if it wins the election";
-        else if (p->rank == 0 &&
-                link_rank_classify(m, &a->election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
-                return "has none of the L2Advertisement's interfaces";
-        else if (p->rank == 0)
-                return describe_fault(m, a, node);
-        if (p->score != 0)
-                text = arena_printf(m->arena, "%s, preference weight %" PRId64, text, p->score);
-        if (p->rank == 0)
-                return text;
-        if (s->is_restarting)
-                text = arena_printf(m->arena, "%s, its speaker is restarting", text);
-        else if (link_rank_is_held(m, &a->election, node) && !s->report->no_failback)
-                text = arena_printf(m->arena, "%s, failback delay ends in %" PRId64 "s", text,
-                        s->report->failback_until_s - m->snap->now_s);
-        fault = describe_fault(m, a, node);
-        return fault ? arena_printf(m->arena, "%s, but %s", text, fault) : text;
-}
-
-const char *diagnose_fitness_name(const struct model *m, const struct diagnose_address_result *a, size_t node)
-{
-        if (a->election.node_results[node].status > ELECT_ELIGIBLE)
-                return NULL;
-        if (!m->speakers[node].report || m->speakers[node].is_legacy)
-                return "unknown";
-        return fitness_name(link_rank_fitness(m, &a->election, &a->claim->ip, node));
-}
-
-/* ---- Diagnosing the allocation ---- */
-
-static const char *describe_rejection(struct diagnose_context *ctx, const struct ipam_rejection *f)
-{
-        struct ipam_rejection_list one = { .v = { *f }, .n = 1 };
-        struct ipam_pool_info info;
-        char text[IPAM_MESSAGE_MAX];
-        size_t v6 = f->family == IP_V6;
-
-        if (f->reason == IPAM_INVALID_POOL && ipam_pool_get(ctx->model->ipam, f->pool, &info) && info.error)
-                return arena_printf(ctx->model->arena, "pool \"%s\" is invalid: %s", f->pool, info.error);
-        if ((f->reason == IPAM_FULL || f->reason == IPAM_REMAINDER_RESERVED) &&
-                ipam_pool_get(ctx->model->ipam, f->pool, &info)) {
-                if (f->family == IP_NONE)
-                        v6 = info.counts.capacity[0] == 0;
-                if (info.counts.reserved[v6] == 0)
-                        return arena_printf(ctx->model->arena,
-                                "pool \"%s\" is full (%" PRId64 " of %" PRId64 "%s addresses in use)",
-                                f->pool, info.counts.assigned[v6], info.counts.capacity[v6],
-                                v6 ? " IPv6" : "");
-                return arena_printf(ctx->model->arena,
-                        "pool \"%s\" is full (%" PRId64 " of %" PRId64 "%s addresses in use, %" PRId64
-                        " reserved)",
-                        f->pool, info.counts.assigned[v6], info.counts.capacity[v6], v6 ? " IPv6" : "",
-                        info.counts.reserved[v6]);
-        }
-        return arena_dup(ctx->model->arena, ipam_format_rejections(&one, text));
-}
-
-static const char *describe_rejections(struct diagnose_context *ctx)
-{
-        const struct ipam_rejection_list *rejections = ctx->result->service->rejections;
-        const char *text = "";
-        size_t n = 0;
-
-        /* List full pools first, because that is the cause that most users can fix. */
-        for (int pass = 0; pass < 2; pass++)
-                for (size_t i = 0; i < rejections->n && n < NAMES_MAX; i++) {
-                        bool full = rejections->v[i].reason == IPAM_FULL ||
-                                rejections->v[i].reason == IPAM_REMAINDER_RESERVED;
-
-                        if (full == (pass == 0))
-                                text = arena_printf(ctx->model->arena, "%s%s%s", text, n++ ? "; " : "",
-                                        describe_rejection(ctx, &rejections->v[i]));
-                }
-        if (rejections->n + rejections->n_omitted > NAMES_MAX)
-                text = arena_printf(ctx->model->arena, "%s; and %zu more", text,
-                        rejections->n + rejections->n_omitted - NAMES_MAX);
-        return text;
-}
-
-static const char *describe_controller_state(struct diagnose_context *ctx)
-{
-        const struct model *m = ctx->model;
-        bool any = false;
-
-        ctx->fix = arena_printf(m->arena, "Check the controller's Pod and log in namespace %s", m->snap->ns);
-
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
-        {
-                if (!pods_is_controller(pod_of(o)))
-                        continue;
-                any = true;
-                if (pod_of(o)->ready)
-                        return "the controller has not assigned it yet";
-        }
-        if (any)
-                return "no controller Pod is ready";
-        return snapshot_knows(m->snap, SNAP_POD) ? "no controller Pod is running"
-                                                 : "the controller has not assigned it";
-}
-
-/* Returns the advice for a Service that no pool accepts. A full pool comes first, as in describe_rejections(). */
-static const char *fix_rejections(struct model *m, const struct ipam_rejection_list *l)
-{
-        if (l->v[0].reason == IPAM_NO_POOLS)
-                return arena_printf(m->arena, "Create an IPAddressPool in namespace %s", m->snap->ns);
-        for (size_t i = 0; i < l->n; i++)
-                if (l->v[i].reason == IPAM_FULL || l->v[i].reason == IPAM_REMAINDER_RESERVED)
-                        return ipam_rejection_fix(&(struct ipam_rejection_list){ .v = { l->v[i] }, .n = 1 });
-        return ipam_rejection_fix(l);
-}
-
-static const char *describe_pending(struct diagnose_context *ctx)
-{
-        const struct condition *c = condition_get(&ctx->service->conditions, PLAN_CONDITION);
-        const struct model_service *s = ctx->result->service;
-        struct err e;
-
-        if (completeness_files_lack(ctx->model->snap, SNAP_POOL))
-                return "the files contain no IPAddressPool";
-        if (!ctx->model->ipam)
-                return c && strcmp(c->status, "False") == 0 ? arena_dup(ctx->model->arena, c->message)
-                                                            : describe_controller_state(ctx);
-        if (s->rejections && completeness_check_namespace_labels(ctx->model->snap, &e) < 0)
-                return arena_dup(ctx->model->arena, e.text);
-        if (s->rejections && !namespace_only_misplaced(ctx->model->snap, SNAP_POOL))
-                ctx->fix = fix_rejections(ctx->model, s->rejections);
-        if (s->rejections)
-                return arena_printf(ctx->model->arena, "%s%s", describe_rejections(ctx),
-                        diagnose_describe_misplaced(ctx->model, SNAP_POOL));
-        if (s->state == PLAN_PENDING)
-                return s->message;
-        return arena_printf(ctx->model->arena, "an IP is available, but %s", describe_controller_state(ctx));
-}
-
-/* Describes a Service whose IP differs from what the allocator would assign now, because its request or a
- * pool has changed and the controller has not assigned it yet. Returns NULL otherwise. */
-static const char *describe_pending_reassignment(struct diagnose_context *ctx)
-{
-        const struct model_service *s = ctx->result->service;
-        /* Other Services were not fetched, so the planned IP may already be in use. */
-        bool single_service = ctx->model->snap->lists[SNAP_SERVICE].single_service;
-
-        if (!s->planned_ips || completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
-                return NULL;
-        return arena_printf(ctx->model->arena, "the Service should have %s, but %s",
-                single_service ? "another IP" : s->planned_ips, describe_controller_state(ctx));
 }
 
 static void diagnose_other_class(struct diagnose_context *ctx)
@@ -981,15 +90,15 @@ static void diagnose_other_class(struct diagnose_context *ctx)
         if (!service_class)
                 service_class = "";
         if (ctx->model->snap->class_unknown) {
-                add_finding(ctx, DIAGNOSE_WARNING,
-                        arena_printf(ctx->model->arena,
+                diagnose_add_finding(ctx, DIAGNOSE_WARNING,
+                        bounded_printf(ctx->model->arena,
                                 "the loadBalancerClass is \"%s\", but the class of this installation is unknown. Pass it with --lb-class",
                                 service_class));
                 return;
         }
         ctx->fix = "Recreate the Service with a matching loadBalancerClass";
-        add_finding(ctx, DIAGNOSE_ERROR,
-                arena_printf(ctx->model->arena,
+        diagnose_add_finding(ctx, DIAGNOSE_ERROR,
+                bounded_printf(ctx->model->arena,
                         "not handled by this installation: the loadBalancerClass is %s%s%s, but the controller handles %s%s%s",
                         service_class[0] ? "\"" : "", service_class[0] ? service_class : "not set",
                         service_class[0] ? "\"" : "", installed_class[0] ? "\"" : "",
@@ -1002,7 +111,7 @@ static void diagnose_other_class(struct diagnose_context *ctx)
 static bool check_foreign_lb(struct diagnose_context *ctx)
 {
         bool is_servicelb = false;
-        const char *other = model_announcer(ctx->model, ctx->result->service, "")[0] == '\0'
+        const char *other = !model_is_announced(ctx->model, ctx->result->service)
                 ? foreign_lb_describe(ctx->model, ctx->result->service, &is_servicelb)
                 : NULL;
 
@@ -1010,8 +119,8 @@ static bool check_foreign_lb(struct diagnose_context *ctx)
                 return false;
         ctx->reason = "OtherLoadBalancer";
         /* k3s ServiceLB clears the status of Services of any class, so it has to be disabled. */
-        add_finding(ctx, DIAGNOSE_ERROR,
-                arena_printf(ctx->model->arena, "not handled by this installation: %s. %s", other,
+        diagnose_add_finding(ctx, DIAGNOSE_ERROR,
+                bounded_printf(ctx->model->arena, "not handled by this installation: %s. %s", other,
                         is_servicelb
                                 ? "Disable it with `k3s server --disable servicelb`"
                                 : "Remove one of the two load balancers, or give each its own loadBalancerClass"));
@@ -1030,81 +139,43 @@ static const char *first_invalid_ip(const struct service *s)
         return text;
 }
 
-/* Adds notes about the addresses that the controller has skipped in the last hour, and about a conflict that
- * it has not resolved. */
-static void note_conflict_history(struct diagnose_context *ctx)
-{
-        struct model *m = ctx->model;
-        struct conflict_history h;
-        const char *skipped = "";
-        char ip[IP_TEXT_MAX];
-
-        plan_conflict_history(&h, ctx->service);
-        for (const struct conflict_entry *e = h.v; e < h.v + h.n; e++) {
-                if (e->step == CONFLICT_KEPT && describe_conflict(m, &e->ip, ""))
-                        add_finding(ctx, DIAGNOSE_NOTE, conflict_describe(m->arena, &h, e));
-                if (conflict_is_set_aside(e, m->snap->now_s))
-                        skipped = arena_printf(m->arena, "%s%s%s (MAC %s)", skipped, *skipped ? ", " : "",
-                                ip_format(&e->ip, ip), e->mac);
-        }
-        if (*skipped)
-                add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(
-                                m->arena, "the controller skipped IPs that other hosts use: %s", skipped));
-}
-
-static const char *describe_release(struct diagnose_context *ctx)
-{
-        const struct model_service *s = ctx->result->service;
-
-        if (!ctx->result->addresses[0].election.pool) /* The finding about the IP says so already. */
-                return NULL;
-        if (completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
-                return NULL;
-        return arena_printf(ctx->model->arena, "the controller will release the Service's IP: %s",
-                s->rejections ? describe_rejections(ctx) : s->message);
-}
-
-/* Compares the IPs that the Service has with what the allocator would do now. */
-static void diagnose_assignment(struct diagnose_context *ctx)
-{
-        const struct model_service *s = ctx->result->service;
-
-        switch (s->state) {
-        case PLAN_DEGRADED: add_finding(ctx, DIAGNOSE_WARNING, s->message); break;
-        case PLAN_PENDING: add_finding(ctx, DIAGNOSE_WARNING, describe_release(ctx)); break;
-        case PLAN_ASSIGNED:
-                add_finding(ctx, DIAGNOSE_WARNING, describe_pending_reassignment(ctx));
-                add_finding(ctx, DIAGNOSE_WARNING, plan_annotation_typo(ctx->model->arena, s->object));
-                break;
-        default: break;
-        }
-}
-
 static void note_disabled_speakers(struct diagnose_context *ctx)
 {
         bool applies = ctx->model->speakers_disabled && ctx->result->n_addresses > 0;
 
         if (applies)
-                add_finding(ctx, DIAGNOSE_NOTE, PODS_SPEAKERS_DISABLED ", so announcements are not checked");
+                diagnose_add_finding(
+                        ctx, DIAGNOSE_NOTE, PODS_SPEAKERS_DISABLED ", so announcements are not checked");
 }
 
-static void diagnose_spread_group(struct diagnose_context *ctx)
+/* Reports a Service that this installation does not handle, or that has no usable IP. */
+static void diagnose_type_and_status(struct diagnose_context *ctx)
 {
+        const struct model_service *s = ctx->result->service;
         struct model *m = ctx->model;
-        const char *problem = spread_groups_problem(m->groups, ctx->service);
 
-        /* The controller, which brings its own index, reports these problems as events instead. */
-        if (ctx->result->n_addresses == 0 || !spread_group_name(ctx->service) || m->groups != &m->own_groups)
+        if (s->reason == ELECT_NOT_LOAD_BALANCER) {
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR,
+                        "not of type LoadBalancer, so it gets no external IP. Set spec.type to LoadBalancer");
                 return;
-        if (problem)
-                add_finding(ctx, DIAGNOSE_WARNING, problem);
-        else if (m->spread_off)
-                add_finding(ctx, DIAGNOSE_NOTE,
-                        arena_printf(m->arena, "spread groups are off: %s", m->spread_off));
-        else if (m->snap->lists[SNAP_SERVICE].partial)
-                add_finding(ctx, DIAGNOSE_NOTE,
-                        "the other Services of its spread group cannot be listed, so the real order of the nodes may differ");
+        }
+        if (s->reason == ELECT_OTHER_CLASS) {
+                diagnose_other_class(ctx);
+                return;
+        }
+        if (check_foreign_lb(ctx))
+                return;
+        if (s->reason == ELECT_NO_IP) {
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR,
+                        bounded_printf(m->arena, "no external IP: %s", allocation_describe_pending(ctx)));
+        } else if (s->reason == ELECT_INVALID_IP) {
+                ctx->reason = "InvalidIP";
+                ctx->fix = "Check which controller writes the status of this Service";
+                diagnose_add_finding(ctx, DIAGNOSE_ERROR,
+                        bounded_printf(m->arena,
+                                "not announced: the status contains \"%s\", which is not an IP address",
+                                first_invalid_ip(s->object)));
+        }
 }
 
 int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s)
@@ -1112,85 +183,28 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         struct diagnose_context ctx = {
                 .result = ret, .model = m, .service = s->object, .reason = "NoAddress"
         };
-        int r = m->snap->lists[SNAP_SERVICE].partial || !snapshot_knows(m->snap, SNAP_POOL)
-                ? 0
-                : model_simulate_allocation(m);
+        bool can_simulate = !m->snap->lists[SNAP_SERVICE].partial && snapshot_knows(m->snap, SNAP_POOL);
+        int r = bounded_check(m->arena);
 
         *ret = (struct diagnose_result){ .service = s };
+        if (r == 0 && can_simulate)
+                r = model_simulate_allocation(m);
         if (r < 0)
                 return r;
-        if (s->reason == ELECT_NOT_LOAD_BALANCER)
-                add_finding(&ctx, DIAGNOSE_ERROR,
-                        "not of type LoadBalancer, so it gets no external IP. Set spec.type to LoadBalancer");
-        else if (s->reason == ELECT_OTHER_CLASS)
-                diagnose_other_class(&ctx);
-        else if (check_foreign_lb(&ctx))
-                r = 0; /* check_foreign_lb() has added the only finding. */
-        else if (s->reason == ELECT_NO_IP)
-                add_finding(&ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena, "no external IP: %s", describe_pending(&ctx)));
-        else if (s->reason == ELECT_INVALID_IP) {
-                ctx.reason = "InvalidIP";
-                ctx.fix = "Check which controller writes the status of this Service";
-                add_finding(&ctx, DIAGNOSE_ERROR,
-                        arena_printf(m->arena,
-                                "not announced: the status contains \"%s\", which is not an IP address",
-                                first_invalid_ip(s->object)));
-        }
+        diagnose_type_and_status(&ctx);
         ret->addresses = arena_calloc(m->arena, s->n_claims, sizeof(*ret->addresses));
-        if (s->n_claims > 0 && !ret->addresses)
-                return -ENOMEM;
         ret->n_addresses = s->n_claims;
-        for (size_t i = 0; i < s->n_claims && r == 0; i++)
+        for (size_t i = 0; i < s->n_claims; i++) {
                 r = diagnose_address(&ctx, &ret->addresses[i], &s->claims[i]);
-        ctx.claim = NULL;
+                if (r < 0)
+                        return r;
+        }
         if (s->n_claims > 0 && m->ipam)
-                diagnose_assignment(&ctx);
+                allocation_diagnose(&ctx);
         note_disabled_speakers(&ctx);
-        diagnose_spread_group(&ctx);
-        if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
-                add_finding(&ctx, DIAGNOSE_NOTE,
-                        arena_printf(m->arena, "no IP of the second family: %s", describe_rejections(&ctx)));
-        note_conflict_history(&ctx);
-        assert(r < 0 || ret->n_findings > 0);
-        return r == 0 && !arena_ok(m->arena) ? -ENOMEM : r;
-}
-
-static bool applies_to_claim(const struct diagnose_finding *f, const struct model_claim *c)
-{
-        return !c || !f->claim || f->claim == c;
-}
-
-const char *diagnose_claim_summary(struct model *m, const struct diagnose_result *result,
-        const struct model_claim *c, enum diagnose_level *ret)
-{
-        const char *text = "";
-        size_t n = 0;
-
-        *ret = DIAGNOSE_OK;
-        /* Findings are sorted most severe first, so iterating backwards ends on the most severe one for
-         * @c. */
-        for (size_t i = result->n_findings; i-- > 0;)
-                if (applies_to_claim(&result->findings[i], c)) {
-                        *ret = result->findings[i].level;
-                        text = result->findings[i].text;
-                }
-        if (*ret >= DIAGNOSE_WARNING)
-                return text;
-        /* The first pass adds the successes and the second pass adds the notes. */
-        for (int pass = 0; pass < 2; pass++)
-                for (size_t i = 0; i < result->n_findings; i++)
-                        if ((result->findings[i].level == DIAGNOSE_OK) == (pass == 0) &&
-                                applies_to_claim(&result->findings[i], c))
-                                text = n++ == 0
-                                        ? result->findings[i].text
-                                        : arena_printf(m->arena, "%s; %s", text, result->findings[i].text);
-        return text;
-}
-
-const char *diagnose_summary(struct model *m, const struct diagnose_result *result)
-{
-        enum diagnose_level unused;
-
-        return diagnose_claim_summary(m, result, NULL, &unused);
+        diagnose_l2_spread_group(&ctx);
+        allocation_note_missing_family(&ctx);
+        diagnose_l2_note_conflict_history(&ctx);
+        assert(ret->n_findings > 0);
+        return bounded_check(m->arena);
 }

@@ -8,7 +8,6 @@
  * The "speaker summary" (speaker_health.h) says which speakers are alive and what they observe on the LAN. */
 #include "controller/status/announced.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -20,6 +19,7 @@
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
+#include "common/diagnose/announcement.h"
 #include "common/kube/denied.h"
 #include "common/kube/list_once.h"
 #include "common/runtime/closer.h"
@@ -56,7 +56,7 @@
 #define BATCH_CPU_MS 50
 #define NODES_MAX    16 /* Maximum number of nodes named in a condition. */
 
-struct announced_ref { /* A reference to one ServiceL2Status of a Service. */
+struct announced_ref { /* A reference to one status object of a Service; see announcement.h. */
         struct announced_ref *next;
         const struct object *o; /* Owned by the informer's store. */
         bool is_dead; /* Last result of speaker_is_dead() for the object's node. */
@@ -66,10 +66,10 @@ struct announced_ref { /* A reference to one ServiceL2Status of a Service. */
 struct announced_entry {
         struct tree_node node;
         TAILQ_ENTRY(announced_entry) unannounced_link, handover_link;
-        struct announced_ref *refs;
+        struct announced_ref *refs[ANNOUNCEMENT_N_PROTOCOLS];
         bool has_multiple_ips; /* The Service has more than one address. */
         bool has_address;
-        bool is_unannounced; /* The Service has an address, but no ServiceL2Status from an alive speaker. */
+        bool is_unannounced; /* The Service has an address, but no status object from an alive speaker. */
         /* A second ServiceL2Status appeared, or one of several disappeared, less than HANDOVER_GRACE_MS ago.
          * The condition keeps naming the previous nodes meanwhile. */
         bool in_handover;
@@ -167,7 +167,6 @@ static int compare_entries(struct tree_node *x, struct tree_node *y)
                 container_of(y, struct announced_entry, node)->key);
 }
 
-/* This lookup must not allocate: if it failed in drop_ref(), a ref to a freed object would remain. */
 static struct announced_entry *entry_find(struct announced_status *a, const char *ns, const char *name)
 {
         const struct announced_key key = { ns, name };
@@ -186,8 +185,6 @@ static struct announced_entry *entry_get_or_create(
         if (entry)
                 return entry;
         entry = xcalloc(1, sizeof(*entry) + 2 * n_ns + n_name);
-        if (!entry)
-                return NULL;
         memcpy(entry->key, ns, n_ns);
         entry->key[n_ns - 1] = '/';
         entry->name = memcpy(entry->key + n_ns, name, n_name);
@@ -272,14 +269,13 @@ static void set_handover(struct announced_status *a, struct announced_entry *ent
 /* Frees an entry. The caller must have removed the entry from the tree. */
 static void entry_free(struct announced_status *a, struct announced_entry *entry)
 {
-        struct announced_ref *ref;
-
         set_unannounced(a, entry, false);
         set_handover(a, entry, false);
         announced_event_reset(&a->events, &entry->event);
-        while ((ref = entry->refs)) {
-                entry->refs = ref->next;
-                free(ref);
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                for (struct announced_ref *ref; (ref = entry->refs[p]); free(ref))
+                        entry->refs[p] = ref->next;
         }
         free(entry);
 }
@@ -293,23 +289,51 @@ static bool speaker_is_dead(const struct announced_status *a, const char *node)
         return summary && !announced_speaker_is_alive(summary, node);
 }
 
+/* Updates is_dead of the entry's refs. Returns true if it changed for any of them. */
+static bool update_liveness(const struct announced_status *a, struct announced_entry *entry)
+{
+        bool changed = false;
+
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                for (struct announced_ref *ref = entry->refs[p]; ref; ref = ref->next) {
+                        bool is_dead = speaker_is_dead(a, announcement_read(p, ref->o).node);
+
+                        changed |= ref->is_dead != is_dead;
+                        ref->is_dead = is_dead;
+                }
+        }
+        return changed;
+}
+
+static bool has_refs(const struct announced_entry *entry)
+{
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                if (entry->refs[p])
+                        return true;
+        }
+        return false;
+}
+
 static bool has_alive_announcer(const struct announced_entry *entry)
 {
-        const struct announced_ref *ref = entry->refs;
-
-        while (ref && ref->is_dead)
-                ref = ref->next;
-        return ref != NULL;
+        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
+        {
+                for (const struct announced_ref *ref = entry->refs[p]; ref; ref = ref->next)
+                        if (!ref->is_dead)
+                                return true;
+        }
+        return false;
 }
 
 /* Recomputes whether the Service is unannounced. Frees the entry if the Service has neither an address nor a
- * ServiceL2Status. */
+ * status object. */
 static void entry_refresh(struct announced_status *a, struct announced_entry *entry)
 {
-        for (struct announced_ref *ref = entry->refs; ref; ref = ref->next)
-                ref->is_dead = speaker_is_dead(a, l2status_of(ref->o)->node);
+        (void)update_liveness(a, entry);
         set_unannounced(a, entry, entry->has_address && !has_alive_announcer(entry));
-        if (entry->has_address || entry->refs)
+        if (entry->has_address || has_refs(entry))
                 return;
         tree_remove(&a->entries, &entry->node);
         entry_free(a, entry);
@@ -365,16 +389,16 @@ static void schedule_resync(struct announced_status *a, unsigned in_ms)
         arm_timer(a);
 }
 
-/* Stores the sorted, distinct names of the alive nodes that announce the Service in @nodes. Returns their
- * number. */
-static size_t collect_announcing_nodes(
-        const struct announced_entry *entry, const char *nodes[static NODES_MAX])
+/* Stores the sorted, distinct names of the alive nodes that announce the Service by @protocol in @nodes.
+ * Returns their number. */
+static size_t collect_announcing_nodes(const struct announced_entry *entry,
+        enum announcement_protocol protocol, const char *nodes[static NODES_MAX])
 {
         size_t n = 0, kept = 0;
 
-        for (const struct announced_ref *ref = entry->refs; ref && n < NODES_MAX; ref = ref->next)
+        for (const struct announced_ref *ref = entry->refs[protocol]; ref && n < NODES_MAX; ref = ref->next)
                 if (!ref->is_dead)
-                        nodes[n++] = l2status_of(ref->o)->node;
+                        nodes[n++] = announcement_read(protocol, ref->o).node;
         qsort(nodes, n, sizeof(*nodes), compare_strings);
         for (size_t i = 0; i < n; i++)
                 if (i == 0 || strcmp(nodes[i], nodes[kept - 1]) != 0)
@@ -385,15 +409,14 @@ static size_t collect_announcing_nodes(
 static bool detect_lan_mismatch(struct announced_status *a, const struct announced_speakers *summary,
         const struct announced_entry *entry)
 {
-        const struct object *o =
-                entry->has_address && entry->refs && (summary->n_failures > 0 || entry->refs->next)
-                ? informer_get(a->conf.services, entry->ns, entry->name)
-                : NULL;
+        const struct announced_ref *refs = entry->refs[ANNOUNCEMENT_LAYER2];
+        bool may_mismatch = entry->has_address && refs && (summary->n_failures > 0 || refs->next);
+        const struct object *o = may_mismatch ? informer_get(a->conf.services, entry->ns, entry->name) : NULL;
         const char *nodes[NODES_MAX];
 
         return o &&
                 announced_check_network(&a->last_condition, service_of(o), summary, nodes,
-                        collect_announcing_nodes(entry, nodes));
+                        collect_announcing_nodes(entry, ANNOUNCEMENT_LAYER2, nodes));
 }
 
 static bool has_conflict(const struct announced_status *a, const struct announced_speakers *summary,
@@ -423,14 +446,11 @@ static void on_speakers_changed(void *ctx)
                 return;
         TREE_FOREACH (n, &a->entries) {
                 struct announced_entry *entry = container_of(n, struct announced_entry, node);
-                const struct announced_ref *ref = entry->refs;
+                bool liveness_changed = update_liveness(a, entry);
 
-                while (ref && ref->is_dead == speaker_is_dead(a, l2status_of(ref->o)->node))
-                        ref = ref->next;
-                if (ref)
-                        entry_refresh(
-                                a, entry); /* Does not free the entry, because the entry still has refs. */
-                if (ref || !a->liveness_known || entry->has_lan_mismatch ||
+                if (liveness_changed) /* The entry has refs, so it is not freed. */
+                        entry_refresh(a, entry);
+                if (liveness_changed || !a->liveness_known || entry->has_lan_mismatch ||
                         detect_lan_mismatch(a, summary, entry) || has_conflict(a, summary, entry))
                         notify_changed(a, entry);
         }
@@ -452,7 +472,7 @@ static void notify_multi_ip_services(struct announced_status *a)
 
 /* ---- diagnosing unannounced Services ---- */
 
-static int collect_unannounced(
+static void collect_unannounced(
         const struct announced_status *a, struct announced_list *l, struct arena *arena)
 {
         const struct announced_entry *entry;
@@ -462,8 +482,6 @@ static int collect_unannounced(
         n++;
         l->known = true;
         l->v = arena_calloc(arena, n, sizeof(const struct object *));
-        if (!l->v)
-                return -ENOMEM;
         TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
         {
                 const struct object *o = informer_get(a->conf.services, entry->ns, entry->name);
@@ -471,7 +489,13 @@ static int collect_unannounced(
                 if (o)
                         l->v[l->n++] = o;
         }
-        return 0;
+}
+
+/* Fills the pools and the L2Advertisements of @l from the caches. */
+static void collect_config(const struct announced_status *a, struct announced_lists *l, struct arena *arena)
+{
+        (void)!speaker_health_collect_informer(&l->pools, arena, a->conf.pools);
+        (void)!speaker_health_collect_informer(&l->l2advs, arena, a->conf.l2advs(a->conf.ctx));
 }
 
 /* True if no L2Advertisement covers the Service's pools; sets @ret in that case. */
@@ -481,9 +505,8 @@ static bool is_uncovered(
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         struct announced_lists l;
 
-        return arena && speaker_health_collect_informer(&l.pools, arena, a->conf.pools) == 0 &&
-                speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx)) == 0 &&
-                announced_check_uncovered(ret, s, &l);
+        collect_config(a, &l, arena);
+        return announced_check_uncovered(ret, s, &l);
 }
 
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
@@ -503,7 +526,7 @@ static bool diagnose_entry(
                 return false;
         }
         /* The Service is not cached, became unannounced after the list started, or is still in its grace
-         * period; or memory ran out. The next round tries again. */
+         * period; or its diagnosis is too large. The next round tries again. */
         if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry) ||
                 announced_diagnose(model, service_of(o), &diagnosis) < 0)
                 return false;
@@ -520,8 +543,6 @@ static bool diagnose_entry(
                 return false;
         if (!entry->diagnosis)
                 entry->diagnosis = xmalloc(sizeof(*entry->diagnosis));
-        if (!entry->diagnosis)
-                return false;
         *entry->diagnosis = diagnosis;
         if (!diagnosis.is_unknown)
                 log_info("a Service is not announced", F_STR("service", entry->key),
@@ -569,20 +590,14 @@ static int diagnose_from_caches(struct announced_status *a)
                 .lb_class = a->conf.lb_class,
                 .now_s = (int64_t)time(NULL),
                 .spread_groups = &a->spread.groups };
-        int r = arena ? collect_unannounced(a, &l.services, arena) : -ENOMEM;
+        int r;
 
         assert(a->speakers && a->eps_list);
-        if (r == 0)
-                r = speaker_health_collect(a->speakers, &l, arena);
-        if (r == 0)
-                r = speaker_health_collect_informer(&l.pools, arena, a->conf.pools);
-        if (r == 0)
-                r = speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx));
-        if (r == 0)
-                r = speaker_health_collect_informer(
-                        &l.endpointslices, arena, list_once_informer(a->eps_list, 0));
-        if (r == 0)
-                r = announced_new(&model, &l);
+        collect_unannounced(a, &l.services, arena);
+        collect_config(a, &l, arena);
+        (void)!speaker_health_collect(a->speakers, &l, arena);
+        (void)!speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
+        r = announced_new(&model, &l);
         return r < 0 ? r : diagnose_batch(a, model);
 }
 
@@ -603,7 +618,7 @@ static void finish_list(struct announced_status *a)
 
 static void continue_diagnosis(struct announced_status *a)
 {
-        /* If out of memory, end this round. The next round tries again. */
+        /* If the model is too large, end this round. The next round tries again. */
         a->is_diagnosing = diagnose_from_caches(a) > 0;
         if (a->is_diagnosing)
                 return;
@@ -682,7 +697,7 @@ static void on_timer(uv_timer_t *t)
                  * periods. */
                 update_stale_deadline(a);
         if (next_list_ms(a) <= now(a) && list_endpointslices(a) < 0)
-                a->not_before_ms = now(a) + RESYNC_MIN_MS; /* Out of memory; retry later. */
+                a->not_before_ms = now(a) + RESYNC_MIN_MS; /* Retry later. */
         arm_timer(a);
 }
 
@@ -692,7 +707,7 @@ static void drop_ref(struct announced_status *a, const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
         struct announced_entry *entry = entry_find(a, s->service_ns, s->service_name);
-        struct announced_ref **at = entry ? &entry->refs : NULL, *ref;
+        struct announced_ref **at = entry ? &entry->refs[ANNOUNCEMENT_LAYER2] : NULL, *ref;
 
         while (at && *at && (*at)->o != o)
                 at = &(*at)->next;
@@ -701,7 +716,7 @@ static void drop_ref(struct announced_status *a, const struct object *o)
         ref = *at;
         *at = ref->next;
         free(ref);
-        if (entry->refs)
+        if (entry->refs[ANNOUNCEMENT_LAYER2])
                 set_handover(a, entry, true);
         entry_refresh(a, entry);
 }
@@ -715,12 +730,10 @@ static void add_ref(struct announced_status *a, const struct object *o)
         if (s->node[0] == '\0' || s->service_name[0] == '\0')
                 return; /* The speaker writes the status in a second request. */
         entry = entry_get_or_create(a, s->service_ns, s->service_name);
-        ref = entry ? xcalloc(1, sizeof(*ref)) : NULL;
-        if (!ref)
-                return; /* Out of memory: the condition will not name this node. */
+        ref = xcalloc(1, sizeof(*ref));
         ref->o = o;
-        ref->next = entry->refs;
-        entry->refs = ref;
+        ref->next = entry->refs[ANNOUNCEMENT_LAYER2];
+        entry->refs[ANNOUNCEMENT_LAYER2] = ref;
         a->last_l2status_ms = now(a);
         if (ref->next)
                 set_handover(a, entry, true);
@@ -739,7 +752,7 @@ static bool replace_ref(struct announced_status *a, const struct object *old, co
         if (!entry || strcmp(x->node, y->node) != 0 || strcmp(x->service_ns, y->service_ns) != 0 ||
                 strcmp(x->service_name, y->service_name) != 0)
                 return false;
-        for (struct announced_ref *ref = entry->refs; ref; ref = ref->next) {
+        for (struct announced_ref *ref = entry->refs[ANNOUNCEMENT_LAYER2]; ref; ref = ref->next) {
                 if (ref->o != old)
                         continue;
                 ref->o = o;
@@ -869,17 +882,16 @@ static bool is_partly_announced(struct announced_status *a, const struct service
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         struct announced_lists l;
 
-        return arena && speaker_health_collect_informer(&l.pools, arena, a->conf.pools) == 0 &&
-                speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx)) == 0 &&
-                speaker_health_collect_informer(&l.nodes, arena, nodes_of(a)) == 0 &&
-                announced_check_partial(&a->last_condition, s, &l);
+        collect_config(a, &l, arena);
+        (void)!speaker_health_collect_informer(&l.nodes, arena, nodes_of(a));
+        return announced_check_partial(&a->last_condition, s, &l);
 }
 
-static struct patch_announced condition_from_refs(
+static struct patch_announced condition_from_l2_refs(
         struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
         const char *nodes[NODES_MAX];
-        size_t n = collect_announcing_nodes(entry, nodes);
+        size_t n = collect_announcing_nodes(entry, ANNOUNCEMENT_LAYER2, nodes);
         bool is_true;
 
         assert(n > 0);
@@ -916,7 +928,7 @@ static struct patch_announced evaluate(
         if ((a->is_unavailable && !a->synced) || (entry->diagnosis && entry->diagnosis->is_unknown))
                 desired.action = PATCH_REMOVE;
         else if (a->liveness_known && has_alive_announcer(entry) && !entry->in_handover)
-                desired = condition_from_refs(a, entry, s);
+                desired = condition_from_l2_refs(a, entry, s);
         else if (a->liveness_known && !has_alive_announcer(entry) && entry->diagnosis)
                 desired = (struct patch_announced){ PATCH_SET, false, entry->diagnosis->reason,
                         entry->diagnosis->message };
@@ -961,7 +973,7 @@ struct patch_announced announced_status_desired(
         struct announced_status *a, const char *ns, const char *name, const struct service *s)
 {
         struct announced_entry *entry = s ? entry_get_or_create(a, ns, name) : entry_find(a, ns, name);
-        struct patch_announced desired = { .action = s ? PATCH_KEEP : PATCH_REMOVE };
+        struct patch_announced desired = { .action = PATCH_REMOVE };
         uint64_t hash = s ? hash_service(s) : 0;
 
         announced_spread_update(
@@ -1010,13 +1022,14 @@ bool announced_status_evidence(
                 return false;
         *ret = (struct conflict_evidence){ .reports = summary->conflicts,
                 .n_reports = summary->n_conflicts,
-                .is_announced = entry && entry->refs,
+                .is_announced = entry && entry->refs[ANNOUNCEMENT_LAYER2],
                 .was_announced = c &&
                         (strcmp(c->status, "True") == 0 ||
                                 strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
                                 strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0) };
-        for (const struct announced_ref *ref = entry ? entry->refs : NULL; ref; ref = ref->next)
-                if (ref == entry->refs || ref->o->created_s < ret->announced_s)
+        for (const struct announced_ref *ref = entry ? entry->refs[ANNOUNCEMENT_LAYER2] : NULL; ref;
+                ref = ref->next)
+                if (ref == entry->refs[ANNOUNCEMENT_LAYER2] || ref->o->created_s < ret->announced_s)
                         ret->announced_s = ref->o->created_s;
         return true;
 }
@@ -1041,8 +1054,6 @@ int announced_status_new(struct announced_status **ret, const struct announced_s
         struct announced_status *a = xcalloc(1, sizeof(*a));
         int r;
 
-        if (!a)
-                return -ENOMEM;
         a->conf = *conf;
         a->spread = (struct announced_spread){
                 .lb_class = conf->lb_class, .warn = warn_about_spread_group, .ctx = a
