@@ -175,14 +175,14 @@ def sim_stage(rounds: int, failover_rounds: int) -> Iterator[Result]:
 
     faults = run(["--faults"]).stdout.split()
     chunks = [(f"sim {what}seeds from {first}", ["--first", str(first), flag, str(min(size, n - first))])
-              for what, flag, n, size in (("", "--rounds", rounds, 250), ("failover ", "--duty-rounds", failover_rounds, 1000),
+              for what, flag, n, size in (("", "--rounds", rounds, 250), ("failover ", "--failover-rounds", failover_rounds, 1000),
                                           ("single events, ", "--events", max(failover_rounds, 1000), 1000))
               for first in range(0, n, size)]
     with ThreadPoolExecutor(2) as pool:
         for (name, _), r in zip(chunks, pool.map(lambda c: run(c[1]), chunks)):
             yield Result(name, PASS if r.returncode == 0 else FAIL, (r.stdout + r.stderr)[-3000:])
         # With a failover bug, the simulator reports only the invariant that must catch it.
-        runs = {"failover": ["--duty-rounds", "249"], "event": ["--events", "1000"]}
+        runs = {"failover": ["--failover-rounds", "249"], "event": ["--events", "1000"]}
         for fault, r in zip(faults, pool.map(lambda f: run(["--fault", f, *runs.get(f.split("-")[0], ["--rounds", "249"])]), faults)):
             noticed = r.returncode == 1 and "FAILED" in r.stdout
             yield Result(f"sim notices {fault}", PASS if noticed else FAIL, r.stdout[-1000:] + r.stderr[-1000:])

@@ -52,7 +52,7 @@ def schedules() -> Iterator[Row]:
     half = SCHEDULES // 2
     with ThreadPoolExecutor(2) as pool:
         done = list(pool.map(lambda f: sim("--first", str(f), "--rounds", str(min(CHUNK, half - f)),
-                                           "--duty-rounds", str(min(CHUNK, half - f))), range(0, half, CHUNK)))
+                                           "--failover-rounds", str(min(CHUNK, half - f))), range(0, half, CHUNK)))
     bad = [r for r in done if r.returncode != 0]
     first = next((line for r in bad for line in r.stdout.split("\n") if "FAILED" in line), "")
     yield Row(f"random schedules that break a rule, of {2 * half}", len(bad), 0, "", first)

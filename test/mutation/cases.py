@@ -14,7 +14,7 @@ OUT = ROOT / "build/mutation"
 SOURCES = ROOT / "speaker/layer2/failover"
 TESTS = ROOT / "test/unit/speaker/layer2/failover"
 CONDITIONS_PER_FILE = 512  # Each file has its own range of numbers, so that a change recompiles only that file.
-SIM_SEEDS = {"--event-seed": 300, "--duty-seed": 30}
+SIM_SEEDS = {"--event-seed": 300, "--failover-seed": 30}
 # A mutant hangs if a case needs this much more CPU time with it than without it.
 HANG_FACTOR, HANG_EXTRA_S = 10, 0.2
 # glibc overwrites freed memory, so that most uses after free crash without a sanitizer.

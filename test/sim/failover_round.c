@@ -122,7 +122,7 @@ int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace)
 {
         const unsigned n = members ? members : draw_members(seed, true);
         const bool large = n >= SIM_FAILOVER_LARGE;
-        struct schedule *r = schedule_new(seed, n, "--duty-seed", 0x64757479, trace);
+        struct schedule *r = schedule_new(seed, n, "--failover-seed", 0x64757479, trace);
 
         for (int i = !large && schedule_one_in(r, 4) ? 2 : 1; i > 0 && !r->failed; i--)
                 if (schedule_one_in(r, 16))

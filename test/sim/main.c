@@ -15,8 +15,8 @@ static bool keep_going; /* Run the remaining schedules after one has failed. */
 
 static int usage(void)
 {
-        fputs("sim [--first SEED] [--rounds N] [--duty-rounds N] [--events N] [--members N]\n"
-              "    [--seed SEED] [--duty-seed SEED] [--event-seed SEED]\n"
+        fputs("sim [--first SEED] [--rounds N] [--failover-rounds N] [--events N] [--members N]\n"
+              "    [--seed SEED] [--failover-seed SEED] [--event-seed SEED]\n"
               "    [--trace] [--fault NAME] [--faults] [--figures PERCENT] [--outage MEMBERS:DEATHS] [--watch-cost MEMBERS]\n"
               "    [--false-alarms HOURS:PAIRS:LOST_OF_1000:SEED] [--failover-cost MEMBERS:VIPS] [--keep-going]\n",
                 stderr);
@@ -30,7 +30,7 @@ static struct kind { /* A kind of random run. */
         const char *seed; /* If not NULL: run only this one. */
 } kinds[] = {
         { sim_run_schedule, "schedules", "--rounds", "--seed", 0, NULL },
-        { sim_failover_run_schedule, "schedules of failover", "--duty-rounds", "--duty-seed", 0, NULL },
+        { sim_failover_run_schedule, "schedules of failover", "--failover-rounds", "--failover-seed", 0, NULL },
         { sim_failover_run_event, "single events", "--events", "--event-seed", 0, NULL },
 };
 
