@@ -53,9 +53,9 @@ def schedules() -> Iterator[Row]:
     with ThreadPoolExecutor(2) as pool:
         done = list(pool.map(lambda f: sim("--first", str(f), "--rounds", str(min(CHUNK, half - f)),
                                            "--failover-rounds", str(min(CHUNK, half - f))), range(0, half, CHUNK)))
-    bad = [r for r in done if r.returncode != 0]
-    first = next((line for r in bad for line in r.stdout.split("\n") if "FAILED" in line), "")
-    yield Row(f"random schedules that break a rule, of {2 * half}", len(bad), 0, "", first)
+    bad = [line for r in done if r.returncode != 0
+           for line in re.findall(r".*FAILED.*", r.stdout) or [f"the simulator ended with status {r.returncode}"]]
+    yield Row(f"random schedules that break a rule, of {2 * half}", len(bad), 0, "", bad[0] if bad else "")
 
 
 def false_alarms() -> Iterator[Row]:

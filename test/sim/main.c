@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The simulator's command line; see sim.h. It runs random fault schedules on a simulated cluster, and exits
- * with status 1 at the first schedule that violates an invariant. */
+/* The simulator's command line; see sim.h. It runs random fault schedules on a simulated cluster, prints each
+ * one that violates an invariant, and then exits with status 1. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,14 +11,14 @@
 static uint64_t first;
 static unsigned members;
 static bool trace;
-static bool keep_going; /* Run the remaining schedules after one has failed. */
+static bool has_fault; /* A bug is injected, so the first violation is enough. */
 
 static int usage(void)
 {
         fputs("sim [--first SEED] [--rounds N] [--failover-rounds N] [--events N] [--members N]\n"
               "    [--seed SEED] [--failover-seed SEED] [--event-seed SEED]\n"
               "    [--trace] [--fault NAME] [--faults] [--figures PERCENT] [--outage MEMBERS:DEATHS] [--watch-cost MEMBERS]\n"
-              "    [--false-alarms HOURS:PAIRS:LOST_OF_1000:SEED] [--failover-cost MEMBERS:VIPS] [--keep-going]\n",
+              "    [--false-alarms HOURS:PAIRS:LOST_OF_1000:SEED] [--failover-cost MEMBERS:VIPS]\n",
                 stderr);
         return 2;
 }
@@ -30,23 +30,27 @@ static struct kind { /* A kind of random run. */
         const char *seed; /* If not NULL: run only this one. */
 } kinds[] = {
         { sim_run_schedule, "schedules", "--rounds", "--seed", 0, NULL },
-        { sim_failover_run_schedule, "schedules of failover", "--failover-rounds", "--failover-seed", 0, NULL },
+        { sim_failover_run_schedule, "schedules of failover", "--failover-rounds", "--failover-seed", 0,
+                NULL },
         { sim_failover_run_event, "single events", "--events", "--event-seed", 0, NULL },
 };
 
 static int run(const struct kind *kind)
 {
-        int failed = 0;
+        uint64_t n_failed = 0;
 
         if (kind->seed)
                 return kind->run(strtoull(kind->seed, NULL, 10), members, trace);
-        for (uint64_t seed = first; seed < first + kind->count && (keep_going || !failed); seed++)
-                failed |= kind->run(seed, 0, false);
-        if (failed || kind->count == 0)
-                return failed;
-        printf("%" PRIu64 " %s, seeds %" PRIu64 " to %" PRIu64 "\n", kind->count, kind->plural, first,
-                first + kind->count - 1);
-        return 0;
+        if (kind->count == 0)
+                return 0;
+        for (uint64_t seed = first; seed < first + kind->count; seed++) {
+                n_failed += kind->run(seed, 0, false) != 0;
+                if (has_fault && n_failed > 0)
+                        return 1;
+        }
+        printf("%" PRIu64 " %s, seeds %" PRIu64 " to %" PRIu64 ": %" PRIu64 " failed\n", kind->count,
+                kind->plural, first, first + kind->count - 1, n_failed);
+        return n_failed > 0;
 }
 
 /* Each of these three functions returns false if @flag is not one of its flags, or if the argument is invalid. */
@@ -54,8 +58,6 @@ static bool parse_switch(const char *flag)
 {
         if (strcmp(flag, "--trace") == 0)
                 trace = true;
-        else if (strcmp(flag, "--keep-going") == 0)
-                keep_going = true;
         else if (strcmp(flag, "--faults") == 0)
                 for (size_t k = 0; sim_fault_name(k); k++)
                         puts(sim_fault_name(k));
@@ -78,7 +80,10 @@ static bool parse_option(const char *flag, const char *arg)
                 return sscanf(arg, "%" SCNu64, &first) == 1;
         if (strcmp(flag, "--members") == 0)
                 return sscanf(arg, "%u", &members) == 1;
-        return strcmp(flag, "--fault") == 0 && sim_inject_fault(arg);
+        if (strcmp(flag, "--fault") != 0)
+                return false;
+        has_fault = true;
+        return sim_inject_fault(arg);
 }
 
 static bool measure(const char *flag, const char *arg)
@@ -104,6 +109,8 @@ static bool measure(const char *flag, const char *arg)
 
 int main(int argc, char **argv)
 {
+        int status = 0;
+
         setvbuf(stdout, NULL, _IOLBF, 0);
         for (int i = 1; i < argc; i++) {
                 bool valid;
@@ -116,7 +123,6 @@ int main(int argc, char **argv)
                 i++;
         }
         for (const struct kind *kind = kinds; kind < kinds + ARRAY_LEN(kinds); kind++)
-                if (run(kind) != 0)
-                        return 1;
-        return 0;
+                status |= run(kind);
+        return status;
 }
