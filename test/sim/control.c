@@ -255,6 +255,32 @@ void sim_control_read_pod(void *member, const char *node)
         m->next_pod_read_ms = MIN(m->next_pod_read_ms, *at_ms);
 }
 
+/* As in speaker/control/node_addresses.c, a Node has a speaker if it is a member or its speaker's Pod runs. */
+static bool has_speaker(const struct sim_failover_member *m, unsigned k)
+{
+        const struct sim_failover *d = m->cluster;
+        const struct sim_node_state *node = &d->nodes[k];
+        const bool pod_runs = node->reported.speaker.uid == node->pod.uid && !node->reported.speaker.ended;
+        struct swim_member about;
+
+        if (pod_runs)
+                return true;
+        if (!swim_find_member(d->s->nodes[m->k].swim, d->s->nodes[k].name, &about))
+                return false;
+        return about.status == SWIM_ALIVE || about.status == SWIM_SUSPECT;
+}
+
+const char *sim_control_find_node(void *member, size_t index UNUSED, const uint8_t mac[static 6])
+{
+        const struct sim_failover_member *m = member;
+        const struct sim_failover *d = m->cluster;
+        const unsigned k = sim_link_host(SIM_LAN, mac);
+        const bool is_resolved =
+                m->synced && k < d->n && sim_lan_has_address(d, k) && sim_lan_connects(d, m->k, k);
+
+        return is_resolved && !has_speaker(m, k) ? d->s->nodes[k].name : NULL;
+}
+
 static void finish_pod_reads(struct sim_failover_member *m, uint64_t now_ms)
 {
         const struct sim_failover *d = m->cluster;

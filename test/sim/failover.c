@@ -72,6 +72,20 @@ static bool is_reported_unseen(const struct sim_failover_member *m, const struct
                 !(sim_lan_connects(d, m->k, d->n) && sim_lan_connects(d, sim_member_index(ev->node), d->n));
 }
 
+/* "A handover is reported even if the IP moves on before it is announced." Clients then see neither handover. */
+static void count_reports(const struct sim_failover_member *m, const struct failover_event *ev)
+{
+        const unsigned vip = sim_vip_of(&ev->ip);
+        const bool counts = is_move(ev) && !is_reported_unseen(m, ev);
+        const bool hands_on = ev->type == FAILOVER_EVENT_LOST && ev->cause == FAILOVER_CAUSE_PEER_ELECTED;
+
+        m->cluster->reported[vip] += counts;
+        if (ev->type == FAILOVER_EVENT_ACQUIRED)
+                m->vips[vip].unannounced = counts && ev->cause == FAILOVER_CAUSE_HANDOVER;
+        if (hands_on && m->vips[vip].unannounced)
+                m->cluster->reported[vip] -= 2;
+}
+
 static void on_failover_event(void *ctx, const struct failover_event *ev)
 {
         static const char *const types[] = { "acquired", "lost", "blocked", "handover delayed", "conflict",
@@ -79,8 +93,7 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
         const struct sim_failover_member *m = ctx;
 
         m->cluster->taken += ev->type == FAILOVER_EVENT_ACQUIRED;
-        if (is_move(ev) && !is_reported_unseen(m, ev))
-                m->cluster->reported[sim_vip_of(&ev->ip)]++;
+        count_reports(m, ev);
         if (m->cluster->s->trace)
                 printf("%8.3f n%u: VIP %u %s (%s, %s, %s)\n", (double)m->cluster->s->now_ms / 1000, m->k,
                         sim_vip_of(&ev->ip), types[ev->type], failover_cause_name(ev->cause),
@@ -305,6 +318,7 @@ static void *on_start(struct sim *s, unsigned k)
                 .probe = sim_lan_probe,
                 .check = sim_lan_check,
                 .is_gateway = sim_lan_is_gateway,
+                .find_node = sim_control_find_node,
                 .send = sim_lan_send,
                 .check_api = sim_control_check_api,
                 .read_pod = sim_control_read_pod,

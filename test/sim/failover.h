@@ -108,6 +108,7 @@ struct sim_failover_member { /* One speaker process. */
         struct sim_member_vip {
                 uint64_t due_ms; /* When the next announcement is due; 0 if the node does not answer. */
                 unsigned rounds;
+                bool unannounced; /* The node has accepted a handover that counts as reported, and has announced nothing yet. */
                 enum failover_state traced; /* The state that was last printed. */
         } * vips; /* One for each VIP of the cluster. */
         uint64_t announce_ms; /* The earliest `due_ms`. */
@@ -156,7 +157,7 @@ struct sim_failover {
         uint64_t started_ms; /* When a speaker last started. */
 
         struct sim_client *clients; /* One for each VIP. */
-        unsigned *reported; /* For each VIP: the number of ipMoved events. The caller resets it. */
+        int *reported; /* For each VIP: the number of ipMoved events that are not exempt. The caller resets it. */
         uint64_t taken; /* Counts VIP acquisitions by any node. The caller resets it. */
         uint64_t n_lost; /* Counts the messages and frames that were lost at random. */
         uint64_t *sent; /* If not NULL: counts the packets from node a to node b at index a * n + b. */
@@ -223,6 +224,7 @@ void sim_control_stop(struct sim_failover_member *m);
 void sim_control_on_members(struct sim_failover_member *m);
 void sim_control_check_api(void *member);
 void sim_control_read_pod(void *member, const char *node);
+const char *sim_control_find_node(void *member, size_t index, const uint8_t mac[static 6]);
 void sim_control_tick(struct sim_failover_member *m, uint64_t now_ms);
 uint64_t sim_control_deadline(const struct sim_failover_member *m);
 
@@ -262,6 +264,8 @@ void sim_client_update(struct sim_client *c, const struct sim_failover *d, unsig
 /* ---- lan.c ---- */
 
 void sim_link_mac(uint8_t mac[static 6], enum sim_link link, unsigned k);
+unsigned sim_link_host(
+        enum sim_link link, const uint8_t mac[static 6]); /* SIM_NOBODY if it is not on @link. */
 bool sim_link_reaches(const struct sim_failover *d, enum sim_link link, unsigned from, unsigned to);
 bool sim_lan_connects(const struct sim_failover *d, unsigned a, unsigned b); /* Frames pass both ways. */
 /* True if IP packets pass on the network that carries gossip, the API and the traffic between Pods. */

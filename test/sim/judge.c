@@ -33,13 +33,23 @@ static bool passes_syns(const struct sim_failover *d, unsigned k, unsigned vip)
                 !d->isolated_ports && sim_serves(d, k, service);
 }
 
+/* "With --failback-delay=never, only a comparison that proves the owner notForwarding counts." */
+static bool comparison_counts(const struct sim_failover *d, unsigned service)
+{
+        return d->failback_ms != FAILOVER_NO_FAILBACK || sim_service_is_comparable(&d->services[service]);
+}
+
 /* True if the SYNs of a Service for which both are candidates pass through node @k, and not through @owner. */
 static bool can_be_compared(const struct sim_failover *d, unsigned k, unsigned owner)
 {
-        for (unsigned vip = 0; vip < d->n_vips; vip++)
-                if (sim_api_is_eligible(d, &d->api, vip, k) && sim_api_is_eligible(d, &d->api, vip, owner) &&
-                        passes_syns(d, k, vip) && !passes_syns(d, owner, vip))
+        for (unsigned vip = 0; vip < d->n_vips; vip++) {
+                const bool both_eligible = sim_api_is_eligible(d, &d->api, vip, k) &&
+                        sim_api_is_eligible(d, &d->api, vip, owner);
+                const bool differs = both_eligible && passes_syns(d, k, vip) && !passes_syns(d, owner, vip);
+
+                if (differs && comparison_counts(d, sim_tested_service(d, vip)))
                         return true;
+        }
         return false;
 }
 
@@ -56,8 +66,10 @@ static bool is_in_failback_delay(const struct schedule *r, unsigned k)
 static bool is_being_compared(const struct schedule *r)
 {
         const uint64_t checks_ms = (uint64_t)(r->d.n_vips + 1) * MAX(CHECK_MS, 2 * SIM_T(r));
+        /* A new speaker has to see that the endpoints do not change, before it can prove a node notForwarding. */
+        const uint64_t endpoints_ms = r->d.failback_ms == FAILOVER_NO_FAILBACK ? SIM_M(r) : 0;
 
-        return r->s->now_ms < MAX(r->changed_ms, r->d.started_ms) + checks_ms;
+        return r->s->now_ms < MAX(r->changed_ms, r->d.started_ms + endpoints_ms) + checks_ms;
 }
 
 /* "If the new owner is broken, the outage lasts until a comparison shows that. If none can, it lasts until the failback
@@ -252,7 +264,8 @@ static void forget_moves(struct schedule *r, unsigned vip)
 {
         struct verdict *v = &r->judge.verdicts[vip];
 
-        v->moves = r->d.clients[vip].moves = r->d.reported[vip] = 0;
+        v->moves = r->d.clients[vip].moves = 0;
+        r->d.reported[vip] = 0;
         v->exempt_moves = 1;
 }
 
@@ -303,7 +316,8 @@ void judge_begin(struct schedule *r)
         j->eager[1].udp_only = !has_lan_path(r);
         j->eager[1].skipped = r->broken_host.no_forwarding ? SIM_NOBODY : r->broken_node;
         for (unsigned vip = 0; vip < r->d.n_vips; vip++) {
-                r->d.clients[vip].moves = r->d.reported[vip] = 0;
+                r->d.clients[vip].moves = 0;
+                r->d.reported[vip] = 0;
                 j->verdicts[vip] = (struct verdict){ .failing = SIM_NOBODY,
                         .promised_ms = promise_time_ms(r, vip),
                         .promised_stay = promise_stay(r, vip) };
@@ -347,9 +361,9 @@ static void check_moves(struct schedule *r, unsigned vip)
                         metallb, v->failures);
         if (v->promised_stay && moves > 0)
                 schedule_fail(r, PROMISED_STAY, vip, "moved %u times", moves);
-        if (r->d.reported[vip] > moves + exempt)
+        if (r->d.reported[vip] > (int)(moves + exempt))
                 schedule_fail(
-                        r, TRUE_EVENTS, vip, "moved %u times, and has %u events", moves, r->d.reported[vip]);
+                        r, TRUE_EVENTS, vip, "moved %u times, and has %d events", moves, r->d.reported[vip]);
 }
 
 void judge_end(struct schedule *r)

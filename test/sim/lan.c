@@ -27,7 +27,7 @@ void sim_link_mac(uint8_t mac[static 6], enum sim_link link, unsigned k)
         memcpy(mac, (uint8_t[]){ 2, 0, 0, (uint8_t)link, (uint8_t)(k >> 8), (uint8_t)k }, 6);
 }
 
-static unsigned host_of(enum sim_link link, const uint8_t mac[static 6])
+unsigned sim_link_host(enum sim_link link, const uint8_t mac[static 6])
 {
         return mac[1] == 0 && mac[3] == link ? (unsigned)mac[4] << 8 | mac[5] : SIM_NOBODY;
 }
@@ -158,6 +158,7 @@ void sim_lan_announce(struct sim_failover_member *m, unsigned vip)
 {
         struct sim_failover *d = m->cluster;
 
+        m->vips[vip].unannounced = false;
         for (enum sim_link link = SIM_MANAGEMENT; link <= SIM_LAN; link++)
                 if (may_announce_on(d, link, m->k))
                         broadcast(d, m->k, claim(link, vip, m->k));
@@ -196,7 +197,7 @@ unsigned sim_lan_reply(const void *cluster, unsigned k, unsigned vip)
         const struct sim_failover *d = cluster;
         uint8_t mac[6];
 
-        return get_reply(d, SIM_LAN, k, d->n, vip, mac) ? MIN(host_of(SIM_LAN, mac), d->n) : SIM_NOBODY;
+        return get_reply(d, SIM_LAN, k, d->n, vip, mac) ? MIN(sim_link_host(SIM_LAN, mac), d->n) : SIM_NOBODY;
 }
 
 void sim_lan_request(struct sim_failover *d, unsigned vip)
@@ -229,7 +230,8 @@ static void probe_link(struct sim_failover_member *m, enum sim_link link, unsign
                 sim_link_reaches(d, link, m->k, d->n);
 
         if (mac)
-                deliver(d, m->k, host_of(link, mac), f, transit(d, link, m->k, host_of(link, mac)));
+                deliver(d, m->k, sim_link_host(link, mac), f,
+                        transit(d, link, m->k, sim_link_host(link, mac)));
         else
                 broadcast(d, m->k, f);
         if (proxy_replies)
@@ -263,11 +265,11 @@ static void on_arp(struct sim_failover_member *m, unsigned from, const struct fr
                 return;
         sim_link_mac(eth_src, f->link, from);
         if (f->type == CLAIM) {
-                if (host_of(f->link, f->mac) != m->k)
+                if (sim_link_host(f->link, f->mac) != m->k)
                         failover_on_claim(m->failover, (size_t)index, f->mac, eth_src, d->s->now_ms);
                 return;
         }
-        if (get_reply(d, f->link, m->k, from, f->vip, reply.mac) && host_of(f->link, reply.mac) != from)
+        if (get_reply(d, f->link, m->k, from, f->vip, reply.mac) && sim_link_host(f->link, reply.mac) != from)
                 deliver(d, m->k, from, reply, transit(d, f->link, m->k, from));
         else
                 failover_on_probe(m->failover, (size_t)index, eth_src, d->s->now_ms);
@@ -311,7 +313,7 @@ static void send_vip_syn(
 static bool send_syn(struct sim_failover_member *m, const struct failover_check *c)
 {
         struct sim_failover *d = m->cluster;
-        const unsigned to = host_of(c->to.lan, c->to.mac), vip = sim_vip_of(&c->to.ip);
+        const unsigned to = sim_link_host(c->to.lan, c->to.mac), vip = sim_vip_of(&c->to.ip);
         const bool can_reply = to < d->n && has_address(d, c->to.lan, to);
 
         if (!has_address(d, c->to.lan, m->k))
@@ -329,7 +331,7 @@ static bool send_syn(struct sim_failover_member *m, const struct failover_check 
 static bool send_echo(struct sim_failover_member *m, const struct failover_check *c)
 {
         struct sim_failover *d = m->cluster;
-        const unsigned to = host_of(c->to.lan, c->to.mac);
+        const unsigned to = sim_link_host(c->to.lan, c->to.mac);
         const bool link_local = c->to.ip.family == IP_NONE;
         const bool has_source = link_local ? !d->no_link_local : has_address(d, c->to.lan, m->k);
         const bool replies = !d->drops_echo &&
@@ -403,7 +405,7 @@ bool sim_lan_is_gateway(void *member, size_t index UNUSED, const uint8_t mac[sta
         const struct sim_failover *d = m->cluster;
         const unsigned link = sim_lan_best_link(d, m->k).lan;
 
-        return has_gateway(d, link, m->k) && host_of(link, mac) == d->n;
+        return has_gateway(d, link, m->k) && sim_link_host(link, mac) == d->n;
 }
 
 /* ---- Ownership messages ---- */
@@ -414,7 +416,7 @@ void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *
         struct sim_failover *d = m->cluster;
         const bool gossip = to->ip.family != IP_NONE;
         const unsigned k =
-                gossip ? ((unsigned)to->ip.b[2] << 8 | to->ip.b[3]) - 1 : host_of(to->lan, to->mac);
+                gossip ? ((unsigned)to->ip.b[2] << 8 | to->ip.b[3]) - 1 : sim_link_host(to->lan, to->mac);
         const bool has_path =
                 k < d->n && k != m->k && (gossip || (!d->drops_messages && is_up(d, to->lan, m->k)));
         unsigned copies = 1 + (d->s->duplicate && rng_below(&d->rng, 1000) < d->s->duplicate);

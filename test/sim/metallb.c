@@ -82,6 +82,8 @@ static unsigned elect(const struct sim_metallb *m, unsigned a, unsigned vip)
 
                 if (!is_member(m, a, k))
                         continue;
+                if (!sim_api_is_eligible(d, &m->initial, vip, k))
+                        return k;
                 return first_wins && (i >= d->n || sim_bit(view->preferred, first)) ? first : k;
         }
         return SIM_NOBODY;
@@ -153,6 +155,7 @@ void sim_metallb_init(
         *m = (struct sim_metallb){ .cluster = cluster,
                 .detect_ms = detect_ms,
                 .prompt = prompt,
+                .initial = cluster->api,
                 .skipped = SIM_NOBODY,
                 .speakers = sim_alloc(cluster->n, sizeof(*m->speakers)),
                 .dead_ms = sim_alloc((size_t)cluster->n * cluster->n, sizeof(*m->dead_ms)) };

@@ -28,7 +28,9 @@ struct sim_metallb {
                 n_changes; /* The members are up to date until either is reached or differs. */
         bool udp_only; /* Pings do not fall back to TCP. */
         unsigned skipped; /* A node that is left out of the election, or SIM_NOBODY. */
-        unsigned first[SIM_FAILOVER_VIPS]; /* A node that precedes the hash order, or SIM_NOBODY. */
+        unsigned first[SIM_FAILOVER_VIPS]; /* The owner at the start, or SIM_NOBODY. */
+        struct sim_api
+                initial; /* That owner precedes the nodes that were eligible at the start, whatever their hash. */
         struct sim_client clients[SIM_FAILOVER_VIPS];
 };
 
