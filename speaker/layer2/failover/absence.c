@@ -77,6 +77,17 @@ static enum failover_restart judge_restart(
                 .mute_candidate = has_mute_candidate(fo, v) });
 }
 
+/* Returns when a reply to a probe last showed that the owner's speaker runs. The reply may come from the node's kernel,
+ * so it keeps no VIP on a node that the API has given up, unless that node has won a conflict. */
+static uint64_t probe_reply_ms(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_slot *owner)
+{
+        const struct candidate_list_entry *entry = failover_slot_entry(fo, v, owner);
+        const bool is_given_up = failover_desired(fo, v)->candidates && (!entry || entry->draining);
+
+        return is_given_up ? owner->peer->node.contested_ms : owner->peer->node.claim_ms;
+}
+
 static struct failover_situation assess(struct failover *fo, struct failover_vip *v,
         const struct failover_order *o, bool convicted, uint64_t now_ms)
 {
@@ -95,7 +106,7 @@ static struct failover_situation assess(struct failover *fo, struct failover_vip
 
         /* A speaker that replies to probes or to another peer is not away, but only cut off from this one. */
         if (is_unexplained(p))
-                a->since_ms = MAX(a->since_ms, MAX(p->node.claim_ms, p->node.vouched_ms));
+                a->since_ms = MAX(a->since_ms, MAX(probe_reply_ms(fo, v, s.owner), p->node.vouched_ms));
         if (covered)
                 a->covered_ms = now_ms;
         s.liveness = failover_owner_liveness(&p->node, s.silent_ms, &fo->ms, now_ms);
@@ -216,9 +227,10 @@ static void take_over(struct failover *fo, struct failover_vip *v, const struct 
         const uint64_t noticed_ms = v->in.absence.noticed_ms, quiet_until_ms = metallb_takeover_ms(fo, v, s);
         const bool off_subnet = v->fitness == FITNESS_OFF_SUBNET && s->owner->fitness == FITNESS_FIT;
         const bool left = p->flags & OWNERSHIP_RESTARTING || s->restart == RESTART_STOPPED;
-        const bool has_heard_lan = failover_lan_evidence(fo, v->link.lan)->any_host.last_ms != 0;
-        /* Without an address on the LAN, this node cannot learn more than it knows now. */
-        const bool cannot_ask = v->fitness == FITNESS_OFF_SUBNET && !has_heard_lan;
+        const struct failover_lan_evidence *lan = failover_lan_evidence(fo, v->link.lan);
+        const bool has_heard_lan = lan->any_host.last_ms != 0;
+        /* Without a way to ask a witness, this node cannot learn more than it knows now. */
+        const bool cannot_ask = !lan->asked && !has_heard_lan;
         const struct failover_event ev = { .move = move,
                 .cause = left ? FAILOVER_CAUSE_OWNER_LEFT : FAILOVER_CAUSE_OWNER_DIED,
                 .detected_ms = (uint32_t)(now_ms - (p->silent_ms ? p->silent_ms : noticed_ms)),
@@ -234,6 +246,22 @@ static void take_over(struct failover *fo, struct failover_vip *v, const struct 
                 failover_report_move(fo, v);
 }
 
+/* A standby that cannot reach the API server may itself be the node that is cut off. Without proof, it waits longer.
+ * Returns until when, or 0. */
+static uint64_t wait_without_api_ms(struct failover *fo, const struct failover_vip *v,
+        const struct failover_situation *s, enum failover_witness witness, uint64_t now_ms)
+{
+        const uint64_t due_ms = v->in.absence.since_ms + fo->ms.m;
+        const bool is_proven_down = s->liveness == LIVENESS_DOWN && witness != WITNESS_NONE;
+        const bool has_proof = is_proven_down || s->convicted || s->restart != RESTART_UNPROVEN;
+
+        if (has_proof)
+                return 0;
+        if (now_ms + FAILOVER_SKEW_MS < due_ms) /* The result is not needed yet. */
+                return 0;
+        return failover_api_is(fo, false, FAILOVER_SKEW_MS, now_ms) ? due_ms + FAILOVER_NO_API_WAIT_MS : 0;
+}
+
 /* Rule "Witness": a standby without one lets the others go first, and waits for M. Returns true after a takeover. */
 static bool try_takeover(
         struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
@@ -241,6 +269,7 @@ static bool try_takeover(
         const enum failover_move move = due_move(fo, v, s, now_ms);
         const size_t rank = failover_desired(fo, v)->candidates ? s->order->ahead : UNRANKED;
         const enum failover_witness witness = witness_for(fo, v, s, now_ms);
+        const uint64_t earliest_ms = wait_without_api_ms(fo, v, s, witness, now_ms);
         struct failover_absence *a = &v->in.absence;
         uint64_t start_ms;
 
@@ -255,7 +284,7 @@ static bool try_takeover(
                 /* All standbys may have found their witness at the same moment. */
                 start_ms = MAX(a->due_ms, a->unwitnessed_ms);
         }
-        if (!failover_is_due(fo, v, start_ms + rank * fo->ms.stagger, now_ms))
+        if (!failover_is_due(fo, v, MAX(start_ms, earliest_ms) + rank * fo->ms.stagger, now_ms))
                 return false;
         take_over(fo, v, s, move, witness, now_ms);
         return true;

@@ -171,12 +171,30 @@ static void on_claim_while_rechecking(struct failover *fo, struct failover_vip *
                 back_off(fo, v, by, now_ms);
 }
 
+/* A speaker announces on all its interfaces. True if both nodes are on the VIP's subnet, and @mac is on another one. */
+static bool is_on_other_subnet(const struct failover *fo, const struct failover_vip *v,
+        const struct failover_peer *by, const uint8_t mac[static 6])
+{
+        const struct ip *ip = &failover_desired(fo, v)->ip;
+        bool has_subnet = false, is_elsewhere = false;
+
+        for (size_t i = 0; by->meta && i < by->meta->n_links; i++) {
+                const struct node_meta_link *link = &by->meta->links[i];
+
+                if (node_meta_link_has(link, ip))
+                        has_subnet = true;
+                else if (mac_equal(link->mac, mac))
+                        is_elsewhere = link->n_subnets > 0;
+        }
+        return v->link.fitness == FITNESS_FIT && has_subnet && is_elsewhere;
+}
+
 void failover_owner_on_claim(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms)
 {
         const bool speaks = by && by->speaks;
-        const bool only_peer_can_tell =
-                speaks && by->contact == CONTACT_LOST && failover_peer_is_impersonated(by);
+        const bool only_peer_can_tell = speaks && by->contact == CONTACT_LOST &&
+                (failover_peer_is_impersonated(by) || is_on_other_subnet(fo, v, by, mac));
         const bool is_deciding = v->state == FAILOVER_ACTIVE && v->in.active.decide_ms != 0;
 
         if (only_peer_can_tell) {

@@ -36,12 +36,20 @@ static struct failover_scope *scope_of(
         return NULL;
 }
 
-/* True if the node of @slot should be able to forward the VIP. */
+/* True if the node of @slot should be able to forward the VIP on this node's LAN. */
 static bool can_test(const struct failover_vip *v, const struct failover_slot *slot)
 {
         const bool has_part = slot && (failover_is_listed(v, slot) || slot->peer == v->owner);
+        bool is_on_another_lan;
 
-        return has_part && mac_is_set(slot->mac) && (!slot->known || fitness_can_announce(slot->fitness));
+        if (!has_part)
+                return false;
+        if (!mac_is_set(slot->mac))
+                return false;
+        if (!slot->known)
+                return true;
+        is_on_another_lan = v->link.fitness == FITNESS_OFF_SUBNET && slot->fitness == FITNESS_FIT;
+        return fitness_can_announce(slot->fitness) && !is_on_another_lan;
 }
 
 enum { HAS_PORT = 1, ANSWERS = 2, COMPARABLE = 4 }; /* What a VIP must have to be chosen. */
@@ -581,6 +589,21 @@ static bool states_witness(
         return e->flags & (has_gateway ? OWNERSHIP_HEARS_GATEWAY : OWNERSHIP_HEARS_HOST);
 }
 
+/* What is known about one interface of the peer says nothing about another, which may be on another LAN. */
+static void forget_other_interface(struct failover *fo, const struct failover_vip *v, struct failover_peer *p,
+        const struct ownership_entry *e, uint64_t now_ms)
+{
+        const struct failover_slot *slot = failover_slot_find(v, p);
+        struct failover_scope *s = scope_of(fo, v, p);
+        const bool has_changed =
+                s && slot && mac_is_set(slot->mac) && mac_is_set(e->mac) && !mac_equal(slot->mac, e->mac);
+
+        if (!has_changed)
+                return;
+        s->pinged = false;
+        conclude(fo, p, s, VERDICT_NONE, now_ms);
+}
+
 void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, struct failover_peer *p,
         const struct ownership_entry *e, uint64_t now_ms)
 {
@@ -589,6 +612,7 @@ void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, s
         const bool passed_here = e->flags & OWNERSHIP_PASSED && is_burst_reply && s->burst.by_syn;
         struct failover_test *t;
 
+        forget_other_interface(fo, v, p, e, now_ms);
         if (is_burst_reply)
                 s->burst.evidence.peer_witnessed |= states_witness(fo, s, e);
         if (passed_here) {

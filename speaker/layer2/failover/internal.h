@@ -109,6 +109,9 @@ struct failover_decoy { /* The probes for an owner's VIP. Every second one goes 
         unsigned n_sent;
         bool pending; /* The last probe was such a decoy, so only a proxy answers it. */
         uint8_t score; /* Rises by two if a decoy is answered, and falls by one with each decoy. */
+        uint64_t standby_id,
+                standby_ms; /* failover_peer.id of the other standby that was last probed, and when. */
+        bool kernels_answer; /* That standby has replied, although its speaker does not answer for the VIP. */
 };
 
 struct failover_pod_evidence { /* The reads of a peer's speaker Pod. */
@@ -261,6 +264,7 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         uint64_t
                 unowned_ms; /* Since when this node waits for another one to claim the VIP; 0 if it does not. */
         uint64_t recovering_until_ms; /* This node displaces no running owner until then; 0 if it may. */
+        uint64_t owner_unfit_ms; /* Since when the owner states that it is not fit; 0 if it does not. */
         uint64_t endpoints_ms; /* When desired_vip.endpoints_digest last changed. */
         union failover_state_data in;
         struct failover_tenure tenure;
@@ -289,6 +293,7 @@ struct failover_lan { /* The witnesses on one of this node's interfaces. */
         struct ip sample; /* A VIP on that LAN. */
         uint32_t token; /* Of the last request. */
         uint64_t asked_ms;
+        uint64_t peer_id, peer_ms; /* failover_peer.id of the last peer that answered a request, and when. */
         struct failover_lan_evidence evidence;
 };
 #define LANS_MAX 64
@@ -451,7 +456,7 @@ bool failover_peer_is_mute(const struct failover_peer *p);
 bool failover_peer_talks(const struct failover_peer *p);
 /* True if the peer's speaker is running and answers, as far as this node knows. */
 bool failover_peer_is_reachable(const struct failover *fo, const struct failover_peer *p);
-/* True if the network answers probes with the peer's MAC address, whether or not the peer is alive. */
+/* True if the network or a kernel answers probes with the peer's MAC address, whether or not its speaker runs. */
 bool failover_peer_is_impersonated(const struct failover_peer *p);
 /* True if the node, which may be this one, has failed a forwarding comparison within ten minutes. */
 bool failover_peer_was_convicted(const struct failover_peer *p, uint64_t now_ms);

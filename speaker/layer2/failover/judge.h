@@ -16,6 +16,7 @@ bool failover_replies_are_steady(
 
 struct failover_lan_evidence { /* Who answers this node on one LAN. */
         struct failover_replies any_host, gateway;
+        bool asked; /* A request has been sent at some time. That takes an address, and a known host to ask. */
 };
 
 /* Returns when the gateway last answered, or any host on a LAN without a known gateway. */

@@ -80,11 +80,22 @@ const struct failover_lan_evidence *failover_lan_evidence(const struct failover 
         return at < LANS_MAX ? &fo->lans[at].evidence : &none;
 }
 
-/* Pings one other candidate, because the kernel's neighbor table need not have it. */
-static void ping_candidate(struct failover *fo, const struct failover_vip *v, uint32_t token)
+/* Returns the index of a candidate. They take turns until one answers, because a witness must answer without a gap. */
+static size_t choose_candidate(const struct failover *fo, const struct failover_vip *v,
+        const struct failover_lan *lan, uint64_t now_ms)
+{
+        if (is_within(lan->peer_ms, fo->ms.witness / 2, now_ms))
+                for (size_t i = 0; i < v->n_listed; i++)
+                        if (v->slots[i].peer->id == lan->peer_id)
+                                return i;
+        return lan->token / PING_VIP;
+}
+
+/* Pings one other candidate, from the index @first on, because the kernel's neighbor table need not have it. */
+static void ping_candidate(struct failover *fo, const struct failover_vip *v, size_t first, uint32_t token)
 {
         for (size_t i = 0; i < v->n_listed; i++) {
-                const struct failover_slot *s = &v->slots[(token / PING_VIP + i) % v->n_listed];
+                const struct failover_slot *s = &v->slots[(first + i) % v->n_listed];
                 const struct failover_route to = failover_route_to(v, s->mac);
                 const bool may_answer = s->peer != v->owner && s->peer->contact == CONTACT_OK;
 
@@ -108,8 +119,8 @@ void failover_ask_witnesses(
         lan->sample = failover_desired(fo, v)->ip;
         lan->asked_ms = now_ms;
         c.token = ++lan->token;
-        (void)fo->conf.check(fo->conf.ctx, &c);
-        ping_candidate(fo, v, c.token);
+        lan->evidence.asked |= fo->conf.check(fo->conf.ctx, &c);
+        ping_candidate(fo, v, choose_candidate(fo, v, lan, now_ms), c.token);
 }
 
 void failover_lan_on_host(struct failover *fo, unsigned lan, uint64_t now_ms)
@@ -140,6 +151,8 @@ static void ask_lost_peers(struct failover *fo)
 
 void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token, uint64_t now_ms)
 {
+        const struct failover_peer *by = failover_peer_by_mac(fo, mac);
+
         for (struct failover_lan *lan = fo->lans; lan < fo->lans + LANS_MAX && lan->index != 0; lan++) {
                 const bool is_recent =
                         lan->token - token < WITNESS_TOKENS && now_ms - lan->asked_ms < fo->ms.t;
@@ -149,6 +162,10 @@ void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uin
                 if (!is_recent)
                         continue;
                 failover_lan_on_host(fo, lan->index, now_ms);
+                if (by) {
+                        lan->peer_id = by->id;
+                        lan->peer_ms = now_ms;
+                }
                 if (is_gateway(fo, lan, mac))
                         failover_replies_add(&lan->evidence.gateway, &fo->ms, now_ms);
                 if (!was_witnessed && failover_best_witness_ms(&lan->evidence) == now_ms)

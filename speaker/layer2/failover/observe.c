@@ -46,12 +46,16 @@ static void note_claim(struct failover_peer *owner, uint64_t now_ms)
 static void on_claim_as_standby(
         struct failover *fo, struct failover_vip *v, struct failover_peer *by, uint64_t now_ms)
 {
+        struct failover_decoy *decoy = &v->owner->decoy;
+
         if (!by)
                 return;
         if (by == v->owner) {
                 note_claim(by, now_ms);
                 return;
         }
+        if (by->id == decoy->standby_id)
+                decoy->kernels_answer |= is_within(decoy->standby_ms, FAILOVER_REPLY_MS, now_ms);
         if (by->speaks) {
                 failover_slot_mark(fo, v, failover_slot_get(fo, v, by));
                 failover_peer_ask_now(fo, by);
@@ -136,7 +140,8 @@ const uint8_t *failover_on_request(
                 replies_for_self ? r->lan_mac : failover_get_proxied(fo, vip, r->lan, r->lan_address);
         /* A Pod on an ipvlan has this node's MAC address. A standby does not reply to the owner's. */
         const bool replies = replies_for_self || (mac && !mac_equal(mac, r->sender));
-        const bool is_client = replies_for_self && !r->is_probe;
+        /* Nor does such a Pod show that clients on the LAN reach this node. */
+        const bool is_client = replies_for_self && !r->is_probe && !mac_equal(r->sender, r->lan_mac);
 
         if (is_client)
                 on_client(fo, &fo->vips[vip], r, now_ms);

@@ -52,9 +52,12 @@ static bool is_self_held(const struct failover *fo, const struct failover_vip *v
 static bool owner_is_departing(const struct failover *fo, const struct failover_vip *v)
 {
         const struct failover_slot *owner = failover_slot_find(v, v->owner);
+        const bool is_removed = !failover_is_listed(v, owner) && v->owner->status == FAILOVER_PEER_ALIVE;
 
         if (v->owner == fo->self)
                 return v->fitness >= FITNESS_LEAVING;
+        if (is_removed) /* The owner may not know that yet. */
+                return true;
         return v->owner->flags & OWNERSHIP_RESTARTING ||
                 failover_slot_fitness(fo, v, owner) >= FITNESS_LEAVING;
 }

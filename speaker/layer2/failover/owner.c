@@ -132,7 +132,7 @@ static bool is_unsettled(const struct failover *fo, const struct failover_peer *
 }
 
 /* Nodes that have failed together return together. So a node that has just returned waits for M, while one that may rank
- * higher is still missing. */
+ * higher is still missing or less fit. */
 static bool awaits_better_node(
         struct failover *fo, struct failover_vip *v, const struct failover_slot *best, uint64_t now_ms)
 {
@@ -141,7 +141,9 @@ static bool awaits_better_node(
         for (const struct failover_peer *p = fo->peers; p; p = p->hh.next) {
                 const struct failover_slot *s = failover_slot_find(v, p);
                 const bool may_rank_higher = p != fo->self && (!failover_is_listed(v, s) || s < best);
-                const bool is_awaited = may_rank_higher && is_unsettled(fo, p, now_ms);
+                const bool is_less_fit = failover_is_listed(v, s) &&
+                        failover_slot_fitness(fo, v, s) > failover_slot_fitness(fo, v, best);
+                const bool is_awaited = may_rank_higher && (is_less_fit || is_unsettled(fo, p, now_ms));
 
                 if (is_awaited) {
                         failover_wake_vip(fo, v, now_ms + FAILOVER_REPLY_MS);

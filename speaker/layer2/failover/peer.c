@@ -136,7 +136,7 @@ bool failover_peer_is_reachable(const struct failover *fo, const struct failover
 
 bool failover_peer_is_impersonated(const struct failover_peer *p)
 {
-        return p->decoy.score >= DECOY_SCORE_MIN;
+        return p->decoy.score >= DECOY_SCORE_MIN || p->decoy.kernels_answer;
 }
 
 bool failover_peer_was_convicted(const struct failover_peer *p, uint64_t now_ms)

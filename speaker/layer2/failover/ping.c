@@ -153,6 +153,30 @@ static const uint8_t *next_probe_target(
         return path->to.mac;
 }
 
+/* In IPVS mode without strictARP, each node's kernel answers probes for all VIPs. If another standby answers, the
+ * owner's replies therefore do not show that its speaker runs. */
+static void probe_other_standby(
+        struct failover *fo, struct failover_peer *p, const struct failover_vip *v, uint64_t now_ms)
+{
+        const bool replies_count = p->node.claim_ms > p->silent_ms && !failover_peer_is_impersonated(p);
+
+        if (!replies_count)
+                return;
+        if (is_within(p->decoy.standby_ms, FAILOVER_RETRY_MS, now_ms))
+                return;
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++) {
+                const bool is_standby =
+                        s->role == OWNERSHIP_STANDBY && mac_is_set(s->mac) && s->peer->contact == CONTACT_OK;
+
+                if (!is_standby)
+                        continue;
+                p->decoy.standby_id = s->peer->id;
+                p->decoy.standby_ms = now_ms;
+                (void)fo->conf.probe(fo->conf.ctx, failover_index(fo, v), s->mac);
+                return;
+        }
+}
+
 /* Probes the owner and a decoy in turn, in every second round, because many switches limit ARP. */
 static void probe_owner(struct failover *fo, struct failover_peer *p, const struct failover_path *path,
         const struct failover_vip *v, uint64_t now_ms)
@@ -171,6 +195,8 @@ static void probe_owner(struct failover *fo, struct failover_peer *p, const stru
         decoy->sent_ms = now_ms;
         decoy->pending = is_decoy;
         decoy->score -= is_decoy && decoy->score > 0;
+        if (!is_decoy)
+                probe_other_standby(fo, p, v, now_ms);
 }
 
 void failover_decoy_on_claim(struct failover_peer *p)

@@ -8,16 +8,40 @@ enum failover_state failover_get_state(const struct failover *fo, size_t vip)
         return fo->vips[vip].state;
 }
 
+/* True if this owner has stopped receiving, so that a standby has probably taken over. After M it acts as MetalLB does. */
+static bool misses_heartbeats(const struct failover *fo, const struct failover_vip *v, uint64_t now_ms)
+{
+        const uint64_t silence_ms = now_ms - fo->connected_ms;
+
+        if (silence_ms < fo->ms.t)
+                return false;
+        if (silence_ms >= fo->ms.m)
+                return false;
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++) {
+                const bool has_followed =
+                        s->peer->heard_ms >= v->tenure.began_ms && fitness_can_announce(s->fitness);
+                const bool should_ask = has_followed && s->peer->status == FAILOVER_PEER_ALIVE;
+
+                if (should_ask)
+                        return true;
+        }
+        return false;
+}
+
 /* An announcement during a handover would suggest that this node keeps the VIP. step_provisional() in owner.c
  * explains the quiet time, which spares the first round. A node that hears nothing is quiet too, because it may
  * only be taking clients from an owner that works. */
 bool failover_may_announce(const struct failover *fo, size_t vip, uint64_t now_ms)
 {
         const struct failover_vip *v = &fo->vips[vip];
-        const bool is_quiet = (now_ms < v->tenure.quiet_until_ms || v->tenure.may_be_deaf) &&
-                now_ms - v->tenure.began_ms >= FAILOVER_RETRY_MS;
 
-        return v->state == FAILOVER_ACTIVE && !is_quiet;
+        if (v->state != FAILOVER_ACTIVE)
+                return false;
+        if (now_ms - v->tenure.began_ms < FAILOVER_RETRY_MS)
+                return true;
+        if (now_ms < v->tenure.quiet_until_ms)
+                return false;
+        return !v->tenure.may_be_deaf && !misses_heartbeats(fo, v, now_ms);
 }
 
 bool failover_should_reply(const struct failover *fo, size_t vip, const uint8_t mac[static 6])
@@ -36,9 +60,8 @@ bool failover_should_reply(const struct failover *fo, size_t vip, const uint8_t 
 static const uint8_t *mac_in_subnet(const struct node_meta *m, const struct ip *ip)
 {
         for (const struct node_meta_link *link = m->links; link < m->links + m->n_links; link++)
-                for (size_t i = 0; link->up && i < link->n_subnets; i++)
-                        if (ip_prefix_has(&link->subnets[i], ip))
-                                return link->mac;
+                if (link->up && node_meta_link_has(link, ip))
+                        return link->mac;
         return NULL;
 }
 

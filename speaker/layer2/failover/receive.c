@@ -97,7 +97,7 @@ static void on_sign_of_life(
         p->echo = m->echo;
         p->heard_ms = now_ms;
         p->silent_ms = p->node.rounds = 0;
-        p->decoy.pending = false;
+        p->decoy.pending = p->decoy.kernels_answer = false;
         if (m->flags & OWNERSHIP_REQUEST) {
                 p->sent_ms = now_ms; /* This exchange serves as the heartbeat of both nodes. */
                 p->rtt_ms = MIN(p->rtt_ms, echo_age_ms); /* Here the age is only an upper bound. */

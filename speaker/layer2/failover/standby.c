@@ -18,6 +18,25 @@ static bool has_released(const struct failover_vip *v, const struct failover_slo
         return owner->epoch >= v->epoch;
 }
 
+/* Rule "Fitness favors the owner": the owner may be about to recover from the fault from which this node has. */
+static bool waits_for_owner(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_slot *owner)
+{
+        /* The owner states the loss of its link after T. */
+        const bool is_later_loss =
+                v->owner_unfit_ms + fo->ms.m > v->recovering_until_ms + fo->ms.t + fo->ms.stagger;
+
+        if (v->recovering_until_ms == 0)
+                return false;
+        switch (owner->fitness) {
+        case FITNESS_FIT:
+        case FITNESS_CUT_OFF: return true;
+        case FITNESS_OFF_SUBNET:
+        case FITNESS_NO_LINK: return !is_later_loss;
+        default: return false;
+        }
+}
+
 /* This node accepts an offer only if it agrees that it is the better node. Otherwise two nodes with different
  * views would pass the VIP back and forth. */
 static bool accepts_offer(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
@@ -26,15 +45,12 @@ static bool accepts_offer(struct failover *fo, struct failover_vip *v, const str
         const bool is_offered = owner->flags & OWNERSHIP_OFFER && owner->role == OWNERSHIP_OWNER &&
                 owner->peer->contact == CONTACT_OK;
         const bool is_better = o->self < o->owner && v->link.lan != 0;
-        /* Rule "Fitness favors the owner": the owner may be about to recover from the same fault. */
-        const bool would_displace = v->recovering_until_ms != 0 && owner->fitness < FITNESS_LEAVING &&
-                owner->fitness != FITNESS_NOT_FORWARDING;
 
         if (!is_offered)
                 return false;
         if (!is_better)
                 return false;
-        if (would_displace)
+        if (waits_for_owner(fo, v, owner))
                 return false;
         if (owner->fitness != FITNESS_CUT_OFF)
                 return true;
@@ -176,6 +192,7 @@ void failover_step_standby(struct failover *fo, struct failover_vip *v, uint64_t
         const struct failover_order o = failover_get_order(fo, v);
 
         assert(owner && p->speaks);
+        track_since(&v->owner_unfit_ms, owner->fitness != FITNESS_FIT, now_ms);
         if (has_released(v, owner)) {
                 failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
                 failover_mark_slots(fo, v);

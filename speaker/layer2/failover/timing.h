@@ -7,6 +7,8 @@
 
 /* MetalLB's memberlist declares a silent speaker dead after 5 to 7 s. */
 #define FAILOVER_METALLB_MS 5000
+/* A standby without the API server waits this much longer, which is still within those 7 s. */
+#define FAILOVER_NO_API_WAIT_MS 1300
 /* A running speaker has answered a request, or acted on it, within this time. */
 #define FAILOVER_REPLY_MS 300
 /* Interval at which a question is repeated while no client waits for the answer. */

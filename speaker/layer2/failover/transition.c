@@ -186,7 +186,7 @@ void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failo
         v->owner = to;
         if (to)
                 v->last_owner = to;
-        v->unowned_ms = v->best_ms = 0;
+        v->unowned_ms = v->best_ms = v->owner_unfit_ms = 0;
         v->demands = lost_conflict ? OWNERSHIP_STOOD_DOWN : 0;
         v->tenure = (struct failover_tenure){ 0 };
         failover_enter(fo, v, FAILOVER_BACKUP, now_ms);

@@ -237,6 +237,14 @@ static bool is_named(const char *name, const char *const *names, size_t n)
         return n == 0;
 }
 
+bool node_meta_link_has(const struct node_meta_link *l, const struct ip *ip)
+{
+        for (size_t i = 0; i < l->n_subnets; i++)
+                if (ip_prefix_has(&l->subnets[i], ip))
+                        return true;
+        return false;
+}
+
 static enum node_meta_reach best_link(const struct node_meta *m, const struct ip *ip,
         const char *const *interfaces, size_t n, bool with_dampened)
 {
@@ -250,9 +258,8 @@ static enum node_meta_reach best_link(const struct node_meta *m, const struct ip
                 if (!(with_dampened ? has_carrier(l) : l->up) || !is_named(l->name, interfaces, n))
                         continue;
                 best = MAX(best, NODE_META_OFF_SUBNET);
-                for (size_t k = 0; k < l->n_subnets; k++)
-                        if (ip_prefix_has(&l->subnets[k], ip))
-                                return NODE_META_REACHABLE;
+                if (node_meta_link_has(l, ip))
+                        return NODE_META_REACHABLE;
         }
         return best;
 }

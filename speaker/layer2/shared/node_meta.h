@@ -25,6 +25,9 @@ struct node_meta_link {
         size_t n_subnets;
 };
 
+/* True if one of the link's subnets contains @ip. */
+bool node_meta_link_has(const struct node_meta_link *l, const struct ip *ip);
+
 enum node_meta_spread { /* Whether a speaker uses spread groups; see spread_support.h. */
         NODE_META_SPREAD_OFF, /* It does not know them, or they are switched off. */
         NODE_META_SPREAD_WAITING, /* It would, but another speaker does not. */

@@ -505,4 +505,59 @@ TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers, .rows =
         EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 4 : 2, 1);
 }
 
+/* ---- Weak evidence ---- */
+
+TEST(standby_without_the_api_server_waits_longer_unless_it_has_proof, .rows = 4)
+{
+        const bool node_is_down = _i & 2;
+        const uint64_t unproven_ms = M_MS + (_i & 1 ? FAILOVER_NO_API_WAIT_MS : 0);
+
+        start_as_standby(FIRST);
+        t.no_api = _i & 1;
+        if (node_is_down)
+                power_off(0);
+        else
+                fall_silent(0);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 2 * M_MS), node_is_down ? T_MS : unproven_ms, 10);
+        EXPECT_EQ(t.seen.api_checks > 0, !node_is_down);
+}
+
+TEST(candidate_that_answers_pings_stays_the_witness)
+{
+        start_as_standby("n0,n1,n2,n3");
+        cut_lan();
+        t.hosts[3].no_pings = false;
+        fall_silent(0);
+        ck_assert(run_until(FAILOVER_ACTIVE, 2 * M_MS) < 2 * T_MS);
+}
+
+/* As in IPVS mode without strictARP, the kernel of the hung owner answers probes. */
+TEST(replies_to_probes_keep_no_vip_if_they_may_come_from_a_kernel, .rows = 4)
+{
+        uint64_t took_ms;
+
+        start_as_standby(FIRST);
+        t.hosts[0].claims = true;
+        t.hosts[2].claims = _i == 1;
+        t.set->vips[0].candidates->entries[0].draining = _i == 2;
+        if (_i == 3)
+                set_lists("n1,n2");
+        fall_silent(0);
+        took_ms = run_until(FAILOVER_ACTIVE, 4 * M_MS);
+        ck_assert(_i == 0 ? took_ms == 4 * M_MS : took_ms < M_MS + T_MS);
+}
+
+TEST(takeover_is_reported_at_once_if_no_witness_can_be_asked, .rows = 4)
+{
+        t.no_source[FAILOVER_CHECK_WITNESSES] = _i & 1;
+        t.links[0].fitness = t.hosts[0].says.fitness = t.hosts[2].says.fitness =
+                _i & 2 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
+        cut_lan();
+        start_as_standby(FIRST);
+        fall_silent(0);
+        run_until(FAILOVER_ACTIVE, 2 * M_MS);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_ACQUIRED], 1);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], _i & 1);
+}
+
 UNIT_MAIN(.setup = setup, .teardown = teardown);

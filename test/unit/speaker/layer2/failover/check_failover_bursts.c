@@ -680,4 +680,29 @@ TEST(first_answer_or_removal_of_a_checked_vip_changes_no_report, .rows = 3)
         ck_assert(!failover_status_changed(t.fo));
 }
 
+/* ---- Peers on another LAN ---- */
+
+TEST(standby_off_the_subnet_does_not_check_an_owner_on_it, .rows = 2)
+{
+        t.links[0].fitness = FITNESS_OFF_SUBNET;
+        t.hosts[0].says.fitness = _i ? FITNESS_OFF_SUBNET : FITNESS_FIT;
+        start_as_standby("n0,n1");
+        run(M_MS);
+        EXPECT_EQ(t.seen.syns[0] > 0, _i);
+}
+
+TEST(verdict_ends_when_the_peer_moves_to_another_interface, .rows = 3)
+{
+        start_as_standby("n0,n1,n2");
+        t.hosts[0].no_forwarding = true;
+        run(3000);
+        ck_assert(tell(0).flags & OWNERSHIP_FAILED);
+        if (_i == 1)
+                t.hosts[0].says.mac[4]++;
+        if (_i == 2) /* It has no interface at all. */
+                memset(t.hosts[0].says.mac, 0, 6);
+        EXPECT_EQ(!(tell(0).flags & OWNERSHIP_FAILED), _i == 1);
+        EXPECT_EQ(!peer(0)->scopes[0].pinged, _i == 1);
+}
+
 UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -58,11 +58,23 @@ static void expect_owner_without_outage(int node)
 TEST(recovered_link_beats_no_link)
 {
         start_with_delay(CANDIDATES);
-        flap_all();
-        failover_fixture_set_link(&w, 0, false);
-        failover_fixture_run(&w, FAILOVER_METALLB_MS - 1200);
+        for (size_t i = 0; i < 3; i++)
+                failover_fixture_set_link(&w, i, false);
+        failover_fixture_run(&w, 100);
+        for (size_t i = 1; i < 3; i++)
+                failover_fixture_set_link(&w, i, true);
+        failover_fixture_run(&w, FAILOVER_METALLB_MS - 100);
         ck_assert_int_eq(w.nodes[1].announced, 0);
         failover_fixture_run(&w, 200);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
+}
+
+TEST(recovered_link_replaces_a_link_that_fails_later_after_t)
+{
+        start_with_delay(CANDIDATES);
+        flap_all();
+        failover_fixture_set_link(&w, 0, false);
+        failover_fixture_run(&w, FAILOVER_TIME_MS + 20);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
 

@@ -643,7 +643,8 @@ TEST(owner_states_whether_a_standby_could_answer_its_clients, .rows = 5)
         ck_assert(failover_deadline(t.fo) > t.now_ms);
 }
 
-TEST(request_that_is_not_answered_for_this_node_is_not_from_its_client, .rows = 3)
+/* In row 0 the request comes from a Pod on an ipvlan, which has this node's MAC address. */
+TEST(request_from_this_node_or_for_another_is_not_from_its_client, .rows = 3)
 {
         if (_i == 0)
                 start_as_owner(OWNED);
@@ -654,7 +655,10 @@ TEST(request_that_is_not_answered_for_this_node_is_not_from_its_client, .rows = 
                 run(10);
         }
 
-        ck_assert(request(LAN, true, _i == 0 ? SELF : FOREIGN) == (_i == 2 ? slot(0)->mac : NULL));
+        if (_i == 0)
+                ck_assert(request(LAN, true, SELF) == t.hosts[SELF].mac);
+        else
+                ck_assert(request(LAN, true, FOREIGN) == (_i == 2 ? slot(0)->mac : NULL));
         ck_assert(!vip()->tenure.seen);
 }
 
@@ -715,6 +719,78 @@ TEST(api_server_is_asked_once_at_a_time_and_an_old_answer_does_not_count)
         run(200);
         ck_assert(!failover_api_is(t.fo, true, 100, t.now_ms));
         EXPECT_EQ(t.seen.api_checks, 2);
+}
+
+/* ---- Returning nodes ---- */
+
+TEST(node_waits_for_m_after_losing_its_link_but_not_after_a_failed_check, .rows = 2)
+{
+        start_as_standby(SECOND);
+        if (_i)
+                set_link(0, FITNESS_NO_LINK);
+        else
+                say(2, OWNERSHIP_STANDBY, 3, OWNERSHIP_FAILED);
+        run(5);
+        EXPECT_EQ(vip()->fitness, _i ? FITNESS_NO_LINK : FITNESS_NOT_FORWARDING);
+        set_link(LAN, FITNESS_FIT);
+        say(2, OWNERSHIP_STANDBY, 3, 0);
+        run(5);
+        EXPECT_EQ(tell(0).flags & OWNERSHIP_HELD, _i);
+}
+
+TEST(returning_node_waits_while_a_better_one_is_less_fit, .rows = 2)
+{
+        t.hosts[0].says.fitness = FITNESS_NOT_FORWARDING;
+        start_as_owner("n1");
+        peer(2)->returned_ms = t.now_ms;
+        set_lists(_i ? "n0,n2,n1" : "n2,n0,n1");
+        EXPECT_NEAR(run_until(FAILOVER_YIELDING, 2 * M_MS), _i ? M_MS : 0, FAILOVER_REPLY_MS + 10);
+        EXPECT_EQ(successor(), 2);
+}
+
+TEST(failback_delay_does_not_choose_the_successor_of_a_removed_owner, .rows = 2)
+{
+        t.conf.failback_ms = FAILOVER_NO_FAILBACK;
+        start_as_standby(SECOND);
+        if (_i) /* Memberlist, not the API, takes the owner off the list. */
+                set_status(0, FAILOVER_PEER_DEAD);
+        set_lists("n1,n2");
+        run(1);
+        EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i);
+}
+
+/* ---- An owner that is out of touch ---- */
+
+TEST(owner_without_heartbeats_announces_nothing_until_m, .rows = 4)
+{
+        start_as_owner(OWNED);
+        set_fitness(2, FITNESS_NO_LINK);
+        set_fitness(0, _i == 1 ? FITNESS_NO_LINK : FITNESS_FIT);
+        if (_i == 2)
+                set_status(0, FAILOVER_PEER_LEFT);
+        if (_i == 3) /* n0 is the owner that this node has replaced. */
+                peer(0)->heard_ms = vip()->tenure.began_ms - 1;
+        ck_assert(failover_may_announce(t.fo, 0, t.now_ms + T_MS - 1));
+        EXPECT_EQ(failover_may_announce(t.fo, 0, t.now_ms + T_MS), _i != 0);
+        ck_assert(failover_may_announce(t.fo, 0, t.now_ms + M_MS));
+}
+
+/* n0 has the lower name, and no messages pass. */
+TEST(claim_from_a_peers_other_subnet_is_no_conflict, .rows = 5)
+{
+        static const struct ip_prefix on = { { IP_V4, { 10 } }, 8 }, off = { { IP_V4, { 172 } }, 8 };
+        struct node_meta_link links[] = { { "eth0", { 6 }, true, false, _i == 2 ? &off : &on, 1 },
+                { "eth1", { 0 }, true, false, _i == 1 ? &on : &off, _i != 3 } };
+
+        memcpy(links[1].mac, t.hosts[0].mac, 6);
+        t.hosts[0].meta = (struct node_meta){ .links = links, .n_links = 2 };
+        t.links[0].fitness = _i == 4 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
+        start_as_owner("n1");
+        lose(0);
+        t.hosts[0].claims = true;
+        claim(0);
+        run(2 * T_MS);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_LOST], _i != 0);
 }
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);
