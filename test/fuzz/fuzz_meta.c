@@ -17,7 +17,7 @@ static void check_round_trip(const struct node_meta *m)
         size_t n = node_meta_encode(bytes, m);
         struct node_meta *copy = node_meta_decode(bytes, n);
 
-        assert(copy && copy->native && copy->in_failback_delay == m->in_failback_delay &&
+        assert(copy->native && copy->in_failback_delay == m->in_failback_delay &&
                 copy->leaving == m->leaving);
         assert(copy->ineligible == m->ineligible);
         assert(copy->n_links == m->n_links || copy->truncated);
@@ -33,7 +33,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct ip ip = { IP_V4, { 192, 0, 2, 1 } };
         struct node_meta *m = node_meta_decode(data, size);
 
-        assert(m);
         assert(node_meta_reachability(m, &ip, NULL, 0) <=
                 node_meta_reachability_with_dampened(m, &ip, NULL, 0));
         if (m->native && size <= NODE_META_MAX)

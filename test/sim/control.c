@@ -58,7 +58,7 @@ static bool is_draining(const struct sim_api *api, unsigned k)
 static bool *get_members(const struct sim_failover_member *m)
 {
         const struct sim *s = m->cluster->s;
-        bool *present = sim_alloc(s->conf.n, sizeof(*present));
+        bool *present = xcalloc(s->conf.n, sizeof(*present));
         const char *awaited[AWAITED_MAX];
         struct swim_member about;
 
@@ -104,8 +104,8 @@ static void elect(struct sim_failover_member *m, struct desired *set, unsigned v
         m->published[vip] &= n > 0;
         if (!m->published[vip])
                 return;
-        sim_must(desired_add(set, &ip, lan_name, d->named_interface));
-        sim_must(candidate_list_get(&list, &d->lists, entries, n));
+        desired_add(set, &ip, lan_name, d->named_interface);
+        candidate_list_get(&list, &d->lists, entries, n);
         desired_set_candidates(set, &ip, list);
         describe_service(m, &set->vips[set->n - 1], sim_tested_service(d, vip));
 }
@@ -116,7 +116,7 @@ static void apply_changes(struct sim_failover_member *m, const struct desired *s
         m->set->node_ineligible = set->node_ineligible;
         m->set->node_draining = set->node_draining;
         m->set->incomplete = set->incomplete;
-        sim_must(failover_begin_partial(m->failover, set));
+        failover_begin_partial(m->failover, set);
         for (size_t i = m->set->n; i-- > 0;)
                 if (!desired_find(set, &m->set->vips[i].ip)) {
                         failover_drop_vip(m->failover, i, now_ms);
@@ -129,7 +129,6 @@ static void apply_changes(struct sim_failover_member *m, const struct desired *s
                 if (old && old->candidates == v->candidates && old->endpoints_digest == v->endpoints_digest)
                         continue;
                 at = desired_put(m->set, v);
-                sim_must(at);
                 failover_put_vip(m->failover, (size_t)at, !old, now_ms);
         }
         failover_finish_partial(m->failover);
@@ -143,7 +142,7 @@ static void publish(struct sim_failover_member *m, struct desired *set, bool par
         if (partial) {
                 apply_changes(m, set, now_ms);
         } else {
-                sim_must(failover_set_desired(m->failover, set, now_ms));
+                failover_set_desired(m->failover, set, now_ms);
                 m->set = set;
         }
         (void)desired_free(unused);
@@ -157,7 +156,7 @@ static void publish_view(struct sim_failover_member *m, uint64_t now_ms)
         bool *present = get_members(m), incomplete = !m->set && rng_below(&d->rng, 3) == 0;
         struct desired *set;
 
-        sim_must(desired_new(&set, d->n_vips));
+        desired_new(&set, d->n_vips);
         for (unsigned vip = 0; vip < (incomplete ? d->n_vips / 2 : d->n_vips); vip++)
                 elect(m, set, vip, present);
         free(present);
@@ -174,13 +173,13 @@ static void publish_saved(struct sim_failover_member *m, uint64_t now_ms)
         struct sim_failover *d = m->cluster;
         struct desired *set;
 
-        sim_must(desired_new(&set, d->n_vips));
+        desired_new(&set, d->n_vips);
         for (unsigned vip = 0; vip < d->n_vips; vip++) {
                 const struct ip ip = sim_vip_ip(vip);
 
                 if (!sim_bit(d->nodes[m->k].saved, vip))
                         continue;
-                sim_must(desired_add(set, &ip, lan_name, d->named_interface));
+                desired_add(set, &ip, lan_name, d->named_interface);
                 set->vips[set->n - 1].probe_first = true;
         }
         set->incomplete = true;
@@ -197,11 +196,11 @@ void sim_control_start(struct sim_failover_member *m)
 {
         struct sim_failover *d = m->cluster;
 
-        m->published = sim_alloc(d->n_vips, sizeof(*m->published));
+        m->published = xcalloc(d->n_vips, sizeof(*m->published));
         m->view_ms = d->s->now_ms;
         m->join_ms = d->s->now_ms + JOIN_TIMEOUT_MS;
         m->publish_ms = m->api_result_ms = m->next_pod_read_ms = UINT64_MAX;
-        m->pod_read_ms = sim_alloc(d->n, sizeof(*m->pod_read_ms));
+        m->pod_read_ms = xcalloc(d->n, sizeof(*m->pod_read_ms));
         if (!sim_api_reaches(d, m->k))
                 publish_saved(m, d->s->now_ms);
 }

@@ -174,10 +174,8 @@ static void update_peer(struct sim_failover_member *m, const struct swim_member 
 
         if (about->self)
                 return;
-        if (status == FAILOVER_PEER_ALIVE) {
+        if (status == FAILOVER_PEER_ALIVE)
                 meta = node_meta_decode(about->meta, about->n_meta);
-                sim_must(meta ? 0 : -1);
-        }
         sim_must(failover_update_peer(m->failover, about->name, status,
                 &(struct failover_route){ .ip = about->addr.ip, .port = about->addr.port }, meta,
                 m->cluster->s->now_ms));
@@ -301,7 +299,7 @@ static bool on_reaches(const struct sim *s, unsigned from, unsigned to)
 static void *on_start(struct sim *s, unsigned k)
 {
         struct sim_failover *d = s->conf.ctx;
-        struct sim_failover_member *m = sim_alloc(1, sizeof(*m));
+        struct sim_failover_member *m = xcalloc(1, sizeof(*m));
         struct failover_conf conf = {
                 .node = s->nodes[k].name,
                 .use_memberlist = true,
@@ -329,11 +327,10 @@ static void *on_start(struct sim *s, unsigned k)
         d->s = s; /* Members start before sim_new() returns. */
         for (size_t i = 0; i < ARRAY_LEN(conf.seed); i++)
                 conf.seed[i] = rng_next(&d->rng);
-        *m = (struct sim_failover_member){ .cluster = d,
-                .k = k,
-                .vips = sim_alloc(d->n_vips, sizeof(*m->vips)),
-                .announce_ms = UINT64_MAX };
-        sim_must(failover_new(&m->failover, &conf, s->now_ms));
+        *m = (struct sim_failover_member){
+                .cluster = d, .k = k, .vips = xcalloc(d->n_vips, sizeof(*m->vips)), .announce_ms = UINT64_MAX
+        };
+        failover_new(&m->failover, &conf, s->now_ms);
         m->flags = failover_get_flags(m->failover);
         publish_meta(m);
         sim_control_start(m);
@@ -457,11 +454,11 @@ void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64
         d->rng.state = seed;
         d->n = n;
         d->n_vips = vips;
-        d->nodes = sim_alloc(n + 2, sizeof(*d->nodes));
-        d->members = sim_alloc(n, sizeof(struct sim_failover_member *));
-        d->rankings = sim_alloc((size_t)vips * n, sizeof(*d->rankings));
-        d->clients = sim_alloc(vips, sizeof(*d->clients));
-        d->reported = sim_alloc(vips, sizeof(*d->reported));
+        d->nodes = xcalloc(n + 2, sizeof(*d->nodes));
+        d->members = xcalloc(n, sizeof(struct sim_failover_member *));
+        d->rankings = xcalloc((size_t)vips * n, sizeof(*d->rankings));
+        d->clients = xcalloc(vips, sizeof(*d->clients));
+        d->reported = xcalloc(vips, sizeof(*d->reported));
         for (unsigned vip = 0; vip < vips; vip++) {
                 unsigned *all = &d->rankings[(size_t)vip * n];
 

@@ -206,7 +206,7 @@ static inline unsigned sim_vip_of(const struct ip *ip)
 static inline void sim_must(int r)
 {
         if (r < 0)
-                abort(); /* Only an allocation can fail. */
+                abort(); /* No simulated cluster reaches a limit. */
 }
 
 /* ---- control.c ---- */

@@ -36,7 +36,7 @@ static void begin_episode(struct schedule *r)
 static struct schedule *schedule_new(
         uint64_t seed, unsigned n, const char *replay_flag, uint64_t salt, bool trace)
 {
-        struct schedule *r = sim_alloc(1, sizeof(*r));
+        struct schedule *r = xcalloc(1, sizeof(*r));
 
         r->seed = seed;
         r->replay_flag = replay_flag;

@@ -150,7 +150,7 @@ static void toggle_gossip_cut(struct schedule *r, struct fault *f)
                 sim_heal(r->s, f->cut);
                 return;
         }
-        in_a = sim_alloc(r->d.n, sizeof(bool));
+        in_a = xcalloc(r->d.n, sizeof(bool));
         for (unsigned k = 0; k < r->d.n; k++)
                 in_a[k] = sim_bit(f->nodes, k) != (f->value == 2);
         f->cut = sim_cut(r->s, in_a, f->value == 0, true, !schedule_one_in(r, 4));

@@ -23,9 +23,6 @@ struct sim_packet {
 };
 
 /* net.c */
-/* Returns zeroed memory, and exits the process if there is none. Callers use sim_alloc(SIZE_MAX, 1) to exit in
- * the same way after another allocation has failed. */
-void *sim_alloc(size_t n, size_t size);
 void sim_send_datagram(struct sim *s, unsigned from, unsigned to, const void *bytes, size_t n);
 void sim_send_stream(struct sim *s, enum sim_packet_kind kind, unsigned from, unsigned to, uint32_t seq,
         const void *bytes, size_t n);

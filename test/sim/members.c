@@ -177,7 +177,7 @@ static void run_joins(struct sim *s, struct sim_node *n)
 
 static void set_peers(struct sim *s, struct sim_node *n)
 {
-        struct swim_addr *all = sim_alloc(s->conf.n, sizeof(*all));
+        struct swim_addr *all = xcalloc(s->conf.n, sizeof(*all));
         unsigned count = 0;
 
         for (unsigned k = 0; k < s->conf.n; k++)
@@ -185,11 +185,10 @@ static void set_peers(struct sim *s, struct sim_node *n)
                         all[count++] = addr_of(k);
         join_list_fini(&n->joins);
         join_list_init(&n->joins, rng_next(&s->rng));
-        if (join_set_peers(&n->joins, all, count, s->now_ms) < 0)
-                sim_alloc(SIZE_MAX, 1);
+        (void)!join_set_peers(&n->joins, all, count, s->now_ms);
         free(all);
         free(n->dialed_ms);
-        n->dialed_ms = sim_alloc(s->conf.n, sizeof(*n->dialed_ms));
+        n->dialed_ms = xcalloc(s->conf.n, sizeof(*n->dialed_ms));
         n->next_join_ms = s->now_ms + rng_below(&s->rng, JOIN_SCAN_INTERVAL_MS);
 }
 
@@ -312,7 +311,7 @@ void sim_run(struct sim *s, uint64_t until_ms)
 
 static void create_member(struct sim *s, struct sim_node *n)
 {
-        struct callback_ctx *o = sim_alloc(1, sizeof(*o));
+        struct callback_ctx *o = xcalloc(1, sizeof(*o));
         struct swim_conf conf = {
                 .name = n->name,
                 .advertise = addr_of(n->k),
@@ -333,7 +332,7 @@ static void create_member(struct sim *s, struct sim_node *n)
         n->disturbed_ms = s->now_ms;
         set_peers(s, n);
         if (swim_new(&n->swim, &conf, s->now_ms) < 0)
-                sim_alloc(SIZE_MAX, 1);
+                abort();
         if (s->conf.layer && s->conf.layer->start)
                 n->layer = s->conf.layer->start(s, n->k);
         if (n->n_targets > 0)
@@ -414,7 +413,7 @@ void sim_set_fast_ping(struct sim *s, unsigned k, const unsigned *targets, unsig
                         &(struct swim_fast_ping_conf){
                                 names, n, SIM_FAST_PING_MS, SIM_FAST_PING_TIMEOUT_MS, 200 },
                         s->now_ms) < 0)
-                sim_alloc(SIZE_MAX, 1);
+                abort();
         update_wake_time(s, at);
 }
 
@@ -433,7 +432,7 @@ static void form_cluster(struct sim *s)
         s->tuning.retransmit_mult = 0;
         s->forming = true;
         if (memberlist_push_pull_encode(&out, true, s->conf.n) < 0)
-                sim_alloc(SIZE_MAX, 1);
+                abort();
         for (unsigned k = 0; k < s->conf.n; k++) {
                 struct swim_addr at = addr_of(k);
                 struct memberlist_entry e = {
@@ -451,7 +450,7 @@ static void form_cluster(struct sim *s)
                 e.incarnation = own.incarnation;
                 e.meta = (struct memberlist_bytes){ own.meta, own.n_meta };
                 if (memberlist_entry_encode(&out, &e) < 0)
-                        sim_alloc(SIZE_MAX, 1);
+                        abort();
         }
         for (unsigned k = 0; k < s->conf.n; k++) {
                 if (swim_merge(s->nodes[k].swim, (const uint8_t *)out.p, out.len, s->now_ms) < 0)
@@ -465,7 +464,7 @@ static void form_cluster(struct sim *s)
 
 struct sim *sim_new(const struct sim_conf *conf)
 {
-        struct sim *s = sim_alloc(1, sizeof(*s));
+        struct sim *s = xcalloc(1, sizeof(*s));
 
         s->conf = *conf;
         s->tuning = tuning_lan;
@@ -475,8 +474,8 @@ struct sim *sim_new(const struct sim_conf *conf)
         s->delay_late = 200;
         for (size_t i = 0; i < SIM_WHEEL; i++)
                 s->wheel_end[i] = &s->wheel[i];
-        s->nodes = sim_alloc(conf->n, sizeof(*s->nodes));
-        s->heap = sim_alloc(conf->n, sizeof(*s->heap));
+        s->nodes = xcalloc(conf->n, sizeof(*s->nodes));
+        s->heap = xcalloc(conf->n, sizeof(*s->heap));
         s->n_heap = conf->n;
         for (unsigned k = 0; k < conf->n; k++) {
                 struct sim_node *n = &s->nodes[k];

@@ -157,8 +157,8 @@ void sim_metallb_init(
                 .prompt = prompt,
                 .initial = cluster->api,
                 .skipped = SIM_NOBODY,
-                .speakers = sim_alloc(cluster->n, sizeof(*m->speakers)),
-                .dead_ms = sim_alloc((size_t)cluster->n * cluster->n, sizeof(*m->dead_ms)) };
+                .speakers = xcalloc(cluster->n, sizeof(*m->speakers)),
+                .dead_ms = xcalloc((size_t)cluster->n * cluster->n, sizeof(*m->dead_ms)) };
         for (unsigned vip = 0; vip < cluster->n_vips; vip++)
                 m->first[vip] = m->clients[vip].at = cluster->clients[vip].at;
         sim_metallb_update(m);

@@ -7,17 +7,6 @@
 
 #include "test/sim/internal.h"
 
-void *sim_alloc(size_t n, size_t size)
-{
-        void *p = calloc(n ? n : 1, size);
-
-        if (!p) {
-                fputs("sim: no memory\n", stderr);
-                exit(2);
-        }
-        return p;
-}
-
 bool sim_is_running(const struct sim *s, unsigned k)
 {
         return s->nodes[k].swim && !s->nodes[k].paused;
@@ -68,10 +57,8 @@ static void enqueue_packet(struct sim *s, struct sim_packet *p, uint64_t ms)
 static struct sim_packet *packet_new(
         struct sim *s, enum sim_packet_kind kind, unsigned from, unsigned to, const void *bytes, size_t n)
 {
-        struct sim_packet *p = malloc(sizeof(*p) + n);
+        struct sim_packet *p = xmalloc(sizeof(*p) + n);
 
-        if (!p)
-                sim_alloc(SIZE_MAX, 1);
         p->kind = kind;
         p->from = from;
         p->to = to;
@@ -141,7 +128,7 @@ int sim_cut(struct sim *s, const bool *in_a, bool both_ways, bool datagrams, boo
                         .both_ways = both_ways,
                         .datagrams = datagrams,
                         .streams = streams,
-                        .in_a = sim_alloc(s->conf.n, sizeof(bool)) };
+                        .in_a = xcalloc(s->conf.n, sizeof(bool)) };
                 memcpy(c->in_a, in_a, s->conf.n * sizeof(bool));
                 s->net_ms = s->now_ms;
                 return i;

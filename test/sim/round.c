@@ -299,7 +299,7 @@ static void expect_from_fast_pingers(struct schedule *r, unsigned x, bool silent
 static void cut_off(struct schedule *r, struct action *a)
 {
         struct sim *s = r->s;
-        bool *in_a = sim_alloc(s->conf.n, sizeof(bool));
+        bool *in_a = xcalloc(s->conf.n, sizeof(bool));
         bool alone = a->fault == ISOLATE;
         /* A cut may be one-way or block only datagrams. The open path then keeps members alive, so no
          * expectation is added. */
@@ -599,7 +599,7 @@ static void check_end(struct schedule *r)
 {
         struct sim *s = r->s;
         unsigned n = s->conf.n;
-        bool *participating = sim_alloc(n, sizeof(bool)), *seen = sim_alloc(n, sizeof(bool));
+        bool *participating = xcalloc(n, sizeof(bool)), *seen = xcalloc(n, sizeof(bool));
 
         for (unsigned x = 0; x < n; x++)
                 participating[x] = is_participating(s, x);
@@ -635,12 +635,12 @@ unsigned sim_schedule_members(uint64_t seed)
 int sim_run_schedule(uint64_t seed, unsigned members, bool trace)
 {
         unsigned n = members ? members : sim_schedule_members(seed);
-        struct schedule *r = sim_alloc(1, sizeof(*r));
+        struct schedule *r = xcalloc(1, sizeof(*r));
         int ret;
 
         r->seed = seed;
         r->rng.state = seed;
-        r->views = sim_alloc((size_t)n * n, sizeof(*r->views));
+        r->views = xcalloc((size_t)n * n, sizeof(*r->views));
         r->s = sim_new(&(struct sim_conf){ .n = n,
                 .seed = rng_next(&r->rng),
                 .by_join = n <= 60 && rng_below(&r->rng, 3) == 0,

@@ -9,6 +9,7 @@
  * A layer (struct sim_layer) can run on top of every member. It receives the member's events and timer ticks,
  * and exchanges frames with the other members. Member k is named "n<k>" and has the address
  * 10.0.0.0 + k + 1. */
+#include "common/base/alloc.h"
 #include "speaker/layer2/memberlist/join.h"
 #include "speaker/layer2/memberlist/swim/swim.h"
 

@@ -89,7 +89,7 @@ static uint64_t time_until_missed(struct sim *s, unsigned y, bool thrice)
 
 static void isolate(struct sim *s, unsigned x, uint64_t ms)
 {
-        bool *in_a = sim_alloc(s->conf.n, sizeof(bool));
+        bool *in_a = xcalloc(s->conf.n, sizeof(bool));
         int cut;
 
         in_a[x] = true;
@@ -104,7 +104,7 @@ static void isolate(struct sim *s, unsigned x, uint64_t ms)
 static uint64_t time_to_merge(struct sim *s)
 {
         static const uint64_t lengths_ms[4] = { 10000, 32000, 60000, 3600000 };
-        bool *in_a = sim_alloc(s->conf.n, sizeof(bool));
+        bool *in_a = xcalloc(s->conf.n, sizeof(bool));
         uint64_t began;
         unsigned y = 0;
         int cut;
@@ -166,7 +166,7 @@ static uint64_t measure(struct sim *s, enum scenario scenario, unsigned x, unsig
 
 static void run_benchmark(const struct benchmark *f, unsigned rounds)
 {
-        uint64_t *ms = sim_alloc(rounds, sizeof(*ms)), *extra_ms = sim_alloc(rounds, sizeof(*extra_ms));
+        uint64_t *ms = xcalloc(rounds, sizeof(*ms)), *extra_ms = xcalloc(rounds, sizeof(*extra_ms));
         size_t per_cluster = f->members >= 100 && f->scenario != SPLIT ? 10 : 1, n = 0;
 
         while (n < rounds) {
@@ -195,7 +195,7 @@ static void run_benchmark(const struct benchmark *f, unsigned rounds)
 /* Measures the outage that a client sees when a VIP's owner dies, and then each of its successors in turn. */
 void sim_measure_outage(unsigned members, unsigned rounds)
 {
-        uint64_t *ms = sim_alloc(rounds, sizeof(*ms));
+        uint64_t *ms = xcalloc(rounds, sizeof(*ms));
         unsigned deaths = MIN(members - 2, 4u), n = 0;
 
         for (unsigned cluster = 0; n < rounds; cluster++) {
@@ -269,7 +269,7 @@ void sim_measure_failover_cost(unsigned members, unsigned vips)
         d.failback_ms = 0;
         sim_failover_init(&d, members, vips, 1);
         sim_failover_run(&d, d.s->now_ms + 10000);
-        d.sent = sim_alloc((size_t)members * members, sizeof(*d.sent));
+        d.sent = xcalloc((size_t)members * members, sizeof(*d.sent));
         sim_failover_run(&d, d.s->now_ms + SECONDS * 1000);
         for (unsigned a = 0; a < members; a++) {
                 size_t before = heap_bytes();

@@ -77,11 +77,8 @@ struct failover_slot *failover_slot_get(struct failover *fo, struct failover_vip
                 return s;
         if (v->n_slots - v->n_listed >= UNLISTED_MAX)
                 return NULL;
-        s = xrealloc(v->slots, (v->n_slots + 1u) * sizeof(*s));
-        if (!s)
-                return NULL;
-        v->slots = s;
-        s += v->n_slots++;
+        v->slots = xreallocarray(v->slots, v->n_slots + 1u, sizeof(*s));
+        s = &v->slots[v->n_slots++];
         slot_init(fo, v, s, p);
         return s;
 }
@@ -126,8 +123,8 @@ static bool is_promotion(struct failover_lead before, struct failover_lead after
         return before.owner_listed && after.owner_listed && after.value > before.value;
 }
 
-/* Returns zeroed slots that have only the peers of the list, with room for the VIP's current slots; or NULL. A VIP
- * without a list has this node as its only candidate. */
+/* Returns zeroed slots that have only the peers of the list, with room for the VIP's current slots; or NULL if the
+ * table of peers is full. A VIP without a list has this node as its only candidate. */
 static struct failover_slot *new_slots(
         struct failover *fo, const struct failover_vip *v, const struct candidate_list *list, size_t n)
 {

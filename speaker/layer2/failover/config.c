@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies full desired sets, and partial ones (which hold only changes), to the failover state machine. A VIP
  * that is in both the old and the new set keeps its state. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
@@ -77,8 +76,6 @@ int failover_set_desired(struct failover *fo, const struct desired *set, uint64_
 {
         struct failover_vip *vips = xcalloc(set->n + 1, sizeof(*vips));
 
-        if (!vips)
-                return -ENOMEM;
         for (size_t i = 0; i < set->n; i++)
                 vips[i] = new_vip(fo, now_ms);
         for (size_t i = 0; i < fo->set->n; i++) {
@@ -103,11 +100,7 @@ int failover_set_desired(struct failover *fo, const struct desired *set, uint64_
 
 int failover_begin_partial(struct failover *fo, const struct desired *partial)
 {
-        struct failover_vip *vips = xrealloc(fo->vips, (fo->set->n + partial->n + 1) * sizeof(*vips));
-
-        if (!vips)
-                return -ENOMEM;
-        fo->vips = vips;
+        fo->vips = xreallocarray(fo->vips, fo->set->n + partial->n + 1, sizeof(*fo->vips));
         return 0;
 }
 

@@ -27,10 +27,8 @@ static void start_failback_delay(struct failover *fo, uint64_t now_ms)
 
 int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms)
 {
-        CLEANUP(failover_freep) struct failover *fo = xcalloc(1, sizeof(*fo));
+        struct failover *fo = xcalloc(1, sizeof(*fo));
 
-        if (!fo)
-                return -ENOMEM;
         assert(conf->failover_ms >= 50);
         *fo = (struct failover){ .conf = *conf,
                 .ms = failover_timing_of(conf->failover_ms),
@@ -47,11 +45,9 @@ int failover_new(struct failover **ret, const struct failover_conf *conf, uint64
                 .tokens_ms = now_ms };
         fo->verify_token = (uint32_t)rng_next(&fo->rng);
         fo->self = failover_peer_get(fo, conf->node);
-        if (!fo->self)
-                return -ENOMEM;
         fo->conf.node = fo->self->name;
         start_failback_delay(fo, now_ms);
-        *ret = TAKE(fo);
+        *ret = fo;
         return 0;
 }
 
@@ -109,7 +105,7 @@ int failover_update_peer(struct failover *fo, const char *node, enum failover_pe
 
         if (!p || p == fo->self) {
                 free(meta);
-                return p ? 0 : -ENOMEM;
+                return p ? 0 : -ENOSPC;
         }
         p->route.ip = address->ip;
         p->route.port = address->port;

@@ -130,8 +130,9 @@ struct failover_conf { /* Copied by failover_new(). */
         void *ctx;
 };
 
-/* Creates the state machine and starts the failback delay. Returns 0 or -ENOMEM. */
-int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms) MUST_CHECK;
+/* Creates the state machine and starts the failback delay. */
+/* CANNOT_FAIL */
+int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms);
 struct failover *failover_free(struct failover *fo);
 DEFINE_CLEANUP(struct failover, failover_free);
 
@@ -139,19 +140,20 @@ DEFINE_CLEANUP(struct failover, failover_free);
 
 /* Replaces the desired set. @set is borrowed until the next set is passed. VIPs that are in both sets keep
  * their state. VIPs that are missing from @set are lost immediately, and the callbacks receive their old
- * indexes. All other decisions wait for failover_tick(). Returns 0, or -ENOMEM with nothing changed. */
-int failover_set_desired(struct failover *fo, const struct desired *set, uint64_t now_ms) MUST_CHECK;
+ * indexes. All other decisions wait for failover_tick(). */
+/* CANNOT_FAIL */
+int failover_set_desired(struct failover *fo, const struct desired *set, uint64_t now_ms);
 /* These four functions update this module's state while the caller merges a partial set (one that holds only
- * changes) into the current desired set. First call failover_begin_partial(), which returns 0 or -ENOMEM.
+ * changes) into the current desired set. First call failover_begin_partial().
  * Then, for each VIP of the partial set, call failover_put_vip() after desired_put(), or failover_drop_vip()
  * before desired_drop(). Finally copy the set's flags and call failover_finish_partial(). */
-int failover_begin_partial(struct failover *fo, const struct desired *partial) MUST_CHECK;
+int failover_begin_partial(struct failover *fo, const struct desired *partial); /* CANNOT_FAIL */
 void failover_put_vip(struct failover *fo, size_t vip, bool is_new, uint64_t now_ms);
 void failover_drop_vip(struct failover *fo, size_t vip, uint64_t now_ms);
 void failover_finish_partial(struct failover *fo);
 
 /* Records a node's memberlist status and address. Takes ownership of @meta, which must be releasable with
- * free(); NULL keeps the previous metadata. Returns 0 or -ENOMEM. */
+ * free(); NULL keeps the previous metadata. Returns 0, or -ENOSPC if the table of peers is full. */
 int failover_update_peer(struct failover *fo, const char *node, enum failover_peer_status status,
         const struct failover_route *address, struct node_meta *meta, uint64_t now_ms) MUST_CHECK;
 /* Records MAC addresses of a peer that does not advertise its own links. */

@@ -442,7 +442,7 @@ static inline bool failover_state_is_absence(enum failover_state s)
 
 /* ---- peer.c ---- */
 struct failover_peer *failover_peer_find(const struct failover *fo, const char *name);
-/* Finds or creates the peer. Returns NULL if allocation fails. */
+/* Finds or creates the peer. Returns NULL if the table is full. */
 struct failover_peer *failover_peer_get(struct failover *fo, const char *name);
 void failover_peer_free(struct failover *fo, struct failover_peer *p);
 void failover_peer_forget_macs(struct failover *fo, struct failover_peer *p);
@@ -483,7 +483,7 @@ void failover_slot_mark(struct failover *fo, struct failover_vip *v, struct fail
 void failover_slot_confirm(struct failover_vip *v, struct failover_slot *s);
 void failover_mark_slots(struct failover *fo, struct failover_vip *v);
 void failover_free_slots(struct failover_vip *v);
-/* Brings the slots in line with the desired set. Returns false if memory runs out. */
+/* Brings the slots in line with the desired set. Returns false if the table of peers is full. */
 bool failover_refresh(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 /* Returns the slot's entry in the candidate list, or NULL. */
 const struct candidate_list_entry *failover_slot_entry(

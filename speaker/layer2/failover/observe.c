@@ -75,7 +75,7 @@ void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static
 
         if (is_new)
                 failover_evaluate(fo, v, now_ms);
-        if (!v->slots) /* Memory has run out. */
+        if (!v->slots) /* The table of peers is full. */
                 return;
         if (is_hearsay(fo, v, by, mac, eth_src))
                 return;

@@ -37,15 +37,10 @@ struct failover_peer *failover_peer_get(struct failover *fo, const char *name)
         if (HASH_COUNT(fo->peers) >= PEERS_MAX)
                 return NULL;
         p = xcalloc(1, sizeof(*p) + len + 1);
-        if (!p)
-                return NULL;
         memcpy(p->name, name, len + 1);
         p->id = fnv_text(FNV_BASIS, name);
         HASH_ADD_STR(fo->peers, name, p);
-        if (p->hh.tbl)
-                return p;
-        free(p);
-        return NULL;
+        return p;
 }
 
 void failover_peer_forget_macs(struct failover *fo, struct failover_peer *p)
@@ -92,14 +87,8 @@ void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const u
         if (known)
                 failover_peer_forget_macs(fo, known);
         m = xcalloc(1, sizeof(*m));
-        if (!m)
-                return; /* The next statement of the peer adds the address. */
         memcpy(m->mac, mac, 6);
         HASH_ADD(hh, fo->macs, mac, 6, m);
-        if (!m->hh.tbl) {
-                free(m);
-                return;
-        }
         m->peer = p;
         m->next = p->macs;
         p->macs = m;

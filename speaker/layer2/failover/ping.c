@@ -16,7 +16,6 @@ static struct failover_path *find_path(const struct failover_peer *p, unsigned l
         return NULL;
 }
 
-/* Returns NULL if memory runs out. The node then seems never to have answered a ping. */
 static struct failover_path *get_path(struct failover *fo, struct failover_peer *p, unsigned lan)
 {
         struct failover_path *path = find_path(p, lan);
@@ -24,8 +23,6 @@ static struct failover_path *get_path(struct failover *fo, struct failover_peer 
         if (path)
                 return path;
         path = xcalloc(1, sizeof(*path));
-        if (!path)
-                return NULL;
         path->sent = path->acked = (uint32_t)rng_next(&fo->rng) * PING_N_KINDS;
         path->next = p->paths;
         p->paths = path;

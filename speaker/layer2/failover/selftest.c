@@ -276,8 +276,6 @@ int selftest_new(struct selftest **ret, const struct selftest_conf *conf)
         if (conf->interval_ms < 1000)
                 return -EINVAL;
         t = xcalloc(1, sizeof(*t));
-        if (!t)
-                return -ENOMEM;
         t->conf = *conf;
         t->next_step_ms = NEVER;
         *ret = t;

@@ -48,7 +48,7 @@ struct selftest_failure {
         uint64_t since_ms;
 };
 
-/* Returns 0, -EINVAL or -ENOMEM. */
+/* Returns 0 or -EINVAL. */
 int selftest_new(struct selftest **ret, const struct selftest_conf *conf) MUST_CHECK;
 struct selftest *selftest_free(struct selftest *t);
 DEFINE_CLEANUP(struct selftest, selftest_free);

@@ -4,7 +4,6 @@
  * create a new reference to such a list. */
 #include "speaker/layer2/shared/candidate_list.h"
 
-#include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,8 +55,6 @@ static struct interned_list *list_new(const struct candidate_list_entry *entries
                         key_len += text_len(entries[i].interfaces[k]);
         }
         l = xcalloc(1, sizeof(*l) + n * sizeof(*entries) + n_names * sizeof(*names) + key_len);
-        if (!l)
-                return NULL;
         names = (const char **)(void *)(l->pub.entries + n);
         at = (char *)(names + n_names);
         atomic_init(&l->refs, 1);
@@ -104,8 +101,6 @@ int candidate_list_get(struct candidate_list **ret, struct candidate_list_table 
         if (n == 0)
                 return 0;
         fresh = list_new(entries, n);
-        if (!fresh)
-                return -ENOMEM;
         if (table)
                 HASH_FIND(hh, table->lists, key_of(fresh), fresh->key_len, existing);
         if (existing) {
@@ -119,10 +114,7 @@ int candidate_list_get(struct candidate_list **ret, struct candidate_list_table 
         if (HASH_COUNT(table->lists) > table->n_after_sweep + table->n_after_sweep / 4 + 16)
                 sweep_unreferenced(table);
         HASH_ADD_KEYPTR(hh, table->lists, key_of(fresh), fresh->key_len, fresh);
-        if (fresh->hh.tbl)
-                /* Take the table's reference. If the list could not be added to the table, the caller can
-                 * still use it. */
-                (void)candidate_list_ref(&fresh->pub);
+        (void)candidate_list_ref(&fresh->pub); /* The table's reference. */
         return 0;
 }
 

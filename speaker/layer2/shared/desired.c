@@ -4,7 +4,6 @@
  * Pure: no I/O, clock or logging. */
 #include "speaker/layer2/shared/desired.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,45 +42,26 @@ static void index_all(struct desired_impl *s)
                 *slot_of(s, &s->pub.vips[i].ip) = (uint32_t)i + 1;
 }
 
-/* Grows the set to hold @cap VIPs, which may move the existing entries. On failure the content of the set is
- * unchanged. */
-static int set_grow(struct desired_impl *s, size_t cap)
+/* Grows the set to hold @cap VIPs, which may move the existing entries. */
+static void set_grow(struct desired_impl *s, size_t cap)
 {
         size_t n_slots = 8;
-        struct desired_vip *vips;
-        uint32_t *slots;
 
-        if (cap > INT32_MAX / sizeof(*vips))
-                return -ENOMEM;
+        s->pub.vips = xreallocarray(s->pub.vips, cap, sizeof(*s->pub.vips));
         while (n_slots < cap * 2)
                 n_slots *= 2;
-        vips = xrealloc(s->pub.vips, cap * sizeof(*vips));
-        if (!vips)
-                return -ENOMEM;
-        s->pub.vips = vips;
-        slots = xrealloc(s->slots, n_slots * sizeof(*slots));
-        if (!slots)
-                return -ENOMEM;
+        s->slots = xreallocarray(s->slots, n_slots, sizeof(*s->slots));
         s->cap = cap;
-        s->slots = slots;
         s->n_slots = n_slots;
         index_all(s);
-        return 0;
 }
 
 int desired_new(struct desired **ret, size_t max_vips)
 {
         struct desired_impl *s = xcalloc(1, sizeof(*s));
-        struct desired *d;
 
-        if (!s)
-                return -ENOMEM;
-        d = &s->pub;
-        if (set_grow(s, MAX(max_vips, (size_t)1)) < 0) {
-                (void)desired_free(d);
-                return -ENOMEM;
-        }
-        *ret = d;
+        set_grow(s, MAX(max_vips, (size_t)1));
+        *ret = &s->pub;
         return 0;
 }
 
@@ -113,21 +93,17 @@ struct desired *desired_queue(struct desired *waiting, struct desired *d)
 
 /* Adds the names in @more to the interfaces of @v. The resulting list is sorted, has no duplicates, and lives
  * as long as the set. */
-static int merge_interfaces(struct desired_impl *s, struct desired_vip *v, const char *const *more, size_t n)
+static void merge_interfaces(struct desired_impl *s, struct desired_vip *v, const char *const *more, size_t n)
 {
         size_t total = v->n_interfaces + n;
         CLEANUP(freep) const char **all = xcalloc(total, sizeof(*all));
         struct ifset *names;
 
-        if (!all)
-                return -ENOMEM;
         for (size_t i = 0; i < total; i++)
                 all[i] = i < n ? more[i] : v->interfaces[i - n];
-        if (ifset_get(&names, &s->names, all, total) < 0)
-                return -ENOMEM;
+        ifset_get(&names, &s->names, all, total);
         v->interfaces = ifset_names(names);
         v->n_interfaces = (uint32_t)ifset_count(names);
-        return 0;
 }
 
 static bool same_interfaces(const struct desired_vip *v, const char *const *names, size_t n)
@@ -151,8 +127,10 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
                 v = &d->vips[*slot - 1];
                 if (v->n_interfaces == 0)
                         return 0;
-                if (n > 0)
-                        return merge_interfaces(s, v, interfaces, n);
+                if (n > 0) {
+                        merge_interfaces(s, v, interfaces, n);
+                        return 0;
+                }
                 v->interfaces = NULL;
                 v->n_interfaces = 0;
                 return 0;
@@ -161,12 +139,11 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
                 /* Fast path: most VIPs have the same interfaces as the previous VIP. */
                 fresh.interfaces = d->vips[d->n - 1].interfaces;
                 fresh.n_interfaces = d->vips[d->n - 1].n_interfaces;
-        } else if (n > 0 && merge_interfaces(s, &fresh, interfaces, n) < 0) {
-                return -ENOMEM;
+        } else if (n > 0) {
+                merge_interfaces(s, &fresh, interfaces, n);
         }
         if (d->n == s->cap) {
-                if (set_grow(s, s->cap + s->cap / 2 + 1) < 0)
-                        return -ENOMEM;
+                set_grow(s, s->cap + s->cap / 2 + 1);
                 slot = slot_of(s, ip);
         }
         s->unsorted |= d->n > 0 && ip_cmp(&d->vips[d->n - 1].ip, ip) > 0;
@@ -193,14 +170,13 @@ int desired_put(struct desired *d, const struct desired_vip *v)
         uint32_t slot = *slot_of(impl_of(d), &v->ip);
         size_t at = slot ? slot - 1 : d->n;
 
-        if (slot == 0 && desired_add(d, &v->ip, v->interfaces, v->n_interfaces) < 0)
-                return -ENOMEM;
+        if (slot == 0)
+                desired_add(d, &v->ip, v->interfaces, v->n_interfaces);
         if (!same_interfaces(&d->vips[at], v->interfaces, v->n_interfaces)) {
                 struct desired_vip fresh = { .ip = v->ip, .candidates = d->vips[at].candidates };
 
-                if (v->n_interfaces > 0 &&
-                        merge_interfaces(impl_of(d), &fresh, v->interfaces, v->n_interfaces) < 0)
-                        return -ENOMEM;
+                if (v->n_interfaces > 0)
+                        merge_interfaces(impl_of(d), &fresh, v->interfaces, v->n_interfaces);
                 d->vips[at] = fresh;
         }
         d->vips[at].probe_first = v->probe_first;

@@ -2,7 +2,6 @@
 /* Implements ifset.h with a hash table. Each set is a single allocation. */
 #include "speaker/layer2/shared/ifset.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,8 +30,6 @@ static struct ifset *ifset_make(const char *const *names, size_t n, size_t *ret_
         for (size_t i = 0; i < n; i++)
                 key_len += strlen(names[i]) + 1;
         s = xcalloc(1, sizeof(*s) + n * sizeof(s->names[0]) + key_len);
-        if (!s)
-                return NULL;
         key = (char *)(s->names + n);
         s->refs = 1;
         s->n = n;
@@ -61,8 +58,6 @@ int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, siz
                 if (i == 0 || strcmp(names[i], names[unique - 1]) != 0)
                         names[unique++] = names[i];
         fresh = ifset_make(names, unique, &key_len);
-        if (!fresh)
-                return -ENOMEM;
         HASH_FIND(hh, t->sets, fresh->names[0], key_len, existing);
         if (existing) {
                 free(fresh);
@@ -71,10 +66,6 @@ int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, siz
                 return 0;
         }
         HASH_ADD_KEYPTR(hh, t->sets, fresh->names[0], key_len, fresh);
-        if (!fresh->hh.tbl) {
-                free(fresh);
-                return -ENOMEM;
-        }
         *ret = fresh;
         return 0;
 }

@@ -185,7 +185,7 @@ struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n)
         else
                 n_subnets = 0;
         m = xcalloc(1, sizeof(*m) + n_links * sizeof(*links) + n_subnets * sizeof(*subnets));
-        if (!m || !native)
+        if (!native)
                 return m;
         links = (void *)(m + 1);
         subnets = (void *)(links + n_links);

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/desired_sets.h"
 #include "test/lib/speaker/failover_network.h"
 
@@ -99,9 +98,10 @@ static struct desired *parse_desired(struct failover_fixture *w, const char *can
                                         .draining = w->nodes[number_of(name)].draining };
                 if (n == 0 && *names)
                         continue;
-                if (ip_parse(&ip, one) < 0 || desired_add(d, &ip, NULL, 0) < 0 ||
-                        candidate_list_get(&list, &w->candidate_lists, entries, n) < 0)
-                        ck_abort_msg("cannot add %s", one);
+                if (ip_parse(&ip, one) < 0)
+                        ck_abort_msg("%s is no IP address", one);
+                desired_add(d, &ip, NULL, 0);
+                candidate_list_get(&list, &w->candidate_lists, entries, n);
                 desired_set_candidates(d, &ip, list);
                 d->vips[d->n - 1].tcp_port = w->udp_only ? 0 : FAILOVER_FIXTURE_PORT;
                 d->vips[d->n - 1].comparable = !w->udp_only && !w->not_comparable;
@@ -147,7 +147,6 @@ static unsigned listed_nodes(const struct failover_fixture *w, size_t i)
 void failover_fixture_set_candidates(struct failover_fixture *w, size_t i, const char *candidates)
 {
         struct failover_fixture_node *n = &w->nodes[i];
-        bool paused = alloc_fault_pause();
         char *copy = strdup(candidates);
         struct desired *next;
 
@@ -165,7 +164,6 @@ void failover_fixture_set_candidates(struct failover_fixture *w, size_t i, const
         next->node_draining = n->draining;
         next->incomplete = n->incomplete;
         desired_sets_apply(&n->set, next, n->failover, w->now_ms);
-        alloc_fault_resume(paused);
 }
 
 void failover_fixture_set_all(struct failover_fixture *w, const char *candidates)
@@ -203,14 +201,10 @@ static struct node_meta *meta_of(const struct failover_fixture_node *n)
                 .ineligible = n->advertised_flags.ineligible,
                 .links = &link,
                 .n_links = 1 };
-        bool paused = alloc_fault_pause();
         uint8_t bytes[NODE_META_MAX];
-        struct node_meta *decoded;
 
         memcpy(link.mac, n->mac, 6);
-        decoded = node_meta_decode(bytes, n->legacy ? 0 : node_meta_encode(bytes, &m));
-        alloc_fault_resume(paused);
-        return decoded;
+        return node_meta_decode(bytes, n->legacy ? 0 : node_meta_encode(bytes, &m));
 }
 
 void failover_fixture_tell(struct failover_fixture *w, size_t to, size_t about,
@@ -218,10 +212,9 @@ void failover_fixture_tell(struct failover_fixture *w, size_t to, size_t about,
 {
         const struct failover_route address = failover_network_address(about);
 
-        /* After an allocation failure, the next push/pull repeats the update. */
         if (failover_update_peer(w->nodes[to].failover, name_of(about), status, &address, meta, w->now_ms) <
                 0)
-                w->nodes[about].flags_ms = w->now_ms + META_MS;
+                ck_abort_msg("the table of peers is full");
 }
 
 static void tell_alive(struct failover_fixture *w, size_t to, size_t about)
@@ -350,7 +343,6 @@ void failover_fixture_fini(struct failover_fixture *w)
 void failover_fixture_start(struct failover_fixture *w, size_t i)
 {
         struct failover_fixture_node *n = &w->nodes[i];
-        bool paused = alloc_fault_pause();
 
         memset(n->mute, 0, sizeof(n->mute));
         n->left_ms = 0;
@@ -363,7 +355,6 @@ void failover_fixture_start(struct failover_fixture *w, size_t i)
         for (size_t k = 0; k < ARRAY_LEN(w->conf.seed); k++)
                 w->conf.seed[k] = ++w->random * UINT64_C(0x9e3779b97f4a7c15);
         ck_assert_int_eq(failover_new(&n->failover, &w->conf, w->now_ms), 0);
-        alloc_fault_resume(paused);
         for (size_t k = 0; k < w->n; k++) {
                 n->missed[k] = false;
                 n->lost_ms[k] = 0;

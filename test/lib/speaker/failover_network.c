@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "test/lib/alloc_fault.h"
 
 #define IFINDEX        2
 #define GOSSIP_PORT    7946
@@ -79,7 +78,6 @@ static uint64_t latency_ms(const struct failover_fixture *w, int a, int b)
 
 void failover_fixture_inject(struct failover_fixture *w, const struct failover_fixture_packet *p)
 {
-        bool paused = alloc_fault_pause();
         uint8_t *bytes = p->n > 0 ? malloc(p->n) : NULL;
 
         if (w->n_queue == w->cap_queue) {
@@ -89,7 +87,6 @@ void failover_fixture_inject(struct failover_fixture *w, const struct failover_f
         assert(w->queue && (bytes || p->n == 0));
         w->queue[w->n_queue] = *p;
         w->queue[w->n_queue++].bytes = bytes ? memcpy(bytes, p->bytes, p->n) : NULL;
-        alloc_fault_resume(paused);
 }
 
 /* Sends @p, which arrives after @trips times the latency. @mac is the MAC address in the packet. */

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "speaker/layer2/failover/failover.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/failover_test.h"
 #include "test/lib/unit.h"
 
@@ -770,26 +769,6 @@ TEST(random_faults_converge, .rows = 16)
         failover_fixture_measure(&w);
         failover_fixture_run(&w, 5000);
         ck_assert_uint_eq(w.silent_ms[0] + w.silent_ms[1] + w.double_ms[0] + w.double_ms[1], 0);
-}
-
-TEST(out_of_memory)
-{
-        for (unsigned n = 0;; n++) {
-                CLEANUP(failover_freep) struct failover *d = NULL;
-                struct failover_conf conf = {
-                        .node = "n0", .use_memberlist = true, .failover_ms = FAILOVER_TIME_MS
-                };
-                int r;
-
-                alloc_fault_arm(n);
-                r = failover_new(&d, &conf, 1);
-                if (r == 0)
-                        r = failover_update_peer(
-                                d, "n1", FAILOVER_PEER_ALIVE, &(struct failover_route){ 0 }, NULL, 1);
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert_int_eq(r, -ENOMEM);
-        }
 }
 
 UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

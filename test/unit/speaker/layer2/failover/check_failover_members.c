@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "speaker/layer2/failover/failover.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/failover_test.h"
 #include "test/lib/unit.h"
 
@@ -550,7 +549,7 @@ TEST(partitioned_legacy_owner_blocks_takeover)
         ck_assert_int_eq(failover_fixture_owner(&w, "10.0.0.3", 1), 1);
 }
 
-TEST(add_peer_macs_out_of_memory)
+TEST(added_mac_address_identifies_a_legacy_owner)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
         struct failover *d;
@@ -561,9 +560,6 @@ TEST(add_peer_macs_out_of_memory)
         failover_fixture_start(&w, 1);
         d = w.nodes[1].failover;
         ck_assert(!failover_is_owner_mac(d, 0, w.nodes[0].mac));
-        alloc_fault_arm(0);
-        failover_add_peer_macs(d, "n0", macs, 1);
-        ck_assert(alloc_fault_disarm());
         failover_add_peer_macs(d, "n0", macs, 1);
         /* An empty list keeps the known addresses. */
         failover_add_peer_macs(d, "n0", macs, 0);

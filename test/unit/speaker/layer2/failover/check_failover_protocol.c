@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/failover_test.h"
 #include "test/lib/unit.h"
 
@@ -242,47 +241,11 @@ TEST(states_follow_the_transition_table)
         failover_fixture_init(&w, 3, A "=n0,n1,n2");
         tour(watch_states);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
+        ck_assert_uint_lt(w.double_ms[0], 10);
         ck_assert_int_eq(visited, (1u << FAILOVER_N_STATES) - 1);
         for (unsigned a = 0; a < FAILOVER_N_STATES; a++)
                 for (unsigned b = 0; b < a; b++)
                         ck_assert_str_ne(failover_state_name(a), failover_state_name(b));
-}
-
-static void run_plainly(uint64_t ms)
-{
-        failover_fixture_run(&w, ms);
-}
-
-TEST(any_allocation_may_fail)
-{
-        for (unsigned n = 0;; n++) {
-                failover_fixture_init(&w, 3, A "=n0,n1,n2");
-                alloc_fault_arm(n);
-                tour(run_plainly);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_uint_gt(n, 20);
-                        break;
-                }
-                ck_assert_msg(
-                        failover_fixture_owner(&w, A, 1) == 2 && w.double_ms[0] < 10, "allocation %u", n);
-                failover_fixture_fini(&w);
-        }
-}
-
-TEST(failed_set_update_changes_nothing, .rows = 2)
-{
-        CLEANUP(desired_freep) struct desired *empty = NULL;
-
-        failover_fixture_start_three(&w, A "=n0,n1,n2");
-        ck_assert_int_eq(desired_new(&empty, 0), 0);
-        alloc_fault_arm(0);
-        ck_assert_int_eq(_i ? failover_begin_partial(w.nodes[0].failover, empty)
-                            : failover_set_desired(w.nodes[0].failover, empty, w.now_ms),
-                -ENOMEM);
-        ck_assert(alloc_fault_disarm());
-        failover_fixture_run(&w, 1000);
-        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-        ck_assert_int_eq(w.silent_ms[0], 0);
 }
 
 UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the bookkeeping of the failover state machine: peers, deadlines, limits, lack of memory, and the queries. */
+/* Tests the bookkeeping of the failover state machine: peers, deadlines, limits and the queries. */
 #include "test/lib/speaker/failover_script.h"
 #include <errno.h>
-
-#include "test/lib/alloc_fault.h"
 
 #define OWNED "n1,n0,n2"
 #define FIRST "n0,n1,n2"
@@ -99,18 +97,22 @@ TEST(mac_addresses_are_limited_and_belong_to_known_peers)
         EXPECT_EQ(peer(2)->n_macs, 128);
 }
 
+/* The tests fill the table of peers by raising its count, because real peers would take too long. */
+#define PEERS_MAX 32768
+#define N_PEERS   (t.fo->peers->hh.tbl->num_items)
+
 TEST(number_of_peers_is_limited)
 {
         struct ownership_message m;
 
         start("");
-        t.fo->peers->hh.tbl->num_items += 32768; /* Real ones would take too long. */
+        N_PEERS += PEERS_MAX;
         m = request_from(7);
         deliver(7, &m, true);
         EXPECT_EQ(failover_update_peer(
                           t.fo, "n7", FAILOVER_PEER_ALIVE, &(struct failover_route){ 0 }, NULL, t.now_ms),
-                -ENOMEM);
-        t.fo->peers->hh.tbl->num_items -= 32768;
+                -ENOSPC);
+        N_PEERS -= PEERS_MAX;
 }
 
 TEST(news_about_this_node_itself_is_ignored)
@@ -143,7 +145,7 @@ TEST(mute_speaker_may_run_until_shortly_after_it_has_gone, .rows = 4)
         EXPECT_EQ(failover_has_mute_peers(t.fo, t.now_ms), _i < 2);
 }
 
-/* ---- Limits and lack of memory ---- */
+/* ---- Limits ---- */
 
 TEST(claim_of_a_peer_for_which_the_vip_has_no_room_changes_no_owner, .rows = 4)
 {
@@ -167,24 +169,24 @@ TEST(claim_of_a_peer_for_which_the_vip_has_no_room_changes_no_owner, .rows = 4)
         EXPECT_EQ(owner(), _i == 1 ? 0 : -1);
 }
 
-TEST(vip_keeps_its_old_list_while_memory_is_short, .rows = 2)
+TEST(vip_keeps_its_old_list_while_the_table_of_peers_is_full)
 {
         start_as_owner(OWNED);
         set_lists("n7,n0");
-        alloc_fault_arm(_i);
+        N_PEERS += PEERS_MAX;
         failover_tick(t.fo, t.now_ms);
-        ck_assert(alloc_fault_disarm());
+        N_PEERS -= PEERS_MAX;
         EXPECT_EQ(state(), FAILOVER_ACTIVE);
         EXPECT_EQ(vip()->n_listed, 3);
         EXPECT_NEAR(run_until(FAILOVER_YIELDING, 3000), FAILOVER_RETRY_MS, 5);
 }
 
-TEST(input_for_a_vip_without_memory_is_ignored, .rows = 2)
+TEST(input_for_a_vip_whose_candidates_do_not_fit_is_ignored, .rows = 2)
 {
-        start(OWNED);
-        alloc_fault_arm(0);
+        start(OWNED ",n7");
+        N_PEERS += PEERS_MAX;
         failover_evaluate(t.fo, vip(), t.now_ms);
-        ck_assert(alloc_fault_disarm());
+        N_PEERS -= PEERS_MAX;
         t.hosts[3].speaker = SPEAKER_EARLIER;
         set_status(3, FAILOVER_PEER_ALIVE);
         if (_i)
@@ -194,20 +196,14 @@ TEST(input_for_a_vip_without_memory_is_ignored, .rows = 2)
         ck_assert(!vip()->slots);
 }
 
-TEST(slot_is_not_added_without_memory)
+TEST(unchanged_list_keeps_its_slots, .rows = 2)
 {
-        start_as_owner(OWNED);
-        alloc_fault_arm(0);
-        ck_assert(!failover_slot_get(t.fo, vip(), peer(3)));
-        ck_assert(alloc_fault_disarm());
-}
+        const struct failover_slot *slots;
 
-TEST(unchanged_list_needs_no_memory, .rows = 2)
-{
         start_as_owner(_i ? NO_LIST : OWNED);
-        alloc_fault_arm(0);
+        slots = vip()->slots; /* New slots would be allocated before these are freed. */
         failover_evaluate(t.fo, vip(), t.now_ms);
-        ck_assert(!alloc_fault_disarm());
+        ck_assert(vip()->slots == slots);
 }
 
 TEST(statements_survive_a_change_of_the_list)

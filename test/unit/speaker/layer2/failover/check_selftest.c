@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "speaker/layer2/failover/selftest.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define INTERVAL_MS 60000
@@ -232,17 +231,16 @@ TEST(tracked_failures_are_bounded)
         fini(&w);
 }
 
-TEST(rejects_short_interval_and_handles_no_memory)
+TEST(rejects_short_interval)
 {
         struct selftest_conf conf = { .interval_ms = 999 };
         struct selftest *t = NULL;
 
         ck_assert_int_eq(selftest_new(&t, &conf), -EINVAL);
-        conf.interval_ms = 1000;
-        alloc_fault_arm(0);
-        ck_assert_int_eq(selftest_new(&t, &conf), -ENOMEM);
-        ck_assert(alloc_fault_disarm());
         ck_assert_ptr_null(t);
+        conf.interval_ms = 1000;
+        ck_assert_int_eq(selftest_new(&t, &conf), 0);
+        (void)selftest_free(t);
 }
 
 UNIT_MAIN(.timeout_s = 30);

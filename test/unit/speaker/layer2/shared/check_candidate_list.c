@@ -9,7 +9,6 @@
 #include <uv.h>
 
 #include "speaker/layer2/shared/candidate_list.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 /* Builds a list from text such as "n1 n2:eth0,eth1". Interns the list in @table unless that is NULL. */
@@ -140,27 +139,6 @@ TEST(lists_are_shared_between_threads)
         }
         ck_assert_int_eq(uv_thread_join(&thread), 0);
         candidate_list_table_fini(&table);
-}
-
-TEST(survives_allocation_failure)
-{
-        const struct candidate_list_entry entry = { .node = "n1" };
-
-        for (unsigned n = 0;; n++) {
-                struct candidate_list_table table = { 0 };
-                struct candidate_list *l;
-                bool hit;
-                int r;
-
-                alloc_fault_arm(n);
-                r = candidate_list_get(&l, &table, &entry, 1);
-                hit = alloc_fault_disarm();
-                ck_assert(r == 0 || (hit && r == -ENOMEM && !l));
-                candidate_list_unref(l);
-                candidate_list_table_fini(&table);
-                if (!hit)
-                        break;
-        }
 }
 
 UNIT_MAIN();

@@ -7,7 +7,6 @@
 
 #include "common/base/rng.h"
 #include "speaker/layer2/shared/desired.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
@@ -167,38 +166,6 @@ TEST(names_are_copied)
         name[3] = '9';
         desired_seal(d);
         ck_assert(desired_vip_allows(desired_find(d, &ip), "eth0"));
-}
-
-/* Uses no assertions, because the Check framework allocates. */
-static int build(struct desired **d)
-{
-        int r = desired_new(d, 1);
-
-        for (unsigned i = 0; r == 0 && i < 40; i++) {
-                struct ip ip = { IP_V4, { 192, 0, 2, (uint8_t)i } };
-
-                r = add_ip(*d, ip, i % 3 ? "eth0,some-interface" : "");
-                if (r == 0)
-                        r = add_ip(*d, ip, "eth1");
-        }
-        return r;
-}
-
-TEST(survives_allocation_failure)
-{
-        for (unsigned n = 0;; n++) {
-                struct desired *d = NULL;
-                bool hit;
-                int r;
-
-                alloc_fault_arm(n);
-                r = build(&d);
-                hit = alloc_fault_disarm();
-                ck_assert_int_eq(r, hit ? -ENOMEM : 0);
-                (void)desired_free(d);
-                if (!hit)
-                        break;
-        }
 }
 
 UNIT_MAIN();

@@ -7,7 +7,6 @@
 
 #include "speaker/control/members.h"
 #include "speaker/layer2/shared/node_meta.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const struct ip_prefix subnets[] = {
@@ -210,18 +209,9 @@ TEST(members_reports_joins_and_leaves)
                 meta, &(struct node_meta){ .in_failback_delay = true, .links = &eth0, .n_links = 1 });
         ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
         ck_assert(r.links_hash == was);
-        for (unsigned n = 0;; n++) {
-                int code;
-
-                m[0].alive = true;
-                h.text[0] = '\0';
-                alloc_fault_arm(n);
-                code = control_members_set(&r, m, 3, on_change, &h);
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert_int_lt(code, 0);
-                ck_assert(!control_members_has(&r, "b") && h.text[0] == '\0');
-        }
+        m[0].alive = true;
+        h.text[0] = '\0';
+        ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
         ck_assert_str_eq(h.text, "+b");
         control_members_fini(&r);
         /* An unknown node counts as reachable. */
