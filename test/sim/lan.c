@@ -164,6 +164,8 @@ void sim_lan_announce(struct sim_failover_member *m, unsigned vip)
                         broadcast(d, m->k, claim(link, vip, m->k));
         if (!sim_link_reaches(d, SIM_LAN, m->k, d->n))
                 return;
+        if (d->s->trace && d->clients[vip].at != m->k)
+                printf("%8.3f n%u: VIP %u is announced\n", (double)d->s->now_ms / 1000, m->k, vip);
         d->s->interrupted |= d->clients[vip].at != m->k;
         sim_client_follow(&d->clients[vip], m->k);
 }

@@ -175,14 +175,18 @@ static enum failover_move due_move(
         /* The first standby may read the Pod up to one interval later than this one. */
         const bool lets_first_read = s->restart == RESTART_PROVEN && s->order->ahead > 0;
         /* A speaker that is about to resume gets the time to do so. */
+        const bool resumes = s->owner->role == OWNERSHIP_RECHECKING;
+        const bool has_just_returned =
+                resumes && s->silent_ms == 0 && is_within(v->owner->returned_ms, fo->ms.t, now_ms);
         const uint64_t stay_ms = failover_stay_ms(s->restart, fo->conf.restart_grace_ms, &fo->ms) +
-                (s->owner->role == OWNERSHIP_RECHECKING ? fo->ms.t : 0) +
-                (lets_first_read ? FAILOVER_RETRY_MS : 0);
+                (resumes ? fo->ms.t : 0) + (lets_first_read ? FAILOVER_RETRY_MS : 0);
         /* A node that has only just become a standby first gathers its own evidence. */
         const uint64_t stay_until_ms = MAX(a->since_ms + stay_ms, a->noticed_ms + MIN(stay_ms, fo->ms.t));
         const bool may_be_down = s->liveness == LIVENESS_SILENT && s->restart != RESTART_STOPPED;
 
         if (defers_to_proxy(fo, v, s, now_ms))
+                return FAILOVER_MOVE_NONE;
+        if (has_just_returned)
                 return FAILOVER_MOVE_NONE;
         if (s->liveness == LIVENESS_DOWN)
                 return FAILOVER_MOVE_NODE_DOWN;

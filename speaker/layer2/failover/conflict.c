@@ -193,8 +193,9 @@ void failover_owner_on_claim(struct failover *fo, struct failover_vip *v, struct
         const uint8_t mac[static 6], uint64_t now_ms)
 {
         const bool speaks = by && by->speaks;
-        const bool only_peer_can_tell = speaks && by->contact == CONTACT_LOST &&
-                (failover_peer_is_impersonated(by) || is_on_other_subnet(fo, v, by, mac));
+        const bool only_peer_can_tell =
+                speaks && by->contact == CONTACT_LOST && failover_peer_is_impersonated(by);
+        const bool is_elsewhere = speaks && is_on_other_subnet(fo, v, by, mac);
         const bool is_deciding = v->state == FAILOVER_ACTIVE && v->in.active.decide_ms != 0;
 
         if (only_peer_can_tell) {
@@ -211,6 +212,8 @@ void failover_owner_on_claim(struct failover *fo, struct failover_vip *v, struct
                 failover_slot_mark(fo, v, failover_slot_get(fo, v, by));
                 failover_peer_ask_now(fo, by);
         }
+        if (is_elsewhere)
+                return;
         switch (v->state) {
         case FAILOVER_YIELDING: on_claim_while_yielding(fo, v, by, mac, now_ms); break;
         case FAILOVER_RECHECKING: on_claim_while_rechecking(fo, v, by, mac, now_ms); break;

@@ -560,4 +560,17 @@ TEST(takeover_is_reported_at_once_if_no_witness_can_be_asked, .rows = 4)
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], _i & 1);
 }
 
+TEST(owner_that_returns_just_before_the_takeover_gets_t_to_resume)
+{
+        start_as_standby(FIRST);
+        t.no_api = true; /* The takeover is overdue, but for the longer wait. */
+        fall_silent(0);
+        run(M_MS + FAILOVER_NO_API_WAIT_MS - 100);
+        t.hosts[0].silent = false;
+        say(0, OWNERSHIP_RECHECKING, 3, 0);
+        t.no_api = false;
+        failover_on_api_result(t.fo, true, t.now_ms);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), T_MS + STAGGER_MS / 2, STAGGER_MS / 2);
+}
+
 UNIT_MAIN(.setup = setup, .teardown = teardown);
