@@ -9,15 +9,10 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "speaker/layer2/failover/timing.h"
 
 #define NEVER           UINT64_MAX
 #define PROBES_PER_TEST 3
-#define PROBE_GAP_MS    400 /* Interval between probes, and the time to wait for replies to the last probe. */
-/* Minimum interval between steps. A step starts the tests of the next VIPs in turn: one test, or several if
- * there are many VIPs. */
-#define STEP_MS    100
-#define CONFIRM_MS 3000 /* Delay before the test that confirms a first failure. */
-#define RETEST_MS  15000 /* Delay between further tests of a failing VIP. */
 
 struct selftest_probe { /* One test in progress. */
         struct ip ip;
@@ -105,7 +100,7 @@ static void record_failure(
         if (same) {
                 t->changed |= !f->confirmed;
                 f->confirmed = true;
-                f->next_ms = now_ms + RETEST_MS;
+                f->next_ms = now_ms + FAILOVER_RETEST_MS;
                 return;
         }
         failure_drop(t, f);
@@ -116,7 +111,7 @@ static void record_failure(
         memcpy(f->failure.mac, q->mac, sizeof(f->failure.mac));
         memcpy(f->failure.link, q->link, sizeof(f->failure.link));
         memcpy(f->failure.node, q->node, sizeof(f->failure.node));
-        f->next_ms = now_ms + CONFIRM_MS;
+        f->next_ms = now_ms + FAILOVER_API_TIMEOUT_MS; /* The VIP may be in the middle of a move. */
 }
 
 static void conclude(struct selftest *t, struct selftest_probe *q, uint64_t now_ms)
@@ -163,7 +158,7 @@ static void test_begin(struct selftest *t, const struct ip *ip, uint64_t now_ms)
                         continue;
                 if (t->conf.probe(t->conf.ctx, vip) == 0)
                         return; /* No socket is available right now. */
-                *q = (struct selftest_probe){ .ip = *ip, .n_sent = 1, .next_ms = now_ms + PROBE_GAP_MS };
+                *q = (struct selftest_probe){ .ip = *ip, .n_sent = 1, .next_ms = now_ms + FAILOVER_REPLY_MS };
                 (void)snprintf(q->node, sizeof(q->node), "%s", node); /* Any valid Node name fits. */
                 t->n_tests++;
                 return;
@@ -180,7 +175,7 @@ static void test_continue(struct selftest *t, struct selftest_probe *q, uint64_t
         } else if (!q->owner_replied && q->n_sent < PROBES_PER_TEST) {
                 (void)t->conf.probe(t->conf.ctx, vip);
                 q->n_sent++;
-                q->next_ms = now_ms + PROBE_GAP_MS;
+                q->next_ms = now_ms + FAILOVER_REPLY_MS;
         } else {
                 conclude(t, q, now_ms);
                 test_end(t, q);
@@ -206,16 +201,17 @@ void selftest_on_reply(struct selftest *t, const struct ip *ip, const uint8_t ma
 
 /* ---- scheduling ---- */
 
+/* A step starts the test of the next VIP, or of several if there are many VIPs. */
 static uint64_t step_interval_ms(const struct selftest *t)
 {
-        return MAX(t->conf.interval_ms / MAX(t->set->n, (size_t)1), (uint64_t)STEP_MS);
+        return MAX(t->conf.interval_ms / MAX(t->set->n, (size_t)1), (uint64_t)FAILOVER_PROBE_GAP_MS);
 }
 
 static void start_next_tests(struct selftest *t, uint64_t now_ms)
 {
         uint64_t pause = step_interval_ms(t);
         size_t n = t->set->n * pause / t->conf.interval_ms;
-        size_t room = SELFTEST_PER_S * STEP_MS / 1000;
+        size_t room = SELFTEST_PER_S * FAILOVER_PROBE_GAP_MS / 1000;
 
         n = MIN(MAX(n, (size_t)1), t->set->n);
         for (size_t begun = t->n_tests; n > 0 && t->n_tests < begun + room; n--) {
@@ -237,7 +233,7 @@ static void retest_failure(struct selftest *t, struct selftest_failure_slot *f, 
                 failure_drop(t, f);
                 return;
         }
-        f->next_ms = now_ms + RETEST_MS;
+        f->next_ms = now_ms + FAILOVER_RETEST_MS;
         test_begin(t, &f->failure.ip, now_ms);
 }
 

@@ -8,6 +8,8 @@
 
 #include "speaker/layer2/failover/internal.h"
 
+#define SLOW_PER_S \
+        25 /* Requests to all distant owners together, which bounds the idle load in a large cluster. */
 #define REFRESH_MAX  4 /* Number of confirmed statements that a request repeats. */
 #define REFRESH_SCAN 64 /* Number of VIPs that are searched for them. */
 
@@ -225,7 +227,7 @@ static uint64_t next_request_ms(const struct failover *fo, const struct failover
         if (p->watch == WATCH_SECOND)
                 return p->sent_ms + fo->ms.witness;
         if (p->watch == WATCH_SLOW)
-                return p->sent_ms + MAX(fo->ms.witness, (uint64_t)FAILOVER_SLOW_GAP_MS * fo->n_slow);
+                return p->sent_ms + MAX(fo->ms.witness, (uint64_t)fo->n_slow * 1000 / SLOW_PER_S);
         return NEVER;
 }
 

@@ -19,7 +19,7 @@ enum node_meta_spread spread_support_update(struct spread_support *s,
                         lacking = node;
         }
         if (s->node != 0 && !alive && s->forget_ms == 0)
-                s->forget_ms = now_ms + SPREAD_SUPPORT_FORGET_MS;
+                s->forget_ms = now_ms + FAILOVER_FORGET_MS;
         if (s->node == 0 || alive || now_ms >= s->forget_ms)
                 *s = (struct spread_support){ .node = lacking };
         return s->node != 0 ? NODE_META_SPREAD_WAITING : NODE_META_SPREAD_ON;

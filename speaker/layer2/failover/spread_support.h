@@ -7,9 +7,8 @@
  * member list alone would switch the groups on whenever the last such speaker restarts or its node is down,
  * and off again when it returns. So each speaker states NODE_META_SPREAD_WAITING until it has seen that speaker
  * with the feature, or has not seen it for an hour. The statement also reaches speakers that start meanwhile. */
+#include "speaker/layer2/failover/timing.h"
 #include "speaker/layer2/shared/node_meta.h"
-
-#define SPREAD_SUPPORT_FORGET_MS 3600000
 
 struct spread_support { /* Zero-initialize before use. */
         uint64_t node; /* Hash of the name of the remembered speaker; 0 if there is none. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* timing - the durations of the failover rules, in milliseconds. Pure: no I/O, clock or logging. */
+/* timing - the durations of the failover rules and the self-test, in milliseconds. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
 #define FAILOVER_TIME_MS 800 /* The default of T, which is --failover-time-ms. */
@@ -25,8 +25,8 @@
 #define FAILOVER_FORGET_MS 3600000
 /* Interval between forwarding checks. With the burst that follows, a fault is found within 3 s. */
 #define FAILOVER_CHECK_PERIOD_MS 1400
-/* Interval between requests to any of the distant owners, which bounds the idle load in a large cluster. */
-#define FAILOVER_SLOW_GAP_MS 40
+/* Interval at which the self-test repeats a failed test. An operator sees a repair this soon. */
+#define FAILOVER_RETEST_MS 15000
 /* A host on the LAN answers a probe within this time. It is the interval of --conflict-probe=quick. */
 #define FAILOVER_PROBE_GAP_MS 80
 /* The interval of --conflict-probe=full. RFC 5227 section 1.1 specifies 1 to 2 s, then a wait of 2 s. */

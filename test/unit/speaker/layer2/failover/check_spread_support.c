@@ -42,8 +42,7 @@ TEST(waits_for_old_speakers, .rows = ARRAY_LEN(histories))
         for (size_t i = 0; histories[_i].steps[i]; i++) {
                 const char *peers = histories[_i].steps[i];
 
-                got[i] =
-                        "-wy"[spread_support_update(&s, next_peer, &peers, i * SPREAD_SUPPORT_FORGET_MS / 3)];
+                got[i] = "-wy"[spread_support_update(&s, next_peer, &peers, i * FAILOVER_FORGET_MS / 3)];
         }
         ck_assert_msg(strcmp(got, histories[_i].stated) == 0, "%s: %s", histories[_i].name, got);
 }
