@@ -165,11 +165,18 @@ static void after_tick(struct sim_failover_member *m, uint64_t now_ms)
         }
 }
 
+static enum failover_peer_status status_of(const struct swim_member *about)
+{
+        switch (about->status) {
+        case SWIM_DEAD: return FAILOVER_PEER_DEAD;
+        case SWIM_LEFT: return FAILOVER_PEER_LEFT;
+        default: return FAILOVER_PEER_ALIVE;
+        }
+}
+
 static void update_peer(struct sim_failover_member *m, const struct swim_member *about)
 {
-        enum failover_peer_status status = about->status == SWIM_DEAD ? FAILOVER_PEER_DEAD
-                : about->status == SWIM_LEFT                          ? FAILOVER_PEER_LEFT
-                                                                      : FAILOVER_PEER_ALIVE;
+        const enum failover_peer_status status = status_of(about);
         struct node_meta *meta = NULL;
 
         if (about->self)

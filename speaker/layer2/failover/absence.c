@@ -103,6 +103,7 @@ static struct failover_situation assess(struct failover *fo, struct failover_vip
         const bool covered = s.reached || s.proxy;
         /* The owner may go on serving on an interface that cannot be pinged. */
         const bool pings_miss_clients = s.owner->flags & OWNERSHIP_NO_PROXY;
+        bool proves_nothing;
 
         /* A speaker that replies to probes or to another peer is not away, but only cut off from this one. */
         if (is_unexplained(p))
@@ -110,7 +111,8 @@ static struct failover_situation assess(struct failover *fo, struct failover_vip
         if (covered)
                 a->covered_ms = now_ms;
         s.liveness = failover_owner_liveness(&p->node, s.silent_ms, &fo->ms, now_ms);
-        if (pings_miss_clients && s.liveness != LIVENESS_ALIVE)
+        proves_nothing = pings_miss_clients && s.liveness != LIVENESS_ALIVE;
+        if (proves_nothing)
                 s.liveness = LIVENESS_UNKNOWN;
         s.restart = judge_restart(fo, v, s.owner, now_ms);
         return s;
@@ -167,6 +169,13 @@ static enum failover_move move_after_stay(const struct failover_vip *v, const st
         return failover_is_listed(v, s->owner) ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_INELIGIBLE;
 }
 
+/* An owner whose speaker answers hands the VIP over by itself, so it gets T for that. */
+static bool acts_on_failed_check(
+        struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
+{
+        return s->convicted && failover_is_due(fo, v, v->in.absence.noticed_ms + fo->ms.t, now_ms);
+}
+
 /* Returns why the VIP must move now, or FAILOVER_MOVE_NONE. */
 static enum failover_move due_move(
         struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
@@ -195,7 +204,7 @@ static enum failover_move due_move(
                         fo, v, failover_down_ms(&v->owner->node, s->silent_ms, &fo->ms), now_ms);
                 return FAILOVER_MOVE_NONE;
         }
-        if (s->convicted && failover_is_due(fo, v, a->noticed_ms + fo->ms.t, now_ms))
+        if (acts_on_failed_check(fo, v, s, now_ms))
                 return FAILOVER_MOVE_NOT_FORWARDING;
         if (failover_is_due(fo, v, stay_until_ms, now_ms))
                 return move_after_stay(v, s);
@@ -244,10 +253,12 @@ static void take_over(struct failover *fo, struct failover_vip *v, const struct 
         if (witness == WITNESS_PROVISIONAL)
                 v->tenure.quiet_until_ms = quiet_until_ms;
         v->tenure.may_be_deaf = witness == WITNESS_NONE && has_heard_lan && !off_subnet;
-        if (off_subnet || cannot_ask) /* No witness can show that this node reaches the clients. */
+        if (off_subnet) { /* No witness can show that this node reaches the clients. */
                 v->tenure.provisional = false;
-        if (cannot_ask && !off_subnet)
+        } else if (cannot_ask) {
+                v->tenure.provisional = false;
                 failover_report_move(fo, v);
+        }
 }
 
 /* A standby that cannot reach the API server may itself be the node that is cut off. Without proof, it waits longer.

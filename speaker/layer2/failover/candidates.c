@@ -188,10 +188,12 @@ bool failover_refresh(struct failover *fo, struct failover_vip *v, uint64_t now_
 {
         const struct candidate_list *list = failover_desired(fo, v)->candidates;
         const bool changed = v->list_digest != (list ? list->digest : 0);
+        bool is_current;
 
         if (!v->slots)
                 return relist(fo, v, list);
-        if (changed && !change_list(fo, v, list))
+        is_current = !changed || change_list(fo, v, list);
+        if (!is_current)
                 return false;
         for (size_t i = v->n_slots; i-- > v->n_listed;)
                 if (!is_involved(fo, v, &v->slots[i], now_ms)) {

@@ -107,10 +107,11 @@ int failover_begin_partial(struct failover *fo, const struct desired *partial)
 void failover_put_vip(struct failover *fo, size_t vip, bool is_new, uint64_t now_ms)
 {
         const bool starts_anew = !is_new && fo->vips[vip].probe_only != fo->set->vips[vip].probe_only;
+        const bool needs_state = is_new || starts_anew;
 
         if (starts_anew)
                 withdraw(fo, &fo->vips[vip], now_ms);
-        if (is_new || starts_anew)
+        if (needs_state)
                 fo->vips[vip] = new_vip(fo, now_ms);
         update_vip(fo, &fo->vips[vip], now_ms);
 }

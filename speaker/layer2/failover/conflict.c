@@ -10,7 +10,7 @@
 static void back_off(struct failover *fo, struct failover_vip *v, struct failover_peer *by, uint64_t now_ms)
 {
         const bool is_foreign = v->rival.foreign || (!by && !failover_has_mute_peers(fo, now_ms));
-        const bool will_state = by && by->speaks;
+        const bool will_state = failover_peer_speaks(by);
         struct failover_slot *s = by ? failover_slot_get(fo, v, by) : NULL;
         uint8_t mac[6];
 
@@ -76,11 +76,12 @@ static void step_without_messages(
         const bool loses = by && replied && (!by->speaks || strcmp(by->name, fo->self->name) < 0);
         /* What looks like a reply may be an announcement of a peer that hears no probe. */
         const bool asks_again = loses && by->speaks && !v->in.active.replied_before;
+        const bool probes = !v->in.active.probed || asks_again;
 
         v->in.active.decide_ms = 0;
         if (is_foreign) {
                 on_foreign_host(fo, v, now_ms);
-        } else if (!v->in.active.probed || asks_again) {
+        } else if (probes) {
                 (void)failover_send_probe(fo, v, NULL, now_ms);
                 v->in.active.probed = true;
                 v->in.active.replied_before = replied;
@@ -111,7 +112,7 @@ void failover_step_conflict(struct failover *fo, struct failover_vip *v, uint64_
 /* Returns how long the host has to state its claim, to stop, or to say that it is a speaker. */
 static uint64_t patience_ms(const struct failover *fo, const struct failover_peer *by, uint64_t now_ms)
 {
-        const bool speaks = by && by->speaks;
+        const bool speaks = failover_peer_speaks(by);
 
         if (speaks)
                 return fo->ms.t;
@@ -154,8 +155,8 @@ static void on_claim_while_yielding(struct failover *fo, struct failover_vip *v,
         const struct failover_peer *by, const uint8_t mac[static 6], uint64_t now_ms)
 {
         const bool is_known_foreign = v->rival.foreign && mac_equal(v->rival.mac, mac);
-        const bool may_be_successor =
-                failover_peer_is_mute(failover_successor(v)) && !(by && by->speaks) && !is_known_foreign;
+        const bool may_be_successor = failover_peer_is_mute(failover_successor(v)) &&
+                !failover_peer_speaks(by) && !is_known_foreign;
 
         if (may_be_successor)
                 failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, failover_successor(v), now_ms);
@@ -192,7 +193,7 @@ static bool is_on_other_subnet(const struct failover *fo, const struct failover_
 void failover_owner_on_claim(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms)
 {
-        const bool speaks = by && by->speaks;
+        const bool speaks = failover_peer_speaks(by);
         const bool only_peer_can_tell =
                 speaks && by->contact == CONTACT_LOST && failover_peer_is_impersonated(by);
         const bool is_elsewhere = speaks && is_on_other_subnet(fo, v, by, mac);

@@ -117,7 +117,7 @@ static bool proxies_for_starting_legacy(struct failover *fo, struct failover_vip
 /* An upgrade or a rollback can change the kind of the owner's speaker. The states of the other kind then end. */
 static void step(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        const bool has_stating_owner = v->owner && v->owner->speaks;
+        const bool has_stating_owner = failover_peer_speaks(v->owner);
 
         if (v->owner == fo->self) {
                 failover_step_owner(fo, v, now_ms);
@@ -140,8 +140,11 @@ static bool evaluate_once(struct failover *fo, struct failover_vip *v, uint64_t 
 
         failover_update_fitness(fo, v, now_ms);
         settle_ownership(fo, v, now_ms);
-        if (v->state == state && v->owner == owner)
-                step(fo, v, now_ms);
+        if (v->state != state)
+                return false;
+        if (v->owner != owner)
+                return false;
+        step(fo, v, now_ms);
         return v->state == state && v->owner == owner;
 }
 

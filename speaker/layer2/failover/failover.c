@@ -102,8 +102,9 @@ int failover_update_peer(struct failover *fo, const char *node, enum failover_pe
         const struct failover_route *address, struct node_meta *meta, uint64_t now_ms)
 {
         struct failover_peer *p = failover_peer_get(fo, node);
+        const bool is_peer = p && p != fo->self;
 
-        if (!p || p == fo->self) {
+        if (!is_peer) {
                 free(meta);
                 return p ? 0 : -ENOSPC;
         }
@@ -250,25 +251,25 @@ static void update_own_state(struct failover *fo, uint64_t now_ms)
         fo->dirty = true;
 }
 
-/* Evaluates the VIPs of a block that are due, or @all of them, and sets the block's deadline anew. */
-static void evaluate_block(struct failover *fo, size_t block, bool all, uint64_t now_ms)
+/* Evaluates the VIPs of a block that are due by @until_ms, and sets the block's deadline anew. */
+static void evaluate_block(struct failover *fo, size_t block, uint64_t until_ms, uint64_t now_ms)
 {
         size_t end = block == BLOCKS_MAX - 1 ? fo->set->n : MIN((block + 1) * BLOCK_VIPS, fo->set->n);
 
         fo->block_due_ms[block] = NEVER;
         for (struct failover_vip *v = fo->vips + block * BLOCK_VIPS; v < fo->vips + end; v++)
-                if (all || v->due_ms <= now_ms)
+                if (v->due_ms <= until_ms)
                         failover_evaluate(fo, v, now_ms);
                 else
                         fo->block_due_ms[block] = MIN(fo->block_due_ms[block], v->due_ms);
 }
 
-static void evaluate_blocks(struct failover *fo, bool all, uint64_t now_ms)
+static void evaluate_blocks(struct failover *fo, uint64_t until_ms, uint64_t now_ms)
 {
         fo->vips_due_ms = NEVER;
         for (size_t block = 0; block < BLOCKS_MAX && block * BLOCK_VIPS < fo->set->n; block++) {
-                if (all || fo->block_due_ms[block] <= now_ms)
-                        evaluate_block(fo, block, all, now_ms);
+                if (fo->block_due_ms[block] <= until_ms)
+                        evaluate_block(fo, block, until_ms, now_ms);
                 fo->vips_due_ms = MIN(fo->vips_due_ms, fo->block_due_ms[block]);
         }
 }
@@ -290,7 +291,7 @@ static void evaluate_all(struct failover *fo, uint64_t now_ms)
                 forget_needs(p);
         fo->n_slow = 0;
         fo->dirty = false;
-        evaluate_blocks(fo, true, now_ms);
+        evaluate_blocks(fo, NEVER, now_ms);
         for (struct failover_peer *p = fo->peers; p; p = p->hh.next)
                 failover_drop_unused_paths(p);
         fo->sweep_ms = fo->vips_due_ms == NEVER ? NEVER : now_ms + FAILOVER_SKEW_MS;
@@ -306,7 +307,7 @@ void failover_tick(struct failover *fo, uint64_t now_ms)
         if (fo->dirty)
                 evaluate_all(fo, now_ms);
         else if (now_ms >= fo->vips_due_ms)
-                evaluate_blocks(fo, false, now_ms);
+                evaluate_blocks(fo, now_ms, now_ms);
         /* The steps below set all deadlines anew. */
         fo->due_ms = NEVER;
         update_own_state(fo, now_ms);

@@ -255,10 +255,12 @@ static bool lacks_witness(const struct failover *fo, const struct failover_vip *
 static void step_probing(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         const struct failover_probe_plan plan = plan_probes(fo, v, now_ms);
+        bool goes_on;
 
         if (!failover_is_due(fo, v, v->in.probing.next_ms, now_ms))
                 return;
-        if (v->in.probing.sent < plan.n && send_next_probe(fo, v, &plan, now_ms))
+        goes_on = v->in.probing.sent < plan.n && send_next_probe(fo, v, &plan, now_ms);
+        if (goes_on)
                 return;
         if (lacks_witness(fo, v, now_ms)) {
                 v->in.probing.sent = 0;
@@ -322,10 +324,12 @@ void failover_first_use_on_claim(struct failover *fo, struct failover_vip *v, st
 {
         const bool same = v->rival.blocked_ms != 0 && mac_equal(v->rival.mac, mac);
         const bool is_verify_reply = v->state == FAILOVER_VERIFYING && same && v->in.verifying.round > 0;
+        const bool has_no_rival = v->state == FAILOVER_BACKUP || v->state == FAILOVER_PROBING;
         struct failover_slot *s;
+        bool may_be_peer;
 
-        if (by && by->speaks) {
-                if (v->state == FAILOVER_BACKUP || v->state == FAILOVER_PROBING)
+        if (failover_peer_speaks(by)) {
+                if (has_no_rival)
                         on_peer_claim(fo, v, by, mac, now_ms);
                 return;
         }
@@ -344,7 +348,8 @@ void failover_first_use_on_claim(struct failover *fo, struct failover_vip *v, st
         v->rival.pinged &= same;
         memcpy(v->rival.mac, mac, 6);
         on_answered_probe(fo, v, by, same, now_ms);
-        if (!by && v->state == FAILOVER_VERIFYING)
+        may_be_peer = !by && v->state == FAILOVER_VERIFYING;
+        if (may_be_peer)
                 failover_send_hello(fo, v, now_ms);
 }
 
@@ -411,13 +416,15 @@ void failover_step_first_use(struct failover *fo, struct failover_vip *v, uint64
         const struct failover_peer *was = v->owner;
         const struct failover_order o = failover_get_order(fo, v);
         const bool may_claim = o.self != SIZE_MAX && !best_if_mute(&o) && !v->probed;
+        bool claims;
 
         follow_mute_owner(fo, v, &o, now_ms);
         if (v->owner != was)
                 return;
         v->next_in_line = v->state == FAILOVER_BACKUP && o.owner == 0 && o.ahead == 0;
         track_since(&v->unowned_ms, may_claim, now_ms);
-        if (may_claim && !must_wait(fo, v, &o, now_ms))
+        claims = may_claim && !must_wait(fo, v, &o, now_ms);
+        if (claims)
                 step_claiming(fo, v, now_ms);
         else if (v->state != FAILOVER_BACKUP)
                 failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, v->owner, now_ms);

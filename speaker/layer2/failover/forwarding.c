@@ -231,7 +231,9 @@ static void end_burst(struct failover *fo, struct failover_peer *p, struct failo
         if (v)
                 v->answers = passed_elsewhere;
         conclude(fo, p, s, failover_forwarding_verdict(e), now_ms);
-        if (futile && s->verdict == VERDICT_INCONCLUSIVE)
+        if (s->verdict != VERDICT_INCONCLUSIVE)
+                return;
+        if (futile)
                 s->next_ms = b->started_ms + FAILOVER_METALLB_MS;
 }
 
@@ -247,13 +249,15 @@ static void judge_failback_early(
         const bool judges = is_awaited && has_evidence;
         struct failover_burst_evidence e = b->evidence;
         enum failover_verdict verdict;
+        bool is_news;
 
         if (!judges)
                 return;
         e.witnessed = failover_best_witness_ms(failover_lan_evidence(fo, s->lan)) > b->started_ms;
         verdict = failover_forwarding_verdict(&e);
         assert(!failover_verdict_convicts(verdict));
-        if (s->verdict_ms == 0 || verdict != s->verdict)
+        is_news = s->verdict_ms == 0 || verdict != s->verdict;
+        if (is_news)
                 failover_wake_all(fo);
         s->verdict = verdict;
         s->verdict_ms = now_ms;
@@ -308,40 +312,10 @@ static void start_check(
                 ping_peer(fo, v, p, b, 1);
         b->round = 1;
         s->next_ms = now_ms + FIRST_WAIT * fo->ms.burst_gap;
-        if (v->syns < UNCHECKED_SYNS && ++v->syns == UNCHECKED_SYNS)
+        if (v->syns == UNCHECKED_SYNS)
+                return;
+        if (++v->syns == UNCHECKED_SYNS)
                 fo->status_changed |= !v->answered;
-}
-
-/* Decides what follows an unanswered first round. Returns false if that has ended the check. */
-static bool start_burst(
-        struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
-{
-        struct failover_burst *b = &s->burst;
-        const bool back_on_lan = s->verdict == VERDICT_NO_PINGS && b->evidence.answers_pings;
-        /* A convicted node is rarely compared again, only to learn whether other nodes still pass. */
-        const bool stays_convicted =
-                failover_verdict_convicts(s->verdict) && !back_on_lan && s->n_checks % REPEATS != 0;
-        const struct failover_vip *v;
-        const struct failover_peer *third;
-
-        if (stays_convicted) {
-                conclude(fo, p, s, s->verdict, now_ms);
-                return false;
-        }
-        v = b->by_syn ? choose_compared(fo, p, s) : NULL;
-        b->by_syn = v != NULL;
-        if (!v) {
-                const bool may_have_left_lan = (s->pinged || b->for_failback) && !b->evidence.answers_pings;
-
-                b->compared = b->first;
-                if (!may_have_left_lan)
-                        conclude(fo, p, s, VERDICT_INCONCLUSIVE, now_ms);
-                return may_have_left_lan;
-        }
-        third = choose_third_node(fo, v, p, s, now_ms);
-        b->compared = failover_desired(fo, v)->ip;
-        b->third_node = third ? third->id : 0;
-        return true;
 }
 
 static void send_references(
@@ -398,6 +372,40 @@ static void send_round(
         b->round++;
 }
 
+/* Decides what follows an unanswered first round. */
+static void start_burst(
+        struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+{
+        struct failover_burst *b = &s->burst;
+        const bool back_on_lan = s->verdict == VERDICT_NO_PINGS && b->evidence.answers_pings;
+        /* A convicted node is rarely compared again, only to learn whether other nodes still pass. */
+        const bool stays_convicted =
+                failover_verdict_convicts(s->verdict) && !back_on_lan && s->n_checks % REPEATS != 0;
+        const struct failover_vip *v;
+        const struct failover_peer *third;
+
+        if (stays_convicted) {
+                conclude(fo, p, s, s->verdict, now_ms);
+                return;
+        }
+        v = b->by_syn ? choose_compared(fo, p, s) : NULL;
+        b->by_syn = v != NULL;
+        if (!v) {
+                const bool may_have_left_lan = (s->pinged || b->for_failback) && !b->evidence.answers_pings;
+
+                b->compared = b->first;
+                if (may_have_left_lan)
+                        send_round(fo, p, s, now_ms);
+                else
+                        conclude(fo, p, s, VERDICT_INCONCLUSIVE, now_ms);
+                return;
+        }
+        third = choose_third_node(fo, v, p, s, now_ms);
+        b->compared = failover_desired(fo, v)->ip;
+        b->third_node = third ? third->id : 0;
+        send_round(fo, p, s, now_ms);
+}
+
 static void step(struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
 {
         const struct failover_burst *b = &s->burst;
@@ -411,8 +419,10 @@ static void step(struct failover *fo, struct failover_peer *p, struct failover_s
                 conclude(fo, p, s, failover_verdict_convicts(s->verdict) ? s->verdict : VERDICT_NONE, now_ms);
         else if (b->round > BURST)
                 end_burst(fo, p, s, now_ms);
-        else if (b->round > 1 || start_burst(fo, p, s, now_ms))
+        else if (b->round > 1)
                 send_round(fo, p, s, now_ms);
+        else
+                start_burst(fo, p, s, now_ms);
 }
 
 /* A convicted peer is checked until it is acquitted, whoever owns the VIPs by then. */
@@ -611,6 +621,7 @@ void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, s
         const bool is_burst_reply = is_compared(s, &e->ip);
         const bool passed_here = e->flags & OWNERSHIP_PASSED && is_burst_reply && s->burst.by_syn;
         struct failover_test *t;
+        bool peer_forwards;
 
         forget_other_interface(fo, v, p, e, now_ms);
         if (is_burst_reply)
@@ -631,7 +642,8 @@ void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, s
         /* The peer asks only while no SYN passes through this node. Even if it lacks a trusted reference to convict
          * this node, this node must not serve as one. */
         fo->self->failed_ms = now_ms;
-        if (failover_desired(fo, v)->comparable && 2 * t->passed > t->sent)
+        peer_forwards = failover_desired(fo, v)->comparable && 2 * t->passed > t->sent;
+        if (peer_forwards)
                 fo->self->convicted_ms = now_ms;
 }
 
@@ -672,6 +684,7 @@ static void on_scope_reply(struct failover *fo, struct failover_peer *p, struct 
         const bool is_syn_ack = offset < TOKEN_PING && !reset;
         const bool through_peer = is_syn_ack && offset < TOKEN_REFERENCE;
         const bool through_third_node = is_syn_ack && offset >= TOKEN_REFERENCE && !from_peer;
+        const bool is_ping_reply = from_peer && !is_syn_ack; /* An RST shows no more than a ping does. */
 
         failover_lan_on_host(fo, s->lan, now_ms);
         if (through_peer)
@@ -680,7 +693,7 @@ static void on_scope_reply(struct failover *fo, struct failover_peer *p, struct 
                 s->burst.evidence.third_node.passed++;
                 mark_answered(fo, &s->burst.compared);
         }
-        if (from_peer && !is_syn_ack) /* An RST shows no more than a ping does. */
+        if (is_ping_reply)
                 on_ping_reply(fo, p, s, now_ms);
 }
 

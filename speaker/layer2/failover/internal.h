@@ -450,6 +450,8 @@ void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const u
 struct failover_peer *failover_peer_by_mac(const struct failover *fo, const uint8_t mac[static 6]);
 bool failover_peer_is_member(const struct failover *fo, const struct failover_peer *p);
 bool failover_peer_is_legacy(const struct failover_peer *p);
+/* True if @p is not NULL and uses ownership messages. */
+bool failover_peer_speaks(const struct failover_peer *p);
 /* True if @p is not NULL and does not use ownership messages. */
 bool failover_peer_is_mute(const struct failover_peer *p);
 /* True if @p is not NULL, uses ownership messages, and has not been lost. */

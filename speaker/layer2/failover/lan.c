@@ -168,7 +168,9 @@ void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uin
                 }
                 if (is_gateway(fo, lan, mac))
                         failover_replies_add(&lan->evidence.gateway, &fo->ms, now_ms);
-                if (!was_witnessed && failover_best_witness_ms(&lan->evidence) == now_ms)
+                if (was_witnessed)
+                        continue;
+                if (failover_best_witness_ms(&lan->evidence) == now_ms)
                         ask_lost_peers(fo);
         }
 }

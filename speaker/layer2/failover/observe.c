@@ -59,9 +59,9 @@ static void on_claim_as_standby(
         if (by->speaks) {
                 failover_slot_mark(fo, v, failover_slot_get(fo, v, by));
                 failover_peer_ask_now(fo, by);
-        } else if (failover_state_is_absence(v->state) && failover_slot_get(fo, v, by)) {
-                failover_stand_down(
-                        fo, v, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms); /* A mute peer has taken over. */
+        } else if (failover_state_is_absence(v->state)) { /* A mute peer has taken over. */
+                if (failover_slot_get(fo, v, by))
+                        failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms);
         }
         failover_wake_vip(fo, v, now_ms);
 }
@@ -72,6 +72,7 @@ void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static
         struct failover_peer *by = failover_peer_by_mac(fo, mac);
         struct failover_vip *v = &fo->vips[vip];
         const bool is_new = v->due_ms <= now_ms && v->fitness == FITNESS_N;
+        bool is_harmless_node;
 
         if (is_new)
                 failover_evaluate(fo, v, now_ms);
@@ -79,13 +80,15 @@ void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static
                 return;
         if (is_hearsay(fo, v, by, mac, eth_src))
                 return;
-        if (by ? v->probe_only : failover_excuse_node(fo, v, mac, now_ms)) /* No node is a foreign host. */
+        /* No node is a foreign host. */
+        is_harmless_node = by ? v->probe_only : failover_excuse_node(fo, v, mac, now_ms);
+        if (is_harmless_node)
                 return;
         if (by)
                 failover_decoy_on_claim(by);
         if (v->owner == fo->self) {
                 failover_owner_on_claim(fo, v, by, mac, now_ms);
-        } else if (v->owner && v->owner->speaks) {
+        } else if (failover_peer_speaks(v->owner)) {
                 on_claim_as_standby(fo, v, by, now_ms);
                 return;
         } else {

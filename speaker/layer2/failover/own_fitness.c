@@ -24,7 +24,9 @@ static void refresh_link(struct failover *fo, struct failover_vip *v, uint64_t n
                 t->link_lost_ms = 0;
         if (!mac_equal(v->link.mac, old.mac))
                 failover_mark_slots(fo, v);
-        if (is_back && failover_may_be_replaced(fo, v)) /* A standby may have taken over meanwhile. */
+        if (!is_back)
+                return;
+        if (failover_may_be_replaced(fo, v)) /* A standby may have taken over meanwhile. */
                 failover_enter(fo, v, FAILOVER_RECHECKING, now_ms);
 }
 
@@ -83,13 +85,16 @@ static enum fitness own_fitness(struct failover *fo, struct failover_vip *v, uin
         const bool is_leaving = fo->leaving_ms != 0;
         /* A stopping speaker leaves memberlist, and so drops out of its own candidate lists. */
         const bool is_ineligible = !is_leaving && !failover_slot_find(v, fo->self);
+        const bool hands_over = is_leaving && !keeps_through_restart(fo, v, now_ms);
         enum fitness fitness = link_fitness(fo, v, now_ms);
+        bool is_cut_off;
 
         if (is_ineligible)
                 return FITNESS_INELIGIBLE;
-        if (is_leaving && !keeps_through_restart(fo, v, now_ms))
+        if (hands_over)
                 return FITNESS_LEAVING;
-        if (misses_api_change(fo, v, now_ms) || fo->cut_off)
+        is_cut_off = misses_api_change(fo, v, now_ms) || fo->cut_off;
+        if (is_cut_off)
                 fitness = MAX(fitness, FITNESS_CUT_OFF);
         if (has_flags(v, OWNERSHIP_FAILED, OWNERSHIP_FAILED))
                 fitness = MAX(fitness, FITNESS_NOT_FORWARDING);
@@ -103,10 +108,11 @@ static void on_fitness_changed(struct failover *fo, struct failover_vip *v, enum
  * node fails the forwarding check only while another one works. */
         const bool may_be_common = was != FITNESS_NOT_FORWARDING;
 
-        if (recovered)
+        if (recovered) {
                 failover_recover(fo, v, now_ms);
-        if (recovered && may_be_common)
-                v->recovering_until_ms = now_ms + fo->ms.m;
+                if (may_be_common)
+                        v->recovering_until_ms = now_ms + fo->ms.m;
+        }
         fo->status_changed |= v->fitness != FITNESS_FIT || was != FITNESS_N;
         failover_mark_slots(fo, v);
 }
@@ -114,11 +120,13 @@ static void on_fitness_changed(struct failover *fo, struct failover_vip *v, enum
 static void update_stated_flags(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         uint8_t flags = cannot_be_proxied(fo, v) ? OWNERSHIP_NO_PROXY : 0;
+        bool is_held;
 
         v->held &= fo->failback_until_ms != 0;
         if (failover_is_due(fo, v, v->recovering_until_ms, now_ms))
                 v->recovering_until_ms = 0;
-        if (v->held || v->recovering_until_ms != 0)
+        is_held = v->held || v->recovering_until_ms != 0;
+        if (is_held)
                 flags |= OWNERSHIP_HELD;
         if (flags != v->stated_flags)
                 failover_mark_slots(fo, v);

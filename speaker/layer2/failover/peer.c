@@ -106,6 +106,11 @@ bool failover_peer_is_legacy(const struct failover_peer *p)
         return !p->speaks && p->meta && !p->meta->native;
 }
 
+bool failover_peer_speaks(const struct failover_peer *p)
+{
+        return p && p->speaks;
+}
+
 bool failover_peer_is_mute(const struct failover_peer *p)
 {
         return p && !p->speaks;

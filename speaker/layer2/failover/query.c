@@ -59,9 +59,12 @@ bool failover_should_reply(const struct failover *fo, size_t vip, const uint8_t 
 /* Returns the MAC address of the node's interface in the subnet of @ip, or NULL. */
 static const uint8_t *mac_in_subnet(const struct node_meta *m, const struct ip *ip)
 {
-        for (const struct node_meta_link *link = m->links; link < m->links + m->n_links; link++)
-                if (link->up && node_meta_link_has(link, ip))
+        for (const struct node_meta_link *link = m->links; link < m->links + m->n_links; link++) {
+                const bool serves_subnet = link->up && node_meta_link_has(link, ip);
+
+                if (serves_subnet)
                         return link->mac;
+        }
         return NULL;
 }
 
@@ -232,9 +235,12 @@ size_t failover_get_unfit(const struct failover *fo, struct failover_fitness_ent
         while (first < fo->set->n && fo->vips[first].fitness == FITNESS_FIT)
                 first++;
         for (size_t f = 0; f < ARRAY_LEN(faults); f++)
-                for (size_t i = first; i < fo->set->n && n < max; i++)
-                        if (fo->vips[i].fitness == faults[f] && !fo->vips[i].probe_only)
+                for (size_t i = first; i < fo->set->n && n < max; i++) {
+                        const bool has_fault = fo->vips[i].fitness == faults[f] && !fo->vips[i].probe_only;
+
+                        if (has_fault)
                                 ret[n++] = (struct failover_fitness_entry){ fo->set->vips[i].ip, faults[f] };
+                }
         return n;
 }
 

@@ -63,9 +63,12 @@ static size_t find_testable(const struct selftest *t, const struct ip *ip, const
 
 static struct selftest_failure_slot *failure_of(struct selftest *t, const struct ip *ip)
 {
-        for (size_t i = 0; i < SELFTEST_FAILURES_MAX && t->n_failures > 0; i++)
-                if (t->failures[i].used && ip_equal(&t->failures[i].failure.ip, ip))
+        for (size_t i = 0; i < SELFTEST_FAILURES_MAX && t->n_failures > 0; i++) {
+                const bool matches = t->failures[i].used && ip_equal(&t->failures[i].failure.ip, ip);
+
+                if (matches)
                         return &t->failures[i];
+        }
         return NULL;
 }
 
@@ -114,11 +117,16 @@ static void record_failure(
         f->next_ms = now_ms + FAILOVER_API_TIMEOUT_MS; /* The VIP may be in the middle of a move. */
 }
 
+static enum selftest_result result_of(const struct selftest_probe *q)
+{
+        if (q->other_replied)
+                return q->owner_replied ? SELFTEST_EXTRA_HOST : SELFTEST_WRONG_HOST;
+        return q->owner_replied ? SELFTEST_OK : SELFTEST_NO_REPLY;
+}
+
 static void conclude(struct selftest *t, struct selftest_probe *q, uint64_t now_ms)
 {
-        enum selftest_result result = !q->other_replied ? q->owner_replied ? SELFTEST_OK : SELFTEST_NO_REPLY
-                : q->owner_replied                      ? SELFTEST_EXTRA_HOST
-                                                        : SELFTEST_WRONG_HOST;
+        const enum selftest_result result = result_of(q);
 
         t->conf.result(t->conf.ctx, result);
         if (result == SELFTEST_OK)
@@ -136,12 +144,16 @@ static void test_end(struct selftest *t, struct selftest_probe *q)
         t->n_tests--;
 }
 
-static bool is_tested(const struct selftest *t, const struct ip *ip)
+/* Returns the test of @ip that is in progress, or NULL. */
+static struct selftest_probe *test_of(struct selftest *t, const struct ip *ip)
 {
-        for (size_t i = 0; i < SELFTEST_IN_FLIGHT_MAX && t->n_tests > 0; i++)
-                if (t->tests[i].n_sent > 0 && ip_equal(&t->tests[i].ip, ip))
-                        return true;
-        return false;
+        for (size_t i = 0; i < SELFTEST_IN_FLIGHT_MAX && t->n_tests > 0; i++) {
+                const bool matches = t->tests[i].n_sent > 0 && ip_equal(&t->tests[i].ip, ip);
+
+                if (matches)
+                        return &t->tests[i];
+        }
+        return NULL;
 }
 
 static void test_begin(struct selftest *t, const struct ip *ip, uint64_t now_ms)
@@ -149,7 +161,9 @@ static void test_begin(struct selftest *t, const struct ip *ip, uint64_t now_ms)
         const char *node = NULL;
         size_t vip = find_testable(t, ip, &node);
 
-        if (vip == SIZE_MAX || is_tested(t, ip))
+        if (vip == SIZE_MAX)
+                return;
+        if (test_of(t, ip))
                 return;
         for (size_t i = 0; i < SELFTEST_IN_FLIGHT_MAX; i++) {
                 struct selftest_probe *q = &t->tests[i];
@@ -169,10 +183,12 @@ static void test_continue(struct selftest *t, struct selftest_probe *q, uint64_t
 {
         const char *node = NULL;
         size_t vip = find_testable(t, &q->ip, &node);
+        const bool has_moved = vip == SIZE_MAX || strcmp(node, q->node) != 0;
+        const bool repeats = !q->owner_replied && q->n_sent < PROBES_PER_TEST;
 
-        if (vip == SIZE_MAX || strcmp(node, q->node) != 0) { /* The VIP has moved during the test. */
+        if (has_moved) {
                 test_end(t, q);
-        } else if (!q->owner_replied && q->n_sent < PROBES_PER_TEST) {
+        } else if (repeats) {
                 (void)t->conf.probe(t->conf.ctx, vip);
                 q->n_sent++;
                 q->next_ms = now_ms + FAILOVER_REPLY_MS;
@@ -185,18 +201,21 @@ static void test_continue(struct selftest *t, struct selftest_probe *q, uint64_t
 void selftest_on_reply(struct selftest *t, const struct ip *ip, const uint8_t mac[static 6], const char *link,
         bool from_owner)
 {
-        for (size_t i = 0; i < SELFTEST_IN_FLIGHT_MAX && t->n_tests > 0; i++) {
-                struct selftest_probe *q = &t->tests[i];
+        struct selftest_probe *q = test_of(t, ip);
+        /* If several other hosts reply, the lowest MAC address is reported, so that the result is stable. */
+        const bool has_lower_mac = q && q->other_replied && memcmp(q->mac, mac, sizeof(q->mac)) < 0;
 
-                if (q->n_sent == 0 || !ip_equal(&q->ip, ip))
-                        continue;
-                q->owner_replied |= from_owner;
-                if (from_owner || (q->other_replied && memcmp(q->mac, mac, sizeof(q->mac)) < 0))
-                        continue; /* If several other hosts reply, always report the lowest MAC address. */
-                q->other_replied = true;
-                memcpy(q->mac, mac, sizeof(q->mac));
-                (void)snprintf(q->link, sizeof(q->link), "%s", link); /* Any valid interface name fits. */
+        if (!q)
+                return;
+        if (from_owner) {
+                q->owner_replied = true;
+                return;
         }
+        if (has_lower_mac)
+                return;
+        q->other_replied = true;
+        memcpy(q->mac, mac, sizeof(q->mac));
+        (void)snprintf(q->link, sizeof(q->link), "%s", link); /* Any valid interface name fits. */
 }
 
 /* ---- scheduling ---- */
@@ -224,11 +243,15 @@ static void start_next_tests(struct selftest *t, uint64_t now_ms)
 
 static void retest_failure(struct selftest *t, struct selftest_failure_slot *f, uint64_t now_ms)
 {
+        const bool is_due = f->used && now_ms >= f->next_ms;
         const char *node = NULL;
+        bool is_obsolete;
 
-        if (!f->used || now_ms < f->next_ms)
+        if (!is_due)
                 return;
-        if (find_testable(t, &f->failure.ip, &node) == SIZE_MAX || strcmp(node, f->failure.node) != 0) {
+        is_obsolete =
+                find_testable(t, &f->failure.ip, &node) == SIZE_MAX || strcmp(node, f->failure.node) != 0;
+        if (is_obsolete) {
                 /* The VIP was removed, has a new owner, or is now tested by another node. */
                 failure_drop(t, f);
                 return;
@@ -241,12 +264,17 @@ void selftest_tick(struct selftest *t, uint64_t now_ms)
 {
         if (!t->set)
                 return;
-        for (size_t i = 0; i < SELFTEST_IN_FLIGHT_MAX && t->n_tests > 0; i++)
-                if (t->tests[i].n_sent > 0 && now_ms >= t->tests[i].next_ms)
+        for (size_t i = 0; i < SELFTEST_IN_FLIGHT_MAX && t->n_tests > 0; i++) {
+                const bool is_due = t->tests[i].n_sent > 0 && now_ms >= t->tests[i].next_ms;
+
+                if (is_due)
                         test_continue(t, &t->tests[i], now_ms);
+        }
         for (size_t i = 0; i < SELFTEST_FAILURES_MAX && t->n_failures > 0; i++)
                 retest_failure(t, &t->failures[i], now_ms);
-        if (t->set->n > 0 && now_ms >= t->next_step_ms)
+        if (t->set->n == 0)
+                return;
+        if (now_ms >= t->next_step_ms)
                 start_next_tests(t, now_ms);
 }
 
@@ -293,8 +321,7 @@ void selftest_set_desired(struct selftest *t, const struct desired *set, uint64_
                 return;
         next = now_ms + rng_jitter(t->conf.rng, step_interval_ms(t), 25);
         /* Never postpone the next step, or frequent desired sets would prevent testing. */
-        if (t->next_step_ms == NEVER || t->next_step_ms > next)
-                t->next_step_ms = next;
+        t->next_step_ms = MIN(t->next_step_ms, next);
 }
 
 bool selftest_changed(struct selftest *t)
@@ -309,8 +336,11 @@ size_t selftest_get_failures(const struct selftest *t, struct selftest_failure *
 {
         size_t n = 0;
 
-        for (size_t i = 0; i < SELFTEST_FAILURES_MAX; i++)
-                if (t->failures[i].used && t->failures[i].confirmed)
+        for (size_t i = 0; i < SELFTEST_FAILURES_MAX; i++) {
+                const bool is_reported = t->failures[i].used && t->failures[i].confirmed;
+
+                if (is_reported)
                         v[n++] = t->failures[i].failure;
+        }
         return n;
 }

@@ -169,6 +169,7 @@ static void follow_owner(struct failover *fo, struct failover_vip *v, const stru
         const bool serves = owner->role == OWNERSHIP_OWNER && p->contact == CONTACT_OK &&
                 !(p->flags & OWNERSHIP_RESTARTING);
         const bool is_standby = o->ahead != SIZE_MAX;
+        const bool checks_owner = is_standby && !serves;
         bool convicted = false;
 
         if (is_standby)
@@ -177,7 +178,7 @@ static void follow_owner(struct failover *fo, struct failover_vip *v, const stru
                 convicted = failover_forwarding_watch(fo, v, v->owner) && v->fitness < FITNESS_NOT_FORWARDING;
                 report_gossip_cut(fo, v, owner);
         }
-        if (is_standby && !serves) {
+        if (checks_owner) {
                 failover_step_absence(fo, v, o, convicted, now_ms);
                 return;
         }

@@ -177,7 +177,7 @@ void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failo
         const bool has_moved = to && v->last_owner && to != v->last_owner;
         /* The other node took this one for dead, or the reverse. */
         const bool lost_conflict =
-                v->owner == fo->self && why == FAILOVER_CAUSE_PEER_CONFLICT && to && to->speaks;
+                v->owner == fo->self && why == FAILOVER_CAUSE_PEER_CONFLICT && failover_peer_speaks(to);
 
         if (lost_conflict)
                 failover_recover(fo, v, now_ms);

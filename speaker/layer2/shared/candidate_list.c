@@ -127,7 +127,9 @@ struct candidate_list *candidate_list_ref(struct candidate_list *l)
 
 void candidate_list_unref(struct candidate_list *l)
 {
-        if (l && atomic_fetch_sub_explicit(&interned(l)->refs, 1, memory_order_acq_rel) == 1)
+        if (!l)
+                return;
+        if (atomic_fetch_sub_explicit(&interned(l)->refs, 1, memory_order_acq_rel) == 1)
                 free(interned(l));
 }
 

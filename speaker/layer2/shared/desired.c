@@ -122,6 +122,7 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
         struct desired_impl *s = impl_of(d);
         uint32_t *slot = slot_of(s, ip);
         struct desired_vip *v;
+        bool is_like_previous;
 
         if (*slot != 0) {
                 v = &d->vips[*slot - 1];
@@ -135,7 +136,8 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
                 v->n_interfaces = 0;
                 return 0;
         }
-        if (d->n > 0 && same_interfaces(&d->vips[d->n - 1], interfaces, n)) {
+        is_like_previous = d->n > 0 && same_interfaces(&d->vips[d->n - 1], interfaces, n);
+        if (is_like_previous) {
                 /* Fast path: most VIPs have the same interfaces as the previous VIP. */
                 fresh.interfaces = d->vips[d->n - 1].interfaces;
                 fresh.n_interfaces = d->vips[d->n - 1].n_interfaces;

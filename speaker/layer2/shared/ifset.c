@@ -54,9 +54,12 @@ int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, siz
                 return 0;
         }
         qsort(names, n, sizeof(names[0]), by_text);
-        for (size_t i = 0; i < n; i++)
-                if (i == 0 || strcmp(names[i], names[unique - 1]) != 0)
+        for (size_t i = 0; i < n; i++) {
+                const bool is_new = i == 0 || strcmp(names[i], names[unique - 1]) != 0;
+
+                if (is_new)
                         names[unique++] = names[i];
+        }
         fresh = ifset_make(names, unique, &key_len);
         HASH_FIND(hh, t->sets, fresh->names[0], key_len, existing);
         if (existing) {
@@ -80,7 +83,9 @@ struct ifset *ifset_ref(struct ifset *s)
 void ifset_unref(struct ifset_table *t, struct ifset *s)
 {
         assert(!s || s->refs > 0);
-        if (!s || --s->refs > 0)
+        if (!s)
+                return;
+        if (--s->refs > 0)
                 return;
         HASH_DEL(t->sets, s);
         free(s);

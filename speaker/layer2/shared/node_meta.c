@@ -32,6 +32,13 @@ static size_t prefix_bytes(const struct ip_prefix *p)
         return (p->len + 7u) / 8;
 }
 
+static uint8_t link_flags(const struct node_meta_link *l)
+{
+        if (l->up)
+                return LINK_UP;
+        return l->dampened ? LINK_DAMPENED : 0;
+}
+
 /* Encodes one link. Returns the number of bytes written, or 0 if the link does not fit in @room bytes. */
 static size_t encode_link(uint8_t *out, size_t room, const struct node_meta_link *l)
 {
@@ -39,9 +46,11 @@ static size_t encode_link(uint8_t *out, size_t room, const struct node_meta_link
 
         for (size_t i = 0; i < l->n_subnets; i++)
                 need += 2 + prefix_bytes(&l->subnets[i]);
-        if (need > room || l->n_subnets > 255)
+        if (need > room)
                 return 0;
-        out[n++] = l->up ? LINK_UP : l->dampened ? LINK_DAMPENED : 0;
+        if (l->n_subnets > UINT8_MAX)
+                return 0;
+        out[n++] = link_flags(l);
         memcpy(out + n, l->mac, 6);
         n += 6;
         out[n++] = (uint8_t)name;
@@ -99,10 +108,9 @@ static const uint8_t *take(struct node_meta_reader *r, size_t n)
 {
         const uint8_t *p = r->p;
 
-        if (r->bad || n > r->left) {
-                r->bad = true;
+        r->bad |= n > r->left;
+        if (r->bad)
                 return NULL;
-        }
         r->p += n;
         r->left -= n;
         return p;
@@ -118,14 +126,15 @@ static uint8_t take_byte(struct node_meta_reader *r)
 static struct ip_prefix decode_prefix(struct node_meta_reader *r)
 {
         struct ip_prefix p = { .ip.family = take_byte(r), .len = take_byte(r) };
+        const bool is_valid = (p.ip.family == IP_V4 || p.ip.family == IP_V6) && p.len <= ip_bits(&p.ip);
         const uint8_t *bytes;
 
-        if ((p.ip.family != IP_V4 && p.ip.family != IP_V6) || p.len > ip_bits(&p.ip)) {
+        if (!is_valid) {
                 r->bad = true;
                 return p;
         }
         bytes = take(r, prefix_bytes(&p));
-        if (bytes && p.len > 0) {
+        if (bytes) {
                 memcpy(p.ip.b, bytes, prefix_bytes(&p));
                 if (p.len % 8)
                         p.ip.b[p.len / 8] &= (uint8_t)(0xff << (8 - p.len % 8));
@@ -142,9 +151,11 @@ static struct node_meta_link decode_link(struct node_meta_reader *r, struct ip_p
         };
         const uint8_t *mac = take(r, 6), *name;
         uint8_t len = take_byte(r);
+        bool is_valid;
 
         name = take(r, len);
-        if (!mac || !name || len >= sizeof(l.name) || memchr(name, '\0', len)) {
+        is_valid = mac && name && len < sizeof(l.name) && !memchr(name, '\0', len);
+        if (!is_valid) {
                 r->bad = true;
                 return l;
         }
@@ -214,7 +225,9 @@ bool node_meta_is_native(const uint8_t *bytes, size_t n)
 
 enum node_meta_spread node_meta_get_spread(const uint8_t *bytes, size_t n)
 {
-        if (!node_meta_is_native(bytes, n) || !(bytes[FLAGS_AT] & FLAG_SPREAD))
+        if (!node_meta_is_native(bytes, n))
+                return NODE_META_SPREAD_OFF;
+        if (!(bytes[FLAGS_AT] & FLAG_SPREAD))
                 return NODE_META_SPREAD_OFF;
         return bytes[FLAGS_AT] & FLAG_SPREAD_WAITING ? NODE_META_SPREAD_WAITING : NODE_META_SPREAD_ON;
 }
@@ -248,14 +261,17 @@ bool node_meta_link_has(const struct node_meta_link *l, const struct ip *ip)
 static enum node_meta_reach best_link(const struct node_meta *m, const struct ip *ip,
         const char *const *interfaces, size_t n, bool with_dampened)
 {
+        const bool lists_all_links = m->native && !m->truncated;
         enum node_meta_reach best = NODE_META_UNREACHABLE;
 
-        if (!m->native || m->truncated)
+        if (!lists_all_links)
                 return NODE_META_REACHABLE;
         for (size_t i = 0; i < m->n_links; i++) {
                 const struct node_meta_link *l = &m->links[i];
+                const bool is_usable =
+                        (with_dampened ? has_carrier(l) : l->up) && is_named(l->name, interfaces, n);
 
-                if (!(with_dampened ? has_carrier(l) : l->up) || !is_named(l->name, interfaces, n))
+                if (!is_usable)
                         continue;
                 best = MAX(best, NODE_META_OFF_SUBNET);
                 if (node_meta_link_has(l, ip))
