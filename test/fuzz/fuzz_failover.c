@@ -22,7 +22,7 @@ static const char *const names[NODES] = { "m", "a", "b", "y", "z" };
 static struct fuzz_state {
         const uint8_t *data;
         size_t left;
-        struct failover *d;
+        struct failover *fo;
         struct desired *set;
         uint64_t now_ms;
         uint64_t echo, stamp; /* The last stamp of the local node, and of any peer. */
@@ -140,7 +140,7 @@ static void deliver(const struct failover_route *from, const struct ownership_me
 {
         uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
 
-        failover_on_message(f.d, from, bytes, ownership_encode(bytes, m), f.now_ms);
+        failover_on_message(f.fo, from, bytes, ownership_encode(bytes, m), f.now_ms);
 }
 
 static void receive_message(void)
@@ -195,7 +195,7 @@ static void update_member(void)
         int r;
 
         memcpy(link.mac, mac_of(node), 6);
-        r = failover_update_peer(f.d, names[node], status, &address,
+        r = failover_update_peer(f.fo, names[node], status, &address,
                 status == FAILOVER_PEER_ALIVE
                         ? node_meta_decode(bytes, how & 128 ? 0 : node_meta_encode(bytes, &m))
                         : NULL,
@@ -239,22 +239,22 @@ static void change_set(bool partial)
         if (!partial) {
                 set->node_draining = how & 16;
                 set->incomplete = how & 32;
-                failover_set_desired(f.d, set, f.now_ms);
+                failover_set_desired(f.fo, set, f.now_ms);
                 (void)desired_free(f.set);
                 f.set = set;
                 return;
         }
-        failover_begin_partial(f.d, set);
+        failover_begin_partial(f.fo, set);
         if (how / 16 < f.set->n) {
-                failover_drop_vip(f.d, how / 16, f.now_ms);
+                failover_drop_vip(f.fo, how / 16, f.now_ms);
                 desired_drop(f.set, how / 16);
         }
         for (size_t i = 0; i < set->n; i++) {
                 bool is_new = !desired_find(f.set, &set->vips[i].ip);
 
-                failover_put_vip(f.d, (size_t)desired_put(f.set, &set->vips[i]), is_new, f.now_ms);
+                failover_put_vip(f.fo, (size_t)desired_put(f.set, &set->vips[i]), is_new, f.now_ms);
         }
-        failover_finish_partial(f.d);
+        failover_finish_partial(f.fo);
         (void)desired_free(set);
 }
 
@@ -262,9 +262,9 @@ static void pass_time(uint64_t ms)
 {
         uint64_t end_ms = f.now_ms + ms;
 
-        for (; failover_deadline(f.d) <= end_ms; assert(failover_deadline(f.d) > f.now_ms)) {
-                f.now_ms = MAX(f.now_ms, failover_deadline(f.d));
-                failover_tick(f.d, f.now_ms);
+        for (; failover_deadline(f.fo) <= end_ms; assert(failover_deadline(f.fo) > f.now_ms)) {
+                f.now_ms = MAX(f.now_ms, failover_deadline(f.fo));
+                failover_tick(f.fo, f.now_ms);
         }
         f.now_ms = end_ms;
 }
@@ -278,20 +278,20 @@ static void query(void)
         const char *peers[NODES];
 
         for (size_t vip = 0; vip < f.set->n; vip++) {
-                assert(f.answering[id_of(vip)] == failover_state_answers(failover_get_state(f.d, vip)));
-                assert(f.proxying[id_of(vip)] == (failover_get_state(f.d, vip) == FAILOVER_PROXYING));
-                (void)failover_should_reply(f.d, vip, mac_of(1));
-                (void)failover_get_proxied(f.d, vip, 1, &own);
-                (void)failover_should_selftest(f.d, vip, peers);
-                (void)failover_is_owner_mac(f.d, vip, mac_of(1));
-                (void)failover_is_foreign_host(f.d, vip, mac_of(5), f.now_ms);
+                assert(f.answering[id_of(vip)] == failover_state_answers(failover_get_state(f.fo, vip)));
+                assert(f.proxying[id_of(vip)] == (failover_get_state(f.fo, vip) == FAILOVER_PROXYING));
+                (void)failover_should_reply(f.fo, vip, mac_of(1));
+                (void)failover_get_proxied(f.fo, vip, 1, &own);
+                (void)failover_should_selftest(f.fo, vip, peers);
+                (void)failover_is_owner_mac(f.fo, vip, mac_of(1));
+                (void)failover_is_foreign_host(f.fo, vip, mac_of(5), f.now_ms);
         }
         for (enum failover_peer_list list = 0; list < FAILOVER_N_LISTS; list++)
-                (void)failover_get_peers(f.d, list, peers, NODES);
-        (void)failover_get_blocked(f.d, blocked, VIPS);
-        (void)failover_get_unfit(f.d, unfit, VIPS);
-        (void)failover_get_unchecked(f.d, unchecked, VIPS);
-        (void)failover_is_idle(f.d);
+                (void)failover_get_peers(f.fo, list, peers, NODES);
+        (void)failover_get_blocked(f.fo, blocked, VIPS);
+        (void)failover_get_unfit(f.fo, unfit, VIPS);
+        (void)failover_get_unchecked(f.fo, unchecked, VIPS);
+        (void)failover_is_idle(f.fo);
 }
 
 static void step(void)
@@ -307,35 +307,35 @@ static void step(void)
                 a = next();
                 if (f.set->n > 0)
                         failover_on_claim(
-                                f.d, arg % f.set->n, mac_of(a), mac_of(a < 128 ? a : a / 8), f.now_ms);
+                                f.fo, arg % f.set->n, mac_of(a), mac_of(a < 128 ? a : a / 8), f.now_ms);
                 break;
         case 5:
                 if (f.set->n > 0)
-                        failover_on_probe(f.d, arg % f.set->n, mac_of(next()), f.now_ms);
+                        failover_on_probe(f.fo, arg % f.set->n, mac_of(next()), f.now_ms);
                 break;
         case 6:
-                failover_on_check_reply(f.d, mac_of(next()), f.tokens[(f.n_tokens - 1 - arg) % TOKENS],
+                failover_on_check_reply(f.fo, mac_of(next()), f.tokens[(f.n_tokens - 1 - arg) % TOKENS],
                         f.left % 4 == 0, f.now_ms);
                 break;
-        case 7: failover_on_api_result(f.d, arg % 2, f.now_ms); break;
+        case 7: failover_on_api_result(f.fo, arg % 2, f.now_ms); break;
         case 8:
                 f.link = arg;
-                failover_on_links(f.d);
+                failover_on_links(f.fo);
                 break;
-        case 9: failover_on_fast_ping(f.d, names[arg / 2 % NODES], arg % 2, f.now_ms); break;
+        case 9: failover_on_fast_ping(f.fo, names[arg / 2 % NODES], arg % 2, f.now_ms); break;
         case 10:
                 f.now_ms += arg == 15 ? 3600000 : 300 * arg;
                 if (arg == 0)
-                        failover_leave(f.d, f.left % 4 != 0, f.now_ms);
+                        failover_leave(f.fo, f.left % 4 != 0, f.now_ms);
                 else
-                        failover_on_stall(f.d, f.now_ms);
+                        failover_on_stall(f.fo, f.now_ms);
                 break;
-        case 11: failover_add_peer_macs(f.d, names[arg % NODES], &macs[next() % ARRAY_LEN(macs)], 1); break;
+        case 11: failover_add_peer_macs(f.fo, names[arg % NODES], &macs[next() % ARRAY_LEN(macs)], 1); break;
         case 12:
-                failover_on_pod(f.d, names[next() % NODES],
+                failover_on_pod(f.fo, names[next() % NODES],
                         &(struct failover_pod){ arg / 8, arg / 2 % 4, arg % 2 }, f.now_ms);
                 if (f.set->n > 0)
-                        (void)failover_on_request(f.d, arg % f.set->n,
+                        (void)failover_on_request(f.fo, arg % f.set->n,
                                 &(struct failover_request){
                                         .lan = 1 + arg / 8, .lan_mac = mac_of(0), .sender = mac_of(arg) },
                                 f.now_ms);
@@ -375,13 +375,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         conf.failback_ms = failbacks_ms[a / 64];
         conf.policy = b % 3;
         conf.forwarding = b / 3 % 3;
-        failover_new(&f.d, &conf, f.now_ms);
+        failover_new(&f.fo, &conf, f.now_ms);
         change_set(false);
         while (f.left > 0) {
                 step();
                 query();
         }
-        (void)failover_free(f.d);
+        (void)failover_free(f.fo);
         (void)desired_free(f.set);
         return 0;
 }

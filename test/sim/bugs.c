@@ -34,7 +34,7 @@ static const struct {
         const char *name, *invariant;
 } bugs[N_BUGS] = {
         [NO_REFUTATIONS] = { "mute-refutations", NULL },
-        [IGNORE_ACKS] = { "deaf-to-acks", NULL },
+        [IGNORE_ACKS] = { "ignores-acks", NULL },
         [NO_RETRANSMITS] = { "tell-once", NULL },
         [NO_MISSES] = { "no-misses", NULL },
         [ACCEPT_STALE_ALIVE] = { "old-news", NULL },
@@ -181,11 +181,11 @@ WRAP(int, failover_new, struct failover **ret, const struct failover_conf *conf,
 }
 
 /* The replies of one node are ignored half of the time, so it seems to fail. */
-WRAP(void, failover_on_check_reply, struct failover *d, const uint8_t mac[static 6], uint32_t token,
+WRAP(void, failover_on_check_reply, struct failover *fo, const uint8_t mac[static 6], uint32_t token,
         bool reset, uint64_t now_ms)
 {
         const bool ignored = injected == IGNORE_PING_REPLIES && mac[5] == 0 && now_ms / 4000 % 2 == 0;
 
         if (!ignored)
-                __real_failover_on_check_reply(d, mac, token, reset, now_ms);
+                __real_failover_on_check_reply(fo, mac, token, reset, now_ms);
 }

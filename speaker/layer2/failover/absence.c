@@ -12,7 +12,7 @@ struct failover_situation { /* What one step has found out about the owner. */
         const struct failover_slot *proxy; /* A peer that answers on the owner's behalf, or NULL. */
         uint64_t silent_ms; /* Since when the speaker's silence counts; 0 if it answers. */
         bool reached; /* The owner's node answers this node on the VIP's LAN. */
-        bool convicted;
+        bool has_failed;
         enum failover_liveness liveness;
         enum failover_restart restart;
 };
@@ -89,7 +89,7 @@ static uint64_t probe_reply_ms(
 }
 
 static struct failover_situation assess(struct failover *fo, struct failover_vip *v,
-        const struct failover_order *o, bool convicted, uint64_t now_ms)
+        const struct failover_order *o, bool has_failed, uint64_t now_ms)
 {
         const uint64_t ping_ms = failover_owner_replies(v)->last_ms;
         const struct failover_peer *p = v->owner;
@@ -99,7 +99,7 @@ static struct failover_situation assess(struct failover *fo, struct failover_vip
                 .proxy = failover_find_proxy(fo, v),
                 .silent_ms = p->contact == CONTACT_OK ? 0 : MAX(p->silent_ms, a->noticed_ms),
                 .reached = ping_ms >= a->noticed_ms && now_ms - ping_ms < fo->ms.t,
-                .convicted = convicted };
+                .has_failed = has_failed };
         const bool covered = s.reached || s.proxy;
         /* The owner may go on serving on an interface that cannot be pinged. */
         const bool pings_miss_clients = s.owner->flags & OWNERSHIP_NO_PROXY;
@@ -107,7 +107,7 @@ static struct failover_situation assess(struct failover *fo, struct failover_vip
 
         /* A speaker that replies to probes or to another peer is not away, but only cut off from this one. */
         if (is_unexplained(p))
-                a->since_ms = MAX(a->since_ms, MAX(probe_reply_ms(fo, v, s.owner), p->node.vouched_ms));
+                a->since_ms = MAX(a->since_ms, MAX(probe_reply_ms(fo, v, s.owner), p->node.peer_heard_ms));
         if (covered)
                 a->covered_ms = now_ms;
         s.liveness = failover_owner_liveness(&p->node, s.silent_ms, &fo->ms, now_ms);
@@ -173,7 +173,7 @@ static enum failover_move move_after_stay(const struct failover_vip *v, const st
 static bool acts_on_failed_check(
         struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
 {
-        return s->convicted && failover_is_due(fo, v, v->in.absence.noticed_ms + fo->ms.t, now_ms);
+        return s->has_failed && failover_is_due(fo, v, v->in.absence.noticed_ms + fo->ms.t, now_ms);
 }
 
 /* Returns why the VIP must move now, or FAILOVER_MOVE_NONE. */
@@ -252,7 +252,7 @@ static void take_over(struct failover *fo, struct failover_vip *v, const struct 
         failover_acquire(fo, v, ev, witness != WITNESS_FINAL || off_subnet, now_ms);
         if (witness == WITNESS_PROVISIONAL)
                 v->tenure.quiet_until_ms = quiet_until_ms;
-        v->tenure.may_be_deaf = witness == WITNESS_NONE && has_heard_lan && !off_subnet;
+        v->tenure.may_not_receive = witness == WITNESS_NONE && has_heard_lan && !off_subnet;
         if (off_subnet) { /* No witness can show that this node reaches the clients. */
                 v->tenure.provisional = false;
         } else if (cannot_ask) {
@@ -268,7 +268,7 @@ static uint64_t wait_without_api_ms(struct failover *fo, const struct failover_v
 {
         const uint64_t due_ms = v->in.absence.since_ms + fo->ms.m;
         const bool is_proven_down = s->liveness == LIVENESS_DOWN && witness != WITNESS_NONE;
-        const bool has_proof = is_proven_down || s->convicted || s->restart != RESTART_UNPROVEN;
+        const bool has_proof = is_proven_down || s->has_failed || s->restart != RESTART_UNPROVEN;
 
         if (has_proof)
                 return 0;
@@ -326,14 +326,14 @@ static bool should_proxy(
 }
 
 void failover_step_absence(struct failover *fo, struct failover_vip *v, const struct failover_order *o,
-        bool convicted, uint64_t now_ms)
+        bool has_failed, uint64_t now_ms)
 {
         struct failover_situation s;
         bool is_calm;
 
         if (v->state == FAILOVER_BACKUP)
                 begin(fo, v, o, now_ms);
-        s = assess(fo, v, o, convicted, now_ms);
+        s = assess(fo, v, o, has_failed, now_ms);
         v->owner->awaited = true;
         watch_candidates(fo, &s);
         is_calm = s.liveness == LIVENESS_ALIVE && s.reached;

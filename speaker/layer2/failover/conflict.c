@@ -32,7 +32,7 @@ static void back_off(struct failover *fo, struct failover_vip *v, struct failove
 
 static void on_foreign_host(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        if (failover_excuse_node(fo, v, v->rival.mac, now_ms))
+        if (failover_recognize_node(fo, v, v->rival.mac, now_ms))
                 return;
         v->rival.foreign = true;
         if (fo->conf.policy == FAILOVER_POLICY_YIELD) {
@@ -126,9 +126,9 @@ static void set_rival(struct failover_vip *v, const uint8_t mac[static 6])
 }
 
 /* True if the peer is heard but hears nothing. It takes all others for dead, and cannot serve the clients that follow it. */
-static bool is_deaf(const struct failover_peer *by, uint64_t now_ms)
+static bool sends_but_does_not_receive(const struct failover_peer *by, uint64_t now_ms)
 {
-        return by && by->contact == CONTACT_LOST && is_within(by->deaf_ms, FAILOVER_SKEW_MS, now_ms);
+        return by && by->contact == CONTACT_LOST && is_within(by->stale_request_ms, FAILOVER_SKEW_MS, now_ms);
 }
 
 static void on_claim_while_active(struct failover *fo, struct failover_vip *v, const struct failover_peer *by,
@@ -144,7 +144,7 @@ static void on_claim_while_active(struct failover *fo, struct failover_vip *v, c
         }
         if (!by)
                 failover_send_hello(fo, v, now_ms);
-        if (is_deaf(by, now_ms))
+        if (sends_but_does_not_receive(by, now_ms))
                 correct_caches(fo, v, now_ms);
         v->in.active.probed = v->in.active.replied = v->in.active.replied_before = false;
         v->in.active.decide_ms = now_ms + patience_ms(fo, by, now_ms);

@@ -96,14 +96,14 @@ static struct failover_vip *choose_first(
         const bool repeats = s->n_checks % REPEATS != 0 && s->verdict == VERDICT_PASSED;
         struct failover_vip *v = repeats ? find_vip(fo, p, s, &s->burst.first, HAS_PORT | ANSWERS) : NULL;
 
-        if (failover_verdict_convicts(s->verdict))
+        if (failover_verdict_fails(s->verdict))
                 v = next_vip(fo, p, s, &s->first_cursor, HAS_PORT | ANSWERS);
         if (!v)
                 v = next_vip(fo, p, s, &s->first_cursor, HAS_PORT);
         return v ? v : next_vip(fo, p, s, &s->first_cursor, 0);
 }
 
-/* Any Service can decide a failback, but only a comparable one can convict. */
+/* Any Service can decide a failback, but only a comparable one can fail a node. */
 static struct failover_vip *choose_compared(
         struct failover *fo, const struct failover_peer *p, struct failover_scope *s)
 {
@@ -123,7 +123,7 @@ static struct failover_vip *choose_compared(
 /* Some faults follow the load. A node that has had one is no reference, or the VIP would move in a circle. */
 static bool is_trusted(const struct failover *fo, const struct failover_peer *p, uint64_t now_ms)
 {
-        return !is_within(p->failed_ms, fo->ms.m, now_ms) && !failover_peer_was_convicted(p, now_ms);
+        return !is_within(p->burst_failed_ms, fo->ms.m, now_ms) && !failover_peer_has_failed(p, now_ms);
 }
 
 /* Returns a trusted third candidate if there is one, or else any; or NULL. The checks take them in turn. */
@@ -161,7 +161,7 @@ static void report_verdict(struct failover *fo, struct failover_peer *p, const s
 {
         const struct ip *ip = s->verdict == VERDICT_NO_FORWARDING ? &s->burst.compared : &s->burst.first;
         const struct failover_vip *example = failover_find_vip(fo, ip);
-        const bool has_event = failover_verdict_convicts(s->verdict) && example;
+        const bool has_event = failover_verdict_fails(s->verdict) && example;
 
         for (struct failover_vip *v = fo->vips; v < fo->vips + fo->set->n; v++)
                 if (is_in_scope(fo, v, s))
@@ -185,14 +185,14 @@ static uint64_t period_ms(const struct failover_peer *p)
 static void conclude(struct failover *fo, struct failover_peer *p, struct failover_scope *s,
         enum failover_verdict verdict, uint64_t now_ms)
 {
-        const bool changed = failover_verdict_convicts(verdict) != failover_verdict_convicts(s->verdict);
+        const bool changed = failover_verdict_fails(verdict) != failover_verdict_fails(s->verdict);
 
         s->next_ms = s->burst.started_ms + period_ms(p);
         s->burst.round = 0;
         s->verdict = verdict;
         s->verdict_ms = s->burst.for_failback ? now_ms : 0;
         if (verdict == VERDICT_NO_FORWARDING) /* The loss of a LAN does not follow the load. */
-                p->convicted_ms = now_ms;
+                p->check_failed_ms = now_ms;
         if (changed)
                 report_verdict(fo, p, s);
         if (s->decides_failback)
@@ -222,12 +222,12 @@ static void end_burst(struct failover *fo, struct failover_peer *p, struct failo
                 !passed_elsewhere && !(v && v->answers) && !is_within(s->failback_ms, 2 * fo->ms.m, now_ms);
 
         e->comparable = v && failover_desired(fo, v)->comparable && v->endpoints_ms + fo->ms.m <= now_ms;
-        e->convicted = failover_verdict_convicts(s->verdict);
+        e->has_failed = failover_verdict_fails(s->verdict);
         e->used_to_ping = s->pinged;
         e->witnessed = take_witness(fo, s, now_ms) && b->early_witness;
         e->third_node.trusted = third && is_trusted(fo, third->peer, now_ms);
         e->this_node.trusted = is_trusted(fo, fo->self, now_ms);
-        p->failed_ms = now_ms;
+        p->burst_failed_ms = now_ms;
         if (v)
                 v->answers = passed_elsewhere;
         conclude(fo, p, s, failover_forwarding_verdict(e), now_ms);
@@ -238,12 +238,12 @@ static void end_burst(struct failover *fo, struct failover_peer *p, struct failo
 }
 
 /* Clients may be waiting for a failback. A wrong verdict on it does no more than MetalLB does, or lasts only until
- * the burst ends, so it needs fewer SYNs than a conviction. */
+ * the burst ends, so it needs fewer SYNs than a failure. */
 static void judge_failback_early(
         struct failover *fo, const struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
 {
         const struct failover_burst *b = &s->burst;
-        const bool is_awaited = b->for_failback && !failover_verdict_convicts(s->verdict);
+        const bool is_awaited = b->for_failback && !failover_verdict_fails(s->verdict);
         const bool has_evidence =
                 b->round > FIRST_WAIT && now_ms - b->started_ms >= 2 * FAILOVER_REPLY_MS + p->rtt_ms;
         const bool judges = is_awaited && has_evidence;
@@ -255,7 +255,7 @@ static void judge_failback_early(
                 return;
         e.witnessed = failover_best_witness_ms(failover_lan_evidence(fo, s->lan)) > b->started_ms;
         verdict = failover_forwarding_verdict(&e);
-        assert(!failover_verdict_convicts(verdict));
+        assert(!failover_verdict_fails(verdict));
         is_news = s->verdict_ms == 0 || verdict != s->verdict;
         if (is_news)
                 failover_wake_all(fo);
@@ -329,7 +329,7 @@ static void send_references(
         failover_slot_mark(fo, v, failover_slot_find(v, p)); /* Sends OWNERSHIP_TEST_ME. */
 }
 
-/* A SYN-ACK for any Service acquits the node, so each round also tries another VIP. */
+/* The node passes with a SYN-ACK for any Service, so each round also tries another VIP. */
 static void send_syns(
         struct failover *fo, struct failover_vip *v, const struct failover_peer *p, struct failover_scope *s)
 {
@@ -349,7 +349,7 @@ static void send_round(
         struct failover_vip *v = find_vip(fo, p, s, &b->compared, 0);
 
         if (!v) { /* The VIP is gone, or is no longer the peer's business. */
-                conclude(fo, p, s, failover_verdict_convicts(s->verdict) ? s->verdict : VERDICT_NONE, now_ms);
+                conclude(fo, p, s, failover_verdict_fails(s->verdict) ? s->verdict : VERDICT_NONE, now_ms);
                 return;
         }
         if (b->round == 1) /* The peer has missed a reply since the last verdict. */
@@ -378,13 +378,13 @@ static void start_burst(
 {
         struct failover_burst *b = &s->burst;
         const bool back_on_lan = s->verdict == VERDICT_NO_PINGS && b->evidence.answers_pings;
-        /* A convicted node is rarely compared again, only to learn whether other nodes still pass. */
-        const bool stays_convicted =
-                failover_verdict_convicts(s->verdict) && !back_on_lan && s->n_checks % REPEATS != 0;
+        /* A node that has failed is rarely compared again, only to learn whether other nodes still pass. */
+        const bool verdict_stands =
+                failover_verdict_fails(s->verdict) && !back_on_lan && s->n_checks % REPEATS != 0;
         const struct failover_vip *v;
         const struct failover_peer *third;
 
-        if (stays_convicted) {
+        if (verdict_stands) {
                 conclude(fo, p, s, s->verdict, now_ms);
                 return;
         }
@@ -416,7 +416,7 @@ static void step(struct failover *fo, struct failover_peer *p, struct failover_s
         if (b->round == 0)
                 start_check(fo, p, s, now_ms);
         else if (seems_down)
-                conclude(fo, p, s, failover_verdict_convicts(s->verdict) ? s->verdict : VERDICT_NONE, now_ms);
+                conclude(fo, p, s, failover_verdict_fails(s->verdict) ? s->verdict : VERDICT_NONE, now_ms);
         else if (b->round > BURST)
                 end_burst(fo, p, s, now_ms);
         else if (b->round > 1)
@@ -425,11 +425,11 @@ static void step(struct failover *fo, struct failover_peer *p, struct failover_s
                 start_burst(fo, p, s, now_ms);
 }
 
-/* A convicted peer is checked until it is acquitted, whoever owns the VIPs by then. */
+/* A peer that has failed is checked until it passes, whoever owns the VIPs by then. */
 void failover_forwarding_tick(struct failover *fo, struct failover_peer *p, uint64_t now_ms)
 {
         for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && s->lan != 0; s++) {
-                const bool runs = s->wanted || s->burst.round > 0 || failover_verdict_convicts(s->verdict);
+                const bool runs = s->wanted || s->burst.round > 0 || failover_verdict_fails(s->verdict);
 
                 if (!runs)
                         continue;
@@ -450,7 +450,7 @@ static struct failover_scope *new_scope(
 
         while (s->lan != 0 && s < p->scopes + SCOPES_MAX - 1)
                 s++;
-        in_use = s->wanted || failover_verdict_convicts(s->verdict);
+        in_use = s->wanted || failover_verdict_fails(s->verdict);
         if (in_use)
                 return NULL;
         *s = (struct failover_scope){ .lan = v->link.lan, .family = failover_desired(fo, v)->ip.family };
@@ -476,14 +476,14 @@ static struct failover_scope *want_scope(
         return s;
 }
 
-static bool acts_on_conviction(const struct failover *fo, const struct failover_scope *s)
+static bool acts_on_verdict(const struct failover *fo, const struct failover_scope *s)
 {
-        return s && failover_verdict_convicts(s->verdict) && fo->conf.forwarding == FAILOVER_FORWARDING_ACT;
+        return s && failover_verdict_fails(s->verdict) && fo->conf.forwarding == FAILOVER_FORWARDING_ACT;
 }
 
 bool failover_forwarding_watch(struct failover *fo, struct failover_vip *v, struct failover_peer *p)
 {
-        return acts_on_conviction(fo, want_scope(fo, v, p));
+        return acts_on_verdict(fo, want_scope(fo, v, p));
 }
 
 enum failover_verdict failover_forwarding_compare(
@@ -497,8 +497,8 @@ enum failover_verdict failover_forwarding_compare(
                 return VERDICT_INCONCLUSIVE;
         s->decides_failback = true;
         s->burst.for_failback |= s->burst.round > 0 && s->burst.by_syn;
-        is_valid = failover_verdict_convicts(s->verdict) ||
-                is_within(s->verdict_ms, FAILOVER_METALLB_MS, now_ms);
+        is_valid =
+                failover_verdict_fails(s->verdict) || is_within(s->verdict_ms, FAILOVER_METALLB_MS, now_ms);
         if (is_valid)
                 return s->verdict;
         if (s->burst.round == 0) {
@@ -525,7 +525,7 @@ static bool is_compared(const struct failover_scope *s, const struct ip *ip)
 
 static uint16_t verdict_flags(const struct failover *fo, const struct failover_scope *s)
 {
-        if (!acts_on_conviction(fo, s))
+        if (!acts_on_verdict(fo, s))
                 return 0;
         return OWNERSHIP_FAILED | (s->verdict == VERDICT_NO_PINGS ? OWNERSHIP_OFF_LAN : 0);
 }
@@ -639,12 +639,12 @@ void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, s
                 failover_ask_witnesses(fo, v, FIRST_WAIT * fo->ms.burst_gap, now_ms);
         if (t->sent < REFERENCE_UNTIL)
                 return;
-        /* The peer asks only while no SYN passes through this node. Even if it lacks a trusted reference to convict
+        /* The peer asks only while no SYN passes through this node. Even if it lacks a trusted reference to fail
          * this node, this node must not serve as one. */
-        fo->self->failed_ms = now_ms;
+        fo->self->burst_failed_ms = now_ms;
         peer_forwards = failover_desired(fo, v)->comparable && 2 * t->passed > t->sent;
         if (peer_forwards)
-                fo->self->convicted_ms = now_ms;
+                fo->self->check_failed_ms = now_ms;
 }
 
 /* ---- Replies ---- */

@@ -140,7 +140,7 @@ struct failover_peer {
         uint64_t heard_ms, udp_ms, lan_ms; /* When it arrived: by any carrier, by UDP, on the LAN. */
         enum failover_contact contact;
         uint64_t
-                deaf_ms; /* When the peer last sent a request which showed that it does not hear this node. */
+                stale_request_ms; /* When the peer last sent a request which showed that it does not hear this node. */
         uint64_t returned_ms; /* When the peer last answered after it had been lost. */
         uint64_t silent_ms; /* When the first request that is still unanswered was sent; 0 if none. */
         uint64_t sent_ms; /* When the last request was sent. */
@@ -162,8 +162,8 @@ struct failover_peer {
         struct failover_pod_evidence pod;
         uint64_t restarted_ms; /* When there last was proof that Kubernetes is replacing the speaker. */
 
-        /* When the node last failed a burst, and was last known to be convicted. Also kept for this node. */
-        uint64_t failed_ms, convicted_ms;
+        /* When the node last failed a burst, and was last known to fail a comparison. Also kept for this node. */
+        uint64_t burst_failed_ms, check_failed_ms;
         struct failover_scope scopes[SCOPES_MAX];
         struct failover_test tests[SCOPES_MAX];
         char name[];
@@ -202,7 +202,7 @@ struct failover_tenure { /* What this node has learned since it became the owner
         uint8_t move; /* The cause of that move. */
         uint8_t link_fitness;
         bool provisional; /* No witness has shown yet that this node reaches the clients. */
-        bool may_be_deaf; /* Nothing has arrived on the LAN since the takeover, although other hosts used to answer. */
+        bool may_not_receive; /* Nothing has arrived on the LAN since the takeover, although other hosts used to answer. */
         bool seen; /* A client has asked this node for the VIP. */
         bool outranked; /* This node accepted the VIP although it knew a better candidate. */
         bool client_on_link; /* A client has asked on the interface of failover_vip.link. */
@@ -461,7 +461,7 @@ bool failover_peer_is_reachable(const struct failover *fo, const struct failover
 /* True if the network or a kernel answers probes with the peer's MAC address, whether or not its speaker runs. */
 bool failover_peer_is_impersonated(const struct failover_peer *p);
 /* True if the node, which may be this one, has failed a forwarding comparison within ten minutes. */
-bool failover_peer_was_convicted(const struct failover_peer *p, uint64_t now_ms);
+bool failover_peer_has_failed(const struct failover_peer *p, uint64_t now_ms);
 /* Recomputes `contact` from the time for which the peer has been silent. */
 void failover_peer_update_contact(struct failover *fo, struct failover_peer *p, uint64_t now_ms);
 void failover_peer_ask_now(struct failover *fo, struct failover_peer *p);
@@ -542,7 +542,7 @@ void failover_lan_on_host(
 void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token, uint64_t now_ms);
 
 /* ---- forwarding.c ---- */
-/* Keeps checking whether @p forwards the VIP. Returns true if it is convicted, and the VIP should move. */
+/* Keeps checking whether @p forwards the VIP. Returns true if it has failed, and the VIP should move. */
 bool failover_forwarding_watch(struct failover *fo, struct failover_vip *v, struct failover_peer *p);
 /* Compares @p with this node. Returns VERDICT_NONE until there is a verdict that is valid for a failback. */
 enum failover_verdict failover_forwarding_compare(
@@ -590,9 +590,9 @@ void failover_send_due(struct failover *fo, struct failover_peer *p, uint64_t no
 #define PROBE_BURST  300
 
 /* ---- The files of the states. Each step may change the state, and is then followed by another. ---- */
-/* @convicted: the owner has failed this node's forwarding check. */
+/* @has_failed: the owner has failed this node's forwarding check. */
 void failover_step_absence(struct failover *fo, struct failover_vip *v, const struct failover_order *o,
-        bool convicted, uint64_t now_ms);
+        bool has_failed, uint64_t now_ms);
 void failover_step_standby(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 
 enum failover_host { HOST_UNDECIDED, HOST_REAL, HOST_NOT_REAL };
@@ -600,7 +600,7 @@ enum failover_host { HOST_UNDECIDED, HOST_REAL, HOST_NOT_REAL };
 enum failover_host failover_verify(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 void failover_verify_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token);
 /* True if @mac belongs to a Node without a speaker, which is no foreign host. Reports that Node. */
-bool failover_excuse_node(
+bool failover_recognize_node(
         struct failover *fo, struct failover_vip *v, const uint8_t mac[static 6], uint64_t now_ms);
 void failover_step_first_use(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 void failover_first_use_on_claim(struct failover *fo, struct failover_vip *v, struct failover_peer *by,

@@ -38,7 +38,7 @@ enum failover_witness failover_witness(
 uint64_t failover_down_ms(
         const struct failover_node_evidence *e, uint64_t silent_ms, const struct failover_timing *ms)
 {
-        return MAX(silent_ms, MAX(e->ping_ms, e->vouched_ms)) + ms->t;
+        return MAX(silent_ms, MAX(e->ping_ms, e->peer_heard_ms)) + ms->t;
 }
 
 /* Rule "Node down": the node has been silent for T on every path on which it used to answer, and no peer reaches
@@ -47,7 +47,7 @@ uint64_t failover_down_ms(
 enum failover_liveness failover_owner_liveness(const struct failover_node_evidence *e, uint64_t silent_ms,
         const struct failover_timing *ms, uint64_t now_ms)
 {
-        const bool answered_since = MAX(e->ping_ms, e->vouched_ms) > silent_ms;
+        const bool answered_since = MAX(e->ping_ms, e->peer_heard_ms) > silent_ms;
         const bool checked = e->rounds >= FAILOVER_ROUNDS_MIN;
         const bool still_contests = e->contested_ms > silent_ms && now_ms - e->contested_ms < ms->t;
 
@@ -95,12 +95,12 @@ static bool most_passed(const struct failover_reference *r)
         return r->passed >= PASSED_MIN && 2 * r->passed > r->sent;
 }
 
-static bool testifies(const struct failover_reference *r)
+static bool proves_difference(const struct failover_reference *r)
 {
         return r->trusted && most_passed(r);
 }
 
-/* Rule "Not forwarding": only a controlled comparison convicts a node. A conviction stands until the node passes, or
+/* Rule "Not forwarding": a node fails only in a controlled comparison. That verdict stands until the node passes, or
  * until no other node passes either. */
 enum failover_verdict failover_forwarding_verdict(const struct failover_burst_evidence *e)
 {
@@ -109,8 +109,9 @@ enum failover_verdict failover_forwarding_verdict(const struct failover_burst_ev
         const bool only_here_witnessed = e->witnessed && !e->peer_witnessed;
         const bool has_path = e->answers_pings || e->this_node.passed > 0;
         const bool is_meaningful = has_path || only_here_witnessed;
-        const bool still_differs = e->convicted && e->third_node.passed + e->this_node.passed > 0;
-        const bool differs = e->comparable && (testifies(&e->third_node) || testifies(&e->this_node));
+        const bool still_differs = e->has_failed && e->third_node.passed + e->this_node.passed > 0;
+        const bool differs =
+                e->comparable && (proves_difference(&e->third_node) || proves_difference(&e->this_node));
 
         if (left_lan)
                 return only_here_witnessed ? VERDICT_NO_PINGS : VERDICT_INCONCLUSIVE;

@@ -43,7 +43,7 @@ struct failover_node_evidence { /* The signs of life of a peer, apart from its o
         uint64_t claim_ms; /* When a probe was last answered with its MAC address. */
         uint64_t
                 contested_ms; /* The same, but only since this node gave way to it in a conflict on the LAN. */
-        uint64_t vouched_ms; /* When another peer last heard its speaker. */
+        uint64_t peer_heard_ms; /* When another peer last heard its speaker. */
         unsigned rounds; /* Number of checks since the last evidence that the node is alive. */
 };
 
@@ -85,12 +85,12 @@ uint64_t failover_stay_ms(enum failover_restart restart, uint64_t grace_ms, cons
 
 struct failover_reference { /* What became of the burst's SYNs through another node. */
         unsigned sent, passed;
-        bool trusted; /* That node has not failed within M, nor been convicted within ten minutes. */
+        bool trusted; /* That node has failed no burst within M, and no comparison within ten minutes. */
 };
 
 struct failover_burst_evidence { /* A burst in which no SYN passed through the tested node. */
         bool comparable; /* Every node treats the Service alike, and its endpoints have not changed for M. */
-        bool convicted; /* The node has failed an earlier burst, and has not passed since. */
+        bool has_failed; /* The node has failed an earlier burst, and has not passed since. */
         bool used_to_ping, answers_pings;
         bool witnessed; /* This node reached the clients' side of the LAN, early and late in the burst. */
         bool peer_witnessed; /* The tested node has stated that it reaches that side too. */
@@ -101,14 +101,14 @@ enum failover_verdict {
         VERDICT_NONE, /* No check has ended yet. */
         VERDICT_PASSED,
         VERDICT_INCONCLUSIVE,
-        /* Only this node passes the SYNs, or only it reaches the clients. That decides a failback, but convicts nobody. */
+        /* Only this node passes the SYNs, or only it reaches the clients. That decides a failback, but is no failure. */
         VERDICT_WORSE,
-        VERDICT_NO_FORWARDING, /* Convicted: the SYNs pass through another node. */
-        VERDICT_NO_PINGS, /* Convicted: the node has left the LAN. */
+        VERDICT_NO_FORWARDING, /* Failed: the SYNs pass through another node. */
+        VERDICT_NO_PINGS, /* Failed: the node has left the LAN. */
 };
 enum failover_verdict failover_forwarding_verdict(const struct failover_burst_evidence *e);
 
-static inline bool failover_verdict_convicts(enum failover_verdict verdict)
+static inline bool failover_verdict_fails(enum failover_verdict verdict)
 {
         return verdict >= VERDICT_NO_FORWARDING;
 }

@@ -70,7 +70,7 @@ enum { /* The flags of a message. */
         OWNERSHIP_STARTING = 2, /* The sender may not know all its VIPs yet. */
         OWNERSHIP_RESTARTING = 4, /* The sender is about to exit, and expects its node to stay. */
         OWNERSHIP_USE_LAN = 8, /* The sender gets no datagrams from the receiver, and asks for frames. */
-        OWNERSHIP_CONVICTED = 16, /* The sender has failed a forwarding comparison within ten minutes. */
+        OWNERSHIP_HAS_FAILED = 16, /* The sender has failed a forwarding comparison within ten minutes. */
 };
 
 enum { /* The flags of an owner. */

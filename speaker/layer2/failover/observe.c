@@ -19,7 +19,7 @@ void failover_on_check_reply(
 /* ---- Claims ---- */
 
 /* True if the claim says nothing about who answers for the VIP. */
-static bool is_hearsay(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
+static bool is_indirect(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], const uint8_t eth_src[static 6])
 {
         const struct failover_peer *sender = failover_peer_by_mac(fo, eth_src);
@@ -78,10 +78,10 @@ void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static
                 failover_evaluate(fo, v, now_ms);
         if (!v->slots) /* The table of peers is full. */
                 return;
-        if (is_hearsay(fo, v, by, mac, eth_src))
+        if (is_indirect(fo, v, by, mac, eth_src))
                 return;
         /* No node is a foreign host. */
-        is_harmless_node = by ? v->probe_only : failover_excuse_node(fo, v, mac, now_ms);
+        is_harmless_node = by ? v->probe_only : failover_recognize_node(fo, v, mac, now_ms);
         if (is_harmless_node)
                 return;
         if (by)

@@ -141,7 +141,7 @@ void failover_update_fitness(struct failover *fo, struct failover_vip *v, uint64
                 refresh_link(fo, v, now_ms);
         v->fitness = (uint8_t)own_fitness(fo, v, now_ms);
         if (has_flags(v, OWNERSHIP_FAILED | OWNERSHIP_OFF_LAN, OWNERSHIP_FAILED))
-                fo->self->convicted_ms = now_ms;
+                fo->self->check_failed_ms = now_ms;
         if (v->fitness != was)
                 on_fitness_changed(fo, v, was, now_ms);
         update_stated_flags(fo, v, now_ms);

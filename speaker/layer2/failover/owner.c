@@ -10,7 +10,7 @@
 
 /* True if this node has lost its address or carrier, and with it all peers. They will take the VIP over, and could not
  * make this node stop answering. */
-static bool is_stranded(const struct failover *fo, const struct failover_vip *v)
+static bool has_lost_link_and_peers(const struct failover *fo, const struct failover_vip *v)
 {
         const bool lost_link = v->tenure.link_lost_ms != 0 && v->fitness >= v->link.fitness;
 
@@ -91,7 +91,7 @@ static void step_provisional(struct failover *fo, struct failover_vip *v, uint64
         const bool announces = reaches_clients || quiet_ends;
         const bool hears_lan = t->seen || failover_replies_are_steady(&lan->any_host, &fo->ms, now_ms);
 
-        t->may_be_deaf &= !hears_lan;
+        t->may_not_receive &= !hears_lan;
         if (announces) {
                 t->quiet_until_ms = 0;
                 failover_announce(fo, v);
@@ -175,17 +175,17 @@ static bool may_move_by_rank(
                 serves_as_well(fo, v, o->v[0]->peer, now_ms);
 }
 
-/* Some faults follow the load. A convicted owner therefore prefers a node that has not been convicted too, or two
- * nodes could pass the VIP back and forth. */
+/* Some faults follow the load. An owner that has failed the forwarding check therefore prefers a node that has
+ * not failed it too, or two nodes could pass the VIP back and forth. */
 static const struct failover_slot *best_candidate(const struct failover *fo, const struct failover_vip *v,
         const struct failover_order *o, uint64_t now_ms)
 {
         for (size_t i = 0; v->fitness == FITNESS_NOT_FORWARDING && i < o->n; i++) {
-                const bool is_unconvicted =
+                const bool has_not_failed =
                         failover_slot_fitness(fo, v, o->v[i]) == failover_slot_fitness(fo, v, o->v[0]) &&
-                        !failover_peer_was_convicted(o->v[i]->peer, now_ms);
+                        !failover_peer_has_failed(o->v[i]->peer, now_ms);
 
-                if (is_unconvicted)
+                if (has_not_failed)
                         return o->v[i];
         }
         return o->v[0];
@@ -326,7 +326,7 @@ void failover_step_owner(struct failover *fo, struct failover_vip *v, uint64_t n
 {
         struct failover_peer *successor;
 
-        if (is_stranded(fo, v)) {
+        if (has_lost_link_and_peers(fo, v)) {
                 failover_enter(fo, v, FAILOVER_RECHECKING, now_ms);
                 return;
         }

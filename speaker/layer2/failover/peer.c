@@ -133,9 +133,9 @@ bool failover_peer_is_impersonated(const struct failover_peer *p)
         return p->decoy.score >= DECOY_SCORE_MIN || p->decoy.kernels_answer;
 }
 
-bool failover_peer_was_convicted(const struct failover_peer *p, uint64_t now_ms)
+bool failover_peer_has_failed(const struct failover_peer *p, uint64_t now_ms)
 {
-        return p->flags & OWNERSHIP_CONVICTED || is_within(p->convicted_ms, FAILOVER_STABLE_MS, now_ms);
+        return p->flags & OWNERSHIP_HAS_FAILED || is_within(p->check_failed_ms, FAILOVER_STABLE_MS, now_ms);
 }
 
 /* Memberlist reports every missed fast ping, but no recovery once it stops pinging the peer. */

@@ -41,7 +41,7 @@ bool failover_may_announce(const struct failover *fo, size_t vip, uint64_t now_m
                 return true;
         if (now_ms < v->tenure.quiet_until_ms)
                 return false;
-        return !v->tenure.may_be_deaf && !misses_heartbeats(fo, v, now_ms);
+        return !v->tenure.may_not_receive && !misses_heartbeats(fo, v, now_ms);
 }
 
 bool failover_should_reply(const struct failover *fo, size_t vip, const uint8_t mac[static 6])

@@ -166,13 +166,13 @@ static void learn_about(
 {
         const uint64_t asked_ms = sent_at(fo, m->echo);
         const bool is_news =
-                m->about_age != OWNERSHIP_AGE_NONE && asked_ms > p->node.vouched_ms + m->about_age;
+                m->about_age != OWNERSHIP_AGE_NONE && asked_ms > p->node.peer_heard_ms + m->about_age;
         bool shows_life;
 
         if (!is_news)
                 return;
-        p->node.vouched_ms = asked_ms - m->about_age;
-        shows_life = p->node.vouched_ms > p->silent_ms && now_ms - p->node.vouched_ms < fo->ms.witness;
+        p->node.peer_heard_ms = asked_ms - m->about_age;
+        shows_life = p->node.peer_heard_ms > p->silent_ms && now_ms - p->node.peer_heard_ms < fo->ms.witness;
         if (shows_life)
                 p->node.rounds = 0;
 }
@@ -335,7 +335,7 @@ static void handle_stale(struct failover *fo, const struct failover_route *from,
         if (!(m->flags & OWNERSHIP_REQUEST))
                 return;
         if (p)
-                p->deaf_ms = now_ms;
+                p->stale_request_ms = now_ms;
         failover_send_to(fo, from, &reply, now_ms);
 }
 

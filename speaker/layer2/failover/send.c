@@ -83,8 +83,8 @@ static void transmit(struct failover *fo, struct failover_route to, struct owner
         size_t n;
 
         m->flags |= (fo->starting ? OWNERSHIP_STARTING : 0) | (fo->restarting ? OWNERSHIP_RESTARTING : 0);
-        if (failover_peer_was_convicted(fo->self, now_ms))
-                m->flags |= OWNERSHIP_CONVICTED;
+        if (failover_peer_has_failed(fo->self, now_ms))
+                m->flags |= OWNERSHIP_HAS_FAILED;
         m->session = fo->conf.seed[1];
         m->stamp = fo->stamp = MAX(fo->stamp + 1, fo->stamp_base + (now_ms << STAMP_SHIFT));
         (void)snprintf(m->node, sizeof(m->node), "%s", fo->self->name); /* No valid Node name is longer. */

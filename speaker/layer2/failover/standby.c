@@ -108,9 +108,9 @@ static uint16_t demands_by_comparison(struct failover *fo, struct failover_vip *
 {
         const bool ranks_higher =
                 o->self != SIZE_MAX && o->v[o->self] < owner && v->fitness <= owner->fitness;
-        /* A fault that has convicted this node may return with the load. */
+        /* A fault that has made this node fail the forwarding check may return with the load. */
         const bool may_fail_back = ranks_higher && fo->conf.failback_ms != FAILOVER_NO_FAILBACK &&
-                !failover_peer_was_convicted(fo->self, now_ms);
+                !failover_peer_has_failed(fo->self, now_ms);
 
         if (!may_fail_back)
                 return 0;
@@ -170,16 +170,17 @@ static void follow_owner(struct failover *fo, struct failover_vip *v, const stru
                 !(p->flags & OWNERSHIP_RESTARTING);
         const bool is_standby = o->ahead != SIZE_MAX;
         const bool checks_owner = is_standby && !serves;
-        bool convicted = false;
+        bool has_failed = false;
 
         if (is_standby)
                 failover_watch_owner(fo, v, watch_level(o, serves));
         if (o->ahead == 0) {
-                convicted = failover_forwarding_watch(fo, v, v->owner) && v->fitness < FITNESS_NOT_FORWARDING;
+                has_failed =
+                        failover_forwarding_watch(fo, v, v->owner) && v->fitness < FITNESS_NOT_FORWARDING;
                 report_gossip_cut(fo, v, owner);
         }
         if (checks_owner) {
-                failover_step_absence(fo, v, o, convicted, now_ms);
+                failover_step_absence(fo, v, o, has_failed, now_ms);
                 return;
         }
         failover_enter(fo, v, FAILOVER_BACKUP, now_ms);

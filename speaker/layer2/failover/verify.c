@@ -14,7 +14,7 @@
 #define DECOY_ROUNDS   0x0f0
 #define LAST_ROUND     0x100
 
-bool failover_excuse_node(
+bool failover_recognize_node(
         struct failover *fo, struct failover_vip *v, const uint8_t mac[static 6], uint64_t now_ms)
 {
         struct failover_event ev = { .type = FAILOVER_EVENT_NODE_ANSWERS };
@@ -91,7 +91,7 @@ enum failover_host failover_verify(struct failover *fo, struct failover_vip *v, 
 
         if (!failover_is_due(fo, v, v->in.verifying.next_ms, now_ms))
                 return HOST_UNDECIDED;
-        if (failover_excuse_node(fo, v, v->rival.mac, now_ms))
+        if (failover_recognize_node(fo, v, v->rival.mac, now_ms))
                 return HOST_NOT_REAL;
         if (v->rival.pinged)
                 return HOST_REAL;

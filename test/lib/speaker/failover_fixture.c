@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements the nodes, the membership and the clock of failover_fixture.h. With DW_TRACE set in the
+/* Implements the nodes, the membership and the clock of failover_fixture.h. With FAILOVER_TRACE set in the
  * environment, prints every event. */
 #include "test/lib/speaker/failover_fixture.h"
 
@@ -36,7 +36,7 @@ static void on_event(void *ctx, const struct failover_event *ev)
 {
         struct failover_fixture_node *n = ctx;
 
-        if (getenv("DW_TRACE")) {
+        if (getenv("FAILOVER_TRACE")) {
                 char text[IP_TEXT_MAX];
 
                 (void)fprintf(stderr, "%8llu n%d type %d %s %s %s %s\n", (unsigned long long)n->w->now_ms,

@@ -365,7 +365,7 @@ TEST(node_that_falls_silent_at_the_end_of_the_stay_is_reported_as_down)
         EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_NODE_DOWN);
 }
 
-TEST(convicted_owner_without_a_speaker_is_replaced_after_t, .rows = 2)
+TEST(failed_owner_without_a_speaker_is_replaced_after_t, .rows = 2)
 {
         start_as_standby(FIRST);
         t.hosts[0].no_forwarding = true;

@@ -37,11 +37,11 @@ static uint32_t start_failing_check(void)
         return t.seen.syn[0].token;
 }
 
-static void convict(void)
+static void fail_check(void)
 {
         start_failing_check();
         run(CHECK_MS);
-        ck_assert(failover_verdict_convicts(scope()->verdict));
+        ck_assert(failover_verdict_fails(scope()->verdict));
 }
 
 static void reset_from(int i, uint32_t token)
@@ -101,14 +101,14 @@ TEST(check_moves_on_from_a_vip_that_has_not_just_passed, .rows = 2)
         ck_assert(!ip_equal(&t.seen.syn[0].to.ip, &first));
 }
 
-TEST(convicted_node_is_tested_with_vips_that_answer_and_is_rarely_compared)
+TEST(failed_node_is_tested_with_vips_that_answer_and_is_rarely_compared)
 {
         unsigned bursts = 0;
 
         t.n_vips = 2;
         t.no_pods[1] = true;
         start_as_standby(FOLLOWED);
-        convict();
+        fail_check();
         for (int i = 0; i < 4; i++) {
                 start_check();
                 EXPECT_EQ(t.seen.vip_syns[0], 1);
@@ -120,7 +120,7 @@ TEST(convicted_node_is_tested_with_vips_that_answer_and_is_rarely_compared)
         EXPECT_EQ(bursts, 1);
 }
 
-TEST(burst_compares_a_vip_that_can_convict_and_prefers_one_that_answers, .rows = 4)
+TEST(burst_compares_a_vip_that_can_fail_a_node_and_prefers_one_that_answers, .rows = 4)
 {
         const size_t best = _i % 2, other = !best;
 
@@ -129,7 +129,7 @@ TEST(burst_compares_a_vip_that_can_convict_and_prefers_one_that_answers, .rows =
         t.no_pods[other] = _i / 2;
         start_as_standby(FOLLOWED);
         run(2 * M_MS);
-        convict();
+        fail_check();
         ck_assert(ip_equal(&t.seen.syn[2].to.ip, &t.vips[best].ip));
         ck_assert(ip_equal(&t.seen.event.ip, &t.vips[best].ip));
 }
@@ -155,7 +155,7 @@ TEST(event_names_the_compared_vip_and_only_the_scope_is_told)
         EXPECT_EQ(t.seen.message[0].entries[0].flags, OWNERSHIP_YOURS | OWNERSHIP_FAILED);
 }
 
-TEST(no_burst_follows_for_a_service_that_cannot_convict, .rows = 3)
+TEST(no_burst_follows_for_a_service_that_cannot_fail_a_node, .rows = 3)
 {
         t.vips[0].comparable = false;
         t.hosts[0].no_pings = _i == 1;
@@ -207,15 +207,15 @@ TEST(third_node_must_be_able_to_forward, .rows = 6)
         EXPECT_EQ(t.seen.syns[SELF], 0);
 }
 
-TEST(trusted_third_node_is_preferred_and_no_other_convicts, .rows = 8)
+TEST(trusted_third_node_is_preferred_and_no_other_counts, .rows = 8)
 {
         const bool has_alternative = _i % 2;
 
         start_as_standby(has_alternative ? "n0,n1,n2,n3" : FOLLOWED);
         if (_i / 2 == 0)
-                t.hosts[2].flags = OWNERSHIP_CONVICTED;
+                t.hosts[2].flags = OWNERSHIP_HAS_FAILED;
         if (_i / 2 == 1)
-                peer(2)->failed_ms = t.now_ms;
+                peer(2)->burst_failed_ms = t.now_ms;
         set_fitness(2, _i / 2 == 2 ? FITNESS_NOT_FORWARDING : FITNESS_FIT);
         set_fitness(2, FITNESS_FIT);
         scope()->n_checks = _i == 7 ? 0 : 1;
@@ -223,7 +223,7 @@ TEST(trusted_third_node_is_preferred_and_no_other_convicts, .rows = 8)
         run(CHECK_MS);
         EXPECT_EQ(t.seen.syns[has_alternative && _i != 7 ? 3 : 2], REFERENCE_SYNS);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NOT_FORWARDING], has_alternative || _i == 6);
-        EXPECT_EQ(failover_peer_was_convicted(peer(0), t.now_ms), has_alternative || _i == 6);
+        EXPECT_EQ(failover_peer_has_failed(peer(0), t.now_ms), has_alternative || _i == 6);
 }
 
 TEST(owner_that_is_no_candidate_gets_no_syn)
@@ -278,13 +278,13 @@ TEST(no_scope_is_made_without_a_socket_or_with_the_check_off, .rows = 2)
         ck_assert(!scope()->wanted);
 }
 
-TEST(check_goes_on_for_a_former_owner_only_during_a_burst_or_a_conviction, .rows = 3)
+TEST(check_goes_on_for_a_former_owner_only_during_a_burst_or_a_failure, .rows = 3)
 {
         start_as_standby(FOLLOWED);
         if (_i == 1)
                 start_failing_check();
         if (_i == 2)
-                convict();
+                fail_check();
         t.hosts[2].no_forwarding = _i == 1;
         say(3, OWNERSHIP_OWNER, 5, 0);
         failover_on_links(t.fo);
@@ -310,7 +310,7 @@ TEST(burst_that_no_node_passes_is_repeated_less_often, .rows = 4)
         };
 
         start_as_standby(FOLLOWED);
-        peer(2)->failed_ms = t.now_ms;
+        peer(2)->burst_failed_ms = t.now_ms;
         vip()->answers = rows[_i].answered;
         t.hosts[2].no_forwarding = !rows[_i].passes_elsewhere;
         t.hosts[0].no_pings = !rows[_i].pings;
@@ -341,7 +341,7 @@ TEST(node_that_is_back_on_the_lan_is_compared_at_once, .rows = 3)
 {
         start_as_standby(FOLLOWED);
         t.hosts[0].no_pings = _i != 2;
-        convict();
+        fail_check();
         t.hosts[0].no_pings = _i == 1;
         scope()->n_checks = 0;
         run_check();
@@ -372,13 +372,13 @@ TEST(burst_ends_early_only_if_the_node_seems_down, .rows = 4)
 
 TEST(burst_for_a_vip_that_goes_away_proves_nothing, .rows = 5)
 {
-        const bool convicted = _i == 1, in_last_wait = _i == 2 || _i == 4;
+        const bool has_failed = _i == 1, in_last_wait = _i == 2 || _i == 4;
 
         t.n_vips = 2;
         t.vips[0].comparable = false;
         start_as_standby(FOLLOWED);
-        if (convicted)
-                convict();
+        if (has_failed)
+                fail_check();
         scope()->n_checks = 3;
         t.hosts[0].no_pings = _i == 4;
         scope()->first_cursor = 0;
@@ -390,7 +390,7 @@ TEST(burst_for_a_vip_that_goes_away_proves_nothing, .rows = 5)
         run(_i == 3 ? 2 * GAP_MS : 150);
         EXPECT_EQ(scope()->burst.round, 0);
         EXPECT_EQ(scope()->verdict,
-                convicted              ? VERDICT_NO_FORWARDING
+                has_failed             ? VERDICT_NO_FORWARDING
                         : _i == 4      ? VERDICT_NO_PINGS
                         : in_last_wait ? VERDICT_INCONCLUSIVE
                                        : VERDICT_NONE);
@@ -412,7 +412,7 @@ TEST(stall_ends_a_burst)
 static const struct {
         const char *name;
         int from, offset;
-        bool reset, acquits;
+        bool reset, passes;
         unsigned passed_elsewhere;
         bool shows_ping;
 } replies[] = {
@@ -437,7 +437,7 @@ TEST(reply_counts_by_its_token_and_its_sender, .rows = ARRAY_LEN(replies))
         run(150);
         failover_on_check_reply(
                 t.fo, t.hosts[replies[_i].from].mac, token + replies[_i].offset, replies[_i].reset, t.now_ms);
-        ck_assert_msg((scope()->burst.round == 0) == replies[_i].acquits, "%s", replies[_i].name);
+        ck_assert_msg((scope()->burst.round == 0) == replies[_i].passes, "%s", replies[_i].name);
         EXPECT_EQ(scope()->burst.evidence.third_node.passed, replies[_i].passed_elsewhere);
         EXPECT_EQ(scope()->burst.evidence.answers_pings, replies[_i].shows_ping);
 }
@@ -459,7 +459,7 @@ TEST(syn_ack_shows_only_that_its_own_vip_answers, .rows = 2)
         EXPECT_EQ(vip()[1].answers, _i);
 }
 
-TEST(late_reply_acquits_only_for_what_it_shows, .rows = 3)
+TEST(late_reply_counts_only_for_what_it_shows, .rows = 3)
 {
         t.vips[0].tcp_port = _i == 0 ? 80 : 0;
         start_as_standby(FOLLOWED);
@@ -513,7 +513,7 @@ TEST(verdict_decides_a_failback_only_if_it_is_recent_and_was_made_for_one, .rows
 {
         start_as_standby(FOLLOWED);
         if (_i == 3)
-                convict();
+                fail_check();
         else
                 run_check();
         if (_i == 1 || _i == 2)
@@ -593,9 +593,9 @@ TEST(node_that_fails_while_its_peer_passes_says_so, .rows = 5)
                 run(_i == 4 && i == 8 ? 1000 : GAP_MS);
         }
 
-        EXPECT_EQ(t.fo->self->failed_ms != 0, _i <= 2);
+        EXPECT_EQ(t.fo->self->burst_failed_ms != 0, _i <= 2);
         say(0, OWNERSHIP_STANDBY, 3, 0);
-        EXPECT_EQ(t.seen.message[0].flags, _i == 0 ? OWNERSHIP_CONVICTED : 0);
+        EXPECT_EQ(t.seen.message[0].flags, _i == 0 ? OWNERSHIP_HAS_FAILED : 0);
 }
 
 TEST(tests_for_several_vips_are_kept_apart_and_the_oldest_gives_way)

@@ -587,7 +587,7 @@ TEST(owner_that_a_peer_hears_is_not_replaced, .rows = 2)
         t.hosts[2].about_age = _i ? 20 : OWNERSHIP_AGE_NONE;
         power_off(0);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 2 * M_MS), _i ? 2 * M_MS : T_MS, 5);
-        EXPECT_EQ(peer(0)->node.vouched_ms != 0, _i);
+        EXPECT_EQ(peer(0)->node.peer_heard_ms != 0, _i);
 }
 
 TEST(only_recent_word_of_the_owner_restarts_the_count_of_checks, .rows = 4)
@@ -604,7 +604,7 @@ TEST(only_recent_word_of_the_owner_restarts_the_count_of_checks, .rows = 4)
         start_as_standby(FIRST);
         power_off(0);
         run(rows[_i].silent_ms);
-        peer(0)->node.vouched_ms = t.now_ms - rows[_i].known_age;
+        peer(0)->node.peer_heard_ms = t.now_ms - rows[_i].known_age;
         m = request_from(2);
         m.flags = 0;
         m.about = peer(0)->id;

@@ -552,20 +552,20 @@ TEST(partitioned_legacy_owner_blocks_takeover)
 TEST(added_mac_address_identifies_a_legacy_owner)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
-        struct failover *d;
+        struct failover *fo;
 
         failover_fixture_init(&w, 2, CANDIDATES);
         w.nodes[0].legacy = true;
         failover_fixture_start(&w, 0);
         failover_fixture_start(&w, 1);
-        d = w.nodes[1].failover;
-        ck_assert(!failover_is_owner_mac(d, 0, w.nodes[0].mac));
-        failover_add_peer_macs(d, "n0", macs, 1);
+        fo = w.nodes[1].failover;
+        ck_assert(!failover_is_owner_mac(fo, 0, w.nodes[0].mac));
+        failover_add_peer_macs(fo, "n0", macs, 1);
         /* An empty list keeps the known addresses. */
-        failover_add_peer_macs(d, "n0", macs, 0);
-        failover_add_peer_macs(d, "n9", macs, 1);
+        failover_add_peer_macs(fo, "n0", macs, 0);
+        failover_add_peer_macs(fo, "n9", macs, 1);
         failover_fixture_run(&w, 1000);
-        ck_assert(failover_is_owner_mac(d, 0, w.nodes[0].mac));
+        ck_assert(failover_is_owner_mac(fo, 0, w.nodes[0].mac));
 }
 
 /* n0 is a member, but has no desired set because it cannot reach the API server. */

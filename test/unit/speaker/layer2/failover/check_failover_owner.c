@@ -296,13 +296,13 @@ TEST(delay_ends_if_the_api_promotes_this_node, .rows = ARRAY_LEN(changes))
         EXPECT_EQ(vip()->held, !changes[_i].ends);
 }
 
-TEST(delay_ends_early_only_for_a_better_unconvicted_node_through_which_the_service_works, .rows = 6)
+TEST(delay_ends_early_only_for_a_better_node_without_failures_through_which_the_service_works, .rows = 6)
 {
         t.conf.failback_ms = _i == 1 ? FAILOVER_NO_FAILBACK : _i == 5 ? 0 : DELAY_MS;
         t.vips[0].comparable = false;
         start_as_standby(_i == 2 ? SECOND : OWNED);
         if (_i == 3)
-                t.fo->self->convicted_ms = t.now_ms;
+                t.fo->self->check_failed_ms = t.now_ms;
         if (_i == 4)
                 set_link(LAN, FITNESS_NO_LINK);
         failover_on_links(t.fo);
@@ -463,9 +463,9 @@ TEST(unfit_owner_and_open_offer_need_no_comparison, .rows = 2)
         EXPECT_EQ(successor(), 0);
 }
 
-TEST(only_a_convicted_owner_prefers_an_equally_fit_unconvicted_successor, .rows = 3)
+TEST(only_a_failed_owner_prefers_an_equally_fit_successor_without_failures, .rows = 3)
 {
-        t.hosts[0].flags = OWNERSHIP_CONVICTED;
+        t.hosts[0].flags = OWNERSHIP_HAS_FAILED;
         t.hosts[2].says.fitness = _i == 2 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
         start_as_owner(OWNED);
         if (_i == 1)
@@ -474,7 +474,7 @@ TEST(only_a_convicted_owner_prefers_an_equally_fit_unconvicted_successor, .rows 
                 say(0, OWNERSHIP_STANDBY, 3, OWNERSHIP_FAILED);
         run(5);
         EXPECT_EQ(successor(), _i == 0 ? 2 : 0);
-        EXPECT_EQ(t.seen.message[0].flags & OWNERSHIP_CONVICTED, _i == 1 ? 0 : OWNERSHIP_CONVICTED);
+        EXPECT_EQ(t.seen.message[0].flags & OWNERSHIP_HAS_FAILED, _i == 1 ? 0 : OWNERSHIP_HAS_FAILED);
 }
 
 TEST(owner_yields_to_a_fitter_claimant_only_without_the_api_server, .rows = 5)

@@ -311,7 +311,7 @@ TEST(nothing_counts_as_recent_just_after_boot)
         start_as_owner("n1,n2");
         t.now_ms = 200;
         reply(GATEWAY, 0);
-        ck_assert(!failover_peer_was_convicted(peer(2), t.now_ms));
+        ck_assert(!failover_peer_has_failed(peer(2), t.now_ms));
         ck_assert(t.fo->connected_ms != t.now_ms);
 }
 

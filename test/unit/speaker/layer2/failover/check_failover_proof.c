@@ -280,7 +280,7 @@ TEST(owner_without_the_api_server_yields_to_an_unlisted_node, .rows = 2)
 
 /* ---- Not forwarding, and failback ---- */
 
-TEST(service_that_nodes_treat_differently_convicts_nobody)
+TEST(service_that_nodes_treat_differently_fails_no_node)
 {
         failover_fixture_init(&w, 3, BOTH);
         w.not_comparable = true;
@@ -291,7 +291,7 @@ TEST(service_that_nodes_treat_differently_convicts_nobody)
         ck_assert_int_eq(w.nodes[1].forwarding_warnings, 0);
 }
 
-TEST(changing_endpoints_convict_nobody)
+TEST(changing_endpoints_fail_no_node)
 {
         start_three();
         set_forwarding(0, false);
@@ -304,7 +304,7 @@ TEST(changing_endpoints_convict_nobody)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
 
-TEST(rst_does_not_acquit)
+TEST(rst_does_not_pass_the_check)
 {
         start_three();
         w.nodes[0].resets = true;
@@ -313,7 +313,7 @@ TEST(rst_does_not_acquit)
         expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
 }
 
-TEST(node_that_never_forwarded_is_convicted)
+TEST(node_that_never_forwarded_fails_the_check)
 {
         failover_fixture_init(&w, 3, BOTH);
         set_forwarding(1, false);
@@ -340,7 +340,7 @@ TEST(fault_that_follows_the_load_moves_the_vip_a_few_times_only, .rows = 3)
         ck_assert_int_le(w.moves[0], 4);
 }
 
-TEST(conviction_ends_when_no_other_node_passes_either)
+TEST(failure_ends_when_no_other_node_passes_either)
 {
         struct failover_fitness_entry unfit[2];
 
@@ -353,7 +353,7 @@ TEST(conviction_ends_when_no_other_node_passes_either)
         ck_assert_int_eq(failover_get_unfit(w.nodes[0].failover, unfit, 2), 0);
 }
 
-/* The Service cannot convict a node, but it can tell which of two nodes serves it. */
+/* The Service cannot fail a node, but it can tell which of two nodes serves it. */
 TEST(any_service_corrects_the_failback_delay, .rows = 2)
 {
         const bool works_on_returned_node = _i;

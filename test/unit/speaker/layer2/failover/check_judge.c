@@ -56,11 +56,11 @@ static const struct {
         { "the speaker answers", { .rounds = 99 }, 0, LIVENESS_ALIVE },
         { "never pinged", { .rounds = 99 }, 1, LIVENESS_UNKNOWN },
         { "the node answers", { .ping_ms = NOW }, NOW - 900, LIVENESS_ALIVE },
-        { "a peer hears the speaker", { .ping_ms = 1, .vouched_ms = NOW }, NOW - 900, LIVENESS_ALIVE },
+        { "a peer hears the speaker", { .ping_ms = 1, .peer_heard_ms = NOW }, NOW - 900, LIVENESS_ALIVE },
         { "too few checks", { .ping_ms = 1, .rounds = 5 }, NOW - 900, LIVENESS_SILENT },
         { "the speaker is not silent for T yet", { .ping_ms = 1, .rounds = 6 }, NOW - 799, LIVENESS_SILENT },
         { "the node is not silent for T yet", { .ping_ms = NOW - 799, .rounds = 6 }, 1, LIVENESS_SILENT },
-        { "a peer heard it within T", { .ping_ms = 1, .vouched_ms = NOW - 799, .rounds = 6 }, 2,
+        { "a peer heard it within T", { .ping_ms = 1, .peer_heard_ms = NOW - 799, .rounds = 6 }, 2,
                 LIVENESS_SILENT },
         { "silent for T", { .ping_ms = 1, .rounds = 6 }, NOW - 800, LIVENESS_DOWN },
         { "only ARP replies", { .ping_ms = 1, .claim_ms = NOW, .rounds = 6 }, NOW - 800, LIVENESS_DOWN },
@@ -145,9 +145,9 @@ static const struct {
                 VERDICT_NO_FORWARDING },
         { "never pinged, but it reaches this node", { .comparable = true, .this_node = MOST },
                 VERDICT_NO_FORWARDING },
-        { "convicted, and another node passes", { ON_LAN, .convicted = true, .third_node = { 16, 1, false } },
-                VERDICT_NO_FORWARDING },
-        { "convicted, and no other node passes", { ON_LAN, .convicted = true }, VERDICT_INCONCLUSIVE },
+        { "has failed, and another node passes",
+                { ON_LAN, .has_failed = true, .third_node = { 16, 1, false } }, VERDICT_NO_FORWARDING },
+        { "has failed, and no other node passes", { ON_LAN, .has_failed = true }, VERDICT_INCONCLUSIVE },
 };
 
 TEST(forwarding_verdict, .rows = ARRAY_LEN(verdicts))
