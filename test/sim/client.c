@@ -16,20 +16,20 @@ void sim_client_follow(struct sim_client *c, unsigned k)
         c->stale_ms = 0;
 }
 
-static struct replies ask(const struct sim_client *c, const struct sim_failover *d, unsigned vip,
+static struct replies ask(const struct sim_client *c, const struct sim_failover *cluster, unsigned vip,
         sim_reply_fn reply, const void *ctx)
 {
         struct replies r = { .last = SIM_NOBODY };
 
-        for (unsigned k = 0; k < d->n; k++) {
+        for (unsigned k = 0; k < cluster->n; k++) {
                 const unsigned named = reply(ctx, k, vip);
-                const bool arrives = named != SIM_NOBODY && sim_lan_connects(d, k, d->n);
+                const bool arrives = named != SIM_NOBODY && sim_lan_connects(cluster, k, cluster->n);
 
                 if (!arrives)
                         continue;
                 r.last = named;
                 r.confirm |= named == c->at;
-                r.mislead |= !sim_serves(d, named, vip % SIM_FAILOVER_VIPS);
+                r.mislead |= !sim_serves(cluster, named, vip % SIM_FAILOVER_VIPS);
         }
         return r;
 }
@@ -50,14 +50,14 @@ static void refresh_cache(struct sim_client *c, const struct replies *r, uint64_
                 sim_client_follow(c, r->last);
 }
 
-void sim_client_update(
-        struct sim_client *c, const struct sim_failover *d, unsigned vip, sim_reply_fn reply, const void *ctx)
+void sim_client_update(struct sim_client *c, const struct sim_failover *cluster, unsigned vip,
+        sim_reply_fn reply, const void *ctx)
 {
-        const struct replies r = ask(c, d, vip, reply, ctx);
+        const struct replies r = ask(c, cluster, vip, reply, ctx);
 
-        refresh_cache(c, &r, d->s->now_ms);
-        c->served = sim_serves(d, c->at, vip % SIM_FAILOVER_VIPS);
+        refresh_cache(c, &r, cluster->s->now_ms);
+        c->served = sim_serves(cluster, c->at, vip % SIM_FAILOVER_VIPS);
         c->answered = r.last != SIM_NOBODY;
         /* A LAN with a proxy repeats the last announcement. */
-        c->new_served = c->answered ? !r.mislead : d->proxy && c->served;
+        c->new_served = c->answered ? !r.mislead : cluster->proxy && c->served;
 }

@@ -11,42 +11,45 @@
 
 static const char *const lan_name[] = { "eth0" };
 
-bool sim_api_reaches(const struct sim_failover *d, unsigned k)
+bool sim_api_reaches(const struct sim_failover *cluster, unsigned k)
 {
-        return !d->api_down && !d->nodes[k].host.no_api && sim_ip_reaches(d, k, d->n) &&
-                sim_ip_reaches(d, d->n, k);
+        return !cluster->api_down && !cluster->nodes[k].host.no_api &&
+                sim_ip_reaches(cluster, k, cluster->n) && sim_ip_reaches(cluster, cluster->n, k);
 }
 
-void sim_api_changed(struct sim_failover *d)
+void sim_api_changed(struct sim_failover *cluster)
 {
-        for (unsigned k = 0; k < d->n; k++) {
-                uint64_t at =
-                        d->s->now_ms + 1 + rng_below(&d->rng, SIM_API_SKEW_MS) + d->nodes[k].host.api_lag_ms;
+        for (unsigned k = 0; k < cluster->n; k++) {
+                uint64_t at = cluster->s->now_ms + 1 + rng_below(&cluster->rng, SIM_API_SKEW_MS) +
+                        cluster->nodes[k].host.api_lag_ms;
 
-                if (!d->members[k])
+                if (!cluster->members[k])
                         continue;
-                d->members[k]->view_ms = MIN(d->members[k]->view_ms, at);
-                sim_wake(d->s, k);
+                cluster->members[k]->view_ms = MIN(cluster->members[k]->view_ms, at);
+                sim_wake(cluster->s, k);
         }
 }
 
-bool sim_api_is_eligible(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned k)
+bool sim_api_is_eligible(
+        const struct sim_failover *cluster, const struct sim_api *api, unsigned vip, unsigned k)
 {
         const unsigned service = vip % SIM_FAILOVER_VIPS;
         const uint64_t endpoints = api->endpoints[service];
-        const bool has_endpoint = d->services[service].local
+        const bool has_endpoint = cluster->services[service].local
                 ? sim_bit(endpoints, k)
                 : endpoints | api->endpoints[service + SIM_FAILOVER_VIPS];
 
         return has_endpoint && !sim_bit(api->excluded, k) && !sim_bit(api->deleted, vip);
 }
 
-unsigned sim_api_ranked(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned i)
+unsigned sim_api_ranked(
+        const struct sim_failover *cluster, const struct sim_api *api, unsigned vip, unsigned i)
 {
-        unsigned k = sim_failover_ranking(d, vip)[i < d->n ? i : i - d->n];
+        unsigned k = sim_failover_ranking(cluster, vip)[i < cluster->n ? i : i - cluster->n];
 
-        return sim_bit(api->preferred, k) == (i < d->n) && sim_api_is_eligible(d, api, vip, k) ? k
-                                                                                               : SIM_NOBODY;
+        return sim_bit(api->preferred, k) == (i < cluster->n) && sim_api_is_eligible(cluster, api, vip, k)
+                ? k
+                : SIM_NOBODY;
 }
 
 static bool is_draining(const struct sim_api *api, unsigned k)
@@ -83,31 +86,32 @@ static void describe_service(const struct sim_failover_member *m, struct desired
 /* Adds the VIP to @set if this node is in its candidate list, or has been since the VIP last had no list. */
 static void elect(struct sim_failover_member *m, struct desired *set, unsigned vip, const bool *present)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
         struct candidate_list_entry entries[CANDIDATE_LIST_MAX] = { 0 };
         const struct ip ip = sim_vip_ip(vip);
         struct candidate_list *list;
         size_t n = 0;
 
-        for (unsigned i = m->view.preferred ? 0 : d->n; i < 2 * d->n && n < CANDIDATE_LIST_MAX; i++) {
-                unsigned k = sim_api_ranked(d, &m->view, vip, i);
+        for (unsigned i = m->view.preferred ? 0 : cluster->n; i < 2 * cluster->n && n < CANDIDATE_LIST_MAX;
+                i++) {
+                unsigned k = sim_api_ranked(cluster, &m->view, vip, i);
 
                 if (k == SIM_NOBODY || !present[k])
                         continue;
-                entries[n++] = (struct candidate_list_entry){ .node = d->s->nodes[k].name,
+                entries[n++] = (struct candidate_list_entry){ .node = cluster->s->nodes[k].name,
                         .interfaces = lan_name,
-                        .n_interfaces = d->named_interface,
-                        .score = i < d->n,
+                        .n_interfaces = cluster->named_interface,
+                        .score = i < cluster->n,
                         .draining = is_draining(&m->view, k) };
                 m->published[vip] |= k == m->k;
         }
         m->published[vip] &= n > 0;
         if (!m->published[vip])
                 return;
-        desired_add(set, &ip, lan_name, d->named_interface);
-        candidate_list_get(&list, &d->lists, entries, n);
+        desired_add(set, &ip, lan_name, cluster->named_interface);
+        candidate_list_get(&list, &cluster->lists, entries, n);
         desired_set_candidates(set, &ip, list);
-        describe_service(m, &set->vips[set->n - 1], sim_tested_service(d, vip));
+        describe_service(m, &set->vips[set->n - 1], sim_tested_service(cluster, vip));
 }
 
 /* Applies the differences as speaker/layer2/dataplane/vips.c applies a partial set. */
@@ -152,57 +156,59 @@ static void publish(struct sim_failover_member *m, struct desired *set, bool par
 /* The first set may hold only the VIPs of the first batch of elections. */
 static void publish_view(struct sim_failover_member *m, uint64_t now_ms)
 {
-        struct sim_failover *d = m->cluster;
-        bool *present = get_members(m), incomplete = !m->set && rng_below(&d->rng, 3) == 0;
+        struct sim_failover *cluster = m->cluster;
+        bool *present = get_members(m), incomplete = !m->set && rng_below(&cluster->rng, 3) == 0;
         struct desired *set;
 
-        desired_new(&set, d->n_vips);
-        for (unsigned vip = 0; vip < (incomplete ? d->n_vips / 2 : d->n_vips); vip++)
+        desired_new(&set, cluster->n_vips);
+        for (unsigned vip = 0; vip < (incomplete ? cluster->n_vips / 2 : cluster->n_vips); vip++)
                 elect(m, set, vip, present);
         free(present);
         set->incomplete = incomplete;
         set->node_ineligible = sim_bit(m->view.excluded, m->k);
         set->node_draining = is_draining(&m->view, m->k);
-        publish(m, set, m->set && (m->converged || m->set->n == 0) && rng_below(&d->rng, 4) > 0, now_ms);
+        publish(m, set, m->set && (m->converged || m->set->n == 0) && rng_below(&cluster->rng, 4) > 0,
+                now_ms);
         m->converged = !incomplete;
         m->publish_ms = incomplete ? now_ms + SIM_CONTROL_MS : UINT64_MAX;
 }
 
 static void publish_saved(struct sim_failover_member *m, uint64_t now_ms)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
         struct desired *set;
 
-        desired_new(&set, d->n_vips);
-        for (unsigned vip = 0; vip < d->n_vips; vip++) {
+        desired_new(&set, cluster->n_vips);
+        for (unsigned vip = 0; vip < cluster->n_vips; vip++) {
                 const struct ip ip = sim_vip_ip(vip);
 
-                if (!sim_bit(d->nodes[m->k].saved, vip))
+                if (!sim_bit(cluster->nodes[m->k].saved, vip))
                         continue;
-                desired_add(set, &ip, lan_name, d->named_interface);
+                desired_add(set, &ip, lan_name, cluster->named_interface);
                 set->vips[set->n - 1].probe_first = true;
         }
         set->incomplete = true;
         publish(m, set, false, now_ms);
 }
 
-bool sim_control_can_start(const struct sim_failover *d, unsigned k)
+bool sim_control_can_start(const struct sim_failover *cluster, unsigned k)
 {
-        return sim_api_reaches(d, k) ||
-                (d->nodes[k].saved && d->s->now_ms >= d->nodes[k].start_ms + WARM_START_WAIT_MS);
+        return sim_api_reaches(cluster, k) ||
+                (cluster->nodes[k].saved &&
+                        cluster->s->now_ms >= cluster->nodes[k].start_ms + WARM_START_WAIT_MS);
 }
 
 void sim_control_start(struct sim_failover_member *m)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
 
-        m->published = xcalloc(d->n_vips, sizeof(*m->published));
-        m->view_ms = d->s->now_ms;
-        m->join_ms = d->s->now_ms + JOIN_TIMEOUT_MS;
+        m->published = xcalloc(cluster->n_vips, sizeof(*m->published));
+        m->view_ms = cluster->s->now_ms;
+        m->join_ms = cluster->s->now_ms + JOIN_TIMEOUT_MS;
         m->publish_ms = m->api_result_ms = m->next_pod_read_ms = UINT64_MAX;
-        m->pod_read_ms = xcalloc(d->n, sizeof(*m->pod_read_ms));
-        if (!sim_api_reaches(d, m->k))
-                publish_saved(m, d->s->now_ms);
+        m->pod_read_ms = xcalloc(cluster->n, sizeof(*m->pod_read_ms));
+        if (!sim_api_reaches(cluster, m->k))
+                publish_saved(m, cluster->s->now_ms);
 }
 
 /* The state file is taken to be current when the speaker stops. */
@@ -220,26 +226,27 @@ void sim_control_stop(struct sim_failover_member *m)
 
 void sim_control_on_members(struct sim_failover_member *m)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
 
         m->joined = true;
         m->join_ms = UINT64_MAX;
         if (m->synced && m->publish_ms == UINT64_MAX)
-                m->publish_ms = d->s->now_ms + 1 + rng_below(&d->rng, SIM_CONTROL_MS);
+                m->publish_ms = cluster->s->now_ms + 1 + rng_below(&cluster->rng, SIM_CONTROL_MS);
 }
 
 /* A server that is down refuses the connection at once, and a cut makes the check time out. */
 void sim_control_check_api(void *member)
 {
         struct sim_failover_member *m = member;
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
 
         if (m->api_result_ms != UINT64_MAX)
                 return;
-        m->api_result = sim_api_reaches(d, m->k);
-        m->api_result_ms = d->s->now_ms +
-                (m->api_result || (d->api_down && rng_below(&d->rng, 2)) ? 2 + 2 * d->s->delay_max
-                                                                         : SIM_API_CHECK_MS);
+        m->api_result = sim_api_reaches(cluster, m->k);
+        m->api_result_ms = cluster->s->now_ms +
+                (m->api_result || (cluster->api_down && rng_below(&cluster->rng, 2))
+                                ? 2 + 2 * cluster->s->delay_max
+                                : SIM_API_CHECK_MS);
 }
 
 void sim_control_read_pod(void *member, const char *node)
@@ -257,14 +264,14 @@ void sim_control_read_pod(void *member, const char *node)
 /* As in speaker/control/node_addresses.c, a Node has a speaker if it is a member or its speaker's Pod runs. */
 static bool has_speaker(const struct sim_failover_member *m, unsigned k)
 {
-        const struct sim_failover *d = m->cluster;
-        const struct sim_node_state *node = &d->nodes[k];
+        const struct sim_failover *cluster = m->cluster;
+        const struct sim_node_state *node = &cluster->nodes[k];
         const bool pod_runs = node->reported.speaker.uid == node->pod.uid && !node->reported.speaker.ended;
         struct swim_member about;
 
         if (pod_runs)
                 return true;
-        if (!swim_find_member(d->s->nodes[m->k].swim, d->s->nodes[k].name, &about))
+        if (!swim_find_member(cluster->s->nodes[m->k].swim, cluster->s->nodes[k].name, &about))
                 return false;
         return about.status == SWIM_ALIVE || about.status == SWIM_SUSPECT;
 }
@@ -272,20 +279,20 @@ static bool has_speaker(const struct sim_failover_member *m, unsigned k)
 const char *sim_control_find_node(void *member, size_t index UNUSED, const uint8_t mac[static 6])
 {
         const struct sim_failover_member *m = member;
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
         const unsigned k = sim_link_host(SIM_LAN, mac);
-        const bool is_resolved =
-                m->synced && k < d->n && sim_lan_has_address(d, k) && sim_lan_connects(d, m->k, k);
+        const bool is_resolved = m->synced && k < cluster->n && sim_lan_has_address(cluster, k) &&
+                sim_lan_connects(cluster, m->k, k);
 
-        return is_resolved && !has_speaker(m, k) ? d->s->nodes[k].name : NULL;
+        return is_resolved && !has_speaker(m, k) ? cluster->s->nodes[k].name : NULL;
 }
 
 static void finish_pod_reads(struct sim_failover_member *m, uint64_t now_ms)
 {
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
 
         m->next_pod_read_ms = UINT64_MAX;
-        for (unsigned k = 0; k < d->n; k++) {
+        for (unsigned k = 0; k < cluster->n; k++) {
                 if (m->pod_read_ms[k] == 0)
                         continue;
                 if (m->pod_read_ms[k] > now_ms) {
@@ -293,15 +300,15 @@ static void finish_pod_reads(struct sim_failover_member *m, uint64_t now_ms)
                         continue;
                 }
                 m->pod_read_ms[k] = 0;
-                if (sim_api_reaches(d, m->k))
-                        failover_on_pod(
-                                m->failover, d->s->nodes[k].name, &d->nodes[k].reported.speaker, now_ms);
+                if (sim_api_reaches(cluster, m->k))
+                        failover_on_pod(m->failover, cluster->s->nodes[k].name,
+                                &cluster->nodes[k].reported.speaker, now_ms);
         }
 }
 
 void sim_control_tick(struct sim_failover_member *m, uint64_t now_ms)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
 
         if (now_ms >= m->api_result_ms) {
                 m->api_result_ms = UINT64_MAX;
@@ -309,13 +316,13 @@ void sim_control_tick(struct sim_failover_member *m, uint64_t now_ms)
         }
         if (now_ms >= m->next_pod_read_ms)
                 finish_pod_reads(m, now_ms);
-        if (now_ms >= m->view_ms && !sim_api_reaches(d, m->k)) {
+        if (now_ms >= m->view_ms && !sim_api_reaches(cluster, m->k)) {
                 m->view_ms = now_ms + WATCH_RETRY_MS;
         } else if (now_ms >= m->view_ms) {
                 m->view_ms = UINT64_MAX;
-                m->view = d->api;
-                d->n_changes += !m->synced;
-                d->s->interrupted = m->synced = true;
+                m->view = cluster->api;
+                cluster->n_changes += !m->synced;
+                cluster->s->interrupted = m->synced = true;
                 m->publish_ms = m->joined ? now_ms : UINT64_MAX;
         }
         if (now_ms >= m->join_ms)

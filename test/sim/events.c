@@ -26,29 +26,30 @@ static uint64_t mask_of(unsigned k)
  * less code. */
 static uint64_t pick_node(struct schedule *r)
 {
-        const unsigned vip = (unsigned)below(r, r->d.n_vips), owner = r->d.clients[vip].at;
-        const bool takes_owner = owner < r->d.n && !one_in(r, 4);
+        const unsigned vip = (unsigned)below(r, r->cluster.n_vips), owner = r->cluster.clients[vip].at;
+        const bool takes_owner = owner < r->cluster.n && !one_in(r, 4);
 
-        return mask_of(takes_owner ? owner : sim_failover_ranking(&r->d, vip)[below(r, MIN(r->d.n, 3u))]);
+        return mask_of(takes_owner ? owner
+                                   : sim_failover_ranking(&r->cluster, vip)[below(r, MIN(r->cluster.n, 3u))]);
 }
 
 /* Picks the best candidates of a VIP, or its standbys. At least one node and half of the candidate list remain. */
 static uint64_t pick_nodes(struct schedule *r)
 {
-        const unsigned *ranking = sim_failover_ranking(&r->d, (unsigned)below(r, r->d.n_vips));
+        const unsigned *ranking = sim_failover_ranking(&r->cluster, (unsigned)below(r, r->cluster.n_vips));
         const uint64_t first = below(r, 2);
         uint64_t nodes = 0;
 
-        for (uint64_t i = 1 + below(r, MIN(r->d.n - 1, CANDIDATE_LIST_MAX / 2u)); i-- > 0;)
+        for (uint64_t i = 1 + below(r, MIN(r->cluster.n - 1, CANDIDATE_LIST_MAX / 2u)); i-- > 0;)
                 nodes |= mask_of(ranking[first + i]);
         return nodes;
 }
 
 static unsigned pick_service(struct schedule *r)
 {
-        const unsigned vip = (unsigned)below(r, r->d.n_vips), second = vip + SIM_FAILOVER_VIPS;
+        const unsigned vip = (unsigned)below(r, r->cluster.n_vips), second = vip + SIM_FAILOVER_VIPS;
 
-        return r->d.services[second].nodes && one_in(r, 2) ? second : vip;
+        return r->cluster.services[second].nodes && one_in(r, 2) ? second : vip;
 }
 
 /* Adds a fault on the event's nodes that begins with the event, and lasts @extra_ms longer. */
@@ -139,13 +140,13 @@ static void plan_drain(struct schedule *r, struct event *e)
 static void plan_rolling_update(struct schedule *r, struct event *e)
 {
         const unsigned unavailable = one_in(r, 3) ? 2 : 1;
-        const uint64_t first = below(r, r->d.n);
+        const uint64_t first = below(r, r->cluster.n);
         struct event step;
 
         e->duration_ms = 1500 + below(r, 5000);
         step = *e;
-        for (unsigned i = 0; i < MIN(r->d.n, (unsigned)STEPS_MAX); i++) {
-                step.nodes = mask_of((unsigned)((first + i) % r->d.n));
+        for (unsigned i = 0; i < MIN(r->cluster.n, (unsigned)STEPS_MAX); i++) {
+                step.nodes = mask_of((unsigned)((first + i) % r->cluster.n));
                 e->nodes |= step.nodes;
                 plan_replacement(r, &step);
                 step.begin_ms +=
@@ -203,7 +204,7 @@ static void plan_switch_reboot(struct schedule *r, struct event *e)
         struct event port = *e;
 
         e->nodes = 0;
-        for (unsigned k = 0; k < MIN(r->d.n, (unsigned)STEPS_MAX); k++) {
+        for (unsigned k = 0; k < MIN(r->cluster.n, (unsigned)STEPS_MAX); k++) {
                 port.nodes = mask_of(k);
                 e->nodes |= port.nodes;
                 (void)add(r, &port, kind, below(r, spread_ms));
@@ -222,7 +223,7 @@ static void plan_gossip_cut(struct schedule *r, struct event *e)
 
 static void plan_latency(struct schedule *r, struct event *e)
 {
-        add(r, e, FAULT_LATENCY, 0)->value = r->d.failover_ms * (one_in(r, 2) ? 3 : 1) / 8;
+        add(r, e, FAULT_LATENCY, 0)->value = r->cluster.failover_ms * (one_in(r, 2) ? 3 : 1) / 8;
 }
 
 /* ---- The API ---- */
@@ -259,7 +260,7 @@ static void plan_deletion(struct schedule *r, struct event *e)
 
         late.begin_ms += one_in(r, 2) ? e->duration_ms : 0;
         delay_watches(r, &late);
-        add(r, e, FAULT_DELETION, 0)->services = 1u << below(r, r->d.n_vips);
+        add(r, e, FAULT_DELETION, 0)->services = 1u << below(r, r->cluster.n_vips);
 }
 
 /* ---- The Pods of Services ---- */
@@ -290,7 +291,7 @@ static void plan_pod_move(struct schedule *r, struct event *e)
         const unsigned services = 1u << pick_service(r);
         struct event target = *e;
 
-        target.nodes = mask_of((unsigned)below(r, MIN(r->d.n, (unsigned)SIM_POD_NODES)));
+        target.nodes = mask_of((unsigned)below(r, MIN(r->cluster.n, (unsigned)SIM_POD_NODES)));
         delay_watches(r, e);
         add(r, e, FAULT_PODS_REMOVED, 0)->services = services;
         add(r, &target, FAULT_PODS_ADDED, 0)->services = services;
@@ -299,12 +300,12 @@ static void plan_pod_move(struct schedule *r, struct event *e)
 static void plan_pod_rollout(struct schedule *r, struct event *e)
 {
         const unsigned services = 1u << pick_service(r);
-        const uint64_t first = below(r, r->d.n);
+        const uint64_t first = below(r, r->cluster.n);
         struct event step = *e;
 
         step.duration_ms = 500 + below(r, 4000);
-        for (unsigned i = 0; i < MIN(r->d.n, (unsigned)STEPS_MAX); i++) {
-                step.nodes = mask_of((unsigned)((first + i) % r->d.n));
+        for (unsigned i = 0; i < MIN(r->cluster.n, (unsigned)STEPS_MAX); i++) {
+                step.nodes = mask_of((unsigned)((first + i) % r->cluster.n));
                 add(r, &step, FAULT_PODS_REMOVED, 0)->services = services;
                 step.begin_ms += step.duration_ms + 1000 + below(r, 1000);
         }
@@ -357,10 +358,10 @@ static bool is_possible(const struct schedule *r, enum event_kind kind)
 {
         switch (kind) {
         case EVENT_MANAGEMENT_DOWN:
-        case EVENT_ISOLATED_PORTS: return r->d.management;
-        case EVENT_ADDRESS_LOSS: return !r->d.unaddressed;
+        case EVENT_ISOLATED_PORTS: return r->cluster.management;
+        case EVENT_ADDRESS_LOSS: return !r->cluster.unaddressed;
         case EVENT_LOSS: /* Mutual suspicion in a large cluster takes minutes to simulate. */
-                return r->d.n < SIM_FAILOVER_LARGE;
+                return r->cluster.n < SIM_FAILOVER_LARGE;
         default: return true;
         }
 }

@@ -64,12 +64,13 @@ static bool is_move(const struct failover_event *ev)
  * takeover by a node without an address on the LAN, which can ask no witness. */
 static bool is_reported_unseen(const struct sim_failover_member *m, const struct failover_event *ev)
 {
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
 
-        if (d->unaddressed && !sim_lan_connects(d, m->k, d->n))
+        if (cluster->unaddressed && !sim_lan_connects(cluster, m->k, cluster->n))
                 return true;
         return ev->cause == FAILOVER_CAUSE_HANDOVER &&
-                !(sim_lan_connects(d, m->k, d->n) && sim_lan_connects(d, sim_member_index(ev->node), d->n));
+                !(sim_lan_connects(cluster, m->k, cluster->n) &&
+                        sim_lan_connects(cluster, sim_member_index(ev->node), cluster->n));
 }
 
 /* "A handover is reported even if the IP moves on before it is announced." Clients then see neither handover. */
@@ -106,12 +107,12 @@ static void publish_meta(struct sim_failover_member *m)
 {
         static const struct ip_prefix lan = { { IP_V4, { 10, 255 } }, 16 }, nodes = { { IP_V4, { 10 } }, 16 },
                                       both = { { IP_V4, { 10 } }, 8 };
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
         struct node_meta_link links[] = {
                 { .name = "eth0",
-                        .up = !d->nodes[m->k].host.no_carrier,
-                        .subnets = d->management ? &lan : &both,
-                        .n_subnets = sim_lan_has_address(d, m->k) },
+                        .up = !cluster->nodes[m->k].host.no_carrier,
+                        .subnets = cluster->management ? &lan : &both,
+                        .n_subnets = sim_lan_has_address(cluster, m->k) },
                 { .name = "eth1", .up = true, .subnets = &nodes, .n_subnets = 1 },
         };
         const struct node_meta meta = { .native = true,
@@ -120,7 +121,7 @@ static void publish_meta(struct sim_failover_member *m)
                 .leaving = m->flags.leaving,
                 .ineligible = m->flags.ineligible,
                 .links = links,
-                .n_links = 1u + d->management };
+                .n_links = 1u + cluster->management };
         struct sim *s = m->cluster->s;
         uint8_t bytes[NODE_META_MAX];
 
@@ -260,11 +261,11 @@ static void trace_states(struct sim_failover_member *m, uint64_t now_ms)
 /* The speaker has read its own Pod after SIGTERM, or has given up. */
 static void leave(struct sim_failover_member *m, uint64_t now_ms)
 {
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
 
         m->own_pod_ms = 0;
         m->leave_ms = now_ms + HANDOVER_MS;
-        failover_leave(m->failover, m->pod_deleted && sim_api_reaches(d, m->k), now_ms);
+        failover_leave(m->failover, m->pod_deleted && sim_api_reaches(cluster, m->k), now_ms);
 }
 
 static void on_tick(void *layer, uint64_t now_ms)
@@ -305,7 +306,7 @@ static bool on_reaches(const struct sim *s, unsigned from, unsigned to)
 
 static void *on_start(struct sim *s, unsigned k)
 {
-        struct sim_failover *d = s->conf.ctx;
+        struct sim_failover *cluster = s->conf.ctx;
         struct sim_failover_member *m = xcalloc(1, sizeof(*m));
         struct failover_conf conf = {
                 .node = s->nodes[k].name,
@@ -313,9 +314,9 @@ static void *on_start(struct sim *s, unsigned k)
                 .require_subnet = true,
                 .probes = FAILOVER_CONFLICT_PROBES,
                 .probe_gap_ms = FAILOVER_PROBE_GAP_MS,
-                .failover_ms = d->failover_ms,
-                .restart_grace_ms = d->restart_grace_ms,
-                .failback_ms = d->failback_ms,
+                .failover_ms = cluster->failover_ms,
+                .restart_grace_ms = cluster->restart_grace_ms,
+                .failback_ms = cluster->failback_ms,
                 .set_answering = on_set_answering,
                 .set_proxying = on_set_proxying,
                 .announce = on_announce,
@@ -331,18 +332,19 @@ static void *on_start(struct sim *s, unsigned k)
                 .ctx = m,
         };
 
-        d->s = s; /* Members start before sim_new() returns. */
+        cluster->s = s; /* Members start before sim_new() returns. */
         for (size_t i = 0; i < ARRAY_LEN(conf.seed); i++)
-                conf.seed[i] = rng_next(&d->rng);
-        *m = (struct sim_failover_member){
-                .cluster = d, .k = k, .vips = xcalloc(d->n_vips, sizeof(*m->vips)), .announce_ms = UINT64_MAX
-        };
+                conf.seed[i] = rng_next(&cluster->rng);
+        *m = (struct sim_failover_member){ .cluster = cluster,
+                .k = k,
+                .vips = xcalloc(cluster->n_vips, sizeof(*m->vips)),
+                .announce_ms = UINT64_MAX };
         failover_new(&m->failover, &conf, s->now_ms);
         m->flags = failover_get_flags(m->failover);
         publish_meta(m);
         sim_control_start(m);
-        d->members[k] = m;
-        d->n_changes++;
+        cluster->members[k] = m;
+        cluster->n_changes++;
         return m;
 }
 
@@ -396,59 +398,59 @@ static bool stops_speaker(const struct sim_host *h)
         return h->off || h->killed || h->terminated;
 }
 
-void sim_failover_set_host(struct sim_failover *d, unsigned k, const struct sim_host *host)
+void sim_failover_set_host(struct sim_failover *cluster, unsigned k, const struct sim_host *host)
 {
-        struct sim_node_state *node = &d->nodes[k];
+        struct sim_node_state *node = &cluster->nodes[k];
         const struct sim_host was = node->host;
 
         node->host = *host;
-        d->n_changes++;
-        d->kubelets_ms = d->s->now_ms;
-        if (k >= d->n)
+        cluster->n_changes++;
+        cluster->kubelets_ms = cluster->s->now_ms;
+        if (k >= cluster->n)
                 return;
-        d->s->nodes[k].latency_ms = host->latency_ms;
+        cluster->s->nodes[k].latency_ms = host->latency_ms;
         if (host->pod_deleted > was.pod_deleted) /* The new Pod exists whether or not the node runs. */
                 node->reported.speaker = (struct failover_pod){ .uid = node->reported.speaker.uid + 1 };
         if (host->off || host->killed)
-                sim_crash(d->s, k);
+                sim_crash(cluster->s, k);
         if (stops_speaker(host))
                 node->start_ms = 0;
         else if (stops_speaker(&was))
-                node->start_ms = d->s->now_ms;
-        if (d->members[k])
-                notify_speaker(d->members[k], &was);
+                node->start_ms = cluster->s->now_ms;
+        if (cluster->members[k])
+                notify_speaker(cluster->members[k], &was);
 }
 
-void sim_failover_step(struct sim_failover *d, uint64_t until_ms)
+void sim_failover_step(struct sim_failover *cluster, uint64_t until_ms)
 {
-        d->s->interrupted = false;
-        sim_run(d->s, MIN(until_ms, d->kubelets_ms));
-        if (d->s->now_ms >= d->kubelets_ms)
-                sim_kubelets_run(d);
+        cluster->s->interrupted = false;
+        sim_run(cluster->s, MIN(until_ms, cluster->kubelets_ms));
+        if (cluster->s->now_ms >= cluster->kubelets_ms)
+                sim_kubelets_run(cluster);
 }
 
-void sim_failover_run(struct sim_failover *d, uint64_t until_ms)
+void sim_failover_run(struct sim_failover *cluster, uint64_t until_ms)
 {
-        while (d->s->now_ms < until_ms)
-                sim_failover_step(d, until_ms);
+        while (cluster->s->now_ms < until_ms)
+                sim_failover_step(cluster, until_ms);
 }
 
-int sim_failover_index(const struct sim_failover *d, unsigned k, unsigned vip)
+int sim_failover_index(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
-        const struct sim_failover_member *m = d->members[k];
+        const struct sim_failover_member *m = cluster->members[k];
         const struct ip ip = sim_vip_ip(vip);
         const struct desired_vip *v =
-                m && m->set && sim_is_running(d->s, k) ? desired_find(m->set, &ip) : NULL;
+                m && m->set && sim_is_running(cluster->s, k) ? desired_find(m->set, &ip) : NULL;
 
         return v ? (int)(v - m->set->vips) : -1;
 }
 
-bool sim_failover_answers(const struct sim_failover *d, unsigned k, unsigned vip)
+bool sim_failover_answers(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
-        return d->members[k] && d->members[k]->vips[vip].due_ms && sim_is_running(d->s, k);
+        return cluster->members[k] && cluster->members[k]->vips[vip].due_ms && sim_is_running(cluster->s, k);
 }
 
-void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64_t seed)
+void sim_failover_init(struct sim_failover *cluster, unsigned n, unsigned vips, uint64_t seed)
 {
         static const struct sim_layer layer = { .start = on_start,
                 .stop = on_stop,
@@ -458,41 +460,41 @@ void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64
                 .deadline = on_deadline,
                 .reaches = on_reaches };
 
-        d->rng.state = seed;
-        d->n = n;
-        d->n_vips = vips;
-        d->nodes = xcalloc(n + 2, sizeof(*d->nodes));
-        d->members = xcalloc(n, sizeof(struct sim_failover_member *));
-        d->rankings = xcalloc((size_t)vips * n, sizeof(*d->rankings));
-        d->clients = xcalloc(vips, sizeof(*d->clients));
-        d->reported = xcalloc(vips, sizeof(*d->reported));
+        cluster->rng.state = seed;
+        cluster->n = n;
+        cluster->n_vips = vips;
+        cluster->nodes = xcalloc(n + 2, sizeof(*cluster->nodes));
+        cluster->members = xcalloc(n, sizeof(struct sim_failover_member *));
+        cluster->rankings = xcalloc((size_t)vips * n, sizeof(*cluster->rankings));
+        cluster->clients = xcalloc(vips, sizeof(*cluster->clients));
+        cluster->reported = xcalloc(vips, sizeof(*cluster->reported));
         for (unsigned vip = 0; vip < vips; vip++) {
-                unsigned *all = &d->rankings[(size_t)vip * n];
+                unsigned *all = &cluster->rankings[(size_t)vip * n];
 
-                d->clients[vip].at = SIM_NOBODY;
+                cluster->clients[vip].at = SIM_NOBODY;
                 for (unsigned i = 0; i < n; i++) { /* Fisher-Yates shuffle */
-                        unsigned j = (unsigned)rng_below(&d->rng, i + 1);
+                        unsigned j = (unsigned)rng_below(&cluster->rng, i + 1);
 
                         all[i] = all[j];
                         all[j] = i;
                 }
         }
-        sim_kubelets_init(d);
-        d->s = sim_new(&(struct sim_conf){ .n = n,
-                .seed = rng_next(&d->rng),
+        sim_kubelets_init(cluster);
+        cluster->s = sim_new(&(struct sim_conf){ .n = n,
+                .seed = rng_next(&cluster->rng),
                 .by_join = n < SIM_FAILOVER_LARGE,
                 .layer = &layer,
-                .ctx = d });
+                .ctx = cluster });
 }
 
-void sim_failover_fini(struct sim_failover *d)
+void sim_failover_fini(struct sim_failover *cluster)
 {
-        d->s = sim_free(d->s);
-        candidate_list_table_fini(&d->lists);
-        free(d->nodes);
-        free(d->members);
-        free(d->rankings);
-        free(d->clients);
-        free(d->reported);
-        free(d->sent);
+        cluster->s = sim_free(cluster->s);
+        candidate_list_table_fini(&cluster->lists);
+        free(cluster->nodes);
+        free(cluster->members);
+        free(cluster->rankings);
+        free(cluster->clients);
+        free(cluster->reported);
+        free(cluster->sent);
 }

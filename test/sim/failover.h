@@ -171,21 +171,21 @@ struct sim_failover {
 /* ---- failover.c ---- */
 
 /* Creates a cluster of @n members. Each VIP ranks the nodes in a random order. */
-void sim_failover_init(struct sim_failover *d, unsigned n, unsigned vips, uint64_t seed);
-void sim_failover_fini(struct sim_failover *d);
+void sim_failover_init(struct sim_failover *cluster, unsigned n, unsigned vips, uint64_t seed);
+void sim_failover_fini(struct sim_failover *cluster);
 /* Runs until @until_ms, or until a node may have started or stopped to answer for a VIP. */
-void sim_failover_step(struct sim_failover *d, uint64_t until_ms);
-void sim_failover_run(struct sim_failover *d, uint64_t until_ms);
+void sim_failover_step(struct sim_failover *cluster, uint64_t until_ms);
+void sim_failover_run(struct sim_failover *cluster, uint64_t until_ms);
 /* Replaces the faults of node @k, and stops, pauses or starts its speaker accordingly. */
-void sim_failover_set_host(struct sim_failover *d, unsigned k, const struct sim_host *host);
+void sim_failover_set_host(struct sim_failover *cluster, unsigned k, const struct sim_host *host);
 /* Returns the VIP's index in the desired set of node @k, or -1 if its speaker is not running or lacks the VIP. */
-int sim_failover_index(const struct sim_failover *d, unsigned k, unsigned vip);
+int sim_failover_index(const struct sim_failover *cluster, unsigned k, unsigned vip);
 /* True if the speaker of node @k is running and answers for the VIP with its own MAC address. */
-bool sim_failover_answers(const struct sim_failover *d, unsigned k, unsigned vip);
+bool sim_failover_answers(const struct sim_failover *cluster, unsigned k, unsigned vip);
 
-static inline const unsigned *sim_failover_ranking(const struct sim_failover *d, unsigned vip)
+static inline const unsigned *sim_failover_ranking(const struct sim_failover *cluster, unsigned vip)
 {
-        return &d->rankings[(size_t)vip * d->n];
+        return &cluster->rankings[(size_t)vip * cluster->n];
 }
 
 static inline bool sim_bit(uint64_t mask, unsigned i)
@@ -211,14 +211,16 @@ static inline void sim_must(int r)
 
 /* ---- control.c ---- */
 
-bool sim_api_reaches(const struct sim_failover *d, unsigned k);
-void sim_api_changed(struct sim_failover *d); /* Call after changing d->api. */
+bool sim_api_reaches(const struct sim_failover *cluster, unsigned k);
+void sim_api_changed(struct sim_failover *cluster); /* Call after changing cluster->api. */
 /* Returns the node at position @i of the election according to @api, which lists the preferred nodes and then the
  * others. @i is below twice the number of nodes. Returns SIM_NOBODY for a position that is empty. */
-unsigned sim_api_ranked(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned i);
-bool sim_api_is_eligible(const struct sim_failover *d, const struct sim_api *api, unsigned vip, unsigned k);
-/* True if a speaker that has waited since d->nodes[k].start_ms now has a desired set, and so joins. */
-bool sim_control_can_start(const struct sim_failover *d, unsigned k);
+unsigned sim_api_ranked(
+        const struct sim_failover *cluster, const struct sim_api *api, unsigned vip, unsigned i);
+bool sim_api_is_eligible(
+        const struct sim_failover *cluster, const struct sim_api *api, unsigned vip, unsigned k);
+/* True if a speaker that has waited since cluster->nodes[k].start_ms now has a desired set, and so joins. */
+bool sim_control_can_start(const struct sim_failover *cluster, unsigned k);
 void sim_control_start(struct sim_failover_member *m);
 void sim_control_stop(struct sim_failover_member *m);
 void sim_control_on_members(struct sim_failover_member *m);
@@ -230,24 +232,24 @@ uint64_t sim_control_deadline(const struct sim_failover_member *m);
 
 /* ---- kubelet.c ---- */
 
-void sim_kubelets_init(struct sim_failover *d);
+void sim_kubelets_init(struct sim_failover *cluster);
 /* Starts and ends speakers, reports on Pods, and updates the Nodes, the endpoints and the NAT rules. */
-void sim_kubelets_run(struct sim_failover *d);
+void sim_kubelets_run(struct sim_failover *cluster);
 
 /* ---- services.c ---- */
 
 enum sim_syn_reply { SIM_NO_REPLY, SIM_SYN_ACK, SIM_RST };
 
 /* Returns the Service whose TCP port the speakers test for the VIP, or SIM_NOBODY. */
-unsigned sim_tested_service(const struct sim_failover *d, unsigned vip);
+unsigned sim_tested_service(const struct sim_failover *cluster, unsigned vip);
 bool sim_service_is_comparable(const struct sim_service *s);
-bool sim_has_pod(const struct sim_failover *d, unsigned service, unsigned k);
+bool sim_has_pod(const struct sim_failover *cluster, unsigned service, unsigned k);
 /* True if node @k exchanges IP packets with the client, and has NAT rules. */
-bool sim_carries_traffic(const struct sim_failover *d, unsigned k);
+bool sim_carries_traffic(const struct sim_failover *cluster, unsigned k);
 /* True if a client of the Service that sends to node @k gets through to a Pod that serves. */
-bool sim_serves(const struct sim_failover *d, unsigned k, unsigned service);
+bool sim_serves(const struct sim_failover *cluster, unsigned k, unsigned service);
 /* Returns the answer to a SYN for the VIP that node @from sends through node @k, which has NAT rules. */
-enum sim_syn_reply sim_forward_syn(struct sim_failover *d, unsigned from, unsigned k, unsigned vip);
+enum sim_syn_reply sim_forward_syn(struct sim_failover *cluster, unsigned from, unsigned k, unsigned vip);
 
 /* ---- client.c ---- */
 
@@ -258,23 +260,25 @@ enum sim_syn_reply sim_forward_syn(struct sim_failover *d, unsigned from, unsign
 typedef unsigned (*sim_reply_fn)(const void *ctx, unsigned k, unsigned vip);
 void sim_client_follow(struct sim_client *c, unsigned k); /* The client learns the address of node @k. */
 /* Asks for the VIP, and updates all fields of @c. */
-void sim_client_update(struct sim_client *c, const struct sim_failover *d, unsigned vip, sim_reply_fn reply,
-        const void *ctx);
+void sim_client_update(struct sim_client *c, const struct sim_failover *cluster, unsigned vip,
+        sim_reply_fn reply, const void *ctx);
 
 /* ---- lan.c ---- */
 
 void sim_link_mac(uint8_t mac[static 6], enum sim_link link, unsigned k);
 unsigned sim_link_host(
         enum sim_link link, const uint8_t mac[static 6]); /* SIM_NOBODY if it is not on @link. */
-bool sim_link_reaches(const struct sim_failover *d, enum sim_link link, unsigned from, unsigned to);
-bool sim_lan_connects(const struct sim_failover *d, unsigned a, unsigned b); /* Frames pass both ways. */
+bool sim_link_reaches(const struct sim_failover *cluster, enum sim_link link, unsigned from, unsigned to);
+bool sim_lan_connects(
+        const struct sim_failover *cluster, unsigned a, unsigned b); /* Frames pass both ways. */
 /* True if IP packets pass on the network that carries gossip, the API and the traffic between Pods. */
-bool sim_ip_reaches(const struct sim_failover *d, unsigned from, unsigned to);
-bool sim_lan_has_address(const struct sim_failover *d, unsigned k);
+bool sim_ip_reaches(const struct sim_failover *cluster, unsigned from, unsigned to);
+bool sim_lan_has_address(const struct sim_failover *cluster, unsigned k);
 /* Returns what engine_get_link() returns on node @k. */
-struct failover_link sim_lan_best_link(const struct sim_failover *d, unsigned k);
-unsigned sim_lan_reply(const void *cluster, unsigned k, unsigned vip); /* A sim_reply_fn. */
-void sim_lan_request(struct sim_failover *d, unsigned vip); /* The speakers get a request of the client. */
+struct failover_link sim_lan_best_link(const struct sim_failover *cluster, unsigned k);
+unsigned sim_lan_reply(const void *ctx, unsigned k, unsigned vip); /* A sim_reply_fn. */
+void sim_lan_request(
+        struct sim_failover *cluster, unsigned vip); /* The speakers get a request of the client. */
 void sim_lan_announce(struct sim_failover_member *m, unsigned vip);
 void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *bytes, size_t n);
 /* The callbacks of struct failover_conf. */

@@ -29,7 +29,7 @@ static void begin_episode(struct schedule *r)
 {
         r->n_events = r->n_faults = 0;
         sim_metallb_fini(&r->metallb);
-        sim_metallb_init(&r->metallb, &r->d, METALLB_DETECT_MS, false);
+        sim_metallb_init(&r->metallb, &r->cluster, METALLB_DETECT_MS, false);
 }
 
 /* Returns a settled cluster, in which nothing has changed for M. */
@@ -54,7 +54,7 @@ static int schedule_free(struct schedule *r)
         const int ret = r->failed;
 
         sim_metallb_fini(&r->metallb);
-        sim_failover_fini(&r->d);
+        sim_failover_fini(&r->cluster);
         free(r);
         return ret;
 }

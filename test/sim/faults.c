@@ -52,9 +52,9 @@ static bool is_active(const struct fault *f)
 
 static bool affects(const struct schedule *r, const struct fault *f, unsigned k)
 {
-        if (k < r->d.n)
+        if (k < r->cluster.n)
                 return sim_bit(f->nodes, k);
-        return k == r->d.n ? f->gateway_port : f->neighbor;
+        return k == r->cluster.n ? f->gateway_port : f->neighbor;
 }
 
 static void set_pods(struct sim_host *h, const struct fault *f)
@@ -84,17 +84,17 @@ static void add_to_host(const struct schedule *r, const struct fault *f, struct 
         }
 }
 
-static void add_to_cluster(struct sim_failover *d, const struct fault *f)
+static void add_to_cluster(struct sim_failover *cluster, const struct fault *f)
 {
         switch (f->kind) {
-        case FAULT_ISOLATED_PORTS: d->isolated_ports = true; break;
-        case FAULT_LOSS: d->s->loss = LOSS_OF_1000; break;
-        case FAULT_ROUTER_DOWN: d->router_down = true; break;
-        case FAULT_API_DOWN: d->api_down = true; break;
-        case FAULT_CORDON: d->api.cordoned |= f->nodes; break;
-        case FAULT_EXCLUSION: d->api.excluded |= f->nodes; break;
-        case FAULT_PREFERENCE: d->api.preferred |= f->nodes; break;
-        case FAULT_DELETION: d->api.deleted |= f->services; break;
+        case FAULT_ISOLATED_PORTS: cluster->isolated_ports = true; break;
+        case FAULT_LOSS: cluster->s->loss = LOSS_OF_1000; break;
+        case FAULT_ROUTER_DOWN: cluster->router_down = true; break;
+        case FAULT_API_DOWN: cluster->api_down = true; break;
+        case FAULT_CORDON: cluster->api.cordoned |= f->nodes; break;
+        case FAULT_EXCLUSION: cluster->api.excluded |= f->nodes; break;
+        case FAULT_PREFERENCE: cluster->api.preferred |= f->nodes; break;
+        case FAULT_DELETION: cluster->api.deleted |= f->services; break;
         default: break;
         }
 }
@@ -106,38 +106,38 @@ static void apply_to_host(struct schedule *r, unsigned k)
         for (const struct fault *f = r->faults; f < r->faults + r->n_faults; f++)
                 if (is_active(f) && affects(r, f, k))
                         add_to_host(r, f, &h);
-        sim_failover_set_host(&r->d, k, &h);
+        sim_failover_set_host(&r->cluster, k, &h);
 }
 
-static void note_connection(struct sim_failover *d, unsigned k)
+static void note_connection(struct sim_failover *cluster, unsigned k)
 {
-        struct sim_node_state *node = &d->nodes[k];
-        const bool connected = sim_lan_connects(d, k, d->n);
+        struct sim_node_state *node = &cluster->nodes[k];
+        const bool connected = sim_lan_connects(cluster, k, cluster->n);
 
         if (connected && node->disconnected)
-                node->connected_ms = d->s->now_ms;
+                node->connected_ms = cluster->s->now_ms;
         node->disconnected = !connected;
 }
 
 void faults_apply(struct schedule *r)
 {
-        struct sim_failover *d = &r->d;
-        const struct sim_api was = d->api;
+        struct sim_failover *cluster = &r->cluster;
+        const struct sim_api was = cluster->api;
 
-        d->api.cordoned = d->api.excluded = d->api.preferred = d->api.deleted = 0;
-        d->api_down = r->api_outage;
-        d->router_down = false;
-        d->isolated_ports = r->base_isolated;
+        cluster->api.cordoned = cluster->api.excluded = cluster->api.preferred = cluster->api.deleted = 0;
+        cluster->api_down = r->api_outage;
+        cluster->router_down = false;
+        cluster->isolated_ports = r->base_isolated;
         r->s->loss = r->base_loss;
         for (const struct fault *f = r->faults; f < r->faults + r->n_faults; f++)
                 if (is_active(f))
-                        add_to_cluster(d, f);
-        for (unsigned k = 0; k < d->n + 2; k++)
+                        add_to_cluster(cluster, f);
+        for (unsigned k = 0; k < cluster->n + 2; k++)
                 apply_to_host(r, k);
-        for (unsigned k = 0; k < d->n; k++)
-                note_connection(d, k);
-        if (memcmp(&was, &d->api, sizeof(was)) != 0)
-                sim_api_changed(d);
+        for (unsigned k = 0; k < cluster->n; k++)
+                note_connection(cluster, k);
+        if (memcmp(&was, &cluster->api, sizeof(was)) != 0)
+                sim_api_changed(cluster);
         r->changed_ms = r->s->now_ms;
         schedule_observe(r);
 }
@@ -150,8 +150,8 @@ static void toggle_gossip_cut(struct schedule *r, struct fault *f)
                 sim_heal(r->s, f->cut);
                 return;
         }
-        in_a = xcalloc(r->d.n, sizeof(bool));
-        for (unsigned k = 0; k < r->d.n; k++)
+        in_a = xcalloc(r->cluster.n, sizeof(bool));
+        for (unsigned k = 0; k < r->cluster.n; k++)
                 in_a[k] = sim_bit(f->nodes, k) != (f->value == 2);
         f->cut = sim_cut(r->s, in_a, f->value == 0, true, !schedule_one_in(r, 4));
         free(in_a);

@@ -35,7 +35,7 @@ void schedule_fail(struct schedule *r, enum invariant which, unsigned vip, const
         if (!counts)
                 return;
         r->failed = true;
-        printf("FAILED: failover seed %" PRIu64 ", %u members, at %.3f s: %s: VIP %u ", r->seed, r->d.n,
+        printf("FAILED: failover seed %" PRIu64 ", %u members, at %.3f s: %s: VIP %u ", r->seed, r->cluster.n,
                 (double)r->s->now_ms / 1000, names[which], vip);
         va_start(ap, fmt);
         vprintf(fmt, ap);
@@ -49,83 +49,85 @@ void schedule_fail(struct schedule *r, enum invariant which, unsigned vip, const
 /* ---- What is true of the cluster ---- */
 
 /* True if the speaker of node @k runs, and has itself as a candidate for the VIP. */
-static bool lists_itself(const struct sim_failover *d, unsigned k, unsigned vip)
+static bool lists_itself(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
-        const int index = sim_failover_index(d, k, vip);
-        const struct candidate_list *list = index < 0 ? NULL : d->members[k]->set->vips[index].candidates;
+        const int index = sim_failover_index(cluster, k, vip);
+        const struct candidate_list *list =
+                index < 0 ? NULL : cluster->members[k]->set->vips[index].candidates;
 
         for (size_t i = 0; i < candidate_list_count(list); i++)
-                if (strcmp(list->entries[i].node, d->s->nodes[k].name) == 0)
+                if (strcmp(list->entries[i].node, cluster->s->nodes[k].name) == 0)
                         return true;
         return index >= 0 && !list;
 }
 
 /* A node without the API server does not insist on a VIP that another node has seen deleted. */
-static bool may_be_deleted(const struct sim_failover *d, unsigned k, unsigned vip)
+static bool may_be_deleted(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
-        for (unsigned j = 0; j < d->n && !sim_api_reaches(d, k); j++)
-                if (d->members[j] && sim_bit(d->members[j]->view.deleted, vip))
+        for (unsigned j = 0; j < cluster->n && !sim_api_reaches(cluster, k); j++)
+                if (cluster->members[j] && sim_bit(cluster->members[j]->view.deleted, vip))
                         return true;
         return false;
 }
 
 bool schedule_is_fit(const struct schedule *r, unsigned k, unsigned vip)
 {
-        const struct sim_failover *d = &r->d;
+        const struct sim_failover *cluster = &r->cluster;
 
-        return sim_carries_traffic(d, k) && sim_api_is_eligible(d, &d->api, vip, k) &&
-                lists_itself(d, k, vip) && !d->members[k]->leaving_ms && !may_be_deleted(d, k, vip);
+        return sim_carries_traffic(cluster, k) && sim_api_is_eligible(cluster, &cluster->api, vip, k) &&
+                lists_itself(cluster, k, vip) && !cluster->members[k]->leaving_ms &&
+                !may_be_deleted(cluster, k, vip);
 }
 
 static bool has_fit_node(const struct schedule *r, unsigned vip)
 {
-        for (unsigned k = 0; k < r->d.n; k++)
+        for (unsigned k = 0; k < r->cluster.n; k++)
                 if (schedule_is_fit(r, k, vip))
                         return true;
         return false;
 }
 
 /* Messages travel on the interface that a speaker takes for the VIP's. */
-static bool passes_messages(const struct sim_failover *d)
+static bool passes_messages(const struct sim_failover *cluster)
 {
-        return !d->drops_messages && !(d->unaddressed && !d->named_interface);
+        return !cluster->drops_messages && !(cluster->unaddressed && !cluster->named_interface);
 }
 
 /* True if each of two speakers can tell that the other runs. An ARP reply shows that only if no proxy gives the same
  * reply, and no heavy loss hides it. */
-static bool reach_each_other(const struct sim_failover *d, unsigned a, unsigned b)
+static bool reach_each_other(const struct sim_failover *cluster, unsigned a, unsigned b)
 {
-        const bool by_gossip = sim_reaches(d->s, a, b, false) && sim_reaches(d->s, b, a, false);
-        const bool by_arp = !d->proxy && d->s->loss <= 100;
+        const bool by_gossip = sim_reaches(cluster->s, a, b, false) && sim_reaches(cluster->s, b, a, false);
+        const bool by_arp = !cluster->proxy && cluster->s->loss <= 100;
 
-        return by_gossip || (sim_lan_connects(d, a, b) && (passes_messages(d) || by_arp));
+        return by_gossip || (sim_lan_connects(cluster, a, b) && (passes_messages(cluster) || by_arp));
 }
 
-static bool answers_on_lan(const struct sim_failover *d, unsigned k, unsigned vip)
+static bool answers_on_lan(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
-        return sim_failover_answers(d, k, vip) && !d->nodes[k].host.no_carrier;
+        return sim_failover_answers(cluster, k, vip) && !cluster->nodes[k].host.no_carrier;
 }
 
-static bool has_two_owners(const struct sim_failover *d, unsigned vip)
+static bool has_two_owners(const struct sim_failover *cluster, unsigned vip)
 {
-        for (unsigned k = 0; k < d->n; k++)
-                for (unsigned j = 0; j < k && answers_on_lan(d, k, vip); j++)
-                        if (answers_on_lan(d, j, vip) && reach_each_other(d, j, k))
+        for (unsigned k = 0; k < cluster->n; k++)
+                for (unsigned j = 0; j < k && answers_on_lan(cluster, k, vip); j++)
+                        if (answers_on_lan(cluster, j, vip) && reach_each_other(cluster, j, k))
                                 return true;
         return false;
 }
 
-static bool has_owner(const struct sim_failover *d, unsigned vip)
+static bool has_owner(const struct sim_failover *cluster, unsigned vip)
 {
-        for (unsigned k = 0; k < d->n; k++)
-                if (sim_failover_answers(d, k, vip))
+        for (unsigned k = 0; k < cluster->n; k++)
+                if (sim_failover_answers(cluster, k, vip))
                         return true;
         return false;
 }
 
 static bool is_unanswered(const struct schedule *r, unsigned vip)
 {
-        const struct sim_client *ours = &r->d.clients[vip], *theirs = &r->metallb.clients[vip];
+        const struct sim_client *ours = &r->cluster.clients[vip], *theirs = &r->metallb.clients[vip];
 
         return !ours->answered && !ours->new_served && theirs->answered && theirs->new_served &&
                 has_fit_node(r, vip) && !judge_is_departure(r, vip);
@@ -136,25 +138,25 @@ static bool is_unanswered(const struct schedule *r, unsigned vip)
 /* With overlapping faults a node may have to sit out each wait in turn. */
 static uint64_t overlap_ms(const struct schedule *r)
 {
-        return schedule_network_ms(r) + 2 * SIM_T(r) + MIN(r->d.n, CANDIDATE_LIST_MAX) * SIM_T(r) / 3 +
+        return schedule_network_ms(r) + 2 * SIM_T(r) + MIN(r->cluster.n, CANDIDATE_LIST_MAX) * SIM_T(r) / 3 +
                 SIM_M(r) + CLAIM_MS + VERIFYING_MS;
 }
 
 static uint64_t bound_ms(const struct schedule *r, enum invariant which)
 {
         if (which == NO_IDLE_WAIT)
-                return overlap_ms(r) + r->d.restart_grace_ms;
+                return overlap_ms(r) + r->cluster.restart_grace_ms;
         if (which == ANSWERED)
                 return overlap_ms(r);
         if (r->judge.active)
-                return schedule_network_ms(r) + 1000 + (passes_messages(&r->d) ? 0 : SIM_T(r));
-        return overlap_ms(r) + (passes_messages(&r->d) ? 0 : REFRESH_MS);
+                return schedule_network_ms(r) + 1000 + (passes_messages(&r->cluster) ? 0 : SIM_T(r));
+        return overlap_ms(r) + (passes_messages(&r->cluster) ? 0 : REFRESH_MS);
 }
 
 static void check_bound(struct schedule *r, unsigned vip, enum invariant which, bool violated)
 {
         uint64_t *since_ms = &r->since_ms[vip][which];
-        const uint64_t from_ms = MAX(*since_ms, MAX(r->changed_ms, r->d.started_ms));
+        const uint64_t from_ms = MAX(*since_ms, MAX(r->changed_ms, r->cluster.started_ms));
 
         if (*since_ms && r->s->now_ms - from_ms > bound_ms(r, which))
                 schedule_fail(r, which, vip,
@@ -182,22 +184,22 @@ static void trace_client(
 
 void schedule_observe(struct schedule *r)
 {
-        struct sim_failover *d = &r->d;
+        struct sim_failover *cluster = &r->cluster;
 
         judge_add_time(r);
         sim_metallb_update(&r->metallb);
-        for (unsigned vip = 0; vip < d->n_vips; vip++) {
-                const unsigned was_at = d->clients[vip].at;
+        for (unsigned vip = 0; vip < cluster->n_vips; vip++) {
+                const unsigned was_at = cluster->clients[vip].at;
 
-                sim_client_update(&d->clients[vip], d, vip, sim_lan_reply, d);
-                if (d->clients[vip].at != was_at)
-                        sim_lan_request(d, vip);
-                check_bound(r, vip, SINGLE_OWNER, has_two_owners(d, vip));
+                sim_client_update(&cluster->clients[vip], cluster, vip, sim_lan_reply, cluster);
+                if (cluster->clients[vip].at != was_at)
+                        sim_lan_request(cluster, vip);
+                check_bound(r, vip, SINGLE_OWNER, has_two_owners(cluster, vip));
                 check_bound(r, vip, ANSWERED, is_unanswered(r, vip));
-                check_bound(r, vip, NO_IDLE_WAIT, !has_owner(d, vip) && has_fit_node(r, vip));
+                check_bound(r, vip, NO_IDLE_WAIT, !has_owner(cluster, vip) && has_fit_node(r, vip));
                 if (!r->s->trace)
                         continue;
-                trace_client(r, "our", vip, &d->clients[vip], &r->traced_at[vip][0]);
+                trace_client(r, "our", vip, &cluster->clients[vip], &r->traced_at[vip][0]);
                 trace_client(r, "MetalLB's", vip, &r->metallb.clients[vip], &r->traced_at[vip][1]);
         }
         judge_observe(r);
@@ -206,8 +208,8 @@ void schedule_observe(struct schedule *r)
 void schedule_run(struct schedule *r, uint64_t until_ms)
 {
         while (r->s->now_ms < until_ms && !r->failed) {
-                sim_failover_step(
-                        &r->d, MIN(until_ms, r->s->now_ms + (r->judge.active ? JUDGE_STEP_MS : STEP_MS)));
+                sim_failover_step(&r->cluster,
+                        MIN(until_ms, r->s->now_ms + (r->judge.active ? JUDGE_STEP_MS : STEP_MS)));
                 schedule_observe(r);
         }
 }
@@ -217,8 +219,8 @@ void schedule_run(struct schedule *r, uint64_t until_ms)
 /* True if node @k is first in the election, or follows a node that is always broken. */
 static bool is_first(const struct schedule *r, unsigned k, unsigned vip)
 {
-        for (unsigned i = 0; i < 2 * r->d.n; i++) {
-                const unsigned at = sim_api_ranked(&r->d, &r->d.api, vip, i);
+        for (unsigned i = 0; i < 2 * r->cluster.n; i++) {
+                const unsigned at = sim_api_ranked(&r->cluster, &r->cluster.api, vip, i);
 
                 if (at == k)
                         return true;
@@ -228,26 +230,27 @@ static bool is_first(const struct schedule *r, unsigned k, unsigned vip)
         return false;
 }
 
-static bool is_standby(const struct sim_failover *d, unsigned k, unsigned vip)
+static bool is_standby(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
-        const int index = sim_failover_index(d, k, vip);
+        const int index = sim_failover_index(cluster, k, vip);
 
-        return index < 0 || failover_get_state(d->members[k]->failover, (size_t)index) == FAILOVER_BACKUP;
+        return index < 0 ||
+                failover_get_state(cluster->members[k]->failover, (size_t)index) == FAILOVER_BACKUP;
 }
 
 /* True if exactly the right node answers for the VIP. Without failback, that may be any node. */
 static bool is_in_order(const struct schedule *r, unsigned vip)
 {
-        const struct sim_failover *d = &r->d;
-        const bool any = d->failback_ms == FAILOVER_NO_FAILBACK;
+        const struct sim_failover *cluster = &r->cluster;
+        const bool any = cluster->failback_ms == FAILOVER_NO_FAILBACK;
         unsigned owners = 0;
 
-        for (unsigned k = 0; k < d->n; k++) {
-                const bool is_heard = k == d->clients[vip].at || k == r->broken_node;
+        for (unsigned k = 0; k < cluster->n; k++) {
+                const bool is_heard = k == cluster->clients[vip].at || k == r->broken_node;
 
-                if (is_standby(d, k, vip))
+                if (is_standby(cluster, k, vip))
                         continue;
-                if (!sim_failover_answers(d, k, vip) || !is_heard || !(any || is_first(r, k, vip)))
+                if (!sim_failover_answers(cluster, k, vip) || !is_heard || !(any || is_first(r, k, vip)))
                         return false;
                 owners++;
         }
@@ -256,7 +259,7 @@ static bool is_in_order(const struct schedule *r, unsigned vip)
 
 static bool has_recovered(const struct schedule *r, unsigned k)
 {
-        const struct sim_failover_member *m = r->d.members[k];
+        const struct sim_failover_member *m = r->cluster.members[k];
         struct swim_stats c;
         uint64_t failback_ms;
 
@@ -264,21 +267,21 @@ static bool has_recovered(const struct schedule *r, unsigned k)
                 return false;
         swim_get_stats(r->s->nodes[k].swim, &c);
         failback_ms = failover_failback_deadline(m->failover);
-        return c.alive == r->d.n && (failback_ms == 0 || failback_ms == UINT64_MAX);
+        return c.alive == r->cluster.n && (failback_ms == 0 || failback_ms == UINT64_MAX);
 }
 
 static bool all_have_recovered(const struct schedule *r)
 {
-        for (unsigned k = 0; k < r->d.n; k++)
+        for (unsigned k = 0; k < r->cluster.n; k++)
                 if (!has_recovered(r, k))
                         return false;
-        return r->d.kubelets_ms == UINT64_MAX;
+        return r->cluster.kubelets_ms == UINT64_MAX;
 }
 
 /* Returns a VIP that is not in order, or SIM_NOBODY. */
 static unsigned find_disorder(const struct schedule *r)
 {
-        for (unsigned vip = 0; vip < r->d.n_vips; vip++)
+        for (unsigned vip = 0; vip < r->cluster.n_vips; vip++)
                 if (!is_in_order(r, vip))
                         return vip;
         return SIM_NOBODY;
@@ -301,7 +304,7 @@ void schedule_settle(struct schedule *r, uint64_t quiet_ms)
                 order_ms = r->s->now_ms;
                 if (order_ms - recovered_ms <= overlap_ms(r) + SIM_CLIENT_CACHE_MS)
                         continue;
-                schedule_fail(r, RIGHT_OWNER, vip, "is at n%d in the end", (int)r->d.clients[vip].at);
+                schedule_fail(r, RIGHT_OWNER, vip, "is at n%d in the end", (int)r->cluster.clients[vip].at);
                 return;
         }
 }

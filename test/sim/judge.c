@@ -25,29 +25,31 @@ static uint64_t resolution_ms(const struct schedule *r)
 /* ---- Departures ---- */
 
 /* True if a SYN for the VIP gets through node @k to a Pod. */
-static bool passes_syns(const struct sim_failover *d, unsigned k, unsigned vip)
+static bool passes_syns(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
-        const unsigned service = sim_tested_service(d, vip);
+        const unsigned service = sim_tested_service(cluster, vip);
 
-        return service != SIM_NOBODY && !d->services[service].source_ranges && !d->unaddressed &&
-                !d->isolated_ports && sim_serves(d, k, service);
+        return service != SIM_NOBODY && !cluster->services[service].source_ranges && !cluster->unaddressed &&
+                !cluster->isolated_ports && sim_serves(cluster, k, service);
 }
 
 /* "With --failback-delay=never, only a comparison that proves the owner notForwarding counts." */
-static bool comparison_counts(const struct sim_failover *d, unsigned service)
+static bool comparison_counts(const struct sim_failover *cluster, unsigned service)
 {
-        return d->failback_ms != FAILOVER_NO_FAILBACK || sim_service_is_comparable(&d->services[service]);
+        return cluster->failback_ms != FAILOVER_NO_FAILBACK ||
+                sim_service_is_comparable(&cluster->services[service]);
 }
 
 /* True if the SYNs of a Service for which both are candidates pass through node @k, and not through @owner. */
-static bool can_be_compared(const struct sim_failover *d, unsigned k, unsigned owner)
+static bool can_be_compared(const struct sim_failover *cluster, unsigned k, unsigned owner)
 {
-        for (unsigned vip = 0; vip < d->n_vips; vip++) {
-                const bool both_eligible = sim_api_is_eligible(d, &d->api, vip, k) &&
-                        sim_api_is_eligible(d, &d->api, vip, owner);
-                const bool differs = both_eligible && passes_syns(d, k, vip) && !passes_syns(d, owner, vip);
+        for (unsigned vip = 0; vip < cluster->n_vips; vip++) {
+                const bool both_eligible = sim_api_is_eligible(cluster, &cluster->api, vip, k) &&
+                        sim_api_is_eligible(cluster, &cluster->api, vip, owner);
+                const bool differs =
+                        both_eligible && passes_syns(cluster, k, vip) && !passes_syns(cluster, owner, vip);
 
-                if (differs && comparison_counts(d, sim_tested_service(d, vip)))
+                if (differs && comparison_counts(cluster, sim_tested_service(cluster, vip)))
                         return true;
         }
         return false;
@@ -56,53 +58,53 @@ static bool can_be_compared(const struct sim_failover *d, unsigned k, unsigned o
 /* However short the delay is, a node that has recovered may have to wait for M. */
 static bool is_in_failback_delay(const struct schedule *r, unsigned k)
 {
-        const struct sim_failover *d = &r->d;
+        const struct sim_failover *cluster = &r->cluster;
 
-        return failover_failback_deadline(d->members[k]->failover) != 0 ||
-                d->s->now_ms < r->changed_ms + SIM_M(r);
+        return failover_failback_deadline(cluster->members[k]->failover) != 0 ||
+                cluster->s->now_ms < r->changed_ms + SIM_M(r);
 }
 
 /* Each Service that does not answer at all uses up one check. */
 static bool is_being_compared(const struct schedule *r)
 {
-        const uint64_t checks_ms = (uint64_t)(r->d.n_vips + 1) * MAX(CHECK_MS, 2 * SIM_T(r));
+        const uint64_t checks_ms = (uint64_t)(r->cluster.n_vips + 1) * MAX(CHECK_MS, 2 * SIM_T(r));
         /* A new speaker has to see that the endpoints do not change, before it can prove a node notForwarding. */
-        const uint64_t endpoints_ms = r->d.failback_ms == FAILOVER_NO_FAILBACK ? SIM_M(r) : 0;
+        const uint64_t endpoints_ms = r->cluster.failback_ms == FAILOVER_NO_FAILBACK ? SIM_M(r) : 0;
 
-        return r->s->now_ms < MAX(r->changed_ms, r->d.started_ms + endpoints_ms) + checks_ms;
+        return r->s->now_ms < MAX(r->changed_ms, r->cluster.started_ms + endpoints_ms) + checks_ms;
 }
 
 /* "If the new owner is broken, the outage lasts until a comparison shows that. If none can, it lasts until the failback
  * delay ends." */
 static bool waits_for_failback(const struct schedule *r, unsigned vip)
 {
-        const struct sim_failover *d = &r->d;
+        const struct sim_failover *cluster = &r->cluster;
         const unsigned better = r->metallb.clients[vip].at;
 
-        for (unsigned k = 0; k < d->n && better < d->n; k++) {
+        for (unsigned k = 0; k < cluster->n && better < cluster->n; k++) {
                 const bool is_broken_owner =
-                        k != better && sim_failover_answers(d, k, vip) && !sim_serves(d, k, vip);
+                        k != better && sim_failover_answers(cluster, k, vip) && !sim_serves(cluster, k, vip);
 
                 if (!is_broken_owner)
                         continue;
                 if (k == r->broken_node && is_being_compared(r))
                         return true;
-                if (sim_failover_index(d, better, vip) < 0)
+                if (sim_failover_index(cluster, better, vip) < 0)
                         return true;
-                if (is_in_failback_delay(r, better) && !can_be_compared(d, better, k))
+                if (is_in_failback_delay(r, better) && !can_be_compared(cluster, better, k))
                         return true;
         }
         return false;
 }
 
 /* "First use takes the time of a probe." */
-static bool is_probing(const struct sim_failover *d, unsigned vip)
+static bool is_probing(const struct sim_failover *cluster, unsigned vip)
 {
-        for (unsigned k = 0; k < d->n; k++) {
-                const int index = sim_failover_index(d, k, vip);
+        for (unsigned k = 0; k < cluster->n; k++) {
+                const int index = sim_failover_index(cluster, k, vip);
                 const enum failover_state state = index < 0
                         ? FAILOVER_BACKUP
-                        : failover_get_state(d->members[k]->failover, (size_t)index);
+                        : failover_get_state(cluster->members[k]->failover, (size_t)index);
 
                 if (state == FAILOVER_PROBING || state == FAILOVER_VERIFYING)
                         return true;
@@ -113,17 +115,18 @@ static bool is_probing(const struct sim_failover *d, unsigned vip)
 /* "On a LAN with no known gateway, the side of a partition that has no clients can win." */
 static bool wrong_side_may_win(const struct schedule *r)
 {
-        return r->d.no_gateway &&
+        return r->cluster.no_gateway &&
                 (faults_include(r, FAULT_LAN_PARTITION) || r->events[0].kind == EVENT_SWITCH_REBOOT);
 }
 
 static bool wrong_side_has_won(const struct schedule *r, unsigned vip)
 {
-        const struct sim_failover *d = &r->d;
+        const struct sim_failover *cluster = &r->cluster;
         const unsigned metallb_at = r->metallb.clients[vip].at;
-        const bool keeps_serving = metallb_at == r->metallb.first[vip] && sim_carries_traffic(d, metallb_at);
+        const bool keeps_serving =
+                metallb_at == r->metallb.first[vip] && sim_carries_traffic(cluster, metallb_at);
 
-        return wrong_side_may_win(r) && keeps_serving && !sim_failover_answers(d, metallb_at, vip);
+        return wrong_side_may_win(r) && keeps_serving && !sim_failover_answers(cluster, metallb_at, vip);
 }
 
 bool judge_is_departure(const struct schedule *r, unsigned vip)
@@ -134,44 +137,46 @@ bool judge_is_departure(const struct schedule *r, unsigned vip)
 /* ---- Observation ---- */
 
 /* "A verdict covers all IPs of the node on that LAN", so a node fails as soon as it fails one comparison. */
-static bool node_fails(const struct sim_failover *d, unsigned k)
+static bool node_fails(const struct sim_failover *cluster, unsigned k)
 {
-        if (!sim_carries_traffic(d, k))
+        if (!sim_carries_traffic(cluster, k))
                 return true;
-        for (unsigned vip = 0; vip < d->n_vips; vip++) {
-                const unsigned service = sim_tested_service(d, vip);
+        for (unsigned vip = 0; vip < cluster->n_vips; vip++) {
+                const unsigned service = sim_tested_service(cluster, vip);
 
-                if (service == SIM_NOBODY || !sim_service_is_comparable(&d->services[service]) ||
-                        sim_serves(d, k, service))
+                if (service == SIM_NOBODY || !sim_service_is_comparable(&cluster->services[service]) ||
+                        sim_serves(cluster, k, service))
                         continue;
-                for (unsigned other = 0; other < d->n; other++)
-                        if (sim_serves(d, other, service))
+                for (unsigned other = 0; other < cluster->n; other++)
+                        if (sim_serves(cluster, other, service))
                                 return true;
         }
         return false;
 }
 
-static bool has_lost_pods(const struct sim_failover *d, unsigned k, unsigned vip)
+static bool has_lost_pods(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
-        return !sim_ip_reaches(d, k, d->n) && !sim_serves(d, k, vip);
+        return !sim_ip_reaches(cluster, k, cluster->n) && !sim_serves(cluster, k, vip);
 }
 
 /* True if the VIP exists and node @k may announce it, but its speaker has not learned that. */
-static bool is_unaware(const struct sim_failover *d, unsigned k, unsigned vip)
+static bool is_unaware(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
-        return d->members[k] && d->members[k]->synced && sim_api_is_eligible(d, &d->api, vip, k) &&
-                !sim_api_is_eligible(d, &d->members[k]->view, vip, k);
+        return cluster->members[k] && cluster->members[k]->synced &&
+                sim_api_is_eligible(cluster, &cluster->api, vip, k) &&
+                !sim_api_is_eligible(cluster, &cluster->members[k]->view, vip, k);
 }
 
 static void count_failures(struct schedule *r, unsigned vip)
 {
         struct verdict *v = &r->judge.verdicts[vip];
-        const unsigned at = r->d.clients[vip].at;
+        const unsigned at = r->cluster.clients[vip].at;
         const uint64_t now_ms = r->s->now_ms;
         const bool lasted = v->failing != SIM_NOBODY && v->failing_ms <= now_ms &&
                 now_ms - v->failing_ms + resolution_ms(r) >= SIM_T(r);
-        const bool fails = at < r->d.n &&
-                (node_fails(&r->d, at) || has_lost_pods(&r->d, at, vip) || is_unaware(&r->d, at, vip));
+        const bool fails = at < r->cluster.n &&
+                (node_fails(&r->cluster, at) || has_lost_pods(&r->cluster, at, vip) ||
+                        is_unaware(&r->cluster, at, vip));
 
         v->met_broken_node |= at == r->broken_node;
         if (lasted) {
@@ -191,13 +196,13 @@ static void count_failures(struct schedule *r, unsigned vip)
 static void count_crossings(struct schedule *r, unsigned vip)
 {
         struct verdict *v = &r->judge.verdicts[vip];
-        const struct sim_client *c = &r->d.clients[vip];
-        const bool has_just_healed =
-                c->at < r->d.n && r->s->now_ms - r->d.nodes[c->at].connected_ms <= resolution_ms(r);
+        const struct sim_client *c = &r->cluster.clients[vip];
+        const bool has_just_healed = c->at < r->cluster.n &&
+                r->s->now_ms - r->cluster.nodes[c->at].connected_ms <= resolution_ms(r);
         const bool left_first = c->moves != v->moves && c->at != r->metallb.first[vip];
 
-        for (unsigned k = 0; k < r->d.n; k++)
-                v->split_owners |= (uint64_t)(r->d.nodes[k].disconnected &&
+        for (unsigned k = 0; k < r->cluster.n; k++)
+                v->split_owners |= (uint64_t)(r->cluster.nodes[k].disconnected &&
                                            sim_bit(r->judge.eager[0].speakers[k].owned, vip))
                         << k;
         v->moves = c->moves;
@@ -212,10 +217,10 @@ static void count_crossings(struct schedule *r, unsigned vip)
 
 static bool is_avoidable(const struct schedule *r, unsigned vip)
 {
-        const struct sim_client *c = &r->d.clients[vip];
+        const struct sim_client *c = &r->cluster.clients[vip];
 
-        for (unsigned k = 0; k < r->d.n && !(c->served && c->new_served); k++)
-                if (schedule_is_fit(r, k, vip) && sim_serves(&r->d, k, vip))
+        for (unsigned k = 0; k < r->cluster.n && !(c->served && c->new_served); k++)
+                if (schedule_is_fit(r, k, vip) && sim_serves(&r->cluster, k, vip))
                         return true;
         return false;
 }
@@ -248,11 +253,11 @@ void judge_add_time(struct schedule *r)
 {
         struct judge *j = &r->judge;
 
-        for (unsigned vip = 0; vip < r->d.n_vips && j->active; vip++) {
+        for (unsigned vip = 0; vip < r->cluster.n_vips && j->active; vip++) {
                 struct verdict *v = &j->verdicts[vip];
 
                 /* A departure is exempt only for as long as it costs more than MetalLB's behaviour does. */
-                add_outage(&v->ours, v->excused ? &r->metallb.clients[vip] : &r->d.clients[vip],
+                add_outage(&v->ours, v->excused ? &r->metallb.clients[vip] : &r->cluster.clients[vip],
                         r->s->now_ms - j->observed_ms);
                 add_outage(&v->metallb, &r->metallb.clients[vip], r->s->now_ms - j->observed_ms);
         }
@@ -264,8 +269,8 @@ static void forget_moves(struct schedule *r, unsigned vip)
 {
         struct verdict *v = &r->judge.verdicts[vip];
 
-        v->moves = r->d.clients[vip].moves = 0;
-        r->d.reported[vip] = 0;
+        v->moves = r->cluster.clients[vip].moves = 0;
+        r->cluster.reported[vip] = 0;
         v->exempt_moves = 1;
 }
 
@@ -275,12 +280,12 @@ void judge_observe(struct schedule *r)
                 return;
         for (size_t i = 0; i < ARRAY_LEN(r->judge.eager); i++)
                 sim_metallb_update(&r->judge.eager[i]);
-        for (unsigned vip = 0; vip < r->d.n_vips; vip++) {
-                const struct sim_client *c = &r->d.clients[vip];
+        for (unsigned vip = 0; vip < r->cluster.n_vips; vip++) {
+                const struct sim_client *c = &r->cluster.clients[vip];
 
                 r->judge.verdicts[vip].excused = !(c->served && c->new_served) &&
-                        (judge_is_departure(r, vip) || is_probing(&r->d, vip));
-                if (sim_bit(r->d.api.deleted, vip))
+                        (judge_is_departure(r, vip) || is_probing(&r->cluster, vip));
+                if (sim_bit(r->cluster.api.deleted, vip))
                         forget_moves(r, vip);
                 count_failures(r, vip);
                 count_crossings(r, vip);
@@ -291,7 +296,7 @@ void judge_observe(struct schedule *r)
 /* "A restart grace below M also applies to a speaker whose crash the kubelet has reported." */
 static uint64_t eager_detection_ms(const struct schedule *r)
 {
-        const uint64_t grace_ms = MAX(r->d.restart_grace_ms, SIM_T(r));
+        const uint64_t grace_ms = MAX(r->cluster.restart_grace_ms, SIM_T(r));
         const uint64_t ms = faults_include(r, FAULT_SIGKILL) ? MIN(grace_ms, SIM_M(r)) : SIM_M(r);
 
         return ms - MIN(ms, resolution_ms(r));
@@ -302,8 +307,8 @@ static bool has_lan_path(const struct schedule *r)
 {
         const bool lacks_lan = r->broken_node != SIM_NOBODY && !r->broken_host.no_forwarding;
 
-        return !r->d.isolated_ports && !lacks_lan &&
-                !(r->d.proxy && (r->d.drops_messages || r->d.unaddressed));
+        return !r->cluster.isolated_ports && !lacks_lan &&
+                !(r->cluster.proxy && (r->cluster.drops_messages || r->cluster.unaddressed));
 }
 
 void judge_begin(struct schedule *r)
@@ -312,12 +317,12 @@ void judge_begin(struct schedule *r)
 
         *j = (struct judge){ .active = true, .observed_ms = r->s->now_ms };
         for (size_t i = 0; i < ARRAY_LEN(j->eager); i++)
-                sim_metallb_init(&j->eager[i], &r->d, eager_detection_ms(r), i == 1);
+                sim_metallb_init(&j->eager[i], &r->cluster, eager_detection_ms(r), i == 1);
         j->eager[1].udp_only = !has_lan_path(r);
         j->eager[1].skipped = r->broken_host.no_forwarding ? SIM_NOBODY : r->broken_node;
-        for (unsigned vip = 0; vip < r->d.n_vips; vip++) {
-                r->d.clients[vip].moves = 0;
-                r->d.reported[vip] = 0;
+        for (unsigned vip = 0; vip < r->cluster.n_vips; vip++) {
+                r->cluster.clients[vip].moves = 0;
+                r->cluster.reported[vip] = 0;
                 j->verdicts[vip] = (struct verdict){ .failing = SIM_NOBODY,
                         .promised_ms = promise_time_ms(r, vip),
                         .promised_stay = promise_stay(r, vip) };
@@ -352,7 +357,7 @@ static unsigned metallb_moves(const struct judge *j, unsigned vip)
 static void check_moves(struct schedule *r, unsigned vip)
 {
         const struct verdict *v = &r->judge.verdicts[vip];
-        const unsigned moves = r->d.clients[vip].moves, metallb = metallb_moves(&r->judge, vip);
+        const unsigned moves = r->cluster.clients[vip].moves, metallb = metallb_moves(&r->judge, vip);
         const unsigned exempt = (wrong_side_may_win(r) ? 2 : 0) + v->exempt_moves;
 
         if (moves > MAX(metallb, 2 * v->failures) + exempt + v->met_broken_node)
@@ -361,14 +366,14 @@ static void check_moves(struct schedule *r, unsigned vip)
                         metallb, v->failures);
         if (v->promised_stay && moves > 0)
                 schedule_fail(r, PROMISED_STAY, vip, "moved %u times", moves);
-        if (r->d.reported[vip] > (int)(moves + exempt))
-                schedule_fail(
-                        r, TRUE_EVENTS, vip, "moved %u times, and has %d events", moves, r->d.reported[vip]);
+        if (r->cluster.reported[vip] > (int)(moves + exempt))
+                schedule_fail(r, TRUE_EVENTS, vip, "moved %u times, and has %d events", moves,
+                        r->cluster.reported[vip]);
 }
 
 void judge_end(struct schedule *r)
 {
-        for (unsigned vip = 0; vip < r->d.n_vips; vip++) {
+        for (unsigned vip = 0; vip < r->cluster.n_vips; vip++) {
                 const struct verdict *v = &r->judge.verdicts[vip];
 
                 check_outage(r, vip, "the client", v->ours.cached_ms, v->metallb.cached_ms);

@@ -37,64 +37,66 @@ static bool lan_passes(const struct sim_host *a, const struct sim_host *b)
         return !a->no_carrier && !a->no_tx && !b->no_carrier && !b->no_rx && a->side == b->side;
 }
 
-bool sim_link_reaches(const struct sim_failover *d, enum sim_link link, unsigned from, unsigned to)
+bool sim_link_reaches(const struct sim_failover *cluster, enum sim_link link, unsigned from, unsigned to)
 {
-        const struct sim_host *a = &d->nodes[from].host, *b = &d->nodes[to].host;
+        const struct sim_host *a = &cluster->nodes[from].host, *b = &cluster->nodes[to].host;
 
         if (a->off || b->off)
                 return false;
         if (link == SIM_MANAGEMENT)
                 return !a->no_management && !b->no_management && a->management_side == b->management_side;
-        return lan_passes(a, b) && !(d->isolated_ports && from != d->n && to != d->n);
+        return lan_passes(a, b) && !(cluster->isolated_ports && from != cluster->n && to != cluster->n);
 }
 
-bool sim_lan_connects(const struct sim_failover *d, unsigned a, unsigned b)
+bool sim_lan_connects(const struct sim_failover *cluster, unsigned a, unsigned b)
 {
-        return sim_link_reaches(d, SIM_LAN, a, b) && sim_link_reaches(d, SIM_LAN, b, a);
+        return sim_link_reaches(cluster, SIM_LAN, a, b) && sim_link_reaches(cluster, SIM_LAN, b, a);
 }
 
-bool sim_lan_has_address(const struct sim_failover *d, unsigned k)
+bool sim_lan_has_address(const struct sim_failover *cluster, unsigned k)
 {
-        return k >= d->n || !(d->unaddressed || d->nodes[k].host.no_address);
+        return k >= cluster->n || !(cluster->unaddressed || cluster->nodes[k].host.no_address);
 }
 
-static bool has_address(const struct sim_failover *d, enum sim_link link, unsigned k)
+static bool has_address(const struct sim_failover *cluster, enum sim_link link, unsigned k)
 {
-        return link == SIM_MANAGEMENT || sim_lan_has_address(d, k);
+        return link == SIM_MANAGEMENT || sim_lan_has_address(cluster, k);
 }
 
-static enum sim_link nodes_link(const struct sim_failover *d)
+static enum sim_link nodes_link(const struct sim_failover *cluster)
 {
-        return d->management ? SIM_MANAGEMENT : SIM_LAN;
+        return cluster->management ? SIM_MANAGEMENT : SIM_LAN;
 }
 
-bool sim_ip_reaches(const struct sim_failover *d, unsigned from, unsigned to)
+bool sim_ip_reaches(const struct sim_failover *cluster, unsigned from, unsigned to)
 {
-        const enum sim_link link = nodes_link(d);
+        const enum sim_link link = nodes_link(cluster);
 
-        return sim_link_reaches(d, link, from, to) && has_address(d, link, from) && has_address(d, link, to);
+        return sim_link_reaches(cluster, link, from, to) && has_address(cluster, link, from) &&
+                has_address(cluster, link, to);
 }
 
-static bool is_up(const struct sim_failover *d, unsigned link, unsigned k)
+static bool is_up(const struct sim_failover *cluster, unsigned link, unsigned k)
 {
-        return link == SIM_LAN ? !d->nodes[k].host.no_carrier : link == SIM_MANAGEMENT && d->management;
+        return link == SIM_LAN ? !cluster->nodes[k].host.no_carrier
+                               : link == SIM_MANAGEMENT && cluster->management;
 }
 
-static bool may_announce_on(const struct sim_failover *d, enum sim_link link, unsigned k)
+static bool may_announce_on(const struct sim_failover *cluster, enum sim_link link, unsigned k)
 {
-        return is_up(d, link, k) && (link == SIM_LAN || !d->named_interface);
+        return is_up(cluster, link, k) && (link == SIM_LAN || !cluster->named_interface);
 }
 
-struct failover_link sim_lan_best_link(const struct sim_failover *d, unsigned k)
+struct failover_link sim_lan_best_link(const struct sim_failover *cluster, unsigned k)
 {
-        const bool on_subnet = is_up(d, SIM_LAN, k) && sim_lan_has_address(d, k);
+        const bool on_subnet = is_up(cluster, SIM_LAN, k) && sim_lan_has_address(cluster, k);
         const enum sim_link link =
-                !on_subnet && may_announce_on(d, SIM_MANAGEMENT, k) ? SIM_MANAGEMENT : SIM_LAN;
+                !on_subnet && may_announce_on(cluster, SIM_MANAGEMENT, k) ? SIM_MANAGEMENT : SIM_LAN;
         struct failover_link best = { .lan = link,
                 .fitness = on_subnet ? FITNESS_FIT : FITNESS_OFF_SUBNET,
-                .ambiguous = link == SIM_MANAGEMENT && is_up(d, SIM_LAN, k) };
+                .ambiguous = link == SIM_MANAGEMENT && is_up(cluster, SIM_LAN, k) };
 
-        if (!is_up(d, link, k))
+        if (!is_up(cluster, link, k))
                 return (struct failover_link){ .fitness = FITNESS_NO_LINK };
         sim_link_mac(best.mac, link, k);
         return best;
@@ -102,45 +104,45 @@ struct failover_link sim_lan_best_link(const struct sim_failover *d, unsigned k)
 
 /* ---- Frames ---- */
 
-static int random_transit(struct sim_failover *d, unsigned from, unsigned to, bool passes)
+static int random_transit(struct sim_failover *cluster, unsigned from, unsigned to, bool passes)
 {
         int ms;
 
-        if (d->sent && from < d->n && to < d->n)
-                d->sent[from * d->n + to]++;
+        if (cluster->sent && from < cluster->n && to < cluster->n)
+                cluster->sent[from * cluster->n + to]++;
         if (!passes)
                 return -1;
-        ms = sim_transit_ms(d->s, from, to);
-        d->n_lost += ms < 0;
+        ms = sim_transit_ms(cluster->s, from, to);
+        cluster->n_lost += ms < 0;
         return ms;
 }
 
 /* Returns the delay of one frame, or -1 if the frame does not arrive. */
-static int transit(struct sim_failover *d, enum sim_link link, unsigned from, unsigned to)
+static int transit(struct sim_failover *cluster, enum sim_link link, unsigned from, unsigned to)
 {
-        const bool exists = to <= d->n + 1 && to != from;
+        const bool exists = to <= cluster->n + 1 && to != from;
 
-        return exists ? random_transit(d, from, to, sim_link_reaches(d, link, from, to)) : -1;
+        return exists ? random_transit(cluster, from, to, sim_link_reaches(cluster, link, from, to)) : -1;
 }
 
-static void deliver(struct sim_failover *d, unsigned from, unsigned to, struct frame f, int delay_ms)
+static void deliver(struct sim_failover *cluster, unsigned from, unsigned to, struct frame f, int delay_ms)
 {
-        f.arrives_ms = d->s->now_ms + (uint64_t)delay_ms;
-        if (delay_ms >= 0 && to < d->n)
-                sim_send_frame(d->s, from, to, &f, sizeof(f), (unsigned)delay_ms);
+        f.arrives_ms = cluster->s->now_ms + (uint64_t)delay_ms;
+        if (delay_ms >= 0 && to < cluster->n)
+                sim_send_frame(cluster->s, from, to, &f, sizeof(f), (unsigned)delay_ms);
 }
 
 /* Only the speakers that have the VIP get the frame, as with the real packet filter. */
-static void broadcast(struct sim_failover *d, unsigned from, struct frame f)
+static void broadcast(struct sim_failover *cluster, unsigned from, struct frame f)
 {
         const struct ip ip = sim_vip_ip(f.vip);
 
-        for (unsigned k = 0; k < d->n; k++) {
-                const bool listens = k != from && d->members[k] && d->members[k]->set &&
-                        desired_find(d->members[k]->set, &ip);
+        for (unsigned k = 0; k < cluster->n; k++) {
+                const bool listens = k != from && cluster->members[k] && cluster->members[k]->set &&
+                        desired_find(cluster->members[k]->set, &ip);
 
-                if (listens && sim_link_reaches(d, f.link, from, k))
-                        deliver(d, from, k, f, sim_transit_ms(d->s, from, k));
+                if (listens && sim_link_reaches(cluster, f.link, from, k))
+                        deliver(cluster, from, k, f, sim_transit_ms(cluster->s, from, k));
         }
 }
 
@@ -156,88 +158,94 @@ static struct frame claim(enum sim_link link, unsigned vip, unsigned k)
 
 void sim_lan_announce(struct sim_failover_member *m, unsigned vip)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
 
         m->vips[vip].unannounced = false;
         for (enum sim_link link = SIM_MANAGEMENT; link <= SIM_LAN; link++)
-                if (may_announce_on(d, link, m->k))
-                        broadcast(d, m->k, claim(link, vip, m->k));
-        if (!sim_link_reaches(d, SIM_LAN, m->k, d->n))
+                if (may_announce_on(cluster, link, m->k))
+                        broadcast(cluster, m->k, claim(link, vip, m->k));
+        if (!sim_link_reaches(cluster, SIM_LAN, m->k, cluster->n))
                 return;
-        if (d->s->trace && d->clients[vip].at != m->k)
-                printf("%8.3f n%u: VIP %u is announced\n", (double)d->s->now_ms / 1000, m->k, vip);
-        d->s->interrupted |= d->clients[vip].at != m->k;
-        sim_client_follow(&d->clients[vip], m->k);
+        if (cluster->s->trace && cluster->clients[vip].at != m->k)
+                printf("%8.3f n%u: VIP %u is announced\n", (double)cluster->s->now_ms / 1000, m->k, vip);
+        cluster->s->interrupted |= cluster->clients[vip].at != m->k;
+        sim_client_follow(&cluster->clients[vip], m->k);
 }
 
 /* Stores the MAC address with which node @k replies on @link to host @asker. Returns false if it does not reply. */
-static bool get_reply(const struct sim_failover *d, enum sim_link link, unsigned k, unsigned asker,
+static bool get_reply(const struct sim_failover *cluster, enum sim_link link, unsigned k, unsigned asker,
         unsigned vip, uint8_t mac[static 6])
 {
         const struct ip own = { IP_V4, { 10, link == SIM_LAN ? 255 : 0, 255, 1 } };
-        const int index = sim_failover_index(d, k, vip);
+        const int index = sim_failover_index(cluster, k, vip);
         const uint8_t *proxied;
         uint8_t asker_mac[6];
 
         if (index < 0)
                 return false;
-        proxied = failover_get_proxied(
-                d->members[k]->failover, (size_t)index, link, has_address(d, link, k) ? &own : NULL);
+        proxied = failover_get_proxied(cluster->members[k]->failover, (size_t)index, link,
+                has_address(cluster, link, k) ? &own : NULL);
         if (proxied)
                 memcpy(mac, proxied, 6);
         else
                 sim_link_mac(mac, link, k);
         sim_link_mac(asker_mac, link, asker);
         return proxied ||
-                (sim_failover_answers(d, k, vip) &&
-                        failover_should_reply(d->members[k]->failover, (size_t)index, asker_mac));
+                (sim_failover_answers(cluster, k, vip) &&
+                        failover_should_reply(cluster->members[k]->failover, (size_t)index, asker_mac));
 }
 
 /* An address that is not on the LAN serves as little as the gateway does. */
-unsigned sim_lan_reply(const void *cluster, unsigned k, unsigned vip)
+unsigned sim_lan_reply(const void *ctx, unsigned k, unsigned vip)
 {
-        const struct sim_failover *d = cluster;
+        const struct sim_failover *cluster = ctx;
         uint8_t mac[6];
 
-        return get_reply(d, SIM_LAN, k, d->n, vip, mac) ? MIN(sim_link_host(SIM_LAN, mac), d->n) : SIM_NOBODY;
+        return get_reply(cluster, SIM_LAN, k, cluster->n, vip, mac)
+                ? MIN(sim_link_host(SIM_LAN, mac), cluster->n)
+                : SIM_NOBODY;
 }
 
-void sim_lan_request(struct sim_failover *d, unsigned vip)
+void sim_lan_request(struct sim_failover *cluster, unsigned vip)
 {
         const struct ip own = { IP_V4, { 10, 255, 255, 1 } };
         uint8_t client[6], mac[6];
 
-        sim_link_mac(client, SIM_LAN, d->n);
-        for (unsigned k = 0; k < d->n; k++) {
-                const int index = sim_link_reaches(d, SIM_LAN, d->n, k) ? sim_failover_index(d, k, vip) : -1;
+        sim_link_mac(client, SIM_LAN, cluster->n);
+        for (unsigned k = 0; k < cluster->n; k++) {
+                const int index = sim_link_reaches(cluster, SIM_LAN, cluster->n, k)
+                        ? sim_failover_index(cluster, k, vip)
+                        : -1;
                 const struct failover_request request = { .lan = SIM_LAN,
                         .lan_mac = mac,
-                        .lan_address = sim_lan_has_address(d, k) ? &own : NULL,
+                        .lan_address = sim_lan_has_address(cluster, k) ? &own : NULL,
                         .sender = client };
 
                 if (index < 0)
                         continue;
                 sim_link_mac(mac, SIM_LAN, k);
-                (void)failover_on_request(d->members[k]->failover, (size_t)index, &request, d->s->now_ms);
-                sim_wake(d->s, k);
+                (void)failover_on_request(
+                        cluster->members[k]->failover, (size_t)index, &request, cluster->s->now_ms);
+                sim_wake(cluster->s, k);
         }
 }
 
 static void probe_link(struct sim_failover_member *m, enum sim_link link, unsigned vip, const uint8_t *mac)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
         const struct frame f = { .type = PROBE, .link = link, .vip = vip };
-        const unsigned cached = d->clients[vip].at;
-        const bool proxy_replies = d->proxy && link == SIM_LAN && cached < d->n && cached != m->k &&
-                sim_link_reaches(d, link, m->k, d->n);
+        const unsigned cached = cluster->clients[vip].at;
+        const bool proxy_replies = cluster->proxy && link == SIM_LAN && cached < cluster->n &&
+                cached != m->k && sim_link_reaches(cluster, link, m->k, cluster->n);
 
         if (mac)
-                deliver(d, m->k, sim_link_host(link, mac), f,
-                        transit(d, link, m->k, sim_link_host(link, mac)));
+                deliver(cluster, m->k, sim_link_host(link, mac), f,
+                        transit(cluster, link, m->k, sim_link_host(link, mac)));
         else
-                broadcast(d, m->k, f);
+                broadcast(cluster, m->k, f);
         if (proxy_replies)
-                deliver(d, cached, m->k, claim(link, vip, cached), transit(d, link, d->n, m->k));
+                deliver(cluster, cached, m->k, claim(link, vip, cached),
+                        transit(cluster, link, cluster->n, m->k));
 }
 
 unsigned sim_lan_probe(void *member, size_t index, const uint8_t *mac)
@@ -257,9 +265,10 @@ unsigned sim_lan_probe(void *member, size_t index, const uint8_t *mac)
 /* Handles a probe or a claim as speaker/layer2/dataplane/responder.c does. */
 static void on_arp(struct sim_failover_member *m, unsigned from, const struct frame *f)
 {
-        struct sim_failover *d = m->cluster;
-        const int index = sim_failover_index(d, m->k, f->vip);
-        const bool dropped = index < 0 || d->s->now_ms - f->arrives_ms >= failover_stall_ms(m->failover);
+        struct sim_failover *cluster = m->cluster;
+        const int index = sim_failover_index(cluster, m->k, f->vip);
+        const bool dropped =
+                index < 0 || cluster->s->now_ms - f->arrives_ms >= failover_stall_ms(m->failover);
         struct frame reply = { .type = CLAIM, .link = f->link, .vip = f->vip };
         uint8_t eth_src[6];
 
@@ -268,13 +277,14 @@ static void on_arp(struct sim_failover_member *m, unsigned from, const struct fr
         sim_link_mac(eth_src, f->link, from);
         if (f->type == CLAIM) {
                 if (sim_link_host(f->link, f->mac) != m->k)
-                        failover_on_claim(m->failover, (size_t)index, f->mac, eth_src, d->s->now_ms);
+                        failover_on_claim(m->failover, (size_t)index, f->mac, eth_src, cluster->s->now_ms);
                 return;
         }
-        if (get_reply(d, f->link, m->k, from, f->vip, reply.mac) && sim_link_host(f->link, reply.mac) != from)
-                deliver(d, m->k, from, reply, transit(d, f->link, m->k, from));
+        if (get_reply(cluster, f->link, m->k, from, f->vip, reply.mac) &&
+                sim_link_host(f->link, reply.mac) != from)
+                deliver(cluster, m->k, from, reply, transit(cluster, f->link, m->k, from));
         else
-                failover_on_probe(m->failover, (size_t)index, eth_src, d->s->now_ms);
+                failover_on_probe(m->failover, (size_t)index, eth_src, cluster->s->now_ms);
 }
 
 /* ---- Checks ---- */
@@ -283,15 +293,15 @@ static void on_arp(struct sim_failover_member *m, unsigned from, const struct fr
 static bool exchange(
         struct sim_failover_member *m, const struct failover_check *c, unsigned to, unsigned by, bool reset)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
         const enum sim_link link = c->to.lan;
-        const int there = transit(d, link, m->k, to);
+        const int there = transit(cluster, link, m->k, to);
         const bool replies =
-                there >= 0 && by != SIM_NOBODY && (by == to || sim_link_reaches(d, link, to, by));
-        const int back = replies ? transit(d, link, by, m->k) : -1;
+                there >= 0 && by != SIM_NOBODY && (by == to || sim_link_reaches(cluster, link, to, by));
+        const int back = replies ? transit(cluster, link, by, m->k) : -1;
 
         if (back >= 0)
-                deliver(d, by, m->k,
+                deliver(cluster, by, m->k,
                         (struct frame){
                                 .type = CHECK_REPLY, .link = link, .token = c->token, .reset = reset },
                         there + back);
@@ -301,29 +311,30 @@ static bool exchange(
 static void send_vip_syn(
         struct sim_failover_member *m, const struct failover_check *c, unsigned to, unsigned vip)
 {
-        struct sim_failover *d = m->cluster;
-        const bool has_rules = !d->nodes[to].host.no_forwarding;
-        const bool rerouted = !has_rules && !d->ipvs && d->reroutes && d->clients[vip].at < d->n;
-        const unsigned by = rerouted ? d->clients[vip].at : to;
-        enum sim_syn_reply reply = d->ipvs ? SIM_RST : SIM_NO_REPLY;
+        struct sim_failover *cluster = m->cluster;
+        const bool has_rules = !cluster->nodes[to].host.no_forwarding;
+        const bool rerouted =
+                !has_rules && !cluster->ipvs && cluster->reroutes && cluster->clients[vip].at < cluster->n;
+        const unsigned by = rerouted ? cluster->clients[vip].at : to;
+        enum sim_syn_reply reply = cluster->ipvs ? SIM_RST : SIM_NO_REPLY;
 
-        if (!d->nodes[by].host.no_forwarding)
-                reply = sim_forward_syn(d, m->k, by, vip);
+        if (!cluster->nodes[by].host.no_forwarding)
+                reply = sim_forward_syn(cluster, m->k, by, vip);
         (void)exchange(m, c, to, reply == SIM_NO_REPLY ? SIM_NOBODY : by, reply == SIM_RST);
 }
 
 static bool send_syn(struct sim_failover_member *m, const struct failover_check *c)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
         const unsigned to = sim_link_host(c->to.lan, c->to.mac), vip = sim_vip_of(&c->to.ip);
-        const bool can_reply = to < d->n && has_address(d, c->to.lan, to);
+        const bool can_reply = to < cluster->n && has_address(cluster, c->to.lan, to);
 
-        if (!has_address(d, c->to.lan, m->k))
+        if (!has_address(cluster, c->to.lan, m->k))
                 return false;
         if (!can_reply)
                 return true;
         if (vip == SIM_NOBODY) /* The port is memberlist's. */
-                (void)exchange(m, c, to, to, !d->members[to]);
+                (void)exchange(m, c, to, to, !cluster->members[to]);
         else
                 send_vip_syn(m, c, to, vip);
         return true;
@@ -332,32 +343,33 @@ static bool send_syn(struct sim_failover_member *m, const struct failover_check 
 /* A node does not answer a ping for a VIP. */
 static bool send_echo(struct sim_failover_member *m, const struct failover_check *c)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
         const unsigned to = sim_link_host(c->to.lan, c->to.mac);
         const bool link_local = c->to.ip.family == IP_NONE;
-        const bool has_source = link_local ? !d->no_link_local : has_address(d, c->to.lan, m->k);
-        const bool replies = !d->drops_echo &&
-                (link_local || (sim_vip_of(&c->to.ip) == SIM_NOBODY && has_address(d, c->to.lan, to)));
+        const bool has_source = link_local ? !cluster->no_link_local : has_address(cluster, c->to.lan, m->k);
+        const bool replies = !cluster->drops_echo &&
+                (link_local || (sim_vip_of(&c->to.ip) == SIM_NOBODY && has_address(cluster, c->to.lan, to)));
 
         if (has_source)
                 (void)exchange(m, c, to, replies ? to : SIM_NOBODY, false);
         return has_source;
 }
 
-static bool has_gateway(const struct sim_failover *d, unsigned link, unsigned k)
+static bool has_gateway(const struct sim_failover *cluster, unsigned link, unsigned k)
 {
-        return link == SIM_MANAGEMENT || (link == SIM_LAN && !d->no_gateway && sim_lan_has_address(d, k));
+        return link == SIM_MANAGEMENT ||
+                (link == SIM_LAN && !cluster->no_gateway && sim_lan_has_address(cluster, k));
 }
 
 /* Gossip fills the neighbor table of its link with the other nodes. */
 static void ask_nodes(struct sim_failover_member *m, const struct failover_check *c)
 {
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
 
         for (unsigned i = 0; i < NEIGHBORS; i++) {
-                const unsigned k = (m->neighbor + i) % d->n;
+                const unsigned k = (m->neighbor + i) % cluster->n;
 
-                if (exchange(m, c, k, has_address(d, c->to.lan, k) ? k : SIM_NOBODY, false)) {
+                if (exchange(m, c, k, has_address(cluster, c->to.lan, k) ? k : SIM_NOBODY, false)) {
                         m->neighbor = k;
                         return;
                 }
@@ -368,20 +380,20 @@ static void ask_nodes(struct sim_failover_member *m, const struct failover_check
 /* Hosts that ignore pings are asked by ARP, and so less often, as in speaker/layer2/net/reach.c. */
 static bool ask_witnesses(struct sim_failover_member *m, const struct failover_check *c)
 {
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
         const bool on_lan = c->to.lan == SIM_LAN;
-        const bool gateway_runs = has_gateway(d, c->to.lan, m->k) && !(on_lan && d->router_down);
+        const bool gateway_runs = has_gateway(cluster, c->to.lan, m->k) && !(on_lan && cluster->router_down);
 
-        if (!has_address(d, c->to.lan, m->k))
+        if (!has_address(cluster, c->to.lan, m->k))
                 return false;
-        if (d->drops_echo && d->s->now_ms < m->witness_query_ms)
+        if (cluster->drops_echo && cluster->s->now_ms < m->witness_query_ms)
                 return true;
-        m->witness_query_ms = d->s->now_ms + FAILOVER_WITNESS_QUERY_MS(d->failover_ms);
+        m->witness_query_ms = cluster->s->now_ms + FAILOVER_WITNESS_QUERY_MS(cluster->failover_ms);
         if (gateway_runs)
-                (void)exchange(m, c, d->n, d->n, false);
-        if (on_lan && d->has_neighbor)
-                (void)exchange(m, c, d->n + 1, d->n + 1, false);
-        if (c->to.lan == nodes_link(d))
+                (void)exchange(m, c, cluster->n, cluster->n, false);
+        if (on_lan && cluster->has_neighbor)
+                (void)exchange(m, c, cluster->n + 1, cluster->n + 1, false);
+        if (c->to.lan == nodes_link(cluster))
                 ask_nodes(m, c);
         return true;
 }
@@ -404,10 +416,10 @@ bool sim_lan_check(void *member, const struct failover_check *c)
 bool sim_lan_is_gateway(void *member, size_t index UNUSED, const uint8_t mac[static 6])
 {
         const struct sim_failover_member *m = member;
-        const struct sim_failover *d = m->cluster;
-        const unsigned link = sim_lan_best_link(d, m->k).lan;
+        const struct sim_failover *cluster = m->cluster;
+        const unsigned link = sim_lan_best_link(cluster, m->k).lan;
 
-        return has_gateway(d, link, m->k) && sim_link_host(link, mac) == d->n;
+        return has_gateway(cluster, link, m->k) && sim_link_host(link, mac) == cluster->n;
 }
 
 /* ---- Ownership messages ---- */
@@ -415,13 +427,14 @@ bool sim_lan_is_gateway(void *member, size_t index UNUSED, const uint8_t mac[sta
 void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *bytes, size_t n)
 {
         struct sim_failover_member *m = member;
-        struct sim_failover *d = m->cluster;
+        struct sim_failover *cluster = m->cluster;
         const bool gossip = to->ip.family != IP_NONE;
         const unsigned k =
                 gossip ? ((unsigned)to->ip.b[2] << 8 | to->ip.b[3]) - 1 : sim_link_host(to->lan, to->mac);
-        const bool has_path =
-                k < d->n && k != m->k && (gossip || (!d->drops_messages && is_up(d, to->lan, m->k)));
-        unsigned copies = 1 + (d->s->duplicate && rng_below(&d->rng, 1000) < d->s->duplicate);
+        const bool has_path = k < cluster->n && k != m->k &&
+                (gossip || (!cluster->drops_messages && is_up(cluster, to->lan, m->k)));
+        unsigned copies =
+                1 + (cluster->s->duplicate && rng_below(&cluster->rng, 1000) < cluster->s->duplicate);
         uint8_t packet[sizeof(struct frame) + OWNERSHIP_MESSAGE_MAX];
 
         if (!has_path)
@@ -430,11 +443,12 @@ void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *
                 sizeof(struct frame));
         memcpy(packet + sizeof(struct frame), bytes, n);
         while (copies-- > 0) {
-                const int ms = gossip ? random_transit(d, m->k, k, sim_reaches(d->s, m->k, k, false))
-                                      : transit(d, to->lan, m->k, k);
+                const int ms = gossip
+                        ? random_transit(cluster, m->k, k, sim_reaches(cluster->s, m->k, k, false))
+                        : transit(cluster, to->lan, m->k, k);
 
                 if (ms >= 0)
-                        sim_send_frame(d->s, m->k, k, packet, sizeof(struct frame) + n, (unsigned)ms);
+                        sim_send_frame(cluster->s, m->k, k, packet, sizeof(struct frame) + n, (unsigned)ms);
         }
 }
 

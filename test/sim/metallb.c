@@ -8,9 +8,10 @@
 #define ANNOUNCEMENT_MS 1100
 
 /* MetalLB's speaker does nothing before it has read the API. */
-static bool is_running(const struct sim_failover *d, unsigned k)
+static bool is_running(const struct sim_failover *cluster, unsigned k)
 {
-        return sim_is_running(d->s, k) && d->members[k]->synced && !d->members[k]->leaving_ms;
+        return sim_is_running(cluster->s, k) && cluster->members[k]->synced &&
+                !cluster->members[k]->leaving_ms;
 }
 
 /* Memberlist falls back to TCP if a ping over UDP goes unanswered. */
@@ -25,15 +26,16 @@ static bool can_ping(const struct sim_metallb *m, unsigned a, unsigned b)
 /* Returns from when the running speaker @a takes @b for dead. */
 static uint64_t death_ms(const struct sim_metallb *m, unsigned a, unsigned b)
 {
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
         const bool connected = can_ping(m, a, b);
-        const bool says_goodbye = connected && sim_is_running(d->s, b) && d->members[b]->leaving_ms;
+        const bool says_goodbye =
+                connected && sim_is_running(cluster->s, b) && cluster->members[b]->leaving_ms;
 
-        if (connected && is_running(d, b))
+        if (connected && is_running(cluster, b))
                 return UINT64_MAX;
         if (says_goodbye || !m->speakers[a].running)
                 return 0;
-        return MIN(m->dead_ms[a * d->n + b], d->s->now_ms + m->detect_ms);
+        return MIN(m->dead_ms[a * cluster->n + b], cluster->s->now_ms + m->detect_ms);
 }
 
 static void announce_again(struct sim_metallb_speaker *s, uint64_t now_ms)
@@ -45,22 +47,22 @@ static void announce_again(struct sim_metallb_speaker *s, uint64_t now_ms)
 /* Each change of the members makes a speaker announce all its IPs again. */
 static void update_members(struct sim_metallb *m, unsigned a)
 {
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
         struct sim_metallb_speaker *s = &m->speakers[a];
         unsigned n_members = 0;
 
-        for (unsigned b = 0; b < d->n && is_running(d, a); b++) {
-                const uint64_t at_ms = m->dead_ms[a * d->n + b] = death_ms(m, a, b);
+        for (unsigned b = 0; b < cluster->n && is_running(cluster, a); b++) {
+                const uint64_t at_ms = m->dead_ms[a * cluster->n + b] = death_ms(m, a, b);
 
-                if (at_ms <= d->s->now_ms)
+                if (at_ms <= cluster->s->now_ms)
                         continue;
                 n_members++;
                 m->next_death_ms = MIN(m->next_death_ms, at_ms);
         }
         if (n_members != s->n_members)
-                announce_again(s, d->s->now_ms);
+                announce_again(s, cluster->s->now_ms);
         s->n_members = n_members;
-        s->running = is_running(d, a);
+        s->running = is_running(cluster, a);
 }
 
 static bool is_member(const struct sim_metallb *m, unsigned a, unsigned b)
@@ -72,19 +74,19 @@ static bool is_member(const struct sim_metallb *m, unsigned a, unsigned b)
 /* Returns the owner in the view of speaker @a, or SIM_NOBODY. */
 static unsigned elect(const struct sim_metallb *m, unsigned a, unsigned vip)
 {
-        const struct sim_failover *d = m->cluster;
-        const struct sim_api *view = m->prompt ? &d->api : &d->members[a]->view;
+        const struct sim_failover *cluster = m->cluster;
+        const struct sim_api *view = m->prompt ? &cluster->api : &cluster->members[a]->view;
         const unsigned first = m->first[vip];
-        const bool first_wins = is_member(m, a, first) && sim_api_is_eligible(d, view, vip, first);
+        const bool first_wins = is_member(m, a, first) && sim_api_is_eligible(cluster, view, vip, first);
 
-        for (unsigned i = view->preferred ? 0 : d->n; i < 2 * d->n; i++) {
-                const unsigned k = sim_api_ranked(d, view, vip, i);
+        for (unsigned i = view->preferred ? 0 : cluster->n; i < 2 * cluster->n; i++) {
+                const unsigned k = sim_api_ranked(cluster, view, vip, i);
 
                 if (!is_member(m, a, k))
                         continue;
-                if (!sim_api_is_eligible(d, &m->initial, vip, k))
+                if (!sim_api_is_eligible(cluster, &m->initial, vip, k))
                         return k;
-                return first_wins && (i >= d->n || sim_bit(view->preferred, first)) ? first : k;
+                return first_wins && (i >= cluster->n || sim_bit(view->preferred, first)) ? first : k;
         }
         return SIM_NOBODY;
 }
@@ -92,38 +94,39 @@ static unsigned elect(const struct sim_metallb *m, unsigned a, unsigned vip)
 /* Two speakers that announce at the same moment do so in any order. The model takes the worse one. */
 static bool is_overtaken(const struct sim_metallb *m, unsigned vip)
 {
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
         const unsigned at = m->clients[vip].at;
 
-        return at < d->n && sim_bit(m->speakers[at].owned, vip) &&
-                m->speakers[at].announce_ms == d->s->now_ms + ANNOUNCEMENT_MS &&
-                sim_link_reaches(d, SIM_LAN, at, d->n) && !sim_serves(d, at, vip);
+        return at < cluster->n && sim_bit(m->speakers[at].owned, vip) &&
+                m->speakers[at].announce_ms == cluster->s->now_ms + ANNOUNCEMENT_MS &&
+                sim_link_reaches(cluster, SIM_LAN, at, cluster->n) && !sim_serves(cluster, at, vip);
 }
 
 static void announce(struct sim_metallb *m, unsigned k)
 {
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
         struct sim_metallb_speaker *s = &m->speakers[k];
 
         s->rounds--;
-        s->announce_ms = d->s->now_ms + ANNOUNCEMENT_MS;
-        for (unsigned vip = 0; vip < d->n_vips && sim_link_reaches(d, SIM_LAN, k, d->n); vip++)
+        s->announce_ms = cluster->s->now_ms + ANNOUNCEMENT_MS;
+        for (unsigned vip = 0; vip < cluster->n_vips && sim_link_reaches(cluster, SIM_LAN, k, cluster->n);
+                vip++)
                 if (sim_bit(s->owned, vip) && !is_overtaken(m, vip))
                         sim_client_follow(&m->clients[vip], k);
 }
 
 static void run_speaker(struct sim_metallb *m, unsigned k)
 {
-        const struct sim_failover *d = m->cluster;
+        const struct sim_failover *cluster = m->cluster;
         struct sim_metallb_speaker *s = &m->speakers[k];
         unsigned owned = 0;
 
-        for (unsigned vip = 0; vip < d->n_vips && s->running; vip++)
+        for (unsigned vip = 0; vip < cluster->n_vips && s->running; vip++)
                 owned |= (unsigned)(elect(m, k, vip) == k) << vip;
         if (owned & ~s->owned)
-                announce_again(s, d->s->now_ms);
+                announce_again(s, cluster->s->now_ms);
         s->owned = owned;
-        if (s->rounds > 0 && d->s->now_ms >= s->announce_ms)
+        if (s->rounds > 0 && cluster->s->now_ms >= s->announce_ms)
                 announce(m, k);
 }
 
@@ -134,19 +137,20 @@ static unsigned reply(const void *model, unsigned k, unsigned vip)
 
 void sim_metallb_update(struct sim_metallb *m)
 {
-        const struct sim_failover *d = m->cluster;
-        const bool members_changed = m->n_changes != d->n_changes || d->s->now_ms >= m->next_death_ms;
+        const struct sim_failover *cluster = m->cluster;
+        const bool members_changed =
+                m->n_changes != cluster->n_changes || cluster->s->now_ms >= m->next_death_ms;
 
         if (members_changed) {
-                m->n_changes = d->n_changes;
+                m->n_changes = cluster->n_changes;
                 m->next_death_ms = UINT64_MAX;
-                for (unsigned k = 0; k < d->n; k++)
+                for (unsigned k = 0; k < cluster->n; k++)
                         update_members(m, k);
         }
-        for (unsigned k = 0; k < d->n; k++)
+        for (unsigned k = 0; k < cluster->n; k++)
                 run_speaker(m, k);
-        for (unsigned vip = 0; vip < d->n_vips; vip++)
-                sim_client_update(&m->clients[vip], d, vip, reply, m);
+        for (unsigned vip = 0; vip < cluster->n_vips; vip++)
+                sim_client_update(&m->clients[vip], cluster, vip, reply, m);
 }
 
 void sim_metallb_init(

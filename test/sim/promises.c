@@ -13,40 +13,42 @@
 /* True if the event hits the VIP's owner, and no other node. */
 static bool hits_only_owner(const struct schedule *r, unsigned vip)
 {
-        const unsigned owner = r->d.clients[vip].at;
+        const unsigned owner = r->cluster.clients[vip].at;
 
-        return r->d.n <= 64 && owner < r->d.n && r->events[0].nodes == UINT64_C(1) << owner;
+        return r->cluster.n <= 64 && owner < r->cluster.n && r->events[0].nodes == UINT64_C(1) << owner;
 }
 
 /* True if the nodes can test each other on the LAN. */
 static bool can_test(const struct schedule *r)
 {
-        return !r->d.unaddressed && !r->d.isolated_ports;
+        return !r->cluster.unaddressed && !r->cluster.isolated_ports;
 }
 
 /* True if a takeover is final. */
 static bool has_witness(const struct schedule *r)
 {
-        const struct sim_failover *d = &r->d;
-        const bool by_host = d->has_neighbor || (!d->management && d->n > 2);
+        const struct sim_failover *cluster = &r->cluster;
+        const bool by_host = cluster->has_neighbor || (!cluster->management && cluster->n > 2);
 
-        return can_test(r) && (d->no_gateway ? by_host : !faults_include(r, FAULT_ROUTER_DOWN));
+        return can_test(r) && (cluster->no_gateway ? by_host : !faults_include(r, FAULT_ROUTER_DOWN));
 }
 
 static bool is_comparable(const struct schedule *r, unsigned vip)
 {
-        const unsigned service = sim_tested_service(&r->d, vip);
+        const unsigned service = sim_tested_service(&r->cluster, vip);
 
-        return can_test(r) && service != SIM_NOBODY && sim_service_is_comparable(&r->d.services[service]);
+        return can_test(r) && service != SIM_NOBODY &&
+                sim_service_is_comparable(&r->cluster.services[service]);
 }
 
 /* True if another candidate can answer on behalf of the owner. */
 static bool has_proxy(const struct schedule *r, unsigned vip)
 {
-        const struct sim_failover *d = &r->d;
+        const struct sim_failover *cluster = &r->cluster;
 
-        for (unsigned k = 0; k < d->n && can_test(r); k++)
-                if (k != d->clients[vip].at && k != r->broken_node && sim_api_is_eligible(d, &d->api, vip, k))
+        for (unsigned k = 0; k < cluster->n && can_test(r); k++)
+                if (k != cluster->clients[vip].at && k != r->broken_node &&
+                        sim_api_is_eligible(cluster, &cluster->api, vip, k))
                         return true;
         return false;
 }
@@ -55,7 +57,7 @@ static bool ends_within_grace(const struct schedule *r)
 {
         const uint64_t away_ms = r->events[0].duration_ms + SPEAKER_START_MS + schedule_network_ms(r);
 
-        return away_ms < MIN(r->d.restart_grace_ms, 35000u);
+        return away_ms < MIN(r->cluster.restart_grace_ms, 35000u);
 }
 
 static uint64_t takeover_ms(const struct schedule *r)
@@ -65,7 +67,7 @@ static uint64_t takeover_ms(const struct schedule *r)
 
 static uint64_t proxy_ms(const struct schedule *r, unsigned vip)
 {
-        const bool proxies = has_proxy(r, vip) && r->d.restart_grace_ms > 0;
+        const bool proxies = has_proxy(r, vip) && r->cluster.restart_grace_ms > 0;
 
         return proxies ? 2 * SIM_HEARTBEAT(r) + MIN(SIM_T(r) / 2, PROXY_MAX_MS) + 4 * SIM_ROUND(r)
                        : NO_PROMISE;
@@ -80,8 +82,8 @@ static uint64_t link_drop_ms(const struct schedule *r)
 {
         const bool both_ways = faults_include(r, FAULT_NO_TX) && faults_include(r, FAULT_NO_RX);
 
-        if (r->d.management)
-                return forwarding_ms(r, has_witness(r) && !r->d.drops_echo);
+        if (r->cluster.management)
+                return forwarding_ms(r, has_witness(r) && !r->cluster.drops_echo);
         return both_ways ? takeover_ms(r) : NO_PROMISE;
 }
 
@@ -106,7 +108,7 @@ static uint64_t time_ms(const struct schedule *r, unsigned vip)
         case EVENT_DRAIN: return HANDOVER_MS;
         case EVENT_REPLACEMENT: return can_test(r) ? 0 : HANDOVER_MS;
         case EVENT_POD_MOVE:
-                return only_owner_is_late(r) && r->d.services[vip].local ? STALE_OWNER_MS : NO_PROMISE;
+                return only_owner_is_late(r) && r->cluster.services[vip].local ? STALE_OWNER_MS : NO_PROMISE;
         default: return NO_PROMISE;
         }
 }
@@ -126,7 +128,8 @@ bool promise_stay(const struct schedule *r, unsigned vip)
         case EVENT_CRASH:
         case EVENT_REPLACEMENT:
         case EVENT_ROLLING_UPDATE: return has_proxy(r, vip) && ends_within_grace(r);
-        case EVENT_GOSSIP_CUT: return can_test(r) && !r->d.drops_messages && r->broken_node == SIM_NOBODY;
+        case EVENT_GOSSIP_CUT:
+                return can_test(r) && !r->cluster.drops_messages && r->broken_node == SIM_NOBODY;
         default: return false;
         }
 }

@@ -15,7 +15,7 @@
 #include "test/sim/metallb.h"
 
 /* The timings of docs/failover.md. They are repeated here, so that a change in the speaker is noticed. */
-#define SIM_T(r)         ((uint64_t)(r)->d.failover_ms)
+#define SIM_T(r)         ((uint64_t)(r)->cluster.failover_ms)
 #define SIM_M(r)         MAX(SIM_T(r), 5000)
 #define SIM_HEARTBEAT(r) (SIM_T(r) / 7)
 #define SIM_ROUND(r)     (SIM_T(r) / 16)
@@ -152,7 +152,7 @@ struct judge {
 };
 
 struct schedule {
-        struct sim_failover d;
+        struct sim_failover cluster;
         struct sim *s;
         struct rng rng;
         uint64_t seed;

@@ -4,10 +4,10 @@
 
 #define FULL_ACCEPTS_ONE_IN 16 /* A full Pod accepts a SYN whenever another connection has just ended. */
 
-unsigned sim_tested_service(const struct sim_failover *d, unsigned vip)
+unsigned sim_tested_service(const struct sim_failover *cluster, unsigned vip)
 {
         for (unsigned i = vip % SIM_FAILOVER_VIPS; i < SIM_SERVICES; i += SIM_FAILOVER_VIPS)
-                if (d->services[i].nodes && !d->services[i].udp)
+                if (cluster->services[i].nodes && !cluster->services[i].udp)
                         return i;
         return SIM_NOBODY;
 }
@@ -17,77 +17,81 @@ bool sim_service_is_comparable(const struct sim_service *s)
         return !s->udp && !s->local && !s->affinity && !s->source_ranges;
 }
 
-bool sim_has_pod(const struct sim_failover *d, unsigned service, unsigned k)
+bool sim_has_pod(const struct sim_failover *cluster, unsigned service, unsigned k)
 {
-        const struct sim_host *h = &d->nodes[k].host;
+        const struct sim_host *h = &cluster->nodes[k].host;
 
         return k < SIM_POD_NODES &&
-                (sim_bit(d->services[service].nodes, k) || sim_bit(h->added_pods, service)) &&
+                (sim_bit(cluster->services[service].nodes, k) || sim_bit(h->added_pods, service)) &&
                 !sim_bit(h->removed_pods, service);
 }
 
-bool sim_carries_traffic(const struct sim_failover *d, unsigned k)
+bool sim_carries_traffic(const struct sim_failover *cluster, unsigned k)
 {
-        return k < d->n && !d->nodes[k].host.no_forwarding && !d->nodes[k].host.no_address &&
-                sim_lan_connects(d, k, d->n);
+        return k < cluster->n && !cluster->nodes[k].host.no_forwarding &&
+                !cluster->nodes[k].host.no_address && sim_lan_connects(cluster, k, cluster->n);
 }
 
 /* Returns the nodes to whose Pods node @k sends the Service's connections. */
-static uint64_t endpoints_of(const struct sim_failover *d, unsigned k, unsigned service)
+static uint64_t endpoints_of(const struct sim_failover *cluster, unsigned k, unsigned service)
 {
-        const uint64_t all = d->nodes[k].endpoints[service];
+        const uint64_t all = cluster->nodes[k].endpoints[service];
 
-        return d->services[service].local ? all & UINT64_C(1) << k % 64 : all;
+        return cluster->services[service].local ? all & UINT64_C(1) << k % 64 : all;
 }
 
 /* Returns how the Service's Pod on node @at appears from node @k. */
-static enum sim_pod_state pod_state(const struct sim_failover *d, unsigned k, unsigned service, unsigned at)
+static enum sim_pod_state pod_state(
+        const struct sim_failover *cluster, unsigned k, unsigned service, unsigned at)
 {
-        const bool connected = at == k || (sim_ip_reaches(d, k, at) && sim_ip_reaches(d, at, k));
+        const bool connected = at == k || (sim_ip_reaches(cluster, k, at) && sim_ip_reaches(cluster, at, k));
 
-        return connected && sim_has_pod(d, service, at) ? d->nodes[at].host.pods[service] : SIM_POD_GONE;
+        return connected && sim_has_pod(cluster, service, at) ? cluster->nodes[at].host.pods[service]
+                                                              : SIM_POD_GONE;
 }
 
-bool sim_serves(const struct sim_failover *d, unsigned k, unsigned service)
+bool sim_serves(const struct sim_failover *cluster, unsigned k, unsigned service)
 {
-        const bool forwards =
-                sim_carries_traffic(d, k) && !sim_bit(d->api.deleted, service % SIM_FAILOVER_VIPS);
+        const bool forwards = sim_carries_traffic(cluster, k) &&
+                !sim_bit(cluster->api.deleted, service % SIM_FAILOVER_VIPS);
 
-        for (uint64_t left = forwards ? endpoints_of(d, k, service) : 0; left; left &= left - 1)
-                if (pod_state(d, k, service, (unsigned)__builtin_ctzll(left)) == SIM_POD_SERVES)
+        for (uint64_t left = forwards ? endpoints_of(cluster, k, service) : 0; left; left &= left - 1)
+                if (pod_state(cluster, k, service, (unsigned)__builtin_ctzll(left)) == SIM_POD_SERVES)
                         return true;
         return false;
 }
 
 /* With session affinity, each node sends all SYNs of one source to the same Pod. */
-static unsigned pick_endpoint(struct sim_failover *d, unsigned from, unsigned k, unsigned service)
+static unsigned pick_endpoint(struct sim_failover *cluster, unsigned from, unsigned k, unsigned service)
 {
-        uint64_t left = endpoints_of(d, k, service);
+        uint64_t left = endpoints_of(cluster, k, service);
         const unsigned n = (unsigned)__builtin_popcountll(left);
 
-        for (uint64_t i = d->services[service].affinity ? (from + k) % n : rng_below(&d->rng, n); i > 0; i--)
+        for (uint64_t i = cluster->services[service].affinity ? (from + k) % n : rng_below(&cluster->rng, n);
+                i > 0; i--)
                 left &= left - 1;
         return (unsigned)__builtin_ctzll(left);
 }
 
-static enum sim_syn_reply full_pod_reply(struct sim_failover *d, unsigned k, unsigned service, unsigned vip)
+static enum sim_syn_reply full_pod_reply(
+        struct sim_failover *cluster, unsigned k, unsigned service, unsigned vip)
 {
-        const bool idle = d->services[service].local && d->clients[vip].at != k;
+        const bool idle = cluster->services[service].local && cluster->clients[vip].at != k;
 
-        return idle || rng_below(&d->rng, FULL_ACCEPTS_ONE_IN) == 0 ? SIM_SYN_ACK : SIM_NO_REPLY;
+        return idle || rng_below(&cluster->rng, FULL_ACCEPTS_ONE_IN) == 0 ? SIM_SYN_ACK : SIM_NO_REPLY;
 }
 
-enum sim_syn_reply sim_forward_syn(struct sim_failover *d, unsigned from, unsigned k, unsigned vip)
+enum sim_syn_reply sim_forward_syn(struct sim_failover *cluster, unsigned from, unsigned k, unsigned vip)
 {
-        const unsigned service = sim_tested_service(d, vip);
-        const bool dropped = service == SIM_NOBODY || sim_bit(d->api.deleted, vip) ||
-                d->services[service].source_ranges || endpoints_of(d, k, service) == 0;
+        const unsigned service = sim_tested_service(cluster, vip);
+        const bool dropped = service == SIM_NOBODY || sim_bit(cluster->api.deleted, vip) ||
+                cluster->services[service].source_ranges || endpoints_of(cluster, k, service) == 0;
 
         if (dropped)
                 return SIM_NO_REPLY;
-        switch (pod_state(d, k, service, pick_endpoint(d, from, k, service))) {
+        switch (pod_state(cluster, k, service, pick_endpoint(cluster, from, k, service))) {
         case SIM_POD_SERVES: return SIM_SYN_ACK;
-        case SIM_POD_FULL: return full_pod_reply(d, k, service, vip);
+        case SIM_POD_FULL: return full_pod_reply(cluster, k, service, vip);
         case SIM_POD_REFUSES: return SIM_RST;
         case SIM_POD_HANGS:
         case SIM_POD_GONE: break;

@@ -24,29 +24,29 @@ static void draw_settings(struct schedule *r, unsigned n)
 {
         static const uint32_t times[] = { 100, 300, 800, 800, 800, 800, 800, 2000 },
                               graces[] = { 0, 3000, 10000, 60000, 60000 };
-        struct sim_failover *d = &r->d;
+        struct sim_failover *cluster = &r->cluster;
 
-        d->failover_ms = n > SMALL_MAX ? FAILOVER_TIME_MS : times[schedule_below(r, ARRAY_LEN(times))];
-        d->restart_grace_ms = graces[schedule_below(r, ARRAY_LEN(graces))];
-        d->failback_ms = draw_failback_ms(r);
+        cluster->failover_ms = n > SMALL_MAX ? FAILOVER_TIME_MS : times[schedule_below(r, ARRAY_LEN(times))];
+        cluster->restart_grace_ms = graces[schedule_below(r, ARRAY_LEN(graces))];
+        cluster->failback_ms = draw_failback_ms(r);
 }
 
 static void draw_links(struct schedule *r)
 {
-        struct sim_failover *d = &r->d;
+        struct sim_failover *cluster = &r->cluster;
 
-        d->management = schedule_one_in(r, 2);
-        d->named_interface = schedule_one_in(r, 2);
-        d->unaddressed = d->management && schedule_one_in(r, 6);
-        d->no_link_local = schedule_one_in(r, 3);
-        d->no_gateway = d->unaddressed || schedule_one_in(r, 5);
-        d->has_neighbor = !d->unaddressed && schedule_one_in(r, 2);
-        d->proxy = schedule_one_in(r, 6);
-        d->drops_messages = schedule_one_in(r, 6);
-        d->drops_echo = schedule_one_in(r, 8);
-        d->reroutes = schedule_one_in(r, 2);
-        d->ipvs = schedule_one_in(r, 4);
-        d->isolated_ports = r->base_isolated = d->management && schedule_one_in(r, 10);
+        cluster->management = schedule_one_in(r, 2);
+        cluster->named_interface = schedule_one_in(r, 2);
+        cluster->unaddressed = cluster->management && schedule_one_in(r, 6);
+        cluster->no_link_local = schedule_one_in(r, 3);
+        cluster->no_gateway = cluster->unaddressed || schedule_one_in(r, 5);
+        cluster->has_neighbor = !cluster->unaddressed && schedule_one_in(r, 2);
+        cluster->proxy = schedule_one_in(r, 6);
+        cluster->drops_messages = schedule_one_in(r, 6);
+        cluster->drops_echo = schedule_one_in(r, 8);
+        cluster->reroutes = schedule_one_in(r, 2);
+        cluster->ipvs = schedule_one_in(r, 4);
+        cluster->isolated_ports = r->base_isolated = cluster->management && schedule_one_in(r, 10);
 }
 
 static uint64_t draw_pods(struct schedule *r, unsigned n)
@@ -72,7 +72,7 @@ static struct sim_service draw_service(struct schedule *r, unsigned n)
 static void draw_services(struct schedule *r, unsigned n, unsigned vips)
 {
         for (unsigned vip = 0; vip < vips; vip++) {
-                struct sim_service *first = &r->d.services[vip], *second = first + SIM_FAILOVER_VIPS;
+                struct sim_service *first = &r->cluster.services[vip], *second = first + SIM_FAILOVER_VIPS;
 
                 *first = draw_service(r, n);
                 if (first->local || !schedule_one_in(r, 4))
@@ -87,11 +87,11 @@ static void draw_services(struct schedule *r, unsigned n, unsigned vips)
 static void draw_network(struct schedule *r)
 {
         static const unsigned delays[][2] = { { 0, 1 }, { 0, 5 }, { 2, 15 } };
-        const bool tolerant = r->d.failover_ms >= FAILOVER_TIME_MS;
-        const unsigned *d = delays[tolerant ? schedule_below(r, ARRAY_LEN(delays)) : 0];
+        const bool tolerant = r->cluster.failover_ms >= FAILOVER_TIME_MS;
+        const unsigned *delay = delays[tolerant ? schedule_below(r, ARRAY_LEN(delays)) : 0];
 
-        r->s->delay_min = d[0];
-        r->s->delay_max = d[1];
+        r->s->delay_min = delay[0];
+        r->s->delay_max = delay[1];
         if (schedule_one_in(r, 5))
                 r->s->loss = r->base_loss = (unsigned)schedule_below(r, 30);
         if (schedule_one_in(r, 3))
@@ -100,13 +100,13 @@ static void draw_network(struct schedule *r)
                 r->s->late = 20;
 }
 
-static bool is_first_for_any_vip(const struct sim_failover *d, unsigned k)
+static bool is_first_for_any_vip(const struct sim_failover *cluster, unsigned k)
 {
-        for (unsigned vip = 0; vip < d->n_vips; vip++) {
+        for (unsigned vip = 0; vip < cluster->n_vips; vip++) {
                 unsigned first = SIM_NOBODY;
 
-                for (unsigned i = 0; i < 2 * d->n && first == SIM_NOBODY; i++)
-                        first = sim_api_ranked(d, &d->api, vip, i);
+                for (unsigned i = 0; i < 2 * cluster->n && first == SIM_NOBODY; i++)
+                        first = sim_api_ranked(cluster, &cluster->api, vip, i);
                 if (first == k)
                         return true;
         }
@@ -116,10 +116,10 @@ static bool is_first_for_any_vip(const struct sim_failover *d, unsigned k)
 /* Nobody has noticed the broken node, because it has never owned an IP. */
 static void draw_broken_node(struct schedule *r)
 {
-        const unsigned k = sim_failover_ranking(&r->d, 0)[1];
-        const uint64_t how = r->d.management ? schedule_below(r, 3) : 0;
-        const bool breaks =
-                r->d.n < SIM_POD_NODES && schedule_one_in(r, 4) && !is_first_for_any_vip(&r->d, k);
+        const unsigned k = sim_failover_ranking(&r->cluster, 0)[1];
+        const uint64_t how = r->cluster.management ? schedule_below(r, 3) : 0;
+        const bool breaks = r->cluster.n < SIM_POD_NODES && schedule_one_in(r, 4) &&
+                !is_first_for_any_vip(&r->cluster, k);
 
         r->broken_node = breaks ? k : SIM_NOBODY;
         if (!breaks)
@@ -127,7 +127,7 @@ static void draw_broken_node(struct schedule *r)
         r->broken_host = (struct sim_host){
                 .no_forwarding = how == 0, .no_carrier = how == 1, .no_tx = how == 2, .no_rx = how == 2
         };
-        sim_failover_set_host(&r->d, k, &r->broken_host);
+        sim_failover_set_host(&r->cluster, k, &r->broken_host);
 }
 
 static void print_if(bool condition, const char *text)
@@ -136,9 +136,9 @@ static void print_if(bool condition, const char *text)
                 printf(", %s", text);
 }
 
-static void print_service(const struct sim_failover *d, unsigned i)
+static void print_service(const struct sim_failover *cluster, unsigned i)
 {
-        const struct sim_service *s = &d->services[i];
+        const struct sim_service *s = &cluster->services[i];
 
         if (s->nodes == 0)
                 return;
@@ -151,34 +151,34 @@ static void print_service(const struct sim_failover *d, unsigned i)
 
 static void print_surroundings(const struct schedule *r)
 {
-        const struct sim_failover *d = &r->d;
+        const struct sim_failover *cluster = &r->cluster;
 
         printf("-- %u nodes, failover %u ms, grace %u ms, failback %d ms, delay %u ms, loss %u, late %u",
-                d->n, d->failover_ms, d->restart_grace_ms, (int)d->failback_ms, r->s->delay_max, r->s->loss,
-                r->s->late);
-        print_if(d->management, "management network");
-        print_if(d->named_interface, "named interface");
-        print_if(d->unaddressed, "no addresses");
-        print_if(d->no_link_local, "no link-local addresses");
-        print_if(d->no_gateway, "no gateway");
-        print_if(d->has_neighbor, "neighbor");
-        print_if(d->proxy, "proxy");
-        print_if(d->drops_messages, "no messages on the LAN");
-        print_if(d->drops_echo, "no echo");
-        print_if(d->reroutes, "rerouting");
-        print_if(d->ipvs, "IPVS");
-        print_if(d->isolated_ports, "isolated ports");
+                cluster->n, cluster->failover_ms, cluster->restart_grace_ms, (int)cluster->failback_ms,
+                r->s->delay_max, r->s->loss, r->s->late);
+        print_if(cluster->management, "management network");
+        print_if(cluster->named_interface, "named interface");
+        print_if(cluster->unaddressed, "no addresses");
+        print_if(cluster->no_link_local, "no link-local addresses");
+        print_if(cluster->no_gateway, "no gateway");
+        print_if(cluster->has_neighbor, "neighbor");
+        print_if(cluster->proxy, "proxy");
+        print_if(cluster->drops_messages, "no messages on the LAN");
+        print_if(cluster->drops_echo, "no echo");
+        print_if(cluster->reroutes, "rerouting");
+        print_if(cluster->ipvs, "IPVS");
+        print_if(cluster->isolated_ports, "isolated ports");
         print_if(r->broken_host.no_forwarding, "a node without rules");
         print_if(r->broken_host.no_carrier, "a node without the interface");
         print_if(r->broken_host.no_tx, "a node without the VLAN");
         if (r->broken_node != SIM_NOBODY)
                 printf(": n%u", r->broken_node);
-        for (unsigned vip = 0; vip < d->n_vips; vip++) {
+        for (unsigned vip = 0; vip < cluster->n_vips; vip++) {
                 printf("\n-- VIP %u ranks", vip);
-                for (unsigned i = 0; i < MIN(d->n, CANDIDATE_LIST_MAX + 2u); i++)
-                        printf(" n%u", sim_failover_ranking(d, vip)[i]);
-                print_service(d, vip);
-                print_service(d, vip + SIM_FAILOVER_VIPS);
+                for (unsigned i = 0; i < MIN(cluster->n, CANDIDATE_LIST_MAX + 2u); i++)
+                        printf(" n%u", sim_failover_ranking(cluster, vip)[i]);
+                print_service(cluster, vip);
+                print_service(cluster, vip + SIM_FAILOVER_VIPS);
         }
         printf("\n");
 }
@@ -190,8 +190,8 @@ void surroundings_create(struct schedule *r, unsigned n, bool trace)
         draw_settings(r, n);
         draw_links(r);
         draw_services(r, n, vips);
-        sim_failover_init(&r->d, n, vips, rng_next(&r->rng));
-        r->s = r->d.s;
+        sim_failover_init(&r->cluster, n, vips, rng_next(&r->rng));
+        r->s = r->cluster.s;
         r->s->trace = trace;
         r->changed_ms = r->s->now_ms;
         draw_network(r);

@@ -199,31 +199,33 @@ void sim_measure_outage(unsigned members, unsigned rounds)
         unsigned deaths = MIN(members - 2, 4u), n = 0;
 
         for (unsigned cluster = 0; n < rounds; cluster++) {
-                struct sim_failover d = SIM_FAILOVER_DEFAULTS;
+                struct sim_failover cluster = SIM_FAILOVER_DEFAULTS;
                 /* In a small cluster, the owners of several VIPs would die together. */
                 unsigned vips = members < 100 ? 1 : SIM_FAILOVER_VIPS;
 
-                d.failback_ms = 0;
-                sim_failover_init(&d, members, vips, 5000 + cluster);
-                sim_failover_run(&d, d.s->now_ms + 10000 + rng_below(&d.rng, 1000));
+                cluster.failback_ms = 0;
+                sim_failover_init(&cluster, members, vips, 5000 + cluster);
+                sim_failover_run(&cluster, cluster.s->now_ms + 10000 + rng_below(&cluster.rng, 1000));
                 for (unsigned i = 0; i < vips * deaths && n < rounds; i++) {
                         unsigned vip = i % vips, rank = i / vips;
-                        uint64_t began = d.s->now_ms;
+                        uint64_t began = cluster.s->now_ms;
 
                         /* The node is a candidate for two VIPs and was already killed for the other one. */
-                        if (!sim_failover_answers(&d, sim_failover_ranking(&d, vip)[rank], vip) ||
-                                !sim_is_running(d.s, sim_failover_ranking(&d, vip)[rank + 1]))
+                        if (!sim_failover_answers(&cluster, sim_failover_ranking(&cluster, vip)[rank], vip) ||
+                                !sim_is_running(cluster.s, sim_failover_ranking(&cluster, vip)[rank + 1]))
                                 continue;
-                        sim_failover_set_host(
-                                &d, sim_failover_ranking(&d, vip)[rank], &(struct sim_host){ .off = true });
-                        while (!sim_failover_answers(&d, sim_failover_ranking(&d, vip)[rank + 1], vip) &&
-                                d.s->now_ms - began < 120000)
-                                sim_failover_run(&d, d.s->now_ms + 1);
-                        ms[n++] = d.s->now_ms - began;
-                        sim_failover_run(
-                                &d, d.s->now_ms + (vips > 1 ? 5000 : 20000) + rng_below(&d.rng, 1000));
+                        sim_failover_set_host(&cluster, sim_failover_ranking(&cluster, vip)[rank],
+                                &(struct sim_host){ .off = true });
+                        while (!sim_failover_answers(
+                                       &cluster, sim_failover_ranking(&cluster, vip)[rank + 1], vip) &&
+                                cluster.s->now_ms - began < 120000)
+                                sim_failover_run(&cluster, cluster.s->now_ms + 1);
+                        ms[n++] = cluster.s->now_ms - began;
+                        sim_failover_run(&cluster,
+                                cluster.s->now_ms + (vips > 1 ? 5000 : 20000) +
+                                        rng_below(&cluster.rng, 1000));
                 }
-                sim_failover_fini(&d);
+                sim_failover_fini(&cluster);
         }
         print("outage at a death", members, ms, rounds);
         free(ms);
@@ -262,33 +264,34 @@ static size_t heap_bytes(void)
 void sim_measure_failover_cost(unsigned members, unsigned vips)
 {
         enum { SECONDS = 10 };
-        struct sim_failover d = SIM_FAILOVER_DEFAULTS;
+        struct sim_failover cluster = SIM_FAILOVER_DEFAULTS;
         uint64_t node_max = 0, pair_max = 0, total = 0;
         size_t heap_max = 0;
 
-        d.failback_ms = 0;
-        sim_failover_init(&d, members, vips, 1);
-        sim_failover_run(&d, d.s->now_ms + 10000);
-        d.sent = xcalloc((size_t)members * members, sizeof(*d.sent));
-        sim_failover_run(&d, d.s->now_ms + SECONDS * 1000);
+        cluster.failback_ms = 0;
+        sim_failover_init(&cluster, members, vips, 1);
+        sim_failover_run(&cluster, cluster.s->now_ms + 10000);
+        cluster.sent = xcalloc((size_t)members * members, sizeof(*cluster.sent));
+        sim_failover_run(&cluster, cluster.s->now_ms + SECONDS * 1000);
         for (unsigned a = 0; a < members; a++) {
                 size_t before = heap_bytes();
                 uint64_t sent = 0;
 
                 for (unsigned b = 0; b < members; b++) {
-                        sent += d.sent[a * members + b];
-                        pair_max = MAX(pair_max, d.sent[a * members + b] + d.sent[b * members + a]);
+                        sent += cluster.sent[a * members + b];
+                        pair_max =
+                                MAX(pair_max, cluster.sent[a * members + b] + cluster.sent[b * members + a]);
                 }
                 total += sent;
                 node_max = MAX(node_max, sent);
-                d.members[a]->failover = failover_free(d.members[a]->failover);
+                cluster.members[a]->failover = failover_free(cluster.members[a]->failover);
                 heap_max = MAX(heap_max, before - heap_bytes());
         }
         printf("packets per second: %.1f between two nodes at most, %.1f sent by a node on average, %.1f at most; "
                "heap of a node: %zu KiB at most\n",
                 (double)pair_max / SECONDS, (double)total / SECONDS / members, (double)node_max / SECONDS,
                 heap_max / 1024);
-        sim_failover_fini(&d);
+        sim_failover_fini(&cluster);
 }
 
 /* No node ever fails here, so every takeover is false. Runs one cluster after another, each with eight
@@ -299,16 +302,16 @@ void sim_measure_false_failovers(unsigned hours, unsigned pairs, unsigned loss, 
         unsigned clusters = (pairs + SIM_FAILOVER_VIPS - 1) / SIM_FAILOVER_VIPS;
 
         for (unsigned cluster = 0; cluster < clusters; cluster++) {
-                struct sim_failover d = SIM_FAILOVER_DEFAULTS;
+                struct sim_failover cluster = SIM_FAILOVER_DEFAULTS;
 
-                sim_failover_init(&d, 8, SIM_FAILOVER_VIPS, seed + cluster);
-                sim_failover_run(&d, d.s->now_ms + 120000);
-                d.taken = 0;
-                d.s->loss = loss;
-                sim_failover_run(&d, d.s->now_ms + (uint64_t)hours * 3600000);
-                taken += d.taken;
-                lost += d.n_lost;
-                sim_failover_fini(&d);
+                sim_failover_init(&cluster, 8, SIM_FAILOVER_VIPS, seed + cluster);
+                sim_failover_run(&cluster, cluster.s->now_ms + 120000);
+                cluster.taken = 0;
+                cluster.s->loss = loss;
+                sim_failover_run(&cluster, cluster.s->now_ms + (uint64_t)hours * 3600000);
+                taken += cluster.taken;
+                lost += cluster.n_lost;
+                sim_failover_fini(&cluster);
         }
         printf("false take-overs: %" PRIu64 " in %u hours of %u watched pairs, %.1f%% loss, %" PRIu64
                " packets lost\n",
