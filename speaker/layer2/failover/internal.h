@@ -11,7 +11,7 @@
  *   order.c       the failover order
  *   transition.c  the table of states, and the effects of a transition
  *   lan.c         checks on a LAN, and its witnesses
- *   forwarding.c  the forwarding check
+ *   forwarding_choice.c, forwarding_result.c, forwarding_exchange.c, forwarding.c   the forwarding check
  *   ping.c        the checks of an owner's node and Pod
  *   send.c        heartbeats, statements and probes
  *   absence.c, standby.c             the states of a VIP that a peer owns
@@ -541,7 +541,7 @@ void failover_lan_on_host(
         struct failover *fo, unsigned lan, uint64_t now_ms); /* Any host has answered there. */
 void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token, uint64_t now_ms);
 
-/* ---- forwarding.c ---- */
+/* ---- forwarding*.c ---- */
 /* Keeps checking whether @p forwards the VIP. Returns true if it has failed, and the VIP should move. */
 bool failover_forwarding_watch(struct failover *fo, struct failover_vip *v, struct failover_peer *p);
 /* Compares @p with this node. Returns VERDICT_NONE until there is a verdict that is valid for a failback. */
