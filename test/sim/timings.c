@@ -198,13 +198,13 @@ void sim_measure_outage(unsigned members, unsigned rounds)
         uint64_t *ms = xcalloc(rounds, sizeof(*ms));
         unsigned deaths = MIN(members - 2, 4u), n = 0;
 
-        for (unsigned cluster = 0; n < rounds; cluster++) {
+        for (unsigned run = 0; n < rounds; run++) {
                 struct sim_failover cluster = SIM_FAILOVER_DEFAULTS;
                 /* In a small cluster, the owners of several VIPs would die together. */
                 unsigned vips = members < 100 ? 1 : SIM_FAILOVER_VIPS;
 
                 cluster.failback_ms = 0;
-                sim_failover_init(&cluster, members, vips, 5000 + cluster);
+                sim_failover_init(&cluster, members, vips, 5000 + run);
                 sim_failover_run(&cluster, cluster.s->now_ms + 10000 + rng_below(&cluster.rng, 1000));
                 for (unsigned i = 0; i < vips * deaths && n < rounds; i++) {
                         unsigned vip = i % vips, rank = i / vips;
@@ -301,10 +301,10 @@ void sim_measure_false_failovers(unsigned hours, unsigned pairs, unsigned loss, 
         uint64_t taken = 0, lost = 0;
         unsigned clusters = (pairs + SIM_FAILOVER_VIPS - 1) / SIM_FAILOVER_VIPS;
 
-        for (unsigned cluster = 0; cluster < clusters; cluster++) {
+        for (unsigned run = 0; run < clusters; run++) {
                 struct sim_failover cluster = SIM_FAILOVER_DEFAULTS;
 
-                sim_failover_init(&cluster, 8, SIM_FAILOVER_VIPS, seed + cluster);
+                sim_failover_init(&cluster, 8, SIM_FAILOVER_VIPS, seed + run);
                 sim_failover_run(&cluster, cluster.s->now_ms + 120000);
                 cluster.taken = 0;
                 cluster.s->loss = loss;
