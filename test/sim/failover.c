@@ -95,6 +95,8 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
 
         m->cluster->taken += ev->type == FAILOVER_EVENT_ACQUIRED;
         count_reports(m, ev);
+        if (ev->type == FAILOVER_EVENT_NOT_FORWARDING)
+                m->cluster->nodes[sim_member_index(ev->node)].failed_check = true;
         if (m->cluster->s->trace)
                 printf("%8.3f n%u: VIP %u %s (%s, %s, %s)\n", (double)m->cluster->s->now_ms / 1000, m->k,
                         sim_vip_of(&ev->ip), types[ev->type], failover_cause_name(ev->cause),

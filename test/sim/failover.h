@@ -77,6 +77,7 @@ struct sim_node_state { /* What outlasts a speaker process. */
         uint64_t start_ms; /* Since when a new speaker waits for its first desired set; 0 if none does. */
         uint64_t connected_ms; /* When the node last began to reach the client on the LAN. */
         bool disconnected;
+        bool failed_check; /* A peer has reported that the node does not forward. */
         uint64_t saved; /* The VIPs in the state file. */
         struct failover_pod pod; /* The true state of the speaker's Pod. */
         struct sim_pod_status reported;
@@ -89,6 +90,9 @@ struct sim_client { /* The clients of one VIP: one with a cached address, and ne
         unsigned at; /* The node whose MAC address is cached, or SIM_NOBODY. */
         unsigned moves; /* How often `at` has changed. */
         uint64_t stale_ms; /* Since when the replies differ from the cache; 0 if they do not. */
+        uint64_t announced_ms; /* When an announcement last changed `at`. */
+        uint64_t
+                visited; /* The nodes that announcements led to and away from, since they last began to reach the client. */
         bool answered; /* A request gets a reply. */
         bool served, new_served; /* The client with the cache is served; and so is a new one. */
 };

@@ -55,19 +55,26 @@ static bool can_be_compared(const struct sim_failover *cluster, unsigned k, unsi
         return false;
 }
 
-/* However short the delay is, a node that has recovered may have to wait for M. */
+static uint64_t check_ms(const struct schedule *r)
+{
+        return MAX(CHECK_MS, 2 * SIM_T(r));
+}
+
+/* However short the delay is, a node that has recovered may have to wait for M. "A node that has failed the forwarding
+ * check recovers when it passes the next one." */
 static bool is_in_failback_delay(const struct schedule *r, unsigned k)
 {
         const struct sim_failover *cluster = &r->cluster;
+        const uint64_t recovered_ms = r->changed_ms + (cluster->nodes[k].failed_check ? check_ms(r) : 0);
 
         return failover_failback_deadline(cluster->members[k]->failover) != 0 ||
-                cluster->s->now_ms < r->changed_ms + SIM_M(r);
+                cluster->s->now_ms < recovered_ms + SIM_M(r);
 }
 
 /* Each Service that does not answer at all uses up one check. */
 static bool is_being_compared(const struct schedule *r)
 {
-        const uint64_t checks_ms = (uint64_t)(r->cluster.n_vips + 1) * MAX(CHECK_MS, 2 * SIM_T(r));
+        const uint64_t checks_ms = (uint64_t)(r->cluster.n_vips + 1) * check_ms(r);
         /* A new speaker has to see that the endpoints do not change, before it can prove a node notForwarding. */
         const uint64_t endpoints_ms = r->cluster.failback_ms == FAILOVER_NO_FAILBACK ? SIM_M(r) : 0;
 
@@ -191,14 +198,33 @@ static void count_failures(struct schedule *r, unsigned vip)
         }
 }
 
+static bool has_just_healed(const struct schedule *r, unsigned k)
+{
+        return k < r->cluster.n && r->s->now_ms - r->cluster.nodes[k].connected_ms <= resolution_ms(r);
+}
+
+/* Exempts the moments on a node that count_crossings() misses: on the first owner, and between two observations. */
+static void count_visits(struct schedule *r, unsigned vip)
+{
+        struct verdict *v = &r->judge.verdicts[vip];
+        struct sim_client *c = &r->cluster.clients[vip];
+
+        for (unsigned k = 0; k < r->cluster.n; k++) {
+                const bool is_missed = sim_bit(c->visited, k) && (k == r->metallb.first[vip] || k != v->at);
+
+                if (is_missed && has_just_healed(r, k))
+                        v->exempt_moves += 2;
+        }
+        c->visited = 0;
+        v->at = c->at;
+}
+
 /* "If a partition heals just as a node behind it announces an IP, clients follow that node for a moment. After a
  * partition that has lasted for M, they may follow the owner of each side once." */
 static void count_crossings(struct schedule *r, unsigned vip)
 {
         struct verdict *v = &r->judge.verdicts[vip];
         const struct sim_client *c = &r->cluster.clients[vip];
-        const bool has_just_healed = c->at < r->cluster.n &&
-                r->s->now_ms - r->cluster.nodes[c->at].connected_ms <= resolution_ms(r);
         const bool left_first = c->moves != v->moves && c->at != r->metallb.first[vip];
 
         for (unsigned k = 0; k < r->cluster.n; k++)
@@ -208,7 +234,7 @@ static void count_crossings(struct schedule *r, unsigned vip)
         v->moves = c->moves;
         if (!left_first)
                 return;
-        if (has_just_healed)
+        if (has_just_healed(r, c->at))
                 v->exempt_moves += 2;
         else if (sim_bit(v->split_owners, c->at))
                 v->exempt_moves++;
@@ -289,6 +315,7 @@ void judge_observe(struct schedule *r)
                         forget_moves(r, vip);
                 count_failures(r, vip);
                 count_crossings(r, vip);
+                count_visits(r, vip);
                 check_promised_time(r, vip);
         }
 }

@@ -156,6 +156,19 @@ static struct frame claim(enum sim_link link, unsigned vip, unsigned k)
 
 /* ---- ARP ---- */
 
+static void note_move(struct sim_failover *cluster, unsigned vip, unsigned to)
+{
+        struct sim_client *c = &cluster->clients[vip];
+        const bool was_visit = c->at < cluster->n && c->announced_ms >= cluster->nodes[c->at].connected_ms;
+
+        if (was_visit)
+                c->visited |= UINT64_C(1) << c->at % 64;
+        c->announced_ms = cluster->s->now_ms;
+        cluster->s->interrupted = true;
+        if (cluster->s->trace)
+                printf("%8.3f n%u: VIP %u is announced\n", (double)cluster->s->now_ms / 1000, to, vip);
+}
+
 void sim_lan_announce(struct sim_failover_member *m, unsigned vip)
 {
         struct sim_failover *cluster = m->cluster;
@@ -166,9 +179,8 @@ void sim_lan_announce(struct sim_failover_member *m, unsigned vip)
                         broadcast(cluster, m->k, claim(link, vip, m->k));
         if (!sim_link_reaches(cluster, SIM_LAN, m->k, cluster->n))
                 return;
-        if (cluster->s->trace && cluster->clients[vip].at != m->k)
-                printf("%8.3f n%u: VIP %u is announced\n", (double)cluster->s->now_ms / 1000, m->k, vip);
-        cluster->s->interrupted |= cluster->clients[vip].at != m->k;
+        if (cluster->clients[vip].at != m->k)
+                note_move(cluster, vip, m->k);
         sim_client_follow(&cluster->clients[vip], m->k);
 }
 

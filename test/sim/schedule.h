@@ -133,6 +133,7 @@ struct verdict { /* What judge.c has seen of one VIP. */
         unsigned failures; /* How often a node did not serve for T after the client had used it. */
         bool met_broken_node; /* The VIP has had to move on from the node that is always broken. */
         unsigned moves, exempt_moves; /* The moves so far, and those that a departure allows. */
+        unsigned at; /* Where the client was at the last observation. */
         uint64_t split_owners; /* The nodes on which MetalLB answers for the VIP behind a partition. */
         unsigned failing; /* The node that the client used, and that does not serve now; or SIM_NOBODY. */
         uint64_t failing_ms; /* Since when; UINT64_MAX once the failure has been counted. */

@@ -104,14 +104,12 @@ static enum fitness own_fitness(struct failover *fo, struct failover_vip *v, uin
 static void on_fitness_changed(struct failover *fo, struct failover_vip *v, enum fitness was, uint64_t now_ms)
 {
         const bool recovered = v->fitness < was && was <= FITNESS_NO_LINK;
-        /* A switch or the API server may have failed for all nodes, and the owner may be the next to recover. A
- * node fails the forwarding check only while another one works. */
-        const bool may_be_common = was != FITNESS_NOT_FORWARDING;
 
         if (recovered) {
                 failover_recover(fo, v, now_ms);
-                if (may_be_common)
-                        v->recovering_until_ms = now_ms + fo->ms.m;
+                /* A switch or the API server may have failed for all nodes, and the owner may be the next to recover. Or
+ * the fault follows the load, and the new owner is about to fail its check too. */
+                v->recovering_until_ms = now_ms + fo->ms.m;
         }
         fo->status_changed |= v->fitness != FITNESS_FIT || was != FITNESS_N;
         failover_mark_slots(fo, v);

@@ -723,21 +723,6 @@ TEST(api_server_is_asked_once_at_a_time_and_an_old_answer_does_not_count)
 
 /* ---- Returning nodes ---- */
 
-TEST(node_waits_for_m_after_losing_its_link_but_not_after_a_failed_check, .rows = 2)
-{
-        start_as_standby(SECOND);
-        if (_i)
-                set_link(0, FITNESS_NO_LINK);
-        else
-                say(2, OWNERSHIP_STANDBY, 3, OWNERSHIP_FAILED);
-        run(5);
-        EXPECT_EQ(vip()->fitness, _i ? FITNESS_NO_LINK : FITNESS_NOT_FORWARDING);
-        set_link(LAN, FITNESS_FIT);
-        say(2, OWNERSHIP_STANDBY, 3, 0);
-        run(5);
-        EXPECT_EQ(tell(0).flags & OWNERSHIP_HELD, _i);
-}
-
 TEST(returning_node_waits_while_a_better_one_is_less_fit, .rows = 2)
 {
         t.hosts[0].says.fitness = FITNESS_NOT_FORWARDING;
