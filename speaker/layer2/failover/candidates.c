@@ -120,7 +120,7 @@ static bool is_promotion(struct failover_lead before, struct failover_lead after
 {
         if (!before.self_listed)
                 return after.self_listed;
-        return before.owner_listed && after.owner_listed && after.value > before.value;
+        return after.self_listed && before.owner_listed && after.owner_listed && after.value > before.value;
 }
 
 /* Returns zeroed slots that have only the peers of the list, with room for the VIP's current slots; or NULL if the
