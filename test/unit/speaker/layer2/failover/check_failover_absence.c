@@ -447,7 +447,7 @@ TEST(takeover_without_a_witness_waits_for_m, .rows = 2)
         power_off(0);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 8000), M_MS + 2 * STAGGER_MS, 5);
         EXPECT_EQ(vip()->epoch, 2);
-        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], never_answered);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], 0);
         ck_assert(failover_should_reply(t.fo, 0, t.hosts[FOREIGN].mac));
 }
 
@@ -492,7 +492,7 @@ TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers, .rows =
         start_as_standby("n0,n1");
         cut_lan();
         power_off(0);
-        run(8000);
+        run(4 * M_MS); /* It also asks often for 2M after the takeover. */
         if (_i > 0) {
                 t.hosts[GATEWAY].no_pings = _i == 2;
                 t.hosts[NEIGHBOR].no_pings = _i == 1;
@@ -502,7 +502,7 @@ TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers, .rows =
         run(2500);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], _i > 0);
         EXPECT_EQ(t.seen.announcements, _i > 0);
-        EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 4 : 2, 1);
+        EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 10 : 2, 1);
 }
 
 /* ---- Weak evidence ---- */

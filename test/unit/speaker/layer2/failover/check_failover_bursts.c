@@ -216,8 +216,9 @@ TEST(trusted_third_node_is_preferred_and_no_other_counts, .rows = 8)
                 t.hosts[2].flags = OWNERSHIP_HAS_FAILED;
         if (_i / 2 == 1)
                 peer(2)->burst_failed_ms = t.now_ms;
-        set_fitness(2, _i / 2 == 2 ? FITNESS_NOT_FORWARDING : FITNESS_FIT);
-        set_fitness(2, FITNESS_FIT);
+        if (_i / 2 == 2)
+                peer(2)->check_failed_ms = t.now_ms;
+        tell(2);
         scope()->n_checks = _i == 7 ? 0 : 1;
         start_failing_check();
         run(CHECK_MS);
@@ -226,13 +227,13 @@ TEST(trusted_third_node_is_preferred_and_no_other_counts, .rows = 8)
         EXPECT_EQ(failover_peer_has_failed(peer(0), t.now_ms), has_alternative || _i == 6);
 }
 
-TEST(owner_that_is_no_candidate_gets_no_syn)
+TEST(owner_that_is_no_candidate_is_still_checked)
 {
         start_as_standby(FOLLOWED);
         set_lists("n1,n2");
         forget();
         run(3000);
-        EXPECT_EQ(t.seen.syns[0] + t.seen.pings[0], 0);
+        ck_assert(t.seen.syns[0] > 0);
 }
 
 /* ---- Scopes ---- */
@@ -385,9 +386,12 @@ TEST(burst_for_a_vip_that_goes_away_proves_nothing, .rows = 5)
         start_failing_check();
         run(in_last_wait ? 1100 : 200);
         t.n_vips = 0;
-        set_lists(_i == 3 ? FOLLOWED " n1,n2" : FOLLOWED);
+        if (_i == 3) /* The VIP stays, but n0 can no longer forward it. */
+                t.hosts[0].says.fitness = FITNESS_NO_LINK;
+        else
+                set_lists(FOLLOWED);
         reply(2, t.seen.syn[2].token);
-        run(_i == 3 ? 2 * GAP_MS : 150);
+        run(_i == 3 ? 3 * GAP_MS : 150);
         EXPECT_EQ(scope()->burst.round, 0);
         EXPECT_EQ(scope()->verdict,
                 has_failed             ? VERDICT_NO_FORWARDING
@@ -484,7 +488,7 @@ static void start_failback_to_n0(const char *lists)
 TEST(failback_needs_a_node_that_passes_or_that_cannot_be_tested, .rows = 5)
 {
         t.hosts[0].no_forwarding = _i > 0;
-        t.hosts[0].says.flags = _i == 2 ? OWNERSHIP_PASSED : 0;
+        t.hosts[0].says.flags = _i == 1 || _i == 2 ? OWNERSHIP_PASSED : 0;
         t.hosts[2].no_forwarding = _i >= 2;
         t.vips[0].comparable = _i != 2;
         t.conf.forwarding = _i == 4 ? FAILOVER_FORWARDING_WARN : FAILOVER_FORWARDING_ACT;
@@ -612,7 +616,8 @@ TEST(tests_for_several_vips_are_kept_apart_and_the_oldest_gives_way)
         }
 
         for (size_t v = 0; v <= SCOPES_MAX; v++)
-                EXPECT_EQ(failover_forwarding_flags(t.fo, vip() + v, peer(0)), v == 1 ? 0 : OWNERSHIP_PASSED);
+                EXPECT_EQ(failover_forwarding_flags(t.fo, vip() + v, peer(0)) & OWNERSHIP_PASSED,
+                        v == 1 ? 0 : OWNERSHIP_PASSED);
 }
 
 TEST(later_burst_for_the_same_vip_reuses_its_entry)

@@ -191,7 +191,7 @@ TEST(without_messages_a_persistent_claim_wins_if_the_peer_is_mute_or_has_the_low
         EXPECT_EQ(t.seen.probes, 0);
         run(1);
         EXPECT_EQ(t.seen.probes, 1);
-        run(rivals[_i].persists ? 1 : FAILOVER_REPLY_MS);
+        run(rivals[_i].persists ? 2 : FAILOVER_REPLY_MS); /* A peer with statements is probed twice. */
         EXPECT_EQ(owner(), rivals[_i].yields ? by : SELF);
         EXPECT_EQ(t.seen.announcements, !rivals[_i].yields);
         if (!rivals[_i].yields)

@@ -289,7 +289,9 @@ static const struct {
 TEST(delay_ends_if_the_api_promotes_this_node, .rows = ARRAY_LEN(changes))
 {
         t.conf.failback_ms = DELAY_MS;
-        start_as_standby(changes[_i].before);
+        start_as_standby(SECOND);
+        set_lists(changes[_i].before);
+        run(1);
         vip()->held = true;
         set_lists(changes[_i].after);
         run(1);
@@ -307,7 +309,7 @@ TEST(delay_ends_early_only_for_a_better_node_without_failures_through_which_the_
                 set_link(LAN, FITNESS_NO_LINK);
         failover_on_links(t.fo);
         run(1);
-        EXPECT_EQ(peer(0)->scopes[0].decides_failback, _i == 0);
+        EXPECT_EQ(peer(0)->scopes[0].decides_failback, _i == 0 || _i == 5);
         t.hosts[0].no_forwarding = true;
         t.hosts[0].says.flags = OWNERSHIP_PASSED;
         run(3 * M_MS);
@@ -388,7 +390,7 @@ TEST(held_node_stays_behind_a_mute_owner_for_all_vips, .rows = 3)
         run(100);
         set_lists(OWNED);
         run(1);
-        EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i == 1);
+        EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i == 1 ? 2 : 0);
 }
 
 TEST(standby_in_its_delay_comes_after_the_others)
@@ -424,7 +426,10 @@ TEST(failback_waits_for_a_still_better_node_that_is_in_its_delay, .rows = 7)
         t.hosts[0].says.fitness = _i == 2 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
         t.hosts[0].silent = _i == 3;
         start_and_relist(_i == 4 ? "n0+5,n2+5,n1" : _i == 5 ? "n2,n0,n1" : _i == 6 ? "n0,n2" : "n0,n2,n1");
-        EXPECT_EQ(successor(), _i == 0 ? -1 : 2);
+        if (_i == 6) /* An owner that must give the VIP up ignores the delay. */
+                EXPECT_EQ(successor(), 0);
+        else
+                EXPECT_EQ(successor(), _i == 0 ? -1 : 2);
 }
 
 TEST(move_by_rank_waits_for_a_statement_and_not_during_a_restart, .rows = 3)
@@ -682,7 +687,7 @@ TEST(node_is_cut_off_after_m_with_only_frames_and_no_api_server, .rows = 5)
                 t.fo->lan_ms = t.fo->udp_ms - 1;
         }
         run(M_MS - 1200);
-        EXPECT_EQ(t.seen.api_checks, 0);
+        EXPECT_EQ(t.seen.api_checks, _i >= 3); /* The takeover from a silent owner has its own check. */
         run(400);
         EXPECT_EQ(vip()->fitness, _i == 0 ? FITNESS_CUT_OFF : FITNESS_FIT);
         if (_i > 0)

@@ -91,7 +91,7 @@ TEST(first_use_waits_for_a_statement_until_the_peer_is_lost)
         EXPECT_NEAR(run_until(FAILOVER_PROBING, M_MS), T_MS / 2, 5);
 }
 
-TEST(probing_ends_for_a_better_node_only_if_this_one_is_blocked, .rows = 2)
+TEST(probing_ends_for_a_better_node_and_is_reported_only_if_this_one_was_blocked, .rows = 2)
 {
         t.hosts[0].says.fitness = FITNESS_NO_LINK;
         t.hosts[FOREIGN].claims = _i;
@@ -100,7 +100,7 @@ TEST(probing_ends_for_a_better_node_only_if_this_one_is_blocked, .rows = 2)
         run(WAIT_MS + 100);
         t.hosts[0].says.fitness = FITNESS_FIT;
         say(0, OWNERSHIP_CLAIMING, 0, 0);
-        EXPECT_EQ(state() == FAILOVER_BACKUP, _i);
+        EXPECT_EQ(state(), FAILOVER_BACKUP);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], _i);
 }
 

@@ -42,6 +42,8 @@ TEST(silent_speaker_without_proof_is_replaced_after_m, .rows = 4)
                 failover_fixture_stop(&w, 0, true);
         else
                 failover_fixture_crash(&w, 0);
+        if (_i == 2)
+                failover_fixture_run(&w, FAILOVER_NO_API_WAIT_MS);
         expect_move_at_m();
 }
 

@@ -322,7 +322,7 @@ TEST(verdict_that_is_reached_during_a_tick_is_acted_on_at_once)
         t.hosts[0].no_forwarding = true;
         set_lists("n0,n1");
         run(10);
-        EXPECT_NEAR(run_until(FAILOVER_YIELDING, 3000), 1190, 10);
+        EXPECT_NEAR(run_until(FAILOVER_YIELDING, 3000), 2 * FAILOVER_REPLY_MS + 20, 10);
 }
 
 /* ---- Queries ---- */

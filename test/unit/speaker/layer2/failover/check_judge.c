@@ -32,13 +32,17 @@ static const struct {
         struct failover_lan_evidence lan;
         enum failover_witness want;
 } witnesses[] = {
-        { "nobody has answered", { { 0, 0 }, { 0, 0 } }, WITNESS_NONE },
-        { "a host has only just begun to answer", { { NOW - 399, NOW }, { 0, 0 } }, WITNESS_NONE },
-        { "a host has stopped answering", { { NOW - 900, NOW - 201 }, { 0, 0 } }, WITNESS_NONE },
-        { "a host on a LAN without a gateway", { STEADY, { 0, 0 } }, WITNESS_FINAL },
-        { "the gateway", { STEADY, STEADY }, WITNESS_FINAL },
-        { "a host, while the gateway is silent", { STEADY, { 1, 2 } }, WITNESS_PROVISIONAL },
-        { "a host, and the gateway is just back", { STEADY, { NOW, NOW } }, WITNESS_PROVISIONAL },
+        { "nobody has answered", { .any_host = { 0, 0 }, .gateway = { 0, 0 } }, WITNESS_NONE },
+        { "a host has only just begun to answer", { .any_host = { NOW - 399, NOW }, .gateway = { 0, 0 } },
+                WITNESS_NONE },
+        { "a host has stopped answering", { .any_host = { NOW - 900, NOW - 201 }, .gateway = { 0, 0 } },
+                WITNESS_NONE },
+        { "a host on a LAN without a gateway", { .any_host = STEADY, .gateway = { 0, 0 } }, WITNESS_FINAL },
+        { "the gateway", { .any_host = STEADY, .gateway = STEADY }, WITNESS_FINAL },
+        { "a host, while the gateway is silent", { .any_host = STEADY, .gateway = { 1, 2 } },
+                WITNESS_PROVISIONAL },
+        { "a host, and the gateway is just back", { .any_host = STEADY, .gateway = { NOW, NOW } },
+                WITNESS_PROVISIONAL },
 };
 
 TEST(witness, .rows = ARRAY_LEN(witnesses))
