@@ -73,7 +73,7 @@ static bool is_reported_unseen(const struct sim_failover_member *m, const struct
                         sim_lan_connects(cluster, sim_member_index(ev->node), cluster->n));
 }
 
-/* "A handover is reported even if the IP moves on before it is announced." Clients then see neither handover. */
+/* A handover is reported even "if the IP moves on before it is announced". Clients then see neither handover. */
 static void count_reports(const struct sim_failover_member *m, const struct failover_event *ev)
 {
         const unsigned vip = sim_vip_of(&ev->ip);

@@ -60,8 +60,8 @@ static uint64_t check_ms(const struct schedule *r)
         return MAX(CHECK_MS, 2 * SIM_T(r));
 }
 
-/* However short the delay is, a node that has recovered may have to wait for M. "A node that has failed the forwarding
- * check recovers when it passes the next one." */
+/* However short the delay is, a node that has recovered may have to wait for M. A node that has failed the forwarding
+ * check has recovered only when it passes the next one. */
 static bool is_in_failback_delay(const struct schedule *r, unsigned k)
 {
         const struct sim_failover *cluster = &r->cluster;
