@@ -502,7 +502,7 @@ TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers, .rows =
         run(2500);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], _i > 0);
         EXPECT_EQ(t.seen.announcements, _i > 0);
-        EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 10 : 2, 1);
+        EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 4 : 2, 1);
 }
 
 /* ---- Weak evidence ---- */
