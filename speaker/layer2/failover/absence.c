@@ -183,7 +183,7 @@ static enum failover_move due_move(
         const struct failover_absence *a = &v->in.absence;
         /* The first standby may read the Pod up to one interval later than this one. */
         const bool lets_first_read = s->restart == RESTART_PROVEN && s->order->ahead > 0;
-        /* A speaker that is about to resume gets the time to do so. */
+        /* A speaker that is about to resume gets the time to do so, however long it was away. */
         const bool resumes = s->owner->role == OWNERSHIP_RECHECKING;
         const bool has_just_returned =
                 resumes && s->silent_ms == 0 && is_within(v->owner->returned_ms, fo->ms.t, now_ms);

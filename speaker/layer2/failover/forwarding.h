@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* forwarding - what the files of the forwarding check share. The check tests whether a peer's node passes a client's traffic on, by sending a TCP SYN for a
- * VIP to that node's MAC address. Pure: no I/O, clock or logging.
+/* forwarding - what the files of the forwarding check share. The check tests whether a peer's node passes a
+ * client's traffic on, by sending a TCP SYN for a VIP to that node's MAC address. Pure: no I/O, clock or logging.
  *
  * A verdict covers all VIPs of one LAN and address family (a scope), because the faults in question affect a
  * whole node or link. A check is one SYN. If that goes unanswered, a burst follows, which the first SYN-ACK
