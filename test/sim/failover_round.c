@@ -29,14 +29,14 @@ static void begin_episode(struct schedule *r)
 {
         r->n_events = r->n_faults = 0;
         sim_metallb_fini(&r->metallb);
-        sim_metallb_init(&r->metallb, &r->d, METALLB_DETECT_MS, false);
+        sim_metallb_init(&r->metallb, &r->cluster, METALLB_DETECT_MS, false);
 }
 
 /* Returns a settled cluster, in which nothing has changed for M. */
 static struct schedule *schedule_new(
         uint64_t seed, unsigned n, const char *replay_flag, uint64_t salt, bool trace)
 {
-        struct schedule *r = sim_alloc(1, sizeof(*r));
+        struct schedule *r = xcalloc(1, sizeof(*r));
 
         r->seed = seed;
         r->replay_flag = replay_flag;
@@ -54,7 +54,7 @@ static int schedule_free(struct schedule *r)
         const int ret = r->failed;
 
         sim_metallb_fini(&r->metallb);
-        sim_failover_fini(&r->d);
+        sim_failover_fini(&r->cluster);
         free(r);
         return ret;
 }
@@ -122,7 +122,7 @@ int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace)
 {
         const unsigned n = members ? members : draw_members(seed, true);
         const bool large = n >= SIM_FAILOVER_LARGE;
-        struct schedule *r = schedule_new(seed, n, "--duty-seed", 0x64757479, trace);
+        struct schedule *r = schedule_new(seed, n, "--failover-seed", 0x64757479, trace);
 
         for (int i = !large && schedule_one_in(r, 4) ? 2 : 1; i > 0 && !r->failed; i--)
                 if (schedule_one_in(r, 16))

@@ -15,7 +15,7 @@
 #include "test/sim/metallb.h"
 
 /* The timings of docs/failover.md. They are repeated here, so that a change in the speaker is noticed. */
-#define SIM_T(r)         ((uint64_t)(r)->d.failover_ms)
+#define SIM_T(r)         ((uint64_t)(r)->cluster.failover_ms)
 #define SIM_M(r)         MAX(SIM_T(r), 5000)
 #define SIM_HEARTBEAT(r) (SIM_T(r) / 7)
 #define SIM_ROUND(r)     (SIM_T(r) / 16)
@@ -133,6 +133,7 @@ struct verdict { /* What judge.c has seen of one VIP. */
         unsigned failures; /* How often a node did not serve for T after the client had used it. */
         bool met_broken_node; /* The VIP has had to move on from the node that is always broken. */
         unsigned moves, exempt_moves; /* The moves so far, and those that a departure allows. */
+        unsigned at; /* Where the client was at the last observation. */
         uint64_t split_owners; /* The nodes on which MetalLB answers for the VIP behind a partition. */
         unsigned failing; /* The node that the client used, and that does not serve now; or SIM_NOBODY. */
         uint64_t failing_ms; /* Since when; UINT64_MAX once the failure has been counted. */
@@ -152,7 +153,7 @@ struct judge {
 };
 
 struct schedule {
-        struct sim_failover d;
+        struct sim_failover cluster;
         struct sim *s;
         struct rng rng;
         uint64_t seed;

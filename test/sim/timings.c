@@ -89,7 +89,7 @@ static uint64_t time_until_missed(struct sim *s, unsigned y, bool thrice)
 
 static void isolate(struct sim *s, unsigned x, uint64_t ms)
 {
-        bool *in_a = sim_alloc(s->conf.n, sizeof(bool));
+        bool *in_a = xcalloc(s->conf.n, sizeof(bool));
         int cut;
 
         in_a[x] = true;
@@ -104,7 +104,7 @@ static void isolate(struct sim *s, unsigned x, uint64_t ms)
 static uint64_t time_to_merge(struct sim *s)
 {
         static const uint64_t lengths_ms[4] = { 10000, 32000, 60000, 3600000 };
-        bool *in_a = sim_alloc(s->conf.n, sizeof(bool));
+        bool *in_a = xcalloc(s->conf.n, sizeof(bool));
         uint64_t began;
         unsigned y = 0;
         int cut;
@@ -166,7 +166,7 @@ static uint64_t measure(struct sim *s, enum scenario scenario, unsigned x, unsig
 
 static void run_benchmark(const struct benchmark *f, unsigned rounds)
 {
-        uint64_t *ms = sim_alloc(rounds, sizeof(*ms)), *extra_ms = sim_alloc(rounds, sizeof(*extra_ms));
+        uint64_t *ms = xcalloc(rounds, sizeof(*ms)), *extra_ms = xcalloc(rounds, sizeof(*extra_ms));
         size_t per_cluster = f->members >= 100 && f->scenario != SPLIT ? 10 : 1, n = 0;
 
         while (n < rounds) {
@@ -195,35 +195,37 @@ static void run_benchmark(const struct benchmark *f, unsigned rounds)
 /* Measures the outage that a client sees when a VIP's owner dies, and then each of its successors in turn. */
 void sim_measure_outage(unsigned members, unsigned rounds)
 {
-        uint64_t *ms = sim_alloc(rounds, sizeof(*ms));
+        uint64_t *ms = xcalloc(rounds, sizeof(*ms));
         unsigned deaths = MIN(members - 2, 4u), n = 0;
 
-        for (unsigned cluster = 0; n < rounds; cluster++) {
-                struct sim_failover d = SIM_FAILOVER_DEFAULTS;
+        for (unsigned run = 0; n < rounds; run++) {
+                struct sim_failover cluster = SIM_FAILOVER_DEFAULTS;
                 /* In a small cluster, the owners of several VIPs would die together. */
                 unsigned vips = members < 100 ? 1 : SIM_FAILOVER_VIPS;
 
-                d.failback_ms = 0;
-                sim_failover_init(&d, members, vips, 5000 + cluster);
-                sim_failover_run(&d, d.s->now_ms + 10000 + rng_below(&d.rng, 1000));
+                cluster.failback_ms = 0;
+                sim_failover_init(&cluster, members, vips, 5000 + run);
+                sim_failover_run(&cluster, cluster.s->now_ms + 10000 + rng_below(&cluster.rng, 1000));
                 for (unsigned i = 0; i < vips * deaths && n < rounds; i++) {
                         unsigned vip = i % vips, rank = i / vips;
-                        uint64_t began = d.s->now_ms;
+                        uint64_t began = cluster.s->now_ms;
 
                         /* The node is a candidate for two VIPs and was already killed for the other one. */
-                        if (!sim_failover_answers(&d, sim_failover_ranking(&d, vip)[rank], vip) ||
-                                !sim_is_running(d.s, sim_failover_ranking(&d, vip)[rank + 1]))
+                        if (!sim_failover_answers(&cluster, sim_failover_ranking(&cluster, vip)[rank], vip) ||
+                                !sim_is_running(cluster.s, sim_failover_ranking(&cluster, vip)[rank + 1]))
                                 continue;
-                        sim_failover_set_host(
-                                &d, sim_failover_ranking(&d, vip)[rank], &(struct sim_host){ .off = true });
-                        while (!sim_failover_answers(&d, sim_failover_ranking(&d, vip)[rank + 1], vip) &&
-                                d.s->now_ms - began < 120000)
-                                sim_failover_run(&d, d.s->now_ms + 1);
-                        ms[n++] = d.s->now_ms - began;
-                        sim_failover_run(
-                                &d, d.s->now_ms + (vips > 1 ? 5000 : 20000) + rng_below(&d.rng, 1000));
+                        sim_failover_set_host(&cluster, sim_failover_ranking(&cluster, vip)[rank],
+                                &(struct sim_host){ .off = true });
+                        while (!sim_failover_answers(
+                                       &cluster, sim_failover_ranking(&cluster, vip)[rank + 1], vip) &&
+                                cluster.s->now_ms - began < 120000)
+                                sim_failover_run(&cluster, cluster.s->now_ms + 1);
+                        ms[n++] = cluster.s->now_ms - began;
+                        sim_failover_run(&cluster,
+                                cluster.s->now_ms + (vips > 1 ? 5000 : 20000) +
+                                        rng_below(&cluster.rng, 1000));
                 }
-                sim_failover_fini(&d);
+                sim_failover_fini(&cluster);
         }
         print("outage at a death", members, ms, rounds);
         free(ms);
@@ -262,33 +264,34 @@ static size_t heap_bytes(void)
 void sim_measure_failover_cost(unsigned members, unsigned vips)
 {
         enum { SECONDS = 10 };
-        struct sim_failover d = SIM_FAILOVER_DEFAULTS;
+        struct sim_failover cluster = SIM_FAILOVER_DEFAULTS;
         uint64_t node_max = 0, pair_max = 0, total = 0;
         size_t heap_max = 0;
 
-        d.failback_ms = 0;
-        sim_failover_init(&d, members, vips, 1);
-        sim_failover_run(&d, d.s->now_ms + 10000);
-        d.sent = sim_alloc((size_t)members * members, sizeof(*d.sent));
-        sim_failover_run(&d, d.s->now_ms + SECONDS * 1000);
+        cluster.failback_ms = 0;
+        sim_failover_init(&cluster, members, vips, 1);
+        sim_failover_run(&cluster, cluster.s->now_ms + 10000);
+        cluster.sent = xcalloc((size_t)members * members, sizeof(*cluster.sent));
+        sim_failover_run(&cluster, cluster.s->now_ms + SECONDS * 1000);
         for (unsigned a = 0; a < members; a++) {
                 size_t before = heap_bytes();
                 uint64_t sent = 0;
 
                 for (unsigned b = 0; b < members; b++) {
-                        sent += d.sent[a * members + b];
-                        pair_max = MAX(pair_max, d.sent[a * members + b] + d.sent[b * members + a]);
+                        sent += cluster.sent[a * members + b];
+                        pair_max =
+                                MAX(pair_max, cluster.sent[a * members + b] + cluster.sent[b * members + a]);
                 }
                 total += sent;
                 node_max = MAX(node_max, sent);
-                d.members[a]->failover = failover_free(d.members[a]->failover);
+                cluster.members[a]->failover = failover_free(cluster.members[a]->failover);
                 heap_max = MAX(heap_max, before - heap_bytes());
         }
         printf("packets per second: %.1f between two nodes at most, %.1f sent by a node on average, %.1f at most; "
                "heap of a node: %zu KiB at most\n",
                 (double)pair_max / SECONDS, (double)total / SECONDS / members, (double)node_max / SECONDS,
                 heap_max / 1024);
-        sim_failover_fini(&d);
+        sim_failover_fini(&cluster);
 }
 
 /* No node ever fails here, so every takeover is false. Runs one cluster after another, each with eight
@@ -298,17 +301,17 @@ void sim_measure_false_failovers(unsigned hours, unsigned pairs, unsigned loss, 
         uint64_t taken = 0, lost = 0;
         unsigned clusters = (pairs + SIM_FAILOVER_VIPS - 1) / SIM_FAILOVER_VIPS;
 
-        for (unsigned cluster = 0; cluster < clusters; cluster++) {
-                struct sim_failover d = SIM_FAILOVER_DEFAULTS;
+        for (unsigned run = 0; run < clusters; run++) {
+                struct sim_failover cluster = SIM_FAILOVER_DEFAULTS;
 
-                sim_failover_init(&d, 8, SIM_FAILOVER_VIPS, seed + cluster);
-                sim_failover_run(&d, d.s->now_ms + 120000);
-                d.taken = 0;
-                d.s->loss = loss;
-                sim_failover_run(&d, d.s->now_ms + (uint64_t)hours * 3600000);
-                taken += d.taken;
-                lost += d.n_lost;
-                sim_failover_fini(&d);
+                sim_failover_init(&cluster, 8, SIM_FAILOVER_VIPS, seed + run);
+                sim_failover_run(&cluster, cluster.s->now_ms + 120000);
+                cluster.taken = 0;
+                cluster.s->loss = loss;
+                sim_failover_run(&cluster, cluster.s->now_ms + (uint64_t)hours * 3600000);
+                taken += cluster.taken;
+                lost += cluster.n_lost;
+                sim_failover_fini(&cluster);
         }
         printf("false take-overs: %" PRIu64 " in %u hours of %u watched pairs, %.1f%% loss, %" PRIu64
                " packets lost\n",

@@ -12,7 +12,7 @@ struct failover_situation { /* What one step has found out about the owner. */
         const struct failover_slot *proxy; /* A peer that answers on the owner's behalf, or NULL. */
         uint64_t silent_ms; /* Since when the speaker's silence counts; 0 if it answers. */
         bool reached; /* The owner's node answers this node on the VIP's LAN. */
-        bool convicted;
+        bool has_failed;
         enum failover_liveness liveness;
         enum failover_restart restart;
 };
@@ -77,8 +77,19 @@ static enum failover_restart judge_restart(
                 .mute_candidate = has_mute_candidate(fo, v) });
 }
 
+/* Returns when a reply to a probe last showed that the owner's speaker runs. The reply may come from the node's kernel,
+ * so it keeps no VIP on a node that the API has given up, unless that node has won a conflict. */
+static uint64_t probe_reply_ms(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_slot *owner)
+{
+        const struct candidate_list_entry *entry = failover_slot_entry(fo, v, owner);
+        const bool is_given_up = failover_desired(fo, v)->candidates && (!entry || entry->draining);
+
+        return is_given_up ? owner->peer->node.contested_ms : owner->peer->node.claim_ms;
+}
+
 static struct failover_situation assess(struct failover *fo, struct failover_vip *v,
-        const struct failover_order *o, bool convicted, uint64_t now_ms)
+        const struct failover_order *o, bool has_failed, uint64_t now_ms)
 {
         const uint64_t ping_ms = failover_owner_replies(v)->last_ms;
         const struct failover_peer *p = v->owner;
@@ -88,18 +99,20 @@ static struct failover_situation assess(struct failover *fo, struct failover_vip
                 .proxy = failover_find_proxy(fo, v),
                 .silent_ms = p->contact == CONTACT_OK ? 0 : MAX(p->silent_ms, a->noticed_ms),
                 .reached = ping_ms >= a->noticed_ms && now_ms - ping_ms < fo->ms.t,
-                .convicted = convicted };
+                .has_failed = has_failed };
         const bool covered = s.reached || s.proxy;
         /* The owner may go on serving on an interface that cannot be pinged. */
         const bool pings_miss_clients = s.owner->flags & OWNERSHIP_NO_PROXY;
+        bool proves_nothing;
 
         /* A speaker that replies to probes or to another peer is not away, but only cut off from this one. */
         if (is_unexplained(p))
-                a->since_ms = MAX(a->since_ms, MAX(p->node.claim_ms, p->node.vouched_ms));
+                a->since_ms = MAX(a->since_ms, MAX(probe_reply_ms(fo, v, s.owner), p->node.peer_heard_ms));
         if (covered)
                 a->covered_ms = now_ms;
         s.liveness = failover_owner_liveness(&p->node, s.silent_ms, &fo->ms, now_ms);
-        if (pings_miss_clients && s.liveness != LIVENESS_ALIVE)
+        proves_nothing = pings_miss_clients && s.liveness != LIVENESS_ALIVE;
+        if (proves_nothing)
                 s.liveness = LIVENESS_UNKNOWN;
         s.restart = judge_restart(fo, v, s.owner, now_ms);
         return s;
@@ -156,6 +169,13 @@ static enum failover_move move_after_stay(const struct failover_vip *v, const st
         return failover_is_listed(v, s->owner) ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_INELIGIBLE;
 }
 
+/* An owner whose speaker answers hands the VIP over by itself, so it gets T for that. */
+static bool acts_on_failed_check(
+        struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
+{
+        return s->has_failed && failover_is_due(fo, v, v->in.absence.noticed_ms + fo->ms.t, now_ms);
+}
+
 /* Returns why the VIP must move now, or FAILOVER_MOVE_NONE. */
 static enum failover_move due_move(
         struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
@@ -163,15 +183,19 @@ static enum failover_move due_move(
         const struct failover_absence *a = &v->in.absence;
         /* The first standby may read the Pod up to one interval later than this one. */
         const bool lets_first_read = s->restart == RESTART_PROVEN && s->order->ahead > 0;
-        /* A speaker that is about to resume gets the time to do so. */
+        /* A speaker that is about to resume gets the time to do so, however long it was away. */
+        const bool resumes = s->owner->role == OWNERSHIP_RECHECKING;
+        const bool has_just_returned =
+                resumes && s->silent_ms == 0 && is_within(v->owner->returned_ms, fo->ms.t, now_ms);
         const uint64_t stay_ms = failover_stay_ms(s->restart, fo->conf.restart_grace_ms, &fo->ms) +
-                (s->owner->role == OWNERSHIP_RECHECKING ? fo->ms.t : 0) +
-                (lets_first_read ? FAILOVER_RETRY_MS : 0);
+                (resumes ? fo->ms.t : 0) + (lets_first_read ? FAILOVER_RETRY_MS : 0);
         /* A node that has only just become a standby first gathers its own evidence. */
         const uint64_t stay_until_ms = MAX(a->since_ms + stay_ms, a->noticed_ms + MIN(stay_ms, fo->ms.t));
         const bool may_be_down = s->liveness == LIVENESS_SILENT && s->restart != RESTART_STOPPED;
 
         if (defers_to_proxy(fo, v, s, now_ms))
+                return FAILOVER_MOVE_NONE;
+        if (has_just_returned)
                 return FAILOVER_MOVE_NONE;
         if (s->liveness == LIVENESS_DOWN)
                 return FAILOVER_MOVE_NODE_DOWN;
@@ -180,7 +204,7 @@ static enum failover_move due_move(
                         fo, v, failover_down_ms(&v->owner->node, s->silent_ms, &fo->ms), now_ms);
                 return FAILOVER_MOVE_NONE;
         }
-        if (s->convicted && failover_is_due(fo, v, a->noticed_ms + fo->ms.t, now_ms))
+        if (acts_on_failed_check(fo, v, s, now_ms))
                 return FAILOVER_MOVE_NOT_FORWARDING;
         if (failover_is_due(fo, v, stay_until_ms, now_ms))
                 return move_after_stay(v, s);
@@ -216,9 +240,10 @@ static void take_over(struct failover *fo, struct failover_vip *v, const struct 
         const uint64_t noticed_ms = v->in.absence.noticed_ms, quiet_until_ms = metallb_takeover_ms(fo, v, s);
         const bool off_subnet = v->fitness == FITNESS_OFF_SUBNET && s->owner->fitness == FITNESS_FIT;
         const bool left = p->flags & OWNERSHIP_RESTARTING || s->restart == RESTART_STOPPED;
-        const bool has_heard_lan = failover_lan_evidence(fo, v->link.lan)->any_host.last_ms != 0;
-        /* Without an address on the LAN, this node cannot learn more than it knows now. */
-        const bool cannot_ask = v->fitness == FITNESS_OFF_SUBNET && !has_heard_lan;
+        const struct failover_lan_evidence *lan = failover_lan_evidence(fo, v->link.lan);
+        const bool has_heard_lan = lan->any_host.last_ms != 0;
+        /* Without a way to ask a witness, this node cannot learn more than it knows now. */
+        const bool cannot_ask = !lan->asked && !has_heard_lan;
         const struct failover_event ev = { .move = move,
                 .cause = left ? FAILOVER_CAUSE_OWNER_LEFT : FAILOVER_CAUSE_OWNER_DIED,
                 .detected_ms = (uint32_t)(now_ms - (p->silent_ms ? p->silent_ms : noticed_ms)),
@@ -227,11 +252,29 @@ static void take_over(struct failover *fo, struct failover_vip *v, const struct 
         failover_acquire(fo, v, ev, witness != WITNESS_FINAL || off_subnet, now_ms);
         if (witness == WITNESS_PROVISIONAL)
                 v->tenure.quiet_until_ms = quiet_until_ms;
-        v->tenure.may_be_deaf = witness == WITNESS_NONE && has_heard_lan && !off_subnet;
-        if (off_subnet || cannot_ask) /* No witness can show that this node reaches the clients. */
+        v->tenure.may_not_receive = witness == WITNESS_NONE && has_heard_lan && !off_subnet;
+        if (off_subnet) { /* No witness can show that this node reaches the clients. */
                 v->tenure.provisional = false;
-        if (cannot_ask && !off_subnet)
+        } else if (cannot_ask) {
+                v->tenure.provisional = false;
                 failover_report_move(fo, v);
+        }
+}
+
+/* A standby that cannot reach the API server may itself be the node that is cut off. Without proof, it waits longer.
+ * Returns until when, or 0. */
+static uint64_t wait_without_api_ms(struct failover *fo, const struct failover_vip *v,
+        const struct failover_situation *s, enum failover_witness witness, uint64_t now_ms)
+{
+        const uint64_t due_ms = v->in.absence.since_ms + fo->ms.m;
+        const bool is_proven_down = s->liveness == LIVENESS_DOWN && witness != WITNESS_NONE;
+        const bool has_proof = is_proven_down || s->has_failed || s->restart != RESTART_UNPROVEN;
+
+        if (has_proof)
+                return 0;
+        if (now_ms + FAILOVER_SKEW_MS < due_ms) /* The result is not needed yet. */
+                return 0;
+        return failover_api_is(fo, false, FAILOVER_SKEW_MS, now_ms) ? due_ms + FAILOVER_NO_API_WAIT_MS : 0;
 }
 
 /* Rule "Witness": a standby without one lets the others go first, and waits for M. Returns true after a takeover. */
@@ -241,6 +284,7 @@ static bool try_takeover(
         const enum failover_move move = due_move(fo, v, s, now_ms);
         const size_t rank = failover_desired(fo, v)->candidates ? s->order->ahead : UNRANKED;
         const enum failover_witness witness = witness_for(fo, v, s, now_ms);
+        const uint64_t earliest_ms = wait_without_api_ms(fo, v, s, witness, now_ms);
         struct failover_absence *a = &v->in.absence;
         uint64_t start_ms;
 
@@ -255,7 +299,7 @@ static bool try_takeover(
                 /* All standbys may have found their witness at the same moment. */
                 start_ms = MAX(a->due_ms, a->unwitnessed_ms);
         }
-        if (!failover_is_due(fo, v, start_ms + rank * fo->ms.stagger, now_ms))
+        if (!failover_is_due(fo, v, MAX(start_ms, earliest_ms) + rank * fo->ms.stagger, now_ms))
                 return false;
         take_over(fo, v, s, move, witness, now_ms);
         return true;
@@ -282,14 +326,14 @@ static bool should_proxy(
 }
 
 void failover_step_absence(struct failover *fo, struct failover_vip *v, const struct failover_order *o,
-        bool convicted, uint64_t now_ms)
+        bool has_failed, uint64_t now_ms)
 {
         struct failover_situation s;
         bool is_calm;
 
         if (v->state == FAILOVER_BACKUP)
                 begin(fo, v, o, now_ms);
-        s = assess(fo, v, o, convicted, now_ms);
+        s = assess(fo, v, o, has_failed, now_ms);
         v->owner->awaited = true;
         watch_candidates(fo, &s);
         is_calm = s.liveness == LIVENESS_ALIVE && s.reached;

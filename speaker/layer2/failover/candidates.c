@@ -77,11 +77,8 @@ struct failover_slot *failover_slot_get(struct failover *fo, struct failover_vip
                 return s;
         if (v->n_slots - v->n_listed >= UNLISTED_MAX)
                 return NULL;
-        s = xrealloc(v->slots, (v->n_slots + 1u) * sizeof(*s));
-        if (!s)
-                return NULL;
-        v->slots = s;
-        s += v->n_slots++;
+        v->slots = xreallocarray(v->slots, v->n_slots + 1u, sizeof(*s));
+        s = &v->slots[v->n_slots++];
         slot_init(fo, v, s, p);
         return s;
 }
@@ -123,11 +120,11 @@ static bool is_promotion(struct failover_lead before, struct failover_lead after
 {
         if (!before.self_listed)
                 return after.self_listed;
-        return before.owner_listed && after.owner_listed && after.value > before.value;
+        return after.self_listed && before.owner_listed && after.owner_listed && after.value > before.value;
 }
 
-/* Returns zeroed slots that have only the peers of the list, with room for the VIP's current slots; or NULL. A VIP
- * without a list has this node as its only candidate. */
+/* Returns zeroed slots that have only the peers of the list, with room for the VIP's current slots; or NULL if the
+ * table of peers is full. A VIP without a list has this node as its only candidate. */
 static struct failover_slot *new_slots(
         struct failover *fo, const struct failover_vip *v, const struct candidate_list *list, size_t n)
 {
@@ -191,10 +188,12 @@ bool failover_refresh(struct failover *fo, struct failover_vip *v, uint64_t now_
 {
         const struct candidate_list *list = failover_desired(fo, v)->candidates;
         const bool changed = v->list_digest != (list ? list->digest : 0);
+        bool is_current;
 
         if (!v->slots)
                 return relist(fo, v, list);
-        if (changed && !change_list(fo, v, list))
+        is_current = !changed || change_list(fo, v, list);
+        if (!is_current)
                 return false;
         for (size_t i = v->n_slots; i-- > v->n_listed;)
                 if (!is_involved(fo, v, &v->slots[i], now_ms)) {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies full desired sets, and partial ones (which hold only changes), to the failover state machine. A VIP
  * that is in both the old and the new set keeps its state. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
@@ -77,8 +76,6 @@ int failover_set_desired(struct failover *fo, const struct desired *set, uint64_
 {
         struct failover_vip *vips = xcalloc(set->n + 1, sizeof(*vips));
 
-        if (!vips)
-                return -ENOMEM;
         for (size_t i = 0; i < set->n; i++)
                 vips[i] = new_vip(fo, now_ms);
         for (size_t i = 0; i < fo->set->n; i++) {
@@ -103,21 +100,18 @@ int failover_set_desired(struct failover *fo, const struct desired *set, uint64_
 
 int failover_begin_partial(struct failover *fo, const struct desired *partial)
 {
-        struct failover_vip *vips = xrealloc(fo->vips, (fo->set->n + partial->n + 1) * sizeof(*vips));
-
-        if (!vips)
-                return -ENOMEM;
-        fo->vips = vips;
+        fo->vips = xreallocarray(fo->vips, fo->set->n + partial->n + 1, sizeof(*fo->vips));
         return 0;
 }
 
 void failover_put_vip(struct failover *fo, size_t vip, bool is_new, uint64_t now_ms)
 {
         const bool starts_anew = !is_new && fo->vips[vip].probe_only != fo->set->vips[vip].probe_only;
+        const bool needs_state = is_new || starts_anew;
 
         if (starts_anew)
                 withdraw(fo, &fo->vips[vip], now_ms);
-        if (is_new || starts_anew)
+        if (needs_state)
                 fo->vips[vip] = new_vip(fo, now_ms);
         update_vip(fo, &fo->vips[vip], now_ms);
 }

@@ -10,7 +10,7 @@
 static void back_off(struct failover *fo, struct failover_vip *v, struct failover_peer *by, uint64_t now_ms)
 {
         const bool is_foreign = v->rival.foreign || (!by && !failover_has_mute_peers(fo, now_ms));
-        const bool will_state = by && by->speaks;
+        const bool will_state = failover_peer_speaks(by);
         struct failover_slot *s = by ? failover_slot_get(fo, v, by) : NULL;
         uint8_t mac[6];
 
@@ -32,7 +32,7 @@ static void back_off(struct failover *fo, struct failover_vip *v, struct failove
 
 static void on_foreign_host(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        if (failover_excuse_node(fo, v, v->rival.mac, now_ms))
+        if (failover_recognize_node(fo, v, v->rival.mac, now_ms))
                 return;
         v->rival.foreign = true;
         if (fo->conf.policy == FAILOVER_POLICY_YIELD) {
@@ -76,11 +76,12 @@ static void step_without_messages(
         const bool loses = by && replied && (!by->speaks || strcmp(by->name, fo->self->name) < 0);
         /* What looks like a reply may be an announcement of a peer that hears no probe. */
         const bool asks_again = loses && by->speaks && !v->in.active.replied_before;
+        const bool probes = !v->in.active.probed || asks_again;
 
         v->in.active.decide_ms = 0;
         if (is_foreign) {
                 on_foreign_host(fo, v, now_ms);
-        } else if (!v->in.active.probed || asks_again) {
+        } else if (probes) {
                 (void)failover_send_probe(fo, v, NULL, now_ms);
                 v->in.active.probed = true;
                 v->in.active.replied_before = replied;
@@ -111,7 +112,7 @@ void failover_step_conflict(struct failover *fo, struct failover_vip *v, uint64_
 /* Returns how long the host has to state its claim, to stop, or to say that it is a speaker. */
 static uint64_t patience_ms(const struct failover *fo, const struct failover_peer *by, uint64_t now_ms)
 {
-        const bool speaks = by && by->speaks;
+        const bool speaks = failover_peer_speaks(by);
 
         if (speaks)
                 return fo->ms.t;
@@ -125,9 +126,9 @@ static void set_rival(struct failover_vip *v, const uint8_t mac[static 6])
 }
 
 /* True if the peer is heard but hears nothing. It takes all others for dead, and cannot serve the clients that follow it. */
-static bool is_deaf(const struct failover_peer *by, uint64_t now_ms)
+static bool sends_but_does_not_receive(const struct failover_peer *by, uint64_t now_ms)
 {
-        return by && by->contact == CONTACT_LOST && is_within(by->deaf_ms, FAILOVER_SKEW_MS, now_ms);
+        return by && by->contact == CONTACT_LOST && is_within(by->stale_request_ms, FAILOVER_SKEW_MS, now_ms);
 }
 
 static void on_claim_while_active(struct failover *fo, struct failover_vip *v, const struct failover_peer *by,
@@ -143,7 +144,7 @@ static void on_claim_while_active(struct failover *fo, struct failover_vip *v, c
         }
         if (!by)
                 failover_send_hello(fo, v, now_ms);
-        if (is_deaf(by, now_ms))
+        if (sends_but_does_not_receive(by, now_ms))
                 correct_caches(fo, v, now_ms);
         v->in.active.probed = v->in.active.replied = v->in.active.replied_before = false;
         v->in.active.decide_ms = now_ms + patience_ms(fo, by, now_ms);
@@ -154,8 +155,8 @@ static void on_claim_while_yielding(struct failover *fo, struct failover_vip *v,
         const struct failover_peer *by, const uint8_t mac[static 6], uint64_t now_ms)
 {
         const bool is_known_foreign = v->rival.foreign && mac_equal(v->rival.mac, mac);
-        const bool may_be_successor =
-                failover_peer_is_mute(failover_successor(v)) && !(by && by->speaks) && !is_known_foreign;
+        const bool may_be_successor = failover_peer_is_mute(failover_successor(v)) &&
+                !failover_peer_speaks(by) && !is_known_foreign;
 
         if (may_be_successor)
                 failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, failover_successor(v), now_ms);
@@ -171,12 +172,31 @@ static void on_claim_while_rechecking(struct failover *fo, struct failover_vip *
                 back_off(fo, v, by, now_ms);
 }
 
+/* A speaker announces on all its interfaces. True if both nodes are on the VIP's subnet, and @mac is on another one. */
+static bool is_on_other_subnet(const struct failover *fo, const struct failover_vip *v,
+        const struct failover_peer *by, const uint8_t mac[static 6])
+{
+        const struct ip *ip = &failover_desired(fo, v)->ip;
+        bool has_subnet = false, is_elsewhere = false;
+
+        for (size_t i = 0; by->meta && i < by->meta->n_links; i++) {
+                const struct node_meta_link *link = &by->meta->links[i];
+
+                if (node_meta_link_has(link, ip))
+                        has_subnet = true;
+                else if (mac_equal(link->mac, mac))
+                        is_elsewhere = link->n_subnets > 0;
+        }
+        return v->link.fitness == FITNESS_FIT && has_subnet && is_elsewhere;
+}
+
 void failover_owner_on_claim(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms)
 {
-        const bool speaks = by && by->speaks;
+        const bool speaks = failover_peer_speaks(by);
         const bool only_peer_can_tell =
                 speaks && by->contact == CONTACT_LOST && failover_peer_is_impersonated(by);
+        const bool is_elsewhere = speaks && is_on_other_subnet(fo, v, by, mac);
         const bool is_deciding = v->state == FAILOVER_ACTIVE && v->in.active.decide_ms != 0;
 
         if (only_peer_can_tell) {
@@ -193,6 +213,8 @@ void failover_owner_on_claim(struct failover *fo, struct failover_vip *v, struct
                 failover_slot_mark(fo, v, failover_slot_get(fo, v, by));
                 failover_peer_ask_now(fo, by);
         }
+        if (is_elsewhere)
+                return;
         switch (v->state) {
         case FAILOVER_YIELDING: on_claim_while_yielding(fo, v, by, mac, now_ms); break;
         case FAILOVER_RECHECKING: on_claim_while_rechecking(fo, v, by, mac, now_ms); break;

@@ -11,7 +11,7 @@
  *   order.c       the failover order
  *   transition.c  the table of states, and the effects of a transition
  *   lan.c         checks on a LAN, and its witnesses
- *   forwarding.c  the forwarding check
+ *   forwarding_choice.c, forwarding_result.c, forwarding_exchange.c, forwarding.c   the forwarding check
  *   ping.c        the checks of an owner's node and Pod
  *   send.c        heartbeats, statements and probes
  *   absence.c, standby.c             the states of a VIP that a peer owns
@@ -109,6 +109,9 @@ struct failover_decoy { /* The probes for an owner's VIP. Every second one goes 
         unsigned n_sent;
         bool pending; /* The last probe was such a decoy, so only a proxy answers it. */
         uint8_t score; /* Rises by two if a decoy is answered, and falls by one with each decoy. */
+        uint64_t standby_id,
+                standby_ms; /* failover_peer.id of the other standby that was last probed, and when. */
+        bool kernels_answer; /* That standby has replied, although its speaker does not answer for the VIP. */
 };
 
 struct failover_pod_evidence { /* The reads of a peer's speaker Pod. */
@@ -137,7 +140,7 @@ struct failover_peer {
         uint64_t heard_ms, udp_ms, lan_ms; /* When it arrived: by any carrier, by UDP, on the LAN. */
         enum failover_contact contact;
         uint64_t
-                deaf_ms; /* When the peer last sent a request which showed that it does not hear this node. */
+                stale_request_ms; /* When the peer last sent a request which showed that it does not hear this node. */
         uint64_t returned_ms; /* When the peer last answered after it had been lost. */
         uint64_t silent_ms; /* When the first request that is still unanswered was sent; 0 if none. */
         uint64_t sent_ms; /* When the last request was sent. */
@@ -159,8 +162,8 @@ struct failover_peer {
         struct failover_pod_evidence pod;
         uint64_t restarted_ms; /* When there last was proof that Kubernetes is replacing the speaker. */
 
-        /* When the node last failed a burst, and was last known to be convicted. Also kept for this node. */
-        uint64_t failed_ms, convicted_ms;
+        /* When the node last failed a burst, and was last known to fail a comparison. Also kept for this node. */
+        uint64_t burst_failed_ms, check_failed_ms;
         struct failover_scope scopes[SCOPES_MAX];
         struct failover_test tests[SCOPES_MAX];
         char name[];
@@ -199,7 +202,7 @@ struct failover_tenure { /* What this node has learned since it became the owner
         uint8_t move; /* The cause of that move. */
         uint8_t link_fitness;
         bool provisional; /* No witness has shown yet that this node reaches the clients. */
-        bool may_be_deaf; /* Nothing has arrived on the LAN since the takeover, although other hosts used to answer. */
+        bool may_not_receive; /* Nothing has arrived on the LAN since the takeover, although other hosts used to answer. */
         bool seen; /* A client has asked this node for the VIP. */
         bool outranked; /* This node accepted the VIP although it knew a better candidate. */
         bool client_on_link; /* A client has asked on the interface of failover_vip.link. */
@@ -261,6 +264,7 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         uint64_t
                 unowned_ms; /* Since when this node waits for another one to claim the VIP; 0 if it does not. */
         uint64_t recovering_until_ms; /* This node displaces no running owner until then; 0 if it may. */
+        uint64_t owner_unfit_ms; /* Since when the owner states that it is not fit; 0 if it does not. */
         uint64_t endpoints_ms; /* When desired_vip.endpoints_digest last changed. */
         union failover_state_data in;
         struct failover_tenure tenure;
@@ -289,6 +293,7 @@ struct failover_lan { /* The witnesses on one of this node's interfaces. */
         struct ip sample; /* A VIP on that LAN. */
         uint32_t token; /* Of the last request. */
         uint64_t asked_ms;
+        uint64_t peer_id, peer_ms; /* failover_peer.id of the last peer that answered a request, and when. */
         struct failover_lan_evidence evidence;
 };
 #define LANS_MAX 64
@@ -437,7 +442,7 @@ static inline bool failover_state_is_absence(enum failover_state s)
 
 /* ---- peer.c ---- */
 struct failover_peer *failover_peer_find(const struct failover *fo, const char *name);
-/* Finds or creates the peer. Returns NULL if allocation fails. */
+/* Finds or creates the peer. Returns NULL if the table is full. */
 struct failover_peer *failover_peer_get(struct failover *fo, const char *name);
 void failover_peer_free(struct failover *fo, struct failover_peer *p);
 void failover_peer_forget_macs(struct failover *fo, struct failover_peer *p);
@@ -445,16 +450,18 @@ void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const u
 struct failover_peer *failover_peer_by_mac(const struct failover *fo, const uint8_t mac[static 6]);
 bool failover_peer_is_member(const struct failover *fo, const struct failover_peer *p);
 bool failover_peer_is_legacy(const struct failover_peer *p);
+/* True if @p is not NULL and uses ownership messages. */
+bool failover_peer_speaks(const struct failover_peer *p);
 /* True if @p is not NULL and does not use ownership messages. */
 bool failover_peer_is_mute(const struct failover_peer *p);
 /* True if @p is not NULL, uses ownership messages, and has not been lost. */
 bool failover_peer_talks(const struct failover_peer *p);
 /* True if the peer's speaker is running and answers, as far as this node knows. */
 bool failover_peer_is_reachable(const struct failover *fo, const struct failover_peer *p);
-/* True if the network answers probes with the peer's MAC address, whether or not the peer is alive. */
+/* True if the network or a kernel answers probes with the peer's MAC address, whether or not its speaker runs. */
 bool failover_peer_is_impersonated(const struct failover_peer *p);
 /* True if the node, which may be this one, has failed a forwarding comparison within ten minutes. */
-bool failover_peer_was_convicted(const struct failover_peer *p, uint64_t now_ms);
+bool failover_peer_has_failed(const struct failover_peer *p, uint64_t now_ms);
 /* Recomputes `contact` from the time for which the peer has been silent. */
 void failover_peer_update_contact(struct failover *fo, struct failover_peer *p, uint64_t now_ms);
 void failover_peer_ask_now(struct failover *fo, struct failover_peer *p);
@@ -478,7 +485,7 @@ void failover_slot_mark(struct failover *fo, struct failover_vip *v, struct fail
 void failover_slot_confirm(struct failover_vip *v, struct failover_slot *s);
 void failover_mark_slots(struct failover *fo, struct failover_vip *v);
 void failover_free_slots(struct failover_vip *v);
-/* Brings the slots in line with the desired set. Returns false if memory runs out. */
+/* Brings the slots in line with the desired set. Returns false if the table of peers is full. */
 bool failover_refresh(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 /* Returns the slot's entry in the candidate list, or NULL. */
 const struct candidate_list_entry *failover_slot_entry(
@@ -534,8 +541,8 @@ void failover_lan_on_host(
         struct failover *fo, unsigned lan, uint64_t now_ms); /* Any host has answered there. */
 void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token, uint64_t now_ms);
 
-/* ---- forwarding.c ---- */
-/* Keeps checking whether @p forwards the VIP. Returns true if it is convicted, and the VIP should move. */
+/* ---- forwarding*.c ---- */
+/* Keeps checking whether @p forwards the VIP. Returns true if it has failed, and the VIP should move. */
 bool failover_forwarding_watch(struct failover *fo, struct failover_vip *v, struct failover_peer *p);
 /* Compares @p with this node. Returns VERDICT_NONE until there is a verdict that is valid for a failback. */
 enum failover_verdict failover_forwarding_compare(
@@ -583,9 +590,9 @@ void failover_send_due(struct failover *fo, struct failover_peer *p, uint64_t no
 #define PROBE_BURST  300
 
 /* ---- The files of the states. Each step may change the state, and is then followed by another. ---- */
-/* @convicted: the owner has failed this node's forwarding check. */
+/* @has_failed: the owner has failed this node's forwarding check. */
 void failover_step_absence(struct failover *fo, struct failover_vip *v, const struct failover_order *o,
-        bool convicted, uint64_t now_ms);
+        bool has_failed, uint64_t now_ms);
 void failover_step_standby(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 
 enum failover_host { HOST_UNDECIDED, HOST_REAL, HOST_NOT_REAL };
@@ -593,7 +600,7 @@ enum failover_host { HOST_UNDECIDED, HOST_REAL, HOST_NOT_REAL };
 enum failover_host failover_verify(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 void failover_verify_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token);
 /* True if @mac belongs to a Node without a speaker, which is no foreign host. Reports that Node. */
-bool failover_excuse_node(
+bool failover_recognize_node(
         struct failover *fo, struct failover_vip *v, const uint8_t mac[static 6], uint64_t now_ms);
 void failover_step_first_use(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 void failover_first_use_on_claim(struct failover *fo, struct failover_vip *v, struct failover_peer *by,

@@ -19,7 +19,7 @@ void failover_on_check_reply(
 /* ---- Claims ---- */
 
 /* True if the claim says nothing about who answers for the VIP. */
-static bool is_hearsay(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
+static bool is_indirect(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], const uint8_t eth_src[static 6])
 {
         const struct failover_peer *sender = failover_peer_by_mac(fo, eth_src);
@@ -46,18 +46,22 @@ static void note_claim(struct failover_peer *owner, uint64_t now_ms)
 static void on_claim_as_standby(
         struct failover *fo, struct failover_vip *v, struct failover_peer *by, uint64_t now_ms)
 {
+        struct failover_decoy *decoy = &v->owner->decoy;
+
         if (!by)
                 return;
         if (by == v->owner) {
                 note_claim(by, now_ms);
                 return;
         }
+        if (by->id == decoy->standby_id)
+                decoy->kernels_answer |= is_within(decoy->standby_ms, FAILOVER_REPLY_MS, now_ms);
         if (by->speaks) {
                 failover_slot_mark(fo, v, failover_slot_get(fo, v, by));
                 failover_peer_ask_now(fo, by);
-        } else if (failover_state_is_absence(v->state) && failover_slot_get(fo, v, by)) {
-                failover_stand_down(
-                        fo, v, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms); /* A mute peer has taken over. */
+        } else if (failover_state_is_absence(v->state)) { /* A mute peer has taken over. */
+                if (failover_slot_get(fo, v, by))
+                        failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms);
         }
         failover_wake_vip(fo, v, now_ms);
 }
@@ -68,20 +72,23 @@ void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static
         struct failover_peer *by = failover_peer_by_mac(fo, mac);
         struct failover_vip *v = &fo->vips[vip];
         const bool is_new = v->due_ms <= now_ms && v->fitness == FITNESS_N;
+        bool is_harmless_node;
 
         if (is_new)
                 failover_evaluate(fo, v, now_ms);
-        if (!v->slots) /* Memory has run out. */
+        if (!v->slots) /* The table of peers is full. */
                 return;
-        if (is_hearsay(fo, v, by, mac, eth_src))
+        if (is_indirect(fo, v, by, mac, eth_src))
                 return;
-        if (by ? v->probe_only : failover_excuse_node(fo, v, mac, now_ms)) /* No node is a foreign host. */
+        /* No node is a foreign host. */
+        is_harmless_node = by ? v->probe_only : failover_recognize_node(fo, v, mac, now_ms);
+        if (is_harmless_node)
                 return;
         if (by)
                 failover_decoy_on_claim(by);
         if (v->owner == fo->self) {
                 failover_owner_on_claim(fo, v, by, mac, now_ms);
-        } else if (v->owner && v->owner->speaks) {
+        } else if (failover_peer_speaks(v->owner)) {
                 on_claim_as_standby(fo, v, by, now_ms);
                 return;
         } else {
@@ -136,7 +143,8 @@ const uint8_t *failover_on_request(
                 replies_for_self ? r->lan_mac : failover_get_proxied(fo, vip, r->lan, r->lan_address);
         /* A Pod on an ipvlan has this node's MAC address. A standby does not reply to the owner's. */
         const bool replies = replies_for_self || (mac && !mac_equal(mac, r->sender));
-        const bool is_client = replies_for_self && !r->is_probe;
+        /* Nor does such a Pod show that clients on the LAN reach this node. */
+        const bool is_client = replies_for_self && !r->is_probe && !mac_equal(r->sender, r->lan_mac);
 
         if (is_client)
                 on_client(fo, &fo->vips[vip], r, now_ms);

@@ -24,7 +24,9 @@ static void refresh_link(struct failover *fo, struct failover_vip *v, uint64_t n
                 t->link_lost_ms = 0;
         if (!mac_equal(v->link.mac, old.mac))
                 failover_mark_slots(fo, v);
-        if (is_back && failover_may_be_replaced(fo, v)) /* A standby may have taken over meanwhile. */
+        if (!is_back)
+                return;
+        if (failover_may_be_replaced(fo, v)) /* A standby may have taken over meanwhile. */
                 failover_enter(fo, v, FAILOVER_RECHECKING, now_ms);
 }
 
@@ -83,13 +85,16 @@ static enum fitness own_fitness(struct failover *fo, struct failover_vip *v, uin
         const bool is_leaving = fo->leaving_ms != 0;
         /* A stopping speaker leaves memberlist, and so drops out of its own candidate lists. */
         const bool is_ineligible = !is_leaving && !failover_slot_find(v, fo->self);
+        const bool hands_over = is_leaving && !keeps_through_restart(fo, v, now_ms);
         enum fitness fitness = link_fitness(fo, v, now_ms);
+        bool is_cut_off;
 
         if (is_ineligible)
                 return FITNESS_INELIGIBLE;
-        if (is_leaving && !keeps_through_restart(fo, v, now_ms))
+        if (hands_over)
                 return FITNESS_LEAVING;
-        if (misses_api_change(fo, v, now_ms) || fo->cut_off)
+        is_cut_off = misses_api_change(fo, v, now_ms) || fo->cut_off;
+        if (is_cut_off)
                 fitness = MAX(fitness, FITNESS_CUT_OFF);
         if (has_flags(v, OWNERSHIP_FAILED, OWNERSHIP_FAILED))
                 fitness = MAX(fitness, FITNESS_NOT_FORWARDING);
@@ -102,7 +107,8 @@ static void on_fitness_changed(struct failover *fo, struct failover_vip *v, enum
 
         if (recovered) {
                 failover_recover(fo, v, now_ms);
-                /* A switch or the API server may have failed for all nodes, and the owner may be the next to recover. */
+                /* A switch or the API server may have failed for all nodes, and the owner may be the next to recover. Or
+ * the fault follows the load, and the new owner is about to fail its check too. */
                 v->recovering_until_ms = now_ms + fo->ms.m;
         }
         fo->status_changed |= v->fitness != FITNESS_FIT || was != FITNESS_N;
@@ -112,11 +118,13 @@ static void on_fitness_changed(struct failover *fo, struct failover_vip *v, enum
 static void update_stated_flags(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         uint8_t flags = cannot_be_proxied(fo, v) ? OWNERSHIP_NO_PROXY : 0;
+        bool is_held;
 
         v->held &= fo->failback_until_ms != 0;
         if (failover_is_due(fo, v, v->recovering_until_ms, now_ms))
                 v->recovering_until_ms = 0;
-        if (v->held || v->recovering_until_ms != 0)
+        is_held = v->held || v->recovering_until_ms != 0;
+        if (is_held)
                 flags |= OWNERSHIP_HELD;
         if (flags != v->stated_flags)
                 failover_mark_slots(fo, v);
@@ -131,7 +139,7 @@ void failover_update_fitness(struct failover *fo, struct failover_vip *v, uint64
                 refresh_link(fo, v, now_ms);
         v->fitness = (uint8_t)own_fitness(fo, v, now_ms);
         if (has_flags(v, OWNERSHIP_FAILED | OWNERSHIP_OFF_LAN, OWNERSHIP_FAILED))
-                fo->self->convicted_ms = now_ms;
+                fo->self->check_failed_ms = now_ms;
         if (v->fitness != was)
                 on_fitness_changed(fo, v, was, now_ms);
         update_stated_flags(fo, v, now_ms);

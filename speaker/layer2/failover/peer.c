@@ -37,15 +37,10 @@ struct failover_peer *failover_peer_get(struct failover *fo, const char *name)
         if (HASH_COUNT(fo->peers) >= PEERS_MAX)
                 return NULL;
         p = xcalloc(1, sizeof(*p) + len + 1);
-        if (!p)
-                return NULL;
         memcpy(p->name, name, len + 1);
         p->id = fnv_text(FNV_BASIS, name);
         HASH_ADD_STR(fo->peers, name, p);
-        if (p->hh.tbl)
-                return p;
-        free(p);
-        return NULL;
+        return p;
 }
 
 void failover_peer_forget_macs(struct failover *fo, struct failover_peer *p)
@@ -92,14 +87,8 @@ void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const u
         if (known)
                 failover_peer_forget_macs(fo, known);
         m = xcalloc(1, sizeof(*m));
-        if (!m)
-                return; /* The next statement of the peer adds the address. */
         memcpy(m->mac, mac, 6);
         HASH_ADD(hh, fo->macs, mac, 6, m);
-        if (!m->hh.tbl) {
-                free(m);
-                return;
-        }
         m->peer = p;
         m->next = p->macs;
         p->macs = m;
@@ -115,6 +104,11 @@ bool failover_peer_is_member(const struct failover *fo, const struct failover_pe
 bool failover_peer_is_legacy(const struct failover_peer *p)
 {
         return !p->speaks && p->meta && !p->meta->native;
+}
+
+bool failover_peer_speaks(const struct failover_peer *p)
+{
+        return p && p->speaks;
 }
 
 bool failover_peer_is_mute(const struct failover_peer *p)
@@ -136,12 +130,12 @@ bool failover_peer_is_reachable(const struct failover *fo, const struct failover
 
 bool failover_peer_is_impersonated(const struct failover_peer *p)
 {
-        return p->decoy.score >= DECOY_SCORE_MIN;
+        return p->decoy.score >= DECOY_SCORE_MIN || p->decoy.kernels_answer;
 }
 
-bool failover_peer_was_convicted(const struct failover_peer *p, uint64_t now_ms)
+bool failover_peer_has_failed(const struct failover_peer *p, uint64_t now_ms)
 {
-        return p->flags & OWNERSHIP_CONVICTED || is_within(p->convicted_ms, FAILOVER_STABLE_MS, now_ms);
+        return p->flags & OWNERSHIP_HAS_FAILED || is_within(p->check_failed_ms, FAILOVER_STABLE_MS, now_ms);
 }
 
 /* Memberlist reports every missed fast ping, but no recovery once it stops pinging the peer. */

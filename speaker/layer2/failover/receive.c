@@ -97,7 +97,7 @@ static void on_sign_of_life(
         p->echo = m->echo;
         p->heard_ms = now_ms;
         p->silent_ms = p->node.rounds = 0;
-        p->decoy.pending = false;
+        p->decoy.pending = p->decoy.kernels_answer = false;
         if (m->flags & OWNERSHIP_REQUEST) {
                 p->sent_ms = now_ms; /* This exchange serves as the heartbeat of both nodes. */
                 p->rtt_ms = MIN(p->rtt_ms, echo_age_ms); /* Here the age is only an upper bound. */
@@ -166,13 +166,13 @@ static void learn_about(
 {
         const uint64_t asked_ms = sent_at(fo, m->echo);
         const bool is_news =
-                m->about_age != OWNERSHIP_AGE_NONE && asked_ms > p->node.vouched_ms + m->about_age;
+                m->about_age != OWNERSHIP_AGE_NONE && asked_ms > p->node.peer_heard_ms + m->about_age;
         bool shows_life;
 
         if (!is_news)
                 return;
-        p->node.vouched_ms = asked_ms - m->about_age;
-        shows_life = p->node.vouched_ms > p->silent_ms && now_ms - p->node.vouched_ms < fo->ms.witness;
+        p->node.peer_heard_ms = asked_ms - m->about_age;
+        shows_life = p->node.peer_heard_ms > p->silent_ms && now_ms - p->node.peer_heard_ms < fo->ms.witness;
         if (shows_life)
                 p->node.rounds = 0;
 }
@@ -278,7 +278,7 @@ static void handle_entry(struct failover *fo, struct failover_vip *v, struct fai
 
         if (v->due_ms <= now_ms)
                 failover_evaluate(fo, v, now_ms);
-        if (!v->slots) /* Memory has run out. */
+        if (!v->slots) /* The table of peers is full. */
                 return;
         s = involved ? failover_slot_get(fo, v, p) : failover_slot_find(v, p);
         failover_peer_add_mac(fo, p, e->mac);
@@ -335,7 +335,7 @@ static void handle_stale(struct failover *fo, const struct failover_route *from,
         if (!(m->flags & OWNERSHIP_REQUEST))
                 return;
         if (p)
-                p->deaf_ms = now_ms;
+                p->stale_request_ms = now_ms;
         failover_send_to(fo, from, &reply, now_ms);
 }
 

@@ -365,7 +365,7 @@ TEST(node_that_falls_silent_at_the_end_of_the_stay_is_reported_as_down)
         EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_NODE_DOWN);
 }
 
-TEST(convicted_owner_without_a_speaker_is_replaced_after_t, .rows = 2)
+TEST(failed_owner_without_a_speaker_is_replaced_after_t, .rows = 2)
 {
         start_as_standby(FIRST);
         t.hosts[0].no_forwarding = true;
@@ -447,7 +447,7 @@ TEST(takeover_without_a_witness_waits_for_m, .rows = 2)
         power_off(0);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 8000), M_MS + 2 * STAGGER_MS, 5);
         EXPECT_EQ(vip()->epoch, 2);
-        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], never_answered);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], 0);
         ck_assert(failover_should_reply(t.fo, 0, t.hosts[FOREIGN].mac));
 }
 
@@ -492,7 +492,7 @@ TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers, .rows =
         start_as_standby("n0,n1");
         cut_lan();
         power_off(0);
-        run(8000);
+        run(4 * M_MS); /* It also asks often for 2M after the takeover. */
         if (_i > 0) {
                 t.hosts[GATEWAY].no_pings = _i == 2;
                 t.hosts[NEIGHBOR].no_pings = _i == 1;
@@ -503,6 +503,74 @@ TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers, .rows =
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], _i > 0);
         EXPECT_EQ(t.seen.announcements, _i > 0);
         EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 4 : 2, 1);
+}
+
+/* ---- Weak evidence ---- */
+
+TEST(standby_without_the_api_server_waits_longer_unless_it_has_proof, .rows = 4)
+{
+        const bool node_is_down = _i & 2;
+        const uint64_t unproven_ms = M_MS + (_i & 1 ? FAILOVER_NO_API_WAIT_MS : 0);
+
+        start_as_standby(FIRST);
+        t.no_api = _i & 1;
+        if (node_is_down)
+                power_off(0);
+        else
+                fall_silent(0);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 2 * M_MS), node_is_down ? T_MS : unproven_ms, 10);
+        EXPECT_EQ(t.seen.api_checks > 0, !node_is_down);
+}
+
+TEST(candidate_that_answers_pings_stays_the_witness)
+{
+        start_as_standby("n0,n1,n2,n3");
+        cut_lan();
+        t.hosts[3].no_pings = false;
+        fall_silent(0);
+        ck_assert(run_until(FAILOVER_ACTIVE, 2 * M_MS) < 2 * T_MS);
+}
+
+/* As in IPVS mode without strictARP, the kernel of the hung owner answers probes. */
+TEST(replies_to_probes_keep_no_vip_if_they_may_come_from_a_kernel, .rows = 4)
+{
+        uint64_t took_ms;
+
+        start_as_standby(FIRST);
+        t.hosts[0].claims = true;
+        t.hosts[2].claims = _i == 1;
+        t.set->vips[0].candidates->entries[0].draining = _i == 2;
+        if (_i == 3)
+                set_lists("n1,n2");
+        fall_silent(0);
+        took_ms = run_until(FAILOVER_ACTIVE, 4 * M_MS);
+        ck_assert(_i == 0 ? took_ms == 4 * M_MS : took_ms < M_MS + T_MS);
+}
+
+TEST(takeover_is_reported_at_once_if_no_witness_can_be_asked, .rows = 4)
+{
+        t.no_source[FAILOVER_CHECK_WITNESSES] = _i & 1;
+        t.links[0].fitness = t.hosts[0].says.fitness = t.hosts[2].says.fitness =
+                _i & 2 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
+        cut_lan();
+        start_as_standby(FIRST);
+        fall_silent(0);
+        run_until(FAILOVER_ACTIVE, 2 * M_MS);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_ACQUIRED], 1);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], _i & 1);
+}
+
+TEST(owner_that_returns_just_before_the_takeover_gets_t_to_resume)
+{
+        start_as_standby(FIRST);
+        t.no_api = true; /* The takeover is overdue, but for the longer wait. */
+        fall_silent(0);
+        run(M_MS + FAILOVER_NO_API_WAIT_MS - 100);
+        t.hosts[0].silent = false;
+        say(0, OWNERSHIP_RECHECKING, 3, 0);
+        t.no_api = false;
+        failover_on_api_result(t.fo, true, t.now_ms);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), T_MS + STAGGER_MS / 2, STAGGER_MS / 2);
 }
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);

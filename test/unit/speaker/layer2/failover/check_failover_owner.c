@@ -289,25 +289,27 @@ static const struct {
 TEST(delay_ends_if_the_api_promotes_this_node, .rows = ARRAY_LEN(changes))
 {
         t.conf.failback_ms = DELAY_MS;
-        start_as_standby(changes[_i].before);
+        start_as_standby(SECOND);
+        set_lists(changes[_i].before);
+        run(1);
         vip()->held = true;
         set_lists(changes[_i].after);
         run(1);
         EXPECT_EQ(vip()->held, !changes[_i].ends);
 }
 
-TEST(delay_ends_early_only_for_a_better_unconvicted_node_through_which_the_service_works, .rows = 6)
+TEST(delay_ends_early_only_for_a_better_node_without_failures_through_which_the_service_works, .rows = 6)
 {
         t.conf.failback_ms = _i == 1 ? FAILOVER_NO_FAILBACK : _i == 5 ? 0 : DELAY_MS;
         t.vips[0].comparable = false;
         start_as_standby(_i == 2 ? SECOND : OWNED);
         if (_i == 3)
-                t.fo->self->convicted_ms = t.now_ms;
+                t.fo->self->check_failed_ms = t.now_ms;
         if (_i == 4)
                 set_link(LAN, FITNESS_NO_LINK);
         failover_on_links(t.fo);
         run(1);
-        EXPECT_EQ(peer(0)->scopes[0].decides_failback, _i == 0);
+        EXPECT_EQ(peer(0)->scopes[0].decides_failback, _i == 0 || _i == 5);
         t.hosts[0].no_forwarding = true;
         t.hosts[0].says.flags = OWNERSHIP_PASSED;
         run(3 * M_MS);
@@ -388,7 +390,7 @@ TEST(held_node_stays_behind_a_mute_owner_for_all_vips, .rows = 3)
         run(100);
         set_lists(OWNED);
         run(1);
-        EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i == 1);
+        EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i == 1 ? 2 : 0);
 }
 
 TEST(standby_in_its_delay_comes_after_the_others)
@@ -424,7 +426,10 @@ TEST(failback_waits_for_a_still_better_node_that_is_in_its_delay, .rows = 7)
         t.hosts[0].says.fitness = _i == 2 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
         t.hosts[0].silent = _i == 3;
         start_and_relist(_i == 4 ? "n0+5,n2+5,n1" : _i == 5 ? "n2,n0,n1" : _i == 6 ? "n0,n2" : "n0,n2,n1");
-        EXPECT_EQ(successor(), _i == 0 ? -1 : 2);
+        if (_i == 6) /* An owner that must give the VIP up ignores the delay. */
+                EXPECT_EQ(successor(), 0);
+        else
+                EXPECT_EQ(successor(), _i == 0 ? -1 : 2);
 }
 
 TEST(move_by_rank_waits_for_a_statement_and_not_during_a_restart, .rows = 3)
@@ -463,9 +468,9 @@ TEST(unfit_owner_and_open_offer_need_no_comparison, .rows = 2)
         EXPECT_EQ(successor(), 0);
 }
 
-TEST(only_a_convicted_owner_prefers_an_equally_fit_unconvicted_successor, .rows = 3)
+TEST(only_a_failed_owner_prefers_an_equally_fit_successor_without_failures, .rows = 3)
 {
-        t.hosts[0].flags = OWNERSHIP_CONVICTED;
+        t.hosts[0].flags = OWNERSHIP_HAS_FAILED;
         t.hosts[2].says.fitness = _i == 2 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
         start_as_owner(OWNED);
         if (_i == 1)
@@ -474,7 +479,7 @@ TEST(only_a_convicted_owner_prefers_an_equally_fit_unconvicted_successor, .rows 
                 say(0, OWNERSHIP_STANDBY, 3, OWNERSHIP_FAILED);
         run(5);
         EXPECT_EQ(successor(), _i == 0 ? 2 : 0);
-        EXPECT_EQ(t.seen.message[0].flags & OWNERSHIP_CONVICTED, _i == 1 ? 0 : OWNERSHIP_CONVICTED);
+        EXPECT_EQ(t.seen.message[0].flags & OWNERSHIP_HAS_FAILED, _i == 1 ? 0 : OWNERSHIP_HAS_FAILED);
 }
 
 TEST(owner_yields_to_a_fitter_claimant_only_without_the_api_server, .rows = 5)
@@ -643,7 +648,8 @@ TEST(owner_states_whether_a_standby_could_answer_its_clients, .rows = 5)
         ck_assert(failover_deadline(t.fo) > t.now_ms);
 }
 
-TEST(request_that_is_not_answered_for_this_node_is_not_from_its_client, .rows = 3)
+/* In row 0 the request comes from a Pod on an ipvlan, which has this node's MAC address. */
+TEST(request_from_this_node_or_for_another_is_not_from_its_client, .rows = 3)
 {
         if (_i == 0)
                 start_as_owner(OWNED);
@@ -654,7 +660,10 @@ TEST(request_that_is_not_answered_for_this_node_is_not_from_its_client, .rows = 
                 run(10);
         }
 
-        ck_assert(request(LAN, true, _i == 0 ? SELF : FOREIGN) == (_i == 2 ? slot(0)->mac : NULL));
+        if (_i == 0)
+                ck_assert(request(LAN, true, SELF) == t.hosts[SELF].mac);
+        else
+                ck_assert(request(LAN, true, FOREIGN) == (_i == 2 ? slot(0)->mac : NULL));
         ck_assert(!vip()->tenure.seen);
 }
 
@@ -678,7 +687,7 @@ TEST(node_is_cut_off_after_m_with_only_frames_and_no_api_server, .rows = 5)
                 t.fo->lan_ms = t.fo->udp_ms - 1;
         }
         run(M_MS - 1200);
-        EXPECT_EQ(t.seen.api_checks, 0);
+        EXPECT_EQ(t.seen.api_checks, _i >= 3); /* The takeover from a silent owner has its own check. */
         run(400);
         EXPECT_EQ(vip()->fitness, _i == 0 ? FITNESS_CUT_OFF : FITNESS_FIT);
         if (_i > 0)
@@ -715,6 +724,63 @@ TEST(api_server_is_asked_once_at_a_time_and_an_old_answer_does_not_count)
         run(200);
         ck_assert(!failover_api_is(t.fo, true, 100, t.now_ms));
         EXPECT_EQ(t.seen.api_checks, 2);
+}
+
+/* ---- Returning nodes ---- */
+
+TEST(returning_node_waits_while_a_better_one_is_less_fit, .rows = 2)
+{
+        t.hosts[0].says.fitness = FITNESS_NOT_FORWARDING;
+        start_as_owner("n1");
+        peer(2)->returned_ms = t.now_ms;
+        set_lists(_i ? "n0,n2,n1" : "n2,n0,n1");
+        EXPECT_NEAR(run_until(FAILOVER_YIELDING, 2 * M_MS), _i ? M_MS : 0, FAILOVER_REPLY_MS + 10);
+        EXPECT_EQ(successor(), 2);
+}
+
+TEST(failback_delay_does_not_choose_the_successor_of_a_removed_owner, .rows = 2)
+{
+        t.conf.failback_ms = FAILOVER_NO_FAILBACK;
+        start_as_standby(SECOND);
+        if (_i) /* Memberlist, not the API, takes the owner off the list. */
+                set_status(0, FAILOVER_PEER_DEAD);
+        set_lists("n1,n2");
+        run(1);
+        EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i);
+}
+
+/* ---- An owner that is out of touch ---- */
+
+TEST(owner_without_heartbeats_announces_nothing_until_m, .rows = 4)
+{
+        start_as_owner(OWNED);
+        set_fitness(2, FITNESS_NO_LINK);
+        set_fitness(0, _i == 1 ? FITNESS_NO_LINK : FITNESS_FIT);
+        if (_i == 2)
+                set_status(0, FAILOVER_PEER_LEFT);
+        if (_i == 3) /* n0 is the owner that this node has replaced. */
+                peer(0)->heard_ms = vip()->tenure.began_ms - 1;
+        ck_assert(failover_may_announce(t.fo, 0, t.now_ms + T_MS - 1));
+        EXPECT_EQ(failover_may_announce(t.fo, 0, t.now_ms + T_MS), _i != 0);
+        ck_assert(failover_may_announce(t.fo, 0, t.now_ms + M_MS));
+}
+
+/* n0 has the lower name, and no messages pass. */
+TEST(claim_from_a_peers_other_subnet_is_no_conflict, .rows = 5)
+{
+        static const struct ip_prefix on = { { IP_V4, { 10 } }, 8 }, off = { { IP_V4, { 172 } }, 8 };
+        struct node_meta_link links[] = { { "eth0", { 6 }, true, false, _i == 2 ? &off : &on, 1 },
+                { "eth1", { 0 }, true, false, _i == 1 ? &on : &off, _i != 3 } };
+
+        memcpy(links[1].mac, t.hosts[0].mac, 6);
+        t.hosts[0].meta = (struct node_meta){ .links = links, .n_links = 2 };
+        t.links[0].fitness = _i == 4 ? FITNESS_OFF_SUBNET : FITNESS_FIT;
+        start_as_owner("n1");
+        lose(0);
+        t.hosts[0].claims = true;
+        claim(0);
+        run(2 * T_MS);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_LOST], _i != 0);
 }
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);
