@@ -25,10 +25,10 @@
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
 #include "speaker/control/loop.h"
-#include "speaker/control/restart_count.h"
-#include "speaker/key_rotation.h"
+#include "speaker/layer2/key_rotation.h"
 #include "speaker/layer2/memberlist/config_files.h"
 #include "speaker/layer2/net/packet_socket.h"
+#include "speaker/layer2/restart_count.h"
 #include "speaker/options.h"
 
 #define MAX_OPEN_FILES       65536

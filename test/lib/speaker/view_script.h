@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* view_script - drives a view (speaker/view/view.h) with a small line-based script language, and collects the
+/* view_script - drives a view (speaker/layer2/view/l2view.h) with a small line-based script language, and collects the
  * changes that the view reports. The local node is n1. Any error fails the test. */
 #include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "speaker/view/view.h"
+#include "speaker/layer2/view/l2view.h"
 
 #define VIEW_SCRIPT_OBJECTS_MAX 400
 

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements speaker discovery with a Pod informer; see peers.h. */
+#include "speaker/layer2/control/peers.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/api/misc.h"
+#include "common/base/alloc.h"
+#include "common/kube/informer.h"
+#include "common/runtime/closer.h"
+#include "common/runtime/log.h"
+#include "speaker/control/pod_proof.h"
+
+#define DEBOUNCE_MS 20 /* Changes within this time are reported in one callback. */
+/* Longest retry interval, and so the longest time until a newly granted RBAC permission is noticed. */
+#define RETRY_MAX_MS 30000
+
+struct peers {
+        struct peers_conf conf;
+        struct informer *informer;
+        uv_timer_t timer;
+        struct closer closer;
+};
+
+static const struct ip *address_of(const struct peers *p, const struct object *o)
+{
+        const struct pod *pod = pod_of(o);
+        /* A Pod that is being deleted finishes shortly before its successor starts. */
+        const bool is_over = pod_proof_is_finished(pod) && !pod->meta.deleting;
+
+        if (is_over)
+                return NULL;
+        for (size_t i = 0; i < pod->n_ips; i++)
+                if (pod->ips[i].family == p->conf.family)
+                        return &pod->ips[i];
+        return NULL;
+}
+
+struct peer_ip_list {
+        const struct peers *p;
+        struct ip *ips;
+        size_t n, n_starting;
+        int64_t now_s;
+};
+
+static int add_pod_ip(void *ctx, const struct object *o)
+{
+        struct peer_ip_list *l = ctx;
+        const struct ip *ip = address_of(l->p, o);
+
+        if (!ip)
+                return 0;
+        l->ips[l->n] = *ip;
+        if (pod_proof_is_starting(pod_of(o), l->now_s)) {
+                l->ips[l->n] = l->ips[l->n_starting];
+                l->ips[l->n_starting++] = *ip;
+        }
+        l->n++;
+        return 0;
+}
+
+static void schedule_notify(struct peers *p, uint64_t ms);
+
+static void on_timer(uv_timer_t *t)
+{
+        struct peers *p = container_of(t, struct peers, timer);
+        struct peer_ip_list l = { .p = p, .now_s = time(NULL) };
+
+        if (p->closer.closing || !informer_is_synced(p->informer))
+                return;
+        l.ips = xcalloc(informer_count(p->informer) + 1, sizeof(*l.ips));
+        if (!l.ips) {
+                schedule_notify(p, 1000);
+                return;
+        }
+        (void)informer_each(p->informer, add_pod_ip, &l); /* add_pod_ip() never fails. */
+        p->conf.on_peers(p->conf.ctx, l.ips, l.n, l.n_starting);
+        free(l.ips);
+}
+
+static void schedule_notify(struct peers *p, uint64_t ms)
+{
+        if (!p->closer.closing && !uv_is_active((uv_handle_t *)&p->timer))
+                (void)uv_timer_start(&p->timer, on_timer, ms, 0);
+}
+
+static void on_change(void *ctx, const struct object *old, const struct object *now)
+{
+        struct peers *p = ctx;
+
+        if (p->closer.closing)
+                return;
+        if (p->conf.on_pod_node)
+                p->conf.on_pod_node(p->conf.ctx, old ? pod_of(old)->node : "", now ? pod_of(now)->node : "");
+        schedule_notify(p, DEBOUNCE_MS);
+}
+
+static void on_synced(void *ctx)
+{
+        schedule_notify(ctx, 0);
+}
+
+/* Warns about missing RBAC permissions. MetalLB's own roles allow speakers to list Pods but not to watch
+ * them. */
+static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UNUSED)
+{
+        const struct peers *p = ctx;
+
+        if (code != ERR_DENIED || p->closer.closing)
+                return;
+        if (informer_is_synced(p->informer))
+                log_warn(
+                        "no RBAC permission to watch Pods; listing the other speakers every five minutes instead",
+                        F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
+        else
+                log_warn(
+                        "no RBAC permission to list Pods, so this speaker cannot discover the other speakers",
+                        F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
+}
+
+const struct informer *peers_informer(const struct peers *p)
+{
+        return p->informer;
+}
+
+struct peers_search {
+        const char *node, *name, *uid;
+        size_t n;
+};
+
+static int count_on_node(void *ctx, const struct object *o)
+{
+        struct peers_search *s = ctx;
+        bool has_name = s->name[0] == '\0' || strcmp(o->name, s->name) == 0;
+
+        if (!has_name)
+                return 0;
+        if (strcmp(pod_of(o)->node, s->node) != 0)
+                return 0;
+        if (pod_proof_is_finished(pod_of(o)))
+                return 0;
+        s->uid = o->uid;
+        s->n++;
+        return 0;
+}
+
+const char *peers_find_uid(const struct peers *p, const char *node, const char *name)
+{
+        struct peers_search s = { .node = node, .name = name };
+
+        (void)informer_each(p->informer, count_on_node, &s); /* count_on_node() never fails. */
+        return s.n == 1 ? s.uid : NULL;
+}
+
+void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx)
+{
+        if (!closer_begin(&p->closer, closed, ctx))
+                return;
+        if (p->informer)
+                informer_close(p->informer, closer_unref, closer_ref(&p->closer));
+        closer_close_last(&p->closer, &p->timer);
+}
+
+int peers_new(struct peers **ret, const struct peers_conf *conf)
+{
+        struct peers *p = xcalloc(1, sizeof(*p));
+        const struct informer_conf informer = { .type = &resource_pods,
+                .ns = conf->ns,
+                .query = INFORMER_BY_LABELS,
+                .query_value = conf->labels,
+                .decode = pod_decode,
+                .retry_cap_ms = RETRY_MAX_MS,
+                .on_change = on_change,
+                .on_synced = on_synced,
+                .on_state = on_state,
+                .debounce_denials = true,
+                .ctx = p };
+
+        *ret = NULL;
+        if (!p)
+                return -ENOMEM;
+        p->conf = *conf;
+        (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Never fails. */
+        closer_init(&p->closer, free, p);
+        *ret = p;
+        return informer_new(&p->informer, conf->kube, &informer) < 0 ? -ENOMEM : 0;
+}

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements speaker_nodes.h. Pure: no I/O, clock or logging. */
+#include "speaker/layer2/control/speaker_nodes.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/alloc.h"
+#include "common/base/table.h"
+
+#define NEVER UINT64_MAX
+
+struct speaker_nodes_entry {
+        UT_hash_handle hh;
+        size_t n_pods;
+        bool is_member; /* The speaker is alive or awaited. */
+        bool is_old; /* The speaker was last seen with version 1.0.0. */
+        uint64_t forget_ms; /* When to remove the entry; NEVER while the node has a Pod or is a member. */
+        uint64_t forget_old_ms; /* When to clear is_old; NEVER unless it is set and the node is no member. */
+        char name[];
+};
+
+static struct speaker_nodes_entry *find(const struct speaker_nodes *s, const char *node)
+{
+        struct speaker_nodes_entry *e;
+
+        HASH_FIND_STR(s->entries, node, e);
+        return e;
+}
+
+static struct speaker_nodes_entry *find_or_add(struct speaker_nodes *s, const char *node)
+{
+        struct speaker_nodes_entry *e = find(s, node);
+        size_t size = strlen(node) + 1;
+
+        if (e)
+                return e;
+        e = xcalloc(1, sizeof(*e) + size);
+        if (!e)
+                return NULL;
+        memcpy(e->name, node, size);
+        e->forget_ms = e->forget_old_ms = NEVER;
+        HASH_ADD_STR(s->entries, name, e);
+        if (!e->hh.tbl) {
+                free(e);
+                return NULL;
+        }
+        s->changed = true;
+        return e;
+}
+
+static void drop(struct speaker_nodes *s, struct speaker_nodes_entry *e)
+{
+        HASH_DEL(s->entries, e);
+        free(e);
+        s->changed = true;
+}
+
+void speaker_nodes_fini(struct speaker_nodes *s)
+{
+        struct speaker_nodes_entry *e, *next;
+
+        HASH_ITER (hh, s->entries, e, next)
+                drop(s, e);
+        *s = (struct speaker_nodes){ 0 };
+}
+
+static void set_old(struct speaker_nodes *s, struct speaker_nodes_entry *e, bool is_old)
+{
+        bool counted_all = speaker_nodes_counts_all(s);
+
+        assert(s->n_old >= e->is_old);
+        s->n_old = s->n_old - e->is_old + is_old;
+        e->is_old = is_old;
+        e->forget_old_ms = NEVER;
+        s->changed |= counted_all != speaker_nodes_counts_all(s);
+}
+
+/* Returns the new value of a deadline. A delay that is already running is not extended. */
+static uint64_t delay_if(bool is_gone, uint64_t deadline_ms, uint64_t now_ms)
+{
+        return is_gone ? MIN(deadline_ms, now_ms + SPEAKER_NODES_FORGET_MS) : NEVER;
+}
+
+static void update_deadlines(struct speaker_nodes *s, struct speaker_nodes_entry *e, uint64_t now_ms)
+{
+        bool is_absent = e->n_pods == 0 && !e->is_member, was_absent = e->forget_ms != NEVER;
+        bool old_is_down = e->is_old && !e->is_member;
+
+        s->changed |= is_absent != was_absent;
+        e->forget_ms = delay_if(is_absent, e->forget_ms, now_ms);
+        e->forget_old_ms = delay_if(old_is_down, e->forget_old_ms, now_ms);
+}
+
+static int add_pod(struct speaker_nodes *s, const char *node, uint64_t now_ms)
+{
+        struct speaker_nodes_entry *e;
+
+        if (node[0] == '\0')
+                return 0;
+        e = find_or_add(s, node);
+        if (!e)
+                return -ENOMEM;
+        e->n_pods++;
+        update_deadlines(s, e, now_ms);
+        return 0;
+}
+
+static void remove_pod(struct speaker_nodes *s, const char *node, uint64_t now_ms)
+{
+        struct speaker_nodes_entry *e = find(s, node);
+
+        if (!e)
+                return;
+        e->n_pods -= e->n_pods > 0; /* The Pod was not counted if add_pod() failed. */
+        update_deadlines(s, e, now_ms);
+}
+
+int speaker_nodes_update_pod(struct speaker_nodes *s, const char *old, const char *now, uint64_t now_ms)
+{
+        const struct speaker_nodes_entry *e = find(s, now);
+        bool is_counted = e && e->n_pods > 0 && strcmp(old, now) == 0;
+
+        if (is_counted)
+                return 0;
+        remove_pod(s, old, now_ms);
+        return add_pod(s, now, now_ms);
+}
+
+static int add_member(struct speaker_nodes *s, const struct dataplane_member *m)
+{
+        bool is_member = m->alive || m->awaited;
+        struct speaker_nodes_entry *e;
+
+        if (!is_member)
+                return 0;
+        e = find_or_add(s, m->name);
+        if (!e)
+                return -ENOMEM;
+        e->is_member = true;
+        if (m->alive) /* An awaited member may have no metadata. */
+                set_old(s, e, !node_meta_spreads_over_speakers(m->meta, m->n_meta));
+        return 0;
+}
+
+int speaker_nodes_set_members(
+        struct speaker_nodes *s, const struct dataplane_member *members, size_t n, uint64_t now_ms)
+{
+        int r = 0;
+
+        for (struct speaker_nodes_entry *e = s->entries; e; e = e->hh.next)
+                e->is_member = false;
+        for (size_t i = 0; i < n; i++)
+                if (add_member(s, &members[i]) < 0)
+                        r = -ENOMEM;
+        for (struct speaker_nodes_entry *e = s->entries; e; e = e->hh.next)
+                update_deadlines(s, e, now_ms);
+        return r;
+}
+
+bool speaker_nodes_run(struct speaker_nodes *s, uint64_t now_ms)
+{
+        struct speaker_nodes_entry *e, *next;
+        bool changed;
+
+        HASH_ITER (hh, s->entries, e, next) {
+                if (e->forget_old_ms <= now_ms)
+                        set_old(s, e, false);
+                if (e->forget_ms > now_ms)
+                        continue;
+                assert(!e->is_old); /* An absent node is no member, so forget_old_ms is not later. */
+                drop(s, e);
+        }
+        changed = s->changed;
+        s->changed = false;
+        return changed;
+}
+
+uint64_t speaker_nodes_deadline(const struct speaker_nodes *s)
+{
+        uint64_t due = NEVER;
+
+        if (s->changed)
+                return 0;
+        for (const struct speaker_nodes_entry *e = s->entries; e; e = e->hh.next)
+                due = MIN(due, MIN(e->forget_ms, e->forget_old_ms));
+        return due;
+}
+
+bool speaker_nodes_counts_all(const struct speaker_nodes *s)
+{
+        return s->n_old > 0;
+}
+
+bool speaker_nodes_has(void *speaker_nodes, const char *node)
+{
+        return speaker_nodes_counts_all(speaker_nodes) || find(speaker_nodes, node);
+}
+
+size_t speaker_nodes_absent(const struct speaker_nodes *s, const char **names, size_t max)
+{
+        size_t n = 0;
+
+        for (const struct speaker_nodes_entry *e = s->entries; e && n < max; e = e->hh.next)
+                if (e->forget_ms != NEVER)
+                        names[n++] = e->name;
+        return n;
+}

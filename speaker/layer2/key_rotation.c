@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements key_rotation.h by polling the secret file. */
+#include "speaker/layer2/key_rotation.h"
+
+#include <errno.h>
+
+#include <openssl/crypto.h>
+
+#include "common/base/buf.h"
+#include "common/runtime/log.h"
+#include "speaker/layer2/memberlist/config_files.h"
+
+#define SECRET_POLL_MS 5000
+
+static void publish_keys(struct key_rotation *kr, const char *message)
+{
+        if (dataplane_set_keys(kr->conf.dataplane, kr->conf.keys) < 0)
+                log_error("the memberlist secret has changed and cannot be used", F_ERR(-ENOMEM));
+        else
+                log_info("the memberlist secret has changed", F_STR("now", message),
+                        F_UINT("keys", kr->conf.keys->n));
+}
+
+static void on_rekey(uv_timer_t *t)
+{
+        struct key_rotation *kr = container_of(t, struct key_rotation, rekey_timer);
+
+        if (keyring_use(kr->conf.keys, &kr->pending_key) < 0)
+                /* keyring_use() should not fail: the key was added to the keyring when the secret changed. */
+                return;
+        publish_keys(kr, "sending with the new key; the previous key is still accepted");
+}
+
+static void on_abandon(uv_timer_t *t)
+{
+        struct key_rotation *kr = container_of(t, struct key_rotation, rekey_timer);
+
+        assert(kr->conf.keys->has_next);
+        keyring_remove(kr->conf.keys, &kr->conf.keys->keys[1]);
+        publish_keys(kr, "the key of the canceled rotation is no longer accepted");
+}
+
+/* Handles a secret that holds the primary key. If that cancels a rotation, other speakers may already send with
+ * the new key. They get the reverted secret within one delay, and return to the old key after a second one. */
+static void cancel_rotation(struct key_rotation *kr)
+{
+        if (!kr->conf.keys->has_next)
+                return;
+        OPENSSL_cleanse(&kr->pending_key, sizeof(kr->pending_key));
+        (void)uv_timer_start(&kr->rekey_timer, on_abandon, 2 * kr->conf.delay_ms, 0);
+}
+
+static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
+{
+        struct key_rotation *kr = container_of(h, struct key_rotation, secret_poll);
+        struct keyring fresh = { .n = 0 };
+        struct err e = { "" };
+        int r;
+
+        (void)prev;
+        (void)curr;
+        if (status < 0)
+                return;
+        r = config_files_load_key(&fresh, kr->conf.dir, &e);
+        if (r == 0 && fresh.n == 0)
+                r = err_set(&e, -EINVAL, "the secret is empty");
+        if (r == 0)
+                r = keyring_stage(kr->conf.keys, &fresh.keys[0]);
+        if (r < 0) {
+                log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
+        } else if (r == 0) {
+                cancel_rotation(kr);
+        } else {
+                kr->pending_key = fresh.keys[0];
+                publish_keys(kr, "the new key is accepted");
+                (void)uv_timer_start(&kr->rekey_timer, on_rekey, kr->conf.delay_ms, 0);
+        }
+        keyring_wipe(&fresh);
+}
+
+int key_rotation_start(struct key_rotation *kr, uv_loop_t *loop, const struct key_rotation_conf *conf)
+{
+        CLEANUP(buf_fini) struct buf path = BUF_INIT;
+
+        buf_addf(&path, "%s/secretkey", conf->dir);
+        if (!buf_ok(&path))
+                return -ENOMEM;
+        kr->conf = *conf;
+        (void)uv_timer_init(loop, &kr->rekey_timer); /* Never fails. */
+        (void)uv_fs_poll_init(loop, &kr->secret_poll); /* Never fails. */
+        kr->open = true;
+        return uv_fs_poll_start(&kr->secret_poll, on_secret_changed, buf_str(&path),
+                conf->poll_ms ? conf->poll_ms : SECRET_POLL_MS);
+}
+
+void key_rotation_close(struct key_rotation *kr)
+{
+        if (!kr->open)
+                return;
+        kr->open = false;
+        uv_close((uv_handle_t *)&kr->rekey_timer, NULL);
+        uv_close((uv_handle_t *)&kr->secret_poll, NULL);
+        OPENSSL_cleanse(&kr->pending_key, sizeof(kr->pending_key));
+}

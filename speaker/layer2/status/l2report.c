@@ -1,0 +1,431 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements node_report.h. Each type of dataplane event replaces one whole section of the report. Each
+ * section has its own arena, so that it can be freed independently of the others. */
+#include "speaker/layer2/status/l2report.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/base/alloc.h"
+#include "common/base/rng.h"
+#include "common/runtime/closer.h"
+#include "common/runtime/timer.h"
+#include "speaker/layer2/status/kernel_arp.h"
+
+#define DEBOUNCE_MS 2000
+/* Delay for a conflict at the first use of a VIP, because the Service is down until the controller reads it. */
+#define FIRST_USE_DEBOUNCE_MS 200
+/* arp_ignore is polled, because the kernel sends no notification when it changes. */
+#define KERNEL_CHECK_MS      30000
+#define JITTER_PER_MEMBER_MS 100 /* Each memberlist member adds this much to the range of the random delay. */
+#define SUBNETS_MAX          16
+
+enum node_reporter_section {
+        SECTION_IFACES,
+        SECTION_MEMBERS,
+        SECTION_SELF,
+        SECTION_KERNEL,
+        SECTION_MOVES,
+        SECTION_WATCHED,
+        SECTION_SPEAKER_NODES,
+        N_SECTIONS
+};
+
+struct node_reporter {
+        struct node_reporter_conf conf;
+        struct nodereport report;
+        struct arena *arenas[N_SECTIONS];
+        /* Unix time at which the monotonic clock was 0. It is computed once, so that an unchanged timestamp
+         * always encodes to the same text. */
+        int64_t epoch_s;
+        char *last_text; /* The report last passed to write(); NULL if none. */
+        /* The addresses that failed the self-test (speaker/layer2/failover/selftest.h). */
+        struct nodereport_address *selftest_failures;
+        size_t n_selftest_failures;
+        /* The addresses that the kernel wrongly replies for. Together with selftest_failures, they form the
+         * report's "wrong" list. */
+        struct strictarp kernel;
+        struct series *kernel_replies;
+        uv_timer_t timer, kernel_timer;
+        struct rng rng;
+        struct closer closer;
+};
+
+static int64_t to_unix_s(const struct node_reporter *nr, uint64_t ms)
+{
+        return ms == 0 ? 0 : nr->epoch_s + (int64_t)(ms / 1000);
+}
+
+static size_t collect_problems(const struct node_reporter *nr, struct nodereport_address *v)
+{
+        size_t n = nr->n_selftest_failures;
+
+        /* @v has room for the sum of both limits. */
+        assert(n <= SELFTEST_FAILURES_MAX && nr->kernel.n <= STRICTARP_MAX);
+        if (n > 0)
+                memcpy(v, nr->selftest_failures, n * sizeof(*v));
+        for (size_t i = 0; i < nr->kernel.n; i++)
+                v[n++] = (struct nodereport_address){ .ip = nr->kernel.v[i].ip,
+                        .reason = NODEREPORT_KERNEL,
+                        .iface = nr->kernel.v[i].iface,
+                        .node = "" };
+        return n;
+}
+
+static void on_timer(uv_timer_t *t)
+{
+        struct node_reporter *nr = container_of(t, struct node_reporter, timer);
+        struct nodereport_address problems[SELFTEST_FAILURES_MAX + STRICTARP_MAX];
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        struct nodereport r = nr->report;
+
+        if (nr->closer.closing)
+                return;
+        r.anomalies = problems;
+        r.n_anomalies = collect_problems(nr, problems);
+        nodereport_encode(&b, &r);
+        if (!buf_ok(&b)) {
+                /* Starting the timer fails only for a closing handle. */
+                (void)uv_timer_start(&nr->timer, on_timer, nr->conf.debounce_ms, 0);
+                return;
+        }
+        if (nr->last_text && strcmp(nr->last_text, buf_str(&b)) == 0)
+                return;
+        free(nr->last_text);
+        nr->last_text = buf_take(&b);
+        nr->conf.write(nr->conf.ctx, nr->last_text);
+}
+
+/* Takes ownership of @a, which holds the new data of the section, and schedules a report. */
+static void section_changed(struct node_reporter *nr, enum node_reporter_section section, struct arena *a)
+{
+        /* All nodes see a change of the members or of the kernel's ARP replies at the same time. */
+        bool is_cluster_wide =
+                section == SECTION_MEMBERS || section == SECTION_KERNEL || section == SECTION_SPEAKER_NODES;
+        uint64_t jitter_ms =
+                is_cluster_wide ? rng_below(&nr->rng, nr->report.n_members * JITTER_PER_MEMBER_MS) : 0;
+
+        (void)arena_free(nr->arenas[section]);
+        nr->arenas[section] = a;
+        if (uv_is_active((uv_handle_t *)&nr->timer) &&
+                (is_cluster_wide || uv_timer_get_due_in(&nr->timer) <= nr->conf.debounce_ms))
+                return;
+        /* Starting the timer fails only for a closing handle. */
+        (void)uv_timer_start(&nr->timer, on_timer, nr->conf.debounce_ms + jitter_ms, 0);
+}
+
+static void copy_iface(struct nodereport_link *to, struct arena *a, const struct link_state_iface *l)
+{
+        to->name = arena_dup(a, l->name);
+        memcpy(to->mac, l->mac, sizeof(to->mac));
+        to->up = l->up;
+        to->n_subnets = MIN(l->n_subnets, (size_t)SUBNETS_MAX);
+        to->subnets = arena_calloc(a, to->n_subnets, sizeof(*to->subnets));
+        if (to->subnets)
+                memcpy(to->subnets, l->subnets, to->n_subnets * sizeof(*to->subnets));
+}
+
+/* True if addresses are announced on the interface, or would be if the interface were usable. */
+static bool is_used(const struct link_state_iface *l)
+{
+        return l->arp != LINK_STATE_UNKNOWN || l->ndp != LINK_STATE_UNKNOWN;
+}
+
+/* Copies this node's interfaces into the report. Those for which is_used() is true come first, so that they
+ * are kept if there are more than NODEREPORT_LINKS_MAX. */
+static void update_ifaces(struct node_reporter *nr, const struct link_state_iface *links, size_t n)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        struct nodereport_link *v =
+                a ? arena_calloc(a, MIN(n, (size_t)NODEREPORT_LINKS_MAX) + 1, sizeof(*v)) : NULL;
+        size_t n_copied = 0;
+
+        for (int used = 1; v && used >= 0; used--)
+                for (size_t i = 0; i < n && n_copied < NODEREPORT_LINKS_MAX; i++)
+                        if (is_used(&links[i]) == used)
+                                copy_iface(&v[n_copied++], a, &links[i]);
+        if (!a || !arena_ok(a))
+                return;
+        nr->report.links = v;
+        nr->report.n_links = n_copied;
+        section_changed(nr, SECTION_IFACES, TAKE(a));
+}
+
+static enum nodereport_member_state member_state(const struct dataplane_member *m)
+{
+        if (m->alive)
+                return m->suspect ? NODEREPORT_SUSPECT : NODEREPORT_ALIVE;
+        return m->left ? NODEREPORT_LEFT : NODEREPORT_DEAD;
+}
+
+static void update_members(struct node_reporter *nr, const struct dataplane_member *members, size_t n)
+{
+        static const enum nodereport_spread spread[] = { [NODE_META_SPREAD_OFF] = NODEREPORT_SPREAD_OFF,
+                [NODE_META_SPREAD_WAITING] = NODEREPORT_SPREAD_WAITING,
+                [NODE_META_SPREAD_ON] = NODEREPORT_SPREAD_ON };
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        struct nodereport_member *v = a ? arena_calloc(a, n + 1, sizeof(*v)) : NULL;
+
+        for (size_t i = 0; v && i < n; i++) {
+                v[i].name = arena_dup(a, members[i].name);
+                v[i].state = member_state(&members[i]);
+                v[i].ip = members[i].ip;
+                v[i].is_native = members[i].native;
+                v[i].is_awaited = members[i].awaited;
+        }
+        if (!a || !arena_ok(a))
+                return;
+        nr->report.members = v;
+        nr->report.n_members = n;
+        nr->report.spread = spread[dataplane_members_spread(members, n)];
+        section_changed(nr, SECTION_MEMBERS, TAKE(a));
+}
+
+static struct nodereport_address convert_selftest_failure(
+        const struct node_reporter *nr, struct arena *a, const struct selftest_failure *failure)
+{
+        struct nodereport_address to = { .ip = failure->ip,
+                .reason = failure->result == SELFTEST_NO_REPLY   ? NODEREPORT_NO_REPLY
+                        : failure->result == SELFTEST_WRONG_HOST ? NODEREPORT_WRONG_REPLY
+                                                                 : NODEREPORT_EXTRA_REPLY,
+                .iface = arena_dup(a, failure->link),
+                .node = arena_dup(a, failure->node),
+                .since_s = to_unix_s(nr, failure->since_ms) };
+
+        memcpy(to.mac, failure->mac, sizeof(to.mac));
+        return to;
+}
+
+static struct nodereport_unfit *copy_unfit(struct arena *a, const struct dataplane_node_status *self)
+{
+        struct nodereport_unfit *v = arena_calloc(a, self->n_unfit + 1, sizeof(*v));
+
+        for (size_t i = 0; v && i < self->n_unfit; i++)
+                v[i] = (struct nodereport_unfit){ self->unfit[i].ip, fitness_name(self->unfit[i].fitness) };
+        return v;
+}
+
+static bool is_reported(const struct nodereport *r, const struct ip *ip)
+{
+        for (size_t i = 0; i < r->n_blocked; i++)
+                if (ip_equal(&r->blocked[i].ip, ip))
+                        return true;
+        return false;
+}
+
+static void update_self(struct node_reporter *nr, const struct dataplane_node_status *self)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(256);
+        struct nodereport_address *v = a ? arena_calloc(a, self->n_blocked + 1, sizeof(*v)) : NULL, *failures;
+        struct nodereport_unfit *unfit = a ? copy_unfit(a, self) : NULL;
+        struct ip *unchecked = a ? arena_calloc(a, self->n_unchecked + 1, sizeof(*unchecked)) : NULL;
+        bool is_urgent = false;
+
+        for (size_t i = 0; v && i < self->n_blocked; i++) {
+                const struct failover_blocked_vip *blocked = &self->blocked[i];
+
+                v[i] = (struct nodereport_address){ .ip = blocked->ip,
+                        .reason = blocked->foreign ? NODEREPORT_CONFLICT : NODEREPORT_BLOCKED_BY_PEER,
+                        .iface = "",
+                        .node = arena_dup(a, blocked->node),
+                        .since_s = to_unix_s(nr, blocked->since_ms),
+                        .is_first_use = blocked->first_use };
+                is_urgent |= blocked->first_use && !is_reported(&nr->report, &blocked->ip);
+                memcpy(v[i].mac, blocked->mac, sizeof(v[i].mac));
+        }
+        failures = a ? arena_calloc(a, self->n_failures + 1, sizeof(*failures)) : NULL;
+        for (size_t i = 0; failures && i < self->n_failures; i++)
+                failures[i] = convert_selftest_failure(nr, a, &self->failures[i]);
+        for (size_t i = 0; unchecked && i < self->n_unchecked; i++)
+                unchecked[i] = self->unchecked[i];
+        if (!a || !arena_ok(a))
+                return;
+        nr->report.unfit = unfit;
+        nr->report.n_unfit = self->n_unfit;
+        nr->report.unchecked = unchecked;
+        nr->report.n_unchecked = self->n_unchecked;
+        nr->report.blocked = v;
+        nr->report.n_blocked = self->n_blocked;
+        nr->selftest_failures = failures;
+        nr->n_selftest_failures = self->n_failures;
+        nr->report.joined = nr->conf.memberlist && self->joined;
+        nr->report.leaving = self->leaving;
+        nr->report.no_failback = self->failback_until_ms == UINT64_MAX;
+        nr->report.failback_until_s = nr->report.no_failback ? 0 : to_unix_s(nr, self->failback_until_ms);
+        section_changed(nr, SECTION_SELF, TAKE(a));
+        if (is_urgent && uv_timer_get_due_in(&nr->timer) > FIRST_USE_DEBOUNCE_MS)
+                (void)uv_timer_start(&nr->timer, on_timer, FIRST_USE_DEBOUNCE_MS, 0);
+}
+
+/* If @ev is a move to this node, puts it at the head of the list of moves. A full list loses its oldest entry. */
+static void record_move(struct node_reporter *nr, const struct failover_event *ev)
+{
+        size_t n = MIN(nr->report.n_moves + 1, (size_t)NODEREPORT_MOVES_MAX);
+        CLEANUP(arena_freep) struct arena *a = NULL;
+        const bool may_be_move = ev->type == FAILOVER_EVENT_ACQUIRED || ev->type == FAILOVER_EVENT_MOVED;
+        struct nodereport_move *v;
+
+        if (!may_be_move)
+                return;
+        if (ev->move == FAILOVER_MOVE_NONE)
+                return;
+        a = arena_new(2048);
+        v = a ? arena_calloc(a, n, sizeof(*v)) : NULL;
+        if (!v)
+                return;
+        v[0] = (struct nodereport_move){ .ip = ev->ip,
+                .from = ev->node ? ev->node : "",
+                .cause = failover_move_name(ev->move),
+                .at_s = (int64_t)time(NULL) };
+        for (size_t i = 1; i < n; i++)
+                v[i] = nr->report.moves[i - 1];
+        for (size_t i = 0; i < n; i++)
+                v[i].from = arena_dup(a, v[i].from);
+        if (!arena_ok(a))
+                return;
+        nr->report.moves = v;
+        nr->report.n_moves = n;
+        section_changed(nr, SECTION_MOVES, TAKE(a));
+}
+
+void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dataplane_event *ev)
+{
+        if (nr->closer.closing)
+                return;
+        switch (ev->type) {
+        case DATAPLANE_LINKS: update_ifaces(nr, ev->links, ev->n_links); break;
+        case DATAPLANE_MEMBERS: update_members(nr, ev->members, ev->n_members); break;
+        case DATAPLANE_NODE_STATUS: update_self(nr, ev->node_status); break;
+        case DATAPLANE_FAILOVER: record_move(nr, ev->failover); break;
+        case DATAPLANE_PROBE_RESULTS:
+        case DATAPLANE_LEFT:
+        case DATAPLANE_CHECK_API:
+        case DATAPLANE_READ_POD:
+        case DATAPLANE_WARNING: break;
+        }
+}
+
+int node_reporter_set_watched(struct node_reporter *nr, const struct nodereport_watched *watched, size_t n)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        struct nodereport_watched *v = a ? arena_calloc(a, n + 1, sizeof(*v)) : NULL;
+        bool is_urgent = false;
+
+        for (size_t i = 0; v && i < n; i++) {
+                const struct nodereport_watched *old = nodereport_find_watched(&nr->report, watched[i].name);
+
+                v[i] = (struct nodereport_watched){ arena_dup(a, watched[i].name), watched[i].is_silent };
+                is_urgent |= watched[i].is_silent != (old && old->is_silent);
+        }
+        if (!a || !arena_ok(a))
+                return -ENOMEM;
+        nr->report.watched = v;
+        nr->report.n_watched = n;
+        section_changed(nr, SECTION_WATCHED, TAKE(a));
+        if (is_urgent)
+                timer_soon(&nr->timer, on_timer);
+        return 0;
+}
+
+void node_reporter_set_speaker_nodes(
+        struct node_reporter *nr, bool spreads_over_speakers, const char *const *absent, size_t n)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        const char **v;
+
+        if (!a)
+                return;
+        v = arena_calloc(a, n + 1, sizeof(*v));
+        for (size_t i = 0; v && i < n; i++)
+                v[i] = arena_dup(a, absent[i]);
+        if (!arena_ok(a))
+                return;
+        nr->report.spreads_over_speakers = spreads_over_speakers;
+        nr->report.absent = v;
+        nr->report.n_absent = n;
+        section_changed(nr, SECTION_SPEAKER_NODES, TAKE(a));
+}
+
+/* ---- ARP replies from the kernel ---- */
+
+static void on_kernel_timer(uv_timer_t *t)
+{
+        struct node_reporter *nr = container_of(t, struct node_reporter, kernel_timer);
+        struct strictarp current = { .n = 0 };
+        struct ip ips[STRICTARP_MAX];
+        size_t n;
+
+        if (nr->closer.closing)
+                return;
+        n = nr->conf.unannounced_ips(nr->conf.ctx, ips, STRICTARP_MAX);
+        if (kernel_arp_check(nr->report.links, nr->report.n_links, ips, n, &current) < 0)
+                return; /* Wait for the next check. */
+        series_set(nr->kernel_replies, (double)current.n);
+        if (strictarp_equal(&nr->kernel, &current))
+                return;
+        kernel_arp_log_change(&nr->kernel, &current);
+        nr->kernel = current;
+        section_changed(nr, SECTION_KERNEL, NULL);
+}
+
+/* ---- lifecycle ---- */
+
+static void destroy(void *object)
+{
+        struct node_reporter *nr = object;
+
+        for (size_t i = 0; i < N_SECTIONS; i++)
+                (void)arena_free(nr->arenas[i]);
+        free(nr->last_text);
+        free(nr);
+}
+
+static void register_metrics(struct node_reporter *nr, struct metrics *reg)
+{
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_layer2_kernel_answers",
+                        "Service IPs for which this node's kernel answers ARP although the speaker does not "
+                        "announce them.",
+                        .series = &nr->kernel_replies },
+        };
+
+        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+}
+
+int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf)
+{
+        struct node_reporter *nr = xcalloc(1, sizeof(*nr));
+
+        if (!nr)
+                return -ENOMEM;
+        nr->conf = *conf;
+        nr->conf.debounce_ms = conf->debounce_ms ? conf->debounce_ms : DEBOUNCE_MS;
+        nr->report.version = VERSION;
+        nr->report.has_memberlist = conf->memberlist;
+        nr->report.ignore_exclude_lb = conf->ignore_exclude_lb;
+        nr->report.any_subnet = conf->any_subnet;
+        nr->report.forwarding = conf->forwarding == FAILOVER_FORWARDING_OFF ? NODEREPORT_FORWARDING_OFF
+                : conf->forwarding == FAILOVER_FORWARDING_WARN              ? NODEREPORT_FORWARDING_WARN
+                                                                            : NODEREPORT_FORWARDING_ACT;
+        nr->rng.state = uv_hrtime() ^ (uint64_t)getpid();
+        nr->epoch_s = (int64_t)time(NULL) - (int64_t)(uv_hrtime() / 1000000000);
+        (void)uv_timer_init(conf->loop, &nr->timer); /* Never fails. */
+        (void)uv_timer_init(conf->loop, &nr->kernel_timer);
+        closer_init(&nr->closer, destroy, nr);
+        if (conf->unannounced_ips)
+                (void)uv_timer_start(&nr->kernel_timer, on_kernel_timer, KERNEL_CHECK_MS, KERNEL_CHECK_MS);
+        register_metrics(nr, conf->reg);
+        *ret = nr;
+        return 0;
+}
+
+void node_reporter_close(struct node_reporter *nr, void (*closed)(void *ctx), void *ctx)
+{
+        if (!closer_begin(&nr->closer, closed, ctx))
+                return;
+        closer_close_handle(&nr->closer, &nr->timer);
+        closer_close_last(&nr->closer, &nr->kernel_timer);
+}

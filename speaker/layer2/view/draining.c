@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the names of the nodes that are cordoned or not Ready, for candidate_list_entry.draining. The election does
+ * not read that state, so a change marks only the VIPs that list the node. Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "common/base/alloc.h"
+#include "speaker/layer2/view/internal.h"
+
+struct view_draining_node {
+        struct tree_node node;
+        char name[];
+};
+
+static struct view_draining_node *entry_of(struct tree_node *node)
+{
+        return container_of(node, struct view_draining_node, node);
+}
+
+static int compare_name(const void *name, struct tree_node *node)
+{
+        return strcmp(name, entry_of(node)->name);
+}
+
+static int compare_nodes(struct tree_node *a, struct tree_node *b)
+{
+        return compare_name(entry_of(a)->name, b);
+}
+
+static int add(struct view *v, const char *name)
+{
+        const size_t size = strlen(name) + 1;
+        struct view_draining_node *n = xcalloc(1, sizeof(*n) + size);
+
+        if (!n)
+                return -ENOMEM;
+        memcpy(n->name, name, size);
+        (void)tree_insert(&v->draining_nodes, &n->node, compare_nodes); /* The name is not in the tree. */
+        return 0;
+}
+
+static void drop(struct view *v, struct tree_node *node)
+{
+        tree_remove(&v->draining_nodes, node);
+        free(entry_of(node));
+}
+
+static void mark_vips_that_list(struct view *v, const char *name)
+{
+        for (struct view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
+                for (size_t i = 0; i < candidate_list_count(vip->candidates); i++)
+                        if (strcmp(vip->candidates->entries[i].node, name) == 0)
+                                view_mark_vip(v, vip);
+}
+
+int view_set_draining(struct view *v, const char *node, bool draining)
+{
+        struct tree_node *found = tree_find(&v->draining_nodes, node, compare_name);
+
+        if (draining == (found != NULL))
+                return 0;
+        mark_vips_that_list(v, node);
+        if (draining)
+                return add(v, node);
+        drop(v, found);
+        return 0;
+}
+
+bool view_is_draining(const struct view *v, const char *node)
+{
+        return tree_find(&v->draining_nodes, node, compare_name) != NULL;
+}
+
+void view_prune_draining(struct view *v)
+{
+        for (struct tree_node *node = tree_first(&v->draining_nodes), *next; node; node = next) {
+                next = tree_next(node);
+                if (cluster_node_index(v->cluster, entry_of(node)->name) == SIZE_MAX)
+                        drop(v, node);
+        }
+}
+
+void view_free_draining(struct view *v)
+{
+        for (struct tree_node *node; (node = tree_pop_any(&v->draining_nodes)) != NULL;)
+                free(entry_of(node));
+}

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The bookkeeping that all steps of the view share: the lookup of a VIP, work lists, counters and scratch buffers.
+ * Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "common/base/alloc.h"
+#include "speaker/layer2/view/internal.h"
+
+size_t view_vip_position(const struct view *v, const struct ip *ip)
+{
+        size_t lo = 0, hi = v->n_sorted;
+
+        while (lo < hi) {
+                size_t mid = lo + (hi - lo) / 2;
+
+                if (ip_cmp(&v->sorted[mid]->ip, ip) < 0)
+                        lo = mid + 1;
+                else
+                        hi = mid;
+        }
+        return lo;
+}
+
+struct view_vip *view_find_vip(const struct view *v, const struct ip *ip)
+{
+        size_t at = view_vip_position(v, ip);
+
+        return at < v->n_sorted && ip_equal(&v->sorted[at]->ip, ip) ? v->sorted[at] : NULL;
+}
+
+int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size)
+{
+        size_t need = n * size;
+        void *p;
+
+        if (s->p && need <= s->cap)
+                return 0;
+        /* Always allocate, so that pointer arithmetic on the buffer is valid. */
+        need = MAX(2 * need, (size_t)64);
+        p = xrealloc(s->p, need);
+        if (!p)
+                return -ENOMEM;
+        s->p = p;
+        s->cap = need;
+        return 0;
+}
+
+void view_mark_service(struct view *v, struct view_service *s)
+{
+        if (s->dirty)
+                return;
+        s->dirty = true;
+        s->next_dirty = v->dirty;
+        v->dirty = s;
+}
+
+void view_mark_report(struct view *v, struct view_service *s)
+{
+        if (s->needs_report)
+                return;
+        s->needs_report = true;
+        s->next_report = v->report;
+        v->report = s;
+}
+
+void view_mark_vip(struct view *v, struct view_vip *vip)
+{
+        if (vip->dirty)
+                return;
+        vip->dirty = true;
+        vip->next_dirty = v->dirty_vips;
+        v->dirty_vips = vip;
+}
+
+void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now)
+{
+        assert(*at == VIEW_UNCOUNTED || v->counts.reasons[*at] > 0);
+        if (*at != VIEW_UNCOUNTED)
+                v->counts.reasons[*at]--;
+        *at = now;
+        if (now != VIEW_UNCOUNTED)
+                v->counts.reasons[now]++;
+}
+
+void view_count_candidates(struct view *v, struct view_vip *vip, size_t now)
+{
+        assert(vip->n_candidates == VIEW_NOT_ELECTED || v->counts.candidates[vip->n_candidates] > 0);
+        if (vip->n_candidates != VIEW_NOT_ELECTED)
+                v->counts.candidates[vip->n_candidates]--;
+        vip->n_candidates =
+                now == SIZE_MAX ? VIEW_NOT_ELECTED : (uint8_t)MIN(now, (size_t)VIEW_CANDIDATES_MAX);
+        if (now != SIZE_MAX)
+                v->counts.candidates[vip->n_candidates]++;
+}
+
+void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state now)
+{
+        assert(c->state != VIEW_ANNOUNCED || v->counts.announced > 0);
+        v->counts.announced += (size_t)(now == VIEW_ANNOUNCED) - (size_t)(c->state == VIEW_ANNOUNCED);
+        c->state = now;
+}

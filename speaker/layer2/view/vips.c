@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Creates, resets and frees the view's VIP entries. Each entry is both in a list and in an array
+ * sorted by IP address. Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/alloc.h"
+#include "common/base/array.h"
+#include "speaker/layer2/view/internal.h"
+
+static void remove_vip(struct view *v, struct view_vip *vip)
+{
+        size_t at = view_vip_position(v, &vip->ip);
+
+        assert(at < v->n_sorted && v->sorted[at] == vip);
+        TAILQ_REMOVE(&v->vips, vip, link);
+        v->n_sorted--;
+        memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct view_vip *));
+}
+
+static int add_vip(struct view *v, struct view_vip *vip)
+{
+        size_t at = view_vip_position(v, &vip->ip);
+
+        if (ARRAY_RESERVE(v->sorted, v->cap_sorted, v->n_sorted + 1) < 0)
+                return -ENOMEM;
+        TAILQ_INSERT_TAIL(&v->vips, vip, link);
+        memmove(v->sorted + at + 1, v->sorted + at, (v->n_sorted - at) * sizeof(struct view_vip *));
+        v->sorted[at] = vip;
+        v->n_sorted++;
+        return 0;
+}
+
+struct view_vip *view_get_vip(struct view *v, const struct ip *ip)
+{
+        struct view_vip *vip = view_find_vip(v, ip);
+
+        if (vip)
+                return vip;
+        vip = xcalloc(1, sizeof(*vip));
+        if (!vip)
+                return NULL;
+        vip->ip = *ip;
+        vip->chosen = SIZE_MAX;
+        vip->n_candidates = VIEW_NOT_ELECTED;
+        if (add_vip(v, vip) < 0) {
+                free(vip);
+                return NULL;
+        }
+        return vip;
+}
+
+void view_clear_vip(struct view *v, struct view_vip *vip)
+{
+        view_count_candidates(v, vip, SIZE_MAX);
+        view_set_candidates(v, vip, NULL);
+        view_clear_probe_only(v, vip);
+        ifset_unref(&v->interfaces, vip->interfaces);
+        vip->interfaces = NULL;
+        vip->chosen = SIZE_MAX;
+        if (vip->elected && !v->use_candidate_lists)
+                view_mark_changed(v, vip);
+        vip->elected = vip->published = false;
+}
+
+void view_clear_owner(struct view *v, struct view_vip *vip)
+{
+        ifset_unref(&v->owner_names, vip->owner_name);
+        vip->owner_name = NULL;
+        vip->foreign_owner = false;
+}
+
+void view_free_vip(struct view *v, struct view_vip *vip)
+{
+        remove_vip(v, vip);
+        view_clear_vip(v, vip);
+        view_clear_owner(v, vip);
+        free(vip);
+}

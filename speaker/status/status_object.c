@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements l2object.h. */
+#include "speaker/status/status_object.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/api/label.h"
+#include "common/base/alloc.h"
+#include "common/base/fnv.h"
+
+/* A 64-bit hash is enough to distinguish the Services that one node announces. */
+uint64_t l2object_hash_identity(const char *node, const char *service_ns, const char *service_name)
+{
+        return fnv_text(fnv_text(fnv_text(FNV_BASIS, node), service_ns), service_name);
+}
+
+/* The hashes of the names are added up, so that their order does not matter. */
+uint64_t l2object_hash_interfaces(const char *const *interfaces, size_t n)
+{
+        uint64_t sum = n;
+
+        for (size_t i = 0; i < n; i++)
+                sum += fnv_text(FNV_BASIS, interfaces[i]);
+        return sum;
+}
+
+uint64_t l2object_hash_owner(const char *uid)
+{
+        return fnv_text(FNV_BASIS, uid);
+}
+
+int l2object_copy_names(char ***ret, const char *const *names, size_t n)
+{
+        size_t size = n * sizeof(char *);
+        char **block, *p;
+
+        *ret = NULL;
+        if (n == 0)
+                return 0;
+        for (size_t i = 0; i < n; i++)
+                size += strlen(names[i]) + 1;
+        block = xmalloc(size);
+        if (!block)
+                return -ENOMEM;
+        p = (char *)(block + n);
+        for (size_t i = 0; i < n; i++) {
+                size_t len = strlen(names[i]) + 1;
+
+                memcpy(p, names[i], len);
+                block[i] = p;
+                p += len;
+        }
+        *ret = block;
+        return 0;
+}
+
+static int fill(struct object *o, const cJSON *json)
+{
+        struct l2object *s = (struct l2object *)o;
+        const cJSON *meta = json_at(json, "metadata"), *labels = json_at(meta, "labels");
+        const cJSON *status = json_at(json, "status"), *list = NULL, *item, *owners = NULL;
+        const char *previous = "";
+
+        s->service_ns = object_text(o->arena, labels, "metallb.io/service-namespace");
+        s->service_name = object_text(o->arena, labels, "metallb.io/service-name");
+        s->has_status = json_str_at(status, "node", NULL) != NULL;
+        s->status_names_service = json_str_at(status, "serviceName", NULL) != NULL;
+        s->identity_hash = l2object_hash_identity(json_str_at(status, "node", ""),
+                s->status_names_service ? json_str_at(status, "serviceNamespace", "") : s->service_ns,
+                json_str_at(status, "serviceName", s->service_name));
+        s->is_sorted = true;
+        if (json_arr(status, "interfaces", &list) == 0) {
+                cJSON_ArrayForEach (item, list) {
+                        const char *name = json_str_at(item, "name", "");
+
+                        s->interfaces_hash += fnv_text(FNV_BASIS, name) + 1;
+                        s->is_sorted = s->is_sorted && strcmp(previous, name) < 0;
+                        previous = name;
+                }
+        }
+        if (json_arr(meta, "ownerReferences", &owners) == 0 && cJSON_GetArraySize(owners) == 1)
+                s->owner_hash = l2object_hash_owner(json_str_at(cJSON_GetArrayItem(owners, 0), "uid", ""));
+        return 0;
+}
+
+int l2object_decode(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = {
+                .size = sizeof(struct l2object), .minimal_metadata = true, .fill = fill
+        };
+
+        return object_build(ret, &kind, json);
+}
+
+static void add_owner_references(struct buf *b, const char *pod, const char *uid)
+{
+        buf_adds(b, "\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":");
+        buf_add_json(b, pod);
+        buf_adds(b, ",\"uid\":");
+        buf_add_json(b, uid);
+        buf_adds(b, "}]");
+}
+
+void l2object_create_body(
+        struct buf *b, const struct l2object_desired *desired, const char *pod, const char *uid)
+{
+        char value[LABEL_VALUE_MAX];
+
+        buf_adds(b,
+                "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"ServiceL2Status\",\"metadata\":"
+                "{\"generateName\":\"l2-\",\"labels\":{\"metallb.io/node\":");
+        buf_add_json(b, label_value(value, desired->node));
+        buf_adds(b, ",\"metallb.io/service-name\":");
+        buf_add_json(b, label_value(value, desired->service_name));
+        buf_adds(b, ",\"metallb.io/service-namespace\":");
+        buf_add_json(b, label_value(value, desired->service_ns));
+        buf_adds(b, "}");
+        if (pod) {
+                buf_adds(b, ",");
+                add_owner_references(b, pod, uid);
+        }
+        buf_adds(b, "},\"spec\":{}}");
+}
+
+void l2object_owner_patch(struct buf *b, const char *pod, const char *uid)
+{
+        buf_adds(b, "{\"metadata\":{");
+        add_owner_references(b, pod, uid);
+        buf_adds(b, "}}");
+}
+
+void l2object_status_patch(struct buf *b, const struct l2object_desired *desired)
+{
+        buf_adds(b, "{\"status\":{\"node\":");
+        buf_add_json(b, desired->node);
+        buf_adds(b, ",\"serviceName\":");
+        buf_add_json(b, desired->service_name);
+        buf_adds(b, ",\"serviceNamespace\":");
+        buf_add_json(b, desired->service_ns);
+        buf_adds(b, ",\"interfaces\":");
+        if (desired->n_interfaces == 0)
+                buf_adds(b, "null"); /* In a merge patch, null removes the existing list. */
+        for (size_t i = 0; i < desired->n_interfaces; i++) {
+                buf_adds(b, i == 0 ? "[{\"name\":" : ",{\"name\":");
+                buf_add_json(b, desired->interfaces[i]);
+                buf_adds(b, i + 1 == desired->n_interfaces ? "}]" : "}");
+        }
+        buf_adds(b, "}}");
+}

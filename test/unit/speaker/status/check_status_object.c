@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for l2object: decoding ServiceL2Status objects into hashes, and building their request bodies. */
+#include <errno.h>
+#include <string.h>
+
+#include "common/api/label.h"
+#include "speaker/status/status_object.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/unit.h"
+
+static const struct l2object *decode(struct object **o, const char *json)
+{
+        CLEANUP(json_deletep) cJSON *tree = NULL;
+
+        ck_assert_msg(json_parse(&tree, json, strlen(json)) == 0, "%s", json);
+        ck_assert_int_eq(l2object_decode(o, tree), 0);
+        return l2object_of(*o);
+}
+
+#define NAMED \
+        "{\"metadata\":{\"name\":\"l2-x\",\"namespace\":\"lb\"},\"status\":{\"node\":\"n1\",\"serviceName\":\"web\",\"serviceNamespace\":\"default\""
+
+static const struct {
+        const char *json;
+        const char *interfaces[4];
+        bool has_status, is_sorted;
+} statuses[] = {
+        { "{\"metadata\":{\"name\":\"l2-x\"}}", { NULL }, false, true },
+        { "{\"metadata\":{\"name\":\"l2-x\"},\"status\":{}}", { NULL }, false, true },
+        { NAMED "}}", { NULL }, true, true },
+        { NAMED ",\"interfaces\":[]}}", { NULL }, true, true },
+        { NAMED ",\"interfaces\":[{\"name\":\"eth0\"},{\"name\":\"eth1\"}]}}", { "eth0", "eth1" }, true,
+                true },
+        { NAMED ",\"interfaces\":[{\"name\":\"eth1\"},{\"name\":\"eth0\"}]}}", { "eth0", "eth1" }, true,
+                false },
+        { NAMED ",\"interfaces\":[{\"name\":\"eth0\"},{\"name\":\"eth0\"}]}}", { "eth0", "eth0" }, true,
+                false },
+        { NAMED ",\"interfaces\":\"eth0\"}}", { NULL }, true, true },
+};
+
+TEST(reads_a_status, .rows = ARRAY_LEN(statuses))
+{
+        CLEANUP(object_freep) struct object *o = NULL;
+        const struct l2object *s = decode(&o, statuses[_i].json);
+        size_t n = 0;
+
+        while (statuses[_i].interfaces[n])
+                n++;
+        ck_assert_int_eq(s->has_status, statuses[_i].has_status);
+        ck_assert_int_eq(s->is_sorted, statuses[_i].is_sorted);
+        ck_assert(s->interfaces_hash == l2object_hash_interfaces(statuses[_i].interfaces, n));
+        ck_assert(s->has_status == (s->identity_hash == l2object_hash_identity("n1", "default", "web")));
+        ck_assert_uint_eq(s->owner_hash, 0);
+}
+
+#define LABELLED \
+        "{\"metadata\":{\"name\":\"l2-x\",\"labels\":{\"metallb.io/service-name\":\"web\",\"metallb.io/" \
+        "service-namespace\":\"default\"}},\"status\":{\"node\":\"n1\""
+
+TEST(identity_falls_back_to_labels)
+{
+        CLEANUP(object_freep) struct object *without = NULL, *with = NULL;
+        const struct l2object *s = decode(&without, LABELLED "}}");
+
+        ck_assert(!s->status_names_service &&
+                s->identity_hash == l2object_hash_identity("n1", "default", "web"));
+        s = decode(&with, LABELLED ",\"serviceName\":\"api\",\"serviceNamespace\":\"shop\"}}");
+        ck_assert(s->status_names_service && s->identity_hash == l2object_hash_identity("n1", "shop", "api"));
+}
+
+TEST(hashes_distinguish_values)
+{
+        static const char *const a[] = { "eth0" }, *const b[] = { "eth1" }, *const ab[] = { "eth0", "eth1" },
+                                 *const ba[] = { "eth1", "eth0" };
+
+        ck_assert(l2object_hash_interfaces(a, 1) != l2object_hash_interfaces(b, 1));
+        ck_assert(l2object_hash_interfaces(a, 1) != l2object_hash_interfaces(NULL, 0));
+        ck_assert(l2object_hash_interfaces(ab, 2) == l2object_hash_interfaces(ba, 2));
+        ck_assert(l2object_hash_identity("a", "b", "c") != l2object_hash_identity("ab", "", "c"));
+        ck_assert(l2object_hash_identity("a", "b", "c") != l2object_hash_identity("a", "c", "b"));
+}
+
+TEST(reads_owners)
+{
+        static const struct {
+                const char *owners;
+                const char *uid;
+        } cases[] = { { "[{\"uid\":\"u1\"}]", "u1" }, { "[{\"uid\":\"u1\"},{\"uid\":\"u2\"}]", NULL },
+                { "[]", NULL }, { "\"x\"", NULL } };
+
+        for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+                CLEANUP(object_freep) struct object *o = NULL;
+                CLEANUP(buf_fini) struct buf b = BUF_INIT;
+
+                buf_addf(&b, "{\"metadata\":{\"name\":\"x\",\"ownerReferences\":%s}}", cases[i].owners);
+                ck_assert(decode(&o, buf_str(&b))->owner_hash ==
+                        (cases[i].uid ? l2object_hash_owner(cases[i].uid) : 0));
+        }
+}
+
+/* Decoding the generated request bodies gives back the original values. */
+TEST(request_bodies_round_trip)
+{
+        static const char *const names[] = { "eth0", "eth1" };
+        static const char long_node[] =
+                "a-node.with-a-name.that-is.longer.than-any-label.may-be.example.com.x";
+        const struct l2object_desired a = { long_node, "default", "web", names, 2 };
+        CLEANUP(json_deletep) cJSON *body = NULL;
+        CLEANUP(object_freep) struct object *o = NULL;
+        CLEANUP(buf_fini) struct buf b = BUF_INIT, status = BUF_INIT;
+        const struct l2object *s;
+        char value[LABEL_VALUE_MAX];
+
+        l2object_create_body(&b, &a, "pod", "uid-1");
+        ck_assert_int_eq(json_parse(&body, buf_str(&b), b.len), 0);
+        ck_assert_str_eq(json_str_at(body, "metadata.generateName", ""), "l2-");
+        ck_assert_uint_eq(strlen(cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
+                                  json_at(body, "metadata.labels"), "metallb.io/node"))),
+                63);
+        ck_assert_str_eq(cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
+                                 json_at(body, "metadata.labels"), "metallb.io/node")),
+                label_value(value, long_node));
+
+        /* Build the object as the server would store it after the POST and the status patch. */
+        l2object_status_patch(&status, &a);
+        buf_reset(&b);
+        l2object_create_body(&b, &a, "pod", "uid-1");
+        b.len -= strlen(",\"spec\":{}}");
+        buf_addf(&b, ",%s", buf_str(&status) + 1);
+        memcpy(strstr(b.p, "\"generateName\""), "\"name\"        ", strlen("\"generateName\""));
+        s = decode(&o, buf_str(&b));
+        ck_assert_str_eq(s->service_ns, "default");
+        ck_assert_str_eq(s->service_name, "web");
+        ck_assert(s->owner_hash == l2object_hash_owner("uid-1"));
+        ck_assert(s->identity_hash == l2object_hash_identity(long_node, "default", "web"));
+        ck_assert(s->interfaces_hash == l2object_hash_interfaces(names, 2));
+}
+
+TEST(no_interfaces_removes_the_list)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+
+        l2object_status_patch(&b, &(struct l2object_desired){ "n1", "a", "b", NULL, 0 });
+        ck_assert_str_eq(buf_str(&b),
+                "{\"status\":{\"node\":\"n1\",\"serviceName\":\"b\",\"serviceNamespace\":\"a\","
+                "\"interfaces\":null}}");
+        buf_reset(&b);
+        l2object_owner_patch(&b, "p", "u");
+        ck_assert_str_eq(buf_str(&b),
+                "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\","
+                "\"name\":\"p\",\"uid\":\"u\"}]}}");
+}
+
+TEST(label_values_fit)
+{
+        static const struct {
+                const char *name, *want;
+        } cases[] = {
+                { "", "" },
+                { "n1", "n1" },
+                { "123456789012345678901234567890123456789012345678901234567890123",
+                        "123456789012345678901234567890123456789012345678901234567890123" },
+                { "1234567890123456789012345678901234567890123456789012345678901234",
+                        "1234567890123456789012345678901234567890-676491965ed3ec50cb7a63" },
+                { "1234567890123456789012345678901234567890123456789012345678901235",
+                        "1234567890123456789012345678901234567890-89af3573d0f98c5ec6e088" },
+        };
+        char out[LABEL_VALUE_MAX];
+
+        for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+                ck_assert_str_eq(label_value(out, cases[i].name), cases[i].want);
+}
+
+TEST(survives_no_memory)
+{
+        CLEANUP(json_deletep) cJSON *tree = NULL;
+        unsigned n;
+
+        ck_assert_int_eq(json_parse(&tree, statuses[4].json, strlen(statuses[4].json)), 0);
+        for (n = 0;; n++) {
+                struct object *o = NULL;
+                int r;
+
+                alloc_fault_arm(n);
+                r = l2object_decode(&o, tree);
+                if (!alloc_fault_disarm()) {
+                        object_free(o);
+                        break;
+                }
+                ck_assert_int_eq(r, -ENOMEM);
+                ck_assert_ptr_null(o);
+        }
+        ck_assert_uint_ge(n, 2);
+}
+
+UNIT_MAIN();
