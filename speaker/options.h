@@ -29,7 +29,7 @@ struct speaker_options { /* The strings point into argv and the environment, and
         /* --gratuitous-arp-interval, MetalLB's name for refresh_s. Overrides refresh_s unless 0. */
         int legacy_refresh_s;
         int announce_rate; /* Limit on announcements and probes per second; 0 means no limit. */
-        int api_grace_ms; /* Grace period for deleted objects; see view_conf.grace_ms. */
+        int api_grace_ms; /* Grace period for deleted objects; see l2view_conf.grace_ms. */
         /* Path of the warm start file (control/warm_start.h); "" disables the file. */
         const char *state_file;
         int ml_key_delay_s; /* Seconds between receiving a new memberlist key and encrypting with that key. */

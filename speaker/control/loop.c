@@ -65,12 +65,12 @@ struct control {
         char *ns, *node, *pod;
         void (*publish)(void *ctx, struct desired *d);
         void *ctx;
-        struct view *view;
+        struct l2view *view;
         struct control_informer informers[N_RESOURCES];
         struct events *events;
-        struct l2status_writer *l2status;
+        struct service_status_writer *l2status;
         struct confstate *confstate;
-        struct node_reporter *node_report;
+        struct l2report *node_report;
         struct service_events service_events;
         struct failover_events failover_events;
         bool use_memberlist;
@@ -150,10 +150,10 @@ static void arm_timer(struct control *c)
                 return;
         if (c->retry_ms)
                 due = c->retry_ms;
-        else if (view_is_dirty(c->view) || c->config_dirty || c->node_addresses_dirty)
+        else if (l2view_is_dirty(c->view) || c->config_dirty || c->node_addresses_dirty)
                 due = now;
         else
-                due = MIN(view_deadline(c->view), speaker_nodes_deadline(&c->speaker_nodes));
+                due = MIN(l2view_deadline(c->view), speaker_nodes_deadline(&c->speaker_nodes));
         if (c->publish_needed && !warm_start_is_active(c->warm_start))
                 due = MIN(due, c->next_publish_ms);
         if (due == UINT64_MAX)
@@ -170,9 +170,9 @@ static void retry_after_oom(struct control *c)
                 log_error("out of memory; keeping the current announcements and retrying");
 }
 
-static void on_view_change(void *ctx, const struct view_change *change)
+static void on_view_change(void *ctx, const struct l2view_change *change)
 {
-        const struct view_address *announced = NULL;
+        const struct l2view_address *announced = NULL;
         struct control *c = ctx;
         bool known;
 
@@ -180,29 +180,30 @@ static void on_view_change(void *ctx, const struct view_change *change)
         if (change->reasons_only)
                 return;
         for (size_t i = 0; i < change->n && !announced; i++)
-                if (change->addresses[i].now == VIEW_ANNOUNCED)
+                if (change->addresses[i].now == L2VIEW_ANNOUNCED)
                         announced = &change->addresses[i];
         /* If the existing ServiceL2Status objects have not been listed yet, on_new_status() records the
          * nodeAssigned event later. */
         known = announced &&
-                (!l2status_is_synced(c->l2status) || l2status_exists(c->l2status, change->ns, change->name));
+                (!service_status_is_synced(c->l2status) ||
+                        service_status_exists(c->l2status, change->ns, change->name));
         warm_start_mark_dirty(c->warm_start);
         service_events_report_change(&c->service_events, change, known);
         if (!announced)
-                l2status_withdraw(c->l2status, change->ns, change->name);
-        else if (l2status_announce(c->l2status, change->ns, change->name, announced->interfaces,
+                service_status_withdraw(c->l2status, change->ns, change->name);
+        else if (service_status_announce(c->l2status, change->ns, change->name, announced->interfaces,
                          announced->n_interfaces) < 0) {
                 c->needs_status_replay = true;
                 retry_after_oom(c);
         }
 }
 
-static void replay_status(void *ctx, const struct view_active_vip *active)
+static void replay_status(void *ctx, const struct l2view_active_vip *active)
 {
         struct control *c = ctx;
 
-        if (view_is_announced(c->view, active->ns, active->name, &active->ip) &&
-                l2status_announce(
+        if (l2view_is_announced(c->view, active->ns, active->name, &active->ip) &&
+                service_status_announce(
                         c->l2status, active->ns, active->name, active->interfaces, active->n_interfaces) < 0)
                 c->needs_status_replay = true;
 }
@@ -239,7 +240,7 @@ static void publish_desired(struct control *c)
 
         /* A set built from an incomplete view would withdraw VIPs that should stay. */
         assert(c->synced && !warm_start_is_active(c->warm_start));
-        if (view_next_desired(c->view, &d) < 0) {
+        if (l2view_next_desired(c->view, &d) < 0) {
                 retry_after_oom(c);
                 c->next_publish_ms = c->retry_ms;
                 return;
@@ -278,11 +279,11 @@ static int apply_to_view(
         struct control *c, enum control_resource resource, const struct object *old, const struct object *now)
 {
         switch (resource) {
-        case SERVICES: return view_update_service(c->view, old, now);
-        case ENDPOINTSLICES: return view_update_endpointslice(c->view, old, now);
-        case NODES: return view_update_node(c->view, old, now, uv_now(c->loop));
-        case POOLS: return view_update_pool(c->view, old, now, uv_now(c->loop));
-        case L2ADVS: return view_update_l2adv(c->view, old, now, uv_now(c->loop));
+        case SERVICES: return l2view_update_service(c->view, old, now);
+        case ENDPOINTSLICES: return l2view_update_endpointslice(c->view, old, now);
+        case NODES: return l2view_update_node(c->view, old, now, uv_now(c->loop));
+        case POOLS: return l2view_update_pool(c->view, old, now, uv_now(c->loop));
+        case L2ADVS: return l2view_update_l2adv(c->view, old, now, uv_now(c->loop));
         case N_RESOURCES: break;
         }
         return 0;
@@ -363,14 +364,14 @@ static void update_node_addresses(struct control *c)
 static void start_status_writer_if_ready(struct control *c)
 {
         if (c->converged && c->pod_lookup_done)
-                l2status_start(c->l2status);
+                service_status_start(c->l2status);
 }
 
 static void on_converged(struct control *c)
 {
-        struct view_counts counts;
+        struct l2view_counts counts;
 
-        view_count(c->view, &counts);
+        l2view_count(c->view, &counts);
         service_events_set_counts(&c->service_events, &counts);
         if (counts.own_nodes == 0 && !c->missing_node_logged)
                 log_error("no Node has this speaker's node name, so the speaker announces nothing",
@@ -398,10 +399,9 @@ static void apply_speaker_nodes(struct control *c)
 
         if (!speaker_nodes_run(&c->speaker_nodes, uv_now(c->loop)))
                 return;
-        view_members_changed(c->view);
+        l2view_members_changed(c->view);
         n = speaker_nodes_absent(&c->speaker_nodes, absent, ARRAY_LEN(absent));
-        node_reporter_set_speaker_nodes(
-                c->node_report, !speaker_nodes_counts_all(&c->speaker_nodes), absent, n);
+        l2report_set_speaker_nodes(c->node_report, !speaker_nodes_counts_all(&c->speaker_nodes), absent, n);
 }
 
 static void run_batch(struct control *c)
@@ -416,13 +416,13 @@ static void run_batch(struct control *c)
         update_node_addresses(c);
         if (c->needs_status_replay) {
                 c->needs_status_replay = false;
-                view_each_active_vip(c->view, replay_status, c);
+                l2view_each_active_vip(c->view, replay_status, c);
                 if (c->needs_status_replay)
                         retry_after_oom(c);
         }
         apply_speaker_nodes(c);
-        r = view_run(c->view, uv_now(c->loop), BATCH_BUDGET, on_view_change, c);
-        if (view_desired_changed(c->view))
+        r = l2view_run(c->view, uv_now(c->loop), BATCH_BUDGET, on_view_change, c);
+        if (l2view_desired_changed(c->view))
                 c->publish_needed = true;
         if (r < 0)
                 retry_after_oom(c);
@@ -566,7 +566,7 @@ static void on_uid(void *ctx, const char *uid)
                 return;
         if (uid) {
                 pod_reader_set_own_uid(c->pod_reader, uid);
-                l2status_set_owner(c->l2status, c->pod, uid);
+                service_status_set_owner(c->l2status, c->pod, uid);
                 confstate_set_owner(c->confstate, c->pod, uid);
         }
         c->pod_lookup_done = true;
@@ -578,7 +578,7 @@ static void on_uid(void *ctx, const char *uid)
 /* If the view has pending work, the batch that finishes it records the moves. */
 static void record_moves_if_idle(struct control *c)
 {
-        const bool is_idle = c->converged && !view_is_dirty(c->view);
+        const bool is_idle = c->converged && !l2view_is_dirty(c->view);
 
         if (is_idle)
                 failover_events_record_moves(&c->failover_events, c->view);
@@ -594,13 +594,13 @@ static void on_failover_event(struct control *c, const struct failover_event *ev
         case FAILOVER_EVENT_MOVED: record_moves_if_idle(c); return;
         default: break;
         }
-        if (ev->type == FAILOVER_EVENT_ACQUIRED && view_set_active(c->view, &ev->ip) < 0)
+        if (ev->type == FAILOVER_EVENT_ACQUIRED && l2view_set_active(c->view, &ev->ip) < 0)
                 retry_after_oom(c);
         /* A blocked VIP (this node is elected, but another host answers) is reported to the view like a lost
          * VIP: this node does not answer for it. */
         if (ev->type == FAILOVER_EVENT_LOST || ev->type == FAILOVER_EVENT_REASSIGNED ||
                 ev->state == FAILOVER_BLOCKED)
-                view_set_inactive(c->view, &ev->ip, ev->node, ev->cause == FAILOVER_CAUSE_FOREIGN_HOST);
+                l2view_set_inactive(c->view, &ev->ip, ev->node, ev->cause == FAILOVER_CAUSE_FOREIGN_HOST);
         arm_timer(c);
 }
 
@@ -629,14 +629,14 @@ static void on_members(struct control *c, const struct dataplane_member *members
         changed |= c->alive.links_hash != links && c->alive.n > CANDIDATE_LIST_MAX;
         if (speaker_nodes_set_members(&c->speaker_nodes, members, n, uv_now(c->loop)) < 0)
                 retry_after_oom(c);
-        view_use_spread_groups(c->view, dataplane_members_spread(members, n) == NODE_META_SPREAD_ON);
+        l2view_use_spread_groups(c->view, dataplane_members_spread(members, n) == NODE_META_SPREAD_ON);
         if (!changed) {
                 arm_timer(c);
                 return;
         }
         c->node_addresses_dirty = true;
         failover_events_add_nodes(&c->failover_events, c->alive.names, c->alive.n);
-        view_members_changed(c->view);
+        l2view_members_changed(c->view);
         node_watch_mark_dirty(c->node_watch);
         start_if_synced(c);
         arm_timer(c);
@@ -646,12 +646,12 @@ void control_on_dataplane_event(struct control *c, const struct dataplane_event 
 {
         if (c->closer.closing)
                 return;
-        node_reporter_on_dataplane_event(c->node_report, ev);
+        l2report_on_dataplane_event(c->node_report, ev);
         switch (ev->type) {
         case DATAPLANE_LINKS:
                 c->no_packet_socket = link_health_no_sockets(ev->links, ev->n_links);
                 warm_start_on_links(c->warm_start, ev->links, ev->n_links);
-                if (view_update_links(c->view, ev->links, ev->n_links, uv_now(c->loop)) < 0)
+                if (l2view_update_links(c->view, ev->links, ev->n_links, uv_now(c->loop)) < 0)
                         retry_after_oom(c); /* The next link change retries the update. */
                 arm_timer(c);
                 break;
@@ -676,7 +676,7 @@ void control_on_dataplane_event(struct control *c, const struct dataplane_event 
 static void control_free(struct control *c)
 {
         config_errors_logged_free(&c->logged_config_errors);
-        view_free(c->view);
+        l2view_free(c->view);
         control_members_fini(&c->alive);
         speaker_nodes_fini(&c->speaker_nodes);
         failover_events_fini(&c->failover_events);
@@ -731,9 +731,9 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
         if (c->events)
                 events_close(c->events, closer_unref, closer_ref(&c->closer));
         if (c->l2status)
-                l2status_close(c->l2status, closer_unref, closer_ref(&c->closer));
+                service_status_close(c->l2status, closer_unref, closer_ref(&c->closer));
         if (c->node_report)
-                node_reporter_close(c->node_report, closer_unref, closer_ref(&c->closer));
+                l2report_close(c->node_report, closer_unref, closer_ref(&c->closer));
         if (c->confstate)
                 confstate_close(c->confstate, closer_unref, closer_ref(&c->closer));
         closer_close_handle(&c->closer, &c->timer);
@@ -766,7 +766,7 @@ static int open_informers(struct control *c)
 
 static size_t get_inactive_vips(void *ctx, struct ip *ips, size_t max)
 {
-        return view_inactive_vips(((const struct control *)ctx)->view, ips, max);
+        return l2view_inactive_vips(((const struct control *)ctx)->view, ips, max);
 }
 
 static void write_report(void *ctx, const char *text)
@@ -783,8 +783,8 @@ static int open_writers(struct control *c, const struct control_conf *conf)
         if (r < 0)
                 return r;
         c->service_events.events = c->failover_events.events = c->events;
-        r = l2status_new(&c->l2status,
-                &(struct l2status_conf){ .kube = c->kube,
+        r = service_status_new(&c->l2status,
+                &(struct service_status_conf){ .kube = c->kube,
                         .ns = c->ns,
                         .node = c->node,
                         .retain_ms = KEEP_STATUS_MS,
@@ -796,8 +796,8 @@ static int open_writers(struct control *c, const struct control_conf *conf)
                 &(struct confstate_conf){ .kube = c->kube, .ns = c->ns, .node = c->node });
         if (r < 0)
                 return r;
-        r = node_reporter_new(&c->node_report,
-                &(struct node_reporter_conf){ .loop = c->loop,
+        r = l2report_new(&c->node_report,
+                &(struct l2report_conf){ .loop = c->loop,
                         .memberlist = c->use_memberlist,
                         .ignore_exclude_lb = conf->ignore_exclude,
                         .any_subnet = conf->any_subnet,
@@ -836,7 +836,7 @@ static void open_metrics(struct control *c, struct metrics *reg)
         failover_events_init(&c->failover_events, c->node, reg);
 }
 
-static void save_vip(void *ctx, const struct view_active_vip *active)
+static void save_vip(void *ctx, const struct l2view_active_vip *active)
 {
         state_file_add(ctx, &active->ip, active->interfaces, active->n_interfaces, active->ns, active->name);
 }
@@ -845,7 +845,7 @@ static void save_active_vips(void *ctx, struct state_file_writer *w)
 {
         const struct control *c = ctx;
 
-        view_each_active_vip(c->view, save_vip, w);
+        l2view_each_active_vip(c->view, save_vip, w);
 }
 
 static void publish_saved(void *ctx, struct desired *d)
@@ -944,7 +944,7 @@ static int open_pod_reader(struct control *c, const struct control_conf *conf)
 
 static int report_watched(void *ctx, const struct nodereport_watched *v, size_t n)
 {
-        return node_reporter_set_watched(((struct control *)ctx)->node_report, v, n);
+        return l2report_set_watched(((struct control *)ctx)->node_report, v, n);
 }
 
 static int open_node_watch(struct control *c, const struct control_conf *conf)
@@ -1000,8 +1000,8 @@ int control_new(struct control **ret, const struct control_conf *conf)
         c->node = xstrdup(conf->node);
         c->pod = xstrdup(conf->pod);
         if (c->ns && c->node && c->pod)
-                r = view_new(&c->view,
-                        &(struct view_conf){ .node = conf->node,
+                r = l2view_new(&c->view,
+                        &(struct l2view_conf){ .node = conf->node,
                                 .lb_class = conf->lb_class,
                                 .ignore_exclude = conf->ignore_exclude,
                                 .grace_ms = conf->grace_ms,

@@ -33,7 +33,7 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         bool report_dead_nodes; /* --report-dead-nodes; see node_watch.h, also for the next two fields. */
         uint32_t failover_ms;
         uint16_t memberlist_port;
-        uint32_t grace_ms; /* Time for which deleted objects still count; see view_conf.grace_ms. */
+        uint32_t grace_ms; /* Time for which deleted objects still count; see l2view_conf.grace_ms. */
         const char *state_file_path; /* Path of the state file; see warm_start_conf.path. */
         /* The nodes that count as alive. Borrowed; unused when memberlist is enabled. */
         const struct members *members;

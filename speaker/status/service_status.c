@@ -12,7 +12,7 @@
  * OBSERVE_TIMEOUT_MS has passed. This prevents a stale cached copy from causing the same write again. A
  * failed write requeues the entry and pauses all entries.
  *
- * A "sweep" (l2sweep.h) is a list request that finds the objects that other nodes left for Services that this
+ * A "sweep" (status_sweep.h) is a list request that finds the objects that other nodes left for Services that this
  * node announces. */
 #include "speaker/status/service_status.h"
 
@@ -46,16 +46,16 @@
 /* Minimum time between two sweeps of all Services while new Services keep arriving, because such a list is
  * expensive. */
 #define FULL_SWEEP_INTERVAL_MS 30000
-#define EXPECT_DELETED         1 /* Value of l2status_entry.expected while waiting to observe a deletion. */
+#define EXPECT_DELETED         1 /* Value of service_status_entry.expected while waiting to observe a deletion. */
 
-struct l2status_entry { /* The state of one Service. Keep it small: there may be thousands. */
+struct service_status_entry { /* The state of one Service. Keep it small: there may be thousands. */
         struct tree_node node; /* Ordered by namespace and name. */
-        struct l2status_writer *w;
+        struct service_status_writer *w;
         /* The Service's ServiceL2Status in the informer's store; NULL if none. Must not be dereferenced after
-         * l2status_close(), because the store may be freed before the cancelled requests complete. */
+         * service_status_close(), because the store may be freed before the cancelled requests complete. */
         const struct object *cached;
         /* Link in either the write queue or the list of entries that wait for the watch. */
-        TAILQ_ENTRY(l2status_entry) link;
+        TAILQ_ENTRY(service_status_entry) link;
         struct kube_request *request;
         /* Hash of the resourceVersion that the watch must deliver, or EXPECT_DELETED; 0 if not waiting. */
         uint64_t expected;
@@ -74,26 +74,26 @@ struct l2status_entry { /* The state of one Service. Keep it small: there may be
         bool status_written;
         char ns[]; /* The Service's namespace, followed by its name; see service_name(). */
 };
-TAILQ_HEAD(l2status_entry_list, l2status_entry);
+TAILQ_HEAD(service_status_entry_list, service_status_entry);
 
-struct l2status_stale { /* An object to delete: a duplicate from this node, or a leftover from another node. */
-        TAILQ_ENTRY(l2status_stale) link;
-        struct l2status_writer *w;
+struct service_status_stale { /* An object to delete: a duplicate from this node, or a leftover from another node. */
+        TAILQ_ENTRY(service_status_stale) link;
+        struct service_status_writer *w;
         struct kube_request *request; /* The DELETE in flight; NULL while queued. */
         char name[];
 };
-TAILQ_HEAD(l2status_stale_list, l2status_stale);
+TAILQ_HEAD(service_status_stale_list, service_status_stale);
 
-enum l2status_action { ACTION_NONE, ACTION_CREATE, ACTION_SET_OWNER, ACTION_SET_STATUS, ACTION_DELETE };
+enum service_status_action { ACTION_NONE, ACTION_CREATE, ACTION_SET_OWNER, ACTION_SET_STATUS, ACTION_DELETE };
 
-struct l2status_writer {
+struct service_status_writer {
         struct kube *kube;
         struct informer *informer;
-        struct l2sweep *sweep;
+        struct status_sweep *sweep;
         char *ns, *node, *pod, *uid;
         struct tree entries;
-        struct l2status_entry_list queue, expecting;
-        struct l2status_stale_list stale, stale_in_flight;
+        struct service_status_entry_list queue, expecting;
+        struct service_status_stale_list stale, stale_in_flight;
         unsigned in_flight;
         bool started, paused, synced;
         void (*on_new_announcement)(void *ctx, const char *ns, const char *name);
@@ -101,7 +101,7 @@ struct l2status_writer {
         bool needs_full_sweep; /* The next sweep covers all Services, not only the newly announced ones. */
         /* The entries that have needs_sweep set, so that a small sweep need not search the tree. If n_unswept is
          * UNSWEPT_UNKNOWN, the array is not valid. */
-        struct l2status_entry *unswept[SWEEP_NAMES_MAX];
+        struct service_status_entry *unswept[SWEEP_NAMES_MAX];
         size_t n_unswept;
         unsigned sweep_delay_ms, retain_ms;
         uint64_t sweep_at_ms; /* When the next sweep is due; 0 if not scheduled. */
@@ -124,31 +124,31 @@ struct l2status_writer {
 static uint64_t hash_version(const char *rv)
 {
         /* Any string hash works here. Setting bit 1 keeps the result distinct from 0 and EXPECT_DELETED. */
-        return l2object_hash_owner(rv) | 2;
+        return status_object_hash_owner(rv) | 2;
 }
 
-static const char *service_name(const struct l2status_entry *e)
+static const char *service_name(const struct service_status_entry *e)
 {
         return e->ns + strlen(e->ns) + 1;
 }
 
-static struct l2object_desired desired_of(const struct l2status_entry *e)
+static struct status_object_desired desired_of(const struct service_status_entry *e)
 {
-        return (struct l2object_desired){ .node = e->w->node,
+        return (struct status_object_desired){ .node = e->w->node,
                 .service_ns = e->ns,
                 .service_name = service_name(e),
                 .interfaces = (const char *const *)e->interfaces,
                 .n_interfaces = e->n_interfaces };
 }
 
-static struct l2status_entry *entry_at(struct tree_node *node) /* Returns NULL if @node is NULL. */
+static struct service_status_entry *entry_at(struct tree_node *node) /* Returns NULL if @node is NULL. */
 {
-        return node ? container_of(node, struct l2status_entry, node) : NULL;
+        return node ? container_of(node, struct service_status_entry, node) : NULL;
 }
 
 static int key_cmp(const void *key, struct tree_node *node)
 {
-        const struct l2status_entry *e = entry_at(node);
+        const struct service_status_entry *e = entry_at(node);
         const char *const *service = key; /* The namespace, then the name. */
         int order = strcmp(service[0], e->ns);
 
@@ -161,15 +161,17 @@ static int entry_cmp(struct tree_node *a, struct tree_node *b)
 }
 
 /* Finds an entry without allocating, because handling a deletion must not fail when memory is short. */
-static struct l2status_entry *entry_find(const struct l2status_writer *w, const char *ns, const char *name)
+static struct service_status_entry *entry_find(
+        const struct service_status_writer *w, const char *ns, const char *name)
 {
         return entry_at(tree_find(&w->entries, (const char *[]){ ns, name }, key_cmp));
 }
 
-static struct l2status_entry *entry_get_or_create(struct l2status_writer *w, const char *ns, const char *name)
+static struct service_status_entry *entry_get_or_create(
+        struct service_status_writer *w, const char *ns, const char *name)
 {
         size_t ns_len = strlen(ns) + 1, name_len = strlen(name) + 1;
-        struct l2status_entry *e = entry_find(w, ns, name);
+        struct service_status_entry *e = entry_find(w, ns, name);
 
         if (e)
                 return e;
@@ -183,7 +185,7 @@ static struct l2status_entry *entry_get_or_create(struct l2status_writer *w, con
         return e;
 }
 
-static void entry_free(struct l2status_entry *e)
+static void entry_free(struct service_status_entry *e)
 {
         assert(!e->busy); /* The callback of the request still needs the entry. */
         tree_remove(&e->w->entries, &e->node);
@@ -197,10 +199,10 @@ static void entry_free(struct l2status_entry *e)
         free(e);
 }
 
-static enum l2status_action next_action(const struct l2status_entry *e)
+static enum service_status_action next_action(const struct service_status_entry *e)
 {
-        const struct l2object *cached = l2object_of(e->cached);
-        const struct l2status_writer *w = e->w;
+        const struct status_object *cached = status_object_of(e->cached);
+        const struct service_status_writer *w = e->w;
 
         assert(!w->closer.closing); /* The informer's store, and with it `cached`, may be gone. */
         if (e->rejected || e->busy || e->expected)
@@ -210,31 +212,31 @@ static enum l2status_action next_action(const struct l2status_entry *e)
         if (!e->announced || !cached)
                 return e->announced ? ACTION_CREATE : cached ? ACTION_DELETE : ACTION_NONE;
         if (cached->has_status &&
-                cached->identity_hash != l2object_hash_identity(w->node, e->ns, service_name(e)))
+                cached->identity_hash != status_object_hash_identity(w->node, e->ns, service_name(e)))
                 /* status.node, serviceName and serviceNamespace are immutable, so the object is deleted and
                  * recreated. */
                 return ACTION_DELETE;
-        if (w->uid && cached->owner_hash != l2object_hash_owner(w->uid))
+        if (w->uid && cached->owner_hash != status_object_hash_owner(w->uid))
                 return ACTION_SET_OWNER;
         if (!cached->has_status || !cached->is_sorted ||
                 !(cached->status_names_service || e->status_written) ||
-                cached->interfaces_hash !=
-                        l2object_hash_interfaces((const char *const *)e->interfaces, e->n_interfaces))
+                cached->names_hash !=
+                        status_object_hash_names((const char *const *)e->interfaces, e->n_interfaces))
                 return ACTION_SET_STATUS;
         return ACTION_NONE;
 }
 
 /* ---- timer: backoff, unobserved writes, sweeps ---- */
 
-static void process_queue(struct l2status_writer *w);
-static void enqueue_or_free(struct l2status_entry *e);
-static void start_sweep(struct l2status_writer *w);
+static void process_queue(struct service_status_writer *w);
+static void enqueue_or_free(struct service_status_entry *e);
+static void start_sweep(struct service_status_writer *w);
 
 static void on_timer(uv_timer_t *t);
 
-static void arm_timer(struct l2status_writer *w)
+static void arm_timer(struct service_status_writer *w)
 {
-        const struct l2status_entry *first = TAILQ_FIRST(&w->expecting);
+        const struct service_status_entry *first = TAILQ_FIRST(&w->expecting);
         uint64_t due = first ? first->expected_until_ms : UINT64_MAX;
 
         if (w->closer.closing)
@@ -253,9 +255,9 @@ static void arm_timer(struct l2status_writer *w)
                 timer_at(&w->timer, on_timer, due);
 }
 
-static void enqueue_all(struct l2status_writer *w, bool retry_rejected)
+static void enqueue_all(struct service_status_writer *w, bool retry_rejected)
 {
-        for (struct l2status_entry *e = entry_at(tree_first(&w->entries)), *next; e; e = next) {
+        for (struct service_status_entry *e = entry_at(tree_first(&w->entries)), *next; e; e = next) {
                 next = entry_at(tree_next(&e->node));
                 e->rejected &= !retry_rejected || e->busy;
                 enqueue_or_free(e);
@@ -263,7 +265,7 @@ static void enqueue_all(struct l2status_writer *w, bool retry_rejected)
 }
 
 /* Makes the entry wait for the watch to deliver @expected; 0 ends the wait. */
-static void set_expectation(struct l2status_entry *e, uint64_t expected)
+static void set_expectation(struct service_status_entry *e, uint64_t expected)
 {
         if (e->expected)
                 TAILQ_REMOVE(&e->w->expecting, e, link);
@@ -278,14 +280,14 @@ static void set_expectation(struct l2status_entry *e, uint64_t expected)
 
 static void on_timer(uv_timer_t *t)
 {
-        struct l2status_writer *w = container_of(t, struct l2status_writer, timer);
+        struct service_status_writer *w = container_of(t, struct service_status_writer, timer);
         uint64_t now = uv_now(t->loop);
 
         if (w->closer.closing)
                 return;
         if (w->paused && now >= w->pause_until_ms)
                 w->paused = false;
-        for (struct l2status_entry *e;
+        for (struct service_status_entry *e;
                 (e = TAILQ_FIRST(&w->expecting)) != NULL && now >= e->expected_until_ms;) {
                 set_expectation(e, 0);
                 enqueue_or_free(e);
@@ -305,7 +307,7 @@ static void on_timer(uv_timer_t *t)
         process_queue(w);
 }
 
-static void pause_writing(struct l2status_writer *w, unsigned retry_after_s)
+static void pause_writing(struct service_status_writer *w, unsigned retry_after_s)
 {
         if (w->paused)
                 return; /* Concurrent requests tend to fail together; back off only once for them. */
@@ -319,7 +321,7 @@ static bool is_permanent_error(int code)
         return code == ERR_DENIED || code == ERR_MISSING || code == ERR_REJECTED;
 }
 
-static void log_permanent_error(struct l2status_writer *w, int code, const char *message)
+static void log_permanent_error(struct service_status_writer *w, int code, const char *message)
 {
         if (is_permanent_error(code) &&
                 log_limit_ok(&w->log_limit, uv_now(w->timer.loop), LOG_INTERVAL_MS, NULL))
@@ -329,7 +331,7 @@ static void log_permanent_error(struct l2status_writer *w, int code, const char 
 
 /* ---- requests ---- */
 
-static int send_request(struct l2status_writer *w, struct kube_request **ret, const char *method,
+static int send_request(struct service_status_writer *w, struct kube_request **ret, const char *method,
         const char *name, const char *sub, const struct buf *body,
         void (*on_done)(void *ctx, const struct kube_response *res), void *ctx)
 {
@@ -374,7 +376,7 @@ static uint64_t parse_response(const struct kube_response *res, struct buf *name
 }
 
 /* Makes the entry wait for the watch to deliver @expected, unless the cache already shows that state. */
-static void expect_write(struct l2status_entry *e, uint64_t expected)
+static void expect_write(struct service_status_entry *e, uint64_t expected)
 {
         bool observed = expected == EXPECT_DELETED
                 ? !e->cached
@@ -389,9 +391,9 @@ static void expect_write(struct l2status_entry *e, uint64_t expected)
 /* Handles the response to the last request of an action. If @code is 0, the watch is expected to deliver
  * @expected. */
 static void finish_write(
-        struct l2status_entry *e, int code, uint64_t expected, const struct kube_response *res)
+        struct service_status_entry *e, int code, uint64_t expected, const struct kube_response *res)
 {
-        struct l2status_writer *w = e->w;
+        struct service_status_writer *w = e->w;
 
         assert(e->busy && w->in_flight > 0);
         e->request = NULL;
@@ -417,7 +419,7 @@ static void finish_write(
 
 static void on_written(void *ctx, const struct kube_response *res)
 {
-        struct l2status_entry *e = ctx;
+        struct service_status_entry *e = ctx;
         int code = denied_classify_write(e->w->kube, &e->w->permissions[ACTION_SET_STATUS], res);
 
         if (code == ERR_MISSING && e->cached)
@@ -429,7 +431,7 @@ static void on_written(void *ctx, const struct kube_response *res)
 
 static void on_deleted(void *ctx, const struct kube_response *res)
 {
-        struct l2status_entry *e = ctx;
+        struct service_status_entry *e = ctx;
         int code = denied_classify_write(e->w->kube, &e->w->permissions[ACTION_DELETE], res);
 
         finish_write(e, code == ERR_MISSING ? 0 : code, EXPECT_DELETED, res);
@@ -440,17 +442,17 @@ static void on_deleted(void *ctx, const struct kube_response *res)
 static void on_created(void *ctx, const struct kube_response *res)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
-        struct l2status_entry *e = ctx;
-        struct l2status_writer *w = e->w;
+        struct service_status_entry *e = ctx;
+        struct service_status_writer *w = e->w;
         int code = denied_classify_write(w->kube, &w->permissions[ACTION_CREATE], res);
         uint64_t expected = parse_response(res, &name);
 
         if (!w->closer.closing && code == 0) {
-                const struct l2object_desired desired = desired_of(e);
+                const struct status_object_desired desired = desired_of(e);
 
                 backoff_reset(&w->backoff);
                 e->status_written = true;
-                l2object_status_patch(&body, &desired);
+                status_object_status_patch(&body, &desired);
                 if (e->announced && name.len > 0 && buf_ok(&name) &&
                         send_request(w, &e->request, "PATCH", buf_str(&name), "status", &body, on_written,
                                 e) == 0) {
@@ -462,24 +464,24 @@ static void on_created(void *ctx, const struct kube_response *res)
         finish_write(e, code, expected, res);
 }
 
-static int start_action(struct l2status_entry *e, enum l2status_action action)
+static int start_action(struct service_status_entry *e, enum service_status_action action)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        const struct l2object_desired desired = desired_of(e);
-        struct l2status_writer *w = e->w;
+        const struct status_object_desired desired = desired_of(e);
+        struct service_status_writer *w = e->w;
         const char *name = e->cached ? e->cached->name : NULL;
 
         assert(!e->request && !e->expected); /* One write at a time for each Service. */
         switch (action) {
         case ACTION_CREATE:
-                l2object_create_body(&body, &desired, w->pod, w->uid);
+                status_object_create_body(&body, &desired, w->pod, w->uid);
                 return send_request(w, &e->request, "POST", NULL, NULL, &body, on_created, e);
         case ACTION_SET_OWNER:
-                l2object_owner_patch(&body, w->pod, w->uid);
+                status_object_owner_patch(&body, w->pod, w->uid);
                 return send_request(w, &e->request, "PATCH", name, NULL, &body, on_written, e);
         case ACTION_SET_STATUS:
                 e->status_written = true;
-                l2object_status_patch(&body, &desired);
+                status_object_status_patch(&body, &desired);
                 return send_request(w, &e->request, "PATCH", name, "status", &body, on_written, e);
         case ACTION_DELETE: return send_request(w, &e->request, "DELETE", name, NULL, NULL, on_deleted, e);
         case ACTION_NONE: break;
@@ -489,7 +491,7 @@ static int start_action(struct l2status_entry *e, enum l2status_action action)
 
 /* Queues the entry if it needs a write. Frees the entry if its Service is not announced, has no object, and
  * has no write pending. */
-static void enqueue_or_free(struct l2status_entry *e)
+static void enqueue_or_free(struct service_status_entry *e)
 {
         if (next_action(e) != ACTION_NONE && !e->queued) {
                 e->queued = true;
@@ -501,8 +503,8 @@ static void enqueue_or_free(struct l2status_entry *e)
 
 static void on_stale_deleted(void *ctx, const struct kube_response *res)
 {
-        struct l2status_stale *s = ctx;
-        struct l2status_writer *w = s->w;
+        struct service_status_stale *s = ctx;
+        struct service_status_writer *w = s->w;
         int code = denied_classify_write(w->kube, &w->permissions[ACTION_DELETE], res);
 
         assert(s->request && w->in_flight > 0);
@@ -521,14 +523,14 @@ static void on_stale_deleted(void *ctx, const struct kube_response *res)
         closer_unref(&w->closer);
 }
 
-static void process_queue(struct l2status_writer *w)
+static void process_queue(struct service_status_writer *w)
 {
         bool may_write = w->started && informer_is_synced(w->informer);
 
         while (may_write && !w->closer.closing && !w->paused && w->in_flight < IN_FLIGHT) {
-                struct l2status_stale *s = TAILQ_FIRST(&w->stale);
-                struct l2status_entry *e = TAILQ_FIRST(&w->queue);
-                enum l2status_action action = ACTION_NONE;
+                struct service_status_stale *s = TAILQ_FIRST(&w->stale);
+                struct service_status_entry *e = TAILQ_FIRST(&w->queue);
+                enum service_status_action action = ACTION_NONE;
 
                 if (e) {
                         TAILQ_REMOVE(&w->queue, e, link);
@@ -561,10 +563,10 @@ static void process_queue(struct l2status_writer *w)
         arm_timer(w);
 }
 
-static void add_stale(struct l2status_writer *w, const char *name)
+static void add_stale(struct service_status_writer *w, const char *name)
 {
         size_t len = strlen(name) + 1;
-        struct l2status_stale *s = xmalloc(sizeof(*s) + len);
+        struct service_status_stale *s = xmalloc(sizeof(*s) + len);
 
         if (!s)
                 /* Out of memory. The object stays until a later sweep or the next speaker finds it. */
@@ -579,7 +581,7 @@ static void add_stale(struct l2status_writer *w, const char *name)
 
 static bool is_announced(void *ctx, const char *ns, const char *name)
 {
-        const struct l2status_entry *e = entry_find(ctx, ns, name);
+        const struct service_status_entry *e = entry_find(ctx, ns, name);
 
         return e && e->announced;
 }
@@ -589,7 +591,7 @@ static void on_stale_found(void *ctx, const char *object)
         add_stale(ctx, object);
 }
 
-static void schedule_sweep(struct l2status_writer *w, uint64_t in_ms)
+static void schedule_sweep(struct service_status_writer *w, uint64_t in_ms)
 {
         if (w->sweep_at_ms == 0)
                 w->sweep_at_ms = uv_now(w->timer.loop) + in_ms + 1;
@@ -597,7 +599,7 @@ static void schedule_sweep(struct l2status_writer *w, uint64_t in_ms)
 
 static void on_sweep_done(void *ctx, int code)
 {
-        struct l2status_writer *w = ctx;
+        struct service_status_writer *w = ctx;
 
         w->sweep = NULL;
         if (!w->closer.closing && code < 0) {
@@ -609,9 +611,9 @@ static void on_sweep_done(void *ctx, int code)
         closer_unref(&w->closer);
 }
 
-static void mark_unswept(struct l2status_entry *e)
+static void mark_unswept(struct service_status_entry *e)
 {
-        struct l2status_writer *w = e->w;
+        struct service_status_writer *w = e->w;
         size_t at = w->n_unswept;
 
         if (e->needs_sweep)
@@ -628,7 +630,7 @@ static void mark_unswept(struct l2status_entry *e)
         w->n_unswept++;
 }
 
-static void mark_all_swept(struct l2status_writer *w)
+static void mark_all_swept(struct service_status_writer *w)
 {
         if (w->n_unswept == UNSWEPT_UNKNOWN) {
                 TREE_FOREACH (node, &w->entries)
@@ -641,7 +643,8 @@ static void mark_all_swept(struct l2status_writer *w)
 
 /* Stores the names of the Services announced since the last sweep in @names and returns their number. Returns
  * SWEEP_NAMES_MAX + 1 if there are more than SWEEP_NAMES_MAX. */
-static size_t collect_unswept(const struct l2status_writer *w, const char *names[static SWEEP_NAMES_MAX])
+static size_t collect_unswept(
+        const struct service_status_writer *w, const char *names[static SWEEP_NAMES_MAX])
 {
         size_t n = 0;
 
@@ -652,7 +655,7 @@ static size_t collect_unswept(const struct l2status_writer *w, const char *names
                 return n;
         }
         TREE_FOREACH (node, &w->entries) {
-                const struct l2status_entry *e = entry_at(node);
+                const struct service_status_entry *e = entry_at(node);
 
                 if (!e->needs_sweep || !e->announced)
                         continue;
@@ -663,7 +666,7 @@ static size_t collect_unswept(const struct l2status_writer *w, const char *names
         return n;
 }
 
-static void start_sweep(struct l2status_writer *w)
+static void start_sweep(struct service_status_writer *w)
 {
         uint64_t now = uv_now(w->timer.loop);
         const char *names[SWEEP_NAMES_MAX];
@@ -683,8 +686,8 @@ static void start_sweep(struct l2status_writer *w)
         if (full)
                 w->last_full_sweep_ms = now;
         w->needs_full_sweep = false;
-        if (l2sweep_start(&w->sweep,
-                    &(struct l2sweep_conf){ .kube = w->kube,
+        if (status_sweep_start(&w->sweep,
+                    &(struct status_sweep_conf){ .kube = w->kube,
                             .ns = w->ns,
                             .node = w->node,
                             .services = names,
@@ -704,13 +707,13 @@ static void start_sweep(struct l2status_writer *w)
 
 static bool has_service(const struct object *o)
 {
-        return o && l2object_of(o)->service_name[0] != '\0';
+        return o && status_object_of(o)->service_name[0] != '\0';
 }
 
-static void unlink_object(struct l2status_writer *w, const struct object *old)
+static void unlink_object(struct service_status_writer *w, const struct object *old)
 {
-        struct l2status_entry *e =
-                entry_find(w, l2object_of(old)->service_ns, l2object_of(old)->service_name);
+        struct service_status_entry *e =
+                entry_find(w, status_object_of(old)->service_ns, status_object_of(old)->service_name);
 
         if (!e || e->cached != old)
                 return;
@@ -721,10 +724,11 @@ static void unlink_object(struct l2status_writer *w, const struct object *old)
         enqueue_or_free(e);
 }
 
-static void link_object(struct l2status_writer *w, const struct object *old, const struct object *updated)
+static void link_object(
+        struct service_status_writer *w, const struct object *old, const struct object *updated)
 {
-        struct l2status_entry *e =
-                entry_get_or_create(w, l2object_of(updated)->service_ns, l2object_of(updated)->service_name);
+        struct service_status_entry *e = entry_get_or_create(
+                w, status_object_of(updated)->service_ns, status_object_of(updated)->service_name);
 
         if (!e)
                 return; /* Out of memory. The object is ignored until it changes again. */
@@ -741,10 +745,10 @@ static void link_object(struct l2status_writer *w, const struct object *old, con
 
 static void on_change(void *ctx, const struct object *old, const struct object *updated)
 {
-        struct l2status_writer *w = ctx;
+        struct service_status_writer *w = ctx;
         bool same = has_service(old) && has_service(updated) &&
-                strcmp(l2object_of(old)->service_name, l2object_of(updated)->service_name) == 0 &&
-                strcmp(l2object_of(old)->service_ns, l2object_of(updated)->service_ns) == 0;
+                strcmp(status_object_of(old)->service_name, status_object_of(updated)->service_name) == 0 &&
+                strcmp(status_object_of(old)->service_ns, status_object_of(updated)->service_ns) == 0;
 
         if (w->closer.closing)
                 return;
@@ -755,17 +759,17 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         process_queue(w);
 }
 
-static bool is_new_announcement(const struct l2status_entry *e)
+static bool is_new_announcement(const struct service_status_entry *e)
 {
-        return e->announced && !(e->cached && l2object_of(e->cached)->has_status);
+        return e->announced && !(e->cached && status_object_of(e->cached)->has_status);
 }
 
-static void mark_synced(struct l2status_writer *w)
+static void mark_synced(struct service_status_writer *w)
 {
         if (w->synced || w->closer.closing)
                 return;
         w->synced = true;
-        for (struct l2status_entry *e = TAILQ_FIRST(&w->queue); e && w->on_new_announcement;
+        for (struct service_status_entry *e = TAILQ_FIRST(&w->queue); e && w->on_new_announcement;
                 e = TAILQ_NEXT(e, link))
                 /* Nothing is written before the first sync, so every new announcement is still in the
                  * queue. */
@@ -781,7 +785,7 @@ static void on_synced(void *ctx)
 
 static void on_state(void *ctx, bool ok, int code, const char *message)
 {
-        struct l2status_writer *w = ctx;
+        struct service_status_writer *w = ctx;
 
         if (ok || w->closer.closing)
                 return;
@@ -792,14 +796,14 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 
 /* ---- lifecycle and public functions ---- */
 
-static struct l2status_writer *writer_free(struct l2status_writer *w)
+static struct service_status_writer *writer_free(struct service_status_writer *w)
 {
         if (!w)
                 return NULL;
         assert(w->in_flight == 0 && TAILQ_EMPTY(&w->stale_in_flight) && !w->sweep);
         while (w->entries.root)
                 entry_free(entry_at(w->entries.root));
-        for (struct l2status_stale *s; (s = TAILQ_FIRST(&w->stale)) != NULL;) {
+        for (struct service_status_stale *s; (s = TAILQ_FIRST(&w->stale)) != NULL;) {
                 TAILQ_REMOVE(&w->stale, s, link);
                 free(s);
         }
@@ -810,16 +814,16 @@ static struct l2status_writer *writer_free(struct l2status_writer *w)
         free(w);
         return NULL;
 }
-DEFINE_CLEANUP(struct l2status_writer, writer_free);
+DEFINE_CLEANUP(struct service_status_writer, writer_free);
 
 static void destroy(void *object)
 {
         (void)writer_free(object);
 }
 
-int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
+int service_status_new(struct service_status_writer **ret, const struct service_status_conf *conf)
 {
-        CLEANUP(writer_freep) struct l2status_writer *w = xcalloc(1, sizeof(*w));
+        CLEANUP(writer_freep) struct service_status_writer *w = xcalloc(1, sizeof(*w));
         char label[LABEL_VALUE_MAX];
         int r;
 
@@ -845,7 +849,7 @@ int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
                         .ns = conf->ns,
                         .query = INFORMER_BY_LABELS "metallb.io%2Fnode%3D",
                         .query_value = label_value(label, conf->node),
-                        .decode = l2object_decode,
+                        .decode = status_object_decode,
                         .on_change = on_change,
                         .on_synced = on_synced,
                         .on_state = on_state,
@@ -860,22 +864,22 @@ int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
         return 0;
 }
 
-void l2status_close(struct l2status_writer *w, void (*closed)(void *ctx), void *ctx)
+void service_status_close(struct service_status_writer *w, void (*closed)(void *ctx), void *ctx)
 {
         if (!closer_begin(&w->closer, closed, ctx))
                 return;
         TREE_FOREACH (node, &w->entries)
                 if (entry_at(node)->request)
                         kube_cancel(entry_at(node)->request);
-        for (struct l2status_stale *s = TAILQ_FIRST(&w->stale_in_flight); s; s = TAILQ_NEXT(s, link))
+        for (struct service_status_stale *s = TAILQ_FIRST(&w->stale_in_flight); s; s = TAILQ_NEXT(s, link))
                 kube_cancel(s->request);
         if (w->sweep)
-                l2sweep_cancel(w->sweep);
+                status_sweep_cancel(w->sweep);
         informer_close(w->informer, closer_unref, closer_ref(&w->closer));
         closer_close_last(&w->closer, &w->timer);
 }
 
-void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *uid)
+void service_status_set_owner(struct service_status_writer *w, const char *pod, const char *uid)
 {
         char *own_pod = xstrdup(pod), *own_uid = xstrdup(uid);
 
@@ -892,16 +896,16 @@ void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *
         process_queue(w);
 }
 
-int l2status_announce(
-        struct l2status_writer *w, const char *ns, const char *name, const char *const *interfaces, size_t n)
+int service_status_announce(struct service_status_writer *w, const char *ns, const char *name,
+        const char *const *interfaces, size_t n)
 {
-        struct l2status_entry *e = entry_get_or_create(w, ns, name);
+        struct service_status_entry *e = entry_get_or_create(w, ns, name);
         char **copy;
         int r;
 
         if (!e)
                 return -ENOMEM;
-        r = l2object_copy_names(&copy, interfaces, n);
+        r = status_object_copy_names(&copy, interfaces, n);
         if (r < 0) {
                 enqueue_or_free(e);
                 return r;
@@ -920,21 +924,22 @@ int l2status_announce(
         return 0;
 }
 
-bool l2status_is_synced(const struct l2status_writer *w)
+bool service_status_is_synced(const struct service_status_writer *w)
 {
         return w->synced;
 }
 
-bool l2status_exists(const struct l2status_writer *w, const char *ns, const char *name)
+bool service_status_exists(const struct service_status_writer *w, const char *ns, const char *name)
 {
-        const struct l2status_entry *e = entry_find(w, ns, name);
+        const struct service_status_entry *e = entry_find(w, ns, name);
 
-        return e && (e->announced || !e->was_announced) && e->cached && l2object_of(e->cached)->has_status;
+        return e && (e->announced || !e->was_announced) && e->cached &&
+                status_object_of(e->cached)->has_status;
 }
 
-void l2status_withdraw(struct l2status_writer *w, const char *ns, const char *name)
+void service_status_withdraw(struct service_status_writer *w, const char *ns, const char *name)
 {
-        struct l2status_entry *e = entry_find(w, ns, name);
+        struct service_status_entry *e = entry_find(w, ns, name);
 
         if (!e)
                 return;
@@ -944,7 +949,7 @@ void l2status_withdraw(struct l2status_writer *w, const char *ns, const char *na
         process_queue(w);
 }
 
-void l2status_start(struct l2status_writer *w)
+void service_status_start(struct service_status_writer *w)
 {
         if (!w->started && w->retain_ms)
                 w->retain_until_ms = uv_now(w->timer.loop) + w->retain_ms;

@@ -15,15 +15,15 @@
  * servicel2statuses/status. */
 #include "common/kube/kube.h"
 
-struct l2status_writer;
+struct service_status_writer;
 
-struct l2status_conf { /* The struct and its strings are copied. */
+struct service_status_conf { /* The struct and its strings are copied. */
         struct kube *kube;
         const char *ns; /* The installation's namespace. */
         const char *node;
         /* Delay from announcing a Service to searching for other nodes' objects for it; 0 means 2000. */
         unsigned sweep_delay_ms;
-        /* How long after l2status_start() to retain an earlier speaker's objects whose Services have not been
+        /* How long after service_status_start() to retain an earlier speaker's objects whose Services have not been
          * announced again. The delay is needed because a restarted speaker probes the LAN before it takes an
          * address back. 0 disables the delay. */
         unsigned retain_ms;
@@ -33,26 +33,26 @@ struct l2status_conf { /* The struct and its strings are copied. */
         void *ctx;
 };
 
-int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf) MUST_CHECK;
+int service_status_new(struct service_status_writer **ret, const struct service_status_conf *conf) MUST_CHECK;
 /* Closes asynchronously. Call this before kube_close(), and call no other function on @w afterwards. */
-void l2status_close(struct l2status_writer *w, void (*closed)(void *ctx), void *ctx);
+void service_status_close(struct service_status_writer *w, void (*closed)(void *ctx), void *ctx);
 
 /* Sets the speaker's Pod as the owner of all new and existing objects. Until this is called, objects are
  * created without an owner. */
-void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *uid);
+void service_status_set_owner(struct service_status_writer *w, const char *pod, const char *uid);
 /* Declares that this node announces the Service on @interfaces, which must be sorted; an empty list means all
  * interfaces. Repeating the call causes no extra write. Returns 0, or -ENOMEM, in which case the caller
  * should try again. */
-int l2status_announce(struct l2status_writer *w, const char *ns, const char *name,
+int service_status_announce(struct service_status_writer *w, const char *ns, const char *name,
         const char *const *interfaces, size_t n) MUST_CHECK;
 /* Declares that this node no longer announces the Service. */
-void l2status_withdraw(struct l2status_writer *w, const char *ns, const char *name);
-/* False until the initial list has completed or failed permanently. Until then l2status_exists() is not
+void service_status_withdraw(struct service_status_writer *w, const char *ns, const char *name);
+/* False until the initial list has completed or failed permanently. Until then service_status_exists() is not
  * reliable, and Services that have no status object yet are reported through on_new_announcement() when the
  * wait ends. */
-bool l2status_is_synced(const struct l2status_writer *w);
+bool service_status_is_synced(const struct service_status_writer *w);
 /* True if the API has an object from this node with a status for the Service. This means that the node
  * announced the Service earlier and has not withdrawn it. */
-bool l2status_exists(const struct l2status_writer *w, const char *ns, const char *name);
+bool service_status_exists(const struct service_status_writer *w, const char *ns, const char *name);
 /* Enables writes and deletions. Call this after all currently announced Services have been declared. */
-void l2status_start(struct l2status_writer *w);
+void service_status_start(struct service_status_writer *w);

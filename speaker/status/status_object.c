@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements l2object.h. */
+/* Implements status_object.h. */
 #include "speaker/status/status_object.h"
 
 #include <errno.h>
@@ -11,13 +11,13 @@
 #include "common/base/fnv.h"
 
 /* A 64-bit hash is enough to distinguish the Services that one node announces. */
-uint64_t l2object_hash_identity(const char *node, const char *service_ns, const char *service_name)
+uint64_t status_object_hash_identity(const char *node, const char *service_ns, const char *service_name)
 {
         return fnv_text(fnv_text(fnv_text(FNV_BASIS, node), service_ns), service_name);
 }
 
 /* The hashes of the names are added up, so that their order does not matter. */
-uint64_t l2object_hash_interfaces(const char *const *interfaces, size_t n)
+uint64_t status_object_hash_names(const char *const *interfaces, size_t n)
 {
         uint64_t sum = n;
 
@@ -26,12 +26,12 @@ uint64_t l2object_hash_interfaces(const char *const *interfaces, size_t n)
         return sum;
 }
 
-uint64_t l2object_hash_owner(const char *uid)
+uint64_t status_object_hash_owner(const char *uid)
 {
         return fnv_text(FNV_BASIS, uid);
 }
 
-int l2object_copy_names(char ***ret, const char *const *names, size_t n)
+int status_object_copy_names(char ***ret, const char *const *names, size_t n)
 {
         size_t size = n * sizeof(char *);
         char **block, *p;
@@ -58,7 +58,7 @@ int l2object_copy_names(char ***ret, const char *const *names, size_t n)
 
 static int fill(struct object *o, const cJSON *json)
 {
-        struct l2object *s = (struct l2object *)o;
+        struct status_object *s = (struct status_object *)o;
         const cJSON *meta = json_at(json, "metadata"), *labels = json_at(meta, "labels");
         const cJSON *status = json_at(json, "status"), *list = NULL, *item, *owners = NULL;
         const char *previous = "";
@@ -67,7 +67,7 @@ static int fill(struct object *o, const cJSON *json)
         s->service_name = object_text(o->arena, labels, "metallb.io/service-name");
         s->has_status = json_str_at(status, "node", NULL) != NULL;
         s->status_names_service = json_str_at(status, "serviceName", NULL) != NULL;
-        s->identity_hash = l2object_hash_identity(json_str_at(status, "node", ""),
+        s->identity_hash = status_object_hash_identity(json_str_at(status, "node", ""),
                 s->status_names_service ? json_str_at(status, "serviceNamespace", "") : s->service_ns,
                 json_str_at(status, "serviceName", s->service_name));
         s->is_sorted = true;
@@ -75,20 +75,21 @@ static int fill(struct object *o, const cJSON *json)
                 cJSON_ArrayForEach (item, list) {
                         const char *name = json_str_at(item, "name", "");
 
-                        s->interfaces_hash += fnv_text(FNV_BASIS, name) + 1;
+                        s->names_hash += fnv_text(FNV_BASIS, name) + 1;
                         s->is_sorted = s->is_sorted && strcmp(previous, name) < 0;
                         previous = name;
                 }
         }
         if (json_arr(meta, "ownerReferences", &owners) == 0 && cJSON_GetArraySize(owners) == 1)
-                s->owner_hash = l2object_hash_owner(json_str_at(cJSON_GetArrayItem(owners, 0), "uid", ""));
+                s->owner_hash =
+                        status_object_hash_owner(json_str_at(cJSON_GetArrayItem(owners, 0), "uid", ""));
         return 0;
 }
 
-int l2object_decode(struct object **ret, const cJSON *json)
+int status_object_decode(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = {
-                .size = sizeof(struct l2object), .minimal_metadata = true, .fill = fill
+                .size = sizeof(struct status_object), .minimal_metadata = true, .fill = fill
         };
 
         return object_build(ret, &kind, json);
@@ -103,8 +104,8 @@ static void add_owner_references(struct buf *b, const char *pod, const char *uid
         buf_adds(b, "}]");
 }
 
-void l2object_create_body(
-        struct buf *b, const struct l2object_desired *desired, const char *pod, const char *uid)
+void status_object_create_body(
+        struct buf *b, const struct status_object_desired *desired, const char *pod, const char *uid)
 {
         char value[LABEL_VALUE_MAX];
 
@@ -124,14 +125,14 @@ void l2object_create_body(
         buf_adds(b, "},\"spec\":{}}");
 }
 
-void l2object_owner_patch(struct buf *b, const char *pod, const char *uid)
+void status_object_owner_patch(struct buf *b, const char *pod, const char *uid)
 {
         buf_adds(b, "{\"metadata\":{");
         add_owner_references(b, pod, uid);
         buf_adds(b, "}}");
 }
 
-void l2object_status_patch(struct buf *b, const struct l2object_desired *desired)
+void status_object_status_patch(struct buf *b, const struct status_object_desired *desired)
 {
         buf_adds(b, "{\"status\":{\"node\":");
         buf_add_json(b, desired->node);

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* l2object - decodes ServiceL2Status objects and builds the request bodies that create and update them. Pure:
+/* status_object - decodes ServiceL2Status objects and builds the request bodies that create and update them. Pure:
  * no I/O, clock or logging.
  *
  * A node may have thousands of these objects, so the decoded form consists mostly of hashes. */
 #include "common/api/object.h"
 #include "common/base/buf.h"
 
-struct l2object { /* A stored ServiceL2Status. The label list and the strings of the status are not kept. */
+struct status_object { /* A stored ServiceL2Status. The label list and the strings of the status are not kept. */
         struct object meta;
         const char *service_ns, *service_name; /* Taken from the labels; "" if absent. */
         /* Hash of status.node, serviceName and serviceNamespace, which are immutable once set. */
         uint64_t identity_hash;
-        uint64_t interfaces_hash; /* Order-independent hash of status.interfaces. */
+        uint64_t names_hash; /* Order-independent hash of status.interfaces. */
         /* Hash of the UID in ownerReferences; 0 unless that list has exactly one entry. */
         uint64_t owner_hash;
         bool has_status;
@@ -23,29 +23,29 @@ struct l2object { /* A stored ServiceL2Status. The label list and the strings of
         bool is_sorted;
 };
 
-int l2object_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-static inline const struct l2object *l2object_of(const struct object *o)
+int status_object_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+static inline const struct status_object *status_object_of(const struct object *o)
 {
-        return (const struct l2object *)o;
+        return (const struct status_object *)o;
 }
 
-struct l2object_desired { /* The desired content of a ServiceL2Status. All pointers are borrowed. */
+struct status_object_desired { /* The desired content of a ServiceL2Status. All pointers are borrowed. */
         const char *node, *service_ns, *service_name;
         const char *const *interfaces; /* Sorted. An empty list means all interfaces. */
         size_t n_interfaces;
 };
 
-uint64_t l2object_hash_identity(const char *node, const char *service_ns, const char *service_name);
-uint64_t l2object_hash_interfaces(const char *const *interfaces, size_t n);
-uint64_t l2object_hash_owner(const char *uid);
+uint64_t status_object_hash_identity(const char *node, const char *service_ns, const char *service_name);
+uint64_t status_object_hash_names(const char *const *interfaces, size_t n);
+uint64_t status_object_hash_owner(const char *uid);
 /* Copies an array of strings into a single allocation, which the caller releases with free(). Sets *ret to
  * NULL if @n is 0. Returns 0 or -ENOMEM. */
-int l2object_copy_names(char ***ret, const char *const *names, size_t n) MUST_CHECK;
+int status_object_copy_names(char ***ret, const char *const *names, size_t n) MUST_CHECK;
 
 /* These functions append request bodies: a POST that creates the object (the API server generates the name),
  * a merge patch of its ownerReferences, and a merge patch of its status. If @pod is NULL, the object is
  * created without an owner. */
-void l2object_create_body(
-        struct buf *b, const struct l2object_desired *desired, const char *pod, const char *uid);
-void l2object_owner_patch(struct buf *b, const char *pod, const char *uid);
-void l2object_status_patch(struct buf *b, const struct l2object_desired *desired);
+void status_object_create_body(
+        struct buf *b, const struct status_object_desired *desired, const char *pod, const char *uid);
+void status_object_owner_patch(struct buf *b, const char *pod, const char *uid);
+void status_object_status_patch(struct buf *b, const struct status_object_desired *desired);

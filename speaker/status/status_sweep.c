@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements l2sweep.h with a streamed list request whose label selector excludes this node. */
+/* Implements status_sweep.h with a streamed list request whose label selector excludes this node. */
 #include "speaker/status/status_sweep.h"
 
 #include <errno.h>
@@ -15,15 +15,16 @@
 
 #define OBJECT_MAX ((size_t)1 << 20)
 
-struct l2sweep {
-        struct l2sweep_conf conf; /* The strings in conf are not used after l2sweep_start() returns. */
+struct status_sweep {
+        struct status_sweep_conf
+                conf; /* The strings in conf are not used after status_sweep_start() returns. */
         char node[LABEL_VALUE_MAX];
         struct stream *stream;
         struct kube_request *request;
         bool cancelled;
 };
 
-static struct l2sweep *l2sweep_free(struct l2sweep *s)
+static struct status_sweep *status_sweep_free(struct status_sweep *s)
 {
         if (!s)
                 return NULL;
@@ -31,40 +32,41 @@ static struct l2sweep *l2sweep_free(struct l2sweep *s)
         free(s);
         return NULL;
 }
-DEFINE_CLEANUP(struct l2sweep, l2sweep_free);
+DEFINE_CLEANUP(struct status_sweep, status_sweep_free);
 
 static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         CLEANUP(object_freep) struct object *o = NULL;
-        struct l2sweep *s = ctx;
+        struct status_sweep *s = ctx;
         const cJSON *node;
         int r;
 
         if (truncated || json_parse(&tree, bytes, len) < 0)
                 return 0; /* Skip oversized or malformed objects; no speaker wrote them. */
-        r = l2object_decode(&o, tree);
+        r = status_object_decode(&o, tree);
         if (r < 0)
                 return r == -ENOMEM ? r : 0;
         node = cJSON_GetObjectItemCaseSensitive(json_at(tree, "metadata.labels"), "metallb.io/node");
         if (!cJSON_IsString(node) || strcmp(node->valuestring, s->node) == 0)
                 return 0;
         if (!s->cancelled &&
-                s->conf.is_announced(s->conf.ctx, l2object_of(o)->service_ns, l2object_of(o)->service_name))
+                s->conf.is_announced(
+                        s->conf.ctx, status_object_of(o)->service_ns, status_object_of(o)->service_name))
                 s->conf.on_stale_found(s->conf.ctx, o->name);
         return 0;
 }
 
 static int on_data(void *ctx, const char *bytes, size_t len)
 {
-        struct l2sweep *s = ctx;
+        struct status_sweep *s = ctx;
 
         return len > 0 ? stream_write(s->stream, bytes, len) : 0;
 }
 
 static void on_done(void *ctx, const struct kube_response *res)
 {
-        CLEANUP(l2sweep_freep) struct l2sweep *s = ctx;
+        CLEANUP(status_sweep_freep) struct status_sweep *s = ctx;
         int code = kube_response_code(res);
 
         if (code == 0)
@@ -72,7 +74,7 @@ static void on_done(void *ctx, const struct kube_response *res)
         s->conf.on_done(s->conf.ctx, s->cancelled ? -ECANCELED : code);
 }
 
-static void add_query(struct buf *b, const struct l2sweep_conf *conf, const char *node)
+static void add_query(struct buf *b, const struct status_sweep_conf *conf, const char *node)
 {
         CLEANUP(buf_fini) struct buf selector = BUF_INIT;
 
@@ -90,9 +92,9 @@ static void add_query(struct buf *b, const struct l2sweep_conf *conf, const char
         buf_add_url(b, buf_str(&selector));
 }
 
-int l2sweep_start(struct l2sweep **ret, const struct l2sweep_conf *conf)
+int status_sweep_start(struct status_sweep **ret, const struct status_sweep_conf *conf)
 {
-        CLEANUP(l2sweep_freep) struct l2sweep *s = xcalloc(1, sizeof(*s));
+        CLEANUP(status_sweep_freep) struct status_sweep *s = xcalloc(1, sizeof(*s));
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         int r;
 
@@ -123,7 +125,7 @@ int l2sweep_start(struct l2sweep **ret, const struct l2sweep_conf *conf)
         return 0;
 }
 
-void l2sweep_cancel(struct l2sweep *s)
+void status_sweep_cancel(struct status_sweep *s)
 {
         if (s->cancelled)
                 return;

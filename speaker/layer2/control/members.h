@@ -26,7 +26,7 @@ int control_members_set(struct control_members *list, const struct dataplane_mem
         void *ctx) MUST_CHECK;
 /* True if @node is alive or awaited. Has the signature of the callback in struct members. */
 bool control_members_has(void *members, const char *node);
-/* Returns how well @node can announce @ip. Has the signature of view_conf.reachability. A node that is
+/* Returns how well @node can announce @ip. Has the signature of l2view_conf.reachability. A node that is
  * unknown or advertises no links is assumed to reach @ip. A dampened link (a link that has just recovered)
  * counts as up. */
 enum node_meta_reach control_members_reachability(

@@ -193,17 +193,17 @@ void warm_start_on_probe_results(struct warm_start *ws, const struct dataplane_p
 }
 
 /* True if the view announces @ip for @service, which is given as "<namespace>/<name>". */
-static bool still_announced(struct view *view, const struct ip *ip, const char *service)
+static bool still_announced(struct l2view *view, const struct ip *ip, const char *service)
 {
         const char *slash = strchr(service, '/');
         char ns[256];
 
         /* A namespace has at most 63 characters. */
         (void)snprintf(ns, sizeof(ns), "%.*s", (int)(slash - service), service);
-        return view_is_announced(view, ns, slash + 1, ip);
+        return l2view_is_announced(view, ns, slash + 1, ip);
 }
 
-static void deactivate_saved_vips(struct warm_start *ws, struct view *view)
+static void deactivate_saved_vips(struct warm_start *ws, struct l2view *view)
 {
         size_t kept = 0, withdrawn = 0;
 
@@ -344,7 +344,7 @@ void warm_start_on_synced(struct warm_start *ws)
                 (void)uv_timer_stop(&ws->timer);
 }
 
-void warm_start_on_converged(struct warm_start *ws, struct view *view)
+void warm_start_on_converged(struct warm_start *ws, struct l2view *view)
 {
         if (ws->closer.closing || ws->phase == CONVERGED)
                 return;

@@ -52,7 +52,7 @@ void warm_start_on_links(struct warm_start *ws, const struct link_state_iface *l
 void warm_start_on_synced(struct warm_start *ws);
 /* Called when all elections have run and the caller is about to publish its own desired set. From this call
  * on, the state file is written. */
-void warm_start_on_converged(struct warm_start *ws, struct view *view);
+void warm_start_on_converged(struct warm_start *ws, struct l2view *view);
 /* Schedules a write, because this node's VIPs or their Services have changed. */
 void warm_start_mark_dirty(struct warm_start *ws);
 void warm_start_close(struct warm_start *ws, void (*closed)(void *ctx), void *ctx);

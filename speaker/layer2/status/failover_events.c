@@ -77,7 +77,7 @@ struct failover_warning {
         const char *reason, *message;
 };
 
-static void record_service_event(void *ctx, const struct view_service_ref *service)
+static void record_service_event(void *ctx, const struct l2view_service_ref *service)
 {
         const struct failover_warning *warning = ctx;
 
@@ -86,7 +86,7 @@ static void record_service_event(void *ctx, const struct view_service_ref *servi
                 EVENT_WARNING, warning->reason, "%s", warning->message);
 }
 
-static void report_other_responder(struct failover_events *fe, struct view *view,
+static void report_other_responder(struct failover_events *fe, struct l2view *view,
         const struct failover_event *ev, const char *reason, const char *message)
 {
         char ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
@@ -97,10 +97,10 @@ static void report_other_responder(struct failover_events *fe, struct view *view
                 F_STR("ip", ip_format(&ev->ip, ip)), F_STR("mac", mac), F_STR("interface", ev->link),
                 F_STR("announcer", ev->node ? ev->node : ""), F_STR("state", failover_state_name(ev->state)));
         if (fe->events)
-                view_each_service_of(view, &ev->ip, record_service_event, &warning);
+                l2view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
-static void report_blocked(struct failover_events *fe, struct view *view, const struct failover_event *ev)
+static void report_blocked(struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
 {
         char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX];
 
@@ -117,7 +117,7 @@ static void report_blocked(struct failover_events *fe, struct view *view, const 
 }
 
 static void report_handover_stalled(
-        struct failover_events *fe, struct view *view, const struct failover_event *ev)
+        struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
 {
         char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX];
         struct failover_warning warning = { fe, "announceKept", message };
@@ -130,10 +130,10 @@ static void report_handover_stalled(
                 F_STR("event", warning.reason), F_STR("ip", ip),
                 F_STR("announcer", ev->node ? ev->node : ""));
         if (fe->events)
-                view_each_service_of(view, &ev->ip, record_service_event, &warning);
+                l2view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
-static void report_conflict(struct failover_events *fe, struct view *view, const struct failover_event *ev)
+static void report_conflict(struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
 {
         char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
 
@@ -147,7 +147,7 @@ static void report_conflict(struct failover_events *fe, struct view *view, const
         report_other_responder(fe, view, ev, "addressConflict", message);
 }
 
-static void report_proxy_arp(struct failover_events *fe, struct view *view, const struct failover_event *ev)
+static void report_proxy_arp(struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
 {
         char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
         struct failover_warning warning = { fe, "proxyARP", message };
@@ -161,11 +161,11 @@ static void report_proxy_arp(struct failover_events *fe, struct view *view, cons
                 F_STR("event", warning.reason), F_STR("ip", ip), F_STR("mac", mac),
                 F_STR("interface", ev->link));
         if (fe->events)
-                view_each_service_of(view, &ev->ip, record_service_event, &warning);
+                l2view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
 static void report_node_answers(
-        struct failover_events *fe, struct view *view, const struct failover_event *ev)
+        struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
 {
         const char *node = ev->node ? ev->node : "unknown";
         char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
@@ -180,7 +180,7 @@ static void report_node_answers(
                 F_STR("event", warning.reason), F_STR("ip", ip), F_STR("node", node), F_STR("mac", mac),
                 F_STR("interface", ev->link));
         if (fe->events)
-                view_each_service_of(view, &ev->ip, record_service_event, &warning);
+                l2view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
 /* ---- moves and failed forwarding checks ---- */
@@ -219,7 +219,7 @@ void failover_events_add_nodes(struct failover_events *fe, char *const *nodes, s
 }
 
 static void report_not_forwarding(
-        struct failover_events *fe, struct view *view, const struct failover_event *ev)
+        struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
 {
         const char *node = ev->node ? ev->node : "unknown";
         char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX];
@@ -233,7 +233,7 @@ static void report_not_forwarding(
         log_warn("a node failed the forwarding check", F_STR("reason", message),
                 F_STR("event", warning.reason), F_STR("ip", ip), F_STR("node", node));
         if (fe->events)
-                view_each_service_of(view, &ev->ip, record_service_event, &warning);
+                l2view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
 /* Logs at debug level only, because the serviceAnnounced line already reports each move. */
@@ -262,7 +262,7 @@ struct failover_move_record {
         const struct failover_pending_move *m;
 };
 
-static void record_move_event(void *ctx, const struct view_service_ref *service)
+static void record_move_event(void *ctx, const struct l2view_service_ref *service)
 {
         /* Each text follows the name of the previous owner. */
         static const char *const why[FAILOVER_N_MOVES] = {
@@ -295,20 +295,20 @@ static void drop_oldest_move(struct failover_events *fe)
         free(m);
 }
 
-void failover_events_record_moves(struct failover_events *fe, struct view *view)
+void failover_events_record_moves(struct failover_events *fe, struct l2view *view)
 {
         while (!STAILQ_EMPTY(&fe->pending_moves)) {
                 struct failover_move_record record = { fe, STAILQ_FIRST(&fe->pending_moves) };
 
                 if (fe->events)
-                        view_each_service_of(view, &record.m->ip, record_move_event, &record);
+                        l2view_each_service_of(view, &record.m->ip, record_move_event, &record);
                 drop_oldest_move(fe);
         }
 }
 
 /* ---- dispatch ---- */
 
-void failover_events_report(struct failover_events *fe, struct view *view, const struct failover_event *ev)
+void failover_events_report(struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
 {
         switch (ev->type) {
         case FAILOVER_EVENT_ACQUIRED:
@@ -359,7 +359,7 @@ static bool has_ip(const struct ip *ips, size_t n, const struct ip *ip)
 }
 
 static void report_selftest_failure(
-        struct failover_events *fe, struct view *view, const struct selftest_failure *failure)
+        struct failover_events *fe, struct l2view *view, const struct selftest_failure *failure)
 {
         char message[EVENT_MESSAGE_MAX],
                 observed[160] = "no host replied. Check the VLAN and port isolation between the nodes",
@@ -380,11 +380,11 @@ static void report_selftest_failure(
                 F_STR("mac", failure->result == SELFTEST_NO_REPLY ? "" : mac),
                 F_STR("interface", failure->link), F_STR("announcer", failure->node));
         if (fe->events)
-                view_each_service_of(view, &failure->ip, record_service_event, &warning);
+                l2view_each_service_of(view, &failure->ip, record_service_event, &warning);
 }
 
 void failover_events_report_selftest(
-        struct failover_events *fe, struct view *view, const struct selftest_failure *failures, size_t n)
+        struct failover_events *fe, struct l2view *view, const struct selftest_failure *failures, size_t n)
 {
         struct ip *ips = xcalloc(n + 1, sizeof(*ips));
         char ip[IP_TEXT_MAX];

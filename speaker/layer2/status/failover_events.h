@@ -39,13 +39,13 @@ void failover_events_fini(struct failover_events *fe);
 /* Takes the complete list of current self-test failures. Reports the VIPs that have started to fail and logs
  * those that have recovered. */
 void failover_events_report_selftest(
-        struct failover_events *fe, struct view *view, const struct selftest_failure *failures, size_t n);
+        struct failover_events *fe, struct l2view *view, const struct selftest_failure *failures, size_t n);
 /* Creates the series for these nodes with the value 0, so that Prometheus sees their first increment as an
  * increase. Does nothing in a large cluster, where that would take too many series. */
 void failover_events_add_nodes(struct failover_events *fe, char *const *nodes, size_t n);
 /* Records the ipMoved events of the moves reported so far. Call this when the view has no pending work. The
  * view then knows the Services of each VIP, and their nodeAssigned events are ahead in the recorder's queue,
  * which is rate limited. */
-void failover_events_record_moves(struct failover_events *fe, struct view *view);
+void failover_events_record_moves(struct failover_events *fe, struct l2view *view);
 /* Reports one event of the failover state machine. Call this before the event is applied to @view. */
-void failover_events_report(struct failover_events *fe, struct view *view, const struct failover_event *ev);
+void failover_events_report(struct failover_events *fe, struct l2view *view, const struct failover_event *ev);

@@ -23,7 +23,7 @@
 #define JITTER_PER_MEMBER_MS 100 /* Each memberlist member adds this much to the range of the random delay. */
 #define SUBNETS_MAX          16
 
-enum node_reporter_section {
+enum l2report_section {
         SECTION_IFACES,
         SECTION_MEMBERS,
         SECTION_SELF,
@@ -34,8 +34,8 @@ enum node_reporter_section {
         N_SECTIONS
 };
 
-struct node_reporter {
-        struct node_reporter_conf conf;
+struct l2report {
+        struct l2report_conf conf;
         struct nodereport report;
         struct arena *arenas[N_SECTIONS];
         /* Unix time at which the monotonic clock was 0. It is computed once, so that an unchanged timestamp
@@ -54,12 +54,12 @@ struct node_reporter {
         struct closer closer;
 };
 
-static int64_t to_unix_s(const struct node_reporter *nr, uint64_t ms)
+static int64_t to_unix_s(const struct l2report *nr, uint64_t ms)
 {
         return ms == 0 ? 0 : nr->epoch_s + (int64_t)(ms / 1000);
 }
 
-static size_t collect_problems(const struct node_reporter *nr, struct nodereport_address *v)
+static size_t collect_problems(const struct l2report *nr, struct nodereport_address *v)
 {
         size_t n = nr->n_selftest_failures;
 
@@ -77,7 +77,7 @@ static size_t collect_problems(const struct node_reporter *nr, struct nodereport
 
 static void on_timer(uv_timer_t *t)
 {
-        struct node_reporter *nr = container_of(t, struct node_reporter, timer);
+        struct l2report *nr = container_of(t, struct l2report, timer);
         struct nodereport_address problems[SELFTEST_FAILURES_MAX + STRICTARP_MAX];
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct nodereport r = nr->report;
@@ -100,7 +100,7 @@ static void on_timer(uv_timer_t *t)
 }
 
 /* Takes ownership of @a, which holds the new data of the section, and schedules a report. */
-static void section_changed(struct node_reporter *nr, enum node_reporter_section section, struct arena *a)
+static void section_changed(struct l2report *nr, enum l2report_section section, struct arena *a)
 {
         /* All nodes see a change of the members or of the kernel's ARP replies at the same time. */
         bool is_cluster_wide =
@@ -136,7 +136,7 @@ static bool is_used(const struct link_state_iface *l)
 
 /* Copies this node's interfaces into the report. Those for which is_used() is true come first, so that they
  * are kept if there are more than NODEREPORT_LINKS_MAX. */
-static void update_ifaces(struct node_reporter *nr, const struct link_state_iface *links, size_t n)
+static void update_ifaces(struct l2report *nr, const struct link_state_iface *links, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct nodereport_link *v =
@@ -161,7 +161,7 @@ static enum nodereport_member_state member_state(const struct dataplane_member *
         return m->left ? NODEREPORT_LEFT : NODEREPORT_DEAD;
 }
 
-static void update_members(struct node_reporter *nr, const struct dataplane_member *members, size_t n)
+static void update_members(struct l2report *nr, const struct dataplane_member *members, size_t n)
 {
         static const enum nodereport_spread spread[] = { [NODE_META_SPREAD_OFF] = NODEREPORT_SPREAD_OFF,
                 [NODE_META_SPREAD_WAITING] = NODEREPORT_SPREAD_WAITING,
@@ -185,7 +185,7 @@ static void update_members(struct node_reporter *nr, const struct dataplane_memb
 }
 
 static struct nodereport_address convert_selftest_failure(
-        const struct node_reporter *nr, struct arena *a, const struct selftest_failure *failure)
+        const struct l2report *nr, struct arena *a, const struct selftest_failure *failure)
 {
         struct nodereport_address to = { .ip = failure->ip,
                 .reason = failure->result == SELFTEST_NO_REPLY   ? NODEREPORT_NO_REPLY
@@ -216,7 +216,7 @@ static bool is_reported(const struct nodereport *r, const struct ip *ip)
         return false;
 }
 
-static void update_self(struct node_reporter *nr, const struct dataplane_node_status *self)
+static void update_self(struct l2report *nr, const struct dataplane_node_status *self)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct nodereport_address *v = a ? arena_calloc(a, self->n_blocked + 1, sizeof(*v)) : NULL, *failures;
@@ -261,7 +261,7 @@ static void update_self(struct node_reporter *nr, const struct dataplane_node_st
 }
 
 /* If @ev is a move to this node, puts it at the head of the list of moves. A full list loses its oldest entry. */
-static void record_move(struct node_reporter *nr, const struct failover_event *ev)
+static void record_move(struct l2report *nr, const struct failover_event *ev)
 {
         size_t n = MIN(nr->report.n_moves + 1, (size_t)NODEREPORT_MOVES_MAX);
         CLEANUP(arena_freep) struct arena *a = NULL;
@@ -291,7 +291,7 @@ static void record_move(struct node_reporter *nr, const struct failover_event *e
         section_changed(nr, SECTION_MOVES, TAKE(a));
 }
 
-void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dataplane_event *ev)
+void l2report_on_dataplane_event(struct l2report *nr, const struct dataplane_event *ev)
 {
         if (nr->closer.closing)
                 return;
@@ -308,7 +308,7 @@ void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dat
         }
 }
 
-int node_reporter_set_watched(struct node_reporter *nr, const struct nodereport_watched *watched, size_t n)
+int l2report_set_watched(struct l2report *nr, const struct nodereport_watched *watched, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct nodereport_watched *v = a ? arena_calloc(a, n + 1, sizeof(*v)) : NULL;
@@ -330,8 +330,8 @@ int node_reporter_set_watched(struct node_reporter *nr, const struct nodereport_
         return 0;
 }
 
-void node_reporter_set_speaker_nodes(
-        struct node_reporter *nr, bool spreads_over_speakers, const char *const *absent, size_t n)
+void l2report_set_speaker_nodes(
+        struct l2report *nr, bool spreads_over_speakers, const char *const *absent, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         const char **v;
@@ -353,7 +353,7 @@ void node_reporter_set_speaker_nodes(
 
 static void on_kernel_timer(uv_timer_t *t)
 {
-        struct node_reporter *nr = container_of(t, struct node_reporter, kernel_timer);
+        struct l2report *nr = container_of(t, struct l2report, kernel_timer);
         struct strictarp current = { .n = 0 };
         struct ip ips[STRICTARP_MAX];
         size_t n;
@@ -375,7 +375,7 @@ static void on_kernel_timer(uv_timer_t *t)
 
 static void destroy(void *object)
 {
-        struct node_reporter *nr = object;
+        struct l2report *nr = object;
 
         for (size_t i = 0; i < N_SECTIONS; i++)
                 (void)arena_free(nr->arenas[i]);
@@ -383,7 +383,7 @@ static void destroy(void *object)
         free(nr);
 }
 
-static void register_metrics(struct node_reporter *nr, struct metrics *reg)
+static void register_metrics(struct l2report *nr, struct metrics *reg)
 {
         const struct metric_def defs[] = {
                 { METRIC_GAUGE, "metallb_layer2_kernel_answers",
@@ -395,9 +395,9 @@ static void register_metrics(struct node_reporter *nr, struct metrics *reg)
         (void)metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
-int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf)
+int l2report_new(struct l2report **ret, const struct l2report_conf *conf)
 {
-        struct node_reporter *nr = xcalloc(1, sizeof(*nr));
+        struct l2report *nr = xcalloc(1, sizeof(*nr));
 
         if (!nr)
                 return -ENOMEM;
@@ -422,7 +422,7 @@ int node_reporter_new(struct node_reporter **ret, const struct node_reporter_con
         return 0;
 }
 
-void node_reporter_close(struct node_reporter *nr, void (*closed)(void *ctx), void *ctx)
+void l2report_close(struct l2report *nr, void (*closed)(void *ctx), void *ctx)
 {
         if (!closer_begin(&nr->closer, closed, ctx))
                 return;

@@ -14,9 +14,9 @@
 #include "common/api/nodereport.h"
 #include "speaker/layer2/dataplane/thread.h"
 
-struct node_reporter;
+struct l2report;
 
-struct node_reporter_conf { /* The struct is copied. */
+struct l2report_conf { /* The struct is copied. */
         uv_loop_t *loop;
         bool memberlist; /* Memberlist is enabled. */
         bool ignore_exclude_lb; /* --ignore-exclude-lb */
@@ -34,16 +34,15 @@ struct node_reporter_conf { /* The struct is copied. */
 };
 
 /* Returns 0 or -ENOMEM. */
-int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf) MUST_CHECK;
-void node_reporter_close(struct node_reporter *nr, void (*closed)(void *ctx), void *ctx);
+int l2report_new(struct l2report **ret, const struct l2report_conf *conf) MUST_CHECK;
+void l2report_close(struct l2report *nr, void (*closed)(void *ctx), void *ctx);
 
 /* Updates the report from a dataplane event about interfaces, members, moves or this node's own state. Other events
  * are ignored. If out of memory, the previous data is kept. */
-void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dataplane_event *ev);
+void l2report_on_dataplane_event(struct l2report *nr, const struct dataplane_event *ev);
 /* Replaces the list of watched nodes. If a node has become silent or answers again, the report is written without
  * delay. Returns 0 or -ENOMEM. */
-int node_reporter_set_watched(
-        struct node_reporter *nr, const struct nodereport_watched *watched, size_t n) MUST_CHECK;
+int l2report_set_watched(struct l2report *nr, const struct nodereport_watched *watched, size_t n) MUST_CHECK;
 /* Sets nodereport.spreads_over_speakers and nodereport.absent. If out of memory, the previous data is kept. */
-void node_reporter_set_speaker_nodes(
-        struct node_reporter *nr, bool spreads_over_speakers, const char *const *absent, size_t n);
+void l2report_set_speaker_nodes(
+        struct l2report *nr, bool spreads_over_speakers, const char *const *absent, size_t n);

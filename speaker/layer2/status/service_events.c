@@ -32,7 +32,7 @@ void service_events_init(struct service_events *se, const char *node, struct met
 }
 
 /* Appends the address's interfaces as a JSON array, such as ["eth0","eth1"], or ["*"] for all interfaces. */
-static void add_interfaces(struct buf *b, const struct view_address *a)
+static void add_interfaces(struct buf *b, const struct l2view_address *a)
 {
         if (a->n_interfaces == 0)
                 buf_adds(b, "[\"*\"");
@@ -52,12 +52,12 @@ static void add_ip(struct buf *b, const struct ip *ip)
 }
 
 static void update_announced_gauge(
-        const struct service_events *se, const char *service, const struct view_address *a)
+        const struct service_events *se, const char *service, const struct l2view_address *a)
 {
         char ip[IP_TEXT_MAX];
 
         (void)ip_format(&a->ip, ip);
-        if (a->now == VIEW_ANNOUNCED)
+        if (a->now == L2VIEW_ANNOUNCED)
                 series_set(metrics_with(se->announced, ip, se->node, PROTOCOL, service), 1);
         else
                 metrics_drop(se->announced, ip, se->node, PROTOCOL, service);
@@ -72,12 +72,12 @@ void service_events_record_assigned(
                         "announcing from node \"%s\" with protocol \"" PROTOCOL "\"", se->node);
 }
 
-static bool is_newly_announced(const struct view_address *a)
+static bool is_newly_announced(const struct l2view_address *a)
 {
-        return a->now == VIEW_ANNOUNCED && a->was != VIEW_ANNOUNCED;
+        return a->now == L2VIEW_ANNOUNCED && a->was != L2VIEW_ANNOUNCED;
 }
 
-static bool same_pool_and_ifaces(const struct view_address *a, const struct view_address *b)
+static bool same_pool_and_ifaces(const struct l2view_address *a, const struct l2view_address *b)
 {
         /* Equal interface sets share one allocation, so comparing pointers is enough. */
         return strcmp(a->pool, b->pool) == 0 && a->interfaces == b->interfaces;
@@ -86,10 +86,10 @@ static bool same_pool_and_ifaces(const struct view_address *a, const struct view
 /* Logs one line for the address at index @at and all other newly announced addresses with the same pool and
  * interfaces. */
 static void log_announced_group(
-        const struct service_events *se, const struct view_change *c, size_t at, const char *service)
+        const struct service_events *se, const struct l2view_change *c, size_t at, const char *service)
 {
         CLEANUP(buf_fini) struct buf ips = BUF_INIT, interfaces = BUF_INIT;
-        const struct view_address *first = &c->addresses[at];
+        const struct l2view_address *first = &c->addresses[at];
         char ip[IP_TEXT_MAX];
 
         for (size_t i = 0; i < c->n; i++) {
@@ -108,7 +108,7 @@ static void log_announced_group(
 }
 
 static void report_announced(
-        struct service_events *se, const struct view_change *c, const char *service, bool already_recorded)
+        struct service_events *se, const struct l2view_change *c, const char *service, bool already_recorded)
 {
         bool any = false;
 
@@ -124,7 +124,7 @@ static void report_announced(
 
 /* Explains why this node does not announce the address. For a node that may not announce at all, the text is
  * upstream MetalLB's. */
-static const char *reason_detail(const struct view_address *a)
+static const char *reason_detail(const struct l2view_address *a)
 {
         /* A foreign host has the address. This node was not the elected node, but had been announcing it. */
         if (a->reason == ELECT_NOT_OWNER && a->foreign_owner)
@@ -136,7 +136,7 @@ static const char *reason_detail(const struct view_address *a)
         return elect_reason_message(a->reason);
 }
 
-static void log_withdrawn(const struct view_address *a, const char *service)
+static void log_withdrawn(const struct l2view_address *a, const char *service)
 {
         CLEANUP(buf_fini) struct buf ips = BUF_INIT;
 
@@ -150,7 +150,7 @@ static void log_withdrawn(const struct view_address *a, const char *service)
 
 /* Appends the message of the announceFailed event, followed by the interface names. For missing interfaces,
  * the message is upstream MetalLB's. */
-static void format_failure(struct buf *b, const struct service_events *se, const struct view_address *a,
+static void format_failure(struct buf *b, const struct service_events *se, const struct l2view_address *a,
         const char *ip, bool missing)
 {
         if (missing)
@@ -165,8 +165,8 @@ static void format_failure(struct buf *b, const struct service_events *se, const
                 buf_addf(b, "%s%s", i == 0 ? ": " : ", ", a->interfaces[i]);
 }
 
-static void report_failed(const struct service_events *se, const struct view_change *c,
-        const struct view_address *a, const char *service)
+static void report_failed(const struct service_events *se, const struct l2view_change *c,
+        const struct l2view_address *a, const char *service)
 {
         CLEANUP(buf_fini) struct buf interfaces = BUF_INIT, message = BUF_INIT;
         bool missing = a->reason == ELECT_NO_INTERFACE && a->n_interfaces > 0;
@@ -205,7 +205,7 @@ static const char *skip_message(enum elect_reason reason)
 }
 
 static void log_not_announced(
-        const struct service_events *se, const char *service, const struct view_address *a)
+        const struct service_events *se, const char *service, const struct l2view_address *a)
 {
         char ip[IP_TEXT_MAX];
 
@@ -228,7 +228,7 @@ static void log_not_announced(
                         F_STR("reason", skip_message(a->reason)), F_STR("why", reason_detail(a)));
 }
 
-void service_events_report_reasons(const struct service_events *se, const struct view_change *c)
+void service_events_report_reasons(const struct service_events *se, const struct l2view_change *c)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
@@ -238,21 +238,21 @@ void service_events_report_reasons(const struct service_events *se, const struct
                         F_STR("protocol", PROTOCOL),
                         F_STR("reason", elect_reason_message(c->no_address_reason)));
         for (size_t i = 0; i < c->n; i++) {
-                const struct view_address *a = &c->addresses[i];
+                const struct l2view_address *a = &c->addresses[i];
 
                 /* If the address's announcement state changed as well as its reason, the report of the
                  * withdrawal or failure gives the reason. */
                 if (!a->reason_changed || a->was != a->now)
                         continue;
-                if (a->now == VIEW_NOT_ANNOUNCED)
+                if (a->now == L2VIEW_NOT_ANNOUNCED)
                         log_not_announced(se, buf_str(&name), a);
-                else if (a->now == VIEW_FAILED)
+                else if (a->now == L2VIEW_FAILED)
                         report_failed(se, c, a, buf_str(&name));
         }
 }
 
 void service_events_report_change(
-        struct service_events *se, const struct view_change *c, bool already_recorded)
+        struct service_events *se, const struct l2view_change *c, bool already_recorded)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
         const char *service;
@@ -260,22 +260,22 @@ void service_events_report_change(
         buf_addf(&name, "%s/%s", c->ns, c->name);
         service = buf_str(&name);
         for (size_t i = 0; i < c->n; i++) {
-                const struct view_address *a = &c->addresses[i];
+                const struct l2view_address *a = &c->addresses[i];
 
                 if (a->was == a->now)
                         continue;
                 update_announced_gauge(se, service, a);
-                if (a->was == VIEW_ANNOUNCED) {
+                if (a->was == L2VIEW_ANNOUNCED) {
                         series_add(metrics_with(se->withdrawn, elect_reason_name(a->reason)), 1);
                         log_withdrawn(a, service);
                 }
-                if (a->now == VIEW_FAILED)
+                if (a->now == L2VIEW_FAILED)
                         report_failed(se, c, a, service);
         }
         report_announced(se, c, service, already_recorded);
 }
 
-void service_events_set_counts(struct service_events *se, const struct view_counts *c)
+void service_events_set_counts(struct service_events *se, const struct l2view_counts *c)
 {
         static const char *const eligible_buckets[] = { "0", "1", "2", "3+" };
 

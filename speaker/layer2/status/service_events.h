@@ -19,12 +19,12 @@ void service_events_init(struct service_events *se, const char *node, struct met
 /* Reports the addresses whose state has changed. Set @already_recorded if the API already lists this node as
  * the Service's announcer; the nodeAssigned event is then skipped, because it would be a duplicate. */
 void service_events_report_change(
-        struct service_events *se, const struct view_change *c, bool already_recorded);
+        struct service_events *se, const struct l2view_change *c, bool already_recorded);
 /* Logs why this node does not announce an address of the Service, each time the reason changes. Problems that
  * the user has to fix are logged by default, the others only with --log-level=debug. */
-void service_events_report_reasons(const struct service_events *se, const struct view_change *c);
+void service_events_report_reasons(const struct service_events *se, const struct l2view_change *c);
 /* Records the nodeAssigned event, which says that this node started announcing a Service. This is the event
  * that service_events_report_change() skips if @already_recorded is set. */
 void service_events_record_assigned(
         struct service_events *se, const char *ns, const char *name, const char *uid);
-void service_events_set_counts(struct service_events *se, const struct view_counts *c);
+void service_events_set_counts(struct service_events *se, const struct l2view_counts *c);

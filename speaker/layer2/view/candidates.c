@@ -16,7 +16,7 @@
 
 _Static_assert(CANDIDATE_LIST_MAX <= ELECT_CANDIDATES_MAX, "the election must fill a candidate list");
 
-int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node, struct ifset **ret)
+int l2view_interfaces_of(struct l2view *v, const struct elect_input *in, size_t node, struct ifset **ret)
 {
         size_t n = 0;
 
@@ -34,7 +34,7 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
                                 *ret = NULL;
                                 return 0;
                         }
-                        if (view_scratch_reserve(&v->names, n + names->n, sizeof(const char *)) < 0)
+                        if (l2view_scratch_reserve(&v->names, n + names->n, sizeof(const char *)) < 0)
                                 return -ENOMEM;
                         memcpy((const char **)v->names.p + n, names->v, names->n * sizeof(const char *));
                         n += names->n;
@@ -43,29 +43,29 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
         return ifset_get(ret, &v->interfaces, v->names.p, n);
 }
 
-/* Forgets the owner from view_set_inactive(), because that node may no longer be a candidate. */
-static void forget_owner(struct view *v, struct view_vip *vip)
+/* Forgets the owner from l2view_set_inactive(), because that node may no longer be a candidate. */
+static void forget_owner(struct l2view *v, struct l2view_vip *vip)
 {
         ifset_unref(&v->owner_names, vip->owner_name);
         vip->owner_name = NULL;
 }
 
-void view_set_candidates(struct view *v, struct view_vip *vip, struct candidate_list *list)
+void l2view_set_candidates(struct l2view *v, struct l2view_vip *vip, struct candidate_list *list)
 {
         /* A new list changes the desired set only if the VIP is part of that set. */
         if (vip->published && list != vip->candidates)
-                view_mark_changed(v, vip);
+                l2view_mark_changed(v, vip);
         if (list != vip->candidates)
                 forget_owner(v, vip);
         candidate_list_unref(vip->candidates);
         vip->candidates = list;
 }
 
-static int node_reachability(struct view *v, const struct view_vip *vip, const struct elect_input *in,
+static int node_reachability(struct l2view *v, const struct l2view_vip *vip, const struct elect_input *in,
         size_t node, enum node_meta_reach *ret)
 {
         struct ifset *names;
-        int r = view_interfaces_of(v, in, node, &names);
+        int r = l2view_interfaces_of(v, in, node, &names);
 
         if (r < 0)
                 return r;
@@ -76,13 +76,13 @@ static int node_reachability(struct view *v, const struct view_vip *vip, const s
 }
 
 /* Stores the indexes of all candidate nodes in v->order, best rank first. */
-static int sort_by_rank(struct view *v, const struct elect_input *in, size_t n)
+static int sort_by_rank(struct l2view *v, const struct elect_input *in, size_t n)
 {
         const struct elect_node_result *ranks = v->ranks.p;
         size_t *order;
         int r = elect_rank(v->elect, in, v->ranks.p);
 
-        if (r < 0 || view_scratch_reserve(&v->order, n, sizeof(*order)) < 0)
+        if (r < 0 || l2view_scratch_reserve(&v->order, n, sizeof(*order)) < 0)
                 return -ENOMEM;
         order = v->order.p;
         for (size_t i = 0; i < in->n_nodes; i++)
@@ -100,7 +100,7 @@ static int by_number(const void *a, const void *b)
 
 /* Replaces the second half of the candidate list with those remaining nodes that can best reach the VIP's
  * subnet, out of @n_all candidates in total. The list stays in rank order. */
-static int prefer_reachable(struct view *v, const struct view_vip *vip, const struct elect_input *in,
+static int prefer_reachable(struct l2view *v, const struct l2view_vip *vip, const struct elect_input *in,
         size_t n_all, size_t *chosen, size_t n)
 {
         size_t found[NODE_META_REACHABLE + 1][CANDIDATE_LIST_MAX], count[NODE_META_REACHABLE + 1] = { 0 },
@@ -138,8 +138,8 @@ static bool is_listed(size_t node, const size_t *chosen, size_t n)
         return false;
 }
 
-int view_build_candidates(
-        struct view *v, struct view_vip *vip, const struct elect_input *in, size_t n_candidates)
+int l2view_build_candidates(
+        struct l2view *v, struct l2view_vip *vip, const struct elect_input *in, size_t n_candidates)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         const struct elect_node_result *ranks = v->ranks.p;
@@ -159,10 +159,10 @@ int view_build_candidates(
                 return 0;
         }
         for (size_t i = 0; i < n && r == 0; i++) {
-                r = view_interfaces_of(v, in, chosen[i], &interfaces[i]);
+                r = l2view_interfaces_of(v, in, chosen[i], &interfaces[i]);
                 entries[i] = (struct candidate_list_entry){ t->nodes[chosen[i]].name,
                         ifset_names(interfaces[i]), ifset_count(interfaces[i]), ranks[chosen[i]].score,
-                        view_is_draining(v, t->nodes[chosen[i]].name) };
+                        l2view_is_draining(v, t->nodes[chosen[i]].name) };
         }
         if (r == 0)
                 r = candidate_list_get(&list, &v->candidate_lists, entries, n);
@@ -175,6 +175,6 @@ int view_build_candidates(
                 ifset_unref(&v->interfaces, interfaces[i]);
         }
         if (r == 0)
-                view_set_candidates(v, vip, list);
+                l2view_set_candidates(v, vip, list);
         return r;
 }

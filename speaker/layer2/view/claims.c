@@ -8,9 +8,9 @@
 
 #include "common/base/alloc.h"
 
-static bool has_usable_endpoint(const struct view_service *s)
+static bool has_usable_endpoint(const struct l2view_service *s)
 {
-        for (const struct view_endpointslice_ref *ref = s->endpointslices; ref; ref = ref->next)
+        for (const struct l2view_endpointslice_ref *ref = s->endpointslices; ref; ref = ref->next)
                 if (claim_has_usable_endpoint(ref->o))
                         return true;
         return false;
@@ -18,7 +18,7 @@ static bool has_usable_endpoint(const struct view_service *s)
 
 /* Updates any_endpoint. With externalTrafficPolicy Cluster, a Service that loses its last endpoint still
  * counts as having an endpoint during the grace period. */
-static void update_endpoint_state(struct view *v, struct view_service *s, uint64_t now_ms)
+static void update_endpoint_state(struct l2view *v, struct l2view_service *s, uint64_t now_ms)
 {
         if (has_usable_endpoint(s)) {
                 s->any_endpoint = s->had_endpoint = true;
@@ -39,7 +39,7 @@ static void update_endpoint_state(struct view *v, struct view_service *s, uint64
         }
 }
 
-static void attach(struct view_claim *c, struct view_vip *vip)
+static void attach(struct l2view_claim *c, struct l2view_vip *vip)
 {
         assert(!c->vip);
         c->vip = vip;
@@ -47,21 +47,21 @@ static void attach(struct view_claim *c, struct view_vip *vip)
         vip->claims = c;
 }
 
-static void detach(struct view *v, struct view_claim *c)
+static void detach(struct l2view *v, struct l2view_claim *c)
 {
-        struct view_claim **at = &c->vip->claims;
+        struct l2view_claim **at = &c->vip->claims;
 
         while (*at != c)
                 at = &(*at)->next_in_vip;
         *at = c->next_in_vip;
-        view_mark_vip(v, c->vip);
+        l2view_mark_vip(v, c->vip);
         c->vip = NULL;
 }
 
-static struct view_claim *take_claim(struct view_claim **list, const struct ip *ip)
+static struct l2view_claim *take_claim(struct l2view_claim **list, const struct ip *ip)
 {
-        for (struct view_claim **at = list; *at; at = &(*at)->next) {
-                struct view_claim *c = *at;
+        for (struct l2view_claim **at = list; *at; at = &(*at)->next) {
+                struct l2view_claim *c = *at;
 
                 if (ip_equal(&c->ip, ip)) {
                         *at = c->next;
@@ -74,16 +74,16 @@ static struct view_claim *take_claim(struct view_claim **list, const struct ip *
 /* Returns the Service's claim on @ip (the record that @ip is in the Service's status), unlinked from the
  * Service's lists of current and dropped claims. Reuses a current or a recently dropped claim, or else
  * creates a claim. Returns NULL if allocation fails. */
-static struct view_claim *claim_for(struct view *v, struct view_service *s, const struct ip *ip)
+static struct l2view_claim *claim_for(struct l2view *v, struct l2view_service *s, const struct ip *ip)
 {
-        struct view_claim *c = take_claim(&s->claims, ip);
-        struct view_vip *vip = c ? c->vip : view_get_vip(v, ip);
+        struct l2view_claim *c = take_claim(&s->claims, ip);
+        struct l2view_vip *vip = c ? c->vip : l2view_get_vip(v, ip);
 
         if (c || !vip)
                 return c;
         /* Marking the VIP for step 2 (the election) also ensures that the VIP is freed again if the claim
          * cannot be allocated. */
-        view_mark_vip(v, vip);
+        l2view_mark_vip(v, vip);
         c = take_claim(&s->dropped, ip);
         if (!c) {
                 c = xcalloc(1, sizeof(*c));
@@ -91,30 +91,31 @@ static struct view_claim *claim_for(struct view *v, struct view_service *s, cons
                         return NULL;
                 c->s = s;
                 c->ip = *ip;
-                c->counted = VIEW_UNCOUNTED;
+                c->counted = L2VIEW_UNCOUNTED;
         }
         attach(c, vip);
         return c;
 }
 
-static void drop_claim(struct view *v, struct view_service *s, struct view_claim *c, enum elect_reason why)
+static void drop_claim(
+        struct l2view *v, struct l2view_service *s, struct l2view_claim *c, enum elect_reason why)
 {
         detach(v, c);
-        view_count_reason(v, &c->counted, VIEW_UNCOUNTED);
+        l2view_count_reason(v, &c->counted, L2VIEW_UNCOUNTED);
         c->reason = why;
         c->next = s->dropped;
         s->dropped = c;
 }
 
-int view_refresh_service(struct view *v, struct view_service *s, uint64_t now_ms)
+int l2view_refresh_service(struct l2view *v, struct l2view_service *s, uint64_t now_ms)
 {
-        struct view_claim *kept = NULL, **tail = &kept, *c;
+        struct l2view_claim *kept = NULL, **tail = &kept, *c;
         enum elect_reason reason;
         struct ip *ips;
         int r = 0;
         size_t n;
 
-        if (view_scratch_reserve(&v->ips, s->o ? s->o->n_ingress : 0, sizeof(*ips)) < 0)
+        if (l2view_scratch_reserve(&v->ips, s->o ? s->o->n_ingress : 0, sizeof(*ips)) < 0)
                 return -ENOMEM;
         ips = v->ips.p;
         reason = claim_addresses(s->o, v->lb_class, ips, &n);
@@ -140,20 +141,20 @@ int view_refresh_service(struct view *v, struct view_service *s, uint64_t now_ms
         s->claims = kept;
         update_endpoint_state(v, s, now_ms);
         for (c = s->claims; c; c = c->next)
-                view_mark_vip(v, c->vip);
-        view_count_reason(v, &s->counted,
-                reason == ELECT_NO_IP || reason == ELECT_INVALID_IP ? reason : VIEW_UNCOUNTED);
-        view_mark_report(v, s);
+                l2view_mark_vip(v, c->vip);
+        l2view_count_reason(v, &s->counted,
+                reason == ELECT_NO_IP || reason == ELECT_INVALID_IP ? reason : L2VIEW_UNCOUNTED);
+        l2view_mark_report(v, s);
         return 0;
 }
 
-void view_free_claims(struct view *v, struct view_claim *c)
+void l2view_free_claims(struct l2view *v, struct l2view_claim *c)
 {
-        for (struct view_claim *next; c; c = next) {
+        for (struct l2view_claim *next; c; c = next) {
                 next = c->next;
                 ifset_unref(&v->interfaces, c->reported_interfaces);
-                view_set_claim_state(v, c, VIEW_NOT_ANNOUNCED);
-                view_count_reason(v, &c->counted, VIEW_UNCOUNTED);
+                l2view_set_claim_state(v, c, L2VIEW_NOT_ANNOUNCED);
+                l2view_count_reason(v, &c->counted, L2VIEW_UNCOUNTED);
                 free(c);
         }
 }

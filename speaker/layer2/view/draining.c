@@ -7,14 +7,14 @@
 #include "common/base/alloc.h"
 #include "speaker/layer2/view/internal.h"
 
-struct view_draining_node {
+struct l2view_draining_node {
         struct tree_node node;
         char name[];
 };
 
-static struct view_draining_node *entry_of(struct tree_node *node)
+static struct l2view_draining_node *entry_of(struct tree_node *node)
 {
-        return container_of(node, struct view_draining_node, node);
+        return container_of(node, struct l2view_draining_node, node);
 }
 
 static int compare_name(const void *name, struct tree_node *node)
@@ -27,10 +27,10 @@ static int compare_nodes(struct tree_node *a, struct tree_node *b)
         return compare_name(entry_of(a)->name, b);
 }
 
-static int add(struct view *v, const char *name)
+static int add(struct l2view *v, const char *name)
 {
         const size_t size = strlen(name) + 1;
-        struct view_draining_node *n = xcalloc(1, sizeof(*n) + size);
+        struct l2view_draining_node *n = xcalloc(1, sizeof(*n) + size);
 
         if (!n)
                 return -ENOMEM;
@@ -39,21 +39,21 @@ static int add(struct view *v, const char *name)
         return 0;
 }
 
-static void drop(struct view *v, struct tree_node *node)
+static void drop(struct l2view *v, struct tree_node *node)
 {
         tree_remove(&v->draining_nodes, node);
         free(entry_of(node));
 }
 
-static void mark_vips_that_list(struct view *v, const char *name)
+static void mark_vips_that_list(struct l2view *v, const char *name)
 {
-        for (struct view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
+        for (struct l2view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
                 for (size_t i = 0; i < candidate_list_count(vip->candidates); i++)
                         if (strcmp(vip->candidates->entries[i].node, name) == 0)
-                                view_mark_vip(v, vip);
+                                l2view_mark_vip(v, vip);
 }
 
-int view_set_draining(struct view *v, const char *node, bool draining)
+int l2view_set_draining(struct l2view *v, const char *node, bool draining)
 {
         struct tree_node *found = tree_find(&v->draining_nodes, node, compare_name);
 
@@ -66,12 +66,12 @@ int view_set_draining(struct view *v, const char *node, bool draining)
         return 0;
 }
 
-bool view_is_draining(const struct view *v, const char *node)
+bool l2view_is_draining(const struct l2view *v, const char *node)
 {
         return tree_find(&v->draining_nodes, node, compare_name) != NULL;
 }
 
-void view_prune_draining(struct view *v)
+void l2view_prune_draining(struct l2view *v)
 {
         for (struct tree_node *node = tree_first(&v->draining_nodes), *next; node; node = next) {
                 next = tree_next(node);
@@ -80,7 +80,7 @@ void view_prune_draining(struct view *v)
         }
 }
 
-void view_free_draining(struct view *v)
+void l2view_free_draining(struct l2view *v)
 {
         for (struct tree_node *node; (node = tree_pop_any(&v->draining_nodes)) != NULL;)
                 free(entry_of(node));

@@ -10,31 +10,31 @@
  * the view's scratch buffers. MetalLB hashes a Service's first IP address to elect a node for all of the
  * Service's addresses. If several Services share the VIP, every speaker uses the lowest of their first
  * addresses as @key. */
-static int fill_input(struct view *v, const struct view_vip *vip, const struct cluster_pool *pool,
+static int fill_input(struct l2view *v, const struct l2view_vip *vip, const struct cluster_pool *pool,
         struct elect_input *in, struct ip *key)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         size_t n = 0, bitmap_words = ELECT_BITMAP_WORDS(t->n_nodes);
         struct elect_claim *claims;
 
-        for (const struct view_claim *c = vip->claims; c; c = c->next_in_vip)
+        for (const struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)
                 n++;
-        if (view_scratch_reserve(&v->claims, n, sizeof(struct elect_claim)) < 0 ||
-                view_scratch_reserve(&v->l2advs, n * pool->n_l2advs, sizeof(const struct elect_l2adv *)) <
+        if (l2view_scratch_reserve(&v->claims, n, sizeof(struct elect_claim)) < 0 ||
+                l2view_scratch_reserve(&v->l2advs, n * pool->n_l2advs, sizeof(const struct elect_l2adv *)) <
                         0 ||
-                view_scratch_reserve(&v->local, n * bitmap_words, sizeof(uint64_t)) < 0 ||
-                view_scratch_reserve(&v->ranks, t->n_nodes, sizeof(struct elect_node_result)) < 0)
+                l2view_scratch_reserve(&v->local, n * bitmap_words, sizeof(uint64_t)) < 0 ||
+                l2view_scratch_reserve(&v->ranks, t->n_nodes, sizeof(struct elect_node_result)) < 0)
                 return -ENOMEM;
         if (n * bitmap_words > 0)
                 memset(v->local.p, 0, n * bitmap_words * sizeof(uint64_t));
         claims = v->claims.p;
         n = 0;
-        for (const struct view_claim *c = vip->claims; c; c = c->next_in_vip, n++) {
+        for (const struct l2view_claim *c = vip->claims; c; c = c->next_in_vip, n++) {
                 uint64_t *local = (uint64_t *)v->local.p + n * bitmap_words;
 
                 claim_fill(&claims[n], c->s->o, c->s->any_endpoint, pool,
                         (const struct elect_l2adv **)v->l2advs.p + n * pool->n_l2advs, local);
-                for (const struct view_endpointslice_ref *ref = c->s->endpointslices;
+                for (const struct l2view_endpointslice_ref *ref = c->s->endpointslices;
                         ref && claims[n].local_policy; ref = ref->next)
                         claim_mark_local_endpoints(v->cluster, ref->o, local);
                 if (n == 0 || ip_cmp(&c->s->claims->ip, key) < 0)
@@ -48,7 +48,7 @@ static int fill_input(struct view *v, const struct view_vip *vip, const struct c
 
 /* Returns ELECT_ANNOUNCED if this node was elected for the claim, or else the reason why this node does not
  * announce it. */
-static enum elect_reason claim_outcome(const struct view *v, const struct elect_claim *c,
+static enum elect_reason claim_outcome(const struct l2view *v, const struct elect_claim *c,
         const struct elect_result *res, const struct elect_node_result *ranks)
 {
         size_t self = cluster_tables(v->cluster)->self_index;
@@ -64,29 +64,29 @@ static enum elect_reason claim_outcome(const struct view *v, const struct elect_
 }
 
 static void store_result(
-        struct view *v, struct view_vip *vip, const struct elect_result *res, struct ifset *interfaces)
+        struct l2view *v, struct l2view_vip *vip, const struct elect_result *res, struct ifset *interfaces)
 {
         const bool elected = res->chosen != SIZE_MAX && res->chosen == cluster_tables(v->cluster)->self_index;
 
         if (!v->use_candidate_lists) {
                 if (elected != vip->elected || interfaces != vip->interfaces)
-                        view_mark_changed(v, vip);
+                        l2view_mark_changed(v, vip);
                 ifset_unref(&v->interfaces, vip->interfaces);
                 vip->interfaces = interfaces;
         } else if (res->chosen == SIZE_MAX) { /* No node was elected, so no speaker publishes the VIP. */
-                view_set_candidates(v, vip, NULL);
+                l2view_set_candidates(v, vip, NULL);
                 vip->published = false;
         }
         vip->chosen = res->chosen;
         vip->elected = elected;
-        view_count_candidates(v, vip, res->n_candidates);
-        for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
-                view_mark_report(v, c->s);
+        l2view_count_candidates(v, vip, res->n_candidates);
+        for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)
+                l2view_mark_report(v, c->s);
 }
 
 static const struct service *next_service(void *ctx)
 {
-        const struct view_claim **at = ctx;
+        const struct l2view_claim **at = ctx;
         const struct service *s = NULL;
 
         for (; *at && !s; *at = (*at)->next_in_vip)
@@ -94,29 +94,29 @@ static const struct service *next_service(void *ctx)
         return s;
 }
 
-const struct cluster_pool *view_pool_of(const struct view *v, const struct view_vip *vip)
+const struct cluster_pool *l2view_pool_of(const struct l2view *v, const struct l2view_vip *vip)
 {
-        const struct view_claim *at = vip->claims;
+        const struct l2view_claim *at = vip->claims;
 
         return claim_find_pool(v->cluster, &vip->ip, next_service, &at);
 }
 
 /* Builds the VIP's candidate list. Without such lists, returns this node's interfaces in *ret if it is elected. */
-static int build_entry(struct view *v, struct view_vip *vip, const struct elect_input *in,
+static int build_entry(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in,
         const struct elect_result *res, struct ifset **ret)
 {
         if (res->chosen == SIZE_MAX)
                 return 0;
         if (v->use_candidate_lists)
-                return view_build_candidates(v, vip, in, res->n_candidates);
+                return l2view_build_candidates(v, vip, in, res->n_candidates);
         if (res->chosen != cluster_tables(v->cluster)->self_index)
                 return 0;
-        return view_interfaces_of(v, in, res->chosen, ret);
+        return l2view_interfaces_of(v, in, res->chosen, ret);
 }
 
-int view_elect_vip(struct view *v, struct view_vip *vip)
+int l2view_elect_vip(struct l2view *v, struct l2view_vip *vip)
 {
-        const struct cluster_pool *pool = view_pool_of(v, vip);
+        const struct cluster_pool *pool = l2view_pool_of(v, vip);
         const size_t self = cluster_tables(v->cluster)->self_index;
         struct elect_result res = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX };
         struct ifset *interfaces = NULL;
@@ -144,10 +144,10 @@ int view_elect_vip(struct view *v, struct view_vip *vip)
         r = build_entry(v, vip, &in, &res, &interfaces);
         if (r < 0)
                 return r;
-        for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
+        for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)
                 c->reason = pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
         store_result(v, vip, &res, interfaces);
-        view_update_forwarding_check(v, vip, &in);
-        r = view_update_probe_only(v, vip, &in);
+        l2view_update_forwarding_check(v, vip, &in);
+        r = l2view_update_probe_only(v, vip, &in);
         return r < 0 ? r : n_placed;
 }

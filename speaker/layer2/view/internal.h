@@ -27,70 +27,70 @@
 #include "speaker/layer2/shared/ifset.h"
 #include "speaker/layer2/view/l2view.h"
 
-#define VIEW_UNCOUNTED      ELECT_N_REASONS /* In place of a reason: not counted in view_counts.reasons. */
-#define VIEW_CANDIDATES_MAX 3 /* view_counts.candidates does not distinguish larger numbers. */
-#define VIEW_NOT_ELECTED    UINT8_MAX /* In place of a number of candidates: the VIP has no election result. */
+#define L2VIEW_UNCOUNTED      ELECT_N_REASONS /* In place of a reason: not counted in l2view_counts.reasons. */
+#define L2VIEW_CANDIDATES_MAX 3 /* l2view_counts.candidates does not distinguish larger numbers. */
+#define L2VIEW_NOT_ELECTED    UINT8_MAX /* In place of a number of candidates: the VIP has no election result. */
 
-struct view_endpointslice_ref { /* One EndpointSlice of a Service. */
-        struct view_endpointslice_ref *next;
+struct l2view_endpointslice_ref { /* One EndpointSlice of a Service. */
+        struct l2view_endpointslice_ref *next;
         const struct endpointslice *o;
 };
 
-struct view_claim { /* A claim: one IP address in the status of one Service. */
-        struct view_claim *next; /* The Service's next claim, in the order of the Service's status. */
-        struct view_claim *next_in_vip;
-        struct view_service *s;
-        struct view_vip *vip; /* NULL if the Service no longer has this address. */
-        /* The interfaces last reported to on_change, the callback of view_run(). */
+struct l2view_claim { /* A claim: one IP address in the status of one Service. */
+        struct l2view_claim *next; /* The Service's next claim, in the order of the Service's status. */
+        struct l2view_claim *next_in_vip;
+        struct l2view_service *s;
+        struct l2view_vip *vip; /* NULL if the Service no longer has this address. */
+        /* The interfaces last reported to on_change, the callback of l2view_run(). */
         struct ifset *reported_interfaces;
         struct ip ip;
-        enum view_state state : 8; /* The state last reported to on_change. */
+        enum l2view_state state : 8; /* The state last reported to on_change. */
         enum elect_reason reason : 8; /* The result of the election, or why the claim was dropped. */
-        /* The reason last reported to on_change, under which view_counts.reasons counts this claim. */
+        /* The reason last reported to on_change, under which l2view_counts.reasons counts this claim. */
         enum elect_reason counted;
-        /* The value of view_address.local_reason last reported to on_change. */
+        /* The value of l2view_address.local_reason last reported to on_change. */
         enum elect_node_status local_reason;
 };
 
 /* A Service. An entry also exists for a Service that is absent but that EndpointSlices refer to. */
-struct view_service {
+struct l2view_service {
         struct tree_node node; /* Ordered by namespace and name. */
         const struct service *o; /* NULL if the Service was deleted or has not been seen yet. */
-        struct view_endpointslice_ref *endpointslices;
+        struct l2view_endpointslice_ref *endpointslices;
         /* Storage for one element of that list, because most Services have only one. Free if its `o` is NULL. */
-        struct view_endpointslice_ref embedded_ref;
-        struct view_claim *claims;
+        struct l2view_endpointslice_ref embedded_ref;
+        struct l2view_claim *claims;
         /* Claims on addresses that the Service has lost, until the loss is reported. */
-        struct view_claim *dropped;
-        struct view_service *next_dirty, *next_report;
-        TAILQ_ENTRY(view_service) grace_link;
+        struct l2view_claim *dropped;
+        struct l2view_service *next_dirty, *next_report;
+        TAILQ_ENTRY(l2view_service) grace_link;
         uint64_t grace_until_ms; /* End of the endpoint grace period; 0 if no grace period is running. */
         /* The Service is on the list for step 1, for step 3, or of running grace periods, respectively. */
         bool dirty : 1, needs_report : 1, in_grace : 1;
         bool any_endpoint : 1; /* Election input: the Service has a usable endpoint, or is in its grace period. */
         bool had_endpoint : 1; /* The value of any_endpoint at the last evaluation. */
         enum elect_reason reported_reason : 8; /* The value of `counted` last reported to on_change. */
-        /* The reason why the Service claims no address. VIEW_UNCOUNTED if the Service has a claim or is not
+        /* The reason why the Service claims no address. L2VIEW_UNCOUNTED if the Service has a claim or is not
          * handled by this load balancer. */
         enum elect_reason counted;
         char key[]; /* "<ns>\0<name>" */
 };
 
-static inline const char *view_service_name(const struct view_service *s)
+static inline const char *l2view_service_name(const struct l2view_service *s)
 {
         return s->key + strlen(s->key) + 1;
 }
 
-/* One IP address, shared by all Services that claim it. The fields that view_desired() reads for every VIP
+/* One IP address, shared by all Services that claim it. The fields that l2view_desired() reads for every VIP
  * come first. */
-struct view_vip {
+struct l2view_vip {
         struct ip ip;
         bool elected : 1; /* This node won the election. */
         /* This node is, or has been, in the VIP's candidate list, so the VIP is part of the desired set. */
         bool published : 1;
         bool dirty : 1;
-        bool active : 1; /* Set by view_set_active(). An active VIP is kept even if no Service claims it. */
-        /* view_set_inactive() reported that a foreign host (not a speaker) owns the VIP. See also
+        bool active : 1; /* Set by l2view_set_active(). An active VIP is kept even if no Service claims it. */
+        /* l2view_set_inactive() reported that a foreign host (not a speaker) owns the VIP. See also
          * owner_name. */
         bool foreign_owner : 1;
         bool comparable : 1; /* See desired_vip.comparable. */
@@ -98,33 +98,33 @@ struct view_vip {
         bool was_announced : 1; /* Some node has been elected for the VIP, or this node has answered for it. */
         /* Whether this node was a candidate in the election, and if not, why. */
         enum elect_node_status local_reason : 8;
-        uint8_t n_candidates; /* Number of eligible nodes, up to VIEW_CANDIDATES_MAX; or VIEW_NOT_ELECTED. */
+        uint8_t n_candidates; /* Number of eligible nodes, up to L2VIEW_CANDIDATES_MAX; or L2VIEW_NOT_ELECTED. */
         uint16_t tcp_port, endpoints_digest; /* See desired_vip. */
-        /* Set only with view_conf.use_candidate_lists, and only if `published` is set. */
+        /* Set only with l2view_conf.use_candidate_lists, and only if `published` is set. */
         struct candidate_list *candidates;
         /* This node's interfaces for the VIP. Set if this node is elected or is a candidate, and kept during
          * a handover. */
         struct ifset *interfaces;
         struct ifset *probe_interfaces; /* This node's interfaces if `probe_only` is set. */
-        TAILQ_ENTRY(view_vip) link;
-        struct view_claim *claims;
-        struct view_vip *next_dirty;
+        TAILQ_ENTRY(l2view_vip) link;
+        struct l2view_claim *claims;
+        struct l2view_vip *next_dirty;
         /* Index of the elected node; SIZE_MAX if there is none. Valid only while the VIP is not dirty. */
         size_t chosen;
-        /* The owner reported by view_set_inactive(), stored as a set that contains only the node's name. */
+        /* The owner reported by l2view_set_inactive(), stored as a set that contains only the node's name. */
         struct ifset *owner_name;
 };
 
-struct view_scratch { /* A growable buffer that is reused between calls. */
+struct l2view_scratch { /* A growable buffer that is reused between calls. */
         void *p;
         size_t cap;
 };
 
-struct view {
+struct l2view {
         char *lb_class, *node;
         bool use_candidate_lists, probe_new_vips, desired_changed;
         bool node_ineligible; /* This node may not announce any VIP; see desired.node_ineligible. */
-        /* The last version of this node's Node is cordoned or not Ready, and view_run() has yet to apply a
+        /* The last version of this node's Node is cordoned or not Ready, and l2view_run() has yet to apply a
          * change of that, respectively. */
         bool own_node_draining, own_node_changed;
         bool node_draining; /* See desired.node_draining. */
@@ -135,120 +135,122 @@ struct view {
         struct spread_groups spread_groups;
         bool use_spread_groups;
         struct tree services;
-        TAILQ_HEAD(, view_vip) vips; /* Oldest first. */
-        struct view_vip **sorted; /* The same VIPs, sorted by IP address. */
+        TAILQ_HEAD(, l2view_vip) vips; /* Oldest first. */
+        struct l2view_vip **sorted; /* The same VIPs, sorted by IP address. */
         size_t n_sorted, cap_sorted;
         struct candidate_list_table candidate_lists;
         struct ifset_table interfaces, owner_names;
-        struct view_service *dirty, *report; /* Stacks of the Services that await step 1 and step 3. */
+        struct l2view_service *dirty, *report; /* Stacks of the Services that await step 1 and step 3. */
         /* The Services in their grace period. A FIFO queue is enough, because all grace periods have the same
          * length. A Service whose grace period restarts moves to the end. */
-        TAILQ_HEAD(, view_service) grace_queue;
-        struct view_vip *dirty_vips; /* Stack of the VIPs that await step 2. */
-        /* IP addresses of the VIPs that changed since the last view_next_desired(). */
-        struct view_scratch changed;
+        TAILQ_HEAD(, l2view_service) grace_queue;
+        struct l2view_vip *dirty_vips; /* Stack of the VIPs that await step 2. */
+        /* IP addresses of the VIPs that changed since the last l2view_next_desired(). */
+        struct l2view_scratch changed;
         size_t n_changed;
         /* Number of further changes before a full desired set must be published instead of a partial one.
          * `changed` has room for that many. */
         size_t changes_left;
         struct link_health link_health;
         /* Temporary arrays, kept here to avoid an allocation for each Service and each election. */
-        struct view_scratch ips, ranks, claims, l2advs, local, names, addresses, order;
+        struct l2view_scratch ips, ranks, claims, l2advs, local, names, addresses, order;
         enum node_meta_reach (*reachability)(
                 void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);
         void *reachability_ctx;
-        struct view_counts counts;
+        struct l2view_counts counts;
 };
 
 /* ---- state.c ---- */
 
 /* Returns the index of @ip in v->sorted, or the index at which @ip would be inserted. */
-size_t view_vip_position(const struct view *v, const struct ip *ip);
-struct view_vip *view_find_vip(const struct view *v, const struct ip *ip); /* NULL if there is no entry. */
+size_t l2view_vip_position(const struct l2view *v, const struct ip *ip);
+struct l2view_vip *l2view_find_vip(
+        const struct l2view *v, const struct ip *ip); /* NULL if there is no entry. */
 /* Grows @s to hold @n items of @size bytes. Returns 0 or -ENOMEM. */
-int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size) MUST_CHECK;
+int l2view_scratch_reserve(struct l2view_scratch *s, size_t n, size_t size) MUST_CHECK;
 /* These functions add an item to the work list of step 1, 2 and 3 respectively, unless the item is already on
  * that list. They never fail. */
-void view_mark_service(struct view *v, struct view_service *s);
-void view_mark_vip(struct view *v, struct view_vip *vip);
-void view_mark_report(struct view *v, struct view_service *s);
+void l2view_mark_service(struct l2view *v, struct l2view_service *s);
+void l2view_mark_vip(struct l2view *v, struct l2view_vip *vip);
+void l2view_mark_report(struct l2view *v, struct l2view_service *s);
 /* Moves one item from the counter for reason *at to the counter for @now, and stores @now in *at.
- * VIEW_UNCOUNTED has no counter. */
-void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now);
-/* Sets the VIP's number of eligible nodes and updates view_counts.candidates. SIZE_MAX is not counted. */
-void view_count_candidates(struct view *v, struct view_vip *vip, size_t now);
-/* Sets the claim's reported state and updates view_counts.announced. */
-void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state now);
+ * L2VIEW_UNCOUNTED has no counter. */
+void l2view_count_reason(struct l2view *v, enum elect_reason *at, enum elect_reason now);
+/* Sets the VIP's number of eligible nodes and updates l2view_counts.candidates. SIZE_MAX is not counted. */
+void l2view_count_candidates(struct l2view *v, struct l2view_vip *vip, size_t now);
+/* Sets the claim's reported state and updates l2view_counts.announced. */
+void l2view_set_claim_state(struct l2view *v, struct l2view_claim *c, enum l2view_state now);
 
 /* ---- publish.c ---- */
 
 /* Notes that the VIP's entry in the desired set may have changed. Never fails. */
-void view_mark_changed(struct view *v, const struct view_vip *vip);
+void l2view_mark_changed(struct l2view *v, const struct l2view_vip *vip);
 /* True if the VIP is part of the desired set as a VIP to announce. */
-bool view_is_published(const struct view *v, const struct view_vip *vip);
+bool l2view_is_published(const struct l2view *v, const struct l2view_vip *vip);
 
 /* ---- forwarding.c ---- */
 
 /* Sets tcp_port, comparable and endpoints_digest from the Services that take part in the election @in. */
-void view_update_forwarding_check(struct view *v, struct view_vip *vip, const struct elect_input *in);
+void l2view_update_forwarding_check(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in);
 
 /* ---- draining.c ---- */
 
 /* Records whether @node is cordoned or not Ready, and marks the VIPs that list it. Returns 0 or -ENOMEM. */
-int view_set_draining(struct view *v, const char *node, bool draining) MUST_CHECK;
-bool view_is_draining(const struct view *v, const char *node);
+int l2view_set_draining(struct l2view *v, const char *node, bool draining) MUST_CHECK;
+bool l2view_is_draining(const struct l2view *v, const char *node);
 /* Forgets the nodes that are no longer in the cluster tables, which must be up to date. */
-void view_prune_draining(struct view *v);
-void view_free_draining(struct view *v);
+void l2view_prune_draining(struct l2view *v);
+void l2view_free_draining(struct l2view *v);
 
 /* ---- candidates.c ---- */
 
 /* Builds the VIP's candidate list, including the interfaces that each node may use. A VIP that is not
  * published gets no list. Returns 0 or -ENOMEM. */
-int view_build_candidates(
-        struct view *v, struct view_vip *vip, const struct elect_input *in, size_t n_candidates) MUST_CHECK;
+int l2view_build_candidates(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in,
+        size_t n_candidates) MUST_CHECK;
 /* Takes over the reference to @list. NULL means that no node announces the VIP. */
-void view_set_candidates(struct view *v, struct view_vip *vip, struct candidate_list *list);
+void l2view_set_candidates(struct l2view *v, struct l2view_vip *vip, struct candidate_list *list);
 /* Returns in *ret the union of the interfaces of all applicable L2Advertisements that select @node. A NULL
  * set means all interfaces. Returns 0 or -ENOMEM. */
-int view_interfaces_of(
-        struct view *v, const struct elect_input *in, size_t node, struct ifset **ret) MUST_CHECK;
+int l2view_interfaces_of(
+        struct l2view *v, const struct elect_input *in, size_t node, struct ifset **ret) MUST_CHECK;
 
 /* ---- probe_only.c ---- */
 
 /* Decides whether this node probes the VIP without announcing it. Call this last in the VIP's election @in, whose
  * claims and ranks it overwrites. Returns 0 or -ENOMEM. */
-int view_update_probe_only(struct view *v, struct view_vip *vip, const struct elect_input *in) MUST_CHECK;
-void view_clear_probe_only(struct view *v, struct view_vip *vip);
+int l2view_update_probe_only(
+        struct l2view *v, struct l2view_vip *vip, const struct elect_input *in) MUST_CHECK;
+void l2view_clear_probe_only(struct l2view *v, struct l2view_vip *vip);
 
 /* ---- vips.c ---- */
 
 /* Returns the entry for @ip, creating the entry if needed. Returns NULL if allocation fails. */
-struct view_vip *view_get_vip(struct view *v, const struct ip *ip);
+struct l2view_vip *l2view_get_vip(struct l2view *v, const struct ip *ip);
 /* Discards the election result of a VIP that no Service claims any longer. The entry stays in the table. */
-void view_clear_vip(struct view *v, struct view_vip *vip);
-/* Forgets the owner that view_set_inactive() recorded. */
-void view_clear_owner(struct view *v, struct view_vip *vip);
-void view_free_vip(struct view *v, struct view_vip *vip);
+void l2view_clear_vip(struct l2view *v, struct l2view_vip *vip);
+/* Forgets the owner that l2view_set_inactive() recorded. */
+void l2view_clear_owner(struct l2view *v, struct l2view_vip *vip);
+void l2view_free_vip(struct l2view *v, struct l2view_vip *vip);
 
 /* ---- claims.c ---- */
 
 /* Updates the claims of a Service to match its status. Returns 0 or -ENOMEM. */
-int view_refresh_service(struct view *v, struct view_service *s, uint64_t now_ms) MUST_CHECK;
+int l2view_refresh_service(struct l2view *v, struct l2view_service *s, uint64_t now_ms) MUST_CHECK;
 /* Frees the list of claims that starts at @c. Does not unlink the claims from their VIPs. */
-void view_free_claims(struct view *v, struct view_claim *c);
+void l2view_free_claims(struct l2view *v, struct l2view_claim *c);
 
 /* ---- elect.c ---- */
 
 /* Returns the pool that the VIP belongs to; see claim_find_pool(). */
-const struct cluster_pool *view_pool_of(const struct view *v, const struct view_vip *vip);
+const struct cluster_pool *l2view_pool_of(const struct l2view *v, const struct l2view_vip *vip);
 /* Runs the election for a VIP, and marks the Services that claim the VIP for reporting. Returns the
  * number of extra elections that the VIP's spread group needed, or -ENOMEM. */
-int view_elect_vip(struct view *v, struct view_vip *vip) MUST_CHECK;
+int l2view_elect_vip(struct l2view *v, struct l2view_vip *vip) MUST_CHECK;
 
 /* ---- report.c ---- */
 
 /* Calls @on_change if the Service's addresses differ from the last report, and frees the dropped claims. All
  * VIPs of the Service must have been through the election. Returns 0, or -ENOMEM with nothing changed. */
-int view_report_service(struct view *v, struct view_service *s,
-        void (*on_change)(void *ctx, const struct view_change *c), void *ctx) MUST_CHECK;
+int l2view_report_service(struct l2view *v, struct l2view_service *s,
+        void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx) MUST_CHECK;

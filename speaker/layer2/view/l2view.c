@@ -2,7 +2,7 @@
 /* Implements view.h: applies updates, runs the pending work and answers queries. Pure: no I/O, clock or
  * logging.
  *
- * view_run() works in three steps, each with its own list of marked items:
+ * l2view_run() works in three steps, each with its own list of marked items:
  *   1. Services: determine which addresses each Service claims (claims.c).
  *   2. VIPs: elect the node that announces each VIP (elect.c).
  *   3. Services again: report each Service's changes to the caller (report.c).
@@ -22,9 +22,9 @@
 
 /* ---- setup and teardown ---- */
 
-int view_new(struct view **ret, const struct view_conf *conf)
+int l2view_new(struct l2view **ret, const struct l2view_conf *conf)
 {
-        CLEANUP(view_freep) struct view *v = xcalloc(1, sizeof(*v));
+        CLEANUP(l2view_freep) struct l2view *v = xcalloc(1, sizeof(*v));
         int r;
 
         if (!v)
@@ -51,7 +51,7 @@ int view_new(struct view **ret, const struct view_conf *conf)
         return 0;
 }
 
-static void release_ref(struct view_service *s, struct view_endpointslice_ref *ref)
+static void release_ref(struct l2view_service *s, struct l2view_endpointslice_ref *ref)
 {
         if (ref == &s->embedded_ref)
                 ref->o = NULL;
@@ -59,28 +59,28 @@ static void release_ref(struct view_service *s, struct view_endpointslice_ref *r
                 free(ref);
 }
 
-static void service_free(struct view *v, struct view_service *s)
+static void service_free(struct l2view *v, struct l2view_service *s)
 {
         tree_remove(&v->services, &s->node);
-        for (struct view_endpointslice_ref *ref = s->endpointslices, *next; ref; ref = next) {
+        for (struct l2view_endpointslice_ref *ref = s->endpointslices, *next; ref; ref = next) {
                 next = ref->next;
                 release_ref(s, ref);
         }
-        view_free_claims(v, s->claims);
-        view_free_claims(v, s->dropped);
-        view_count_reason(v, &s->counted, VIEW_UNCOUNTED);
+        l2view_free_claims(v, s->claims);
+        l2view_free_claims(v, s->dropped);
+        l2view_count_reason(v, &s->counted, L2VIEW_UNCOUNTED);
         free(s);
 }
 
-struct view *view_free(struct view *v)
+struct l2view *l2view_free(struct l2view *v)
 {
         if (!v)
                 return NULL;
         while (v->services.root)
-                service_free(v, container_of(v->services.root, struct view_service, node));
+                service_free(v, container_of(v->services.root, struct l2view_service, node));
         while (v->n_sorted > 0)
-                view_free_vip(v, v->sorted[v->n_sorted - 1]);
-        view_free_draining(v);
+                l2view_free_vip(v, v->sorted[v->n_sorted - 1]);
+        l2view_free_draining(v);
         cluster_free(v->cluster);
         elect_free(v->elect);
         spread_groups_fini(&v->spread_groups);
@@ -113,36 +113,36 @@ static bool key_fits(const char *ns, const char *name)
 
 static int compare_key(const void *key, struct tree_node *node)
 {
-        const struct view_service *s = container_of(node, struct view_service, node);
+        const struct l2view_service *s = container_of(node, struct l2view_service, node);
         const char *const *names = key; /* The namespace, then the name. */
         int order = strcmp(names[0], s->key);
 
-        return order != 0 ? order : strcmp(names[1], view_service_name(s));
+        return order != 0 ? order : strcmp(names[1], l2view_service_name(s));
 }
 
 static int compare_services(struct tree_node *a, struct tree_node *b)
 {
-        const struct view_service *s = container_of(a, struct view_service, node);
+        const struct l2view_service *s = container_of(a, struct l2view_service, node);
 
-        return compare_key((const char *[]){ s->key, view_service_name(s) }, b);
+        return compare_key((const char *[]){ s->key, l2view_service_name(s) }, b);
 }
 
 /* Returns the entry for a Service, and creates a missing entry if @create is set. Returns NULL if there is no
  * entry or allocation fails. */
-static struct view_service *get_service(struct view *v, const char *ns, const char *name, bool create)
+static struct l2view_service *get_service(struct l2view *v, const char *ns, const char *name, bool create)
 {
         struct tree_node *node = tree_find(&v->services, (const char *[]){ ns, name }, compare_key);
         size_t ns_size = strlen(ns) + 1, name_size = strlen(name) + 1;
-        struct view_service *s;
+        struct l2view_service *s;
 
         if (node || !create)
-                return node ? container_of(node, struct view_service, node) : NULL;
+                return node ? container_of(node, struct l2view_service, node) : NULL;
         s = xcalloc(1, sizeof(*s) + ns_size + name_size);
         if (!s)
                 return NULL;
         memcpy(s->key, ns, ns_size);
         memcpy(s->key + ns_size, name, name_size);
-        s->counted = s->reported_reason = VIEW_UNCOUNTED;
+        s->counted = s->reported_reason = L2VIEW_UNCOUNTED;
         (void)tree_insert(&v->services, &s->node, compare_services); /* The key is not in the tree. */
         return s;
 }
@@ -150,24 +150,24 @@ static struct view_service *get_service(struct view *v, const char *ns, const ch
 /* Marks the VIPs that may have the member's key, which are those of the Services that claim the key. */
 static void mark_member(void *ctx, const struct spread_member *m)
 {
-        struct view *v = ctx;
-        struct view_vip *vip = view_find_vip(v, &m->key);
+        struct l2view *v = ctx;
+        struct l2view_vip *vip = l2view_find_vip(v, &m->key);
 
-        for (const struct view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
-                for (const struct view_claim *own = c->s->claims; own; own = own->next)
-                        view_mark_vip(v, own->vip);
+        for (const struct l2view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
+                for (const struct l2view_claim *own = c->s->claims; own; own = own->next)
+                        l2view_mark_vip(v, own->vip);
 }
 
-static void mark_spread_dependents(struct view *v, const struct service *old, const struct service *now)
+static void mark_spread_dependents(struct l2view *v, const struct service *old, const struct service *now)
 {
         spread_groups_each_dependent(&v->spread_groups, old, mark_member, v);
         spread_groups_each_dependent(&v->spread_groups, now, mark_member, v);
 }
 
-int view_update_service(struct view *v, const struct object *old, const struct object *now)
+int l2view_update_service(struct l2view *v, const struct object *old, const struct object *now)
 {
         const struct object *any = now ? now : old;
-        struct view_service *s;
+        struct l2view_service *s;
         int r;
 
         if (!key_fits(any->ns, any->name))
@@ -180,13 +180,14 @@ int view_update_service(struct view *v, const struct object *old, const struct o
         r = spread_groups_update(&v->spread_groups, s->o, service_of(now), v->lb_class);
         mark_spread_dependents(v, s->o, service_of(now));
         s->o = service_of(now);
-        view_mark_service(v, s);
+        l2view_mark_service(v, s);
         return r;
 }
 
-static struct view_endpointslice_ref **find_endpointslice_ref(struct view_service *s, const struct object *o)
+static struct l2view_endpointslice_ref **find_endpointslice_ref(
+        struct l2view_service *s, const struct object *o)
 {
-        struct view_endpointslice_ref **at = &s->endpointslices;
+        struct l2view_endpointslice_ref **at = &s->endpointslices;
 
         while (*at && &(*at)->o->meta != o)
                 at = &(*at)->next;
@@ -198,46 +199,46 @@ static bool endpointslice_is_relevant(const struct object *o)
         return o && endpointslice_of(o)->service[0] != '\0' && key_fits(o->ns, endpointslice_of(o)->service);
 }
 
-int view_update_endpointslice(struct view *v, const struct object *old, const struct object *now)
+int l2view_update_endpointslice(struct l2view *v, const struct object *old, const struct object *now)
 {
         bool wanted = endpointslice_is_relevant(now);
-        struct view_service *from = endpointslice_is_relevant(old)
+        struct l2view_service *from = endpointslice_is_relevant(old)
                 ? get_service(v, old->ns, endpointslice_of(old)->service, false)
                 : NULL;
-        struct view_service *to =
+        struct l2view_service *to =
                 wanted ? get_service(v, now->ns, endpointslice_of(now)->service, true) : NULL;
-        struct view_endpointslice_ref **at = from ? find_endpointslice_ref(from, old) : NULL;
-        struct view_endpointslice_ref *ref = at ? *at : NULL;
+        struct l2view_endpointslice_ref **at = from ? find_endpointslice_ref(from, old) : NULL;
+        struct l2view_endpointslice_ref *ref = at ? *at : NULL;
 
         if (ref)
                 *at = ref->next;
         if (from)
-                view_mark_service(v, from);
+                l2view_mark_service(v, from);
         if (ref && (!to || ref == &from->embedded_ref))
                 release_ref(from, TAKE(ref));
         if (!to)
                 return wanted ? -ENOMEM : 0;
         if (!ref)
                 ref = to->embedded_ref.o ? xmalloc(sizeof(*ref)) : &to->embedded_ref;
-        view_mark_service(v, to);
+        l2view_mark_service(v, to);
         if (!ref)
                 return -ENOMEM;
-        *ref = (struct view_endpointslice_ref){ .next = to->endpointslices, .o = endpointslice_of(now) };
+        *ref = (struct l2view_endpointslice_ref){ .next = to->endpointslices, .o = endpointslice_of(now) };
         to->endpointslices = ref;
         return 0;
 }
 
-int view_update_pool(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
+int l2view_update_pool(struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
         return cluster_update_pool(v->cluster, old, now, now_ms);
 }
 
-int view_update_l2adv(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
+int l2view_update_l2adv(struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
         return cluster_update_l2adv(v->cluster, old, now, now_ms);
 }
 
-int view_update_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
+int l2view_update_node(struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
         bool draining;
 
@@ -249,34 +250,34 @@ int view_update_node(struct view *v, const struct object *old, const struct obje
                 v->own_node_changed |= draining != v->own_node_draining;
                 v->own_node_draining = draining;
         }
-        if (view_set_draining(v, now->name, draining) < 0)
+        if (l2view_set_draining(v, now->name, draining) < 0)
                 return -ENOMEM;
         return cluster_update_node(v->cluster, old, now, now_ms);
 }
 
-void view_members_changed(struct view *v)
+void l2view_members_changed(struct l2view *v)
 {
         cluster_members_changed(v->cluster);
 }
 
-void view_use_spread_groups(struct view *v, bool use)
+void l2view_use_spread_groups(struct l2view *v, bool use)
 {
         if (use != v->use_spread_groups && v->spread_groups.by_key.n > 0)
-                view_members_changed(v);
+                l2view_members_changed(v);
         v->use_spread_groups = use;
 }
 
 /* After a change of link state, marks for reporting the Services of all VIPs for which this node is elected
  * or answers. */
-static void mark_local_vips_for_report(struct view *v)
+static void mark_local_vips_for_report(struct l2view *v)
 {
-        for (struct view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
-                for (struct view_claim *c = vip->claims; c && (vip->elected || vip->active);
+        for (struct l2view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
+                for (struct l2view_claim *c = vip->claims; c && (vip->elected || vip->active);
                         c = c->next_in_vip)
-                        view_mark_report(v, c->s);
+                        l2view_mark_report(v, c->s);
 }
 
-int view_update_links(struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms)
+int l2view_update_links(struct l2view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms)
 {
         int r = link_health_set(&v->link_health, links, n, now_ms);
 
@@ -284,33 +285,33 @@ int view_update_links(struct view *v, const struct link_state_iface *links, size
         return r;
 }
 
-static void set_active(struct view *v, struct view_vip *vip, bool active)
+static void set_active(struct l2view *v, struct l2view_vip *vip, bool active)
 {
         vip->active = active;
         if (!vip->claims) /* No Service claims the VIP, so step 2 frees its entry unless it is active. */
-                view_mark_vip(v, vip);
-        for (struct view_claim *c = vip->claims; c; c = c->next_in_vip)
-                view_mark_report(v, c->s);
+                l2view_mark_vip(v, vip);
+        for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)
+                l2view_mark_report(v, c->s);
 }
 
-int view_set_active(struct view *v, const struct ip *ip)
+int l2view_set_active(struct l2view *v, const struct ip *ip)
 {
-        struct view_vip *vip = view_get_vip(v, ip);
+        struct l2view_vip *vip = l2view_get_vip(v, ip);
 
         if (!vip)
                 return -ENOMEM;
-        view_clear_owner(v, vip);
+        l2view_clear_owner(v, vip);
         set_active(v, vip, true);
         return 0;
 }
 
-void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owner, bool foreign)
+void l2view_set_inactive(struct l2view *v, const struct ip *ip, const char *new_owner, bool foreign)
 {
-        struct view_vip *vip = view_find_vip(v, ip);
+        struct l2view_vip *vip = l2view_find_vip(v, ip);
 
         if (!vip)
                 return;
-        view_clear_owner(v, vip);
+        l2view_clear_owner(v, vip);
         if (new_owner && ifset_get(&vip->owner_name, &v->owner_names, &new_owner, 1) < 0)
                 /* If allocation failed, reports lack the owner's name but are otherwise complete. */
                 vip->owner_name = NULL;
@@ -321,22 +322,22 @@ void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owne
 /* ---- running the three steps ---- */
 
 /* Marks for re-evaluation the Services whose endpoint grace period has expired. */
-static void expire_grace_periods(struct view *v, uint64_t now_ms)
+static void expire_grace_periods(struct l2view *v, uint64_t now_ms)
 {
-        struct view_service *s;
+        struct l2view_service *s;
 
         while ((s = TAILQ_FIRST(&v->grace_queue)) != NULL && s->grace_until_ms <= now_ms) {
                 assert(s->in_grace);
                 TAILQ_REMOVE(&v->grace_queue, s, grace_link);
                 s->in_grace = false;
-                view_mark_service(v, s);
+                l2view_mark_service(v, s);
         }
 }
 
-static int run_services(struct view *v, uint64_t now_ms)
+static int run_services(struct l2view *v, uint64_t now_ms)
 {
-        for (struct view_service *s; (s = v->dirty) != NULL;) {
-                if (view_refresh_service(v, s, now_ms) < 0)
+        for (struct l2view_service *s; (s = v->dirty) != NULL;) {
+                if (l2view_refresh_service(v, s, now_ms) < 0)
                         return -ENOMEM;
                 v->dirty = s->next_dirty;
                 s->dirty = false;
@@ -344,16 +345,16 @@ static int run_services(struct view *v, uint64_t now_ms)
         return 0;
 }
 
-static int run_vips(struct view *v, size_t budget)
+static int run_vips(struct l2view *v, size_t budget)
 {
         size_t cost = cluster_tables(v->cluster)->n_nodes + 1, spent = 0;
 
-        for (struct view_vip *vip; (vip = v->dirty_vips) != NULL;) {
+        for (struct l2view_vip *vip; (vip = v->dirty_vips) != NULL;) {
                 int n_extra;
 
                 if (spent >= budget)
                         return 1;
-                n_extra = vip->claims ? view_elect_vip(v, vip) : 0;
+                n_extra = vip->claims ? l2view_elect_vip(v, vip) : 0;
                 if (n_extra < 0)
                         return -ENOMEM;
                 spent += cost * (1 + (size_t)n_extra);
@@ -363,31 +364,32 @@ static int run_vips(struct view *v, size_t budget)
                 /* Keep a VIP that this node answers for, so that the next Service to claim it is reported as
                  * announced. */
                 if (!vip->claims && vip->active)
-                        view_clear_vip(v, vip);
+                        l2view_clear_vip(v, vip);
                 else if (!vip->claims)
-                        view_free_vip(v, vip);
+                        l2view_free_vip(v, vip);
         }
         return 0;
 }
 
 /* True if nothing refers to the entry any longer and the entry is on no work list. */
-static bool service_is_unused(const struct view_service *s)
+static bool service_is_unused(const struct l2view_service *s)
 {
         return !s->o && !s->endpointslices && !s->claims && !s->dropped && !s->dirty && !s->needs_report &&
                 !s->in_grace;
 }
 
-static bool awaits_election(const struct view_service *s)
+static bool awaits_election(const struct l2view_service *s)
 {
-        for (const struct view_claim *c = s->claims; c; c = c->next)
+        for (const struct l2view_claim *c = s->claims; c; c = c->next)
                 if (c->vip->dirty)
                         return true;
         return false;
 }
 
-static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
+static int run_reports(
+        struct l2view *v, void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx)
 {
-        struct view_service *waiting = NULL, *s;
+        struct l2view_service *waiting = NULL, *s;
         int r = 0;
 
         while (r == 0 && (s = v->report) != NULL) {
@@ -397,7 +399,7 @@ static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct
                         waiting = s;
                         continue;
                 }
-                r = view_report_service(v, s, on_change, ctx);
+                r = l2view_report_service(v, s, on_change, ctx);
                 if (r < 0)
                         break;
                 assert(v->report == s); /* on_change must not update the view. */
@@ -414,7 +416,7 @@ static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct
         return r;
 }
 
-static void update_node_eligibility(struct view *v)
+static void update_node_eligibility(struct l2view *v)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         bool ineligible = v->use_candidate_lists &&
@@ -425,7 +427,7 @@ static void update_node_eligibility(struct view *v)
         v->node_ineligible = ineligible;
 }
 
-static void update_node_draining(struct view *v)
+static void update_node_draining(struct l2view *v)
 {
         bool draining = v->own_node_draining && cluster_tables(v->cluster)->self_index != SIZE_MAX;
 
@@ -434,8 +436,8 @@ static void update_node_draining(struct view *v)
         v->own_node_changed = false;
 }
 
-int view_run(struct view *v, uint64_t now_ms, size_t budget,
-        void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
+int l2view_run(struct l2view *v, uint64_t now_ms, size_t budget,
+        void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx)
 {
         int more, r;
 
@@ -448,9 +450,9 @@ int view_run(struct view *v, uint64_t now_ms, size_t budget,
                 if (r < 0)
                         return r;
                 update_node_eligibility(v);
-                view_prune_draining(v);
-                for (struct view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
-                        view_mark_vip(v, vip);
+                l2view_prune_draining(v);
+                for (struct l2view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
+                        l2view_mark_vip(v, vip);
         }
         update_node_draining(v);
         r = run_services(v, now_ms);
@@ -463,13 +465,13 @@ int view_run(struct view *v, uint64_t now_ms, size_t budget,
         return r < 0 ? r : more;
 }
 
-bool view_is_dirty(const struct view *v)
+bool l2view_is_dirty(const struct l2view *v)
 {
         return v->dirty || v->dirty_vips || v->report || v->own_node_changed ||
                 cluster_is_changed(v->cluster);
 }
 
-uint64_t view_deadline(const struct view *v)
+uint64_t l2view_deadline(const struct l2view *v)
 {
         uint64_t due = MIN(cluster_deadline(v->cluster), link_health_deadline(&v->link_health));
 
@@ -478,42 +480,43 @@ uint64_t view_deadline(const struct view *v)
 
 /* ---- queries ---- */
 
-size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max)
+size_t l2view_inactive_vips(const struct l2view *v, struct ip *ips, size_t max)
 {
         size_t n = 0;
 
-        for (const struct view_vip *vip = TAILQ_FIRST(&v->vips); vip && n < max; vip = TAILQ_NEXT(vip, link))
+        for (const struct l2view_vip *vip = TAILQ_FIRST(&v->vips); vip && n < max;
+                vip = TAILQ_NEXT(vip, link))
                 if (vip->claims && !vip->active && vip->ip.family == IP_V4)
                         ips[n++] = vip->ip;
         return n;
 }
 
-void view_each_service_of(struct view *v, const struct ip *ip,
-        void (*fn)(void *ctx, const struct view_service_ref *service), void *ctx)
+void l2view_each_service_of(struct l2view *v, const struct ip *ip,
+        void (*fn)(void *ctx, const struct l2view_service_ref *service), void *ctx)
 {
-        struct view_vip *vip = view_find_vip(v, ip);
+        struct l2view_vip *vip = l2view_find_vip(v, ip);
 
-        for (const struct view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
+        for (const struct l2view_claim *c = vip ? vip->claims : NULL; c; c = c->next_in_vip)
                 if (c->s->o)
                         fn(ctx,
-                                &(struct view_service_ref){
-                                        c->s->key, view_service_name(c->s), c->s->o->meta.uid });
+                                &(struct l2view_service_ref){
+                                        c->s->key, l2view_service_name(c->s), c->s->o->meta.uid });
 }
 
-void view_each_active_vip(
-        const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *active), void *ctx)
+void l2view_each_active_vip(
+        const struct l2view *v, void (*fn)(void *ctx, const struct l2view_active_vip *active), void *ctx)
 {
         for (size_t i = 0; i < v->n_sorted; i++) {
-                const struct view_vip *vip = v->sorted[i];
-                struct view_active_vip active = { .ip = vip->ip };
+                const struct l2view_vip *vip = v->sorted[i];
+                struct l2view_active_vip active = { .ip = vip->ip };
 
                 if (!vip->active)
                         continue;
                 active.interfaces = ifset_names(vip->interfaces);
                 active.n_interfaces = ifset_count(vip->interfaces);
-                for (const struct view_claim *c = vip->claims; c; c = c->next_in_vip) {
+                for (const struct l2view_claim *c = vip->claims; c; c = c->next_in_vip) {
                         active.ns = c->s->key;
-                        active.name = view_service_name(c->s);
+                        active.name = l2view_service_name(c->s);
                         if (c->reason == ELECT_ANNOUNCED ||
                                 (v->use_candidate_lists && c->reason == ELECT_NOT_OWNER))
                                 fn(ctx, &active);
@@ -521,17 +524,17 @@ void view_each_active_vip(
         }
 }
 
-bool view_is_announced(struct view *v, const char *ns, const char *name, const struct ip *ip)
+bool l2view_is_announced(struct l2view *v, const char *ns, const char *name, const struct ip *ip)
 {
-        struct view_service *s = key_fits(ns, name) ? get_service(v, ns, name, false) : NULL;
+        struct l2view_service *s = key_fits(ns, name) ? get_service(v, ns, name, false) : NULL;
 
-        for (const struct view_claim *c = s ? s->claims : NULL; c; c = c->next)
+        for (const struct l2view_claim *c = s ? s->claims : NULL; c; c = c->next)
                 if (ip_equal(&c->ip, ip))
-                        return c->state == VIEW_ANNOUNCED;
+                        return c->state == L2VIEW_ANNOUNCED;
         return false;
 }
 
-void view_count(const struct view *v, struct view_counts *ret)
+void l2view_count(const struct l2view *v, struct l2view_counts *ret)
 {
         *ret = v->counts;
         ret->services = v->services.n;

@@ -4,7 +4,7 @@
  * L2Advertisements, runs an election for each VIP (a load balancer IP address), and reports the resulting
  * changes. Pure: no I/O, clock or logging.
  *
- * The caller passes in objects as the informers report them, which only marks work as pending. view_run()
+ * The caller passes in objects as the informers report them, which only marks work as pending. l2view_run()
  * then does the pending work. Services, EndpointSlices, pools and L2Advertisements are borrowed: each object
  * must stay valid until the next update call for that object. The order of the updates does not affect the
  * result.
@@ -24,9 +24,9 @@
 #include "speaker/layer2/shared/node_meta.h"
 #include "speaker/layer2/view/link_health.h"
 
-struct view;
+struct l2view;
 
-struct view_conf { /* Copied by view_new(), including the strings. `members` is borrowed. */
+struct l2view_conf { /* Copied by l2view_new(), including the strings. `members` is borrowed. */
         const char *node; /* This node's name. */
         const char *lb_class; /* --lb-class; "" if not set. */
         bool ignore_exclude; /* --ignore-exclude-lb */
@@ -37,63 +37,64 @@ struct view_conf { /* Copied by view_new(), including the strings. `members` is 
          * period. */
         uint32_t grace_ms;
         const struct members *members;
-        /* If true, view_desired() returns a candidate list with each VIP. If false, view_desired() returns
+        /* If true, l2view_desired() returns a candidate list with each VIP. If false, l2view_desired() returns
          * only the VIPs for which this node is elected. In both cases a VIP is reported as announced only
-         * after view_set_active(). */
+         * after l2view_set_active(). */
         bool use_candidate_lists;
         /* If true, a VIP that has never had an elected node and lacks only endpoints is published with
          * desired_vip.probe_only, on the node that would be elected if endpoints did not count. */
         bool probe_new_vips;
         /* Returns how well @node can announce @ip on @interfaces (all interfaces if @n is 0), according to
          * the node's metadata. NULL if that information is not available. Called only when there are more
-         * eligible nodes than fit in a candidate list. Call view_members_changed() when the results
+         * eligible nodes than fit in a candidate list. Call l2view_members_changed() when the results
          * change. */
         enum node_meta_reach (*reachability)(
                 void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);
         void *reachability_ctx;
 };
 
-int view_new(struct view **ret, const struct view_conf *conf) MUST_CHECK; /* Returns 0 or -ENOMEM. */
-struct view *view_free(struct view *v);
-DEFINE_CLEANUP(struct view, view_free);
+int l2view_new(struct l2view **ret, const struct l2view_conf *conf) MUST_CHECK; /* Returns 0 or -ENOMEM. */
+struct l2view *l2view_free(struct l2view *v);
+DEFINE_CLEANUP(struct l2view, l2view_free);
 
 /* The following functions apply one object update. @old is NULL for a new object, and @now is NULL for a
  * deleted object. Passing the same object as both is allowed. They return 0 or -ENOMEM; after -ENOMEM the
  * view lacks @now, and the caller should pass that object again. A deletion never fails. */
-int view_update_service(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
-int view_update_endpointslice(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
-int view_update_pool(
-        struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-int view_update_l2adv(
-        struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-int view_update_node(
-        struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
+int l2view_update_service(struct l2view *v, const struct object *old, const struct object *now) MUST_CHECK;
+int l2view_update_endpointslice(
+        struct l2view *v, const struct object *old, const struct object *now) MUST_CHECK;
+int l2view_update_pool(
+        struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
+int l2view_update_l2adv(
+        struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
+int l2view_update_node(
+        struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
 /* Records the complete list of this node's interfaces. Returns 0 or -ENOMEM. After -ENOMEM, as before the
  * first call, all interfaces are assumed to be usable. */
-int view_update_links(
-        struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
-/* Notifies the view that the results of view_conf.members have changed. */
-void view_members_changed(struct view *v);
+int l2view_update_links(
+        struct l2view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
+/* Notifies the view that the results of l2view_conf.members have changed. */
+void l2view_members_changed(struct l2view *v);
 /* Sets whether elections honor spread groups (common/election/spread.h). Initially they do not. */
-void view_use_spread_groups(struct view *v, bool use);
+void l2view_use_spread_groups(struct l2view *v, bool use);
 /* Records that this node now answers for @ip. The call may come before any Service claims the address (has it
  * in its status), and the state persists while the address passes from one Service to another. Returns 0, or
  * -ENOMEM if the state was not recorded. */
-int view_set_active(struct view *v, const struct ip *ip) MUST_CHECK;
+int l2view_set_active(struct l2view *v, const struct ip *ip) MUST_CHECK;
 /* Records that this node does not answer for @ip. @new_owner is the node that does, or NULL if there is no
  * owner or the owner is unknown. @foreign is true if the owner is a host that is not a speaker. */
-void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owner, bool foreign);
+void l2view_set_inactive(struct l2view *v, const struct ip *ip, const char *new_owner, bool foreign);
 
-enum view_state {
-        VIEW_NOT_ANNOUNCED, /* This node does not answer for the address. */
-        VIEW_ANNOUNCED,
+enum l2view_state {
+        L2VIEW_NOT_ANNOUNCED, /* This node does not answer for the address. */
+        L2VIEW_ANNOUNCED,
         /* This node should announce the address, but has no interface, carrier or packet socket for it. */
-        VIEW_FAILED,
+        L2VIEW_FAILED,
 };
 
-struct view_address { /* The state of one IP address of a Service. */
+struct l2view_address { /* The state of one IP address of a Service. */
         struct ip ip;
-        enum view_state was, now; /* The state in the previous report, and the current state. */
+        enum l2view_state was, now; /* The state in the previous report, and the current state. */
         /* ELECT_ANNOUNCED, or the reason why this node does not announce the address. */
         enum elect_reason reason;
         /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
@@ -109,11 +110,11 @@ struct view_address { /* The state of one IP address of a Service. */
         size_t n_interfaces;
 };
 
-struct view_change { /* A change to one Service. All pointers are valid only during the callback. */
+struct l2view_change { /* A change to one Service. All pointers are valid only during the callback. */
         const char *ns, *name;
         const struct service *service; /* NULL if the Service was deleted. */
         /* In the order of the Service's status, followed by the addresses that the Service has just lost. */
-        const struct view_address *addresses;
+        const struct l2view_address *addresses;
         size_t n;
         /* The reason why the Service has no address to announce; ELECT_ANNOUNCED if the Service has an
          * address. */
@@ -127,23 +128,23 @@ struct view_change { /* A change to one Service. All pointers are valid only dur
  *
  * Returns 0 if all work is done, 1 if the caller should call again, or -ENOMEM if the caller should retry
  * later. No work is lost on failure. */
-int view_run(struct view *v, uint64_t now_ms, size_t budget,
-        void (*on_change)(void *ctx, const struct view_change *c), void *ctx) MUST_CHECK;
-bool view_is_dirty(const struct view *v); /* True if view_run() has pending work. */
-/* Returns the time at which view_run() must be called even without updates, or UINT64_MAX. */
-uint64_t view_deadline(const struct view *v);
+int l2view_run(struct l2view *v, uint64_t now_ms, size_t budget,
+        void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx) MUST_CHECK;
+bool l2view_is_dirty(const struct l2view *v); /* True if l2view_run() has pending work. */
+/* Returns the time at which l2view_run() must be called even without updates, or UINT64_MAX. */
+uint64_t l2view_deadline(const struct l2view *v);
 
-/* True if the result of view_desired() may have changed since the last call to this function. */
-bool view_desired_changed(struct view *v);
+/* True if the result of l2view_desired() may have changed since the last call to this function. */
+bool l2view_desired_changed(struct l2view *v);
 /* Builds a new, sealed desired set (shared/desired.h) with all VIPs of this node. VIPs whose interfaces do
  * not exist are included, because the interfaces may appear later. */
-int view_desired(const struct view *v, struct desired **ret) MUST_CHECK;
+int l2view_desired(const struct l2view *v, struct desired **ret) MUST_CHECK;
 /* Builds the next set to publish: either a full set, or a partial set with the changes since the previous
  * call. The dataplane thread must receive every set that this function returns. Returns 0 or -ENOMEM; no
  * change is lost on failure. */
-int view_next_desired(struct view *v, struct desired **ret) MUST_CHECK;
+int l2view_next_desired(struct l2view *v, struct desired **ret) MUST_CHECK;
 
-struct view_active_vip { /* One VIP that this node answers for, and one Service that uses the VIP. */
+struct l2view_active_vip { /* One VIP that this node answers for, and one Service that uses the VIP. */
         struct ip ip;
         const char *const *interfaces; /* Sorted interface names; n_interfaces == 0 means all interfaces. */
         size_t n_interfaces;
@@ -151,23 +152,23 @@ struct view_active_vip { /* One VIP that this node answers for, and one Service 
 };
 /* Calls @fn for each VIP that this node answers for, and each of its Services. The Services of one VIP are
  * consecutive. @fn must not update the view. */
-void view_each_active_vip(
-        const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *active), void *ctx);
-/* True if the state last reported to on_change for this address of this Service is VIEW_ANNOUNCED. */
-bool view_is_announced(struct view *v, const char *ns, const char *name, const struct ip *ip);
+void l2view_each_active_vip(
+        const struct l2view *v, void (*fn)(void *ctx, const struct l2view_active_vip *active), void *ctx);
+/* True if the state last reported to on_change for this address of this Service is L2VIEW_ANNOUNCED. */
+bool l2view_is_announced(struct l2view *v, const char *ns, const char *name, const struct ip *ip);
 
 /* Stores in @ips the IPv4 addresses that Services claim and that this node does not answer for, and returns
  * their number. If there are more than @max, every call selects the same addresses. */
-size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max);
+size_t l2view_inactive_vips(const struct l2view *v, struct ip *ips, size_t max);
 
-struct view_service_ref { /* A Service that claims an address. Valid only during the callback. */
+struct l2view_service_ref { /* A Service that claims an address. Valid only during the callback. */
         const char *ns, *name, *uid;
 };
 /* Calls @fn for each Service that claims @ip. @fn must not update the view. */
-void view_each_service_of(struct view *v, const struct ip *ip,
-        void (*fn)(void *ctx, const struct view_service_ref *service), void *ctx);
+void l2view_each_service_of(struct l2view *v, const struct ip *ip,
+        void (*fn)(void *ctx, const struct l2view_service_ref *service), void *ctx);
 
-struct view_counts {
+struct l2view_counts {
         /* Number of Service addresses for each enum elect_reason. A Service without an address counts
          * once. */
         size_t reasons[ELECT_N_REASONS];
@@ -175,4 +176,4 @@ struct view_counts {
         size_t services, nodes, addresses, announced;
         size_t own_nodes; /* 1 if the cluster has a Node with this node's name, otherwise 0. */
 };
-void view_count(const struct view *v, struct view_counts *ret);
+void l2view_count(const struct l2view *v, struct l2view_counts *ret);

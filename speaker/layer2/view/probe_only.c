@@ -6,26 +6,26 @@
 #include "speaker/layer2/view/internal.h"
 
 /* Takes over the reference to @interfaces. */
-static void store(struct view *v, struct view_vip *vip, bool probe_only, struct ifset *interfaces)
+static void store(struct l2view *v, struct l2view_vip *vip, bool probe_only, struct ifset *interfaces)
 {
         if (probe_only != vip->probe_only) {
-                view_mark_changed(v, vip);
+                l2view_mark_changed(v, vip);
                 vip->foreign_owner = false; /* Failover starts afresh, and reports a conflict again. */
         } else if (interfaces != vip->probe_interfaces) {
-                view_mark_changed(v, vip);
+                l2view_mark_changed(v, vip);
         }
         ifset_unref(&v->interfaces, vip->probe_interfaces);
         vip->probe_interfaces = interfaces;
         vip->probe_only = probe_only;
 }
 
-void view_clear_probe_only(struct view *v, struct view_vip *vip)
+void l2view_clear_probe_only(struct l2view *v, struct l2view_vip *vip)
 {
         store(v, vip, false, NULL);
 }
 
 /* Lets the claims without endpoints take part as if every node had one. Returns false if there is no such claim. */
-static bool assume_endpoints(struct view *v, const struct elect_input *in)
+static bool assume_endpoints(struct l2view *v, const struct elect_input *in)
 {
         struct elect_claim *claims = v->claims.p;
         bool any = false;
@@ -40,7 +40,7 @@ static bool assume_endpoints(struct view *v, const struct elect_input *in)
         return any;
 }
 
-int view_update_probe_only(struct view *v, struct view_vip *vip, const struct elect_input *in)
+int l2view_update_probe_only(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in)
 {
         struct elect_result res = { .chosen = SIZE_MAX };
         struct ifset *interfaces = NULL;
@@ -51,7 +51,7 @@ int view_update_probe_only(struct view *v, struct view_vip *vip, const struct el
         if (is_wanted && elect_run(&res, v->elect, in, v->ranks.p) < 0)
                 return -ENOMEM;
         is_chosen = res.chosen != SIZE_MAX && res.chosen == cluster_tables(v->cluster)->self_index;
-        if (is_chosen && view_interfaces_of(v, in, res.chosen, &interfaces) < 0)
+        if (is_chosen && l2view_interfaces_of(v, in, res.chosen, &interfaces) < 0)
                 return -ENOMEM;
         store(v, vip, is_chosen, interfaces);
         return 0;

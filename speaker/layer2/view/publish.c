@@ -11,7 +11,7 @@
 
 #define FULL_SET_DIVISOR 16 /* A full set is published after 1/16 of the VIPs have changed. */
 
-void view_mark_changed(struct view *v, const struct view_vip *vip)
+void l2view_mark_changed(struct l2view *v, const struct l2view_vip *vip)
 {
         v->desired_changed = true;
         if (v->changes_left == 0)
@@ -23,7 +23,7 @@ void view_mark_changed(struct view *v, const struct view_vip *vip)
         ((struct ip *)v->changed.p)[v->n_changed++] = vip->ip;
 }
 
-bool view_desired_changed(struct view *v)
+bool l2view_desired_changed(struct l2view *v)
 {
         bool changed = v->desired_changed;
 
@@ -33,17 +33,17 @@ bool view_desired_changed(struct view *v)
 
 /* Without candidate lists, this node must be elected. With candidate lists,
  * this node must be a candidate now or have been a candidate earlier. */
-bool view_is_published(const struct view *v, const struct view_vip *vip)
+bool l2view_is_published(const struct l2view *v, const struct l2view_vip *vip)
 {
         return v->use_candidate_lists ? vip->published && vip->candidates : vip->elected;
 }
 
-static bool is_desired(const struct view *v, const struct view_vip *vip)
+static bool is_desired(const struct l2view *v, const struct l2view_vip *vip)
 {
-        return vip->probe_only || view_is_published(v, vip);
+        return vip->probe_only || l2view_is_published(v, vip);
 }
 
-static int add_vip(struct desired *d, const struct view_vip *vip)
+static int add_vip(struct desired *d, const struct l2view_vip *vip)
 {
         const struct ifset *interfaces = vip->probe_only ? vip->probe_interfaces : vip->interfaces;
         const struct desired_vip entry = { .ip = vip->ip,
@@ -59,7 +59,7 @@ static int add_vip(struct desired *d, const struct view_vip *vip)
         return MIN(at, 0);
 }
 
-int view_desired(const struct view *v, struct desired **ret)
+int l2view_desired(const struct l2view *v, struct desired **ret)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         size_t n = 0;
@@ -78,9 +78,9 @@ int view_desired(const struct view *v, struct desired **ret)
         return 0;
 }
 
-static int add_change(const struct view *v, struct desired *d, const struct ip *ip)
+static int add_change(const struct l2view *v, struct desired *d, const struct ip *ip)
 {
-        const struct view_vip *vip = view_find_vip(v, ip);
+        const struct l2view_vip *vip = l2view_find_vip(v, ip);
         int at;
 
         if (vip && is_desired(v, vip))
@@ -91,13 +91,13 @@ static int add_change(const struct view *v, struct desired *d, const struct ip *
         return MIN(at, 0);
 }
 
-int view_next_desired(struct view *v, struct desired **ret)
+int l2view_next_desired(struct l2view *v, struct desired **ret)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
 
         if (v->changes_left == 0) {
-                if (view_desired(v, &d) < 0 ||
-                        view_scratch_reserve(&v->changed, d->n / FULL_SET_DIVISOR, sizeof(struct ip)) < 0)
+                if (l2view_desired(v, &d) < 0 ||
+                        l2view_scratch_reserve(&v->changed, d->n / FULL_SET_DIVISOR, sizeof(struct ip)) < 0)
                         return -ENOMEM;
                 v->changes_left = d->n / FULL_SET_DIVISOR;
         } else {

@@ -9,7 +9,8 @@
  * thread cannot activate the VIP, and one of these holds: no other node can take the VIP; no other node will,
  * because there are no candidate lists; or this node has none of the interfaces that the L2Advertisements
  * name. */
-static bool cannot_become_active(const struct view *v, const struct view_vip *vip, enum link_state link_state)
+static bool cannot_become_active(
+        const struct l2view *v, const struct l2view_vip *vip, enum link_state link_state)
 {
         return link_state < LINK_STATE_UNKNOWN &&
                 (!v->use_candidate_lists || vip->n_candidates == 1 ||
@@ -17,18 +18,19 @@ static bool cannot_become_active(const struct view *v, const struct view_vip *vi
 }
 
 /* Sets the state of an address that this node should announce, according to the state of its interfaces. */
-static void apply_link_state(const struct view_claim *c, enum link_state link_state, struct view_address *a)
+static void apply_link_state(
+        const struct l2view_claim *c, enum link_state link_state, struct l2view_address *a)
 {
         static const enum elect_reason why[] = { [LINK_STATE_DOWN] = ELECT_NO_INTERFACE,
                 [LINK_STATE_NO_CARRIER] = ELECT_NO_CARRIER,
                 [LINK_STATE_NO_SOCKET] = ELECT_NO_SOCKET };
 
         if (link_state < LINK_STATE_UNKNOWN) {
-                a->now = VIEW_FAILED;
+                a->now = L2VIEW_FAILED;
                 a->reason = why[link_state];
                 a->winner = c->vip->owner_name ? a->winner : NULL;
-        } else if (link_state == LINK_STATE_USABLE || c->state == VIEW_ANNOUNCED) {
-                a->now = VIEW_ANNOUNCED;
+        } else if (link_state == LINK_STATE_USABLE || c->state == L2VIEW_ANNOUNCED) {
+                a->now = L2VIEW_ANNOUNCED;
         } else { /* The link state is not known yet, so keep the state that was last reported. */
                 a->now = c->state;
                 a->reason = c->counted;
@@ -36,12 +38,12 @@ static void apply_link_state(const struct view_claim *c, enum link_state link_st
         }
 }
 
-static struct view_address address_of(const struct view *v, const struct view_claim *c)
+static struct l2view_address address_of(const struct l2view *v, const struct l2view_claim *c)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         const struct cluster_pool *pool =
-                c->vip ? view_pool_of(v, c->vip) : cluster_pool_of(v->cluster, &c->ip);
-        struct view_address a = { .ip = c->ip, .was = c->state, .reason = c->reason };
+                c->vip ? l2view_pool_of(v, c->vip) : cluster_pool_of(v->cluster, &c->ip);
+        struct l2view_address a = { .ip = c->ip, .was = c->state, .reason = c->reason };
         enum link_state link_state;
 
         a.pool = pool ? (*pool->object)->name : "";
@@ -72,46 +74,46 @@ static struct view_address address_of(const struct view *v, const struct view_cl
         return a;
 }
 
-static bool is_different(const struct view_claim *c, const struct view_address *a)
+static bool is_different(const struct l2view_claim *c, const struct l2view_address *a)
 {
         return a->was != a->now ||
-                (a->now != VIEW_NOT_ANNOUNCED && c->reported_interfaces != c->vip->interfaces);
+                (a->now != L2VIEW_NOT_ANNOUNCED && c->reported_interfaces != c->vip->interfaces);
 }
 
-static void record_reported(struct view *v, struct view_claim *c, const struct view_address *a)
+static void record_reported(struct l2view *v, struct l2view_claim *c, const struct l2view_address *a)
 {
-        struct ifset *interfaces = c->vip && a->now != VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
+        struct ifset *interfaces = c->vip && a->now != L2VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
 
         ifset_ref(interfaces);
         ifset_unref(&v->interfaces, c->reported_interfaces);
         c->reported_interfaces = interfaces;
-        view_set_claim_state(v, c, a->now);
+        l2view_set_claim_state(v, c, a->now);
         c->local_reason = a->local_reason;
         if (c->vip)
-                view_count_reason(v, &c->counted, a->reason);
+                l2view_count_reason(v, &c->counted, a->reason);
 }
 
-int view_report_service(struct view *v, struct view_service *s,
-        void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
+int l2view_report_service(struct l2view *v, struct l2view_service *s,
+        void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx)
 {
-        struct view_change change = { .ns = s->key, .name = view_service_name(s), .service = s->o };
-        struct view_address *addresses;
+        struct l2view_change change = { .ns = s->key, .name = l2view_service_name(s), .service = s->o };
+        struct l2view_address *addresses;
         bool different = false, reasons = s->counted != s->reported_reason;
         size_t n = 0;
 
         /* After a Node, pool or L2Advertisement has changed, the result of cluster_tables() may point to
          * deleted objects until it is rebuilt. */
         assert(!cluster_is_changed(v->cluster));
-        for (const struct view_claim *c = s->claims; c; c = c->next)
+        for (const struct l2view_claim *c = s->claims; c; c = c->next)
                 n++;
-        for (const struct view_claim *c = s->dropped; c; c = c->next)
+        for (const struct l2view_claim *c = s->dropped; c; c = c->next)
                 n++;
-        if (view_scratch_reserve(&v->addresses, n, sizeof(*addresses)) < 0)
+        if (l2view_scratch_reserve(&v->addresses, n, sizeof(*addresses)) < 0)
                 return -ENOMEM;
         addresses = v->addresses.p;
-        for (struct view_claim *list = s->claims, *next = s->dropped; list || next;
+        for (struct l2view_claim *list = s->claims, *next = s->dropped; list || next;
                 list = next, next = NULL) {
-                for (struct view_claim *c = list; c; c = c->next) {
+                for (struct l2view_claim *c = list; c; c = c->next) {
                         addresses[change.n] = address_of(v, c);
                         addresses[change.n].reason_changed = c->vip &&
                                 (c->counted != addresses[change.n].reason ||
@@ -122,10 +124,10 @@ int view_report_service(struct view *v, struct view_service *s,
                         change.n++;
                 }
         }
-        view_free_claims(v, TAKE(s->dropped));
+        l2view_free_claims(v, TAKE(s->dropped));
         s->reported_reason = s->counted;
         change.addresses = addresses;
-        change.no_address_reason = s->counted == VIEW_UNCOUNTED ? ELECT_ANNOUNCED : s->counted;
+        change.no_address_reason = s->counted == L2VIEW_UNCOUNTED ? ELECT_ANNOUNCED : s->counted;
         change.reasons_only = !different;
         if (different || reasons)
                 on_change(ctx, &change);

@@ -7,7 +7,7 @@
 #include "common/base/alloc.h"
 #include "speaker/layer2/view/internal.h"
 
-size_t view_vip_position(const struct view *v, const struct ip *ip)
+size_t l2view_vip_position(const struct l2view *v, const struct ip *ip)
 {
         size_t lo = 0, hi = v->n_sorted;
 
@@ -22,14 +22,14 @@ size_t view_vip_position(const struct view *v, const struct ip *ip)
         return lo;
 }
 
-struct view_vip *view_find_vip(const struct view *v, const struct ip *ip)
+struct l2view_vip *l2view_find_vip(const struct l2view *v, const struct ip *ip)
 {
-        size_t at = view_vip_position(v, ip);
+        size_t at = l2view_vip_position(v, ip);
 
         return at < v->n_sorted && ip_equal(&v->sorted[at]->ip, ip) ? v->sorted[at] : NULL;
 }
 
-int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size)
+int l2view_scratch_reserve(struct l2view_scratch *s, size_t n, size_t size)
 {
         size_t need = n * size;
         void *p;
@@ -46,7 +46,7 @@ int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size)
         return 0;
 }
 
-void view_mark_service(struct view *v, struct view_service *s)
+void l2view_mark_service(struct l2view *v, struct l2view_service *s)
 {
         if (s->dirty)
                 return;
@@ -55,7 +55,7 @@ void view_mark_service(struct view *v, struct view_service *s)
         v->dirty = s;
 }
 
-void view_mark_report(struct view *v, struct view_service *s)
+void l2view_mark_report(struct l2view *v, struct l2view_service *s)
 {
         if (s->needs_report)
                 return;
@@ -64,7 +64,7 @@ void view_mark_report(struct view *v, struct view_service *s)
         v->report = s;
 }
 
-void view_mark_vip(struct view *v, struct view_vip *vip)
+void l2view_mark_vip(struct l2view *v, struct l2view_vip *vip)
 {
         if (vip->dirty)
                 return;
@@ -73,30 +73,30 @@ void view_mark_vip(struct view *v, struct view_vip *vip)
         v->dirty_vips = vip;
 }
 
-void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now)
+void l2view_count_reason(struct l2view *v, enum elect_reason *at, enum elect_reason now)
 {
-        assert(*at == VIEW_UNCOUNTED || v->counts.reasons[*at] > 0);
-        if (*at != VIEW_UNCOUNTED)
+        assert(*at == L2VIEW_UNCOUNTED || v->counts.reasons[*at] > 0);
+        if (*at != L2VIEW_UNCOUNTED)
                 v->counts.reasons[*at]--;
         *at = now;
-        if (now != VIEW_UNCOUNTED)
+        if (now != L2VIEW_UNCOUNTED)
                 v->counts.reasons[now]++;
 }
 
-void view_count_candidates(struct view *v, struct view_vip *vip, size_t now)
+void l2view_count_candidates(struct l2view *v, struct l2view_vip *vip, size_t now)
 {
-        assert(vip->n_candidates == VIEW_NOT_ELECTED || v->counts.candidates[vip->n_candidates] > 0);
-        if (vip->n_candidates != VIEW_NOT_ELECTED)
+        assert(vip->n_candidates == L2VIEW_NOT_ELECTED || v->counts.candidates[vip->n_candidates] > 0);
+        if (vip->n_candidates != L2VIEW_NOT_ELECTED)
                 v->counts.candidates[vip->n_candidates]--;
         vip->n_candidates =
-                now == SIZE_MAX ? VIEW_NOT_ELECTED : (uint8_t)MIN(now, (size_t)VIEW_CANDIDATES_MAX);
+                now == SIZE_MAX ? L2VIEW_NOT_ELECTED : (uint8_t)MIN(now, (size_t)L2VIEW_CANDIDATES_MAX);
         if (now != SIZE_MAX)
                 v->counts.candidates[vip->n_candidates]++;
 }
 
-void view_set_claim_state(struct view *v, struct view_claim *c, enum view_state now)
+void l2view_set_claim_state(struct l2view *v, struct l2view_claim *c, enum l2view_state now)
 {
-        assert(c->state != VIEW_ANNOUNCED || v->counts.announced > 0);
-        v->counts.announced += (size_t)(now == VIEW_ANNOUNCED) - (size_t)(c->state == VIEW_ANNOUNCED);
+        assert(c->state != L2VIEW_ANNOUNCED || v->counts.announced > 0);
+        v->counts.announced += (size_t)(now == L2VIEW_ANNOUNCED) - (size_t)(c->state == L2VIEW_ANNOUNCED);
         c->state = now;
 }

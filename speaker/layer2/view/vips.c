@@ -9,32 +9,32 @@
 #include "common/base/array.h"
 #include "speaker/layer2/view/internal.h"
 
-static void remove_vip(struct view *v, struct view_vip *vip)
+static void remove_vip(struct l2view *v, struct l2view_vip *vip)
 {
-        size_t at = view_vip_position(v, &vip->ip);
+        size_t at = l2view_vip_position(v, &vip->ip);
 
         assert(at < v->n_sorted && v->sorted[at] == vip);
         TAILQ_REMOVE(&v->vips, vip, link);
         v->n_sorted--;
-        memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct view_vip *));
+        memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct l2view_vip *));
 }
 
-static int add_vip(struct view *v, struct view_vip *vip)
+static int add_vip(struct l2view *v, struct l2view_vip *vip)
 {
-        size_t at = view_vip_position(v, &vip->ip);
+        size_t at = l2view_vip_position(v, &vip->ip);
 
         if (ARRAY_RESERVE(v->sorted, v->cap_sorted, v->n_sorted + 1) < 0)
                 return -ENOMEM;
         TAILQ_INSERT_TAIL(&v->vips, vip, link);
-        memmove(v->sorted + at + 1, v->sorted + at, (v->n_sorted - at) * sizeof(struct view_vip *));
+        memmove(v->sorted + at + 1, v->sorted + at, (v->n_sorted - at) * sizeof(struct l2view_vip *));
         v->sorted[at] = vip;
         v->n_sorted++;
         return 0;
 }
 
-struct view_vip *view_get_vip(struct view *v, const struct ip *ip)
+struct l2view_vip *l2view_get_vip(struct l2view *v, const struct ip *ip)
 {
-        struct view_vip *vip = view_find_vip(v, ip);
+        struct l2view_vip *vip = l2view_find_vip(v, ip);
 
         if (vip)
                 return vip;
@@ -43,7 +43,7 @@ struct view_vip *view_get_vip(struct view *v, const struct ip *ip)
                 return NULL;
         vip->ip = *ip;
         vip->chosen = SIZE_MAX;
-        vip->n_candidates = VIEW_NOT_ELECTED;
+        vip->n_candidates = L2VIEW_NOT_ELECTED;
         if (add_vip(v, vip) < 0) {
                 free(vip);
                 return NULL;
@@ -51,30 +51,30 @@ struct view_vip *view_get_vip(struct view *v, const struct ip *ip)
         return vip;
 }
 
-void view_clear_vip(struct view *v, struct view_vip *vip)
+void l2view_clear_vip(struct l2view *v, struct l2view_vip *vip)
 {
-        view_count_candidates(v, vip, SIZE_MAX);
-        view_set_candidates(v, vip, NULL);
-        view_clear_probe_only(v, vip);
+        l2view_count_candidates(v, vip, SIZE_MAX);
+        l2view_set_candidates(v, vip, NULL);
+        l2view_clear_probe_only(v, vip);
         ifset_unref(&v->interfaces, vip->interfaces);
         vip->interfaces = NULL;
         vip->chosen = SIZE_MAX;
         if (vip->elected && !v->use_candidate_lists)
-                view_mark_changed(v, vip);
+                l2view_mark_changed(v, vip);
         vip->elected = vip->published = false;
 }
 
-void view_clear_owner(struct view *v, struct view_vip *vip)
+void l2view_clear_owner(struct l2view *v, struct l2view_vip *vip)
 {
         ifset_unref(&v->owner_names, vip->owner_name);
         vip->owner_name = NULL;
         vip->foreign_owner = false;
 }
 
-void view_free_vip(struct view *v, struct view_vip *vip)
+void l2view_free_vip(struct l2view *v, struct l2view_vip *vip)
 {
         remove_vip(v, vip);
-        view_clear_vip(v, vip);
-        view_clear_owner(v, vip);
+        l2view_clear_vip(v, vip);
+        l2view_clear_owner(v, vip);
         free(vip);
 }

@@ -35,15 +35,15 @@ static struct object *decode(enum view_script_kind kind, const char *json)
         return o;
 }
 
-int view_script_update(struct view *v, enum view_script_kind kind, const struct object *old,
+int view_script_update(struct l2view *v, enum view_script_kind kind, const struct object *old,
         const struct object *now, uint64_t now_ms)
 {
         switch (kind) {
-        case VIEW_SCRIPT_SERVICE: return view_update_service(v, old, now);
-        case VIEW_SCRIPT_ENDPOINTSLICE: return view_update_endpointslice(v, old, now);
-        case VIEW_SCRIPT_NODE: return view_update_node(v, old, now, now_ms);
-        case VIEW_SCRIPT_POOL: return view_update_pool(v, old, now, now_ms);
-        case VIEW_SCRIPT_L2ADV: return view_update_l2adv(v, old, now, now_ms);
+        case VIEW_SCRIPT_SERVICE: return l2view_update_service(v, old, now);
+        case VIEW_SCRIPT_ENDPOINTSLICE: return l2view_update_endpointslice(v, old, now);
+        case VIEW_SCRIPT_NODE: return l2view_update_node(v, old, now, now_ms);
+        case VIEW_SCRIPT_POOL: return l2view_update_pool(v, old, now, now_ms);
+        case VIEW_SCRIPT_L2ADV: return l2view_update_l2adv(v, old, now, now_ms);
         }
         return -EINVAL;
 }
@@ -88,7 +88,7 @@ void view_script_delete(struct view_script *w, enum view_script_kind kind, const
 
 void view_script_fini(struct view_script *w)
 {
-        w->view = view_free(w->view);
+        w->view = l2view_free(w->view);
         w->last_desired = desired_free(w->last_desired);
         for (size_t i = 0; i < w->n; i++)
                 object_free(w->objects[i].o);
@@ -289,7 +289,7 @@ static void exec_links(struct view_script *w, const struct tokens *in)
                         l->arp++;
                 l->ndp = l->arp;
         }
-        ck_assert_int_eq(view_update_links(w->view, links, in->n - 1, w->now_ms), 0);
+        ck_assert_int_eq(l2view_update_links(w->view, links, in->n - 1, w->now_ms), 0);
 }
 
 /* Records each change as text:
@@ -297,7 +297,7 @@ static void exec_links(struct view_script *w, const struct tokens *in)
  *   =web ...                     still announced, possibly on other interfaces
  *   !web ...                     announcing failed
  *   -web ... reason              not announced */
-static void on_change(void *ctx, const struct view_change *c)
+static void on_change(void *ctx, const struct l2view_change *c)
 {
         struct view_script *w = ctx;
 
@@ -305,22 +305,22 @@ static void on_change(void *ctx, const struct view_change *c)
         if (c->reasons_only)
                 return;
         for (size_t i = 0; i < c->n; i++) {
-                const struct view_address *a = &c->addresses[i];
+                const struct l2view_address *a = &c->addresses[i];
                 char text[IP_TEXT_MAX], interfaces[128] = "", line[256];
 
-                if (a->was == a->now && a->now != VIEW_ANNOUNCED)
+                if (a->was == a->now && a->now != L2VIEW_ANNOUNCED)
                         continue;
                 for (size_t k = 0; k < a->n_interfaces; k++)
                         (void)snprintf(interfaces + strlen(interfaces),
                                 sizeof(interfaces) - strlen(interfaces), "%s%s%s", k == 0 ? "[" : ",",
                                 a->interfaces[k], k + 1 == a->n_interfaces ? "]" : "");
-                if (a->now == VIEW_NOT_ANNOUNCED)
+                if (a->now == L2VIEW_NOT_ANNOUNCED)
                         (void)snprintf(line, sizeof(line), "-%s %s %s%s%s; ", c->name,
                                 ip_format(&a->ip, text), elect_reason_name(a->reason), a->winner ? " " : "",
                                 a->winner ? a->winner : "");
                 else
                         (void)snprintf(line, sizeof(line), "%s%s %s@%s%s; ",
-                                a->now == VIEW_FAILED      ? "!"
+                                a->now == L2VIEW_FAILED    ? "!"
                                         : a->was == a->now ? "="
                                                            : "+",
                                 c->name, ip_format(&a->ip, text), a->pool, interfaces);
@@ -333,10 +333,10 @@ static void run(struct view_script *w)
 {
         int r;
 
-        while ((r = view_run(w->view, w->now_ms, 1, on_change, w)) == 1)
-                ck_assert(view_is_dirty(w->view));
+        while ((r = l2view_run(w->view, w->now_ms, 1, on_change, w)) == 1)
+                ck_assert(l2view_is_dirty(w->view));
         ck_assert_int_eq(r, 0);
-        ck_assert(!view_is_dirty(w->view));
+        ck_assert(!l2view_is_dirty(w->view));
 }
 
 void view_script_run(struct view_script *w)
@@ -346,13 +346,13 @@ void view_script_run(struct view_script *w)
         run(w);
         if (w->manual_activation)
                 return;
-        ck_assert_int_eq(view_desired(w->view, &now), 0);
+        ck_assert_int_eq(l2view_desired(w->view, &now), 0);
         for (size_t i = 0; i < now->n; i++)
                 if (!now->vips[i].candidates)
-                        ck_assert_int_eq(view_set_active(w->view, &now->vips[i].ip), 0);
+                        ck_assert_int_eq(l2view_set_active(w->view, &now->vips[i].ip), 0);
         for (size_t i = 0; w->last_desired && i < w->last_desired->n; i++)
                 if (!w->last_desired->vips[i].candidates && !desired_find(now, &w->last_desired->vips[i].ip))
-                        view_set_inactive(w->view, &w->last_desired->vips[i].ip, NULL, false);
+                        l2view_set_inactive(w->view, &w->last_desired->vips[i].ip, NULL, false);
         (void)desired_free(w->last_desired);
         w->last_desired = now;
         run(w);
@@ -400,11 +400,11 @@ static void add_names(char out[static 512], const char *const *names, size_t n)
                         k + 1 == n ? "]" : "");
 }
 
-void view_script_format_desired(const struct view *v, char out[static 512])
+void view_script_format_desired(const struct l2view *v, char out[static 512])
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
 
-        ck_assert_int_eq(view_desired(v, &d), 0);
+        ck_assert_int_eq(l2view_desired(v, &d), 0);
         out[0] = '\0';
         for (size_t i = 0; i < d->n; i++) {
                 const struct desired_vip *vip = &d->vips[i];
@@ -455,15 +455,15 @@ void view_script_exec(struct view_script *w, const char *line, const char *case_
                 w->now_ms += strtoull(in.v[1], NULL, 10);
         else if (strcmp(in.v[0], "members") == 0) {
                 w->alive = alive;
-                view_members_changed(w->view);
+                l2view_members_changed(w->view);
         } else if (strcmp(in.v[0], "take") == 0 || strcmp(in.v[0], "lose") == 0) {
                 struct ip ip;
 
                 ck_assert_int_eq(ip_parse(&ip, in.v[1]), 0);
                 if (in.v[0][0] == 't')
-                        ck_assert_int_eq(view_set_active(w->view, &ip), 0);
+                        ck_assert_int_eq(l2view_set_active(w->view, &ip), 0);
                 else
-                        view_set_inactive(w->view, &ip, in.n > 2 ? in.v[2] : NULL, false);
+                        l2view_set_inactive(w->view, &ip, in.n > 2 ? in.v[2] : NULL, false);
         } else if (strcmp(in.v[0], "desired") == 0) {
                 view_script_run(w);
                 view_script_format_desired(w->view, text);

@@ -25,7 +25,7 @@ struct view_script_object {
 };
 
 struct view_script {
-        struct view *view;
+        struct l2view *view;
         struct view_script_object objects[VIEW_SCRIPT_OBJECTS_MAX];
         size_t n;
         uint64_t now_ms;
@@ -41,7 +41,7 @@ struct view_script {
 };
 
 bool view_script_is_alive(void *ctx, const char *node); /* Callback for struct members. @ctx is the script. */
-int view_script_update(struct view *v, enum view_script_kind kind, const struct object *old,
+int view_script_update(struct l2view *v, enum view_script_kind kind, const struct object *old,
         const struct object *now, uint64_t now_ms);
 void view_script_put(struct view_script *w, enum view_script_kind kind, const char *json);
 void view_script_delete(struct view_script *w, enum view_script_kind kind, const char *ns, const char *name);
@@ -49,7 +49,7 @@ void view_script_run(struct view_script *w);
 /* Runs the view, and checks that the changes reported since the last check equal @want. */
 void view_script_expect(struct view_script *w, const char *want, const char *case_name);
 /* Formats the desired set as text, such as "192.168.1.200[eth0]=n1[eth0],n2". */
-void view_script_format_desired(const struct view *v, char out[static 512]);
+void view_script_format_desired(const struct l2view *v, char out[static 512]);
 void view_script_exec(struct view_script *w, const char *line,
         const char *case_name); /* Executes one line of the script. */
 void view_script_fini(struct view_script *w);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests for l2status and l2sweep against a fake API server: which requests create, adopt, repair and delete
+/* Tests for l2status and status_sweep against a fake API server: which requests create, adopt, repair and delete
  * ServiceL2Status objects. */
 #include <errno.h>
 #include <fcntl.h>
@@ -27,7 +27,7 @@ struct fixture {
         uv_loop_t loop;
         struct fake_kube *api;
         struct kube *kube;
-        struct l2status_writer *writer;
+        struct service_status_writer *writer;
         const char *node;
         unsigned n_closed;
         const char *want; /* The sequence of writes that has_written() waits for. */
@@ -54,9 +54,9 @@ static void on_new_announcement(void *ctx, const char *ns, const char *name)
         (void)snprintf(r->notified + len, sizeof(r->notified) - len, "%s ", name);
 }
 
-static struct l2status_conf conf_of(struct fixture *r)
+static struct service_status_conf conf_of(struct fixture *r)
 {
-        return (struct l2status_conf){ .kube = r->kube,
+        return (struct service_status_conf){ .kube = r->kube,
                 .ns = "lb",
                 .node = r->node,
                 .sweep_delay_ms = 50,
@@ -76,9 +76,9 @@ static void fixture_init(struct fixture *r, const char *node)
 
 static void fixture_start(struct fixture *r)
 {
-        const struct l2status_conf conf = conf_of(r);
+        const struct service_status_conf conf = conf_of(r);
 
-        ck_assert_int_eq(l2status_new(&r->writer, &conf), 0);
+        ck_assert_int_eq(service_status_new(&r->writer, &conf), 0);
 }
 
 static bool one_closed(void *ctx)
@@ -89,7 +89,7 @@ static bool one_closed(void *ctx)
 static void fixture_stop(struct fixture *r)
 {
         r->n_closed = 0;
-        l2status_close(r->writer, on_closed, r);
+        service_status_close(r->writer, on_closed, r);
         ck_assert(fake_run_until(&r->loop, one_closed, r));
         r->writer = NULL;
 }
@@ -161,7 +161,8 @@ static const char *label(struct fixture *r, size_t i, const char *key)
 
 static void announce(struct fixture *r, const char *name, const char *interface)
 {
-        ck_assert_int_eq(l2status_announce(r->writer, "default", name, &interface, interface ? 1 : 0), 0);
+        ck_assert_int_eq(
+                service_status_announce(r->writer, "default", name, &interface, interface ? 1 : 0), 0);
 }
 
 static void put_l2status(
@@ -187,10 +188,10 @@ TEST(one_object_for_each_service)
 
         fixture_init(&r, "n1");
         fixture_start(&r);
-        l2status_set_owner(r.writer, "speaker-x", "pod-uid");
+        service_status_set_owner(r.writer, "speaker-x", "pod-uid");
         announce(&r, "web", NULL);
-        expect_writes(&r, ""); /* Nothing is written before l2status_start(). */
-        l2status_start(r.writer);
+        expect_writes(&r, ""); /* Nothing is written before service_status_start(). */
+        service_status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert_uint_eq(fake_kube_count(r.api, L2STATUSES), 1);
         ck_assert(strncmp(status(&r, 0, "metadata.name"), "l2-", 3) == 0);
@@ -199,7 +200,7 @@ TEST(one_object_for_each_service)
         ck_assert_str_eq(status(&r, 0, "status.serviceNamespace"), "default");
         ck_assert_ptr_null(json_at(fake_kube_at(r.api, L2STATUSES, 0), "status.interfaces"));
         ck_assert_str_eq(label(&r, 0, "metallb.io/node"), "n1");
-        ck_assert(l2status_exists(r.writer, "default", "web"));
+        ck_assert(service_status_exists(r.writer, "default", "web"));
         announce(&r, "web", NULL);
         expect_writes(&r, "");
 
@@ -214,13 +215,13 @@ TEST(one_object_for_each_service)
         expect_writes(&r, "PATCH servicel2statuses/status; ");
         ck_assert_ptr_null(json_at(fake_kube_at(r.api, L2STATUSES, 0), "status.interfaces"));
 
-        l2status_withdraw(r.writer, "default", "web");
+        service_status_withdraw(r.writer, "default", "web");
         /* This holds even before the object has been deleted. */
-        ck_assert(!l2status_exists(r.writer, "default", "web"));
+        ck_assert(!service_status_exists(r.writer, "default", "web"));
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert_uint_eq(fake_kube_count(r.api, L2STATUSES), 0);
-        ck_assert(!l2status_exists(r.writer, "default", "web"));
-        l2status_withdraw(r.writer, "default", "never");
+        ck_assert(!service_status_exists(r.writer, "default", "web"));
+        service_status_withdraw(r.writer, "default", "never");
         expect_writes(&r, "");
         fixture_fini(&r);
 }
@@ -239,11 +240,11 @@ TEST(adopts_objects_after_restart)
         announce(&r, "web", NULL);
         announce(&r, "old", NULL);
         fake_run_for(&r.loop, 100);
-        ck_assert(l2status_exists(r.writer, "default", "web"));
-        ck_assert(!l2status_exists(r.writer, "default", "other"));
-        l2status_start(r.writer);
+        ck_assert(service_status_exists(r.writer, "default", "web"));
+        ck_assert(!service_status_exists(r.writer, "default", "other"));
+        service_status_start(r.writer);
         expect_writes(&r, "DELETE servicel2statuses; ");
-        l2status_set_owner(r.writer, "speaker-y", "new-pod");
+        service_status_set_owner(r.writer, "speaker-y", "new-pod");
         expect_writes(&r, "PATCH servicel2statuses; PATCH servicel2statuses; ");
         ck_assert_uint_eq(fake_kube_count(r.api, L2STATUSES), 3);
         ck_assert_ptr_null(fake_kube_get(r.api, L2STATUSES, "l2-b"));
@@ -268,9 +269,9 @@ TEST(adopts_legacy_speaker_objects, .rows = 2)
                 _i == 0 ? LEGACY_METADATA "},\"status\":{\"node\":\"n1\""
                         : LEGACY_METADATA STATUS("n1", "web"));
         fixture_start(&r);
-        l2status_set_owner(r.writer, "speaker-y", "ours");
+        service_status_set_owner(r.writer, "speaker-y", "ours");
         announce(&r, "web", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, _i == 0 ? "PATCH servicel2statuses; " PATCH : "PATCH servicel2statuses; ");
         ck_assert_str_eq(status(&r, 0, "metadata.name"), "l2-x7kqz");
         ck_assert_str_eq(status(&r, 0, "status.serviceName"), "web");
@@ -279,7 +280,7 @@ TEST(adopts_legacy_speaker_objects, .rows = 2)
 
 static bool is_synced(void *ctx)
 {
-        return l2status_is_synced(((struct fixture *)ctx)->writer);
+        return service_status_is_synced(((struct fixture *)ctx)->writer);
 }
 
 /* Services may be announced before the list of an earlier speaker's objects has arrived. */
@@ -293,11 +294,11 @@ TEST(notifies_new_announcements_after_sync)
         announce(&r, "web", NULL);
         announce(&r, "fresh", NULL);
         announce(&r, "short", NULL);
-        l2status_withdraw(r.writer, "default", "short");
-        ck_assert(!l2status_is_synced(r.writer));
+        service_status_withdraw(r.writer, "default", "short");
+        ck_assert(!service_status_is_synced(r.writer));
         ck_assert(fake_run_until(&r.loop, is_synced, &r));
         ck_assert_str_eq(r.notified, "fresh ");
-        /* After the sync, callers use l2status_exists() and the callback is not called. */
+        /* After the sync, callers use service_status_exists() and the callback is not called. */
         announce(&r, "later", NULL);
         fake_run_for(&r.loop, 100);
         ck_assert_str_eq(r.notified, "fresh ");
@@ -316,14 +317,14 @@ TEST(retains_earlier_objects_during_startup)
         put_l2status(&r, "l2-c", "n1", "moved", STATUS("n1", "moved"));
         r.retain_ms = 3000;
         fixture_start(&r);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, "");
         announce(&r, "web", NULL);
         announce(&r, "moved", NULL);
         /* A Service that this process withdraws has its object deleted immediately. */
-        l2status_withdraw(r.writer, "default", "moved");
+        service_status_withdraw(r.writer, "default", "moved");
         expect_writes(&r, "DELETE servicel2statuses; ");
-        ck_assert(l2status_exists(r.writer, "default", "web"));
+        ck_assert(service_status_exists(r.writer, "default", "web"));
         ck_assert_ptr_nonnull(fake_kube_get(r.api, L2STATUSES, "l2-b"));
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert_ptr_null(fake_kube_get(r.api, L2STATUSES, "l2-b"));
@@ -334,7 +335,7 @@ TEST(retains_earlier_objects_during_startup)
 static const struct {
         int status;
         unsigned times;
-        bool is_synced; /* Expected result of l2status_is_synced() after 15 s. */
+        bool is_synced; /* Expected result of service_status_is_synced() after 15 s. */
         const char *notified;
         unsigned logged;
 } list_failures[] = {
@@ -358,9 +359,9 @@ TEST(logs_when_resource_is_unavailable, .rows = ARRAY_LEN(list_failures))
         announce(&r, "web", NULL);
         announce(&r, "new", NULL);
         fake_run_for(&r.loop, 15000);
-        ck_assert(l2status_is_synced(r.writer) == list_failures[_i].is_synced);
+        ck_assert(service_status_is_synced(r.writer) == list_failures[_i].is_synced);
         fake_run_for(&r.loop, 45000);
-        ck_assert(l2status_is_synced(r.writer));
+        ck_assert(service_status_is_synced(r.writer));
         ck_assert_str_eq(r.notified, list_failures[_i].notified);
         ck_assert_uint_eq(
                 unit_count_log_lines(log, "cannot update ServiceL2Status"), list_failures[_i].logged);
@@ -380,7 +381,7 @@ TEST(only_persistent_denial_is_logged, .rows = 2)
         fixture_start(&r);
         announce(&r, "web", NULL);
         fake_kube_fail(r.api, "POST", "servicel2statuses", 403, _i == 0 ? 3 : 1000);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         fake_run_for(&r.loop, 10 * 60000);
         ck_assert_uint_eq(fake_kube_count(r.api, L2STATUSES), _i == 0);
         ck_assert_uint_eq(unit_count_log_lines(log, "rbac.create=true"), (unsigned)_i);
@@ -397,7 +398,7 @@ TEST(drift_is_reverted)
         fixture_init(&r, "n1");
         fixture_start(&r);
         announce(&r, "web", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, CREATE);
         fake_kube_remove(r.api, L2STATUSES, "lb", status(&r, 0, "metadata.name"));
         expect_writes(&r, CREATE);
@@ -445,14 +446,14 @@ TEST(slow_watch_causes_no_duplicate_writes)
         fake_run_for(&r.loop, 100);
         fake_kube_pause_watches(r.api, true);
         announce(&r, "web", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, CREATE);
         announce(&r, "web", "eth0"); /* This write waits until the created object has been observed. */
         expect_writes(&r, "");
         fake_kube_pause_watches(r.api, false);
         expect_writes(&r, "PATCH servicel2statuses/status; ");
         fake_kube_pause_watches(r.api, true);
-        l2status_withdraw(r.writer, "default", "web");
+        service_status_withdraw(r.writer, "default", "web");
         expect_writes(&r, "DELETE servicel2statuses; ");
         announce(&r, "web", NULL);
         expect_writes(&r, "");
@@ -470,7 +471,7 @@ TEST(stale_objects_of_other_nodes_are_deleted_once)
         put_l2status(&r, "l2-alive", "n2", "api", STATUS("n2", "api"));
         fixture_start(&r);
         announce(&r, "web", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_created_and_swept(&r);
         ck_assert_ptr_null(fake_kube_get(r.api, L2STATUSES, "l2-dead"));
         ck_assert_ptr_nonnull(fake_kube_get(r.api, L2STATUSES, "l2-alive"));
@@ -500,13 +501,13 @@ TEST(sweep_names_only_the_newly_announced_services)
         announce(&r, "web", NULL);
         announce(&r, "gone", NULL);
         announce(&r, "api", NULL);
-        l2status_withdraw(r.writer, "default", "gone");
-        l2status_start(r.writer);
+        service_status_withdraw(r.writer, "default", "gone");
+        service_status_start(r.writer);
         expect_sweep_of(&r, "api", "web");
         announce(&r, "zoo", NULL);
         announce(&r, "db", NULL);
         expect_sweep_of(&r, "db", "zoo");
-        l2status_withdraw(r.writer, "default", "zoo");
+        service_status_withdraw(r.writer, "default", "zoo");
         announce(&r, "zoo", NULL);
         announce(&r, "mail", NULL);
         expect_sweep_of(&r, "mail", "zoo");
@@ -522,7 +523,7 @@ TEST(failed_sweep_is_retried)
         fixture_start(&r);
         announce(&r, "web", NULL);
         fake_kube_fail(r.api, "GET", "service-name%20in", 500, 1);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_created_and_swept(&r);
         (void)snprintf(r.read, sizeof(r.read), "resourceVersion=0&labelSelector");
         r.want_reads = 2;
@@ -542,7 +543,7 @@ TEST(handles_many_services_at_once)
                 announce(&r, name, "eth0");
         }
         put_l2status(&r, "l2-dead", "n2", "web-7", STATUS("n2", "web-7"));
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         (void)snprintf(r.read, sizeof(r.read), "resourceVersion=0&labelSelector");
         r.want_reads = 1;
         ck_assert(fake_run_until(&r.loop, has_read, &r));
@@ -557,7 +558,7 @@ TEST(handles_many_services_at_once)
         fake_kube_reset_writes(r.api);
         for (int i = 0; i < 100; i++) {
                 (void)snprintf(name, sizeof(name), "web-%d", i);
-                l2status_withdraw(r.writer, "default", name);
+                service_status_withdraw(r.writer, "default", name);
         }
         r.want_count = 0;
         ck_assert(fake_run_until(&r.loop, has_count, &r));
@@ -572,16 +573,16 @@ TEST(long_node_names)
         fixture_init(&r, node);
         fixture_start(&r);
         announce(&r, "web", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert_uint_eq(strlen(label(&r, 0, "metallb.io/node")), 63);
         ck_assert_str_eq(status(&r, 0, "status.node"), node);
         fixture_stop(&r);
         fixture_start(&r); /* A restarted writer finds the object again. */
         announce(&r, "web", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, "");
-        ck_assert(l2status_exists(r.writer, "default", "web"));
+        ck_assert(service_status_exists(r.writer, "default", "web"));
         fixture_fini(&r);
 }
 
@@ -595,7 +596,7 @@ TEST(works_with_crd_without_service_fields)
         fake_kube_prune(r.api, pruned);
         fixture_start(&r);
         announce(&r, "web", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert_str_eq(status(&r, 0, "status.serviceName"), "(none)");
         announce(&r, "web", "eth0");
@@ -605,7 +606,7 @@ TEST(works_with_crd_without_service_fields)
         fake_kube_prune(r.api, NULL); /* An upgrade installs the newer CRD together with the new speaker. */
         fixture_start(&r);
         announce(&r, "web", "eth0");
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, PATCH);
         ck_assert_str_eq(status(&r, 0, "status.serviceName"), "web");
         ck_assert_str_eq(status(&r, 0, "status.serviceNamespace"), "default");
@@ -635,7 +636,7 @@ TEST(failed_write_is_retried, .rows = ARRAY_LEN(failures))
         fixture_start(&r);
         announce(&r, "web", NULL);
         fake_kube_fail(r.api, failures[_i].method, failures[_i].target, failures[_i].status, 1);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, failures[_i].writes);
         ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
         fixture_fini(&r);
@@ -649,7 +650,7 @@ TEST(rejection_affects_only_one_object, .rows = ARRAY_LEN(rejections))
         fixture_start(&r);
         fake_kube_fail(r.api, "POST", "servicel2statuses", rejections[_i], 1);
         announce(&r, "bad", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, "POST servicel2statuses; ");
         announce(&r, "good", NULL);
         expect_writes(&r, CREATE);
@@ -673,7 +674,7 @@ TEST(reverted_write_is_rate_limited, .rows = 2)
         fixture_start(&r);
         fake_kube_fail(r.api, "PATCH", "status", 200, 50);
         announce(&r, "web", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, CREATE PATCH);
         fake_kube_fail(r.api, "PATCH", "", 0, 0);
         if (_i == 0) {
@@ -699,9 +700,9 @@ TEST(rejection_retry_skips_in_flight_entries)
         fixture_start(&r);
         fake_kube_fail(r.api, "POST", "servicel2statuses", 422, 1);
         announce(&r, "bad", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         expect_writes(&r, POST);
-        l2status_withdraw(r.writer, "default", "bad");
+        service_status_withdraw(r.writer, "default", "bad");
         announce(&r, "web", NULL);
         expect_writes(&r, CREATE);
         for (int s = 0; s < 597; s += 3) /* Use small steps, because one long run may overshoot. */
@@ -721,11 +722,11 @@ TEST(converges_after_withdrawal_at_any_step, .rows = 20)
 
         fixture_init(&r, "n1");
         fixture_start(&r);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         announce(&r, "web", NULL);
         for (int i = 0; i < _i; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
-        l2status_withdraw(r.writer, "default", "web");
+        service_status_withdraw(r.writer, "default", "web");
         for (int i = 0; i < 10 + _i; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         if (_i % 2 == 0)
@@ -745,10 +746,10 @@ TEST(closes_at_any_step, .rows = 30)
         put_l2status(&r, "l2-dead", "n2", "web", STATUS("n2", "web"));
         put_l2status(&r, "l2-gone", "n1", "gone", STATUS("n1", "gone"));
         fixture_start(&r);
-        l2status_set_owner(r.writer, "p", "u");
+        service_status_set_owner(r.writer, "p", "u");
         announce(&r, "web", "eth0");
         announce(&r, "api", NULL);
-        l2status_start(r.writer);
+        service_status_start(r.writer);
         for (int i = 0; i < _i * 3; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         fixture_fini(&r);
@@ -761,13 +762,13 @@ TEST(constructor_survives_allocation_failures)
 
         fixture_init(&r, "n1");
         for (n = 0;; n++) {
-                const struct l2status_conf conf = conf_of(&r);
+                const struct service_status_conf conf = conf_of(&r);
                 bool failed;
                 int code;
 
                 r.writer = NULL;
                 alloc_fault_arm(n);
-                code = l2status_new(&r.writer, &conf);
+                code = service_status_new(&r.writer, &conf);
                 failed = alloc_fault_disarm();
                 ck_assert_int_eq(code, failed ? -ENOMEM : 0);
                 if (code == 0)

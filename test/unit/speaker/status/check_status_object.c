@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests for l2object: decoding ServiceL2Status objects into hashes, and building their request bodies. */
+/* Tests for status_object: decoding ServiceL2Status objects into hashes, and building their request bodies. */
 #include <errno.h>
 #include <string.h>
 
@@ -8,13 +8,13 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-static const struct l2object *decode(struct object **o, const char *json)
+static const struct status_object *decode(struct object **o, const char *json)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
 
         ck_assert_msg(json_parse(&tree, json, strlen(json)) == 0, "%s", json);
-        ck_assert_int_eq(l2object_decode(o, tree), 0);
-        return l2object_of(*o);
+        ck_assert_int_eq(status_object_decode(o, tree), 0);
+        return status_object_of(*o);
 }
 
 #define NAMED \
@@ -41,15 +41,15 @@ static const struct {
 TEST(reads_a_status, .rows = ARRAY_LEN(statuses))
 {
         CLEANUP(object_freep) struct object *o = NULL;
-        const struct l2object *s = decode(&o, statuses[_i].json);
+        const struct status_object *s = decode(&o, statuses[_i].json);
         size_t n = 0;
 
         while (statuses[_i].interfaces[n])
                 n++;
         ck_assert_int_eq(s->has_status, statuses[_i].has_status);
         ck_assert_int_eq(s->is_sorted, statuses[_i].is_sorted);
-        ck_assert(s->interfaces_hash == l2object_hash_interfaces(statuses[_i].interfaces, n));
-        ck_assert(s->has_status == (s->identity_hash == l2object_hash_identity("n1", "default", "web")));
+        ck_assert(s->names_hash == status_object_hash_names(statuses[_i].interfaces, n));
+        ck_assert(s->has_status == (s->identity_hash == status_object_hash_identity("n1", "default", "web")));
         ck_assert_uint_eq(s->owner_hash, 0);
 }
 
@@ -60,12 +60,13 @@ TEST(reads_a_status, .rows = ARRAY_LEN(statuses))
 TEST(identity_falls_back_to_labels)
 {
         CLEANUP(object_freep) struct object *without = NULL, *with = NULL;
-        const struct l2object *s = decode(&without, LABELLED "}}");
+        const struct status_object *s = decode(&without, LABELLED "}}");
 
         ck_assert(!s->status_names_service &&
-                s->identity_hash == l2object_hash_identity("n1", "default", "web"));
+                s->identity_hash == status_object_hash_identity("n1", "default", "web"));
         s = decode(&with, LABELLED ",\"serviceName\":\"api\",\"serviceNamespace\":\"shop\"}}");
-        ck_assert(s->status_names_service && s->identity_hash == l2object_hash_identity("n1", "shop", "api"));
+        ck_assert(s->status_names_service &&
+                s->identity_hash == status_object_hash_identity("n1", "shop", "api"));
 }
 
 TEST(hashes_distinguish_values)
@@ -73,11 +74,11 @@ TEST(hashes_distinguish_values)
         static const char *const a[] = { "eth0" }, *const b[] = { "eth1" }, *const ab[] = { "eth0", "eth1" },
                                  *const ba[] = { "eth1", "eth0" };
 
-        ck_assert(l2object_hash_interfaces(a, 1) != l2object_hash_interfaces(b, 1));
-        ck_assert(l2object_hash_interfaces(a, 1) != l2object_hash_interfaces(NULL, 0));
-        ck_assert(l2object_hash_interfaces(ab, 2) == l2object_hash_interfaces(ba, 2));
-        ck_assert(l2object_hash_identity("a", "b", "c") != l2object_hash_identity("ab", "", "c"));
-        ck_assert(l2object_hash_identity("a", "b", "c") != l2object_hash_identity("a", "c", "b"));
+        ck_assert(status_object_hash_names(a, 1) != status_object_hash_names(b, 1));
+        ck_assert(status_object_hash_names(a, 1) != status_object_hash_names(NULL, 0));
+        ck_assert(status_object_hash_names(ab, 2) == status_object_hash_names(ba, 2));
+        ck_assert(status_object_hash_identity("a", "b", "c") != status_object_hash_identity("ab", "", "c"));
+        ck_assert(status_object_hash_identity("a", "b", "c") != status_object_hash_identity("a", "c", "b"));
 }
 
 TEST(reads_owners)
@@ -94,7 +95,7 @@ TEST(reads_owners)
 
                 buf_addf(&b, "{\"metadata\":{\"name\":\"x\",\"ownerReferences\":%s}}", cases[i].owners);
                 ck_assert(decode(&o, buf_str(&b))->owner_hash ==
-                        (cases[i].uid ? l2object_hash_owner(cases[i].uid) : 0));
+                        (cases[i].uid ? status_object_hash_owner(cases[i].uid) : 0));
         }
 }
 
@@ -104,14 +105,14 @@ TEST(request_bodies_round_trip)
         static const char *const names[] = { "eth0", "eth1" };
         static const char long_node[] =
                 "a-node.with-a-name.that-is.longer.than-any-label.may-be.example.com.x";
-        const struct l2object_desired a = { long_node, "default", "web", names, 2 };
+        const struct status_object_desired a = { long_node, "default", "web", names, 2 };
         CLEANUP(json_deletep) cJSON *body = NULL;
         CLEANUP(object_freep) struct object *o = NULL;
         CLEANUP(buf_fini) struct buf b = BUF_INIT, status = BUF_INIT;
-        const struct l2object *s;
+        const struct status_object *s;
         char value[LABEL_VALUE_MAX];
 
-        l2object_create_body(&b, &a, "pod", "uid-1");
+        status_object_create_body(&b, &a, "pod", "uid-1");
         ck_assert_int_eq(json_parse(&body, buf_str(&b), b.len), 0);
         ck_assert_str_eq(json_str_at(body, "metadata.generateName", ""), "l2-");
         ck_assert_uint_eq(strlen(cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
@@ -122,30 +123,30 @@ TEST(request_bodies_round_trip)
                 label_value(value, long_node));
 
         /* Build the object as the server would store it after the POST and the status patch. */
-        l2object_status_patch(&status, &a);
+        status_object_status_patch(&status, &a);
         buf_reset(&b);
-        l2object_create_body(&b, &a, "pod", "uid-1");
+        status_object_create_body(&b, &a, "pod", "uid-1");
         b.len -= strlen(",\"spec\":{}}");
         buf_addf(&b, ",%s", buf_str(&status) + 1);
         memcpy(strstr(b.p, "\"generateName\""), "\"name\"        ", strlen("\"generateName\""));
         s = decode(&o, buf_str(&b));
         ck_assert_str_eq(s->service_ns, "default");
         ck_assert_str_eq(s->service_name, "web");
-        ck_assert(s->owner_hash == l2object_hash_owner("uid-1"));
-        ck_assert(s->identity_hash == l2object_hash_identity(long_node, "default", "web"));
-        ck_assert(s->interfaces_hash == l2object_hash_interfaces(names, 2));
+        ck_assert(s->owner_hash == status_object_hash_owner("uid-1"));
+        ck_assert(s->identity_hash == status_object_hash_identity(long_node, "default", "web"));
+        ck_assert(s->names_hash == status_object_hash_names(names, 2));
 }
 
 TEST(no_interfaces_removes_the_list)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        l2object_status_patch(&b, &(struct l2object_desired){ "n1", "a", "b", NULL, 0 });
+        status_object_status_patch(&b, &(struct status_object_desired){ "n1", "a", "b", NULL, 0 });
         ck_assert_str_eq(buf_str(&b),
                 "{\"status\":{\"node\":\"n1\",\"serviceName\":\"b\",\"serviceNamespace\":\"a\","
                 "\"interfaces\":null}}");
         buf_reset(&b);
-        l2object_owner_patch(&b, "p", "u");
+        status_object_owner_patch(&b, "p", "u");
         ck_assert_str_eq(buf_str(&b),
                 "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\","
                 "\"name\":\"p\",\"uid\":\"u\"}]}}");
@@ -182,7 +183,7 @@ TEST(survives_no_memory)
                 int r;
 
                 alloc_fault_arm(n);
-                r = l2object_decode(&o, tree);
+                r = status_object_decode(&o, tree);
                 if (!alloc_fault_disarm()) {
                         object_free(o);
                         break;

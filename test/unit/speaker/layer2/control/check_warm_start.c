@@ -20,7 +20,7 @@ struct fixture {
         struct warm_start *warm_start;
         struct metrics *reg;
         struct metrics_family *announced;
-        struct view *view;
+        struct l2view *view;
         struct members members;
         char dir[32], path[64];
         /* The last published set, such as "192.0.2.1?eth0 ...", where "?" marks probe_first. */
@@ -86,8 +86,9 @@ static void fixture_init(struct fixture *r)
         ck_assert_int_eq(metrics_new(&r->reg), 0);
         r->announced =
                 metrics_family(r->reg, METRIC_GAUGE, "metallb_speaker_announced", "help", labels, NULL, 0);
-        ck_assert_int_eq(view_new(&r->view,
-                                 &(struct view_conf){ .node = "n1", .lb_class = "", .members = &r->members }),
+        ck_assert_int_eq(
+                l2view_new(&r->view,
+                        &(struct l2view_conf){ .node = "n1", .lb_class = "", .members = &r->members }),
                 0);
 }
 
@@ -135,7 +136,7 @@ static void fixture_fini(struct fixture *r)
                 stop(r);
         fake_finish_loop(&r->loop);
         metrics_free(r->reg);
-        view_free(r->view);
+        l2view_free(r->view);
         log_set_fd(1);
         (void)close(r->log_fd);
         (void)snprintf(next, sizeof(next), "%s.new", r->path);

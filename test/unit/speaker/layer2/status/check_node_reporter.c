@@ -18,7 +18,7 @@
 
 struct fixture {
         uv_loop_t loop;
-        struct node_reporter *reporter;
+        struct l2report *reporter;
         unsigned n_reports;
         char text[4096];
         bool closed;
@@ -39,7 +39,7 @@ static void on_closed(void *ctx)
 
 static void fixture_init(struct fixture *r, bool memberlist)
 {
-        const struct node_reporter_conf conf = { .loop = &r->loop,
+        const struct l2report_conf conf = { .loop = &r->loop,
                 .memberlist = memberlist,
                 .ignore_exclude_lb = !memberlist,
                 .debounce_ms = 20,
@@ -48,12 +48,12 @@ static void fixture_init(struct fixture *r, bool memberlist)
 
         memset(r, 0, sizeof(*r));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        ck_assert_int_eq(node_reporter_new(&r->reporter, &conf), 0);
+        ck_assert_int_eq(l2report_new(&r->reporter, &conf), 0);
 }
 
 static void fixture_fini(struct fixture *r)
 {
-        node_reporter_close(r->reporter, on_closed, r);
+        l2report_close(r->reporter, on_closed, r);
         (void)uv_run(&r->loop, UV_RUN_DEFAULT);
         ck_assert(r->closed);
         ck_assert_int_eq(uv_loop_close(&r->loop), 0);
@@ -61,7 +61,7 @@ static void fixture_fini(struct fixture *r)
 
 static void send_event(struct fixture *r, struct dataplane_event ev)
 {
-        node_reporter_on_dataplane_event(r->reporter, &ev);
+        l2report_on_dataplane_event(r->reporter, &ev);
 }
 
 /* Runs the loop until all pending timers have fired. No other handle keeps the loop alive. */
@@ -133,7 +133,7 @@ TEST(reports_fitness_and_settings, .rows = 2)
                 .n_unchecked = 1 };
         const struct dataplane_event status = { .type = DATAPLANE_NODE_STATUS, .node_status = &self };
         struct fixture r = { .n_reports = 0 };
-        const struct node_reporter_conf conf = { .loop = &r.loop,
+        const struct l2report_conf conf = { .loop = &r.loop,
                 .memberlist = true,
                 .any_subnet = true,
                 .forwarding = _i == 0 ? FAILOVER_FORWARDING_WARN : FAILOVER_FORWARDING_OFF,
@@ -141,7 +141,7 @@ TEST(reports_fitness_and_settings, .rows = 2)
                 .ctx = &r };
 
         ck_assert_int_eq(uv_loop_init(&r.loop), 0);
-        ck_assert_int_eq(node_reporter_new(&r.reporter, &conf), 0);
+        ck_assert_int_eq(l2report_new(&r.reporter, &conf), 0);
         send_event(&r, status);
         send_event(&r,
                 (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = &awaited, .n_members = 1 });
@@ -315,7 +315,7 @@ TEST(detects_kernel_arp_replies)
                 { .name = "br0", .up = true, .subnets = &containers, .n_subnets = 1 }
         };
         struct fixture r = { .n_reports = 0 };
-        struct node_reporter_conf conf = { .loop = &r.loop,
+        struct l2report_conf conf = { .loop = &r.loop,
                 .debounce_ms = 20,
                 .write = on_write,
                 .unannounced_ips = unannounced_ips,
@@ -339,7 +339,7 @@ TEST(detects_kernel_arp_replies)
         lan_ip("addr add 192.0.2.101/32 dev kube-ipvs0");
         ck_assert_int_eq(uv_loop_init(&r.loop), 0);
         ck_assert_int_eq(metrics_new(&conf.reg), 0);
-        ck_assert_int_eq(node_reporter_new(&r.reporter, &conf), 0);
+        ck_assert_int_eq(l2report_new(&r.reporter, &conf), 0);
         kernel_replies = metrics_series(
                 metrics_family(conf.reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", NULL, NULL, 0),
                 NULL);
@@ -389,7 +389,7 @@ TEST(close_cancels_pending_report)
 
         fixture_init(&r, true);
         send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
-        node_reporter_close(r.reporter, on_closed, &r);
+        l2report_close(r.reporter, on_closed, &r);
         send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
         fixture_fini(&r);
         ck_assert_uint_eq(r.n_reports, 0);

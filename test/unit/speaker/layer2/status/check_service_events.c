@@ -60,7 +60,7 @@ static const struct {
                         "> \"announcer\":\"n2\"" } },
 };
 
-static void on_change(void *ctx, const struct view_change *c)
+static void on_change(void *ctx, const struct l2view_change *c)
 {
         service_events_report_reasons(ctx, c);
         service_events_report_change(ctx, c, false);
@@ -81,8 +81,8 @@ TEST(logs_expected_messages, .rows = ARRAY_LEN(scripts))
         ck_assert_int_eq(log_set_level("debug"), 0);
         log_set_fd(pipe[1]);
         service_events_init(&r, "n1", reg);
-        ck_assert_int_eq(view_new(&w.view,
-                                 &(struct view_conf){ .node = "n1",
+        ck_assert_int_eq(l2view_new(&w.view,
+                                 &(struct l2view_conf){ .node = "n1",
                                          .lb_class = "",
                                          .members = &all_members,
                                          .use_candidate_lists = true }),
@@ -95,7 +95,7 @@ TEST(logs_expected_messages, .rows = ARRAY_LEN(scripts))
                         view_script_exec(&w, line, scripts[_i].name);
                         continue;
                 }
-                ck_assert_int_eq(view_run(w.view, w.now_ms, SIZE_MAX, on_change, &r), 0);
+                ck_assert_int_eq(l2view_run(w.view, w.now_ms, SIZE_MAX, on_change, &r), 0);
                 n = read(pipe[0], text, sizeof(text) - 1);
                 text[n > 0 ? n : 0] = '\0';
                 ck_assert_msg((strstr(text, line + 2) != NULL) == (line[0] == '>'), "%s: not \"%s\" but %s",

@@ -254,15 +254,15 @@ static const struct {
                         "pool p 192.168.1.0/24 l:a=b", ">" } },
 };
 
-static struct view *new_view(struct view_script *w, uint32_t grace_ms)
+static struct l2view *new_view(struct view_script *w, uint32_t grace_ms)
 {
         static struct members members;
-        struct view *v = NULL;
+        struct l2view *v = NULL;
 
         members = (struct members){ .is_alive = view_script_is_alive, .ctx = w };
         ck_assert_int_eq(
-                view_new(&v,
-                        &(struct view_conf){
+                l2view_new(&v,
+                        &(struct l2view_conf){
                                 .node = "n1", .lb_class = "", .grace_ms = grace_ms, .members = &members }),
                 0);
         return v;
@@ -303,8 +303,9 @@ TEST(node_readiness_decides_without_memberlist)
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
-        ck_assert_int_eq(view_new(&w.view,
-                                 &(struct view_conf){ .node = "n1", .lb_class = "", .members = &no_members }),
+        ck_assert_int_eq(
+                l2view_new(&w.view,
+                        &(struct l2view_conf){ .node = "n1", .lb_class = "", .members = &no_members }),
                 0);
         run_script(&w, lines, ARRAY_LEN(lines), "without memberlist");
         view_script_fini(&w);
@@ -406,8 +407,8 @@ TEST(publishes_candidate_lists_and_tracks_active_vips, .rows = ARRAY_LEN(candida
 
         w = (struct view_script){ .now_ms = 1000000 };
         members = (struct members){ .is_alive = view_script_is_alive, .ctx = &w };
-        ck_assert_int_eq(view_new(&w.view,
-                                 &(struct view_conf){ .node = "n1",
+        ck_assert_int_eq(l2view_new(&w.view,
+                                 &(struct l2view_conf){ .node = "n1",
                                          .lb_class = "",
                                          .members = &members,
                                          .use_candidate_lists = true }),
@@ -415,7 +416,7 @@ TEST(publishes_candidate_lists_and_tracks_active_vips, .rows = ARRAY_LEN(candida
         run_script(&w, candidate_list_scripts[_i].lines, ARRAY_LEN(candidate_list_scripts[0].lines),
                 candidate_list_scripts[_i].name);
         view_script_expect(&w, "", candidate_list_scripts[_i].name);
-        ck_assert(view_desired_changed(w.view) && !view_desired_changed(w.view));
+        ck_assert(l2view_desired_changed(w.view) && !l2view_desired_changed(w.view));
         view_script_fini(&w);
 }
 
@@ -430,8 +431,8 @@ TEST(candidate_list_without_this_node_is_no_change)
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
-        ck_assert_int_eq(view_new(&w.view,
-                                 &(struct view_conf){ .node = "n1",
+        ck_assert_int_eq(l2view_new(&w.view,
+                                 &(struct l2view_conf){ .node = "n1",
                                          .lb_class = "",
                                          .members = &all_alive,
                                          .use_candidate_lists = true }),
@@ -440,10 +441,10 @@ TEST(candidate_list_without_this_node_is_no_change)
                 view_script_exec(&w, lines[i], "");
         view_script_expect(&w, "", "of others");
         view_script_exec(&w, "desired", "of others");
-        ck_assert(!view_desired_changed(w.view));
+        ck_assert(!l2view_desired_changed(w.view));
         view_script_exec(&w, "node n1 ready l:rack=b", "");
         view_script_run(&w);
-        ck_assert(view_desired_changed(w.view));
+        ck_assert(l2view_desired_changed(w.view));
         view_script_fini(&w);
 }
 
@@ -476,8 +477,8 @@ TEST(only_reachable_node_is_always_a_candidate)
         for (unsigned i = 1; i < 100; i++) {
                 for (int use_reachability = 0; use_reachability < 2; use_reachability++) {
                         w = (struct view_script){ .now_ms = 1000000 };
-                        ck_assert_int_eq(view_new(&w.view,
-                                                 &(struct view_conf){ .node = "n3",
+                        ck_assert_int_eq(l2view_new(&w.view,
+                                                 &(struct l2view_conf){ .node = "n3",
                                                          .lb_class = "",
                                                          .members = &all_alive,
                                                          .use_candidate_lists = true,
@@ -521,12 +522,12 @@ TEST(status_updates_trigger_no_election)
         view_script_run(&w);
         (void)snprintf(json, sizeof(json), pool_json, 1, 2);
         view_script_put(&w, VIEW_SCRIPT_POOL, json);
-        ck_assert(!view_is_dirty(w.view));
+        ck_assert(!l2view_is_dirty(w.view));
         view_script_exec(&w, "node n1", "");
-        ck_assert(!view_is_dirty(w.view));
+        ck_assert(!l2view_is_dirty(w.view));
         (void)snprintf(json, sizeof(json), pool_json, 2, 3);
         view_script_put(&w, VIEW_SCRIPT_POOL, json);
-        ck_assert(view_is_dirty(w.view));
+        ck_assert(l2view_is_dirty(w.view));
         view_script_run(&w);
         view_script_fini(&w);
 }
@@ -541,20 +542,20 @@ TEST(deadline_tracks_grace_periods)
         view_script_exec(&w, "svc web 192.168.1.200", "");
         view_script_exec(&w, "slice s web n2=ready", "");
         view_script_run(&w);
-        ck_assert_uint_eq(view_deadline(w.view), UINT64_MAX);
+        ck_assert_uint_eq(l2view_deadline(w.view), UINT64_MAX);
         view_script_exec(&w, "slice s web", "");
         view_script_run(&w);
-        ck_assert_uint_eq(view_deadline(w.view), 6000);
+        ck_assert_uint_eq(l2view_deadline(w.view), 6000);
         w.now_ms = 5500;
         view_script_exec(&w, "node- n2", "");
         view_script_run(&w);
-        ck_assert_uint_eq(view_deadline(w.view), 6000);
+        ck_assert_uint_eq(l2view_deadline(w.view), 6000);
         w.now_ms = 6000;
         view_script_run(&w);
-        ck_assert_uint_eq(view_deadline(w.view), 6500);
+        ck_assert_uint_eq(l2view_deadline(w.view), 6500);
         w.now_ms = 6500;
         view_script_run(&w);
-        ck_assert_uint_eq(view_deadline(w.view), UINT64_MAX);
+        ck_assert_uint_eq(l2view_deadline(w.view), UINT64_MAX);
         view_script_fini(&w);
 }
 
@@ -581,7 +582,7 @@ TEST(renewed_grace_period_does_not_delay_others)
                 view_script_run(&w);
         }
         for (uint64_t due_ms = 6100; due_ms <= 6500; due_ms += 200) { /* dns, db, web */
-                ck_assert_uint_eq(view_deadline(w.view), due_ms);
+                ck_assert_uint_eq(l2view_deadline(w.view), due_ms);
                 w.now_ms = due_ms;
                 view_script_run(&w);
         }
@@ -591,7 +592,7 @@ TEST(renewed_grace_period_does_not_delay_others)
 TEST(counts_by_reason)
 {
         static struct view_script w;
-        struct view_counts c;
+        struct l2view_counts c;
 
         w = (struct view_script){ 0 };
         w.view = new_view(&w, 0);
@@ -606,7 +607,7 @@ TEST(counts_by_reason)
         view_script_exec(&w, "svc f 10.9.9.9", "");
         view_script_exec(&w, "svc g - type=ClusterIP", "");
         view_script_run(&w);
-        view_count(w.view, &c);
+        l2view_count(w.view, &c);
         ck_assert_uint_eq(c.announced, 1);
         ck_assert_uint_eq(c.addresses, 4);
         ck_assert_uint_eq(c.nodes, 3);
@@ -624,7 +625,7 @@ TEST(counts_by_reason)
         view_script_exec(&w, "slice- sa", "");
         view_script_exec(&w, "slice- sb", "");
         view_script_run(&w);
-        view_count(w.view, &c);
+        l2view_count(w.view, &c);
         for (size_t i = 0; i < ELECT_N_REASONS; i++)
                 ck_assert_uint_eq(c.reasons[i], 0);
         ck_assert_uint_eq(c.services + c.addresses + c.announced, 0);
@@ -644,12 +645,12 @@ TEST(lists_inactive_vips)
         view_script_exec(&w, "svc a 192.168.1.200,2001:db8::1", "");
         view_script_exec(&w, "slice sa a n2=ready", "");
         view_script_run(&w);
-        ck_assert_uint_eq(view_inactive_vips(w.view, ips, 4), 0);
+        ck_assert_uint_eq(l2view_inactive_vips(w.view, ips, 4), 0);
         view_script_exec(&w, "svc b 10.4.11.7", "");
         view_script_exec(&w, "svc c 10.4.11.8", "");
         view_script_run(&w);
-        ck_assert_uint_eq(view_inactive_vips(w.view, ips, 1), 1);
-        ck_assert_uint_eq(view_inactive_vips(w.view, ips, 4), 2);
+        ck_assert_uint_eq(l2view_inactive_vips(w.view, ips, 1), 1);
+        ck_assert_uint_eq(l2view_inactive_vips(w.view, ips, 4), 2);
         ck_assert_int_eq(ip_parse(&want, "10.4.11.7"), 0);
         ck_assert(ip_equal(&ips[0], &want) != ip_equal(&ips[1], &want));
         view_script_fini(&w);
@@ -712,7 +713,7 @@ static void random_line(struct rng *rng, struct view_script *w, char *line, size
 static void compare_with_fresh(struct view_script *w, struct rng *rng, const char *trace)
 {
         static struct view_script f;
-        struct view_counts a, b;
+        struct l2view_counts a, b;
         char got[512], want[512];
         size_t order[VIEW_SCRIPT_OBJECTS_MAX];
 
@@ -732,8 +733,8 @@ static void compare_with_fresh(struct view_script *w, struct rng *rng, const cha
         view_script_format_desired(w->view, got);
         view_script_format_desired(f.view, want);
         ck_assert_msg(strcmp(got, want) == 0, "after %s: \"%s\", told at once \"%s\"", trace, got, want);
-        view_count(w->view, &a);
-        view_count(f.view, &b);
+        l2view_count(w->view, &a);
+        l2view_count(f.view, &b);
         ck_assert_msg(memcmp(&a, &b, sizeof(a)) == 0, "after %s: other counts", trace);
         f.n = 0; /* The objects belong to the other script. */
         view_script_fini(&f);
@@ -762,7 +763,7 @@ TEST(history_does_not_matter, .rows = 4)
         view_script_fini(&w);
 }
 
-/* The control loop relies on view_desired_changed() alone to decide whether to publish. */
+/* The control loop relies on l2view_desired_changed() alone to decide whether to publish. */
 TEST(desired_set_change_is_flagged, .rows = 4)
 {
         static const char *const commands[] = { "take", "lose" },
@@ -773,8 +774,8 @@ TEST(desired_set_change_is_flagged, .rows = 4)
         char line[512];
 
         w = (struct view_script){ .manual_activation = true };
-        ck_assert_int_eq(view_new(&w.view,
-                                 &(struct view_conf){ .node = "n1",
+        ck_assert_int_eq(l2view_new(&w.view,
+                                 &(struct l2view_conf){ .node = "n1",
                                          .lb_class = "",
                                          .members = &all_alive,
                                          .use_candidate_lists = _i % 2 > 0 }),
@@ -790,8 +791,8 @@ TEST(desired_set_change_is_flagged, .rows = 4)
                 w.now_ms += rng_below(&rng, 3) * 5000;
                 view_script_run(&w);
                 w.reported[0] = '\0';
-                ck_assert_int_eq(view_desired(w.view, &d), 0);
-                ck_assert_msg(view_desired_changed(w.view) || step == 0 || desired_digest(d) == last,
+                ck_assert_int_eq(l2view_desired(w.view, &d), 0);
+                ck_assert_msg(l2view_desired_changed(w.view) || step == 0 || desired_digest(d) == last,
                         "after %s", line);
                 last = desired_digest(d);
         }
@@ -800,7 +801,7 @@ TEST(desired_set_change_is_flagged, .rows = 4)
 
 /* ---- allocation failures ---- */
 
-static void on_change_quiet(void *ctx, const struct view_change *c)
+static void on_change_quiet(void *ctx, const struct l2view_change *c)
 {
         (void)ctx;
         (void)c;
@@ -809,16 +810,16 @@ static void on_change_quiet(void *ctx, const struct view_change *c)
 /* Passes all objects to a new view and runs the view, retrying each step until it succeeds. Uses no
  * assertions, because assertions allocate. Returns 0, or -ENOMEM if the view could not be created. Any other
  * result is a bug. */
-static int run_with_retries(struct view_script *w, struct view **ret)
+static int run_with_retries(struct view_script *w, struct l2view **ret)
 {
         static const struct link_state_iface eth0 = {
                 .name = "eth0", .arp = LINK_STATE_USABLE, .ndp = LINK_STATE_USABLE
         };
         struct desired *d = NULL;
-        struct view *v = NULL;
+        struct l2view *v = NULL;
         struct ip ip;
-        int r = view_new(&v,
-                &(struct view_conf){ .node = "n1",
+        int r = l2view_new(&v,
+                &(struct l2view_conf){ .node = "n1",
                         .lb_class = "",
                         .members = &all_alive,
                         .use_candidate_lists = w->use_candidate_lists });
@@ -828,20 +829,20 @@ static int run_with_retries(struct view_script *w, struct view **ret)
         *ret = v;
         if (ip_parse(&ip, "192.168.1.200") < 0)
                 return -EINVAL;
-        while ((r = view_set_active(v, &ip)) < 0)
+        while ((r = l2view_set_active(v, &ip)) < 0)
                 if (r != -ENOMEM)
                         return r;
         for (size_t i = 0; i < w->n; i++)
                 while ((r = view_script_update(v, w->objects[i].kind, NULL, w->objects[i].o, 0)) < 0)
                         if (r != -ENOMEM)
                                 return r;
-        while ((r = view_update_links(v, &eth0, 1, 0)) < 0)
+        while ((r = l2view_update_links(v, &eth0, 1, 0)) < 0)
                 if (r != -ENOMEM)
                         return r;
-        while ((r = view_run(v, 0, SIZE_MAX, on_change_quiet, NULL)) != 0)
+        while ((r = l2view_run(v, 0, SIZE_MAX, on_change_quiet, NULL)) != 0)
                 if (r != -ENOMEM)
                         return r;
-        while ((r = view_desired(v, &d)) < 0)
+        while ((r = l2view_desired(v, &d)) < 0)
                 if (r != -ENOMEM)
                         return r;
         desired_free(d);
@@ -874,7 +875,7 @@ TEST(survives_allocation_failure, .rows = 2)
         view_script_exec(&w, "svc b 192.168.1.200 share", "");
         view_script_exec(&w, "slice sb b n1=ready", "");
         for (n = 0; n < 10000; n++) {
-                struct view *v = NULL;
+                struct l2view *v = NULL;
                 char text[512] = "";
                 bool failed;
                 int r;
@@ -888,13 +889,13 @@ TEST(survives_allocation_failure, .rows = 2)
                 for (size_t i = 0; i < w.n; i += 2)
                         ck_assert_int_eq(
                                 view_script_update(v, w.objects[i].kind, NULL, w.objects[i].o, 0), 0);
-                ck_assert_int_eq(view_run(v, 0, SIZE_MAX, on_change_quiet, NULL), 0);
+                ck_assert_int_eq(l2view_run(v, 0, SIZE_MAX, on_change_quiet, NULL), 0);
                 view_script_format_desired(v, text);
                 ck_assert_str_eq(text,
                         _i == 0 ? "192.168.1.200[eth0] 2001:db8::1[eth0]"
                                 : "192.168.1.200[eth0]=n1[eth0],n2[eth0] "
                                   "2001:db8::1[eth0]=n1[eth0],n2[eth0]");
-                view_free(v);
+                l2view_free(v);
                 if (!failed)
                         break;
         }

@@ -38,7 +38,7 @@ static bool has_speaker(void *ctx, const char *node)
 }
 
 static const struct members members = { .is_alive = is_alive, .has_speaker = has_speaker };
-static const struct view_conf conf = {
+static const struct l2view_conf conf = {
         .node = "n1", .lb_class = "", .members = &members, .use_candidate_lists = true
 };
 
@@ -57,8 +57,8 @@ static void start(unsigned n_nodes)
 {
         w = (struct view_script){ .manual_activation = true };
         down = 0;
-        ck_assert_int_eq(view_new(&w.view, &conf), 0);
-        view_use_spread_groups(w.view, true);
+        ck_assert_int_eq(l2view_new(&w.view, &conf), 0);
+        l2view_use_spread_groups(w.view, true);
         for (unsigned i = 1; i <= n_nodes; i++)
                 exec("node n%u", i);
         exec("pool p 10.0.0.0/16,fd00::/64");
@@ -106,7 +106,7 @@ static void put_endpoints(unsigned id, unsigned nodes)
         exec("slice e%u s%02u%s", id, id, buf_str(&b));
 }
 
-static void ignore_change(void *ctx, const struct view_change *c)
+static void ignore_change(void *ctx, const struct l2view_change *c)
 {
         (void)ctx;
         (void)c;
@@ -114,7 +114,7 @@ static void ignore_change(void *ctx, const struct view_change *c)
 
 static void settle(void)
 {
-        ck_assert_int_eq(view_run(w.view, 0, SIZE_MAX, ignore_change, NULL), 0);
+        ck_assert_int_eq(l2view_run(w.view, 0, SIZE_MAX, ignore_change, NULL), 0);
 }
 
 static struct ip ip_of(unsigned n, bool v6)
@@ -127,7 +127,7 @@ static struct ip ip_of(unsigned n, bool v6)
 static unsigned owner(unsigned n, bool v6)
 {
         const struct ip ip = ip_of(n, v6);
-        struct view_vip *vip = view_find_vip(w.view, &ip);
+        struct l2view_vip *vip = l2view_find_vip(w.view, &ip);
 
         return vip && vip->chosen != SIZE_MAX
                 ? (unsigned)strtoul(cluster_tables(w.view->cluster)->nodes[vip->chosen].name + 1, NULL, 10)
@@ -201,7 +201,7 @@ TEST(places_members, .rows = ARRAY_LEN(cases))
         for (const char *const *line = cases[_i].script; *line; line++)
                 exec("%s", *line);
         if ((down = cases[_i].down))
-                view_members_changed(w.view);
+                l2view_members_changed(w.view);
         settle();
         (void)snprintf(
                 got, sizeof(got), "%u%u%u", owner(A, false) % 10, owner(B, false) % 10, owner(C, false) % 10);
@@ -216,7 +216,7 @@ TEST(switch_applies_at_once_to_both_families)
                 put_endpoints(i, ~0u);
         }
         for (int on = 1; on >= -1; on--) {
-                view_use_spread_groups(w.view, on);
+                l2view_use_spread_groups(w.view, on);
                 settle();
                 ck_assert_uint_eq(owner(B, false), on ? 3 : 1);
                 ck_assert_uint_eq(owner(2, true), on ? 3 : 1);
@@ -245,7 +245,7 @@ TEST(no_node_has_more_than_its_share, .rows = ARRAY_LEN(cluster_sizes))
         struct spread_group group;
 
         start(0);
-        view_use_spread_groups(w.view, false); /* This test calls spread_place() itself. */
+        l2view_use_spread_groups(w.view, false); /* This test calls spread_place() itself. */
         exec("ad a " PREFER_A);
         for (unsigned i = 1; i <= n_nodes; i++)
                 exec("node n%u l:a=1", i);
@@ -316,7 +316,7 @@ TEST(no_bystander_moves, .rows = 4)
                         down = 0;
                         for (unsigned i = 1; i <= 3 + (unsigned)_i % 4; i++)
                                 exec("node n%u", i);
-                        view_members_changed(w.view);
+                        l2view_members_changed(w.view);
                 }
                 for (unsigned i = 1; i <= id; i++)
                         put_endpoints(i, ~0u);
@@ -324,7 +324,7 @@ TEST(no_bystander_moves, .rows = 4)
                 switch (rng_below(&rng, 4)) {
                 case 0:
                         down |= 1u << node;
-                        view_members_changed(w.view);
+                        l2view_members_changed(w.view);
                         break;
                 case 1: exec("node n%u" EXCLUDED, node); break;
                 case 2: exec("node n%u unavailable", node); break;
@@ -372,7 +372,7 @@ static void assert_model_agrees(void)
         for (const struct view_script_object *o = w.objects; o < w.objects + w.n; o++)
                 borrowed[o->kind][snap.lists[kinds[o->kind]].n++] = o->o;
         ck_assert(snapshot_seal(&snap) == 0 && model_init(&m, &snap) == 0);
-        for (const struct view_vip *vip = TAILQ_FIRST(&w.view->vips); vip; vip = TAILQ_NEXT(vip, link)) {
+        for (const struct l2view_vip *vip = TAILQ_FIRST(&w.view->vips); vip; vip = TAILQ_NEXT(vip, link)) {
                 struct model_election e;
 
                 if (model_elect(&m, model_find_address(&m, &vip->ip), NULL, &e) < 0 ||
@@ -386,7 +386,7 @@ static void assert_model_agrees(void)
         model_fini(&m);
 }
 
-TEST(view_and_model_agree, .rows = 2)
+TEST(l2view_and_model_agree, .rows = 2)
 {
         static const char *const groups[] = { "g", "g", "g", "g", "g", "g", "g", "h", "", "Bad" };
         const unsigned n_ips = _i % 2 ? 6 : 200; /* Many shared IPs, or a group that overflows. */
@@ -422,7 +422,7 @@ TEST(change_reelects_a_bounded_number_of_ips)
         settle();
         ck_assert_uint_eq(w.view->spread_groups.by_key.n, 200);
         put_service((struct test_service){ 1, 0, "g", .ip4 = 1 });
-        for (const struct view_vip *vip = w.view->dirty_vips; vip; vip = vip->next_dirty)
+        for (const struct l2view_vip *vip = w.view->dirty_vips; vip; vip = vip->next_dirty)
                 n++;
         ck_assert_uint_eq(n, SPREAD_MEMBERS_MAX + 1);
 }
@@ -441,11 +441,11 @@ TEST(survives_allocation_failures)
                 int r;
 
                 alloc_fault_arm(n);
-                r = view_update_service(w.view, o, o);
-                r = r < 0 ? r : view_run(w.view, 0, SIZE_MAX, ignore_change, NULL);
+                r = l2view_update_service(w.view, o, o);
+                r = r < 0 ? r : l2view_run(w.view, 0, SIZE_MAX, ignore_change, NULL);
                 failed = alloc_fault_disarm();
                 ck_assert_int_eq(r, failed ? -ENOMEM : 0);
-                ck_assert_int_eq(view_update_service(w.view, o, o), 0);
+                ck_assert_int_eq(l2view_update_service(w.view, o, o), 0);
                 settle();
                 ck_assert_uint_eq(owner(B, false), 3);
         }
