@@ -1,22 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* speaker - the speaker's entry point: starts the components, connects their callbacks and shuts them down.
  *
- * The dataplane thread starts first, so that an invalid interface exclusion file aborts the startup. The API
- * client, the telemetry server and the control loop follow.
+ * Layer 2 starts first, so that an invalid interface exclusion file aborts the startup. The API client, the
+ * telemetry server and the control loop follow. Only this file knows which announcers there are.
  *
- * On SIGTERM, if memberlist is enabled, the speaker first reads its own Pod. If the Pod is being deleted, the
- * dataplane thread asks other nodes to answer for its VIPs (the IP addresses that this node announces) until the
- * next speaker runs. Otherwise it hands the VIPs over. Next, pending Kubernetes events are written. Then all
- * components close concurrently, and the API client closes last. No libuv handle may remain open after that. A
- * second signal exits the process immediately. */
+ * On SIGTERM the announcers leave. Next, pending Kubernetes events are written. Then all components close
+ * concurrently, and the API client closes last. No libuv handle may remain open after that. A second signal exits
+ * the process immediately. */
 #include <errno.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/base/alloc.h"
@@ -25,30 +21,21 @@
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
 #include "speaker/control/loop.h"
-#include "speaker/layer2/key_rotation.h"
-#include "speaker/layer2/memberlist/config_files.h"
-#include "speaker/layer2/net/packet_socket.h"
-#include "speaker/layer2/restart_count.h"
+#include "speaker/layer2/layer2.h"
 #include "speaker/options.h"
 
 #define MAX_OPEN_FILES       65536
 #define MMAP_THRESHOLD_BYTES (128 << 10)
-#define LEAVE_TIMEOUT_MS     4000 /* Longest wait for the dataplane thread to finish the handover at shutdown. */
+#define LEAVE_TIMEOUT_MS     4000 /* Longest wait for the announcers to leave. */
 /* Longest wait for pending Kubernetes events to be written, counted from the signal. */
 #define EVENT_FLUSH_TIMEOUT_MS 4000
 #define DRAIN_POLL_MS          10
-#define NO_NET_RAW_MESSAGE \
-        "no packet socket can be opened without the capability NET_RAW, so nothing is announced; " PACKET_SOCKET_NET_RAW_FIX
 
 struct speaker {
         struct speaker_options opt;
         struct kube_conf kube_conf;
         struct tlsopt tls;
-        /* Stays empty, which means that every Node counts as alive. Used when memberlist is disabled. */
-        struct members members;
-        bool use_memberlist;
-        struct memberlist_conf memberlist;
-        struct key_rotation key_rotation;
+        struct layer2 *layer2;
         uv_timer_t leave_timer;
         struct memtrim trim;
         bool leaving; /* The first signal has arrived. */
@@ -57,15 +44,11 @@ struct speaker {
         uv_loop_t loop;
         struct signals signals;
         struct metrics *metrics;
-        struct dataplane *dataplane;
         struct kube *kube;
         struct telemetry *telemetry;
         struct control *control;
         unsigned n_open; /* Number of components that are still closing. */
         bool closing;
-        /* Packet sockets are not permitted. Checked at startup, because the problem would otherwise only show
-         * with the first VIP. */
-        bool lacks_net_raw;
 };
 
 /* ---- shutdown ---- */
@@ -98,12 +81,10 @@ static void close_all(struct speaker *s)
         if (s->closing)
                 return;
         s->closing = true;
-        key_rotation_close(&s->key_rotation);
-        s->n_open = 1u + (s->dataplane ? 1 : 0) + (s->telemetry ? 1 : 0) + (s->control ? 1 : 0);
+        s->n_open = 2u + (s->telemetry ? 1 : 0) + (s->control ? 1 : 0);
         if (s->control)
                 control_close(TAKE(s->control), on_child_closed, s);
-        if (s->dataplane)
-                dataplane_close(TAKE(s->dataplane), on_child_closed, s);
+        layer2_close(s->layer2, on_child_closed, s);
         if (s->telemetry)
                 telemetry_close(TAKE(s->telemetry), on_child_closed, s);
         on_child_closed(s);
@@ -132,19 +113,9 @@ static void on_leave_timer(uv_timer_t *t)
         drain_events(s);
 }
 
-static void on_left(struct speaker *s)
+static void on_left(void *ctx)
 {
-        log_info("this speaker has stopped answering ARP and NDP requests", F_STR("op", "shutdown"));
-        drain_events(s);
-}
-
-static void on_own_pod(void *ctx, bool deleted)
-{
-        struct speaker *s = ctx;
-
-        log_info("notifying the other speakers of the shutdown", F_STR("op", "shutdown"),
-                F_BOOL("podDeleted", deleted));
-        dataplane_leave(s->dataplane, deleted);
+        drain_events(ctx);
 }
 
 static void on_stop(void *ctx, int number)
@@ -158,92 +129,18 @@ static void on_stop(void *ctx, int number)
         log_info("starting shutdown", F_INT("signal", number));
         s->leaving = true;
         s->leaving_ms = uv_now(&s->loop);
-        assert(s->control && s->dataplane); /* After a failed startup, `closing` is set. */
-        if (!s->use_memberlist) {
-                control_flush_events(s->control);
-                drain_events(s);
-                return;
-        }
+        assert(s->control); /* After a failed startup, `closing` is set. */
         /* Starting the timer fails only for a closing handle. */
         (void)uv_timer_start(&s->leave_timer, on_leave_timer, LEAVE_TIMEOUT_MS, 0);
         kube_set_read_batching(s->kube, false); /* Batching would delay the response. */
-        if (s->opt.restart_grace_s > 0)
-                control_read_own_pod(s->control);
-        else
-                on_own_pod(s, false); /* The VIPs are handed over in any case. */
-        control_flush_events(
-                s->control); /* This comes last, so that the read does not queue behind events. */
+        control_leave(s->control, on_left, s);
 }
 
 /* ---- callbacks that connect the components ---- */
 
-static void on_dataplane_event(void *ctx, const struct dataplane_event *ev)
-{
-        struct speaker *s = ctx;
-
-        if (ev->type == DATAPLANE_LEFT && s->leaving)
-                on_left(s);
-        else if (s->control)
-                control_on_dataplane_event(s->control, ev);
-}
-
-static void on_synced(void *ctx)
-{
-        struct speaker *s = ctx;
-
-        if (s->dataplane)
-                dataplane_join(s->dataplane);
-}
-
-static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_starting)
-{
-        struct speaker *s = ctx;
-
-        if (s->dataplane && dataplane_set_peers(s->dataplane, ips, n, n_starting) < 0)
-                log_error("out of memory for the addresses of other speakers");
-}
-
-static int on_nodes(void *ctx, const struct node_macs_address *v, size_t n)
-{
-        struct speaker *s = ctx;
-
-        return s->dataplane ? dataplane_set_nodes(s->dataplane, v, n) : 0;
-}
-
-static void on_api_checked(void *ctx, bool reachable)
-{
-        struct speaker *s = ctx;
-
-        if (s->dataplane)
-                dataplane_report_api(s->dataplane, reachable);
-}
-
-static void on_pod(void *ctx, const char *node, const struct failover_pod *pod)
-{
-        struct speaker *s = ctx;
-
-        if (s->dataplane)
-                dataplane_report_pod(s->dataplane, node, pod);
-}
-
-static void publish_desired(void *ctx, struct desired *d)
-{
-        struct speaker *s = ctx;
-
-        if (s->dataplane)
-                dataplane_publish(s->dataplane, d);
-        else
-                desired_free(d);
-}
-
 static bool is_alive(void *ctx, struct buf *why)
 {
-        const struct speaker *s = ctx;
-
-        if (!s->dataplane || dataplane_is_alive(s->dataplane))
-                return true;
-        buf_adds(why, "the thread that answers ARP and NDP requests has stalled");
-        return false;
+        return layer2_is_alive(((const struct speaker *)ctx)->layer2, why);
 }
 
 static bool is_ready(void *ctx, struct buf *why)
@@ -254,62 +151,10 @@ static bool is_ready(void *ctx, struct buf *why)
                 buf_adds(why, s->closing ? "ending" : "starting");
                 return false;
         }
-        if (s->lacks_net_raw) {
-                buf_adds(why, NO_NET_RAW_MESSAGE);
-                return false;
-        }
         return control_is_ready(s->control, why);
 }
 
 /* ---- startup ---- */
-
-/* Records this start and returns the failback delay that applies to it: the time for which this node leaves
- * its VIPs with other nodes. The delay grows when the speaker restarts repeatedly. */
-static uint32_t initial_failback_ms(const struct speaker *s)
-{
-        uint32_t configured_ms = speaker_options_failback_ms(&s->opt), ms;
-        unsigned starts;
-
-        if (!s->use_memberlist || configured_ms == 0 || configured_ms == FAILOVER_NO_FAILBACK)
-                return configured_ms;
-        starts = restart_count_record(s->opt.state_file, (uint64_t)time(NULL));
-        ms = restart_count_delay(starts, configured_ms);
-        if (ms > configured_ms)
-                log_warn(
-                        "the speaker restarted repeatedly, so this node waits longer before it takes its IPs back",
-                        F_STR("event", "failbackDelayed"), F_UINT("starts", starts),
-                        F_UINT("seconds", ms / 1000));
-        return ms;
-}
-
-static int open_dataplane(struct speaker *s, struct err *e)
-{
-        const bool full = strcmp(s->opt.conflict_probe, "full") == 0;
-        const struct dataplane_conf conf = { .exclude_file = s->opt.exclude_file,
-                .refresh_ms = s->opt.refresh_s > 0 ? (uint32_t)s->opt.refresh_s * 1000 : UINT32_MAX,
-                .announce_rate = (uint32_t)s->opt.announce_rate,
-                .reg = s->metrics,
-                .node = s->opt.node_name,
-                .gossip = s->use_memberlist ? &s->memberlist : NULL,
-                .require_subnet = strcmp(s->opt.require_subnet, "off") != 0,
-                .spread_groups = s->opt.spread_groups,
-                .policy = strcmp(s->opt.conflict_policy, "yield") == 0 ? FAILOVER_POLICY_YIELD
-                        : strcmp(s->opt.conflict_policy, "warn") == 0  ? FAILOVER_POLICY_WARN
-                                                                       : FAILOVER_POLICY_DEFEND,
-                .probes = strcmp(s->opt.conflict_probe, "off") == 0 ? 0 : FAILOVER_CONFLICT_PROBES,
-                .probe_gap_ms = full ? FAILOVER_RFC5227_GAP_MS : FAILOVER_PROBE_GAP_MS,
-                .failback_ms = speaker_options_failback_ms(&s->opt),
-                .initial_failback_ms = initial_failback_ms(s),
-                .failover_ms = (uint32_t)s->opt.failover_ms,
-                .restart_grace_ms = (uint32_t)s->opt.restart_grace_s * 1000,
-                .forwarding = speaker_options_forwarding(&s->opt),
-                .selftest_ms = (uint32_t)s->opt.selftest_s * 1000,
-                .on_event = on_dataplane_event,
-                .ctx = s };
-
-        s->memberlist.reg = s->metrics;
-        return dataplane_new(&s->dataplane, &s->loop, &conf, e);
-}
 
 static int open_telemetry(struct speaker *s, struct err *e)
 {
@@ -331,6 +176,7 @@ static int open_telemetry(struct speaker *s, struct err *e)
 
 static int open_control(struct speaker *s)
 {
+        const struct control_announcer announcers[] = { layer2_announcer(s->layer2) };
         const struct control_conf conf = { .kube = s->kube,
                 .reg = s->metrics,
                 .ns = s->opt.ns,
@@ -338,26 +184,10 @@ static int open_control(struct speaker *s)
                 .pod = s->opt.pod_name,
                 .lb_class = s->opt.lb_class,
                 .ignore_exclude = s->opt.ignore_exclude_lb,
-                .probes = strcmp(s->opt.conflict_probe, "off") != 0,
-                .any_subnet = strcmp(s->opt.require_subnet, "off") == 0,
-                .forwarding = speaker_options_forwarding(&s->opt),
-                .report_dead_nodes = s->opt.report_dead_nodes,
-                .failover_ms = (uint32_t)s->opt.failover_ms,
-                .memberlist_port = s->memberlist.port,
+                .pod_labels = speaker_options_use_memberlist(&s->opt) ? s->opt.ml_labels : "",
                 .grace_ms = (uint32_t)s->opt.api_grace_ms,
-                .state_file_path = s->opt.state_file,
-                .members = &s->members,
-                .use_memberlist = s->use_memberlist,
-                .ml_labels = s->opt.ml_labels,
-                .memberlist_family = s->memberlist.bind.family,
-                .on_peers = on_peers,
-                .on_nodes = on_nodes,
-                .on_synced = on_synced,
-                .on_api_checked = on_api_checked,
-                .on_pod = on_pod,
-                .on_own_pod = on_own_pod,
-                .publish = publish_desired,
-                .ctx = s };
+                .announcers = announcers,
+                .n_announcers = ARRAY_LEN(announcers) };
 
         return control_new(&s->control, &conf);
 }
@@ -377,7 +207,7 @@ static int open_all(struct speaker *s, struct err *e)
         (void)uv_timer_init(&s->loop, &s->leave_timer); /* Never fails. */
         memtrim_start(&s->trim, &s->loop, on_trim, s);
         if (r == 0)
-                r = open_dataplane(s, e);
+                r = layer2_start(s->layer2, &s->loop, s->metrics, e);
         if (r == 0)
                 r = kube_new(&s->kube, &s->loop, &s->kube_conf, NULL, s->metrics, e);
         if (r == 0) {
@@ -386,61 +216,19 @@ static int open_all(struct speaker *s, struct err *e)
         }
         if (r == 0)
                 r = open_control(s);
-        if (r == 0 && s->memberlist.keys.n > 0)
-                r = key_rotation_start(&s->key_rotation, &s->loop,
-                        &(struct key_rotation_conf){ .dir = s->opt.ml_secret_key_path,
-                                .keys = &s->memberlist.keys,
-                                .dataplane = s->dataplane,
-                                .delay_ms = (uint64_t)s->opt.ml_key_delay_s * 1000 });
-        return r;
-}
-
-/* Configures memberlist. As in MetalLB, memberlist is enabled only if both a bind address and Pod labels are
- * given. Otherwise this function logs, in MetalLB's words, that memberlist is disabled. */
-static int configure_memberlist(struct speaker *s, struct err *e)
-{
-        int r;
-
-        s->use_memberlist = speaker_options_use_memberlist(&s->opt);
-        if (!s->use_memberlist) {
-                log_info(
-                        "not starting fast dead node detection (memberlist), need ml-bindaddr / ml-labels config",
-                        F_STR("op", "startup"));
-                log_info("when memberlist is disabled, the speaker pods must run on all nodes",
-                        F_STR("op", "startup"));
-                return 0;
-        }
-        s->memberlist = (struct memberlist_conf){ .name = s->opt.node_name,
-                .port = (uint16_t)strtol(s->opt.ml_bind_port, NULL, 10) };
-        r = speaker_options_memberlist_addrs(&s->memberlist.bind, &s->memberlist.advertise, &s->opt, e);
-        if (r == 0)
-                r = config_files_load_tuning(
-                        &s->memberlist.tuning, s->opt.ml_wan, CONFIG_FILES_TUNING_PATH, e);
-        if (r > 0)
-                log_info("loading memberlist config from file", F_STR("op", "startup"),
-                        F_STR("path", CONFIG_FILES_TUNING_PATH));
-        if (r >= 0)
-                r = config_files_load_key(&s->memberlist.keys, s->opt.ml_secret_key_path, e);
-        if (r == 0 && s->memberlist.keys.n == 0)
-                log_warn("no ml-secret-key set, memberlist traffic will not be encrypted",
-                        F_STR("op", "startup"));
         return r;
 }
 
 static int run(struct speaker *s)
 {
         struct err e = { "" };
-        int r = metrics_new(&s->metrics), closed;
+        int r = uv_loop_init(&s->loop), closed;
 
-        if (r == 0)
-                r = uv_loop_init(&s->loop);
         if (r < 0) {
                 log_error("cannot start", F_ERR(r));
                 return 1;
         }
-        s->lacks_net_raw = packet_socket_is_forbidden();
-        if (s->lacks_net_raw)
-                log_error(NO_NET_RAW_MESSAGE, F_STR("op", "startup"));
+        (void)!metrics_new(&s->metrics);
         r = open_all(s, &e);
         if (r < 0) {
                 log_error("cannot start", F_STR("error", e.text[0] != '\0' ? e.text : err_name(r)));
@@ -476,7 +264,7 @@ static int configure(struct speaker *s)
                 r = err_set(&e, -EINVAL,
                         "cannot determine the namespace outside a Pod; set --namespace or METALLB_NAMESPACE");
         if (r == 0)
-                r = configure_memberlist(s, &e);
+                r = layer2_new(&s->layer2, &s->opt, &e);
         if (r < 0)
                 log_error("cannot start", F_STR("error", e.text));
         return r;
@@ -538,7 +326,7 @@ int main(int argc, char **argv)
         log_ignored_settings(&s, &found);
         status = run(&s);
         (void)metrics_free(s.metrics);
-        keyring_wipe(&s.memberlist.keys);
+        (void)layer2_free(s.layer2);
         tlsopt_fini(&s.tls);
         kube_conf_fini(&s.kube_conf);
         log_info("done", F_INT("code", status));

@@ -130,8 +130,6 @@ int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_
         bool never;
         int r;
 
-        if (!args)
-                return err_set(e, -ENOMEM, "out of memory");
         memcpy(args, argv, (size_t)argc * sizeof(*args));
         never = replace_never(argc, args);
         r = progflags_parse(&found, &o, &set, argc, args, e);

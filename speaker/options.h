@@ -30,7 +30,7 @@ struct speaker_options { /* The strings point into argv and the environment, and
         int legacy_refresh_s;
         int announce_rate; /* Limit on announcements and probes per second; 0 means no limit. */
         int api_grace_ms; /* Grace period for deleted objects; see l2view_conf.grace_ms. */
-        /* Path of the warm start file (control/warm_start.h); "" disables the file. */
+        /* Path of the warm start file (layer2/control/warm_start.h); "" disables the file. */
         const char *state_file;
         int ml_key_delay_s; /* Seconds between receiving a new memberlist key and encrypting with that key. */
         int selftest_s; /* Self-test interval in seconds; 0 disables the self-test. */
@@ -49,7 +49,7 @@ struct speaker_options { /* The strings point into argv and the environment, and
 
 extern const struct flag_set speaker_flags;
 
-/* Parses flags and environment variables. Returns 0, or -EINVAL or -ENOMEM with a message in @e; the caller then prints
+/* Parses flags and environment variables. Returns 0, or -EINVAL with a message in @e; the caller then prints
  * the message and the usage text, and exits with status 2. */
 int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_found, int argc,
         char *const *argv, char *(*env)(const char *name), struct err *e) MUST_CHECK;

@@ -3,42 +3,6 @@
  * EndpointSlices. */
 #include "common/election/claim.h"
 
-enum elect_reason claim_addresses(
-        const struct service *s, const char *lb_class, struct ip *ips, size_t *ret_n)
-{
-        enum elect_reason r = !s                      ? ELECT_SERVICE_DELETED
-                : !s->is_load_balancer                ? ELECT_NOT_LOAD_BALANCER
-                : !service_class_matches(s, lb_class) ? ELECT_OTHER_CLASS
-                : s->n_ingress == 0                   ? ELECT_NO_IP
-                                                      : ELECT_ANNOUNCED;
-        size_t n = 0;
-
-        *ret_n = 0;
-        if (r != ELECT_ANNOUNCED)
-                return r;
-        for (size_t i = 0; i < s->n_ingress; i++) {
-                bool seen = false;
-
-                if (!*s->ingress[i].ip) /* An entry with only a hostname belongs to another load balancer. */
-                        continue;
-                if (ip_parse(&ips[n], s->ingress[i].ip) < 0)
-                        return ELECT_INVALID_IP;
-                for (size_t k = 0; k < n; k++)
-                        seen |= ip_equal(&ips[k], &ips[n]);
-                n += !seen;
-        }
-        *ret_n = n;
-        return n > 0 ? ELECT_ANNOUNCED : ELECT_NO_IP;
-}
-
-bool claim_has_usable_endpoint(const struct endpointslice *eps)
-{
-        for (size_t i = 0; i < eps->n_nodes; i++)
-                if (eps->nodes[i].usable > 0)
-                        return true;
-        return false;
-}
-
 void claim_mark_local_endpoints(const struct cluster *c, const struct endpointslice *eps, uint64_t *map)
 {
         for (size_t i = 0; i < eps->n_nodes; i++) {
@@ -71,21 +35,8 @@ void claim_fill(struct elect_claim *ret, const struct service *s, bool any_endpo
 const struct cluster_pool *claim_find_pool(
         const struct cluster *c, const struct ip *ip, const struct service *(*next)(void *ctx), void *ctx)
 {
-        const struct cluster_pool *containing = cluster_pool_of(c, ip), *invalid = NULL;
-        bool is_node = cluster_is_node_ip(c, ip), is_allocated = false;
-        const struct service *s;
+        const struct cluster_tables *t = cluster_tables(c);
+        size_t index = eligibility_pool_of(cluster_inventory(c), t->advertised, ip, next, ctx);
 
-        if (containing && !is_node)
-                return containing;
-        while ((s = next(ctx)) != NULL) {
-                const char *name = service_annotation(&s->meta, "ip-allocated-from-pool");
-                const struct cluster_pool *named = name ? cluster_invalid_pool(c, name) : NULL;
-
-                is_allocated |= name != NULL;
-                if (named && (!invalid || named < invalid))
-                        invalid = named; /* Pick the oldest pool, so that all speakers agree. */
-        }
-        if (is_node && !is_allocated)
-                return NULL;
-        return containing ? containing : invalid;
+        return index == SIZE_MAX ? NULL : &t->pools[index];
 }

@@ -6,96 +6,27 @@
  * twice. */
 #include "common/election/elect.h"
 
-#include <errno.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/eligibility/eligibility.h"
 
 struct elect {
         EVP_MD *sha256; /* Fetched once, because OpenSSL's implicit fetch costs more than the digest. */
         EVP_MD_CTX *ctx;
 };
 
-static const struct {
-        const char *name, *metallb, *message;
-} reasons[ELECT_N_REASONS] = {
-        [ELECT_ANNOUNCED] = { "announced", "", "it is announced" },
-        [ELECT_NOT_OWNER] = { "notOwner", "notOwner", "another node announces it" },
-        [ELECT_SERVICE_DELETED] = { "serviceDeleted", "serviceDeleted", "the Service was deleted" },
-        [ELECT_NOT_LOAD_BALANCER] = { "notLoadBalancer", "notLoadBalancer",
-                "the Service is not of type LoadBalancer" },
-        [ELECT_OTHER_CLASS] = { "otherClass", "notLoadBalancer",
-                "the Service's loadBalancerClass is not handled by this installation" },
-        [ELECT_NO_IP] = { "noIPAllocated", "noIPAllocated", "no IP is allocated yet" },
-        [ELECT_IP_CHANGED] = { "loadBalancerIPChanged", "loadBalancerIPChanged",
-                "the Service now has a different IP" },
-        [ELECT_INVALID_IP] = { "invalidIP", "invalidIP", "the Service's status contains an invalid IP" },
-        [ELECT_IP_NOT_ALLOWED] = { "ipNotAllowed", "ipNotAllowed", "the IP is not in any pool" },
-        [ELECT_NO_ENDPOINTS] = { "noEndpoints", "notOwner", "the Service has no ready endpoint" },
-        [ELECT_NO_ADVERTISEMENT] = { "noAdvertisement", "noMatchingAdvertisement",
-                "no L2Advertisement selects both the pool and the Service" },
-        [ELECT_NO_CANDIDATE] = { "noCandidate", "notOwner", "no node is eligible to announce it" },
-        [ELECT_NOT_COVERED_HERE] = { "noMatchingAdvertisement", "noMatchingAdvertisement",
-                "no matching L2Advertisement selects this node" },
-        [ELECT_NO_INTERFACE] = { "noInterface", "notOwner", "this node has none of the allowed interfaces" },
-        [ELECT_NO_CARRIER] = { "noCarrier", "notOwner",
-                "the allowed interfaces of this node have no carrier" },
-        [ELECT_NO_SOCKET] = { "noSocket", "notOwner",
-                "this node cannot open a packet socket on the allowed interfaces" },
-        [ELECT_CONFLICT] = { "conflict", "notOwner", "IP address conflict: another host uses the IP" },
-};
-
-static const char *const node_status_messages[ELECT_N_NODE_STATUSES] = {
-        [ELECT_CHOSEN] = "announces it",
-        [ELECT_ELIGIBLE] = "eligible, on standby",
-        [ELECT_NO_SPEAKER] = "it has no running speaker",
-        [ELECT_NETWORK_UNAVAILABLE] = "its condition NetworkUnavailable is True",
-        [ELECT_EXCLUDED] = "it has the label node.kubernetes.io/exclude-from-external-load-balancers",
-        [ELECT_NOT_COVERED] = "no matching L2Advertisement selects it",
-        [ELECT_NO_LOCAL_ENDPOINT] = "externalTrafficPolicy is Local and it has no ready endpoint",
-        [ELECT_SERVES_FEWER] = "other nodes are eligible for more of the Services that share the IP",
-        [ELECT_NOT_READY] = "it is not Ready, and memberlist is disabled",
-        [ELECT_IP_NOT_ANNOUNCED] = "eligible, but the IP is not announced",
-};
-
-const char *elect_reason_name(enum elect_reason r)
-{
-        assert(r < ELECT_N_REASONS);
-        return reasons[r].name;
-}
-
-const char *elect_reason_metallb(enum elect_reason r)
-{
-        assert(r < ELECT_N_REASONS);
-        return reasons[r].metallb;
-}
-
-const char *elect_reason_message(enum elect_reason r)
-{
-        assert(r < ELECT_N_REASONS);
-        return reasons[r].message;
-}
-
-const char *elect_node_status_message(enum elect_node_status status)
-{
-        assert(status < ELECT_N_NODE_STATUSES);
-        return node_status_messages[status];
-}
-
 int elect_new(struct elect **ret)
 {
-        CLEANUP(elect_freep) struct elect *e = xcalloc(1, sizeof(*e));
+        struct elect *e = xcalloc(1, sizeof(*e));
 
-        if (!e)
-                return -ENOMEM;
         e->sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
         e->ctx = EVP_MD_CTX_new();
         if (!e->sha256 || !e->ctx || EVP_DigestInit_ex(e->ctx, e->sha256, NULL) != 1)
-                return -ENOMEM;
-
-        *ret = TAKE(e);
+                alloc_failed();
+        *ret = e;
         return 0;
 }
 
@@ -142,9 +73,7 @@ static enum elect_node_status evaluate_claim_on_node(
 
 enum elect_node_status elect_node_eligibility(const struct elect_node *node)
 {
-        if (node->network_unavailable)
-                return ELECT_NETWORK_UNAVAILABLE;
-        return node->excluded ? ELECT_EXCLUDED : ELECT_ELIGIBLE;
+        return eligibility_of_node(node->network_unavailable, node->excluded);
 }
 
 /* Evaluates node @i, first on its own properties and then against each claim that takes part in the election.
@@ -173,27 +102,31 @@ static struct elect_node_result evaluate_node(const struct elect_input *in, size
         }
         if (p.n_served == 0)
                 p.score = 0;
-        p.status = !node->has_speaker           ? ELECT_NO_SPEAKER
-                : node_status != ELECT_ELIGIBLE ? node_status
-                : n_active_claims == 0          ? ELECT_IP_NOT_ANNOUNCED
-                : p.n_served == 0               ? claim_status
-                                                : ELECT_ELIGIBLE;
+        if (!node->has_speaker)
+                p.status = ELECT_NO_SPEAKER;
+        else if (node_status != ELECT_ELIGIBLE)
+                p.status = node_status;
+        else if (n_active_claims == 0)
+                p.status = ELECT_IP_NOT_ANNOUNCED;
+        else if (p.n_served == 0)
+                p.status = claim_status;
+        else
+                p.status = ELECT_ELIGIBLE;
         return p;
 }
 
-static int hash_node(struct elect *e, const struct elect_input *in, size_t i, struct elect_node_result *p)
+static void hash_node(struct elect *e, const struct elect_input *in, size_t i, struct elect_node_result *p)
 {
         const char *name = in->nodes[i].name;
 
         if (p->hashed)
-                return 0;
+                return;
         if (EVP_DigestInit_ex(e->ctx, NULL, NULL) != 1 || EVP_DigestUpdate(e->ctx, name, strlen(name)) != 1 ||
                 EVP_DigestUpdate(e->ctx, "#", 1) != 1 ||
                 EVP_DigestUpdate(e->ctx, in->key, strlen(in->key)) != 1 ||
                 EVP_DigestFinal_ex(e->ctx, p->digest, NULL) != 1)
-                return -ENOMEM;
+                alloc_failed();
         p->hashed = true;
-        return 0;
 }
 
 /* Returns the reason to report when no claim takes part in the election. Taking the highest enum value makes
@@ -264,7 +197,6 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
         struct elect_result res = { .reason = ELECT_NO_CANDIDATE, .chosen = SIZE_MAX };
         size_t n_active_claims = 0, n_best;
         int64_t score = 0;
-        int r;
 
         for (size_t c = 0; c < in->n_claims; c++)
                 n_active_claims += elect_claim_reason(&in->claims[c]) == ELECT_ANNOUNCED;
@@ -277,11 +209,8 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
         for (size_t i = 0; i < in->n_nodes; i++) {
                 if (node_results[i].status != ELECT_ELIGIBLE || node_results[i].score != score)
                         continue;
-                if (n_best > 1) { /* A node that alone has the highest score wins without hashing. */
-                        r = hash_node(e, in, i, &node_results[i]);
-                        if (r < 0)
-                                return r;
-                }
+                if (n_best > 1) /* A node that alone has the highest score wins without hashing. */
+                        hash_node(e, in, i, &node_results[i]);
                 if (res.chosen == SIZE_MAX ||
                         compare_candidates(&node_results[i], &node_results[res.chosen]) < 0)
                         res.chosen = i;
@@ -304,8 +233,8 @@ static int by_rank(const void *a, const void *b)
                 *(struct elect_node_result *const *)a, *(struct elect_node_result *const *)b);
 }
 
-int elect_candidate_list(struct elect *e, const struct elect_input *in,
-        struct elect_node_result *node_results, size_t max, size_t *ret_list, size_t *ret_n)
+size_t elect_candidate_list(struct elect *e, const struct elect_input *in,
+        struct elect_node_result *node_results, size_t max, size_t *ret_list)
 {
         size_t n = 0;
 
@@ -314,15 +243,12 @@ int elect_candidate_list(struct elect *e, const struct elect_input *in,
         for (size_t i = 0; i < in->n_nodes && max > 0; i++) {
                 struct elect_node_result *p = &node_results[i];
                 size_t at = n;
-                int r;
 
                 if (p->status != ELECT_ELIGIBLE && p->status != ELECT_CHOSEN)
                         continue;
                 if (n == max && p->score < node_results[ret_list[n - 1]].score)
                         continue;
-                r = hash_node(e, in, i, p);
-                if (r < 0)
-                        return r;
+                hash_node(e, in, i, p);
                 for (; at > 0 && compare_candidates(p, &node_results[ret_list[at - 1]]) < 0; at--)
                         if (at < max)
                                 ret_list[at] = ret_list[at - 1];
@@ -330,8 +256,7 @@ int elect_candidate_list(struct elect *e, const struct elect_input *in,
                         ret_list[at] = i;
                 n += n < max;
         }
-        *ret_n = n;
-        return 0;
+        return n;
 }
 
 int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results)
@@ -339,16 +264,11 @@ int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_
         CLEANUP(freep)
         struct elect_node_result **order = xcalloc(in->n_nodes + 1, sizeof(struct elect_node_result *));
         size_t n = 0;
-        int r;
 
-        if (!order)
-                return -ENOMEM;
         for (size_t i = 0; i < in->n_nodes; i++) {
                 if (node_results[i].status != ELECT_CHOSEN && node_results[i].status != ELECT_ELIGIBLE)
                         continue;
-                r = hash_node(e, in, i, &node_results[i]);
-                if (r < 0)
-                        return r;
+                hash_node(e, in, i, &node_results[i]);
                 order[n++] = &node_results[i];
         }
         qsort(order, n, sizeof(struct elect_node_result *), by_rank);

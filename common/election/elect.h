@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* elect - decides which node announces an IP, and why each other node does not. Pure: no I/O, clock or
- * logging.
+/* elect - decides which node announces an IP by layer 2, and why each other node does not. Pure: no I/O, clock
+ * or logging. The rules that hold for every protocol are in common/eligibility.
  *
  * An election is held per IP, not per Service. Every Service that has the IP is a "claim", and all claims are
  * decided together, so that two nodes never reply for the same IP.
@@ -18,53 +18,7 @@
  * of nodes, claims or L2Advertisements, and removing a node other than the winner does not move the IP. */
 #include "common/base/base.h"
 #include "common/base/err.h"
-
-/* Why an IP, or one Service's claim on an IP, is or is not announced. */
-enum elect_reason {
-        ELECT_ANNOUNCED, /* A node was elected. For a single claim: the claim takes part in the election. */
-        ELECT_NOT_OWNER, /* Another node was elected. */
-        ELECT_SERVICE_DELETED,
-        ELECT_NOT_LOAD_BALANCER, /* spec.type is not LoadBalancer. */
-        ELECT_OTHER_CLASS, /* This installation does not handle the spec.loadBalancerClass. */
-        ELECT_NO_IP, /* status.loadBalancer.ingress has no IP. */
-        ELECT_IP_CHANGED, /* The Service now has a different IP. */
-        ELECT_INVALID_IP, /* An ingress entry is not a valid IP. */
-        ELECT_IP_NOT_ALLOWED, /* No pool contains the IP, or it is a node's own IP. */
-        ELECT_NO_ENDPOINTS, /* The Service has no usable (ready or serving) endpoint. */
-        ELECT_NO_ADVERTISEMENT, /* No L2Advertisement selects both this pool and this Service. */
-        ELECT_NO_CANDIDATE, /* No node is eligible; each node has its own elect_node_status. */
-        ELECT_NOT_COVERED_HERE, /* None of the applicable L2Advertisements selects the local node. */
-        /* In the next three cases the local node was elected but cannot reach the network. */
-        ELECT_NO_INTERFACE, /* The node has none of the interfaces allowed for the IP. */
-        ELECT_NO_CARRIER, /* None of the allowed interfaces has a carrier. */
-        ELECT_NO_SOCKET, /* No packet socket can be opened on the allowed interfaces. */
-        ELECT_CONFLICT, /* The local node was elected, but a foreign host uses the IP. */
-        ELECT_N_REASONS,
-};
-/* Returns the reason as a metric label value, such as "noEndpoints". The string is static. */
-const char *elect_reason_name(enum elect_reason r);
-/* Returns the reason that MetalLB logs when it withdraws an announcement, such as "notOwner" or
- * "ipNotAllowed". The string is static. */
-const char *elect_reason_metallb(enum elect_reason r);
-/* Returns a human-readable clause that describes the reason. The string is static. */
-const char *elect_reason_message(enum elect_reason r);
-
-/* The status of one node in the election for one IP. */
-enum elect_node_status {
-        ELECT_CHOSEN,
-        ELECT_ELIGIBLE, /* The node could announce the IP but ranks below the chosen node. */
-        ELECT_NO_SPEAKER, /* No live speaker is known on the node. */
-        ELECT_NETWORK_UNAVAILABLE, /* The Node condition NetworkUnavailable is True. */
-        ELECT_EXCLUDED, /* The node has the label node.kubernetes.io/exclude-from-external-load-balancers. */
-        ELECT_NOT_COVERED, /* No L2Advertisement for the IP selects the node. */
-        ELECT_NO_LOCAL_ENDPOINT, /* externalTrafficPolicy is Local and the node has no usable endpoint. */
-        ELECT_SERVES_FEWER, /* Other nodes can serve more of the Services that share the IP. */
-        ELECT_NOT_READY, /* elect_node.last_resort is set and other nodes are eligible. */
-        /* Nothing disqualifies the node, but no claim takes part in the election; see elect_result.reason. */
-        ELECT_IP_NOT_ANNOUNCED,
-        ELECT_N_NODE_STATUSES,
-};
-const char *elect_node_status_message(enum elect_node_status status);
+#include "common/eligibility/reason.h"
 
 struct elect_node { /* Node properties that are the same for every IP. Node names must be unique. */
         const char *name;
@@ -150,22 +104,21 @@ struct elect_result {
 
 struct elect; /* Reusable SHA-256 state, so that an election does not allocate memory. */
 
-int elect_new(struct elect **ret) MUST_CHECK; /* Returns 0 or -ENOMEM. */
+int elect_new(struct elect **ret); /* CANNOT_FAIL */
 struct elect *elect_free(struct elect *e);
 DEFINE_CLEANUP(struct elect, elect_free);
 
 /* Runs the election. @node_results must have room for in->n_nodes entries. At most one digest is computed per
- * candidate. Returns 0, or -ENOMEM if OpenSSL fails. */
+ * candidate. */
 int elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
-        struct elect_node_result *node_results) MUST_CHECK;
-/* Sets the rank of every candidate in the @node_results that elect_run() produced. Returns 0 or -ENOMEM. */
-int elect_rank(
-        struct elect *e, const struct elect_input *in, struct elect_node_result *node_results) MUST_CHECK;
-/* Writes the node indexes of the first @max candidates to @ret_list, in rank order,
- * using the @node_results that elect_run() produced. It writes at most ELECT_CANDIDATES_MAX entries and
- * returns 0 or -ENOMEM. */
-int elect_candidate_list(struct elect *e, const struct elect_input *in,
-        struct elect_node_result *node_results, size_t max, size_t *ret_list, size_t *ret_n) MUST_CHECK;
+        struct elect_node_result *node_results); /* CANNOT_FAIL */
+/* Sets the rank of every candidate in the @node_results that elect_run() produced. */
+int elect_rank(struct elect *e, const struct elect_input *in,
+        struct elect_node_result *node_results); /* CANNOT_FAIL */
+/* Writes the node indexes of the first @max candidates to @ret_list, in rank order, using the @node_results that
+ * elect_run() produced. Returns their number, which is at most ELECT_CANDIDATES_MAX. */
+size_t elect_candidate_list(struct elect *e, const struct elect_input *in,
+        struct elect_node_result *node_results, size_t max, size_t *ret_list);
 /* Returns ELECT_ANNOUNCED if the claim takes part in the election, otherwise the reason why it does not. The
- * checks run in the same order as in MetalLB. */
+ * checks run in the same order as in MetalLB. ELECT_NO_ADVERTISEMENT says nothing about other protocols. */
 enum elect_reason elect_claim_reason(const struct elect_claim *c);

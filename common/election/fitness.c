@@ -27,7 +27,9 @@ const char *fitness_message(enum fitness f)
 
 enum fitness fitness_of_links(bool any_up, bool on_subnet, bool require_subnet)
 {
-        return !any_up ? FITNESS_NO_LINK : on_subnet || !require_subnet ? FITNESS_FIT : FITNESS_OFF_SUBNET;
+        if (!any_up)
+                return FITNESS_NO_LINK;
+        return on_subnet || !require_subnet ? FITNESS_FIT : FITNESS_OFF_SUBNET;
 }
 
 /* The failback delay does not apply to the owner itself. Nor does it apply if the owner is a legacy speaker,

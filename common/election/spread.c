@@ -7,7 +7,6 @@
  * free and uses it as their common standby. */
 #include "common/election/spread.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -102,7 +101,7 @@ static const struct service *take_service(void *ctx)
 }
 
 /* Runs the ordinary election for @m, as if it had an endpoint on each of @nodes. */
-static int rank_nodes(struct elect_node_result *results, const struct spread_member *m,
+static void rank_nodes(struct elect_node_result *results, const struct spread_member *m,
         const struct elect_node *nodes, const struct cluster *c, struct elect *e)
 {
         const struct service *service = m->service;
@@ -117,15 +116,12 @@ static int rank_nodes(struct elect_node_result *results, const struct spread_mem
                 .claims = &claim,
                 .n_claims = 1 };
         struct elect_result unused;
-        int r;
 
-        if (!l2advs)
-                return -ENOMEM;
         if (pool)
                 claim_fill(&claim, m->service, true, pool, l2advs, NULL);
         claim.local_policy = false;
-        r = elect_run(&unused, e, &in, results);
-        return r < 0 ? r : elect_rank(e, &in, results);
+        elect_run(&unused, e, &in, results);
+        elect_rank(e, &in, results);
 }
 
 int spread_place(struct elect_order *ret, size_t n, const struct spread_group *group, const struct cluster *c,
@@ -137,12 +133,9 @@ int spread_place(struct elect_order *ret, size_t n, const struct spread_group *g
         CLEANUP(freep) struct spread_load *loads = xcalloc(n_nodes + 1, sizeof(*loads));
 
         assert(n <= group->n);
-        if (!nodes || !results || !loads)
-                return -ENOMEM;
         assume_healthy(nodes, cluster_tables(c));
         for (size_t k = 0; k < n; k++) {
-                if (rank_nodes(results, &group->members[k], nodes, c, e) < 0)
-                        return -ENOMEM;
+                rank_nodes(results, &group->members[k], nodes, c, e);
                 memset(loads, 0, n_nodes * sizeof(*loads));
                 for (ret[k].n = 0; ret[k].n < ARRAY_LEN(ret[k].nodes);) {
                         size_t node;
@@ -167,8 +160,7 @@ int spread_apply(struct elect_input *in, const struct ip *key, const struct spre
         in->spread.n = 0;
         if (!spread_groups_find(groups, key, &group))
                 return 0;
-        if (spread_place(orders, group.index + 1, &group, c, e) < 0)
-                return -ENOMEM;
+        spread_place(orders, group.index + 1, &group, c, e);
         in->spread = orders[group.index];
         return (int)group.index + 1;
 }

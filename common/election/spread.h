@@ -13,11 +13,11 @@
 #include "common/election/cluster.h"
 #include "common/election/spread_group.h"
 
-/* Stores the orders of the first @n members of @group in @ret. Returns 0 or -ENOMEM. */
+/* Stores the orders of the first @n members of @group in @ret. */
 int spread_place(struct elect_order *ret, size_t n, const struct spread_group *group, const struct cluster *c,
-        struct elect *e) MUST_CHECK;
+        struct elect *e); /* CANNOT_FAIL */
 
 /* Sets in->spread for the election of @key. The order is empty if @key is not a member of a group. Returns the
- * number of members that had to be placed, or -ENOMEM. */
+ * number of members that had to be placed. */
 int spread_apply(struct elect_input *in, const struct ip *key, const struct spread_groups *groups,
-        const struct cluster *c, struct elect *e) MUST_CHECK;
+        const struct cluster *c, struct elect *e); /* CANNOT_FAIL */

@@ -2,7 +2,6 @@
 /* Implements spread_group.h. Pure: no I/O, clock or logging. */
 #include "common/election/spread_group.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -65,7 +64,9 @@ static int find_by_key(const void *key, struct tree_node *n)
         const struct spread_entry *x = key, *y = container_of(n, struct spread_entry, by_key);
         int c = ip_cmp(&x->member.key, &y->member.key);
 
-        return c != 0 ? c : x->member.service ? compare_age(x, y) : -1;
+        if (c != 0)
+                return c;
+        return x->member.service ? compare_age(x, y) : -1;
 }
 
 static int order_by_key(struct tree_node *a, struct tree_node *b)
@@ -134,8 +135,6 @@ int spread_groups_update(
                 !service_class_matches(now, lb_class))
                 return 0;
         e = xmalloc(sizeof(*e));
-        if (!e)
-                return -ENOMEM;
         *e = wanted;
         relink(g, e, true);
         return 0;

@@ -3,7 +3,6 @@
  * time that a request waits in the client's queue. */
 #include "speaker/control/pod_reader.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -124,10 +123,7 @@ static bool start_read(struct pod_reader *r, const char *node, struct buf *path,
                 .ctx = read,
                 .verb = "list",
                 .resource = "pods" };
-        const bool allocated = read && buf_ok(path);
 
-        if (!allocated)
-                return false;
         if (kube_send(r->conf.kube, &read->request, &call) < 0)
                 return false;
         read->reader = r;
@@ -202,7 +198,7 @@ void pod_reader_read_node(struct pod_reader *r, const char *node)
 void pod_reader_set_own_uid(struct pod_reader *r, const char *uid)
 {
         if (!r->own_uid)
-                r->own_uid = xstrdup(uid); /* After a failure, the UID stays unknown. */
+                r->own_uid = xstrdup(uid);
 }
 
 static void destroy(void *object)
@@ -215,25 +211,20 @@ static void destroy(void *object)
         free(r);
 }
 
-int pod_reader_new(struct pod_reader **ret, const struct pod_reader_conf *conf)
+struct pod_reader *pod_reader_new(const struct pod_reader_conf *conf)
 {
-        CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        CLEANUP(freep) struct pod_reader *r = a ? xcalloc(1, sizeof(*r)) : NULL;
+        struct pod_reader *r = xcalloc(1, sizeof(*r));
+        struct arena *a = arena_new(512);
 
-        if (!r)
-                return -ENOMEM;
         r->conf = *conf;
         r->conf.ns = arena_dup(a, conf->ns);
         r->conf.node = arena_dup(a, conf->node);
         r->conf.pod = arena_dup(a, conf->pod);
         r->conf.labels = arena_dup(a, conf->labels);
-        if (!arena_ok(a))
-                return -ENOMEM;
-        r->arena = TAKE(a);
+        r->arena = a;
         (void)uv_timer_init(kube_loop(conf->kube), &r->last_handle); /* Never fails. */
         closer_init(&r->closer, destroy, r);
-        *ret = TAKE(r);
-        return 0;
+        return r;
 }
 
 void pod_reader_close(struct pod_reader *r, void (*closed)(void *ctx), void *ctx)

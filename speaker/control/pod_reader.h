@@ -26,8 +26,7 @@ struct pod_reader_conf { /* Copied by pod_reader_new(), including the strings. *
         void *ctx;
 };
 
-int pod_reader_new(
-        struct pod_reader **ret, const struct pod_reader_conf *conf) MUST_CHECK; /* 0 or -ENOMEM. */
+struct pod_reader *pod_reader_new(const struct pod_reader_conf *conf);
 /* Closes asynchronously. Running reads report no result. Call this before kube_close(). */
 void pod_reader_close(struct pod_reader *r, void (*closed)(void *ctx), void *ctx);
 

@@ -14,11 +14,9 @@
 
 static void publish_keys(struct key_rotation *kr, const char *message)
 {
-        if (dataplane_set_keys(kr->conf.dataplane, kr->conf.keys) < 0)
-                log_error("the memberlist secret has changed and cannot be used", F_ERR(-ENOMEM));
-        else
-                log_info("the memberlist secret has changed", F_STR("now", message),
-                        F_UINT("keys", kr->conf.keys->n));
+        (void)!dataplane_set_keys(kr->conf.dataplane, kr->conf.keys);
+        log_info(
+                "the memberlist secret has changed", F_STR("now", message), F_UINT("keys", kr->conf.keys->n));
 }
 
 static void on_rekey(uv_timer_t *t)
@@ -83,8 +81,6 @@ int key_rotation_start(struct key_rotation *kr, uv_loop_t *loop, const struct ke
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
 
         buf_addf(&path, "%s/secretkey", conf->dir);
-        if (!buf_ok(&path))
-                return -ENOMEM;
         kr->conf = *conf;
         (void)uv_timer_init(loop, &kr->rekey_timer); /* Never fails. */
         (void)uv_fs_poll_init(loop, &kr->secret_poll); /* Never fails. */

@@ -61,8 +61,6 @@ unsigned restart_count_record(const char *state_file_path, uint64_t now_s)
         if (state_file_path[0] == '\0')
                 return 1;
         buf_addf(&path, "%s.starts", state_file_path);
-        if (!buf_ok(&path))
-                return 1;
         starts = restart_count_next(
                 read_file_head(text, sizeof(text), buf_str(&path)) < 0 ? NULL : text, now_s);
         (void)snprintf(text, sizeof(text), FORMAT, starts, now_s);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements l2status.h with one entry for each Service that this node announces or has a ServiceL2Status
- * ("object") for. An entry that needs a write is queued at most once, and at most IN_FLIGHT requests run at a
+/* Implements service_status.h with one entry for each Service that this node announces or has a status
+ * object for. An entry that needs a write is queued at most once, and at most IN_FLIGHT requests run at a
  * time.
  *
  * Creating an object takes two requests: a POST, then a PATCH of the status under the name that the API
@@ -16,7 +16,6 @@
  * node announces. */
 #include "speaker/status/service_status.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -51,7 +50,7 @@
 struct service_status_entry { /* The state of one Service. Keep it small: there may be thousands. */
         struct tree_node node; /* Ordered by namespace and name. */
         struct service_status_writer *w;
-        /* The Service's ServiceL2Status in the informer's store; NULL if none. Must not be dereferenced after
+        /* The Service's object in the informer's store; NULL if none. Must not be dereferenced after
          * service_status_close(), because the store may be freed before the cancelled requests complete. */
         const struct object *cached;
         /* Link in either the write queue or the list of entries that wait for the watch. */
@@ -60,8 +59,8 @@ struct service_status_entry { /* The state of one Service. Keep it small: there 
         /* Hash of the resourceVersion that the watch must deliver, or EXPECT_DELETED; 0 if not waiting. */
         uint64_t expected;
         uint64_t expected_until_ms;
-        char **interfaces; /* A single allocation; NULL means all interfaces. */
-        unsigned n_interfaces;
+        char **names; /* A single allocation; NULL for an empty list. */
+        unsigned n_names;
         bool announced, queued;
         bool busy; /* A request is in flight. */
         /* The last write was rejected or had no effect. No write is sent until the entry changes or
@@ -88,6 +87,9 @@ enum service_status_action { ACTION_NONE, ACTION_CREATE, ACTION_SET_OWNER, ACTIO
 
 struct service_status_writer {
         struct kube *kube;
+        const struct status_object_kind *kind;
+        bool is_exclusive;
+        void (*warn)(const char *reason, int code);
         struct informer *informer;
         struct status_sweep *sweep;
         char *ns, *node, *pod, *uid;
@@ -134,11 +136,12 @@ static const char *service_name(const struct service_status_entry *e)
 
 static struct status_object_desired desired_of(const struct service_status_entry *e)
 {
-        return (struct status_object_desired){ .node = e->w->node,
+        return (struct status_object_desired){ .kind = e->w->kind,
+                .node = e->w->node,
                 .service_ns = e->ns,
                 .service_name = service_name(e),
-                .interfaces = (const char *const *)e->interfaces,
-                .n_interfaces = e->n_interfaces };
+                .names = (const char *const *)e->names,
+                .n_names = e->n_names };
 }
 
 static struct service_status_entry *entry_at(struct tree_node *node) /* Returns NULL if @node is NULL. */
@@ -160,7 +163,6 @@ static int entry_cmp(struct tree_node *a, struct tree_node *b)
         return key_cmp((const char *[]){ entry_at(a)->ns, service_name(entry_at(a)) }, b);
 }
 
-/* Finds an entry without allocating, because handling a deletion must not fail when memory is short. */
 static struct service_status_entry *entry_find(
         const struct service_status_writer *w, const char *ns, const char *name)
 {
@@ -176,8 +178,6 @@ static struct service_status_entry *entry_get_or_create(
         if (e)
                 return e;
         e = xcalloc(1, sizeof(*e) + ns_len + name_len);
-        if (!e)
-                return NULL;
         e->w = w;
         memcpy(e->ns, ns, ns_len);
         memcpy(e->ns + ns_len, name, name_len);
@@ -195,35 +195,46 @@ static void entry_free(struct service_status_entry *e)
                 TAILQ_REMOVE(&e->w->queue, e, link);
         if (e->expected)
                 TAILQ_REMOVE(&e->w->expecting, e, link);
-        free(e->interfaces);
+        free(e->names);
         free(e);
 }
 
-static enum service_status_action next_action(const struct service_status_entry *e)
+static bool has_desired_status(const struct service_status_entry *e, const struct status_object *cached)
+{
+        const bool is_complete = cached->status_names_service || e->status_written;
+
+        if (!cached->has_status || !is_complete)
+                return false;
+        return cached->is_sorted &&
+                cached->names_hash == status_object_hash_names((const char *const *)e->names, e->n_names);
+}
+
+/* Returns what the existing object of an announced Service needs. */
+static enum service_status_action repair_action(const struct service_status_entry *e)
 {
         const struct status_object *cached = status_object_of(e->cached);
         const struct service_status_writer *w = e->w;
 
-        assert(!w->closer.closing); /* The informer's store, and with it `cached`, may be gone. */
-        if (e->rejected || e->busy || e->expected)
-                return ACTION_NONE;
-        if (!e->announced && !e->was_announced && w->retain_until_ms)
-                return ACTION_NONE;
-        if (!e->announced || !cached)
-                return e->announced ? ACTION_CREATE : cached ? ACTION_DELETE : ACTION_NONE;
+        /* status.node, serviceName and serviceNamespace are immutable, so the object is deleted and recreated. */
         if (cached->has_status &&
                 cached->identity_hash != status_object_hash_identity(w->node, e->ns, service_name(e)))
-                /* status.node, serviceName and serviceNamespace are immutable, so the object is deleted and
-                 * recreated. */
                 return ACTION_DELETE;
         if (w->uid && cached->owner_hash != status_object_hash_owner(w->uid))
                 return ACTION_SET_OWNER;
-        if (!cached->has_status || !cached->is_sorted ||
-                !(cached->status_names_service || e->status_written) ||
-                cached->names_hash !=
-                        status_object_hash_names((const char *const *)e->interfaces, e->n_interfaces))
-                return ACTION_SET_STATUS;
-        return ACTION_NONE;
+        return has_desired_status(e, cached) ? ACTION_NONE : ACTION_SET_STATUS;
+}
+
+static enum service_status_action next_action(const struct service_status_entry *e)
+{
+        const bool is_waiting = e->rejected || e->busy || e->expected;
+        const bool is_retained = !e->was_announced && e->w->retain_until_ms;
+
+        assert(!e->w->closer.closing); /* The informer's store, and with it `cached`, may be gone. */
+        if (is_waiting)
+                return ACTION_NONE;
+        if (e->announced)
+                return e->cached ? repair_action(e) : ACTION_CREATE;
+        return e->cached && !is_retained ? ACTION_DELETE : ACTION_NONE;
 }
 
 /* ---- timer: backoff, unobserved writes, sweeps ---- */
@@ -325,8 +336,7 @@ static void log_permanent_error(struct service_status_writer *w, int code, const
 {
         if (is_permanent_error(code) &&
                 log_limit_ok(&w->log_limit, uv_now(w->timer.loop), LOG_INTERVAL_MS, NULL))
-                log_warn("cannot update ServiceL2Status objects; announcements are not affected",
-                        F_STR("reason", message), F_STR("mend", kube_error_hint(code)), F_ERR(code));
+                w->warn(message, code);
 }
 
 /* ---- requests ---- */
@@ -337,6 +347,7 @@ static int send_request(struct service_status_writer *w, struct kube_request **r
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         bool is_patch = strcmp(method, "PATCH") == 0;
+        const char *other_verb = name ? "delete" : "create";
         struct kube_call call = {
                 .method = method,
                 .content_type = is_patch ? KUBE_MERGE_PATCH : NULL,
@@ -344,17 +355,13 @@ static int send_request(struct service_status_writer *w, struct kube_request **r
                 .body_len = body ? body->len : 0,
                 .on_done = on_done,
                 .ctx = ctx,
-                .verb = is_patch ? "patch"
-                        : name   ? "delete"
-                                 : "create",
-                .resource = resource_l2statuses.plural,
+                .verb = is_patch ? "patch" : other_verb,
+                .resource = w->kind->type->plural,
         };
         int r;
 
-        kube_resource_path(&path, &resource_l2statuses, w->ns, name, sub);
+        kube_resource_path(&path, w->kind->type, w->ns, name, sub);
         call.path = buf_str(&path);
-        if (!buf_ok(&path) || (body && !buf_ok(body)))
-                return -ENOMEM;
         r = kube_send(w->kube, ret, &call);
         if (r < 0)
                 return r;
@@ -453,7 +460,7 @@ static void on_created(void *ctx, const struct kube_response *res)
                 backoff_reset(&w->backoff);
                 e->status_written = true;
                 status_object_status_patch(&body, &desired);
-                if (e->announced && name.len > 0 && buf_ok(&name) &&
+                if (e->announced && name.len > 0 &&
                         send_request(w, &e->request, "PATCH", buf_str(&name), "status", &body, on_written,
                                 e) == 0) {
                         w->in_flight--;
@@ -568,9 +575,6 @@ static void add_stale(struct service_status_writer *w, const char *name)
         size_t len = strlen(name) + 1;
         struct service_status_stale *s = xmalloc(sizeof(*s) + len);
 
-        if (!s)
-                /* Out of memory. The object stays until a later sweep or the next speaker finds it. */
-                return;
         s->w = w;
         s->request = NULL;
         memcpy(s->name, name, len);
@@ -688,6 +692,7 @@ static void start_sweep(struct service_status_writer *w)
         w->needs_full_sweep = false;
         if (status_sweep_start(&w->sweep,
                     &(struct status_sweep_conf){ .kube = w->kube,
+                            .kind = w->kind,
                             .ns = w->ns,
                             .node = w->node,
                             .services = names,
@@ -730,8 +735,6 @@ static void link_object(
         struct service_status_entry *e = entry_get_or_create(
                 w, status_object_of(updated)->service_ns, status_object_of(updated)->service_name);
 
-        if (!e)
-                return; /* Out of memory. The object is ignored until it changes again. */
         if (e->cached && e->cached != old) {
                 add_stale(w, updated->name);
                 return;
@@ -827,11 +830,12 @@ int service_status_new(struct service_status_writer **ret, const struct service_
         char label[LABEL_VALUE_MAX];
         int r;
 
-        if (!w)
-                return -ENOMEM;
         w->ns = xstrdup(conf->ns);
         w->node = xstrdup(conf->node);
         w->kube = conf->kube;
+        w->kind = conf->kind;
+        w->is_exclusive = conf->is_exclusive;
+        w->warn = conf->warn;
         w->on_new_announcement = conf->on_new_announcement;
         w->ctx = conf->ctx;
         w->sweep_delay_ms = conf->sweep_delay_ms ? conf->sweep_delay_ms : 2000;
@@ -842,14 +846,12 @@ int service_status_new(struct service_status_writer **ret, const struct service_
         TAILQ_INIT(&w->expecting);
         TAILQ_INIT(&w->stale);
         TAILQ_INIT(&w->stale_in_flight);
-        if (!w->ns || !w->node)
-                return -ENOMEM;
         r = informer_new(&w->informer, conf->kube,
-                &(struct informer_conf){ .type = &resource_l2statuses,
+                &(struct informer_conf){ .type = w->kind->type,
                         .ns = conf->ns,
                         .query = INFORMER_BY_LABELS "metallb.io%2Fnode%3D",
                         .query_value = label_value(label, conf->node),
-                        .decode = status_object_decode,
+                        .decode = w->kind->decode,
                         .on_change = on_change,
                         .on_synced = on_synced,
                         .on_state = on_state,
@@ -881,47 +883,30 @@ void service_status_close(struct service_status_writer *w, void (*closed)(void *
 
 void service_status_set_owner(struct service_status_writer *w, const char *pod, const char *uid)
 {
-        char *own_pod = xstrdup(pod), *own_uid = xstrdup(uid);
-
-        if (!own_pod || !own_uid) { /* Out of memory. Continue without setting the owner. */
-                free(own_pod);
-                free(own_uid);
-                return;
-        }
         free(w->pod);
         free(w->uid);
-        w->pod = own_pod;
-        w->uid = own_uid;
+        w->pod = xstrdup(pod);
+        w->uid = xstrdup(uid);
         enqueue_all(w, false);
         process_queue(w);
 }
 
-int service_status_announce(struct service_status_writer *w, const char *ns, const char *name,
-        const char *const *interfaces, size_t n)
+void service_status_announce(
+        struct service_status_writer *w, const char *ns, const char *name, const char *const *names, size_t n)
 {
         struct service_status_entry *e = entry_get_or_create(w, ns, name);
-        char **copy;
-        int r;
 
-        if (!e)
-                return -ENOMEM;
-        r = status_object_copy_names(&copy, interfaces, n);
-        if (r < 0) {
-                enqueue_or_free(e);
-                return r;
-        }
-        free(e->interfaces);
-        e->interfaces = copy;
-        e->n_interfaces = (unsigned)n;
+        free(e->names);
+        e->names = status_object_copy_names(names, n);
+        e->n_names = (unsigned)n;
         e->rejected = false;
-        if (!e->announced) {
-                e->announced = e->was_announced = true;
+        if (w->is_exclusive && !e->announced) {
                 mark_unswept(e);
                 schedule_sweep(w, w->sweep_delay_ms);
         }
+        e->announced = e->was_announced = true;
         enqueue_or_free(e);
         process_queue(w);
-        return 0;
 }
 
 bool service_status_is_synced(const struct service_status_writer *w)

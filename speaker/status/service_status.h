@@ -1,24 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* l2status - reconciles this node's ServiceL2Status objects, one for each Service that the node announces.
+/* service_status - reconciles this node's status objects of one kind, such as ServiceL2Status. There is one for
+ * each Service that the node announces.
  *
  * The writer is level-triggered. It compares the announced Services with the objects in the API and writes
  * only the differences, a few at a time. Objects left by an earlier speaker on this node are adopted.
- * Duplicates, and objects for Services that this node does not announce, are deleted. Shortly after a Service
- * has moved to this node, the objects that other nodes left for it are deleted, in a single pass.
+ * Duplicates, and objects for Services that this node does not announce, are deleted. If only one node at a
+ * time announces a Service, the objects that other nodes left for it are deleted shortly after it has moved here.
  *
  * A failed request pauses all writes (for 1 s, doubling up to 5 minutes) and does not affect the rest of the
  * speaker. If a write is rejected for one object only, or a policy reverts it, only that object waits, for up
  * to ten minutes. If the CRD is not installed or RBAC denies access, a warning is logged.
  *
- * Required permissions: list, watch, create, patch and delete on servicel2statuses, and patch on
- * servicel2statuses/status. */
+ * Required permissions: list, watch, create, patch and delete on the resource, and patch on its status. */
 #include "common/kube/kube.h"
+#include "speaker/status/status_object.h"
 
 struct service_status_writer;
 
 struct service_status_conf { /* The struct and its strings are copied. */
         struct kube *kube;
+        const struct status_object_kind *kind; /* Must be static. */
+        bool is_exclusive; /* Only one node at a time announces a Service, so other nodes' objects for it are stale. */
+        /* Logs that the objects cannot be updated. Called at most once an hour. */
+        void (*warn)(const char *reason, int code);
         const char *ns; /* The installation's namespace. */
         const char *node;
         /* Delay from announcing a Service to searching for other nodes' objects for it; 0 means 2000. */
@@ -40,11 +45,10 @@ void service_status_close(struct service_status_writer *w, void (*closed)(void *
 /* Sets the speaker's Pod as the owner of all new and existing objects. Until this is called, objects are
  * created without an owner. */
 void service_status_set_owner(struct service_status_writer *w, const char *pod, const char *uid);
-/* Declares that this node announces the Service on @interfaces, which must be sorted; an empty list means all
- * interfaces. Repeating the call causes no extra write. Returns 0, or -ENOMEM, in which case the caller
- * should try again. */
-int service_status_announce(struct service_status_writer *w, const char *ns, const char *name,
-        const char *const *interfaces, size_t n) MUST_CHECK;
+/* Declares that this node announces the Service. @names is the list in the status, and must be sorted. Repeating
+ * the call causes no extra write. */
+void service_status_announce(struct service_status_writer *w, const char *ns, const char *name,
+        const char *const *names, size_t n);
 /* Declares that this node no longer announces the Service. */
 void service_status_withdraw(struct service_status_writer *w, const char *ns, const char *name);
 /* False until the initial list has completed or failed permanently. Until then service_status_exists() is not

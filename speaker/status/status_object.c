@@ -2,7 +2,6 @@
 /* Implements status_object.h. */
 #include "speaker/status/status_object.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,12 +16,12 @@ uint64_t status_object_hash_identity(const char *node, const char *service_ns, c
 }
 
 /* The hashes of the names are added up, so that their order does not matter. */
-uint64_t status_object_hash_names(const char *const *interfaces, size_t n)
+uint64_t status_object_hash_names(const char *const *names, size_t n)
 {
         uint64_t sum = n;
 
         for (size_t i = 0; i < n; i++)
-                sum += fnv_text(FNV_BASIS, interfaces[i]);
+                sum += fnv_text(FNV_BASIS, names[i]);
         return sum;
 }
 
@@ -31,19 +30,16 @@ uint64_t status_object_hash_owner(const char *uid)
         return fnv_text(FNV_BASIS, uid);
 }
 
-int status_object_copy_names(char ***ret, const char *const *names, size_t n)
+char **status_object_copy_names(const char *const *names, size_t n)
 {
         size_t size = n * sizeof(char *);
         char **block, *p;
 
-        *ret = NULL;
         if (n == 0)
-                return 0;
+                return NULL;
         for (size_t i = 0; i < n; i++)
                 size += strlen(names[i]) + 1;
         block = xmalloc(size);
-        if (!block)
-                return -ENOMEM;
         p = (char *)(block + n);
         for (size_t i = 0; i < n; i++) {
                 size_t len = strlen(names[i]) + 1;
@@ -52,16 +48,14 @@ int status_object_copy_names(char ***ret, const char *const *names, size_t n)
                 block[i] = p;
                 p += len;
         }
-        *ret = block;
-        return 0;
+        return block;
 }
 
 static int fill(struct object *o, const cJSON *json)
 {
         struct status_object *s = (struct status_object *)o;
         const cJSON *meta = json_at(json, "metadata"), *labels = json_at(meta, "labels");
-        const cJSON *status = json_at(json, "status"), *list = NULL, *item, *owners = NULL;
-        const char *previous = "";
+        const cJSON *status = json_at(json, "status"), *owners = NULL;
 
         s->service_ns = object_text(o->arena, labels, "metallb.io/service-namespace");
         s->service_name = object_text(o->arena, labels, "metallb.io/service-name");
@@ -70,29 +64,39 @@ static int fill(struct object *o, const cJSON *json)
         s->identity_hash = status_object_hash_identity(json_str_at(status, "node", ""),
                 s->status_names_service ? json_str_at(status, "serviceNamespace", "") : s->service_ns,
                 json_str_at(status, "serviceName", s->service_name));
-        s->is_sorted = true;
-        if (json_arr(status, "interfaces", &list) == 0) {
-                cJSON_ArrayForEach (item, list) {
-                        const char *name = json_str_at(item, "name", "");
-
-                        s->names_hash += fnv_text(FNV_BASIS, name) + 1;
-                        s->is_sorted = s->is_sorted && strcmp(previous, name) < 0;
-                        previous = name;
-                }
-        }
         if (json_arr(meta, "ownerReferences", &owners) == 0 && cJSON_GetArraySize(owners) == 1)
                 s->owner_hash =
                         status_object_hash_owner(json_str_at(cJSON_GetArrayItem(owners, 0), "uid", ""));
         return 0;
 }
 
-int status_object_decode(struct object **ret, const cJSON *json)
+static void hash_list(struct status_object *s, const cJSON *json, const struct status_object_kind *kind)
 {
-        static const struct object_kind kind = {
+        const cJSON *list = NULL, *item;
+        const char *previous = "";
+
+        s->is_sorted = true;
+        if (json_arr(json_at(json, "status"), kind->list, &list) < 0)
+                return;
+        cJSON_ArrayForEach (item, list) {
+                const char *name = kind->item_name(item);
+
+                s->names_hash += fnv_text(FNV_BASIS, name) + 1;
+                s->is_sorted = s->is_sorted && strcmp(previous, name) < 0;
+                previous = name;
+        }
+}
+
+int status_object_decode(struct object **ret, const cJSON *json, const struct status_object_kind *kind)
+{
+        static const struct object_kind layout = {
                 .size = sizeof(struct status_object), .minimal_metadata = true, .fill = fill
         };
+        int r = object_build(ret, &layout, json);
 
-        return object_build(ret, &kind, json);
+        if (r == 0)
+                hash_list((struct status_object *)*ret, json, kind);
+        return r;
 }
 
 static void add_owner_references(struct buf *b, const char *pod, const char *uid)
@@ -109,9 +113,10 @@ void status_object_create_body(
 {
         char value[LABEL_VALUE_MAX];
 
-        buf_adds(b,
-                "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"ServiceL2Status\",\"metadata\":"
-                "{\"generateName\":\"l2-\",\"labels\":{\"metallb.io/node\":");
+        buf_addf(b,
+                "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"%s\",\"metadata\":"
+                "{\"generateName\":\"%s\",\"labels\":{\"metallb.io/node\":",
+                desired->kind->type->kind, desired->kind->name_prefix);
         buf_add_json(b, label_value(value, desired->node));
         buf_adds(b, ",\"metallb.io/service-name\":");
         buf_add_json(b, label_value(value, desired->service_name));
@@ -140,13 +145,14 @@ void status_object_status_patch(struct buf *b, const struct status_object_desire
         buf_add_json(b, desired->service_name);
         buf_adds(b, ",\"serviceNamespace\":");
         buf_add_json(b, desired->service_ns);
-        buf_adds(b, ",\"interfaces\":");
-        if (desired->n_interfaces == 0)
+        buf_addf(b, ",\"%s\":", desired->kind->list);
+        if (desired->n_names == 0)
                 buf_adds(b, "null"); /* In a merge patch, null removes the existing list. */
-        for (size_t i = 0; i < desired->n_interfaces; i++) {
-                buf_adds(b, i == 0 ? "[{\"name\":" : ",{\"name\":");
-                buf_add_json(b, desired->interfaces[i]);
-                buf_adds(b, i + 1 == desired->n_interfaces ? "}]" : "}");
+        for (size_t i = 0; i < desired->n_names; i++) {
+                buf_adds(b, i == 0 ? "[" : ",");
+                desired->kind->add_item(b, desired->names[i]);
+                if (i + 1 == desired->n_names)
+                        buf_adds(b, "]");
         }
         buf_adds(b, "}}");
 }

@@ -40,13 +40,11 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
         CLEANUP(object_freep) struct object *o = NULL;
         struct status_sweep *s = ctx;
         const cJSON *node;
-        int r;
 
         if (truncated || json_parse(&tree, bytes, len) < 0)
                 return 0; /* Skip oversized or malformed objects; no speaker wrote them. */
-        r = status_object_decode(&o, tree);
-        if (r < 0)
-                return r == -ENOMEM ? r : 0;
+        if (status_object_decode(&o, tree, s->conf.kind) < 0)
+                return 0;
         node = cJSON_GetObjectItemCaseSensitive(json_at(tree, "metadata.labels"), "metallb.io/node");
         if (!cJSON_IsString(node) || strcmp(node->valuestring, s->node) == 0)
                 return 0;
@@ -84,8 +82,6 @@ static void add_query(struct buf *b, const struct status_sweep_conf *conf, const
                         &selector, "%s%s", i == 0 ? ",metallb.io/service-name in (" : ",", conf->services[i]);
         if (conf->n_services > 0)
                 buf_adds(&selector, ")");
-        if (!buf_ok(&selector))
-                b->failed = true;
         /* resourceVersion=0 lets the API server respond from its cache. That is recent enough, because stale
          * objects are old. */
         buf_adds(b, "?resourceVersion=0&labelSelector=");
@@ -98,17 +94,11 @@ int status_sweep_start(struct status_sweep **ret, const struct status_sweep_conf
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         int r;
 
-        if (!s)
-                return -ENOMEM;
         s->conf = *conf;
         (void)label_value(s->node, conf->node);
-        r = stream_new(&s->stream, STREAM_LIST, OBJECT_MAX, on_object, s);
-        if (r < 0)
-                return r;
-        kube_resource_path(&path, &resource_l2statuses, conf->ns, NULL, NULL);
+        (void)!stream_new(&s->stream, STREAM_LIST, OBJECT_MAX, on_object, s);
+        kube_resource_path(&path, conf->kind->type, conf->ns, NULL, NULL);
         add_query(&path, conf, s->node);
-        if (!buf_ok(&path))
-                return -ENOMEM;
         r = kube_send(conf->kube, &s->request,
                 &(struct kube_call){ .method = "GET",
                         .path = buf_str(&path),
@@ -117,7 +107,7 @@ int status_sweep_start(struct status_sweep **ret, const struct status_sweep_conf
                         .on_done = on_done,
                         .ctx = s,
                         .verb = "list",
-                        .resource = resource_l2statuses.plural });
+                        .resource = conf->kind->type->plural });
         if (r < 0)
                 return r;
 

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* status_sweep - finds the stale ServiceL2Status objects that other nodes left for Services that this node
+/* status_sweep - finds the stale status objects that other nodes left for Services that this node
  * announces.
  *
  * A sweep is a single list request. The response is decoded one object at a time; matches are passed to a
  * callback and nothing is stored. */
 #include "common/kube/kube.h"
+#include "speaker/status/status_object.h"
 
 struct status_sweep;
 
 struct status_sweep_conf { /* The struct is copied, but not the strings that it points to. */
         struct kube *kube;
+        const struct status_object_kind *kind;
         const char *ns, *node;
         /* Limits the sweep to Services with these names. If n_services is 0, all Services are covered. */
         const char *const *services;

@@ -15,13 +15,14 @@ TOP_COMMENT = re.compile(r"/\* SPDX.*\n(#pragma once\n)?/\* ")
 
 CORE = ("common/runtime", "common/api")
 KUBE = ("common/kube", "common/kube/config")
-COMMON = (*CORE, *KUBE, "common/http", "common/ipam", "common/election", "common/diagnose")
+COMMON = (*CORE, *KUBE, "common/http", "common/ipam", "common/eligibility", "common/election", "common/diagnose")
 CONTROLLER = ("controller/service", "controller/status", "controller/webhook", "controller/leader", "controller/tasks",
               "controller/deadnode")
 L2 = "speaker/layer2"
 MEMBERLIST = (f"{L2}/memberlist", f"{L2}/memberlist/swim", f"{L2}/memberlist/wire")
-SPEAKER = ("speaker/control", "speaker/status", "speaker/view", f"{L2}/dataplane",
-           f"{L2}/shared", f"{L2}/failover", f"{L2}/net", *MEMBERLIST)
+# What every announcer may use. None of it may include a protocol's folder.
+NEUTRAL = (*CORE, *KUBE, "common/eligibility", "speaker/view", "speaker/status")
+ANNOUNCER_API = tuple(f"speaker/control/{name}.h" for name in ("announcer", "config_errors", "pod_proof", "pod_reader"))
 DATAPLANE_API = f"{L2}/dataplane/thread.h"
 
 # The folders and single headers that each folder may include, besides itself and common/base. A key that names a file adds to
@@ -34,8 +35,9 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "common/kube/config": CORE,
     "common/http": (*CORE, *KUBE),
     "common/ipam": CORE,
-    "common/election": CORE,
-    "common/diagnose": (*CORE, "common/ipam", "common/election"),
+    "common/eligibility": CORE,
+    "common/election": (*CORE, "common/eligibility"),
+    "common/diagnose": (*CORE, "common/ipam", "common/eligibility", "common/election"),
 
     "cli": (*COMMON, "cli/commands", "cli/input", "cli/bug_report"),
     "cli/input": (*COMMON, "cli/commands", "cli/bug_report"),
@@ -51,11 +53,23 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "controller/tasks": COMMON,
     "controller/deadnode": COMMON,
 
-    "speaker": (*CORE, "common/http", *SPEAKER),
-    "speaker/control": (*CORE, *KUBE, "common/election", "common/diagnose", "speaker/status", "speaker/view",
-                        f"{L2}/shared", f"{L2}/failover", DATAPLANE_API),
-    "speaker/status": (*CORE, *KUBE, "speaker/view", f"{L2}/shared", f"{L2}/failover", f"{L2}/net", DATAPLANE_API),
-    "speaker/view": (*CORE, "common/election", f"{L2}/shared"),
+    "speaker": CORE,
+    "speaker/main.c": ("common/http", "speaker/control/loop.h", f"{L2}/layer2.h"),
+    "speaker/options.h": (f"{L2}/failover/failover.h",),
+    "speaker/options.c": (f"{L2}/net/frame_limit.h",),
+    "speaker/control": NEUTRAL,
+    "speaker/status": (*CORE, *KUBE),
+    "speaker/view": (*CORE, "common/eligibility"),
+    # Forwarding headers, which only tests include.
+    "speaker/control/members.h": (f"{L2}/control/members.h",),
+    "speaker/control/warm_start.h": (f"{L2}/control/warm_start.h",),
+    "speaker/view/link_health.h": (f"{L2}/view/link_health.h",),
+
+    L2: (*CORE, *ANNOUNCER_API, "speaker/options.h", f"{L2}/control/l2control.h", DATAPLANE_API, f"{L2}/net", *MEMBERLIST),
+    f"{L2}/control": (*NEUTRAL, *ANNOUNCER_API, "common/election", "common/diagnose", f"{L2}/status", f"{L2}/view",
+                      f"{L2}/shared", f"{L2}/failover", DATAPLANE_API),
+    f"{L2}/status": (*NEUTRAL, f"{L2}/view", f"{L2}/shared", f"{L2}/failover", f"{L2}/net", DATAPLANE_API),
+    f"{L2}/view": (*CORE, "common/eligibility", "common/election", "speaker/view", f"{L2}/shared"),
 
     f"{L2}/dataplane": (*CORE, f"{L2}/shared", f"{L2}/failover", f"{L2}/net", *MEMBERLIST),
     f"{L2}/failover": (*CORE, "common/election/fitness.h", f"{L2}/shared"),

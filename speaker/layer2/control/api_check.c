@@ -3,7 +3,6 @@
  * time that a request waits in the client's queue. */
 #include "speaker/layer2/control/api_check.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
@@ -33,8 +32,7 @@ static void on_done(void *ctx, const struct kube_response *res)
         if (!closer_finish_job(&a->closer))
                 return;
         (void)uv_timer_stop(&a->timer);
-        /* A lack of memory says nothing about the server, so the result of earlier requests applies. */
-        a->on_result(a->ctx, res->code == -ENOMEM ? kube_reachable(a->kube) : res->code == 0);
+        a->on_result(a->ctx, res->code == 0);
 }
 
 static void on_timeout(uv_timer_t *t)
@@ -66,18 +64,14 @@ void api_check_start(struct api_check *a)
         (void)uv_timer_start(&a->timer, on_last_read, API_CHECK_TIMEOUT_MS - LAST_READ_MS, 0);
 }
 
-int api_check_new(
-        struct api_check **ret, struct kube *kube, void (*on_result)(void *ctx, bool reachable), void *ctx)
+struct api_check *api_check_new(struct kube *kube, void (*on_result)(void *ctx, bool reachable), void *ctx)
 {
         struct api_check *a = xcalloc(1, sizeof(*a));
 
-        if (!a)
-                return -ENOMEM;
         *a = (struct api_check){ .kube = kube, .on_result = on_result, .ctx = ctx };
         (void)uv_timer_init(kube_loop(kube), &a->timer); /* Never fails. */
         closer_init(&a->closer, free, a);
-        *ret = a;
-        return 0;
+        return a;
 }
 
 void api_check_close(struct api_check *a, void (*closed)(void *ctx), void *ctx)

@@ -11,9 +11,9 @@
 
 struct api_check;
 
-/* @on_result is called once for each check. Returns 0 or -ENOMEM. */
-int api_check_new(struct api_check **ret, struct kube *kube, void (*on_result)(void *ctx, bool reachable),
-        void *ctx) MUST_CHECK;
+/* @on_result is called once for each check. */
+struct api_check *api_check_new(
+        struct kube *kube, void (*on_result)(void *ctx, bool reachable), void *ctx) MUST_CHECK;
 /* Starts a check, unless one is running. The result follows within API_CHECK_TIMEOUT_MS, and may be reported
  * before this function returns. */
 void api_check_start(struct api_check *a);

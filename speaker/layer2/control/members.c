@@ -2,7 +2,6 @@
 /* Keeps the members in sorted arrays; see members.h. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/control/members.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,20 +29,16 @@ static int by_name(const void *a, const void *b)
         return strcmp(x->name, y->name);
 }
 
-static int copy_members(struct control_members *list, const struct dataplane_member **sorted, size_t n)
+static void copy_members(struct control_members *list, const struct dataplane_member **sorted, size_t n)
 {
         list->names = xcalloc(n + 1, sizeof(*list->names));
         list->alive = xcalloc(n + 1, sizeof(*list->alive));
         list->ips = xcalloc(n + 1, sizeof(*list->ips));
         list->metas = xcalloc(n + 1, sizeof(*list->metas));
-        if (!list->names || !list->alive || !list->ips || !list->metas)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
                 list->n++;
                 list->names[i] = xstrdup(sorted[i]->name);
                 list->metas[i] = node_meta_decode(sorted[i]->meta, sorted[i]->n_meta);
-                if (!list->names[i] || !list->metas[i])
-                        return -ENOMEM;
                 list->alive[i] = sorted[i]->alive;
                 if (sorted[i]->awaited)
                         list->awaited_hash = fnv_text(list->awaited_hash ^ FNV_BASIS, sorted[i]->name);
@@ -51,7 +46,15 @@ static int copy_members(struct control_members *list, const struct dataplane_mem
                 list->links_hash =
                         list->links_hash * 31 + node_meta_links_hash(sorted[i]->meta, sorted[i]->n_meta);
         }
-        return 0;
+}
+
+/* Compares the entries at @a and @b. The end of a list sorts last. */
+static int compare_next(
+        const struct control_members *old, size_t a, const struct control_members *now, size_t b)
+{
+        if (a == old->n)
+                return 1;
+        return b == now->n ? -1 : strcmp(old->names[a], now->names[b]);
 }
 
 static void notify_changes(const struct control_members *old, const struct control_members *now,
@@ -60,7 +63,7 @@ static void notify_changes(const struct control_members *old, const struct contr
         size_t a = 0, b = 0;
 
         while (a < old->n || b < now->n) {
-                int cmp = a == old->n ? 1 : b == now->n ? -1 : strcmp(old->names[a], now->names[b]);
+                int cmp = compare_next(old, a, now, b);
                 bool was_alive = cmp <= 0 && old->alive[a], is_alive = cmp >= 0 && now->alive[b];
 
                 if (was_alive && !is_alive)
@@ -79,16 +82,11 @@ int control_members_set(struct control_members *list, const struct dataplane_mem
         struct control_members next = { .known = true };
         size_t n_present = 0;
 
-        if (!sorted)
-                return -ENOMEM;
         for (size_t i = 0; i < n; i++)
                 if (members[i].alive || members[i].awaited)
                         sorted[n_present++] = &members[i];
         qsort(sorted, n_present, sizeof(*sorted), by_name);
-        if (copy_members(&next, sorted, n_present) < 0) {
-                control_members_fini(&next);
-                return -ENOMEM;
-        }
+        copy_members(&next, sorted, n_present);
         notify_changes(list, &next, on_change, ctx);
         control_members_fini(list);
         *list = next;

@@ -2,7 +2,6 @@
 /* Implements node_addresses.h. */
 #include "speaker/layer2/control/node_addresses.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -63,8 +62,7 @@ static int add_node(void *ctx, const struct object *o)
                 return 0;
         if (!is_needed)
                 return 0;
-        if (ARRAY_RESERVE(b->v, b->cap, b->n + node->n_addresses) < 0)
-                return -ENOMEM;
+        ARRAY_RESERVE(b->v, b->cap, b->n + node->n_addresses);
         for (size_t i = 0; i < node->n_addresses; i++)
                 b->v[b->n++] = (struct node_macs_address){ node->addresses[i], o->name, has_speaker };
         b->n_with_speaker += has_speaker;
@@ -73,29 +71,24 @@ static int add_node(void *ctx, const struct object *o)
         return 0;
 }
 
-int node_addresses_update(struct node_addresses *a, const struct informer *nodes, const struct peers *peers,
+void node_addresses_update(struct node_addresses *a, const struct informer *nodes, const struct peers *peers,
         struct control_members *members)
 {
         CLEANUP(builder_fini) struct node_addresses_builder b = { .members = members };
         const struct informer *pods = peers_informer(peers);
 
         if (!informer_is_synced(pods))
-                return 0;
+                return;
         b.running = xcalloc(informer_count(pods) + 1, sizeof(*b.running));
-        if (!b.running)
-                return -ENOMEM;
         (void)informer_each(pods, add_pod, &b); /* add_pod() never fails. */
         qsort(b.running, b.n_running, sizeof(*b.running), by_name);
-        if (informer_each(nodes, add_node, &b) < 0)
-                return -ENOMEM;
+        (void)informer_each(nodes, add_node, &b); /* add_node() never fails. */
         if (b.n_without_speaker == 0)
                 b.digest = b.n = 0;
         if (b.digest == a->digest)
-                return 0;
-        if (a->on_change(a->ctx, b.v, b.n) < 0)
-                return -ENOMEM;
+                return;
+        a->on_change(a->ctx, b.v, b.n);
         a->digest = b.digest;
-        return 0;
 }
 
 bool node_addresses_differ(const struct object *old, const struct object *now)

@@ -13,14 +13,14 @@
 #define NODE_ADDRESSES_SPEAKERS 3
 
 struct node_addresses { /* Zero-initialize the fields that the caller does not set. */
-        /* Receives each list that differs from the previous one. Returns 0 or -ENOMEM. */
-        int (*on_change)(void *ctx, const struct node_macs_address *v, size_t n);
+        /* Receives each list that differs from the previous one. */
+        void (*on_change)(void *ctx, const struct node_macs_address *v, size_t n);
         void *ctx;
         uint64_t digest; /* Of the last list; 0 for an empty one. */
 };
 
-/* Builds the list. Does nothing until the speaker Pods are known. Returns 0 or -ENOMEM. */
-int node_addresses_update(struct node_addresses *a, const struct informer *nodes, const struct peers *peers,
-        struct control_members *members) MUST_CHECK;
+/* Builds the list. Does nothing until the speaker Pods are known. */
+void node_addresses_update(struct node_addresses *a, const struct informer *nodes, const struct peers *peers,
+        struct control_members *members);
 /* True if this update of a Node may change the list. @old or @now may be NULL. */
 bool node_addresses_differ(const struct object *old, const struct object *now);

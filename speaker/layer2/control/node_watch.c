@@ -2,7 +2,6 @@
 /* Implements node_watch.h with one timer, which sends a round of probes to every target. */
 #include "speaker/layer2/control/node_watch.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -66,8 +65,6 @@ static void update_targets(struct node_watch *w)
         bool exists[NODEREPORT_WATCHED_MAX] = { false };
         size_t n;
 
-        if (!v)
-                return;
         w->targets_dirty = false;
         (void)informer_each(w->conf.nodes, add_candidate, &all); /* add_candidate() never fails. */
         n = watch_targets_select(v, all.n, w->conf.node, NODEREPORT_WATCHED_MAX);
@@ -115,7 +112,8 @@ static void on_timer(uv_timer_t *timer)
                         watched[n++] = (struct nodereport_watched){ t->node->name, is_silent(&t->probe) };
         }
         if (w->report_dirty)
-                w->report_dirty = w->conf.on_change(w->conf.ctx, watched, n) < 0;
+                w->conf.on_change(w->conf.ctx, watched, n);
+        w->report_dirty = false;
 }
 
 void node_watch_mark_dirty(struct node_watch *w)
@@ -124,20 +122,17 @@ void node_watch_mark_dirty(struct node_watch *w)
                 w->targets_dirty = true;
 }
 
-int node_watch_new(struct node_watch **ret, const struct node_watch_conf *conf)
+struct node_watch *node_watch_new(const struct node_watch_conf *conf)
 {
         uint64_t round_ms = MAX(conf->failover_ms, (uint32_t)FAILOVER_TIME_MS) / SILENT_ROUNDS;
         struct node_watch *w = xcalloc(1, sizeof(*w));
 
-        if (!w)
-                return -ENOMEM;
         w->conf = *conf;
         closer_init(&w->closer, free, w);
         w->targets_dirty = true;
         (void)uv_timer_init(conf->loop, &w->timer); /* Never fails. */
         (void)uv_timer_start(&w->timer, on_timer, round_ms, round_ms);
-        *ret = w;
-        return 0;
+        return w;
 }
 
 void node_watch_close(struct node_watch *w, void (*closed)(void *ctx), void *ctx)

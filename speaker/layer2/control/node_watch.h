@@ -21,13 +21,12 @@ struct node_watch_conf { /* Copied by node_watch_new(). The pointers are borrowe
         uint32_t failover_ms; /* Length of the four rounds; values below the default have no effect. */
         uint16_t memberlist_port; /* 0 means the default port. */
         /* Called with the watched nodes that have answered before, whenever that list or a node's state changes.
-         * @v is valid only during the call. Returns 0, or an error to be called again after the next round. */
-        int (*on_change)(void *ctx, const struct nodereport_watched *v, size_t n);
+         * @v is valid only during the call. */
+        void (*on_change)(void *ctx, const struct nodereport_watched *v, size_t n);
         void *ctx;
 };
 
-/* Returns 0 or -ENOMEM. */
-int node_watch_new(struct node_watch **ret, const struct node_watch_conf *conf) MUST_CHECK;
+struct node_watch *node_watch_new(const struct node_watch_conf *conf) MUST_CHECK;
 void node_watch_close(struct node_watch *w, void (*closed)(void *ctx), void *ctx);
 /* Call when the Nodes or the speakers have changed. Accepts NULL. */
 void node_watch_mark_dirty(struct node_watch *w);

@@ -2,7 +2,6 @@
 /* Implements speaker discovery with a Pod informer; see peers.h. */
 #include "speaker/layer2/control/peers.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -62,8 +61,6 @@ static int add_pod_ip(void *ctx, const struct object *o)
         return 0;
 }
 
-static void schedule_notify(struct peers *p, uint64_t ms);
-
 static void on_timer(uv_timer_t *t)
 {
         struct peers *p = container_of(t, struct peers, timer);
@@ -72,10 +69,6 @@ static void on_timer(uv_timer_t *t)
         if (p->closer.closing || !informer_is_synced(p->informer))
                 return;
         l.ips = xcalloc(informer_count(p->informer) + 1, sizeof(*l.ips));
-        if (!l.ips) {
-                schedule_notify(p, 1000);
-                return;
-        }
         (void)informer_each(p->informer, add_pod_ip, &l); /* add_pod_ip() never fails. */
         p->conf.on_peers(p->conf.ctx, l.ips, l.n, l.n_starting);
         free(l.ips);
@@ -179,12 +172,9 @@ int peers_new(struct peers **ret, const struct peers_conf *conf)
                 .debounce_denials = true,
                 .ctx = p };
 
-        *ret = NULL;
-        if (!p)
-                return -ENOMEM;
         p->conf = *conf;
         (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Never fails. */
         closer_init(&p->closer, free, p);
         *ret = p;
-        return informer_new(&p->informer, conf->kube, &informer) < 0 ? -ENOMEM : 0;
+        return informer_new(&p->informer, conf->kube, &informer);
 }

@@ -22,7 +22,7 @@ struct peers_conf { /* Copied by peers_new(); the strings need not outlive that 
         void *ctx;
 };
 
-/* Returns 0 or -ENOMEM. After a failure, *ret is either NULL or must still be passed to peers_close(). */
+/* Returns the result of informer_new(). After a failure, *ret must still be passed to peers_close(). */
 int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK;
 const struct informer *peers_informer(const struct peers *p); /* The cache of the speaker Pods. */
 /* Returns the UID of the only unfinished speaker Pod on @node that has this @name, where "" matches every name.

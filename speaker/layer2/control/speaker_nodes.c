@@ -2,7 +2,6 @@
 /* Implements speaker_nodes.h. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/control/speaker_nodes.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,15 +36,9 @@ static struct speaker_nodes_entry *find_or_add(struct speaker_nodes *s, const ch
         if (e)
                 return e;
         e = xcalloc(1, sizeof(*e) + size);
-        if (!e)
-                return NULL;
         memcpy(e->name, node, size);
         e->forget_ms = e->forget_old_ms = NEVER;
         HASH_ADD_STR(s->entries, name, e);
-        if (!e->hh.tbl) {
-                free(e);
-                return NULL;
-        }
         s->changed = true;
         return e;
 }
@@ -93,18 +86,15 @@ static void update_deadlines(struct speaker_nodes *s, struct speaker_nodes_entry
         e->forget_old_ms = delay_if(old_is_down, e->forget_old_ms, now_ms);
 }
 
-static int add_pod(struct speaker_nodes *s, const char *node, uint64_t now_ms)
+static void add_pod(struct speaker_nodes *s, const char *node, uint64_t now_ms)
 {
         struct speaker_nodes_entry *e;
 
         if (node[0] == '\0')
-                return 0;
+                return;
         e = find_or_add(s, node);
-        if (!e)
-                return -ENOMEM;
         e->n_pods++;
         update_deadlines(s, e, now_ms);
-        return 0;
 }
 
 static void remove_pod(struct speaker_nodes *s, const char *node, uint64_t now_ms)
@@ -113,50 +103,41 @@ static void remove_pod(struct speaker_nodes *s, const char *node, uint64_t now_m
 
         if (!e)
                 return;
-        e->n_pods -= e->n_pods > 0; /* The Pod was not counted if add_pod() failed. */
+        assert(e->n_pods > 0);
+        e->n_pods--;
         update_deadlines(s, e, now_ms);
 }
 
-int speaker_nodes_update_pod(struct speaker_nodes *s, const char *old, const char *now, uint64_t now_ms)
+void speaker_nodes_update_pod(struct speaker_nodes *s, const char *old, const char *now, uint64_t now_ms)
 {
-        const struct speaker_nodes_entry *e = find(s, now);
-        bool is_counted = e && e->n_pods > 0 && strcmp(old, now) == 0;
-
-        if (is_counted)
-                return 0;
+        if (strcmp(old, now) == 0)
+                return;
         remove_pod(s, old, now_ms);
-        return add_pod(s, now, now_ms);
+        add_pod(s, now, now_ms);
 }
 
-static int add_member(struct speaker_nodes *s, const struct dataplane_member *m)
+static void add_member(struct speaker_nodes *s, const struct dataplane_member *m)
 {
         bool is_member = m->alive || m->awaited;
         struct speaker_nodes_entry *e;
 
         if (!is_member)
-                return 0;
+                return;
         e = find_or_add(s, m->name);
-        if (!e)
-                return -ENOMEM;
         e->is_member = true;
         if (m->alive) /* An awaited member may have no metadata. */
                 set_old(s, e, !node_meta_spreads_over_speakers(m->meta, m->n_meta));
-        return 0;
 }
 
-int speaker_nodes_set_members(
+void speaker_nodes_set_members(
         struct speaker_nodes *s, const struct dataplane_member *members, size_t n, uint64_t now_ms)
 {
-        int r = 0;
-
         for (struct speaker_nodes_entry *e = s->entries; e; e = e->hh.next)
                 e->is_member = false;
         for (size_t i = 0; i < n; i++)
-                if (add_member(s, &members[i]) < 0)
-                        r = -ENOMEM;
+                add_member(s, &members[i]);
         for (struct speaker_nodes_entry *e = s->entries; e; e = e->hh.next)
                 update_deadlines(s, e, now_ms);
-        return r;
 }
 
 bool speaker_nodes_run(struct speaker_nodes *s, uint64_t now_ms)

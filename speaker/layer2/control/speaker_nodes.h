@@ -23,12 +23,11 @@ struct speaker_nodes { /* Zero-initialize before use. */
 void speaker_nodes_fini(struct speaker_nodes *s);
 
 /* Applies the change of one speaker Pod from the node @old to the node @now. Each is "" if the Pod does not
- * exist or is not scheduled. Returns 0, or -ENOMEM if the Pod does not count until its next change. */
-int speaker_nodes_update_pod(
-        struct speaker_nodes *s, const char *old, const char *now, uint64_t now_ms) MUST_CHECK;
-/* Replaces the memberlist members. Returns 0, or -ENOMEM if a new member does not count until the next call. */
-int speaker_nodes_set_members(struct speaker_nodes *s, const struct dataplane_member *members, size_t n,
-        uint64_t now_ms) MUST_CHECK;
+ * exist or is not scheduled. */
+void speaker_nodes_update_pod(struct speaker_nodes *s, const char *old, const char *now, uint64_t now_ms);
+/* Replaces the memberlist members. */
+void speaker_nodes_set_members(
+        struct speaker_nodes *s, const struct dataplane_member *members, size_t n, uint64_t now_ms);
 
 /* Forgets the speakers whose delay has ended. Returns true if the result of a query below has changed since
  * the last call. */

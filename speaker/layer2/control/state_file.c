@@ -4,7 +4,7 @@
  * clock or logging. */
 #include "speaker/layer2/control/state_file.h"
 
-#include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -164,7 +164,7 @@ static const char **copy_tokens(struct arena *a, struct state_file_span *line, s
         const char **v = arena_calloc(a, n, sizeof(*v));
         struct state_file_span token;
 
-        for (size_t i = 0; v && i < n && next_token(line, &token); i++)
+        for (size_t i = 0; i < n && next_token(line, &token); i++)
                 v[i] = arena_dup_n(a, token.p, token.len);
         return v;
 }
@@ -181,7 +181,7 @@ static int read_vip(struct state_file_reader *r, struct state_file_vip *v)
                 return e;
         v->interfaces = copy_tokens(r->s->arena, &line, v->n_interfaces);
         v->services = copy_tokens(r->s->arena, &line, v->n_services);
-        return arena_ok(r->s->arena) ? 0 : -ENOMEM;
+        return 0;
 }
 
 static int by_ip(const void *a, const void *b)
@@ -201,8 +201,6 @@ static int read_all(struct state_file_reader *r, size_t n_vips)
                 return ERR_MALFORMED;
         r->s->node = arena_dup_n(r->s->arena, line.p, line.len);
         r->s->vips = arena_calloc(r->s->arena, n_vips, sizeof(*r->s->vips));
-        if (!arena_ok(r->s->arena))
-                return -ENOMEM;
         while (r->s->n < n_vips) {
                 e = read_vip(r, &r->s->vips[r->s->n]);
                 if (e < 0)
@@ -217,25 +215,25 @@ static int read_all(struct state_file_reader *r, size_t n_vips)
         return r->p == r->end ? 0 : ERR_MALFORMED;
 }
 
+/* True if the SUM_DIGITS hexadecimal digits at @end are the checksum of the bytes from @text to @end. */
+static bool has_checksum(const char *text, const char *end)
+{
+        char expected[SUM_DIGITS + 1];
+
+        (void)snprintf(expected, sizeof(expected), "%08x", crc32_of(text, (size_t)(end - text)));
+        return memcmp(end, expected, SUM_DIGITS) == 0;
+}
+
 /* Finds the final line "end <n> <checksum>" of @text. Returns the start of that line and stores n in @ret_n.
  * Returns NULL if the line is missing or the checksum is wrong. */
 static const char *find_trailer(const char *text, size_t len, size_t *ret_n)
 {
-        static const char digits[] = "0123456789abcdef";
         const char *end, *p;
-        uint32_t sum = 0;
 
         if (len < SUM_DIGITS + 1 || text[len - 1] != '\n')
                 return NULL;
         end = text + len - 1 - SUM_DIGITS; /* The end of the bytes that the checksum covers. */
-        for (p = end; p < text + len - 1; p++) {
-                const char *digit = *p ? strchr(digits, *p) : NULL;
-
-                if (!digit)
-                        return NULL;
-                sum = sum << 4 | (uint32_t)(digit - digits);
-        }
-        if (sum != crc32_of(text, (size_t)(end - text)))
+        if (!has_checksum(text, end))
                 return NULL;
         for (p = end - 1; p > text && p[-1] != '\n'; p--)
                 continue;
@@ -271,15 +269,11 @@ int state_file_parse(struct state_file **ret, const char *text, size_t len, stru
         if ((size_t)(end - text) < strlen(VERSION_1) || memcmp(text, VERSION_1, strlen(VERSION_1)) != 0)
                 return err_set(e, ERR_REJECTED, "the file has the format of another speaker version");
         s = xcalloc(1, sizeof(*s));
-        if (!s)
-                return err_set(e, -ENOMEM, "out of memory");
         s->arena = arena_new(256);
-        if (!s->arena)
-                return err_set(e, -ENOMEM, "out of memory");
         r = (struct state_file_reader){ .p = text + strlen(VERSION_1), .end = end, .s = s };
         code = read_all(&r, n);
         if (code < 0)
-                return err_set(e, code, code == -ENOMEM ? "out of memory" : "the file's content is invalid");
+                return err_set(e, code, "the file's content is invalid");
         *ret = TAKE(s);
         return 0;
 }

@@ -35,7 +35,7 @@ struct state_file {
         size_t n;
 };
 
-/* Parses a state file. Returns 0, or an error with a message in @e: -ENOMEM, ERR_MALFORMED, ERR_TOO_BIG, or
+/* Parses a state file. Returns 0, or an error with a message in @e: ERR_MALFORMED, ERR_TOO_BIG, or
  * ERR_REJECTED if the file has a different format version. */
 int state_file_parse(struct state_file **ret, const char *text, size_t len, struct err *e) MUST_CHECK;
 struct state_file *state_file_free(struct state_file *s);

@@ -17,11 +17,12 @@
 #include "common/runtime/log.h"
 #include "common/runtime/read_file.h"
 #include "common/runtime/timer.h"
+#include "speaker/layer2/status/service_events.h"
 
 #define WRITE_RETRY_MS 60000 /* Delay before a failed write is retried. */
 /* Large files are written less often: the interval between writes grows by 1 ms per this many bytes. */
 #define BYTES_PER_DELAY_MS 100
-#define PROTOCOL           "layer2"
+#define PROTOCOL           SERVICE_EVENTS_PROTOCOL
 
 enum warm_start_phase {
         WAITING, /* No desired set has been published yet. */
@@ -66,33 +67,18 @@ static void update_outcome_metric(struct warm_start *ws)
                 series_set(metrics_with(ws->outcome_metric, names[i]), (double)ws->n_outcomes[i]);
 }
 
-static void set_announced_gauge(
-        const struct warm_start *ws, const struct state_file_vip *v, const char *service, bool on)
+static struct desired *build_desired(const struct state_file *s)
 {
-        char ip[IP_TEXT_MAX];
+        struct desired *d = NULL;
 
-        (void)ip_format(&v->ip, ip);
-        if (on)
-                series_set(metrics_with(ws->conf.announced, ip, ws->node, PROTOCOL, service), 1);
-        else
-                metrics_drop(ws->conf.announced, ip, ws->node, PROTOCOL, service);
-}
-
-static int build_desired(const struct state_file *s, struct desired **ret)
-{
-        CLEANUP(desired_freep) struct desired *d = NULL;
-        int r = desired_new(&d, s->n);
-
-        for (size_t i = 0; i < s->n && r == 0; i++)
-                r = desired_add(d, &s->vips[i].ip, s->vips[i].interfaces, s->vips[i].n_interfaces);
-        if (r < 0)
-                return r;
+        (void)!desired_new(&d, s->n);
+        for (size_t i = 0; i < s->n; i++)
+                (void)!desired_add(d, &s->vips[i].ip, s->vips[i].interfaces, s->vips[i].n_interfaces);
         for (size_t i = 0; i < d->n; i++)
                 d->vips[i].probe_first = true;
         d->incomplete = true;
         desired_seal(d);
-        *ret = TAKE(d);
-        return 0;
+        return d;
 }
 
 static void forget_saved(struct warm_start *ws)
@@ -105,15 +91,8 @@ static void forget_saved(struct warm_start *ws)
 
 static void activate_saved_vips(struct warm_start *ws)
 {
-        struct desired *d = NULL;
-
         assert(ws->phase == WAITING && !ws->outcome);
         ws->outcome = xcalloc(ws->saved->n, sizeof(*ws->outcome)); /* Zero means PROBING. */
-        if (!ws->outcome || build_desired(ws->saved, &d) < 0) {
-                log_error("out of memory; nothing is announced until the API server is available");
-                forget_saved(ws);
-                return;
-        }
         ws->phase = ACTIVE;
         ws->n_outcomes[PROBING] = ws->saved->n;
         series_set(ws->active_gauge, 1);
@@ -122,7 +101,7 @@ static void activate_saved_vips(struct warm_start *ws)
                  "for",
                 F_STR("event", "savedAnnouncements"), F_STR("file", ws->path),
                 F_UINT("addresses", ws->saved->n));
-        ws->conf.publish(ws->conf.ctx, d);
+        ws->conf.publish(ws->conf.ctx, build_desired(ws->saved));
 }
 
 static int by_ip(const void *ip, const void *vip)
@@ -154,15 +133,16 @@ static void update_announced_gauges(const struct warm_start *ws, const struct st
                         LINK_STATE_UNKNOWN;
 
         for (size_t k = 0; k < v->n_services; k++)
-                set_announced_gauge(ws, v, v->services[k], on);
+                announcements_set_gauge(ws->conf.announcements, PROTOCOL, v->services[k], &v->ip, on);
 }
 
 void warm_start_on_links(struct warm_start *ws, const struct link_state_iface *links, size_t n)
 {
         uint64_t now = uv_now(ws->conf.loop);
 
-        if (!ws->saved || ws->closer.closing || link_health_set(&ws->link_health, links, n, now) < 0)
+        if (!ws->saved || ws->closer.closing)
                 return;
+        link_health_set(&ws->link_health, links, n, now);
         /* Count an interface failure at once, without waiting LINK_HEALTH_DEBOUNCE_MS. A brief flap may
          * therefore show in the metric metallb_speaker_announced. */
         (void)link_health_tick(&ws->link_health, now + LINK_HEALTH_DEBOUNCE_MS);
@@ -216,7 +196,8 @@ static void deactivate_saved_vips(struct warm_start *ws, struct l2view *view)
 
                         stays |= announced;
                         if (!announced)
-                                set_announced_gauge(ws, v, v->services[k], false);
+                                announcements_set_gauge(
+                                        ws->conf.announcements, PROTOCOL, v->services[k], &v->ip, false);
                 }
                 kept += stays;
                 withdrawn += ws->outcome[i] == ANNOUNCED && !stays;
@@ -377,8 +358,10 @@ static void read_saved(struct warm_start *ws)
                 ws->saved = TAKE(s);
 }
 
-static void warm_start_free(struct warm_start *ws)
+static void destroy(void *object)
 {
+        struct warm_start *ws = object;
+
         assert(!ws->busy); /* The thread pool would still use the writer and the paths. */
         buf_fini(&ws->writer.out);
         forget_saved(ws);
@@ -386,11 +369,6 @@ static void warm_start_free(struct warm_start *ws)
         free(ws->tmp_path);
         free(ws->node);
         free(ws);
-}
-
-static void destroy(void *object)
-{
-        (void)warm_start_free(object);
 }
 
 static void register_metrics(struct warm_start *ws, struct metrics *reg)
@@ -408,23 +386,17 @@ static void register_metrics(struct warm_start *ws, struct metrics *reg)
         (void)metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
-int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
+struct warm_start *warm_start_new(const struct warm_start_conf *conf)
 {
         struct warm_start *ws = xcalloc(1, sizeof(*ws));
         size_t size = strlen(conf->path) + sizeof(".new");
 
-        if (!ws)
-                return -ENOMEM;
         ws->conf = *conf;
         ws->conf.wait_ms = conf->wait_ms ? conf->wait_ms : WARM_START_WAIT_MS;
         ws->conf.save_ms = conf->save_ms ? conf->save_ms : WARM_START_SAVE_MS;
         ws->path = xstrdup(conf->path);
         ws->tmp_path = xmalloc(size);
         ws->node = xstrdup(conf->node);
-        if (!ws->path || !ws->tmp_path || !ws->node) {
-                warm_start_free(ws);
-                return -ENOMEM;
-        }
         (void)snprintf(ws->tmp_path, size, "%s.new", conf->path);
         register_metrics(ws, conf->reg);
         (void)uv_timer_init(conf->loop, &ws->timer); /* Never fails. */
@@ -434,8 +406,7 @@ int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
                 read_saved(ws);
         if (ws->saved)
                 arm_timer(ws, ws->conf.wait_ms);
-        *ret = ws;
-        return 0;
+        return ws;
 }
 
 void warm_start_close(struct warm_start *ws, void (*closed)(void *ctx), void *ctx)

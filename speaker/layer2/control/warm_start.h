@@ -17,6 +17,7 @@
 #include "speaker/layer2/control/state_file.h"
 #include "speaker/layer2/dataplane/thread.h"
 #include "speaker/layer2/view/l2view.h"
+#include "speaker/status/announcements.h"
 
 #define WARM_START_WAIT_MS 2000
 #define WARM_START_SAVE_MS 2000
@@ -29,7 +30,7 @@ struct warm_start_conf { /* Copied by warm_start_new(), including the strings. *
         uint32_t wait_ms, save_ms; /* 0 selects WARM_START_WAIT_MS and WARM_START_SAVE_MS respectively. */
         const char *node; /* This node's name. A file written on another node is ignored. */
         struct metrics *reg;
-        struct metrics_family *announced; /* The metric metallb_speaker_announced; borrowed. */
+        const struct announcements *announcements; /* Borrowed. */
         /* Takes ownership of a finished desired set (see desired_seal()) and sends it to the dataplane
          * thread. */
         void (*publish)(void *ctx, struct desired *d);
@@ -38,8 +39,8 @@ struct warm_start_conf { /* Copied by warm_start_new(), including the strings. *
         void *ctx;
 };
 
-/* Reads the state file, if it exists. An unusable file is logged and ignored. Returns 0 or -ENOMEM. */
-int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf) MUST_CHECK;
+/* Reads the state file, if it exists. An unusable file is logged and ignored. */
+struct warm_start *warm_start_new(const struct warm_start_conf *conf) MUST_CHECK;
 /* True while the saved VIPs are in effect. During that time the caller must not publish another desired set
  * until all elections have run. */
 bool warm_start_is_active(const struct warm_start *ws);

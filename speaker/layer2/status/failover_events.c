@@ -188,15 +188,12 @@ static void report_node_answers(
 /* Returns the label value for @node. */
 static const char *node_label_of(struct failover_events *fe, const char *node)
 {
-        char *copy;
-
         for (size_t i = 0; i < fe->n_label_nodes; i++)
                 if (strcmp(fe->label_nodes[i], node) == 0)
                         return node;
-        copy = fe->n_label_nodes < FAILOVER_EVENTS_NODES_MAX ? xstrdup(node) : NULL;
-        if (!copy)
+        if (fe->n_label_nodes == FAILOVER_EVENTS_NODES_MAX)
                 return "(other)";
-        fe->label_nodes[fe->n_label_nodes++] = copy;
+        fe->label_nodes[fe->n_label_nodes++] = xstrdup(node);
         return node;
 }
 
@@ -389,8 +386,6 @@ void failover_events_report_selftest(
         struct ip *ips = xcalloc(n + 1, sizeof(*ips));
         char ip[IP_TEXT_MAX];
 
-        if (!ips)
-                return; /* Out of memory. The failures are reported when the list of failures next changes. */
         for (size_t i = 0; i < n; i++) {
                 ips[i] = failures[i].ip;
                 if (!has_ip(fe->failed_ips, fe->n_failed, &ips[i]))

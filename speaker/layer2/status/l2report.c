@@ -1,27 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements node_report.h. Each type of dataplane event replaces one whole section of the report. Each
+/* Implements l2report.h. Each type of dataplane event replaces one whole section of the report. Each
  * section has its own arena, so that it can be freed independently of the others. */
 #include "speaker/layer2/status/l2report.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "common/base/alloc.h"
-#include "common/base/rng.h"
 #include "common/runtime/closer.h"
-#include "common/runtime/timer.h"
 #include "speaker/layer2/status/kernel_arp.h"
 
-#define DEBOUNCE_MS 2000
 /* Delay for a conflict at the first use of a VIP, because the Service is down until the controller reads it. */
 #define FIRST_USE_DEBOUNCE_MS 200
 /* arp_ignore is polled, because the kernel sends no notification when it changes. */
-#define KERNEL_CHECK_MS      30000
-#define JITTER_PER_MEMBER_MS 100 /* Each memberlist member adds this much to the range of the random delay. */
-#define SUBNETS_MAX          16
+#define KERNEL_CHECK_MS 30000
+#define SUBNETS_MAX     16
 
 enum l2report_section {
         SECTION_IFACES,
@@ -36,21 +30,20 @@ enum l2report_section {
 
 struct l2report {
         struct l2report_conf conf;
-        struct nodereport report;
+        struct nodereport *report; /* The reporter's. */
         struct arena *arenas[N_SECTIONS];
         /* Unix time at which the monotonic clock was 0. It is computed once, so that an unchanged timestamp
          * always encodes to the same text. */
         int64_t epoch_s;
-        char *last_text; /* The report last passed to write(); NULL if none. */
         /* The addresses that failed the self-test (speaker/layer2/failover/selftest.h). */
         struct nodereport_address *selftest_failures;
         size_t n_selftest_failures;
         /* The addresses that the kernel wrongly replies for. Together with selftest_failures, they form the
          * report's "wrong" list. */
         struct strictarp kernel;
+        struct nodereport_address *anomalies;
         struct series *kernel_replies;
-        uv_timer_t timer, kernel_timer;
-        struct rng rng;
+        uv_timer_t kernel_timer;
         struct closer closer;
 };
 
@@ -59,12 +52,11 @@ static int64_t to_unix_s(const struct l2report *nr, uint64_t ms)
         return ms == 0 ? 0 : nr->epoch_s + (int64_t)(ms / 1000);
 }
 
-static size_t collect_problems(const struct l2report *nr, struct nodereport_address *v)
+static void update_anomalies(struct l2report *nr)
 {
         size_t n = nr->n_selftest_failures;
+        struct nodereport_address *v = xreallocarray(nr->anomalies, n + nr->kernel.n + 1, sizeof(*v));
 
-        /* @v has room for the sum of both limits. */
-        assert(n <= SELFTEST_FAILURES_MAX && nr->kernel.n <= STRICTARP_MAX);
         if (n > 0)
                 memcpy(v, nr->selftest_failures, n * sizeof(*v));
         for (size_t i = 0; i < nr->kernel.n; i++)
@@ -72,31 +64,8 @@ static size_t collect_problems(const struct l2report *nr, struct nodereport_addr
                         .reason = NODEREPORT_KERNEL,
                         .iface = nr->kernel.v[i].iface,
                         .node = "" };
-        return n;
-}
-
-static void on_timer(uv_timer_t *t)
-{
-        struct l2report *nr = container_of(t, struct l2report, timer);
-        struct nodereport_address problems[SELFTEST_FAILURES_MAX + STRICTARP_MAX];
-        CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct nodereport r = nr->report;
-
-        if (nr->closer.closing)
-                return;
-        r.anomalies = problems;
-        r.n_anomalies = collect_problems(nr, problems);
-        nodereport_encode(&b, &r);
-        if (!buf_ok(&b)) {
-                /* Starting the timer fails only for a closing handle. */
-                (void)uv_timer_start(&nr->timer, on_timer, nr->conf.debounce_ms, 0);
-                return;
-        }
-        if (nr->last_text && strcmp(nr->last_text, buf_str(&b)) == 0)
-                return;
-        free(nr->last_text);
-        nr->last_text = buf_take(&b);
-        nr->conf.write(nr->conf.ctx, nr->last_text);
+        nr->report->anomalies = nr->anomalies = v;
+        nr->report->n_anomalies = n;
 }
 
 /* Takes ownership of @a, which holds the new data of the section, and schedules a report. */
@@ -105,16 +74,13 @@ static void section_changed(struct l2report *nr, enum l2report_section section, 
         /* All nodes see a change of the members or of the kernel's ARP replies at the same time. */
         bool is_cluster_wide =
                 section == SECTION_MEMBERS || section == SECTION_KERNEL || section == SECTION_SPEAKER_NODES;
-        uint64_t jitter_ms =
-                is_cluster_wide ? rng_below(&nr->rng, nr->report.n_members * JITTER_PER_MEMBER_MS) : 0;
 
         (void)arena_free(nr->arenas[section]);
         nr->arenas[section] = a;
-        if (uv_is_active((uv_handle_t *)&nr->timer) &&
-                (is_cluster_wide || uv_timer_get_due_in(&nr->timer) <= nr->conf.debounce_ms))
-                return;
-        /* Starting the timer fails only for a closing handle. */
-        (void)uv_timer_start(&nr->timer, on_timer, nr->conf.debounce_ms + jitter_ms, 0);
+        if (is_cluster_wide)
+                node_reporter_schedule_spread(nr->conf.reporter, nr->report->n_members);
+        else
+                node_reporter_schedule(nr->conf.reporter);
 }
 
 static void copy_iface(struct nodereport_link *to, struct arena *a, const struct link_state_iface *l)
@@ -139,18 +105,15 @@ static bool is_used(const struct link_state_iface *l)
 static void update_ifaces(struct l2report *nr, const struct link_state_iface *links, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        struct nodereport_link *v =
-                a ? arena_calloc(a, MIN(n, (size_t)NODEREPORT_LINKS_MAX) + 1, sizeof(*v)) : NULL;
+        struct nodereport_link *v = arena_calloc(a, MIN(n, (size_t)NODEREPORT_LINKS_MAX) + 1, sizeof(*v));
         size_t n_copied = 0;
 
-        for (int used = 1; v && used >= 0; used--)
+        for (int used = 1; used >= 0; used--)
                 for (size_t i = 0; i < n && n_copied < NODEREPORT_LINKS_MAX; i++)
                         if (is_used(&links[i]) == used)
                                 copy_iface(&v[n_copied++], a, &links[i]);
-        if (!a || !arena_ok(a))
-                return;
-        nr->report.links = v;
-        nr->report.n_links = n_copied;
+        nr->report->links = v;
+        nr->report->n_links = n_copied;
         section_changed(nr, SECTION_IFACES, TAKE(a));
 }
 
@@ -167,30 +130,33 @@ static void update_members(struct l2report *nr, const struct dataplane_member *m
                 [NODE_META_SPREAD_WAITING] = NODEREPORT_SPREAD_WAITING,
                 [NODE_META_SPREAD_ON] = NODEREPORT_SPREAD_ON };
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        struct nodereport_member *v = a ? arena_calloc(a, n + 1, sizeof(*v)) : NULL;
+        struct nodereport_member *v = arena_calloc(a, n + 1, sizeof(*v));
 
-        for (size_t i = 0; v && i < n; i++) {
+        for (size_t i = 0; i < n; i++) {
                 v[i].name = arena_dup(a, members[i].name);
                 v[i].state = member_state(&members[i]);
                 v[i].ip = members[i].ip;
                 v[i].is_native = members[i].native;
                 v[i].is_awaited = members[i].awaited;
         }
-        if (!a || !arena_ok(a))
-                return;
-        nr->report.members = v;
-        nr->report.n_members = n;
-        nr->report.spread = spread[dataplane_members_spread(members, n)];
+        nr->report->members = v;
+        nr->report->n_members = n;
+        nr->report->spread = spread[dataplane_members_spread(members, n)];
         section_changed(nr, SECTION_MEMBERS, TAKE(a));
+}
+
+static enum nodereport_reason selftest_reason(const struct selftest_failure *failure)
+{
+        if (failure->result == SELFTEST_NO_REPLY)
+                return NODEREPORT_NO_REPLY;
+        return failure->result == SELFTEST_WRONG_HOST ? NODEREPORT_WRONG_REPLY : NODEREPORT_EXTRA_REPLY;
 }
 
 static struct nodereport_address convert_selftest_failure(
         const struct l2report *nr, struct arena *a, const struct selftest_failure *failure)
 {
         struct nodereport_address to = { .ip = failure->ip,
-                .reason = failure->result == SELFTEST_NO_REPLY   ? NODEREPORT_NO_REPLY
-                        : failure->result == SELFTEST_WRONG_HOST ? NODEREPORT_WRONG_REPLY
-                                                                 : NODEREPORT_EXTRA_REPLY,
+                .reason = selftest_reason(failure),
                 .iface = arena_dup(a, failure->link),
                 .node = arena_dup(a, failure->node),
                 .since_s = to_unix_s(nr, failure->since_ms) };
@@ -203,7 +169,7 @@ static struct nodereport_unfit *copy_unfit(struct arena *a, const struct datapla
 {
         struct nodereport_unfit *v = arena_calloc(a, self->n_unfit + 1, sizeof(*v));
 
-        for (size_t i = 0; v && i < self->n_unfit; i++)
+        for (size_t i = 0; i < self->n_unfit; i++)
                 v[i] = (struct nodereport_unfit){ self->unfit[i].ip, fitness_name(self->unfit[i].fitness) };
         return v;
 }
@@ -219,12 +185,12 @@ static bool is_reported(const struct nodereport *r, const struct ip *ip)
 static void update_self(struct l2report *nr, const struct dataplane_node_status *self)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        struct nodereport_address *v = a ? arena_calloc(a, self->n_blocked + 1, sizeof(*v)) : NULL, *failures;
-        struct nodereport_unfit *unfit = a ? copy_unfit(a, self) : NULL;
-        struct ip *unchecked = a ? arena_calloc(a, self->n_unchecked + 1, sizeof(*unchecked)) : NULL;
+        struct nodereport_address *v = arena_calloc(a, self->n_blocked + 1, sizeof(*v)), *failures;
+        struct nodereport_unfit *unfit = copy_unfit(a, self);
+        struct ip *unchecked = arena_calloc(a, self->n_unchecked + 1, sizeof(*unchecked));
         bool is_urgent = false;
 
-        for (size_t i = 0; v && i < self->n_blocked; i++) {
+        for (size_t i = 0; i < self->n_blocked; i++) {
                 const struct failover_blocked_vip *blocked = &self->blocked[i];
 
                 v[i] = (struct nodereport_address){ .ip = blocked->ip,
@@ -233,37 +199,36 @@ static void update_self(struct l2report *nr, const struct dataplane_node_status 
                         .node = arena_dup(a, blocked->node),
                         .since_s = to_unix_s(nr, blocked->since_ms),
                         .is_first_use = blocked->first_use };
-                is_urgent |= blocked->first_use && !is_reported(&nr->report, &blocked->ip);
+                is_urgent |= blocked->first_use && !is_reported(nr->report, &blocked->ip);
                 memcpy(v[i].mac, blocked->mac, sizeof(v[i].mac));
         }
-        failures = a ? arena_calloc(a, self->n_failures + 1, sizeof(*failures)) : NULL;
-        for (size_t i = 0; failures && i < self->n_failures; i++)
+        failures = arena_calloc(a, self->n_failures + 1, sizeof(*failures));
+        for (size_t i = 0; i < self->n_failures; i++)
                 failures[i] = convert_selftest_failure(nr, a, &self->failures[i]);
-        for (size_t i = 0; unchecked && i < self->n_unchecked; i++)
+        for (size_t i = 0; i < self->n_unchecked; i++)
                 unchecked[i] = self->unchecked[i];
-        if (!a || !arena_ok(a))
-                return;
-        nr->report.unfit = unfit;
-        nr->report.n_unfit = self->n_unfit;
-        nr->report.unchecked = unchecked;
-        nr->report.n_unchecked = self->n_unchecked;
-        nr->report.blocked = v;
-        nr->report.n_blocked = self->n_blocked;
+        nr->report->unfit = unfit;
+        nr->report->n_unfit = self->n_unfit;
+        nr->report->unchecked = unchecked;
+        nr->report->n_unchecked = self->n_unchecked;
+        nr->report->blocked = v;
+        nr->report->n_blocked = self->n_blocked;
         nr->selftest_failures = failures;
         nr->n_selftest_failures = self->n_failures;
-        nr->report.joined = nr->conf.memberlist && self->joined;
-        nr->report.leaving = self->leaving;
-        nr->report.no_failback = self->failback_until_ms == UINT64_MAX;
-        nr->report.failback_until_s = nr->report.no_failback ? 0 : to_unix_s(nr, self->failback_until_ms);
+        update_anomalies(nr);
+        nr->report->joined = nr->conf.memberlist && self->joined;
+        nr->report->leaving = self->leaving;
+        nr->report->no_failback = self->failback_until_ms == UINT64_MAX;
+        nr->report->failback_until_s = nr->report->no_failback ? 0 : to_unix_s(nr, self->failback_until_ms);
         section_changed(nr, SECTION_SELF, TAKE(a));
-        if (is_urgent && uv_timer_get_due_in(&nr->timer) > FIRST_USE_DEBOUNCE_MS)
-                (void)uv_timer_start(&nr->timer, on_timer, FIRST_USE_DEBOUNCE_MS, 0);
+        if (is_urgent)
+                node_reporter_hurry(nr->conf.reporter, FIRST_USE_DEBOUNCE_MS);
 }
 
 /* If @ev is a move to this node, puts it at the head of the list of moves. A full list loses its oldest entry. */
 static void record_move(struct l2report *nr, const struct failover_event *ev)
 {
-        size_t n = MIN(nr->report.n_moves + 1, (size_t)NODEREPORT_MOVES_MAX);
+        size_t n = MIN(nr->report->n_moves + 1, (size_t)NODEREPORT_MOVES_MAX);
         CLEANUP(arena_freep) struct arena *a = NULL;
         const bool may_be_move = ev->type == FAILOVER_EVENT_ACQUIRED || ev->type == FAILOVER_EVENT_MOVED;
         struct nodereport_move *v;
@@ -273,21 +238,17 @@ static void record_move(struct l2report *nr, const struct failover_event *ev)
         if (ev->move == FAILOVER_MOVE_NONE)
                 return;
         a = arena_new(2048);
-        v = a ? arena_calloc(a, n, sizeof(*v)) : NULL;
-        if (!v)
-                return;
+        v = arena_calloc(a, n, sizeof(*v));
         v[0] = (struct nodereport_move){ .ip = ev->ip,
                 .from = ev->node ? ev->node : "",
                 .cause = failover_move_name(ev->move),
                 .at_s = (int64_t)time(NULL) };
         for (size_t i = 1; i < n; i++)
-                v[i] = nr->report.moves[i - 1];
+                v[i] = nr->report->moves[i - 1];
         for (size_t i = 0; i < n; i++)
                 v[i].from = arena_dup(a, v[i].from);
-        if (!arena_ok(a))
-                return;
-        nr->report.moves = v;
-        nr->report.n_moves = n;
+        nr->report->moves = v;
+        nr->report->n_moves = n;
         section_changed(nr, SECTION_MOVES, TAKE(a));
 }
 
@@ -308,26 +269,23 @@ void l2report_on_dataplane_event(struct l2report *nr, const struct dataplane_eve
         }
 }
 
-int l2report_set_watched(struct l2report *nr, const struct nodereport_watched *watched, size_t n)
+void l2report_set_watched(struct l2report *nr, const struct nodereport_watched *watched, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        struct nodereport_watched *v = a ? arena_calloc(a, n + 1, sizeof(*v)) : NULL;
+        struct nodereport_watched *v = arena_calloc(a, n + 1, sizeof(*v));
         bool is_urgent = false;
 
-        for (size_t i = 0; v && i < n; i++) {
-                const struct nodereport_watched *old = nodereport_find_watched(&nr->report, watched[i].name);
+        for (size_t i = 0; i < n; i++) {
+                const struct nodereport_watched *old = nodereport_find_watched(nr->report, watched[i].name);
 
                 v[i] = (struct nodereport_watched){ arena_dup(a, watched[i].name), watched[i].is_silent };
                 is_urgent |= watched[i].is_silent != (old && old->is_silent);
         }
-        if (!a || !arena_ok(a))
-                return -ENOMEM;
-        nr->report.watched = v;
-        nr->report.n_watched = n;
+        nr->report->watched = v;
+        nr->report->n_watched = n;
         section_changed(nr, SECTION_WATCHED, TAKE(a));
         if (is_urgent)
-                timer_soon(&nr->timer, on_timer);
-        return 0;
+                node_reporter_hurry(nr->conf.reporter, 1);
 }
 
 void l2report_set_speaker_nodes(
@@ -336,16 +294,12 @@ void l2report_set_speaker_nodes(
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         const char **v;
 
-        if (!a)
-                return;
         v = arena_calloc(a, n + 1, sizeof(*v));
-        for (size_t i = 0; v && i < n; i++)
+        for (size_t i = 0; i < n; i++)
                 v[i] = arena_dup(a, absent[i]);
-        if (!arena_ok(a))
-                return;
-        nr->report.spreads_over_speakers = spreads_over_speakers;
-        nr->report.absent = v;
-        nr->report.n_absent = n;
+        nr->report->spreads_over_speakers = spreads_over_speakers;
+        nr->report->absent = v;
+        nr->report->n_absent = n;
         section_changed(nr, SECTION_SPEAKER_NODES, TAKE(a));
 }
 
@@ -361,13 +315,14 @@ static void on_kernel_timer(uv_timer_t *t)
         if (nr->closer.closing)
                 return;
         n = nr->conf.unannounced_ips(nr->conf.ctx, ips, STRICTARP_MAX);
-        if (kernel_arp_check(nr->report.links, nr->report.n_links, ips, n, &current) < 0)
+        if (kernel_arp_check(nr->report->links, nr->report->n_links, ips, n, &current) < 0)
                 return; /* Wait for the next check. */
         series_set(nr->kernel_replies, (double)current.n);
         if (strictarp_equal(&nr->kernel, &current))
                 return;
         kernel_arp_log_change(&nr->kernel, &current);
         nr->kernel = current;
+        update_anomalies(nr);
         section_changed(nr, SECTION_KERNEL, NULL);
 }
 
@@ -379,7 +334,7 @@ static void destroy(void *object)
 
         for (size_t i = 0; i < N_SECTIONS; i++)
                 (void)arena_free(nr->arenas[i]);
-        free(nr->last_text);
+        free(nr->anomalies);
         free(nr);
 }
 
@@ -395,37 +350,31 @@ static void register_metrics(struct l2report *nr, struct metrics *reg)
         (void)metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
-int l2report_new(struct l2report **ret, const struct l2report_conf *conf)
+struct l2report *l2report_new(const struct l2report_conf *conf)
 {
+        static const enum nodereport_forwarding forwarding[] = { [FAILOVER_FORWARDING_OFF] =
+                                                                         NODEREPORT_FORWARDING_OFF,
+                [FAILOVER_FORWARDING_WARN] = NODEREPORT_FORWARDING_WARN,
+                [FAILOVER_FORWARDING_ACT] = NODEREPORT_FORWARDING_ACT };
         struct l2report *nr = xcalloc(1, sizeof(*nr));
 
-        if (!nr)
-                return -ENOMEM;
         nr->conf = *conf;
-        nr->conf.debounce_ms = conf->debounce_ms ? conf->debounce_ms : DEBOUNCE_MS;
-        nr->report.version = VERSION;
-        nr->report.has_memberlist = conf->memberlist;
-        nr->report.ignore_exclude_lb = conf->ignore_exclude_lb;
-        nr->report.any_subnet = conf->any_subnet;
-        nr->report.forwarding = conf->forwarding == FAILOVER_FORWARDING_OFF ? NODEREPORT_FORWARDING_OFF
-                : conf->forwarding == FAILOVER_FORWARDING_WARN              ? NODEREPORT_FORWARDING_WARN
-                                                                            : NODEREPORT_FORWARDING_ACT;
-        nr->rng.state = uv_hrtime() ^ (uint64_t)getpid();
+        nr->report = node_reporter_report(conf->reporter);
+        nr->report->has_memberlist = conf->memberlist;
+        nr->report->any_subnet = conf->any_subnet;
+        nr->report->forwarding = forwarding[conf->forwarding];
         nr->epoch_s = (int64_t)time(NULL) - (int64_t)(uv_hrtime() / 1000000000);
-        (void)uv_timer_init(conf->loop, &nr->timer); /* Never fails. */
-        (void)uv_timer_init(conf->loop, &nr->kernel_timer);
+        (void)uv_timer_init(conf->loop, &nr->kernel_timer); /* Never fails. */
         closer_init(&nr->closer, destroy, nr);
         if (conf->unannounced_ips)
                 (void)uv_timer_start(&nr->kernel_timer, on_kernel_timer, KERNEL_CHECK_MS, KERNEL_CHECK_MS);
         register_metrics(nr, conf->reg);
-        *ret = nr;
-        return 0;
+        return nr;
 }
 
 void l2report_close(struct l2report *nr, void (*closed)(void *ctx), void *ctx)
 {
         if (!closer_begin(&nr->closer, closed, ctx))
                 return;
-        closer_close_handle(&nr->closer, &nr->timer);
         closer_close_last(&nr->closer, &nr->kernel_timer);
 }

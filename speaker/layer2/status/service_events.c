@@ -8,14 +8,11 @@
 
 #include "common/runtime/log.h"
 
-#define PROTOCOL "layer2"
+#define PROTOCOL SERVICE_EVENTS_PROTOCOL
 
-void service_events_init(struct service_events *se, const char *node, struct metrics *reg)
+void service_events_init(struct service_events *se, const struct announcements *shared, struct metrics *reg)
 {
         const struct metric_def defs[] = {
-                { METRIC_GAUGE, "metallb_speaker_announced",
-                        "1 for each Service IP that this node announces.",
-                        .labels = { "ip", "node", "protocol", "service" }, .family = &se->announced },
                 { METRIC_GAUGE, "metallb_speaker_addresses",
                         "Service IPs by their state on this node: announced, or the reason why not.",
                         .labels = { "reason" }, .family = &se->addresses },
@@ -27,7 +24,7 @@ void service_events_init(struct service_events *se, const char *node, struct met
                         .labels = { "able_nodes" }, .family = &se->candidates },
         };
 
-        *se = (struct service_events){ .node = node };
+        *se = (struct service_events){ .shared = shared };
         (void)metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
@@ -49,27 +46,6 @@ static void add_ip(struct buf *b, const struct ip *ip)
 
         buf_adds(b, b->len == 0 ? "[" : ",");
         buf_add_json(b, ip_format(ip, text));
-}
-
-static void update_announced_gauge(
-        const struct service_events *se, const char *service, const struct l2view_address *a)
-{
-        char ip[IP_TEXT_MAX];
-
-        (void)ip_format(&a->ip, ip);
-        if (a->now == L2VIEW_ANNOUNCED)
-                series_set(metrics_with(se->announced, ip, se->node, PROTOCOL, service), 1);
-        else
-                metrics_drop(se->announced, ip, se->node, PROTOCOL, service);
-}
-
-void service_events_record_assigned(
-        struct service_events *se, const char *ns, const char *name, const char *uid)
-{
-        if (se->events)
-                events_record(se->events, &(struct event_object){ "v1", "Service", ns, name, uid },
-                        EVENT_NORMAL, "nodeAssigned",
-                        "announcing from node \"%s\" with protocol \"" PROTOCOL "\"", se->node);
 }
 
 static bool is_newly_announced(const struct l2view_address *a)
@@ -102,9 +78,9 @@ static void log_announced_group(
         buf_adds(&ips, "]");
         add_interfaces(&interfaces, first);
         log_info("service has IP, announcing", F_STR("event", "serviceAnnounced"), F_STR("service", service),
-                F_JSON("ips", buf_ok(&ips) ? buf_str(&ips) : "[]"), F_STR("ip", ip_format(&first->ip, ip)),
-                F_STR("pool", first->pool), F_STR("protocol", PROTOCOL), F_STR("node", se->node),
-                F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
+                F_JSON("ips", buf_str(&ips)), F_STR("ip", ip_format(&first->ip, ip)),
+                F_STR("pool", first->pool), F_STR("protocol", PROTOCOL), F_STR("node", se->shared->node),
+                F_JSON("interfaces", buf_str(&interfaces)));
 }
 
 static void report_announced(
@@ -119,7 +95,7 @@ static void report_announced(
                 any = true;
         }
         if (any && c->service && !already_recorded)
-                service_events_record_assigned(se, c->ns, c->name, c->service->meta.uid);
+                announcements_record_assigned(se->shared, PROTOCOL, &c->service->meta);
 }
 
 /* Explains why this node does not announce the address. For a node that may not announce at all, the text is
@@ -143,9 +119,9 @@ static void log_withdrawn(const struct l2view_address *a, const char *service)
         add_ip(&ips, &a->ip);
         buf_adds(&ips, "]"); /* Upstream MetalLB logs this field as a list. */
         log_info("withdrawing service announcement", F_STR("event", "serviceWithdrawn"),
-                F_STR("service", service), F_JSON("ip", buf_ok(&ips) ? buf_str(&ips) : "[]"),
-                F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_metallb(a->reason)),
-                F_STR("why", reason_detail(a)), F_STR("announcer", a->winner ? a->winner : ""));
+                F_STR("service", service), F_JSON("ip", buf_str(&ips)), F_STR("protocol", PROTOCOL),
+                F_STR("reason", elect_reason_metallb(a->reason)), F_STR("why", reason_detail(a)),
+                F_STR("announcer", a->winner ? a->winner : ""));
 }
 
 /* Appends the message of the announceFailed event, followed by the interface names. For missing interfaces,
@@ -157,10 +133,10 @@ static void format_failure(struct buf *b, const struct service_events *se, const
                 buf_addf(b,
                         "the interfaces specified by LB IP \"%s\" doesn't exist in assigned node \"%s\" with "
                         "protocol \"" PROTOCOL "\"",
-                        ip, se->node);
+                        ip, se->shared->node);
         else
-                buf_addf(b, "LB IP \"%s\" is not announced from assigned node \"%s\": %s", ip, se->node,
-                        elect_reason_message(a->reason));
+                buf_addf(b, "LB IP \"%s\" is not announced from assigned node \"%s\": %s", ip,
+                        se->shared->node, elect_reason_message(a->reason));
         for (size_t i = 0; i < a->n_interfaces; i++)
                 buf_addf(b, "%s%s", i == 0 ? ": " : ", ", a->interfaces[i]);
 }
@@ -178,16 +154,16 @@ static void report_failed(const struct service_events *se, const struct l2view_c
         if (missing)
                 log_warn("the specified interfaces used to announce LB IP don't exist",
                         F_STR("event", "announceFailed"), F_STR("service", service), F_STR("ip", ip),
-                        F_STR("node", se->node), F_STR("protocol", PROTOCOL),
-                        F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
+                        F_STR("node", se->shared->node), F_STR("protocol", PROTOCOL),
+                        F_JSON("interfaces", buf_str(&interfaces)));
         else
                 log_warn("this node has no usable interface to announce the IP on",
                         F_STR("event", "announceFailed"), F_STR("service", service), F_STR("ip", ip),
-                        F_STR("node", se->node), F_STR("protocol", PROTOCOL),
+                        F_STR("node", se->shared->node), F_STR("protocol", PROTOCOL),
                         F_STR("reason", elect_reason_message(a->reason)),
-                        F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
-        if (se->events && c->service)
-                events_record(se->events,
+                        F_JSON("interfaces", buf_str(&interfaces)));
+        if (se->shared->events && c->service)
+                events_record(se->shared->events,
                         &(struct event_object){ "v1", "Service", c->ns, c->name, c->service->meta.uid },
                         EVENT_WARNING, "announceFailed", "%s", buf_str(&message));
 }
@@ -217,14 +193,14 @@ static void log_not_announced(
         else if (a->reason == ELECT_NOT_OWNER && !a->winner)
                 log_debug("this node is elected for the IP, but does not announce it yet",
                         F_STR("event", "shouldannounce"), F_STR("service", service), F_STR("ip", ip),
-                        F_STR("node", se->node));
+                        F_STR("node", se->shared->node));
         else if (a->reason == ELECT_NOT_OWNER)
                 log_debug("another node is elected for the IP", F_STR("event", "shouldannounce"),
-                        F_STR("service", service), F_STR("ip", ip), F_STR("node", se->node),
+                        F_STR("service", service), F_STR("ip", ip), F_STR("node", se->shared->node),
                         F_STR("announcer", a->winner ? a->winner : ""));
         else
                 log_debug("not announced", F_STR("event", "skipping should announce l2"),
-                        F_STR("service", service), F_STR("ip", ip), F_STR("node", se->node),
+                        F_STR("service", service), F_STR("ip", ip), F_STR("node", se->shared->node),
                         F_STR("reason", skip_message(a->reason)), F_STR("why", reason_detail(a)));
 }
 
@@ -264,7 +240,7 @@ void service_events_report_change(
 
                 if (a->was == a->now)
                         continue;
-                update_announced_gauge(se, service, a);
+                announcements_set_gauge(se->shared, PROTOCOL, service, &a->ip, a->now == L2VIEW_ANNOUNCED);
                 if (a->was == L2VIEW_ANNOUNCED) {
                         series_add(metrics_with(se->withdrawn, elect_reason_name(a->reason)), 1);
                         log_withdrawn(a, service);

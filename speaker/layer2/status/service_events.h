@@ -5,17 +5,18 @@
 #include "common/kube/event.h"
 #include "common/runtime/metrics.h"
 #include "speaker/layer2/view/l2view.h"
+#include "speaker/status/announcements.h"
+
+#define SERVICE_EVENTS_PROTOCOL "layer2"
 
 struct service_events {
-        const char *node; /* Name of this node; borrowed. */
-        struct events *events; /* Borrowed. If NULL, no events are recorded. */
-        struct metrics_family *announced; /* The metallb_speaker_announced gauge. */
+        const struct announcements *shared; /* Borrowed. */
         struct metrics_family *addresses, *candidates;
         struct metrics_family *withdrawn; /* Counter labeled by reason. */
 };
 
-/* Registers the metric families. No cleanup is needed. The events field may be set afterwards. */
-void service_events_init(struct service_events *se, const char *node, struct metrics *reg);
+/* Registers the metric families. No cleanup is needed. */
+void service_events_init(struct service_events *se, const struct announcements *shared, struct metrics *reg);
 /* Reports the addresses whose state has changed. Set @already_recorded if the API already lists this node as
  * the Service's announcer; the nodeAssigned event is then skipped, because it would be a duplicate. */
 void service_events_report_change(
@@ -23,8 +24,4 @@ void service_events_report_change(
 /* Logs why this node does not announce an address of the Service, each time the reason changes. Problems that
  * the user has to fix are logged by default, the others only with --log-level=debug. */
 void service_events_report_reasons(const struct service_events *se, const struct l2view_change *c);
-/* Records the nodeAssigned event, which says that this node started announcing a Service. This is the event
- * that service_events_report_change() skips if @already_recorded is set. */
-void service_events_record_assigned(
-        struct service_events *se, const char *ns, const char *name, const char *uid);
 void service_events_set_counts(struct service_events *se, const struct l2view_counts *c);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keeps the names of the nodes that are cordoned or not Ready, for candidate_list_entry.draining. The election does
  * not read that state, so a change marks only the VIPs that list the node. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
@@ -27,16 +26,13 @@ static int compare_nodes(struct tree_node *a, struct tree_node *b)
         return compare_name(entry_of(a)->name, b);
 }
 
-static int add(struct l2view *v, const char *name)
+static void add(struct l2view *v, const char *name)
 {
         const size_t size = strlen(name) + 1;
         struct l2view_draining_node *n = xcalloc(1, sizeof(*n) + size);
 
-        if (!n)
-                return -ENOMEM;
         memcpy(n->name, name, size);
         (void)tree_insert(&v->draining_nodes, &n->node, compare_nodes); /* The name is not in the tree. */
-        return 0;
 }
 
 static void drop(struct l2view *v, struct tree_node *node)
@@ -53,17 +49,17 @@ static void mark_vips_that_list(struct l2view *v, const char *name)
                                 l2view_mark_vip(v, vip);
 }
 
-int l2view_set_draining(struct l2view *v, const char *node, bool draining)
+void l2view_set_draining(struct l2view *v, const char *node, bool draining)
 {
         struct tree_node *found = tree_find(&v->draining_nodes, node, compare_name);
 
         if (draining == (found != NULL))
-                return 0;
+                return;
         mark_vips_that_list(v, node);
         if (draining)
-                return add(v, node);
-        drop(v, found);
-        return 0;
+                add(v, node);
+        else
+                drop(v, found);
 }
 
 bool l2view_is_draining(const struct l2view *v, const char *node)

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Step 2 of the view: elects the node that announces a VIP. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,31 +9,29 @@
  * the view's scratch buffers. MetalLB hashes a Service's first IP address to elect a node for all of the
  * Service's addresses. If several Services share the VIP, every speaker uses the lowest of their first
  * addresses as @key. */
-static int fill_input(struct l2view *v, const struct l2view_vip *vip, const struct cluster_pool *pool,
+static void fill_input(struct l2view *v, const struct l2view_vip *vip, const struct cluster_pool *pool,
         struct elect_input *in, struct ip *key)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         size_t n = 0, bitmap_words = ELECT_BITMAP_WORDS(t->n_nodes);
+        const struct elect_l2adv **l2advs;
         struct elect_claim *claims;
+        uint64_t *bitmaps;
 
         for (const struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)
                 n++;
-        if (l2view_scratch_reserve(&v->claims, n, sizeof(struct elect_claim)) < 0 ||
-                l2view_scratch_reserve(&v->l2advs, n * pool->n_l2advs, sizeof(const struct elect_l2adv *)) <
-                        0 ||
-                l2view_scratch_reserve(&v->local, n * bitmap_words, sizeof(uint64_t)) < 0 ||
-                l2view_scratch_reserve(&v->ranks, t->n_nodes, sizeof(struct elect_node_result)) < 0)
-                return -ENOMEM;
-        if (n * bitmap_words > 0)
-                memset(v->local.p, 0, n * bitmap_words * sizeof(uint64_t));
-        claims = v->claims.p;
+        claims = l2view_scratch_reserve(&v->claims, n, sizeof(*claims));
+        l2advs = l2view_scratch_reserve(&v->l2advs, n * pool->n_l2advs, sizeof(*l2advs));
+        bitmaps = l2view_scratch_reserve(&v->local, n * bitmap_words, sizeof(*bitmaps));
+        memset(bitmaps, 0, n * bitmap_words * sizeof(*bitmaps));
+        (void)l2view_scratch_reserve(&v->ranks, t->n_nodes, sizeof(struct elect_node_result));
         n = 0;
         for (const struct l2view_claim *c = vip->claims; c; c = c->next_in_vip, n++) {
-                uint64_t *local = (uint64_t *)v->local.p + n * bitmap_words;
+                uint64_t *local = bitmaps + n * bitmap_words;
 
-                claim_fill(&claims[n], c->s->o, c->s->any_endpoint, pool,
-                        (const struct elect_l2adv **)v->l2advs.p + n * pool->n_l2advs, local);
-                for (const struct l2view_endpointslice_ref *ref = c->s->endpointslices;
+                assert(c->s->o); /* view_run() has presented every deleted Service. */
+                claim_fill(&claims[n], c->s->o, c->s->any_endpoint, pool, l2advs + n * pool->n_l2advs, local);
+                for (const struct view_endpointslice_ref *ref = c->s->endpointslices;
                         ref && claims[n].local_policy; ref = ref->next)
                         claim_mark_local_endpoints(v->cluster, ref->o, local);
                 if (n == 0 || ip_cmp(&c->s->claims->ip, key) < 0)
@@ -43,7 +40,6 @@ static int fill_input(struct l2view *v, const struct l2view_vip *vip, const stru
         *in = (struct elect_input){
                 .nodes = t->nodes, .n_nodes = t->n_nodes, .claims = claims, .n_claims = n
         };
-        return 0;
 }
 
 /* Returns ELECT_ANNOUNCED if this node was elected for the claim, or else the reason why this node does not
@@ -101,53 +97,47 @@ const struct cluster_pool *l2view_pool_of(const struct l2view *v, const struct l
         return claim_find_pool(v->cluster, &vip->ip, next_service, &at);
 }
 
-/* Builds the VIP's candidate list. Without such lists, returns this node's interfaces in *ret if it is elected. */
-static int build_entry(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in,
-        const struct elect_result *res, struct ifset **ret)
+/* Builds the VIP's candidate list. Without such lists, returns this node's interfaces if it is elected. */
+static struct ifset *build_entry(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in,
+        const struct elect_result *res)
 {
         if (res->chosen == SIZE_MAX)
-                return 0;
-        if (v->use_candidate_lists)
-                return l2view_build_candidates(v, vip, in, res->n_candidates);
+                return NULL;
+        if (v->use_candidate_lists) {
+                l2view_build_candidates(v, vip, in, res->n_candidates);
+                return NULL;
+        }
         if (res->chosen != cluster_tables(v->cluster)->self_index)
-                return 0;
-        return l2view_interfaces_of(v, in, res->chosen, ret);
+                return NULL;
+        return l2view_interfaces_of(v, in, res->chosen);
 }
 
-int l2view_elect_vip(struct l2view *v, struct l2view_vip *vip)
+size_t l2view_elect_vip(struct l2view *v, struct l2view_vip *vip)
 {
         const struct cluster_pool *pool = l2view_pool_of(v, vip);
         const size_t self = cluster_tables(v->cluster)->self_index;
         struct elect_result res = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX };
-        struct ifset *interfaces = NULL;
+        struct ifset *interfaces;
         struct elect_input in = { 0 };
         char text[IP_TEXT_MAX];
-        size_t n = 0;
+        size_t n = 0, n_placed = 0;
         struct ip key;
-        int r, n_placed = 0;
 
-        /* Step 1 (claims.c) is complete, so every claim belongs to a Service that still exists. */
-        assert(!v->dirty && vip->claims);
+        assert(vip->claims);
         if (pool) {
-                r = fill_input(v, vip, pool, &in, &key);
-                if (r < 0)
-                        return r;
+                fill_input(v, vip, pool, &in, &key);
                 in.key = ip_format(&key, text);
                 if (v->use_spread_groups)
-                        n_placed = spread_apply(&in, &key, &v->spread_groups, v->cluster, v->elect);
-                r = n_placed < 0 ? n_placed : elect_run(&res, v->elect, &in, v->ranks.p);
-                if (r < 0)
-                        return r;
+                        n_placed = (size_t)spread_apply(&in, &key, &v->spread_groups, v->cluster, v->elect);
+                elect_run(&res, v->elect, &in, v->ranks.p);
                 if (self != SIZE_MAX)
                         vip->local_reason = ((const struct elect_node_result *)v->ranks.p)[self].status;
         }
-        r = build_entry(v, vip, &in, &res, &interfaces);
-        if (r < 0)
-                return r;
+        interfaces = build_entry(v, vip, &in, &res);
         for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)
                 c->reason = pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
         store_result(v, vip, &res, interfaces);
         l2view_update_forwarding_check(v, vip, &in);
-        r = l2view_update_probe_only(v, vip, &in);
-        return r < 0 ? r : n_placed;
+        l2view_update_probe_only(v, vip, &in);
+        return n_placed;
 }

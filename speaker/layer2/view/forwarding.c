@@ -11,7 +11,7 @@ struct l2view_check_target {
         uint16_t port, digest;
 };
 
-static struct l2view_check_target target_of(const struct l2view_service *s)
+static struct l2view_check_target target_of(const struct view_service *s)
 {
         const uint16_t port = s->o->tcp_port;
         bool has_hints = false;
@@ -19,7 +19,7 @@ static struct l2view_check_target target_of(const struct l2view_service *s)
 
         if (port == 0)
                 return (struct l2view_check_target){ CHECK_NONE, 0, 0 };
-        for (const struct l2view_endpointslice_ref *ref = s->endpointslices; ref; ref = ref->next) {
+        for (const struct view_endpointslice_ref *ref = s->endpointslices; ref; ref = ref->next) {
                 has_hints |= ref->o->has_hints;
                 digest = (uint16_t)(digest + ref->o->digest);
         }

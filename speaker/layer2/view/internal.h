@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* internal - types and functions shared by the files in speaker/view. No other code may include this header.
+/* internal - types and functions shared by the files in this folder. No other code may include this header.
  * Pure: no I/O, clock or logging.
  *
  * The files form layers, and each file calls only files that are listed above it:
@@ -12,10 +12,10 @@
  *   candidates.c  the candidate list of a VIP
  *   probe_only.c  the node that probes a new VIP without endpoints
  *   vips.c        the table of VIPs
- *   claims.c      step 1: the addresses that a Service claims
+ *   claims.c      step 1: the claims on each VIP
  *   elect.c       step 2: the election for a VIP
  *   report.c      step 3: the changes to report for a Service
- *   view.c        updates, queries, and the loop that runs the three steps
+ *   l2view.c      updates, queries, and the loop that runs steps 2 and 3
  *
  * link_health.c has its own header and calls none of these files. */
 #include <string.h>
@@ -31,55 +31,40 @@
 #define L2VIEW_CANDIDATES_MAX 3 /* l2view_counts.candidates does not distinguish larger numbers. */
 #define L2VIEW_NOT_ELECTED    UINT8_MAX /* In place of a number of candidates: the VIP has no election result. */
 
-struct l2view_endpointslice_ref { /* One EndpointSlice of a Service. */
-        struct l2view_endpointslice_ref *next;
-        const struct endpointslice *o;
-};
-
-struct l2view_claim { /* A claim: one IP address in the status of one Service. */
-        struct l2view_claim *next; /* The Service's next claim, in the order of the Service's status. */
+struct l2view_claim { /* The slot of a view_claim. */
         struct l2view_claim *next_in_vip;
-        struct l2view_service *s;
-        struct l2view_vip *vip; /* NULL if the Service no longer has this address. */
+        struct view_service *s;
+        struct l2view_vip *vip; /* NULL until the claim has been presented, and after it has been lost. */
         /* The interfaces last reported to on_change, the callback of l2view_run(). */
         struct ifset *reported_interfaces;
-        struct ip ip;
         enum l2view_state state : 8; /* The state last reported to on_change. */
-        enum elect_reason reason : 8; /* The result of the election, or why the claim was dropped. */
+        enum elect_reason reason : 8; /* The result of the election, or why the claim was lost. */
         /* The reason last reported to on_change, under which l2view_counts.reasons counts this claim. */
-        enum elect_reason counted;
+        enum elect_reason counted : 8;
         /* The value of l2view_address.local_reason last reported to on_change. */
-        enum elect_node_status local_reason;
+        enum elect_node_status local_reason : 8;
 };
 
-/* A Service. An entry also exists for a Service that is absent but that EndpointSlices refer to. */
-struct l2view_service {
-        struct tree_node node; /* Ordered by namespace and name. */
-        const struct service *o; /* NULL if the Service was deleted or has not been seen yet. */
-        struct l2view_endpointslice_ref *endpointslices;
-        /* Storage for one element of that list, because most Services have only one. Free if its `o` is NULL. */
-        struct l2view_endpointslice_ref embedded_ref;
-        struct l2view_claim *claims;
-        /* Claims on addresses that the Service has lost, until the loss is reported. */
-        struct l2view_claim *dropped;
-        struct l2view_service *next_dirty, *next_report;
-        TAILQ_ENTRY(l2view_service) grace_link;
-        uint64_t grace_until_ms; /* End of the endpoint grace period; 0 if no grace period is running. */
-        /* The Service is on the list for step 1, for step 3, or of running grace periods, respectively. */
-        bool dirty : 1, needs_report : 1, in_grace : 1;
-        bool any_endpoint : 1; /* Election input: the Service has a usable endpoint, or is in its grace period. */
-        bool had_endpoint : 1; /* The value of any_endpoint at the last evaluation. */
-        enum elect_reason reported_reason : 8; /* The value of `counted` last reported to on_change. */
-        /* The reason why the Service claims no address. L2VIEW_UNCOUNTED if the Service has a claim or is not
-         * handled by this load balancer. */
-        enum elect_reason counted;
-        char key[]; /* "<ns>\0<name>" */
+struct l2view_lost_claim { /* A copy of a claim that its Service has lost, until the loss is reported. */
+        struct l2view_lost_claim *next;
+        struct l2view_claim claim;
+        struct ip ip;
 };
 
-static inline const char *l2view_service_name(const struct l2view_service *s)
-{
-        return s->key + strlen(s->key) + 1;
-}
+struct l2view_service { /* The slot of a view_service. */
+        struct l2view_lost_claim *lost;
+        struct view_service *next_report;
+        bool needs_report; /* The Service is on the list for step 3, which holds its entry. */
+        /* See l2view_change.no_address_reason: its current value, and the value last reported to on_change. */
+        enum elect_reason no_address_reason : 8, reported_reason : 8;
+};
+
+/* Who answers for a VIP, as the dataplane thread has reported it. The control loop has no other record of that. */
+enum l2view_owner {
+        L2VIEW_OWNER_PEER, /* The node in l2view_vip.owner_name; without a name, no host or an unknown one. */
+        L2VIEW_OWNER_SELF, /* This node. The VIP is then "active", and is kept even if no Service claims it. */
+        L2VIEW_OWNER_FOREIGN, /* A host that is not a speaker. */
+};
 
 /* One IP address, shared by all Services that claim it. The fields that l2view_desired() reads for every VIP
  * come first. */
@@ -89,10 +74,7 @@ struct l2view_vip {
         /* This node is, or has been, in the VIP's candidate list, so the VIP is part of the desired set. */
         bool published : 1;
         bool dirty : 1;
-        bool active : 1; /* Set by l2view_set_active(). An active VIP is kept even if no Service claims it. */
-        /* l2view_set_inactive() reported that a foreign host (not a speaker) owns the VIP. See also
-         * owner_name. */
-        bool foreign_owner : 1;
+        enum l2view_owner owner : 2;
         bool comparable : 1; /* See desired_vip.comparable. */
         bool probe_only : 1; /* The VIP is part of the desired set with desired_vip.probe_only. */
         bool was_announced : 1; /* Some node has been elected for the VIP, or this node has answered for it. */
@@ -121,6 +103,8 @@ struct l2view_scratch { /* A growable buffer that is reused between calls. */
 };
 
 struct l2view {
+        struct view *view;
+        struct view_slots slots;
         char *lb_class, *node;
         bool use_candidate_lists, probe_new_vips, desired_changed;
         bool node_ineligible; /* This node may not announce any VIP; see desired.node_ineligible. */
@@ -129,21 +113,16 @@ struct l2view {
         bool own_node_draining, own_node_changed;
         bool node_draining; /* See desired.node_draining. */
         struct tree draining_nodes; /* See draining.c. */
-        uint32_t grace_ms;
         struct cluster *cluster;
         struct elect *elect;
         struct spread_groups spread_groups;
         bool use_spread_groups;
-        struct tree services;
         TAILQ_HEAD(, l2view_vip) vips; /* Oldest first. */
         struct l2view_vip **sorted; /* The same VIPs, sorted by IP address. */
         size_t n_sorted, cap_sorted;
         struct candidate_list_table candidate_lists;
         struct ifset_table interfaces, owner_names;
-        struct l2view_service *dirty, *report; /* Stacks of the Services that await step 1 and step 3. */
-        /* The Services in their grace period. A FIFO queue is enough, because all grace periods have the same
-         * length. A Service whose grace period restarts moves to the end. */
-        TAILQ_HEAD(, l2view_service) grace_queue;
+        struct view_service *report; /* Stack of the Services that await step 3. */
         struct l2view_vip *dirty_vips; /* Stack of the VIPs that await step 2. */
         /* IP addresses of the VIPs that changed since the last l2view_next_desired(). */
         struct l2view_scratch changed;
@@ -153,12 +132,27 @@ struct l2view {
         size_t changes_left;
         struct link_health link_health;
         /* Temporary arrays, kept here to avoid an allocation for each Service and each election. */
-        struct l2view_scratch ips, ranks, claims, l2advs, local, names, addresses, order;
+        struct l2view_scratch ranks, claims, l2advs, local, names, addresses, order;
         enum node_meta_reach (*reachability)(
                 void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);
         void *reachability_ctx;
         struct l2view_counts counts;
 };
+
+static inline struct l2view_claim *l2view_claim_of(const struct l2view *v, struct view_claim *claim)
+{
+        return view_claim_slot(v->slots, claim);
+}
+
+static inline struct l2view_service *l2view_service_of(const struct l2view *v, struct view_service *s)
+{
+        return view_service_slot(v->slots, s);
+}
+
+static inline bool l2view_is_active(const struct l2view_vip *vip)
+{
+        return vip->owner == L2VIEW_OWNER_SELF;
+}
 
 /* ---- state.c ---- */
 
@@ -166,16 +160,13 @@ struct l2view {
 size_t l2view_vip_position(const struct l2view *v, const struct ip *ip);
 struct l2view_vip *l2view_find_vip(
         const struct l2view *v, const struct ip *ip); /* NULL if there is no entry. */
-/* Grows @s to hold @n items of @size bytes. Returns 0 or -ENOMEM. */
-int l2view_scratch_reserve(struct l2view_scratch *s, size_t n, size_t size) MUST_CHECK;
-/* These functions add an item to the work list of step 1, 2 and 3 respectively, unless the item is already on
- * that list. They never fail. */
-void l2view_mark_service(struct l2view *v, struct l2view_service *s);
+/* Grows @s to hold @n items of @size bytes, and returns its buffer. */
+void *l2view_scratch_reserve(struct l2view_scratch *s, size_t n, size_t size);
+/* These functions add an item to the work list of step 2 and 3 respectively, unless it is already on that list. */
 void l2view_mark_vip(struct l2view *v, struct l2view_vip *vip);
-void l2view_mark_report(struct l2view *v, struct l2view_service *s);
-/* Moves one item from the counter for reason *at to the counter for @now, and stores @now in *at.
- * L2VIEW_UNCOUNTED has no counter. */
-void l2view_count_reason(struct l2view *v, enum elect_reason *at, enum elect_reason now);
+void l2view_mark_report(struct l2view *v, struct view_service *s);
+/* Moves one item from the counter for the reason @old to that for @now. L2VIEW_UNCOUNTED has no counter. */
+void l2view_count_reason(struct l2view *v, enum elect_reason old, enum elect_reason now);
 /* Sets the VIP's number of eligible nodes and updates l2view_counts.candidates. SIZE_MAX is not counted. */
 void l2view_count_candidates(struct l2view *v, struct l2view_vip *vip, size_t now);
 /* Sets the claim's reported state and updates l2view_counts.announced. */
@@ -183,7 +174,7 @@ void l2view_set_claim_state(struct l2view *v, struct l2view_claim *c, enum l2vie
 
 /* ---- publish.c ---- */
 
-/* Notes that the VIP's entry in the desired set may have changed. Never fails. */
+/* Notes that the VIP's entry in the desired set may have changed. */
 void l2view_mark_changed(struct l2view *v, const struct l2view_vip *vip);
 /* True if the VIP is part of the desired set as a VIP to announce. */
 bool l2view_is_published(const struct l2view *v, const struct l2view_vip *vip);
@@ -195,8 +186,8 @@ void l2view_update_forwarding_check(struct l2view *v, struct l2view_vip *vip, co
 
 /* ---- draining.c ---- */
 
-/* Records whether @node is cordoned or not Ready, and marks the VIPs that list it. Returns 0 or -ENOMEM. */
-int l2view_set_draining(struct l2view *v, const char *node, bool draining) MUST_CHECK;
+/* Records whether @node is cordoned or not Ready, and marks the VIPs that list it. */
+void l2view_set_draining(struct l2view *v, const char *node, bool draining);
 bool l2view_is_draining(const struct l2view *v, const char *node);
 /* Forgets the nodes that are no longer in the cluster tables, which must be up to date. */
 void l2view_prune_draining(struct l2view *v);
@@ -205,27 +196,25 @@ void l2view_free_draining(struct l2view *v);
 /* ---- candidates.c ---- */
 
 /* Builds the VIP's candidate list, including the interfaces that each node may use. A VIP that is not
- * published gets no list. Returns 0 or -ENOMEM. */
-int l2view_build_candidates(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in,
-        size_t n_candidates) MUST_CHECK;
+ * published gets no list. */
+void l2view_build_candidates(
+        struct l2view *v, struct l2view_vip *vip, const struct elect_input *in, size_t n_candidates);
 /* Takes over the reference to @list. NULL means that no node announces the VIP. */
 void l2view_set_candidates(struct l2view *v, struct l2view_vip *vip, struct candidate_list *list);
-/* Returns in *ret the union of the interfaces of all applicable L2Advertisements that select @node. A NULL
- * set means all interfaces. Returns 0 or -ENOMEM. */
-int l2view_interfaces_of(
-        struct l2view *v, const struct elect_input *in, size_t node, struct ifset **ret) MUST_CHECK;
+/* Returns a reference to the union of the interfaces of all applicable L2Advertisements that select @node. NULL
+ * means all interfaces. */
+struct ifset *l2view_interfaces_of(struct l2view *v, const struct elect_input *in, size_t node) MUST_CHECK;
 
 /* ---- probe_only.c ---- */
 
 /* Decides whether this node probes the VIP without announcing it. Call this last in the VIP's election @in, whose
- * claims and ranks it overwrites. Returns 0 or -ENOMEM. */
-int l2view_update_probe_only(
-        struct l2view *v, struct l2view_vip *vip, const struct elect_input *in) MUST_CHECK;
+ * claims and ranks it overwrites. */
+void l2view_update_probe_only(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in);
 void l2view_clear_probe_only(struct l2view *v, struct l2view_vip *vip);
 
 /* ---- vips.c ---- */
 
-/* Returns the entry for @ip, creating the entry if needed. Returns NULL if allocation fails. */
+/* Returns the entry for @ip, creating the entry if needed. */
 struct l2view_vip *l2view_get_vip(struct l2view *v, const struct ip *ip);
 /* Discards the election result of a VIP that no Service claims any longer. The entry stays in the table. */
 void l2view_clear_vip(struct l2view *v, struct l2view_vip *vip);
@@ -235,22 +224,20 @@ void l2view_free_vip(struct l2view *v, struct l2view_vip *vip);
 
 /* ---- claims.c ---- */
 
-/* Updates the claims of a Service to match its status. Returns 0 or -ENOMEM. */
-int l2view_refresh_service(struct l2view *v, struct l2view_service *s, uint64_t now_ms) MUST_CHECK;
-/* Frees the list of claims that starts at @c. Does not unlink the claims from their VIPs. */
-void l2view_free_claims(struct l2view *v, struct l2view_claim *c);
+/* Frees the lost claims of a Service. */
+void l2view_free_lost_claims(struct l2view *v, struct l2view_service *service);
 
 /* ---- elect.c ---- */
 
 /* Returns the pool that the VIP belongs to; see claim_find_pool(). */
 const struct cluster_pool *l2view_pool_of(const struct l2view *v, const struct l2view_vip *vip);
 /* Runs the election for a VIP, and marks the Services that claim the VIP for reporting. Returns the
- * number of extra elections that the VIP's spread group needed, or -ENOMEM. */
-int l2view_elect_vip(struct l2view *v, struct l2view_vip *vip) MUST_CHECK;
+ * number of extra elections that the VIP's spread group needed. */
+size_t l2view_elect_vip(struct l2view *v, struct l2view_vip *vip);
 
 /* ---- report.c ---- */
 
-/* Calls @on_change if the Service's addresses differ from the last report, and frees the dropped claims. All
- * VIPs of the Service must have been through the election. Returns 0, or -ENOMEM with nothing changed. */
-int l2view_report_service(struct l2view *v, struct l2view_service *s,
-        void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx) MUST_CHECK;
+/* Calls @on_change if the Service's addresses differ from the last report, and frees the lost claims. All
+ * VIPs of the Service must have been through the election. */
+void l2view_report_service(struct l2view *v, struct view_service *s,
+        void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx);

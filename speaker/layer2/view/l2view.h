@@ -1,41 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* view - the speaker's model of the cluster. Takes Services, EndpointSlices, Nodes, IPAddressPools and
- * L2Advertisements, runs an election for each VIP (a load balancer IP address), and reports the resulting
+/* l2view - adds the L2Advertisements, the live speakers and this node's interfaces to the view
+ * (speaker/view/view.h), runs an election for each VIP (a load balancer IP address), and reports the resulting
  * changes. Pure: no I/O, clock or logging.
  *
- * The caller passes in objects as the informers report them, which only marks work as pending. l2view_run()
- * then does the pending work. Services, EndpointSlices, pools and L2Advertisements are borrowed: each object
- * must stay valid until the next update call for that object. The order of the updates does not affect the
+ * Updates only mark work as pending. l2view_run() then does the pending work. L2Advertisements are borrowed: each
+ * object must stay valid until the next update call for that object. The order of the updates does not affect the
  * result.
  *
- * For an invalid L2Advertisement, the last valid version applies, or else the parts that could be parsed. For
- * an invalid pool, the ranges that could be parsed still apply, and so does any address that the controller
- * has recorded on a Service as allocated from that pool. An address that is in several pools belongs to the
- * oldest pool, with ties broken by name. */
-#include "common/api/endpointslice.h"
+ * For an invalid L2Advertisement, the last valid version applies, or else the parts that could be parsed. */
 #include "common/api/l2adv.h"
-#include "common/api/node.h"
-#include "common/api/pool.h"
-#include "common/api/service.h"
 #include "common/election/elect.h"
 #include "common/election/members.h"
 #include "speaker/layer2/shared/desired.h"
 #include "speaker/layer2/shared/node_meta.h"
 #include "speaker/layer2/view/link_health.h"
+#include "speaker/view/view.h"
 
 struct l2view;
 
-struct l2view_conf { /* Copied by l2view_new(), including the strings. `members` is borrowed. */
+struct l2view_conf { /* Copied by l2view_new(), including the strings. The other pointers are borrowed. */
+        struct view *view; /* Must not have a Service yet. */
         const char *node; /* This node's name. */
         const char *lb_class; /* --lb-class; "" if not set. */
-        bool ignore_exclude; /* --ignore-exclude-lb */
-        /* Grace period for which a deleted Node or L2Advertisement still counts, as does the last usable
-         * endpoint of a Service with externalTrafficPolicy Cluster. This keeps VIPs in place when an object
-         * is re-created or EndpointSlices are briefly empty. The former ranges of a pool count for longer;
-         * see common/election/cluster.h. Only withdrawals and moves are delayed. 0 disables the grace
-         * period. */
-        uint32_t grace_ms;
+        uint32_t grace_ms; /* Time for which a deleted L2Advertisement still counts. */
         const struct members *members;
         /* If true, l2view_desired() returns a candidate list with each VIP. If false, l2view_desired() returns
          * only the VIPs for which this node is elected. In both cases a VIP is reported as announced only
@@ -53,34 +41,28 @@ struct l2view_conf { /* Copied by l2view_new(), including the strings. `members`
         void *reachability_ctx;
 };
 
-int l2view_new(struct l2view **ret, const struct l2view_conf *conf) MUST_CHECK; /* Returns 0 or -ENOMEM. */
+struct l2view *l2view_new(const struct l2view_conf *conf);
+/* Call this before view_free(), and pass no further change of the view. */
 struct l2view *l2view_free(struct l2view *v);
-DEFINE_CLEANUP(struct l2view, l2view_free);
 
-/* The following functions apply one object update. @old is NULL for a new object, and @now is NULL for a
- * deleted object. Passing the same object as both is allowed. They return 0 or -ENOMEM; after -ENOMEM the
- * view lacks @now, and the caller should pass that object again. A deletion never fails. */
-int l2view_update_service(struct l2view *v, const struct object *old, const struct object *now) MUST_CHECK;
-int l2view_update_endpointslice(
-        struct l2view *v, const struct object *old, const struct object *now) MUST_CHECK;
-int l2view_update_pool(
-        struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-int l2view_update_l2adv(
-        struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-int l2view_update_node(
-        struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-/* Records the complete list of this node's interfaces. Returns 0 or -ENOMEM. After -ENOMEM, as before the
- * first call, all interfaces are assumed to be usable. */
-int l2view_update_links(
-        struct l2view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
+/* Takes a Service that view_run() presents. If one was left out, call view_present_all(). */
+void l2view_update_claims(struct l2view *v, const struct view_change *change);
+/* Each applies one object update, in addition to that of the view. @old is NULL for a new object, and @now is NULL
+ * for a deleted object. */
+void l2view_update_service(struct l2view *v, const struct object *old, const struct object *now);
+void l2view_update_node(struct l2view *v, const struct object *now);
+void l2view_update_l2adv(
+        struct l2view *v, const struct object *old, const struct object *now, uint64_t now_ms);
+/* Records the complete list of this node's interfaces. Before the first call, all interfaces are assumed to be
+ * usable. */
+void l2view_update_links(struct l2view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms);
 /* Notifies the view that the results of l2view_conf.members have changed. */
 void l2view_members_changed(struct l2view *v);
 /* Sets whether elections honor spread groups (common/election/spread.h). Initially they do not. */
 void l2view_use_spread_groups(struct l2view *v, bool use);
 /* Records that this node now answers for @ip. The call may come before any Service claims the address (has it
- * in its status), and the state persists while the address passes from one Service to another. Returns 0, or
- * -ENOMEM if the state was not recorded. */
-int l2view_set_active(struct l2view *v, const struct ip *ip) MUST_CHECK;
+ * in its status), and the state persists while the address passes from one Service to another. */
+void l2view_set_active(struct l2view *v, const struct ip *ip);
 /* Records that this node does not answer for @ip. @new_owner is the node that does, or NULL if there is no
  * owner or the owner is unknown. @foreign is true if the owner is a host that is not a speaker. */
 void l2view_set_inactive(struct l2view *v, const struct ip *ip, const char *new_owner, bool foreign);
@@ -126,9 +108,8 @@ struct l2view_change { /* A change to one Service. All pointers are valid only d
  * @on_change for each Service with an address whose state changed, whose interfaces changed while this node
  * should announce it, or whose reason changed. @on_change must not update the view.
  *
- * Returns 0 if all work is done, 1 if the caller should call again, or -ENOMEM if the caller should retry
- * later. No work is lost on failure. */
-int l2view_run(struct l2view *v, uint64_t now_ms, size_t budget,
+ * Call this directly after view_run(). Returns true if all work is done. */
+bool l2view_run(struct l2view *v, uint64_t now_ms, size_t budget,
         void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx) MUST_CHECK;
 bool l2view_is_dirty(const struct l2view *v); /* True if l2view_run() has pending work. */
 /* Returns the time at which l2view_run() must be called even without updates, or UINT64_MAX. */
@@ -138,11 +119,10 @@ uint64_t l2view_deadline(const struct l2view *v);
 bool l2view_desired_changed(struct l2view *v);
 /* Builds a new, sealed desired set (shared/desired.h) with all VIPs of this node. VIPs whose interfaces do
  * not exist are included, because the interfaces may appear later. */
-int l2view_desired(const struct l2view *v, struct desired **ret) MUST_CHECK;
+struct desired *l2view_desired(const struct l2view *v) MUST_CHECK;
 /* Builds the next set to publish: either a full set, or a partial set with the changes since the previous
- * call. The dataplane thread must receive every set that this function returns. Returns 0 or -ENOMEM; no
- * change is lost on failure. */
-int l2view_next_desired(struct l2view *v, struct desired **ret) MUST_CHECK;
+ * call. The dataplane thread must receive every set that this function returns. */
+struct desired *l2view_next_desired(struct l2view *v) MUST_CHECK;
 
 struct l2view_active_vip { /* One VIP that this node answers for, and one Service that uses the VIP. */
         struct ip ip;
@@ -174,6 +154,5 @@ struct l2view_counts {
         size_t reasons[ELECT_N_REASONS];
         size_t candidates[4]; /* Number of addresses with 0, 1, 2, and 3 or more eligible nodes. */
         size_t services, nodes, addresses, announced;
-        size_t own_nodes; /* 1 if the cluster has a Node with this node's name, otherwise 0. */
 };
 void l2view_count(const struct l2view *v, struct l2view_counts *ret);

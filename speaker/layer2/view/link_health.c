@@ -4,7 +4,6 @@
  * requests on that LAN. */
 #include "speaker/layer2/view/link_health.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -83,7 +82,7 @@ static bool has_ifindex(const struct link_state_iface *links, size_t n, unsigned
         return i < n;
 }
 
-int link_health_set(
+void link_health_set(
         struct link_health *health, const struct link_state_iface *links, size_t n, uint64_t now_ms)
 {
         size_t size = (n + health->n + 1) * sizeof(struct link_health_entry), subnets = 0, n_removed = 0;
@@ -101,10 +100,6 @@ int link_health_set(
         for (size_t i = 0; i < health->n; i++)
                 subnets += health->links[i].link.n_subnets;
         now.links = xcalloc(1, size + subnets * sizeof(*subnet_buf));
-        if (!now.links) {
-                link_health_fini(health);
-                return -ENOMEM;
-        }
         subnet_buf = (struct ip_prefix *)(void *)((char *)now.links + size);
         for (size_t i = 0; i < n; i++)
                 add_entry(&now, &links[i], find_by_name(health, links[i].name), &subnet_buf);
@@ -125,7 +120,6 @@ int link_health_set(
         free(health->links);
         *health = now;
         update_deadline(health);
-        return 0;
 }
 
 bool link_health_tick(struct link_health *health, uint64_t now_ms)

@@ -23,10 +23,9 @@ struct link_health {
         uint64_t due_ms; /* See link_health_deadline(). */
 };
 
-/* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @health to its
- * initial state. */
-int link_health_set(struct link_health *health, const struct link_state_iface *links, size_t n,
-        uint64_t now_ms) MUST_CHECK;
+/* Records the complete list of current interfaces. */
+void link_health_set(
+        struct link_health *health, const struct link_state_iface *links, size_t n, uint64_t now_ms);
 void link_health_fini(struct link_health *health);
 /* Advances the time. Returns true if the results of link_health_state() may have changed. */
 bool link_health_tick(struct link_health *health, uint64_t now_ms);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses the node that probes a new VIP whose Services have no endpoints yet. A conflict is then known within
  * moments of the assignment, before anything else depends on the IP. Pure: no I/O, clock or logging. */
-#include <errno.h>
 
 #include "speaker/layer2/view/internal.h"
 
@@ -10,7 +9,9 @@ static void store(struct l2view *v, struct l2view_vip *vip, bool probe_only, str
 {
         if (probe_only != vip->probe_only) {
                 l2view_mark_changed(v, vip);
-                vip->foreign_owner = false; /* Failover starts afresh, and reports a conflict again. */
+                /* Failover starts afresh, and reports a conflict again. */
+                if (vip->owner == L2VIEW_OWNER_FOREIGN)
+                        vip->owner = L2VIEW_OWNER_PEER;
         } else if (interfaces != vip->probe_interfaces) {
                 l2view_mark_changed(v, vip);
         }
@@ -40,19 +41,15 @@ static bool assume_endpoints(struct l2view *v, const struct elect_input *in)
         return any;
 }
 
-int l2view_update_probe_only(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in)
+void l2view_update_probe_only(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in)
 {
         struct elect_result res = { .chosen = SIZE_MAX };
-        struct ifset *interfaces = NULL;
         bool is_wanted, is_chosen;
 
-        vip->was_announced |= vip->chosen != SIZE_MAX || vip->active;
+        vip->was_announced |= vip->chosen != SIZE_MAX || l2view_is_active(vip);
         is_wanted = v->probe_new_vips && !vip->was_announced && assume_endpoints(v, in);
-        if (is_wanted && elect_run(&res, v->elect, in, v->ranks.p) < 0)
-                return -ENOMEM;
+        if (is_wanted)
+                elect_run(&res, v->elect, in, v->ranks.p);
         is_chosen = res.chosen != SIZE_MAX && res.chosen == cluster_tables(v->cluster)->self_index;
-        if (is_chosen && l2view_interfaces_of(v, in, res.chosen, &interfaces) < 0)
-                return -ENOMEM;
-        store(v, vip, is_chosen, interfaces);
-        return 0;
+        store(v, vip, is_chosen, is_chosen ? l2view_interfaces_of(v, in, res.chosen) : NULL);
 }

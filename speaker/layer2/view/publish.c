@@ -5,7 +5,6 @@
  * change does not depend on the number of VIPs. After a certain fraction of the VIPs has changed, a full set
  * is published. That lets the dataplane thread release memory, nodes and packet filter ranges that only
  * removed VIPs needed. */
-#include <errno.h>
 
 #include "speaker/layer2/view/internal.h"
 
@@ -43,7 +42,7 @@ static bool is_desired(const struct l2view *v, const struct l2view_vip *vip)
         return vip->probe_only || l2view_is_published(v, vip);
 }
 
-static int add_vip(struct desired *d, const struct l2view_vip *vip)
+static void add_vip(struct desired *d, const struct l2view_vip *vip)
 {
         const struct ifset *interfaces = vip->probe_only ? vip->probe_interfaces : vip->interfaces;
         const struct desired_vip entry = { .ip = vip->ip,
@@ -54,64 +53,64 @@ static int add_vip(struct desired *d, const struct l2view_vip *vip)
                 .n_interfaces = (uint32_t)ifset_count(interfaces),
                 .interfaces = ifset_names(interfaces),
                 .candidates = vip->candidates };
-        int at = desired_put(d, &entry);
 
-        return MIN(at, 0);
+        (void)!desired_put(d, &entry);
 }
 
-int l2view_desired(const struct l2view *v, struct desired **ret)
+static struct desired *seal(const struct l2view *v, struct desired *d)
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        d->node_ineligible = v->node_ineligible;
+        d->node_draining = v->node_draining;
+        desired_seal(d);
+        return d;
+}
+
+struct desired *l2view_desired(const struct l2view *v)
+{
+        struct desired *d = NULL;
         size_t n = 0;
 
         for (size_t i = 0; i < v->n_sorted; i++)
                 n += is_desired(v, v->sorted[i]);
-        if (desired_new(&d, n + n / FULL_SET_DIVISOR) < 0)
-                return -ENOMEM;
+        (void)!desired_new(&d, n + n / FULL_SET_DIVISOR);
         for (size_t i = 0; i < v->n_sorted; i++)
-                if (is_desired(v, v->sorted[i]) && add_vip(d, v->sorted[i]) < 0)
-                        return -ENOMEM;
-        d->node_ineligible = v->node_ineligible;
-        d->node_draining = v->node_draining;
-        desired_seal(d);
-        *ret = TAKE(d);
-        return 0;
+                if (is_desired(v, v->sorted[i]))
+                        add_vip(d, v->sorted[i]);
+        return seal(v, d);
 }
 
-static int add_change(const struct l2view *v, struct desired *d, const struct ip *ip)
+static void add_change(const struct l2view *v, struct desired *d, const struct ip *ip)
 {
         const struct l2view_vip *vip = l2view_find_vip(v, ip);
         int at;
 
-        if (vip && is_desired(v, vip))
-                return add_vip(d, vip);
+        if (vip && is_desired(v, vip)) {
+                add_vip(d, vip);
+                return;
+        }
         at = desired_put(d, &(struct desired_vip){ .ip = *ip });
-        if (at >= 0)
-                d->vips[at].removed = true;
-        return MIN(at, 0);
+        d->vips[at].removed = true;
 }
 
-int l2view_next_desired(struct l2view *v, struct desired **ret)
+static struct desired *partial_set(const struct l2view *v)
 {
-        CLEANUP(desired_freep) struct desired *d = NULL;
+        struct desired *d = NULL;
 
-        if (v->changes_left == 0) {
-                if (l2view_desired(v, &d) < 0 ||
-                        l2view_scratch_reserve(&v->changed, d->n / FULL_SET_DIVISOR, sizeof(struct ip)) < 0)
-                        return -ENOMEM;
+        (void)!desired_new(&d, v->n_changed);
+        for (size_t i = 0; i < v->n_changed; i++)
+                add_change(v, d, (const struct ip *)v->changed.p + i);
+        d->is_partial = true;
+        return seal(v, d);
+}
+
+struct desired *l2view_next_desired(struct l2view *v)
+{
+        struct desired *d = v->changes_left > 0 ? partial_set(v) : l2view_desired(v);
+
+        if (!d->is_partial) {
                 v->changes_left = d->n / FULL_SET_DIVISOR;
-        } else {
-                if (desired_new(&d, v->n_changed) < 0)
-                        return -ENOMEM;
-                for (size_t i = 0; i < v->n_changed; i++)
-                        if (add_change(v, d, (const struct ip *)v->changed.p + i) < 0)
-                                return -ENOMEM;
-                d->is_partial = true;
-                d->node_ineligible = v->node_ineligible;
-                d->node_draining = v->node_draining;
-                desired_seal(d);
+                (void)l2view_scratch_reserve(&v->changed, v->changes_left, sizeof(struct ip));
         }
         v->n_changed = 0;
-        *ret = TAKE(d);
-        return 0;
+        return d;
 }

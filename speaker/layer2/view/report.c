@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Step 3 of the view: derives the state of each address of a Service from the election, the failover state
  * and the link health, and reports what has changed. Pure: no I/O, clock or logging. */
-#include <errno.h>
 
 #include "speaker/layer2/view/internal.h"
 
@@ -38,40 +37,65 @@ static void apply_link_state(
         }
 }
 
-static struct l2view_address address_of(const struct l2view *v, const struct l2view_claim *c)
+/* Sets the state of an address that this node should announce, according to its owner and the interfaces. */
+static void apply_owner(const struct l2view *v, const struct l2view_claim *c, struct l2view_address *a)
 {
-        const struct cluster_tables *t = cluster_tables(v->cluster);
-        const struct cluster_pool *pool =
-                c->vip ? l2view_pool_of(v, c->vip) : cluster_pool_of(v->cluster, &c->ip);
-        struct l2view_address a = { .ip = c->ip, .was = c->state, .reason = c->reason };
+        const struct l2view_vip *vip = c->vip;
         enum link_state link_state;
 
-        a.pool = pool ? (*pool->object)->name : "";
-        if (!c->vip)
-                return a;
-        assert(!c->vip->dirty); /* Otherwise `chosen` may be an index into an older node table. */
-        if (c->vip->chosen != SIZE_MAX)
-                a.winner = t->nodes[c->vip->chosen].name;
-        if (c->vip->owner_name)
-                a.winner = ifset_names(c->vip->owner_name)[0];
-        a.foreign_owner = c->vip->foreign_owner;
-        if (a.reason == ELECT_NO_CANDIDATE)
-                a.local_reason = c->vip->local_reason;
-        /* Higher-ranked nodes could not take the VIP, so this node did. */
-        if (v->use_candidate_lists && c->vip->active && c->reason == ELECT_NOT_OWNER)
-                a.reason = ELECT_ANNOUNCED;
-        if (a.reason != ELECT_ANNOUNCED)
-                return a;
-        a.interfaces = ifset_names(c->vip->interfaces);
-        a.n_interfaces = ifset_count(c->vip->interfaces);
-        link_state = link_health_state(&v->link_health, &c->ip, a.interfaces, a.n_interfaces);
-        if (!c->vip->owner_name)
-                a.winner = c->vip->active ? v->node : NULL;
-        if (!c->vip->active && !cannot_become_active(v, c->vip, link_state))
-                a.reason = a.foreign_owner ? ELECT_CONFLICT : ELECT_NOT_OWNER;
+        a->interfaces = ifset_names(vip->interfaces);
+        a->n_interfaces = ifset_count(vip->interfaces);
+        link_state = link_health_state(&v->link_health, &vip->ip, a->interfaces, a->n_interfaces);
+        if (!vip->owner_name)
+                a->winner = l2view_is_active(vip) ? v->node : NULL;
+        if (l2view_is_active(vip) || cannot_become_active(v, vip, link_state))
+                apply_link_state(c, link_state, a);
         else
-                apply_link_state(c, link_state, &a);
+                a->reason = a->foreign_owner ? ELECT_CONFLICT : ELECT_NOT_OWNER;
+}
+
+static const char *winner_of(const struct l2view *v, const struct l2view_vip *vip)
+{
+        assert(!vip->dirty); /* Otherwise `chosen` may be an index into an older node table. */
+        if (vip->owner_name)
+                return ifset_names(vip->owner_name)[0];
+        return vip->chosen != SIZE_MAX ? cluster_tables(v->cluster)->nodes[vip->chosen].name : NULL;
+}
+
+static const char *pool_name(const struct cluster_pool *pool)
+{
+        return pool ? (*pool->object)->name : "";
+}
+
+static struct l2view_address address_of(const struct l2view *v, const struct l2view_claim *c)
+{
+        const struct l2view_vip *vip = c->vip;
+        struct l2view_address a = { .ip = vip->ip,
+                .was = c->state,
+                .reason = c->reason,
+                .winner = winner_of(v, vip),
+                .foreign_owner = vip->owner == L2VIEW_OWNER_FOREIGN,
+                .pool = pool_name(l2view_pool_of(v, vip)) };
+        /* Higher-ranked nodes could not take the VIP, so this node did. */
+        const bool has_taken_over =
+                v->use_candidate_lists && l2view_is_active(vip) && c->reason == ELECT_NOT_OWNER;
+
+        if (a.reason == ELECT_NO_CANDIDATE)
+                a.local_reason = vip->local_reason;
+        if (has_taken_over)
+                a.reason = ELECT_ANNOUNCED;
+        if (a.reason == ELECT_ANNOUNCED)
+                apply_owner(v, c, &a);
+        a.reason_changed = c->counted != a.reason || c->local_reason != a.local_reason;
         return a;
+}
+
+static struct l2view_address lost_address_of(const struct l2view *v, const struct l2view_lost_claim *lost)
+{
+        return (struct l2view_address){ .ip = lost->ip,
+                .was = lost->claim.state,
+                .reason = lost->claim.reason,
+                .pool = pool_name(cluster_pool_of(v->cluster, &lost->ip)) };
 }
 
 static bool is_different(const struct l2view_claim *c, const struct l2view_address *a)
@@ -82,54 +106,61 @@ static bool is_different(const struct l2view_claim *c, const struct l2view_addre
 
 static void record_reported(struct l2view *v, struct l2view_claim *c, const struct l2view_address *a)
 {
-        struct ifset *interfaces = c->vip && a->now != L2VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
+        struct ifset *interfaces = a->now != L2VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
 
         ifset_ref(interfaces);
         ifset_unref(&v->interfaces, c->reported_interfaces);
         c->reported_interfaces = interfaces;
         l2view_set_claim_state(v, c, a->now);
         c->local_reason = a->local_reason;
-        if (c->vip)
-                l2view_count_reason(v, &c->counted, a->reason);
+        l2view_count_reason(v, c->counted, a->reason);
+        c->counted = a->reason;
 }
 
-int l2view_report_service(struct l2view *v, struct l2view_service *s,
+static size_t count_addresses(const struct view_service *s, const struct l2view_service *service)
+{
+        size_t n = 0;
+
+        for (const struct view_claim *claim = s->claims; claim; claim = claim->next)
+                n++;
+        for (const struct l2view_lost_claim *lost = service->lost; lost; lost = lost->next)
+                n++;
+        return n;
+}
+
+void l2view_report_service(struct l2view *v, struct view_service *s,
         void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx)
 {
-        struct l2view_change change = { .ns = s->key, .name = l2view_service_name(s), .service = s->o };
-        struct l2view_address *addresses;
-        bool different = false, reasons = s->counted != s->reported_reason;
-        size_t n = 0;
+        struct l2view_service *service = l2view_service_of(v, s);
+        const size_t n = count_addresses(s, service);
+        struct l2view_address *a = l2view_scratch_reserve(&v->addresses, n, sizeof(*a));
+        struct l2view_change change = { .ns = s->ns,
+                .name = view_service_name(s),
+                .service = s->o,
+                .addresses = a,
+                .n = n,
+                .no_address_reason = service->no_address_reason };
+        bool different = false, reasons = service->no_address_reason != service->reported_reason;
 
         /* After a Node, pool or L2Advertisement has changed, the result of cluster_tables() may point to
          * deleted objects until it is rebuilt. */
         assert(!cluster_is_changed(v->cluster));
-        for (const struct l2view_claim *c = s->claims; c; c = c->next)
-                n++;
-        for (const struct l2view_claim *c = s->dropped; c; c = c->next)
-                n++;
-        if (l2view_scratch_reserve(&v->addresses, n, sizeof(*addresses)) < 0)
-                return -ENOMEM;
-        addresses = v->addresses.p;
-        for (struct l2view_claim *list = s->claims, *next = s->dropped; list || next;
-                list = next, next = NULL) {
-                for (struct l2view_claim *c = list; c; c = c->next) {
-                        addresses[change.n] = address_of(v, c);
-                        addresses[change.n].reason_changed = c->vip &&
-                                (c->counted != addresses[change.n].reason ||
-                                        c->local_reason != addresses[change.n].local_reason);
-                        different |= is_different(c, &addresses[change.n]);
-                        reasons |= addresses[change.n].reason_changed;
-                        record_reported(v, c, &addresses[change.n]);
-                        change.n++;
-                }
+        for (struct view_claim *claim = s->claims; claim; claim = claim->next, a++) {
+                struct l2view_claim *c = l2view_claim_of(v, claim);
+
+                *a = address_of(v, c);
+                different |= is_different(c, a);
+                reasons |= a->reason_changed;
+                record_reported(v, c, a);
         }
-        l2view_free_claims(v, TAKE(s->dropped));
-        s->reported_reason = s->counted;
-        change.addresses = addresses;
-        change.no_address_reason = s->counted == L2VIEW_UNCOUNTED ? ELECT_ANNOUNCED : s->counted;
+        for (struct l2view_lost_claim *lost = service->lost; lost; lost = lost->next, a++) {
+                *a = lost_address_of(v, lost);
+                different |= a->was != a->now;
+                l2view_set_claim_state(v, &lost->claim, a->now);
+        }
+        l2view_free_lost_claims(v, service);
+        service->reported_reason = service->no_address_reason;
         change.reasons_only = !different;
         if (different || reasons)
                 on_change(ctx, &change);
-        return 0;
 }

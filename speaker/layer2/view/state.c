@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The bookkeeping that all steps of the view share: the lookup of a VIP, work lists, counters and scratch buffers.
  * Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
@@ -29,38 +28,25 @@ struct l2view_vip *l2view_find_vip(const struct l2view *v, const struct ip *ip)
         return at < v->n_sorted && ip_equal(&v->sorted[at]->ip, ip) ? v->sorted[at] : NULL;
 }
 
-int l2view_scratch_reserve(struct l2view_scratch *s, size_t n, size_t size)
+void *l2view_scratch_reserve(struct l2view_scratch *s, size_t n, size_t size)
 {
-        size_t need = n * size;
-        void *p;
-
-        if (s->p && need <= s->cap)
-                return 0;
         /* Always allocate, so that pointer arithmetic on the buffer is valid. */
-        need = MAX(2 * need, (size_t)64);
-        p = xrealloc(s->p, need);
-        if (!p)
-                return -ENOMEM;
-        s->p = p;
-        s->cap = need;
-        return 0;
+        if (!s->p || n * size > s->cap) {
+                s->cap = MAX(2 * n * size, (size_t)64);
+                s->p = xrealloc(s->p, s->cap);
+        }
+        return s->p;
 }
 
-void l2view_mark_service(struct l2view *v, struct l2view_service *s)
+void l2view_mark_report(struct l2view *v, struct view_service *s)
 {
-        if (s->dirty)
-                return;
-        s->dirty = true;
-        s->next_dirty = v->dirty;
-        v->dirty = s;
-}
+        struct l2view_service *service = l2view_service_of(v, s);
 
-void l2view_mark_report(struct l2view *v, struct l2view_service *s)
-{
-        if (s->needs_report)
+        if (service->needs_report)
                 return;
-        s->needs_report = true;
-        s->next_report = v->report;
+        view_hold(s);
+        service->needs_report = true;
+        service->next_report = v->report;
         v->report = s;
 }
 
@@ -73,12 +59,11 @@ void l2view_mark_vip(struct l2view *v, struct l2view_vip *vip)
         v->dirty_vips = vip;
 }
 
-void l2view_count_reason(struct l2view *v, enum elect_reason *at, enum elect_reason now)
+void l2view_count_reason(struct l2view *v, enum elect_reason old, enum elect_reason now)
 {
-        assert(*at == L2VIEW_UNCOUNTED || v->counts.reasons[*at] > 0);
-        if (*at != L2VIEW_UNCOUNTED)
-                v->counts.reasons[*at]--;
-        *at = now;
+        assert(old == L2VIEW_UNCOUNTED || v->counts.reasons[old] > 0);
+        if (old != L2VIEW_UNCOUNTED)
+                v->counts.reasons[old]--;
         if (now != L2VIEW_UNCOUNTED)
                 v->counts.reasons[now]++;
 }

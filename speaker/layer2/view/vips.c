@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Creates, resets and frees the view's VIP entries. Each entry is both in a list and in an array
  * sorted by IP address. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,17 +18,15 @@ static void remove_vip(struct l2view *v, struct l2view_vip *vip)
         memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct l2view_vip *));
 }
 
-static int add_vip(struct l2view *v, struct l2view_vip *vip)
+static void add_vip(struct l2view *v, struct l2view_vip *vip)
 {
         size_t at = l2view_vip_position(v, &vip->ip);
 
-        if (ARRAY_RESERVE(v->sorted, v->cap_sorted, v->n_sorted + 1) < 0)
-                return -ENOMEM;
+        ARRAY_RESERVE(v->sorted, v->cap_sorted, v->n_sorted + 1);
         TAILQ_INSERT_TAIL(&v->vips, vip, link);
         memmove(v->sorted + at + 1, v->sorted + at, (v->n_sorted - at) * sizeof(struct l2view_vip *));
         v->sorted[at] = vip;
         v->n_sorted++;
-        return 0;
 }
 
 struct l2view_vip *l2view_get_vip(struct l2view *v, const struct ip *ip)
@@ -39,15 +36,10 @@ struct l2view_vip *l2view_get_vip(struct l2view *v, const struct ip *ip)
         if (vip)
                 return vip;
         vip = xcalloc(1, sizeof(*vip));
-        if (!vip)
-                return NULL;
         vip->ip = *ip;
         vip->chosen = SIZE_MAX;
         vip->n_candidates = L2VIEW_NOT_ELECTED;
-        if (add_vip(v, vip) < 0) {
-                free(vip);
-                return NULL;
-        }
+        add_vip(v, vip);
         return vip;
 }
 
@@ -68,7 +60,7 @@ void l2view_clear_owner(struct l2view *v, struct l2view_vip *vip)
 {
         ifset_unref(&v->owner_names, vip->owner_name);
         vip->owner_name = NULL;
-        vip->foreign_owner = false;
+        vip->owner = L2VIEW_OWNER_PEER;
 }
 
 void l2view_free_vip(struct l2view *v, struct l2view_vip *vip)

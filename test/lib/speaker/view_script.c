@@ -3,7 +3,6 @@
 #include "test/lib/speaker/view_script.h"
 
 #include <check.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,17 +34,58 @@ static struct object *decode(enum view_script_kind kind, const char *json)
         return o;
 }
 
-int view_script_update(struct l2view *v, enum view_script_kind kind, const struct object *old,
-        const struct object *now, uint64_t now_ms)
+void view_script_init(struct view_script *w, const struct view_script_conf *conf)
+{
+        w->shared = view_new(&(struct view_conf){
+                .node = conf->node, .lb_class = conf->lb_class, .grace_ms = conf->grace_ms });
+        w->view = l2view_new(&(struct l2view_conf){ .view = w->shared,
+                .node = conf->node,
+                .lb_class = conf->lb_class,
+                .grace_ms = conf->grace_ms,
+                .members = conf->members,
+                .use_candidate_lists = conf->use_candidate_lists,
+                .probe_new_vips = conf->probe_new_vips,
+                .reachability = conf->reachability });
+}
+
+void view_script_update(
+        struct view_script *w, enum view_script_kind kind, const struct object *old, const struct object *now)
 {
         switch (kind) {
-        case VIEW_SCRIPT_SERVICE: return l2view_update_service(v, old, now);
-        case VIEW_SCRIPT_ENDPOINTSLICE: return l2view_update_endpointslice(v, old, now);
-        case VIEW_SCRIPT_NODE: return l2view_update_node(v, old, now, now_ms);
-        case VIEW_SCRIPT_POOL: return l2view_update_pool(v, old, now, now_ms);
-        case VIEW_SCRIPT_L2ADV: return l2view_update_l2adv(v, old, now, now_ms);
+        case VIEW_SCRIPT_SERVICE:
+                view_update_service(w->shared, old, now);
+                l2view_update_service(w->view, old, now);
+                break;
+        case VIEW_SCRIPT_ENDPOINTSLICE: view_update_endpointslice(w->shared, old, now); break;
+        case VIEW_SCRIPT_NODE:
+                inventory_update_node(view_inventory(w->shared), old, now, w->now_ms);
+                l2view_update_node(w->view, now);
+                break;
+        case VIEW_SCRIPT_POOL: inventory_update_pool(view_inventory(w->shared), old, now, w->now_ms); break;
+        case VIEW_SCRIPT_L2ADV: l2view_update_l2adv(w->view, old, now, w->now_ms); break;
         }
-        return -EINVAL;
+}
+
+static void present(void *ctx, const struct view_change *change)
+{
+        l2view_update_claims(ctx, change);
+}
+
+bool view_script_batch(struct view_script *w, size_t budget,
+        void (*report)(void *ctx, const struct l2view_change *c), void *ctx)
+{
+        view_run(w->shared, w->now_ms, present, w->view);
+        return l2view_run(w->view, w->now_ms, budget, report, ctx);
+}
+
+bool view_script_is_dirty(const struct view_script *w)
+{
+        return view_deadline(w->shared) == 0 || l2view_is_dirty(w->view);
+}
+
+uint64_t view_script_deadline(const struct view_script *w)
+{
+        return MIN(view_deadline(w->shared), l2view_deadline(w->view));
 }
 
 static struct view_script_object *find(
@@ -70,7 +110,7 @@ void view_script_put(struct view_script *w, enum view_script_kind kind, const ch
         }
         old = at->o;
         at->o = o;
-        ck_assert_int_eq(view_script_update(w->view, kind, old, o, w->now_ms), 0);
+        view_script_update(w, kind, old, o);
         object_free(old);
 }
 
@@ -82,13 +122,14 @@ void view_script_delete(struct view_script *w, enum view_script_kind kind, const
         ck_assert_msg(at != NULL, "nothing to remove: %s", name);
         old = at->o;
         *at = w->objects[--w->n];
-        ck_assert_int_eq(view_script_update(w->view, kind, old, NULL, w->now_ms), 0);
+        view_script_update(w, kind, old, NULL);
         object_free(old);
 }
 
 void view_script_fini(struct view_script *w)
 {
         w->view = l2view_free(w->view);
+        w->shared = view_free(w->shared);
         w->last_desired = desired_free(w->last_desired);
         for (size_t i = 0; i < w->n; i++)
                 object_free(w->objects[i].o);
@@ -289,7 +330,7 @@ static void exec_links(struct view_script *w, const struct tokens *in)
                         l->arp++;
                 l->ndp = l->arp;
         }
-        ck_assert_int_eq(l2view_update_links(w->view, links, in->n - 1, w->now_ms), 0);
+        l2view_update_links(w->view, links, in->n - 1, w->now_ms);
 }
 
 /* Records each change as text:
@@ -331,12 +372,9 @@ static void on_change(void *ctx, const struct l2view_change *c)
 
 static void run(struct view_script *w)
 {
-        int r;
-
-        while ((r = l2view_run(w->view, w->now_ms, 1, on_change, w)) == 1)
-                ck_assert(l2view_is_dirty(w->view));
-        ck_assert_int_eq(r, 0);
-        ck_assert(!l2view_is_dirty(w->view));
+        while (!view_script_batch(w, 1, on_change, w))
+                ck_assert(view_script_is_dirty(w));
+        ck_assert(!view_script_is_dirty(w));
 }
 
 void view_script_run(struct view_script *w)
@@ -346,10 +384,10 @@ void view_script_run(struct view_script *w)
         run(w);
         if (w->manual_activation)
                 return;
-        ck_assert_int_eq(l2view_desired(w->view, &now), 0);
+        now = l2view_desired(w->view);
         for (size_t i = 0; i < now->n; i++)
                 if (!now->vips[i].candidates)
-                        ck_assert_int_eq(l2view_set_active(w->view, &now->vips[i].ip), 0);
+                        l2view_set_active(w->view, &now->vips[i].ip);
         for (size_t i = 0; w->last_desired && i < w->last_desired->n; i++)
                 if (!w->last_desired->vips[i].candidates && !desired_find(now, &w->last_desired->vips[i].ip))
                         l2view_set_inactive(w->view, &w->last_desired->vips[i].ip, NULL, false);
@@ -404,7 +442,7 @@ void view_script_format_desired(const struct l2view *v, char out[static 512])
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
 
-        ck_assert_int_eq(l2view_desired(v, &d), 0);
+        d = l2view_desired(v);
         out[0] = '\0';
         for (size_t i = 0; i < d->n; i++) {
                 const struct desired_vip *vip = &d->vips[i];
@@ -461,7 +499,7 @@ void view_script_exec(struct view_script *w, const char *line, const char *case_
 
                 ck_assert_int_eq(ip_parse(&ip, in.v[1]), 0);
                 if (in.v[0][0] == 't')
-                        ck_assert_int_eq(l2view_set_active(w->view, &ip), 0);
+                        l2view_set_active(w->view, &ip);
                 else
                         l2view_set_inactive(w->view, &ip, in.n > 2 ? in.v[2] : NULL, false);
         } else if (strcmp(in.v[0], "desired") == 0) {

@@ -12,6 +12,7 @@
 
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
+#include "speaker/layer2/control/l2control.h"
 #include "speaker/layer2/net/arp.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
@@ -29,7 +30,7 @@ struct fixture {
         struct metrics *reg;
         struct dataplane *dataplane;
         struct control *control;
-        struct members members;
+        struct l2control *l2;
         struct fake_conn *watches[8];
         unsigned n_watches, n_lists, version, n_closed;
         size_t n_desired;
@@ -130,8 +131,7 @@ static void force_relist(void)
 static void on_dataplane_event(void *ctx, const struct dataplane_event *ev)
 {
         (void)ctx;
-        if (w.control)
-                control_on_dataplane_event(w.control, ev);
+        l2control_on_dataplane_event(w.l2, ev);
 }
 
 static void publish(void *ctx, struct desired *d)
@@ -153,6 +153,7 @@ static void fixture_open(void)
         const struct dataplane_conf dataplane_conf = {
                 .reg = NULL, .node = "n1", .on_event = on_dataplane_event
         };
+        struct control_announcer announcer;
         struct err e = { "" };
 
         ck_assert(log_set_level("error") == 0);
@@ -162,6 +163,8 @@ static void fixture_open(void)
         w.api = fake_http_new(&w.loop, serve, NULL);
         w.kube = connect_kube(&w.loop, fake_http_url(w.api), NULL, w.reg);
         ck_assert_msg(dataplane_new(&w.dataplane, &w.loop, &dataplane_conf, &e) == 0, "%s", e.text);
+        w.l2 = l2control_new(&(struct l2control_conf){ .state_file_path = "", .publish = publish });
+        announcer = l2control_announcer(w.l2);
         ck_assert_int_eq(control_new(&w.control,
                                  &(struct control_conf){ .kube = w.kube,
                                          .reg = w.reg,
@@ -169,9 +172,9 @@ static void fixture_open(void)
                                          .node = "n1",
                                          .pod = "",
                                          .lb_class = "",
-                                         .state_file_path = "",
-                                         .members = &w.members,
-                                         .publish = publish }),
+                                         .pod_labels = "",
+                                         .announcers = &announcer,
+                                         .n_announcers = 1 }),
                 0);
 }
 
@@ -189,6 +192,7 @@ static void fixture_close(void)
         kube_close(w.kube, on_closed, NULL);
         fake_http_close(w.api);
         fake_finish_loop(&w.loop);
+        l2control_free(w.l2);
         metrics_free(w.reg);
 }
 

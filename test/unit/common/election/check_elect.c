@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for common/election/elect.h: known SHA-256 orderings, the eligibility rules, and properties of random
  * inputs. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/rng.h"
 #include "common/election/elect.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define MAX_NODES 70 /* Large enough to need more than one bitmap word. */
@@ -413,7 +411,7 @@ TEST(candidate_list_agrees_with_rank)
 
                 make_random_input(&w, &rng);
                 ck_assert_int_eq(elect_run(&res, e, &w.in, node_results), 0);
-                ck_assert_int_eq(elect_candidate_list(e, &w.in, node_results, max, list, &n), 0);
+                n = elect_candidate_list(e, &w.in, node_results, max, list);
                 max = MIN(max, ARRAY_LEN(list));
                 ck_assert_uint_eq(n, MIN(max, res.n_candidates));
                 ck_assert_int_eq(elect_rank(e, &w.in, node_results), 0);
@@ -446,34 +444,6 @@ TEST(every_code_has_a_message)
                 ck_assert_uint_gt(strlen(elect_node_status_message((enum elect_node_status)w)), 0);
         ck_assert_str_eq(elect_reason_metallb(ELECT_NO_ENDPOINTS), "notOwner");
         ck_assert_str_eq(elect_reason_metallb(ELECT_NOT_COVERED_HERE), "noMatchingAdvertisement");
-}
-
-TEST(handles_allocation_failure)
-{
-        struct elect_node nodes[8];
-        struct elect_node_result node_results[8];
-        struct elect_result res;
-        struct elect_input in;
-        struct test_claims b;
-        unsigned n;
-
-        build_case(0, &b, nodes, &in);
-        for (n = 0;; n++) {
-                struct elect *e = NULL;
-                int r;
-
-                alloc_fault_arm(n);
-                r = elect_new(&e);
-                if (r == 0)
-                        r = elect_run(&res, e, &in, node_results);
-                if (r == 0)
-                        r = elect_rank(e, &in, node_results);
-                elect_free(e);
-                if (!alloc_fault_disarm())
-                        break;
-                ck_assert_int_eq(r, -ENOMEM);
-        }
-        ck_assert_uint_ge(n, 2);
 }
 
 UNIT_MAIN();

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests what the speaker logs when RBAC denies one resource, before or after an API server outage. The other
- * control loop tests are in check_control.c. */
+ * control loop tests are in check_control.c and check_l2control.c. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
+#include "speaker/layer2/control/l2control.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/fake_kube.h"
@@ -27,22 +28,24 @@ struct fixture {
         struct fake_kube *api;
         struct control_conf conf;
         struct control *control;
+        struct l2control *l2;
+        struct control_announcer announcer;
         FILE *log;
         unsigned n_closed;
 };
 
 static void fixture_open(struct fixture *w)
 {
-        static const struct members members = { .is_alive = NULL };
-
         *w = (struct fixture){ .log = tmpfile(),
                 .conf = { .ns = "lb",
                         .node = "n1",
                         .pod = "",
                         .lb_class = "",
-                        .state_file_path = "",
-                        .members = &members,
-                        .publish = on_publish } };
+                        .pod_labels = "",
+                        .announcers = &w->announcer,
+                        .n_announcers = 1 } };
+        w->l2 = l2control_new(&(struct l2control_conf){ .state_file_path = "", .publish = on_publish });
+        w->announcer = l2control_announcer(w->l2);
         log_set_fd(fileno(w->log));
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
         ck_assert_int_eq(metrics_new(&w->conf.reg), 0);
@@ -60,6 +63,7 @@ static void fixture_close(struct fixture *w)
         fake_kube_close(w->api);
         fake_finish_loop(&w->loop);
         ck_assert_uint_eq(w->n_closed, 2);
+        l2control_free(w->l2);
         metrics_free(w->conf.reg);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(w->log), 0);

@@ -67,10 +67,8 @@ static void fixture_init(struct fixture *f, const char *pod, const char *labels)
         f->api = fake_http_new(&f->loop, on_request, f);
         f->kube = connect_kube(
                 &f->loop, fake_http_url(f->api), &(struct kube_limits){ .max_in_flight = 64 }, NULL);
-        ck_assert_int_eq(
-                pod_reader_new(&f->reader,
-                        &(struct pod_reader_conf){ f->kube, "lb", "n1", pod, labels, on_own, on_node, f }),
-                0);
+        f->reader = pod_reader_new(
+                &(struct pod_reader_conf){ f->kube, "lb", "n1", pod, labels, on_own, on_node, f });
 }
 
 static void fixture_fini(struct fixture *f)

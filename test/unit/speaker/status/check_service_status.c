@@ -10,8 +10,8 @@
 
 #include "common/base/json.h"
 #include "common/runtime/log.h"
+#include "speaker/layer2/status/l2status.h"
 #include "speaker/status/service_status.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/fake_kube.h"
@@ -35,6 +35,7 @@ struct fixture {
         char read[64];
         unsigned want_reads;
         unsigned retain_ms;
+        bool is_shared;
         char notified[128]; /* The Service names passed to on_new_announcement(). */
 };
 
@@ -57,6 +58,9 @@ static void on_new_announcement(void *ctx, const char *ns, const char *name)
 static struct service_status_conf conf_of(struct fixture *r)
 {
         return (struct service_status_conf){ .kube = r->kube,
+                .kind = &l2status_kind,
+                .is_exclusive = !r->is_shared,
+                .warn = l2status_warn,
                 .ns = "lb",
                 .node = r->node,
                 .sweep_delay_ms = 50,
@@ -161,8 +165,7 @@ static const char *label(struct fixture *r, size_t i, const char *key)
 
 static void announce(struct fixture *r, const char *name, const char *interface)
 {
-        ck_assert_int_eq(
-                service_status_announce(r->writer, "default", name, &interface, interface ? 1 : 0), 0);
+        service_status_announce(r->writer, "default", name, &interface, interface ? 1 : 0);
 }
 
 static void put_l2status(
@@ -755,28 +758,17 @@ TEST(closes_at_any_step, .rows = 30)
         fixture_fini(&r);
 }
 
-TEST(constructor_survives_allocation_failures)
+TEST(objects_of_other_nodes_stay_unless_exclusive)
 {
         struct fixture r;
-        unsigned n;
 
         fixture_init(&r, "n1");
-        for (n = 0;; n++) {
-                const struct service_status_conf conf = conf_of(&r);
-                bool failed;
-                int code;
-
-                r.writer = NULL;
-                alloc_fault_arm(n);
-                code = service_status_new(&r.writer, &conf);
-                failed = alloc_fault_disarm();
-                ck_assert_int_eq(code, failed ? -ENOMEM : 0);
-                if (code == 0)
-                        fixture_stop(&r);
-                if (!failed)
-                        break;
-        }
-        ck_assert_uint_gt(n, 3);
+        r.is_shared = true;
+        put_l2status(&r, "other", "n2", "web", "");
+        fixture_start(&r);
+        announce(&r, "web", NULL);
+        service_status_start(r.writer);
+        expect_writes(&r, CREATE);
         fixture_fini(&r);
 }
 

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for status_object: decoding ServiceL2Status objects into hashes, and building their request bodies. */
-#include <errno.h>
 #include <string.h>
 
 #include "common/api/label.h"
+#include "speaker/layer2/status/l2status.h"
 #include "speaker/status/status_object.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const struct status_object *decode(struct object **o, const char *json)
@@ -13,7 +12,7 @@ static const struct status_object *decode(struct object **o, const char *json)
         CLEANUP(json_deletep) cJSON *tree = NULL;
 
         ck_assert_msg(json_parse(&tree, json, strlen(json)) == 0, "%s", json);
-        ck_assert_int_eq(status_object_decode(o, tree), 0);
+        ck_assert_int_eq(l2status_kind.decode(o, tree), 0);
         return status_object_of(*o);
 }
 
@@ -105,7 +104,7 @@ TEST(request_bodies_round_trip)
         static const char *const names[] = { "eth0", "eth1" };
         static const char long_node[] =
                 "a-node.with-a-name.that-is.longer.than-any-label.may-be.example.com.x";
-        const struct status_object_desired a = { long_node, "default", "web", names, 2 };
+        const struct status_object_desired a = { &l2status_kind, long_node, "default", "web", names, 2 };
         CLEANUP(json_deletep) cJSON *body = NULL;
         CLEANUP(object_freep) struct object *o = NULL;
         CLEANUP(buf_fini) struct buf b = BUF_INIT, status = BUF_INIT;
@@ -141,7 +140,8 @@ TEST(no_interfaces_removes_the_list)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        status_object_status_patch(&b, &(struct status_object_desired){ "n1", "a", "b", NULL, 0 });
+        status_object_status_patch(
+                &b, &(struct status_object_desired){ &l2status_kind, "n1", "a", "b", NULL, 0 });
         ck_assert_str_eq(buf_str(&b),
                 "{\"status\":{\"node\":\"n1\",\"serviceName\":\"b\",\"serviceNamespace\":\"a\","
                 "\"interfaces\":null}}");
@@ -170,28 +170,6 @@ TEST(label_values_fit)
 
         for (size_t i = 0; i < ARRAY_LEN(cases); i++)
                 ck_assert_str_eq(label_value(out, cases[i].name), cases[i].want);
-}
-
-TEST(survives_no_memory)
-{
-        CLEANUP(json_deletep) cJSON *tree = NULL;
-        unsigned n;
-
-        ck_assert_int_eq(json_parse(&tree, statuses[4].json, strlen(statuses[4].json)), 0);
-        for (n = 0;; n++) {
-                struct object *o = NULL;
-                int r;
-
-                alloc_fault_arm(n);
-                r = status_object_decode(&o, tree);
-                if (!alloc_fault_disarm()) {
-                        object_free(o);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_ptr_null(o);
-        }
-        ck_assert_uint_ge(n, 2);
 }
 
 UNIT_MAIN();

@@ -2,7 +2,6 @@
 /* Tests the control loop against a fake API server. A stub replaces the dataplane thread: the stub records
  * the last desired set and, without memberlist, activates its VIPs at once. The local node is n1, which wins
  * the election for 192.168.1.200 whenever n1 is eligible. */
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,9 +12,9 @@
 #include "common/base/json.h"
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
+#include "speaker/layer2/control/l2control.h"
 #include "speaker/layer2/control/node_addresses.h"
 #include "speaker/layer2/control/speaker_nodes.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/kube/fake_kube.h"
@@ -37,7 +36,7 @@ struct fixture {
         struct kube *kube;
         struct metrics *reg;
         struct control *control;
-        struct members members;
+        struct l2control *l2;
         unsigned n_closed, n_published, n_incomplete;
         bool incomplete, draining; /* The flags of the last desired set. */
         char desired[32768]; /* The desired VIPs, as text. */
@@ -70,8 +69,8 @@ static void send_failover_event(
                 type == FAILOVER_EVENT_CONFLICT ? FAILOVER_BLOCKED : FAILOVER_BACKUP;
         const struct failover_event failover = { .type = type, .ip = *ip, .cause = cause, .state = state };
 
-        control_on_dataplane_event(
-                r->control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
+        l2control_on_dataplane_event(
+                r->l2, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
 }
 
 static void on_publish(void *ctx, struct desired *d)
@@ -187,7 +186,7 @@ static void on_own_pod(void *ctx, bool deleted)
         r->pod_deleted = deleted;
 }
 
-static int on_nodes(void *ctx, const struct node_macs_address *v, size_t n)
+static void on_nodes(void *ctx, const struct node_macs_address *v, size_t n)
 {
         struct fixture *r = ctx;
         size_t len = 0;
@@ -199,25 +198,23 @@ static int on_nodes(void *ctx, const struct node_macs_address *v, size_t n)
                         if (v[i].ip.b[3] == octet)
                                 len += (size_t)snprintf(r->nodes + len, sizeof(r->nodes) - len, "%s%s=%u ",
                                         v[i].has_speaker ? "+" : "", v[i].node, octet);
-        return 0;
 }
 
 static void on_synced(void *ctx UNUSED)
 {
 }
 
+static void on_left(void *ctx UNUSED)
+{
+}
+
 static int start(struct fixture *r, struct control **ret)
 {
-        return control_new(ret,
-                &(struct control_conf){ .kube = r->kube,
-                        .reg = r->reg,
-                        .ns = "lb",
-                        .node = "n1",
-                        .pod = "speaker-x",
-                        .lb_class = "",
-                        .grace_ms = r->grace_ms,
-                        .state_file_path = r->state_file_path ? r->state_file_path : "",
-                        .members = &r->members,
+        struct control_announcer announcer;
+
+        r->l2 = l2control_new(
+                &(struct l2control_conf){ .state_file_path = r->state_file_path ? r->state_file_path : "",
+                        .reads_own_pod = true,
                         .use_memberlist = r->use_memberlist,
                         .ml_labels = "app=metallb",
                         .memberlist_family = IP_V4,
@@ -229,6 +226,18 @@ static int start(struct fixture *r, struct control **ret)
                         .on_synced = on_synced,
                         .publish = on_publish,
                         .ctx = r });
+        announcer = l2control_announcer(r->l2);
+        return control_new(ret,
+                &(struct control_conf){ .kube = r->kube,
+                        .reg = r->reg,
+                        .ns = "lb",
+                        .node = "n1",
+                        .pod = "speaker-x",
+                        .pod_labels = r->use_memberlist ? "app=metallb" : "",
+                        .lb_class = "",
+                        .grace_ms = r->grace_ms,
+                        .announcers = &announcer,
+                        .n_announcers = 1 });
 }
 
 static void fixture_init(struct fixture *r)
@@ -262,6 +271,7 @@ static void fixture_stop(struct fixture *r)
         control_close(r->control, on_closed, r);
         ck_assert(fake_run_until(&r->loop, one_closed, r));
         r->control = NULL;
+        r->l2 = l2control_free(r->l2);
 }
 
 static void fixture_fini(struct fixture *r)
@@ -568,8 +578,8 @@ TEST(missing_interface_reports_announce_failed)
         put_l2adv(&r, "a", "{\"interfaces\":[\"eth8\",\"eth7\"]}");
         put_service(&r, "web", "192.168.1.200");
         fixture_start(&r);
-        control_on_dataplane_event(r.control,
-                &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
+        l2control_on_dataplane_event(
+                r.l2, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
         /* The VIP is published anyway, so that it is answered as soon as an interface appears. */
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 300);
@@ -581,13 +591,13 @@ TEST(missing_interface_reports_announce_failed)
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 0);
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(fake_kube_count(r.api, L2STATUS_C), 0);
-        control_on_dataplane_event(r.control,
-                &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 2 });
+        l2control_on_dataplane_event(
+                r.l2, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 2 });
         ck_assert(fake_run_until(&r.loop, has_l2status, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(logged(&r, "announcing", "\"interfaces\":[\"eth7\",\"eth8\"]"), 1);
-        control_on_dataplane_event(r.control,
-                &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
+        l2control_on_dataplane_event(
+                r.l2, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
         ck_assert(fake_run_until(&r.loop, has_no_l2status, &r));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         fixture_fini(&r);
@@ -602,8 +612,8 @@ static void send_link_state(struct fixture *r, enum link_state arp)
 {
         const struct link_state_iface eth0 = { .name = "eth0", .arp = arp, .ndp = arp };
 
-        control_on_dataplane_event(r->control,
-                &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+        l2control_on_dataplane_event(
+                r->l2, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
 }
 
 /* Logs, events and status follow the link state that the dataplane reports. A brief flap is not reported. */
@@ -659,12 +669,12 @@ TEST(dataplane_events_are_logged)
 
         fixture_init(&r);
         fixture_start(&r);
-        control_on_dataplane_event(
-                r.control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
+        l2control_on_dataplane_event(
+                r.l2, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
         ck_assert_uint_eq(
                 logged(&r, "\"event\":\"addressConflict\",\"interface\":\"eth0\"", "02:00:00:00:00:09"), 1);
-        control_on_dataplane_event(
-                r.control, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = "no socket" });
+        l2control_on_dataplane_event(
+                r.l2, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = "no socket" });
         ck_assert_uint_eq(logged(&r, "\"level\":\"warn\"", "no socket"), 1);
         fixture_fini(&r);
 }
@@ -685,13 +695,13 @@ TEST(delayed_events_are_flushed_at_shutdown)
         init_with_service(&r);
         fixture_start(&r);
         expect_desired(&r, "192.168.1.200");
-        control_on_dataplane_event(r.control, &ev);
+        l2control_on_dataplane_event(r.l2, &ev);
         ck_assert(!events_flushed(&r));
         ck_assert(fake_run_until(&r.loop, events_flushed, &r));
-        control_on_dataplane_event(r.control, &ev);
+        l2control_on_dataplane_event(r.l2, &ev);
         fake_run_for(&r.loop, 100);
         ck_assert(!events_flushed(&r));
-        control_flush_events(r.control);
+        control_leave(r.control, on_left, NULL);
         ck_assert(fake_run_until(&r.loop, events_flushed, &r));
         ck_assert_uint_eq(events(&r, "addressConflict"), 1);
         fixture_fini(&r);
@@ -780,49 +790,6 @@ TEST(closes_at_any_step, .rows = 40)
         fixture_fini(&r);
 }
 
-TEST(survives_allocation_failure_at_startup)
-{
-        struct fixture r;
-        unsigned n;
-
-        fixture_init(&r);
-        put_basics(&r);
-        for (n = 0;; n++) {
-                bool failed;
-                int code;
-
-                alloc_fault_arm(n);
-                code = start(&r, &r.control);
-                failed = alloc_fault_disarm();
-                ck_assert(code == 0 || (code == -ENOMEM && failed));
-                if (r.control)
-                        fixture_stop(&r);
-                if (!failed)
-                        break;
-        }
-        ck_assert_uint_gt(n, 20);
-        fixture_fini(&r);
-}
-
-/* A single allocation failure at any point must not change the final state. */
-TEST(survives_allocation_failure_while_running, .rows = 120)
-{
-        struct fixture r;
-
-        fixture_init(&r);
-        put_basics(&r);
-        fixture_start(&r);
-        expect_desired(&r, "");
-        put_service(&r, "web", "192.168.1.200");
-        alloc_fault_arm((unsigned)_i);
-        for (int i = 0; i < 40; i++)
-                (void)uv_run(&r.loop, UV_RUN_NOWAIT);
-        (void)alloc_fault_disarm();
-        expect_desired(&r, "192.168.1.200");
-        ck_assert(fake_run_until(&r.loop, has_l2status, &r));
-        fixture_fini(&r);
-}
-
 /* Reports a joined memberlist cluster with three alive members. */
 static void send_members(struct fixture *r)
 {
@@ -830,7 +797,7 @@ static void send_members(struct fixture *r)
                 { .name = "n2", .alive = true }, { .name = "n3", .alive = true } };
         const struct dataplane_event ev = { .type = DATAPLANE_MEMBERS, .members = members, .n_members = 3 };
 
-        control_on_dataplane_event(r->control, &ev);
+        l2control_on_dataplane_event(r->l2, &ev);
 }
 
 static bool is_saved(void *ctx)
@@ -874,7 +841,7 @@ TEST(warm_start_without_api_server, .rows = 2)
         ck_assert(!is_ready(&r));
         for (size_t i = 0; i < 2; i++)
                 send_failover_event(&r, &results[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
-        control_on_dataplane_event(r.control, &ev);
+        l2control_on_dataplane_event(r.l2, &ev);
         if (r.use_memberlist)
                 send_members(&r);
         ck_assert(has_metric(&r,
@@ -991,7 +958,7 @@ TEST(awaited_member_stays_a_candidate)
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
                 members[1].alive = steps[i].alive;
                 members[1].awaited = steps[i].awaited;
-                control_on_dataplane_event(r.control, &ev);
+                l2control_on_dataplane_event(r.l2, &ev);
                 fake_run_for(&r.loop, 500);
                 ck_assert_msg(r.n_candidates == steps[i].candidates, "step %zu", i);
                 ck_assert_uint_eq(logged(&r, "NodeJoin", "\"n2\""), steps[i].joins);
@@ -1027,7 +994,7 @@ TEST(deleted_speaker_pod_counts_until_the_delay_ends)
         fake_kube_put(r.api, "/api/v1/namespaces/lb/pods",
                 "{\"metadata\":{\"name\":\"s2\",\"namespace\":\"lb\",\"labels\":{\"app\":\"metallb\"}},\"spec\":{\"nodeName\":\"n2\"}}");
         fixture_start(&r);
-        control_on_dataplane_event(r.control,
+        l2control_on_dataplane_event(r.l2,
                 &(struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = &self, .n_members = 1 });
         ck_assert(fake_run_until(&r.loop, report_matches, &r));
         fake_kube_remove(r.api, "/api/v1/namespaces/lb/pods", "lb", "s2");
@@ -1042,7 +1009,7 @@ TEST(deleted_speaker_pod_counts_until_the_delay_ends)
 
 static void request_api_check(struct fixture *r)
 {
-        control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_CHECK_API });
+        l2control_on_dataplane_event(r->l2, &(struct dataplane_event){ .type = DATAPLANE_CHECK_API });
 }
 
 /* The checks start before the informers have synced. With status 0 the server never responds. */
@@ -1074,8 +1041,8 @@ TEST(api_check_reports_one_result_within_a_second, .rows = 4)
 
 static void send_event(struct fixture *r, struct failover_event failover)
 {
-        control_on_dataplane_event(
-                r->control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
+        l2control_on_dataplane_event(
+                r->l2, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &failover });
 }
 
 static void send_move(struct fixture *r, const char *from, enum failover_move move)
@@ -1203,7 +1170,7 @@ TEST(own_pod_that_is_gone_counts_as_deleted, .rows = 2)
         for (unsigned gone = 0; gone < 2; gone++) {
                 if (gone)
                         fake_kube_remove(r.api, "/api/v1/namespaces/lb/pods", "lb", "speaker-x");
-                control_read_own_pod(r.control);
+                control_read_own_pod(r.control, r.l2);
                 fake_run_for(&r.loop, 500);
                 ck_assert_uint_eq(r.n_own_pods, gone + 1);
                 ck_assert_int_eq(r.pod_deleted, gone);
@@ -1224,8 +1191,8 @@ TEST(pod_of_another_node_is_read_on_request)
 
                 fake_kube_remove(r.api, "/api/v1/namespaces/lb/pods", "lb", ended ? "a" : "speaker-x");
                 put_speaker_pod(&r, ended ? "b" : "a", "n2", ended ? "terminated" : "running");
-                control_on_dataplane_event(
-                        r.control, &(struct dataplane_event){ DATAPLANE_READ_POD, .node = "n2" });
+                l2control_on_dataplane_event(
+                        r.l2, &(struct dataplane_event){ DATAPLANE_READ_POD, .node = "n2" });
                 fake_run_for(&r.loop, 500);
                 ck_assert_uint_eq(r.n_pods, ended + 1);
                 ck_assert_int_eq(r.pod.ended, ended);
@@ -1271,7 +1238,7 @@ TEST(nodes_without_a_speaker_are_listed)
         expect_nodes(&r, 3, "");
         put_node_at(&r, "n5", 5);
         expect_nodes(&r, 4, "+n1=1 n5=5 +n4=44 ");
-        control_on_dataplane_event(r.control,
+        l2control_on_dataplane_event(r.l2,
                 &(struct dataplane_event){ DATAPLANE_MEMBERS,
                         .members = &(struct dataplane_member){ .name = "n5", .alive = true },
                         .n_members = 1 });

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests which nodes count as having a speaker (speaker/layer2/control/speaker_nodes.h). Nodes are called a to d. */
 #include <ctype.h>
-#include <errno.h>
 #include <string.h>
 
 #include "speaker/layer2/control/speaker_nodes.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const char *const names[] = { "a", "b", "c", "d" };
@@ -20,7 +18,7 @@ static void stop(void)
 
 /* @states has one letter for each node: n is a live speaker, o one of version 1.0.0, w is awaited, x is dead, and
  * - is unknown. */
-static int set_members(const char *states)
+static void set_members(const char *states)
 {
         struct dataplane_member members[ARRAY_LEN(names)];
         uint8_t metas[ARRAY_LEN(names)][NODE_META_MAX];
@@ -37,7 +35,7 @@ static int set_members(const char *states)
                                 .meta = metas[i],
                                 .n_meta = node_meta_encode(metas[i], &meta) };
         }
-        return speaker_nodes_set_members(&s, members, n, now_ms);
+        speaker_nodes_set_members(&s, members, n, now_ms);
 }
 
 /* "+a" adds a Pod on a, "-a" deletes one and "=a" updates one. "mSTATES" sets the members. "half" waits for half
@@ -47,11 +45,10 @@ static void apply(const char *step)
         if (step[0] == 'h')
                 now_ms += SPEAKER_NODES_FORGET_MS / 2;
         else if (step[0] == 'm')
-                ck_assert_int_eq(set_members(step + 1), 0);
+                set_members(step + 1);
         else
-                ck_assert_int_eq(speaker_nodes_update_pod(&s, step[0] == '+' ? "" : step + 1,
-                                         step[0] == '-' ? "" : step + 1, now_ms),
-                        0);
+                speaker_nodes_update_pod(
+                        &s, step[0] == '+' ? "" : step + 1, step[0] == '-' ? "" : step + 1, now_ms);
 }
 
 /* Lists the nodes that count, the absent ones in upper case. */
@@ -119,26 +116,6 @@ TEST(limits_the_absent_nodes)
         apply("mnnnn");
         apply("m");
         ck_assert_uint_eq(speaker_nodes_absent(&s, absent, ARRAY_LEN(absent)), 2);
-}
-
-TEST(recovers_from_allocation_failures, .rows = 2)
-{
-        char text[5];
-
-        alloc_fault_arm((unsigned)_i);
-        ck_assert_int_eq(speaker_nodes_update_pod(&s, "", "a", 0), -ENOMEM);
-        ck_assert(alloc_fault_disarm());
-        alloc_fault_arm((unsigned)_i);
-        ck_assert_int_eq(set_members("n"), -ENOMEM);
-        ck_assert(alloc_fault_disarm());
-        apply("mn");
-        apply("=a");
-        apply("m");
-        describe(text);
-        ck_assert_str_eq(text, "a");
-        apply("-a");
-        describe(text);
-        ck_assert_str_eq(text, "A");
 }
 
 UNIT_MAIN(.teardown = stop);

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "speaker/layer2/control/state_file.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
@@ -16,11 +15,9 @@ static void add(
 {
         char text[128], *remaining = text;
         const char *v[8];
-        bool paused = alloc_fault_pause();
         struct ip ip = literal_ip(ip_text);
         size_t n = 0;
 
-        alloc_fault_resume(paused);
         (void)snprintf(text, sizeof(text), "%s", names);
         while (*names && (v[n] = strsep(&remaining, ",")))
                 n++;
@@ -279,37 +276,6 @@ TEST(oversized_file_is_rejected)
         ck_assert_int_eq(state_file_parse(&s, zeros, STATE_FILE_BYTES_MAX, NULL), ERR_MALFORMED);
         buf_fini(&w.out);
         free(zeros);
-}
-
-TEST(survives_allocation_failure)
-{
-        for (unsigned n = 0;; n++) {
-                struct state_file *s = NULL;
-                int r;
-
-                alloc_fault_arm(n);
-                r = state_file_parse(&s, sample, strlen(sample), NULL);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        state_file_free(s);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_ptr_null(s);
-        }
-        for (unsigned n = 0;; n++) {
-                struct state_file_writer w = { .n = 0 };
-
-                alloc_fault_arm(n);
-                write_sample(&w);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_str_eq(buf_str(&w.out), sample);
-                        buf_fini(&w.out);
-                        break;
-                }
-                ck_assert(!buf_ok(&w.out));
-                buf_fini(&w.out);
-        }
 }
 
 UNIT_MAIN();

@@ -11,7 +11,6 @@
 
 #include "common/runtime/log.h"
 #include "speaker/layer2/control/warm_start.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
@@ -19,7 +18,8 @@ struct fixture {
         uv_loop_t loop;
         struct warm_start *warm_start;
         struct metrics *reg;
-        struct metrics_family *announced;
+        struct announcements announcements;
+        struct view *shared;
         struct l2view *view;
         struct members members;
         char dir[32], path[64];
@@ -74,8 +74,6 @@ static void on_closed(void *ctx)
 
 static void fixture_init(struct fixture *r)
 {
-        static const char *const labels[] = { "ip", "node", "protocol", "service", NULL };
-
         *r = (struct fixture){ .dir = "/tmp/check_boot.XXXXXX" };
         ck_assert_ptr_nonnull(mkdtemp(r->dir));
         (void)snprintf(r->path, sizeof(r->path), "%s/announced", r->dir);
@@ -84,32 +82,29 @@ static void fixture_init(struct fixture *r)
         log_set_fd(r->log_fd);
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
         ck_assert_int_eq(metrics_new(&r->reg), 0);
-        r->announced =
-                metrics_family(r->reg, METRIC_GAUGE, "metallb_speaker_announced", "help", labels, NULL, 0);
-        ck_assert_int_eq(
-                l2view_new(&r->view,
-                        &(struct l2view_conf){ .node = "n1", .lb_class = "", .members = &r->members }),
-                0);
+        announcements_init(&r->announcements, "n1", NULL, r->reg);
+        r->shared = view_new(&(struct view_conf){ .node = "n1", .lb_class = "" });
+        r->view = l2view_new(&(struct l2view_conf){
+                .view = r->shared, .node = "n1", .lb_class = "", .members = &r->members });
 }
 
-static int start_conf(struct fixture *r, const char *path, uint32_t wait_ms)
+static void start_conf(struct fixture *r, const char *path, uint32_t wait_ms)
 {
-        return warm_start_new(&r->warm_start,
-                &(struct warm_start_conf){ .loop = &r->loop,
-                        .path = path,
-                        .wait_ms = wait_ms,
-                        .save_ms = 1,
-                        .node = "n1",
-                        .reg = r->reg,
-                        .announced = r->announced,
-                        .publish = on_publish,
-                        .write = on_write,
-                        .ctx = r });
+        r->warm_start = warm_start_new(&(struct warm_start_conf){ .loop = &r->loop,
+                .path = path,
+                .wait_ms = wait_ms,
+                .save_ms = 1,
+                .node = "n1",
+                .reg = r->reg,
+                .announcements = &r->announcements,
+                .publish = on_publish,
+                .write = on_write,
+                .ctx = r });
 }
 
 static void start(struct fixture *r)
 {
-        ck_assert_int_eq(start_conf(r, r->path, 1), 0);
+        start_conf(r, r->path, 1);
 }
 
 static bool is_closed(void *ctx)
@@ -137,6 +132,7 @@ static void fixture_fini(struct fixture *r)
         fake_finish_loop(&r->loop);
         metrics_free(r->reg);
         l2view_free(r->view);
+        view_free(r->shared);
         log_set_fd(1);
         (void)close(r->log_fd);
         (void)snprintf(next, sizeof(next), "%s.new", r->path);
@@ -335,7 +331,7 @@ TEST(other_node_directory_and_oversized_file_are_ignored)
         start(&r);
         fake_run_for(&r.loop, 30);
         stop(&r);
-        ck_assert_int_eq(start_conf(&r, r.dir, 1), 0);
+        start_conf(&r, r.dir, 1);
         fake_run_for(&r.loop, 30);
         ck_assert_uint_eq(r.n_published, 0);
         ck_assert_uint_eq(logged(&r, "ignoring the state file"), 3);
@@ -451,7 +447,7 @@ TEST(empty_path_disables_warm_start)
         struct fixture r;
 
         fixture_init(&r);
-        ck_assert_int_eq(start_conf(&r, "", 1), 0);
+        start_conf(&r, "", 1);
         warm_start_on_converged(r.warm_start, r.view);
         warm_start_mark_dirty(r.warm_start);
         fake_run_for(&r.loop, 30);
@@ -478,30 +474,6 @@ TEST(closes_at_any_step, .rows = 12)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         stop(&r);
         fixture_fini(&r);
-}
-
-TEST(survives_allocation_failure)
-{
-        for (unsigned n = 0;; n++) {
-                struct fixture r;
-                int e;
-
-                fixture_init(&r);
-                put_saved(&r, "n1");
-                alloc_fault_arm(n);
-                e = start_conf(&r, r.path, 1);
-                if (e == 0)
-                        (void)uv_run(&r.loop, UV_RUN_ONCE); /* Runs the timer that builds the desired set. */
-                bool hit = alloc_fault_disarm();
-                ck_assert(e == 0 || (e == -ENOMEM && hit));
-                if (!hit)
-                        ck_assert_str_eq(r.published, "192.0.2.1? 2001:db8::1?eth0");
-                if (e == 0 && !warm_start_is_active(r.warm_start))
-                        ck_assert_uint_eq(r.n_published, 0);
-                fixture_fini(&r);
-                if (!hit)
-                        break;
-        }
 }
 
 UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

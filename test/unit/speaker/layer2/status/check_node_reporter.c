@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for the node reporter: the content and timing of the report, and the detection of ARP replies from
  * the kernel. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,13 +10,13 @@
 #include "common/api/nodereport.h"
 #include "common/runtime/log.h"
 #include "speaker/layer2/status/l2report.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/speaker/lan.h"
 #include "test/lib/unit.h"
 
 struct fixture {
         uv_loop_t loop;
+        struct node_reporter *writer;
         struct l2report *reporter;
         unsigned n_reports;
         char text[4096];
@@ -37,23 +36,24 @@ static void on_closed(void *ctx)
         ((struct fixture *)ctx)->closed = true;
 }
 
+static void start(struct fixture *r, struct l2report_conf conf, unsigned debounce_ms, bool ignore_exclude_lb)
+{
+        r->writer = conf.reporter = node_reporter_new(
+                &(struct node_reporter_conf){ &r->loop, ignore_exclude_lb, debounce_ms, on_write, r });
+        r->reporter = l2report_new(&conf);
+}
+
 static void fixture_init(struct fixture *r, bool memberlist)
 {
-        const struct l2report_conf conf = { .loop = &r->loop,
-                .memberlist = memberlist,
-                .ignore_exclude_lb = !memberlist,
-                .debounce_ms = 20,
-                .write = on_write,
-                .ctx = r };
-
         memset(r, 0, sizeof(*r));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        ck_assert_int_eq(l2report_new(&r->reporter, &conf), 0);
+        start(r, (struct l2report_conf){ .loop = &r->loop, .memberlist = memberlist }, 20, !memberlist);
 }
 
 static void fixture_fini(struct fixture *r)
 {
         l2report_close(r->reporter, on_closed, r);
+        node_reporter_close(r->writer, NULL, NULL);
         (void)uv_run(&r->loop, UV_RUN_DEFAULT);
         ck_assert(r->closed);
         ck_assert_int_eq(uv_loop_close(&r->loop), 0);
@@ -137,11 +137,10 @@ TEST(reports_fitness_and_settings, .rows = 2)
                 .memberlist = true,
                 .any_subnet = true,
                 .forwarding = _i == 0 ? FAILOVER_FORWARDING_WARN : FAILOVER_FORWARDING_OFF,
-                .write = on_write,
                 .ctx = &r };
 
         ck_assert_int_eq(uv_loop_init(&r.loop), 0);
-        ck_assert_int_eq(l2report_new(&r.reporter, &conf), 0);
+        start(&r, conf, 0, false);
         send_event(&r, status);
         send_event(&r,
                 (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = &awaited, .n_members = 1 });
@@ -315,11 +314,7 @@ TEST(detects_kernel_arp_replies)
                 { .name = "br0", .up = true, .subnets = &containers, .n_subnets = 1 }
         };
         struct fixture r = { .n_reports = 0 };
-        struct l2report_conf conf = { .loop = &r.loop,
-                .debounce_ms = 20,
-                .write = on_write,
-                .unannounced_ips = unannounced_ips,
-                .ctx = &r };
+        struct l2report_conf conf = { .loop = &r.loop, .unannounced_ips = unannounced_ips, .ctx = &r };
         char path[] = "/tmp/check_selfreport.XXXXXX";
         int log_fd = mkstemp(path);
         struct series *kernel_replies;
@@ -339,7 +334,7 @@ TEST(detects_kernel_arp_replies)
         lan_ip("addr add 192.0.2.101/32 dev kube-ipvs0");
         ck_assert_int_eq(uv_loop_init(&r.loop), 0);
         ck_assert_int_eq(metrics_new(&conf.reg), 0);
-        ck_assert_int_eq(l2report_new(&r.reporter, &conf), 0);
+        start(&r, conf, 20, false);
         kernel_replies = metrics_series(
                 metrics_family(conf.reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", NULL, NULL, 0),
                 NULL);
@@ -393,30 +388,6 @@ TEST(close_cancels_pending_report)
         send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
         fixture_fini(&r);
         ck_assert_uint_eq(r.n_reports, 0);
-}
-
-TEST(survives_allocation_failures)
-{
-        struct dataplane_node_status self = { .joined = true };
-        struct fixture r;
-
-        fixture_init(&r, true);
-        for (unsigned n = 0;; n++) {
-                alloc_fault_arm(n);
-                send_event(&r,
-                        (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
-                send_event(&r,
-                        (struct dataplane_event){
-                                .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
-                send_event(
-                        &r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
-                run_until_idle(&r);
-                if (!alloc_fault_disarm())
-                        break;
-        }
-        ck_assert_ptr_nonnull(strstr(r.text, "n4"));
-        ck_assert_ptr_nonnull(strstr(r.text, "eth0"));
-        fixture_fini(&r);
 }
 
 UNIT_MAIN(.virtual_clock = true);

@@ -72,6 +72,7 @@ TEST(logs_expected_messages, .rows = ARRAY_LEN(scripts))
         static struct view_script w;
         static char text[65536];
         struct metrics *reg;
+        struct announcements shared;
         struct service_events r;
         int pipe[2];
 
@@ -80,13 +81,11 @@ TEST(logs_expected_messages, .rows = ARRAY_LEN(scripts))
         ck_assert_int_eq(pipe2(pipe, O_NONBLOCK | O_CLOEXEC), 0);
         ck_assert_int_eq(log_set_level("debug"), 0);
         log_set_fd(pipe[1]);
-        service_events_init(&r, "n1", reg);
-        ck_assert_int_eq(l2view_new(&w.view,
-                                 &(struct l2view_conf){ .node = "n1",
-                                         .lb_class = "",
-                                         .members = &all_members,
-                                         .use_candidate_lists = true }),
-                0);
+        announcements_init(&shared, "n1", NULL, reg);
+        service_events_init(&r, &shared, reg);
+        view_script_init(&w,
+                &(struct view_script_conf){
+                        .node = "n1", .lb_class = "", .members = &all_members, .use_candidate_lists = true });
         for (size_t i = 0; i < ARRAY_LEN(scripts[0].lines) && scripts[_i].lines[i]; i++) {
                 const char *line = scripts[_i].lines[i];
                 ssize_t n;
@@ -95,7 +94,7 @@ TEST(logs_expected_messages, .rows = ARRAY_LEN(scripts))
                         view_script_exec(&w, line, scripts[_i].name);
                         continue;
                 }
-                ck_assert_int_eq(l2view_run(w.view, w.now_ms, SIZE_MAX, on_change, &r), 0);
+                ck_assert(view_script_batch(&w, SIZE_MAX, on_change, &r));
                 n = read(pipe[0], text, sizeof(text) - 1);
                 text[n > 0 ? n : 0] = '\0';
                 ck_assert_msg((strstr(text, line + 2) != NULL) == (line[0] == '>'), "%s: not \"%s\" but %s",

@@ -2,14 +2,12 @@
 /* Tests the view with scripts (test/lib/speaker/view_script.h) and checks the changes that the view reports.
  * The local node is n1. The election order is n1, n2, n3 for 192.168.1.200; n3, n1, n2 for 10.4.11.7; and n2,
  * n3, n1 for 2001:db8::1. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/rng.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/view_script.h"
 #include "test/lib/unit.h"
 
@@ -254,18 +252,14 @@ static const struct {
                         "pool p 192.168.1.0/24 l:a=b", ">" } },
 };
 
-static struct l2view *new_view(struct view_script *w, uint32_t grace_ms)
+static void start(struct view_script *w, uint32_t grace_ms)
 {
         static struct members members;
-        struct l2view *v = NULL;
 
         members = (struct members){ .is_alive = view_script_is_alive, .ctx = w };
-        ck_assert_int_eq(
-                l2view_new(&v,
-                        &(struct l2view_conf){
-                                .node = "n1", .lb_class = "", .grace_ms = grace_ms, .members = &members }),
-                0);
-        return v;
+        view_script_init(w,
+                &(struct view_script_conf){
+                        .node = "n1", .lb_class = "", .grace_ms = grace_ms, .members = &members });
 }
 
 /* Executes at most @n lines, up to the first NULL. A line "> CHANGES" expects these changes. */
@@ -284,7 +278,7 @@ TEST(reports_changes, .rows = ARRAY_LEN(scripts))
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
-        w.view = new_view(&w, 1000);
+        start(&w, 1000);
         run_script(&w, scripts[_i].lines, ARRAY_LEN(scripts[0].lines), scripts[_i].name);
         view_script_expect(&w, "", scripts[_i].name);
         view_script_fini(&w);
@@ -303,10 +297,8 @@ TEST(node_readiness_decides_without_memberlist)
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
-        ck_assert_int_eq(
-                l2view_new(&w.view,
-                        &(struct l2view_conf){ .node = "n1", .lb_class = "", .members = &no_members }),
-                0);
+        view_script_init(
+                &w, &(struct view_script_conf){ .node = "n1", .lb_class = "", .members = &no_members });
         run_script(&w, lines, ARRAY_LEN(lines), "without memberlist");
         view_script_fini(&w);
 }
@@ -335,7 +327,7 @@ TEST(dataplane_decides_announcement_without_memberlist, .rows = ARRAY_LEN(no_mem
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000, .manual_activation = true };
-        w.view = new_view(&w, 0);
+        start(&w, 0);
         run_script(&w, no_memberlist_scripts[_i].lines, ARRAY_LEN(no_memberlist_scripts[0].lines),
                 no_memberlist_scripts[_i].name);
         view_script_fini(&w);
@@ -407,12 +399,9 @@ TEST(publishes_candidate_lists_and_tracks_active_vips, .rows = ARRAY_LEN(candida
 
         w = (struct view_script){ .now_ms = 1000000 };
         members = (struct members){ .is_alive = view_script_is_alive, .ctx = &w };
-        ck_assert_int_eq(l2view_new(&w.view,
-                                 &(struct l2view_conf){ .node = "n1",
-                                         .lb_class = "",
-                                         .members = &members,
-                                         .use_candidate_lists = true }),
-                0);
+        view_script_init(&w,
+                &(struct view_script_conf){
+                        .node = "n1", .lb_class = "", .members = &members, .use_candidate_lists = true });
         run_script(&w, candidate_list_scripts[_i].lines, ARRAY_LEN(candidate_list_scripts[0].lines),
                 candidate_list_scripts[_i].name);
         view_script_expect(&w, "", candidate_list_scripts[_i].name);
@@ -431,12 +420,9 @@ TEST(candidate_list_without_this_node_is_no_change)
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 1000000 };
-        ck_assert_int_eq(l2view_new(&w.view,
-                                 &(struct l2view_conf){ .node = "n1",
-                                         .lb_class = "",
-                                         .members = &all_alive,
-                                         .use_candidate_lists = true }),
-                0);
+        view_script_init(&w,
+                &(struct view_script_conf){
+                        .node = "n1", .lb_class = "", .members = &all_alive, .use_candidate_lists = true });
         for (size_t i = 0; i < ARRAY_LEN(lines); i++)
                 view_script_exec(&w, lines[i], "");
         view_script_expect(&w, "", "of others");
@@ -477,13 +463,12 @@ TEST(only_reachable_node_is_always_a_candidate)
         for (unsigned i = 1; i < 100; i++) {
                 for (int use_reachability = 0; use_reachability < 2; use_reachability++) {
                         w = (struct view_script){ .now_ms = 1000000 };
-                        ck_assert_int_eq(l2view_new(&w.view,
-                                                 &(struct l2view_conf){ .node = "n3",
-                                                         .lb_class = "",
-                                                         .members = &all_alive,
-                                                         .use_candidate_lists = true,
-                                                         .reachability = use_reachability ? only_n3 : NULL }),
-                                0);
+                        view_script_init(&w,
+                                &(struct view_script_conf){ .node = "n3",
+                                        .lb_class = "",
+                                        .members = &all_alive,
+                                        .use_candidate_lists = true,
+                                        .reachability = use_reachability ? only_n3 : NULL });
                         for (unsigned k = 1; k <= 2 * CANDIDATE_LIST_MAX; k++) {
                                 (void)snprintf(line, sizeof(line), "node n%u", k);
                                 view_script_exec(&w, line, "");
@@ -515,19 +500,19 @@ TEST(status_updates_trigger_no_election)
         char json[512];
 
         w = (struct view_script){ 0 };
-        w.view = new_view(&w, 0);
+        start(&w, 0);
         (void)snprintf(json, sizeof(json), pool_json, 1, 1);
         view_script_put(&w, VIEW_SCRIPT_POOL, json);
         view_script_exec(&w, "node n1", "");
         view_script_run(&w);
         (void)snprintf(json, sizeof(json), pool_json, 1, 2);
         view_script_put(&w, VIEW_SCRIPT_POOL, json);
-        ck_assert(!l2view_is_dirty(w.view));
+        ck_assert(!view_script_is_dirty(&w));
         view_script_exec(&w, "node n1", "");
-        ck_assert(!l2view_is_dirty(w.view));
+        ck_assert(!view_script_is_dirty(&w));
         (void)snprintf(json, sizeof(json), pool_json, 2, 3);
         view_script_put(&w, VIEW_SCRIPT_POOL, json);
-        ck_assert(l2view_is_dirty(w.view));
+        ck_assert(view_script_is_dirty(&w));
         view_script_run(&w);
         view_script_fini(&w);
 }
@@ -537,25 +522,25 @@ TEST(deadline_tracks_grace_periods)
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 5000 };
-        w.view = new_view(&w, 1000);
+        start(&w, 1000);
         view_script_exec(&w, "basic", "");
         view_script_exec(&w, "svc web 192.168.1.200", "");
         view_script_exec(&w, "slice s web n2=ready", "");
         view_script_run(&w);
-        ck_assert_uint_eq(l2view_deadline(w.view), UINT64_MAX);
+        ck_assert_uint_eq(view_script_deadline(&w), UINT64_MAX);
         view_script_exec(&w, "slice s web", "");
         view_script_run(&w);
-        ck_assert_uint_eq(l2view_deadline(w.view), 6000);
+        ck_assert_uint_eq(view_script_deadline(&w), 6000);
         w.now_ms = 5500;
         view_script_exec(&w, "node- n2", "");
         view_script_run(&w);
-        ck_assert_uint_eq(l2view_deadline(w.view), 6000);
+        ck_assert_uint_eq(view_script_deadline(&w), 6000);
         w.now_ms = 6000;
         view_script_run(&w);
-        ck_assert_uint_eq(l2view_deadline(w.view), 6500);
+        ck_assert_uint_eq(view_script_deadline(&w), 6500);
         w.now_ms = 6500;
         view_script_run(&w);
-        ck_assert_uint_eq(l2view_deadline(w.view), UINT64_MAX);
+        ck_assert_uint_eq(view_script_deadline(&w), UINT64_MAX);
         view_script_fini(&w);
 }
 
@@ -566,7 +551,7 @@ TEST(renewed_grace_period_does_not_delay_others)
         static struct view_script w;
 
         w = (struct view_script){ .now_ms = 5000 };
-        w.view = new_view(&w, 1000);
+        start(&w, 1000);
         view_script_exec(&w, "basic", "");
         view_script_exec(&w, "svc web 192.168.1.200", "");
         view_script_exec(&w, "svc db 192.168.1.201", "");
@@ -582,10 +567,36 @@ TEST(renewed_grace_period_does_not_delay_others)
                 view_script_run(&w);
         }
         for (uint64_t due_ms = 6100; due_ms <= 6500; due_ms += 200) { /* dns, db, web */
-                ck_assert_uint_eq(l2view_deadline(w.view), due_ms);
+                ck_assert_uint_eq(view_script_deadline(&w), due_ms);
                 w.now_ms = due_ms;
                 view_script_run(&w);
         }
+        view_script_fini(&w);
+}
+
+static void count_withdrawals(void *ctx, const struct l2view_change *c)
+{
+        for (size_t i = 0; i < c->n; i++)
+                *(unsigned *)ctx +=
+                        c->addresses[i].was == L2VIEW_ANNOUNCED && c->addresses[i].now != L2VIEW_ANNOUNCED;
+}
+
+/* The budget of 0 leaves the election, and with it the report of the loss, pending. */
+TEST(address_that_returns_before_the_report_stays_announced)
+{
+        static const char *const lines[] = { "basic", "svc web 192.168.1.200", "slice s web n2=ready",
+                "> +web 192.168.1.200@p; ", "svc web 10.4.11.7" };
+        static struct view_script w;
+        unsigned n = 0;
+
+        w = (struct view_script){ 0 };
+        start(&w, 0);
+        run_script(&w, lines, ARRAY_LEN(lines), "");
+        ck_assert(!view_script_batch(&w, 0, count_withdrawals, &n));
+        view_script_exec(&w, "svc web 192.168.1.200", "");
+        ck_assert(view_script_batch(&w, SIZE_MAX, count_withdrawals, &n));
+        ck_assert_uint_eq(n, 0);
+        ck_assert(l2view_is_announced(w.view, "default", "web", &(struct ip){ IP_V4, { 192, 168, 1, 200 } }));
         view_script_fini(&w);
 }
 
@@ -595,7 +606,7 @@ TEST(counts_by_reason)
         struct l2view_counts c;
 
         w = (struct view_script){ 0 };
-        w.view = new_view(&w, 0);
+        start(&w, 0);
         view_script_exec(&w, "basic", "");
         view_script_exec(&w, "svc a 192.168.1.200", "");
         view_script_exec(&w, "slice sa a n2=ready", "");
@@ -640,7 +651,7 @@ TEST(lists_inactive_vips)
         struct ip ips[4], want;
 
         w = (struct view_script){ 0 };
-        w.view = new_view(&w, 0);
+        start(&w, 0);
         view_script_exec(&w, "basic", "");
         view_script_exec(&w, "svc a 192.168.1.200,2001:db8::1", "");
         view_script_exec(&w, "slice sa a n2=ready", "");
@@ -718,7 +729,7 @@ static void compare_with_fresh(struct view_script *w, struct rng *rng, const cha
         size_t order[VIEW_SCRIPT_OBJECTS_MAX];
 
         f = (struct view_script){ .now_ms = w->now_ms };
-        f.view = new_view(w, 0);
+        start(&f, 0);
         for (size_t i = 0; i < w->n; i++) {
                 size_t k = rng_below(rng, i + 1);
 
@@ -726,9 +737,7 @@ static void compare_with_fresh(struct view_script *w, struct rng *rng, const cha
                 order[k] = i;
         }
         for (size_t i = 0; i < w->n; i++)
-                ck_assert_int_eq(view_script_update(f.view, w->objects[order[i]].kind, NULL,
-                                         w->objects[order[i]].o, w->now_ms),
-                        0);
+                view_script_update(&f, w->objects[order[i]].kind, NULL, w->objects[order[i]].o);
         view_script_run(&f);
         view_script_format_desired(w->view, got);
         view_script_format_desired(f.view, want);
@@ -747,7 +756,7 @@ TEST(history_does_not_matter, .rows = 4)
         char line[512];
 
         w = (struct view_script){ 0 };
-        w.view = new_view(&w, 0);
+        start(&w, 0);
         for (unsigned step = 0; step < 1500; step++) {
                 random_line(&rng, &w, line, sizeof(line));
                 view_script_exec(&w, line, "random");
@@ -774,12 +783,11 @@ TEST(desired_set_change_is_flagged, .rows = 4)
         char line[512];
 
         w = (struct view_script){ .manual_activation = true };
-        ck_assert_int_eq(l2view_new(&w.view,
-                                 &(struct l2view_conf){ .node = "n1",
-                                         .lb_class = "",
-                                         .members = &all_alive,
-                                         .use_candidate_lists = _i % 2 > 0 }),
-                0);
+        view_script_init(&w,
+                &(struct view_script_conf){ .node = "n1",
+                        .lb_class = "",
+                        .members = &all_alive,
+                        .use_candidate_lists = _i % 2 > 0 });
         for (unsigned step = 0; step < 3000; step++) {
                 CLEANUP(desired_freep) struct desired *d = NULL;
 
@@ -791,115 +799,11 @@ TEST(desired_set_change_is_flagged, .rows = 4)
                 w.now_ms += rng_below(&rng, 3) * 5000;
                 view_script_run(&w);
                 w.reported[0] = '\0';
-                ck_assert_int_eq(l2view_desired(w.view, &d), 0);
+                d = l2view_desired(w.view);
                 ck_assert_msg(l2view_desired_changed(w.view) || step == 0 || desired_digest(d) == last,
                         "after %s", line);
                 last = desired_digest(d);
         }
-        view_script_fini(&w);
-}
-
-/* ---- allocation failures ---- */
-
-static void on_change_quiet(void *ctx, const struct l2view_change *c)
-{
-        (void)ctx;
-        (void)c;
-}
-
-/* Passes all objects to a new view and runs the view, retrying each step until it succeeds. Uses no
- * assertions, because assertions allocate. Returns 0, or -ENOMEM if the view could not be created. Any other
- * result is a bug. */
-static int run_with_retries(struct view_script *w, struct l2view **ret)
-{
-        static const struct link_state_iface eth0 = {
-                .name = "eth0", .arp = LINK_STATE_USABLE, .ndp = LINK_STATE_USABLE
-        };
-        struct desired *d = NULL;
-        struct l2view *v = NULL;
-        struct ip ip;
-        int r = l2view_new(&v,
-                &(struct l2view_conf){ .node = "n1",
-                        .lb_class = "",
-                        .members = &all_alive,
-                        .use_candidate_lists = w->use_candidate_lists });
-
-        if (r < 0)
-                return r;
-        *ret = v;
-        if (ip_parse(&ip, "192.168.1.200") < 0)
-                return -EINVAL;
-        while ((r = l2view_set_active(v, &ip)) < 0)
-                if (r != -ENOMEM)
-                        return r;
-        for (size_t i = 0; i < w->n; i++)
-                while ((r = view_script_update(v, w->objects[i].kind, NULL, w->objects[i].o, 0)) < 0)
-                        if (r != -ENOMEM)
-                                return r;
-        while ((r = l2view_update_links(v, &eth0, 1, 0)) < 0)
-                if (r != -ENOMEM)
-                        return r;
-        while ((r = l2view_run(v, 0, SIZE_MAX, on_change_quiet, NULL)) != 0)
-                if (r != -ENOMEM)
-                        return r;
-        while ((r = l2view_desired(v, &d)) < 0)
-                if (r != -ENOMEM)
-                        return r;
-        desired_free(d);
-        for (size_t i = 0; i < w->n; i++) {
-                r = view_script_update(v, w->objects[i].kind, w->objects[i].o, w->objects[i].o, 0);
-                if (r != 0 && r != -ENOMEM)
-                        return r;
-        }
-        for (size_t i = 0; i < w->n; i += 2)
-                if (view_script_update(v, w->objects[i].kind, w->objects[i].o, NULL, 0) != 0)
-                        return -EINVAL;
-        return 0;
-}
-
-TEST(survives_allocation_failure, .rows = 2)
-{
-        static struct view_script w;
-        unsigned n;
-
-        /* Create the objects first. Then process them with the n-th allocation failing; after retries the
-         * result must be the same. */
-        w = (struct view_script){ .use_candidate_lists = _i > 0 };
-        w.view = new_view(&w, 0);
-        view_script_exec(&w, "basic", "");
-        view_script_exec(&w,
-                "ad a {\"interfaces\":[\"eth0\"],\"preferredNodeSelectors\":[{\"weight\":3,\"preference\":{}}]}",
-                "");
-        view_script_exec(&w, "svc a 192.168.1.200,2001:db8::1 share local", "");
-        view_script_exec(&w, "slice sa a n1=ready n2=ready", "");
-        view_script_exec(&w, "svc b 192.168.1.200 share", "");
-        view_script_exec(&w, "slice sb b n1=ready", "");
-        for (n = 0; n < 10000; n++) {
-                struct l2view *v = NULL;
-                char text[512] = "";
-                bool failed;
-                int r;
-
-                alloc_fault_arm(n);
-                r = run_with_retries(&w, &v);
-                failed = alloc_fault_disarm();
-                ck_assert(r == 0 || (r == -ENOMEM && failed));
-                if (!v)
-                        continue;
-                for (size_t i = 0; i < w.n; i += 2)
-                        ck_assert_int_eq(
-                                view_script_update(v, w.objects[i].kind, NULL, w.objects[i].o, 0), 0);
-                ck_assert_int_eq(l2view_run(v, 0, SIZE_MAX, on_change_quiet, NULL), 0);
-                view_script_format_desired(v, text);
-                ck_assert_str_eq(text,
-                        _i == 0 ? "192.168.1.200[eth0] 2001:db8::1[eth0]"
-                                : "192.168.1.200[eth0]=n1[eth0],n2[eth0] "
-                                  "2001:db8::1[eth0]=n1[eth0],n2[eth0]");
-                l2view_free(v);
-                if (!failed)
-                        break;
-        }
-        ck_assert_uint_gt(n, 40);
         view_script_fini(&w);
 }
 

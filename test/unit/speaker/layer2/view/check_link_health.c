@@ -5,7 +5,6 @@
 
 #include "common/base/fnv.h"
 #include "speaker/layer2/view/link_health.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define DEBOUNCE LINK_HEALTH_DEBOUNCE_MS
@@ -118,7 +117,7 @@ TEST(state_follows_interface_changes, .rows = ARRAY_LEN(cases))
                 enum link_state got;
 
                 if (spec)
-                        ck_assert_int_eq(link_health_set(&t, links, parse_links(spec, links), now), 0);
+                        link_health_set(&t, links, parse_links(spec, links), now);
                 else
                         (void)link_health_tick(&t, now);
                 got = link_health_state(&t, &vip, only, *only != NULL);
@@ -138,23 +137,9 @@ TEST(removed_interfaces_are_bounded)
 
         for (unsigned i = 0; i < 1000; i++) {
                 (void)snprintf(l.name, sizeof(l.name), "br-%u", i);
-                ck_assert_int_eq(link_health_set(&t, &l, 1, i), 0);
+                link_health_set(&t, &l, 1, i);
         }
         ck_assert_uint_lt(t.n, 50);
-        link_health_fini(&t);
-}
-
-TEST(allocation_failure_resets_state)
-{
-        struct link_state_iface l = { .name = "eth0", .arp = LINK_STATE_NO_CARRIER };
-        struct link_health t = { .n = 0 };
-
-        ck_assert_int_eq(link_health_set(&t, &l, 1, 0), 0);
-        alloc_fault_arm(0);
-        ck_assert_int_lt(link_health_set(&t, &l, 1, 9000), 0);
-        ck_assert(alloc_fault_disarm());
-        ck_assert_int_eq(link_health_state(&t, &vip, NULL, 0), LINK_STATE_USABLE);
-        ck_assert(!link_health_tick(&t, 99000));
         link_health_fini(&t);
 }
 
@@ -174,8 +159,8 @@ TEST(two_interfaces_may_have_the_same_name)
         };
         struct link_health health = { .n = 0 };
 
-        ck_assert_int_eq(link_health_set(&health, &before, 1, 0), 0);
-        ck_assert_int_eq(link_health_set(&health, after, ARRAY_LEN(after), 10), 0);
+        link_health_set(&health, &before, 1, 0);
+        link_health_set(&health, after, ARRAY_LEN(after), 10);
         ck_assert(link_health_tick(&health, 10 + DEBOUNCE));
         ck_assert_int_eq(link_health_state(&health, &ip, NULL, 0), LINK_STATE_NO_CARRIER);
         link_health_fini(&health);

@@ -57,7 +57,7 @@ TEST(partial_sets_add_up_to_full_set, .rows = 2)
         static const struct members all_alive;
         static struct view_script w;
         CLEANUP(desired_freep) struct desired *have = NULL;
-        const struct l2view_conf conf = { .node = "n1",
+        const struct view_script_conf conf = { .node = "n1",
                 .lb_class = "",
                 .members = &all_alive,
                 .use_candidate_lists = _i > 0,
@@ -66,7 +66,7 @@ TEST(partial_sets_add_up_to_full_set, .rows = 2)
         unsigned n_partial = 0, n_full = 0;
 
         w = (struct view_script){ .manual_activation = true };
-        ck_assert_int_eq(l2view_new(&w.view, &conf), 0);
+        view_script_init(&w, &conf);
         view_script_exec(&w, "basic", "");
         view_script_exec(&w, "node- n3", "");
         view_script_exec(&w, "ad a {\"interfaces\":[\"eth0\"]}", "");
@@ -80,14 +80,14 @@ TEST(partial_sets_add_up_to_full_set, .rows = 2)
                 put_service(&w, &rng, step % SERVICES);
                 view_script_run(&w);
                 if (l2view_desired_changed(w.view) || !have) {
-                        ck_assert_int_eq(l2view_next_desired(w.view, &d), 0);
+                        d = l2view_next_desired(w.view);
                         /* At most the Service's old VIP and its new VIP. */
                         ck_assert(!d->is_partial || d->n <= 2);
                         n_partial += d->is_partial;
                         n_full += !d->is_partial;
                         desired_sets_apply(&have, d, NULL, 0);
                 }
-                ck_assert_int_eq(l2view_desired(w.view, &full), 0);
+                full = l2view_desired(w.view);
                 diff = desired_sets_diff(have, full);
                 ck_assert_msg(diff->n == 0 && have->n == full->n, "step %u", step);
         }
@@ -112,8 +112,8 @@ static bool reports_ineligible(struct view_script *w, const char *line)
 
         view_script_exec(w, line, "");
         view_script_run(w);
-        ck_assert_int_eq(l2view_next_desired(w->view, &next), 0);
-        ck_assert_int_eq(l2view_desired(w->view, &full), 0);
+        next = l2view_next_desired(w->view);
+        full = l2view_desired(w->view);
         ck_assert(next->node_ineligible == full->node_ineligible);
         return next->node_ineligible;
 }
@@ -122,13 +122,13 @@ TEST(every_set_carries_node_eligibility, .rows = ARRAY_LEN(own_nodes))
 {
         static const struct members all_alive;
         static struct view_script w;
-        const struct l2view_conf conf = { .node = "n1",
+        const struct view_script_conf conf = { .node = "n1",
                 .lb_class = "",
                 .members = &all_alive,
                 .use_candidate_lists = own_nodes[_i].use_candidate_lists };
 
         w = (struct view_script){ .manual_activation = true };
-        ck_assert_int_eq(l2view_new(&w.view, &conf), 0);
+        view_script_init(&w, &conf);
         ck_assert(!reports_ineligible(&w, "basic"));
         ck_assert(reports_ineligible(&w, own_nodes[_i].command) == own_nodes[_i].ineligible);
         ck_assert(reports_ineligible(&w, "svc web 10.4.11.7") == own_nodes[_i].ineligible);
@@ -142,12 +142,11 @@ static void start_view(struct view_script *w, bool use_candidate_lists)
 
         members = (struct members){ .is_alive = view_script_is_alive, .ctx = w };
         *w = (struct view_script){ .manual_activation = true };
-        ck_assert_int_eq(l2view_new(&w->view,
-                                 &(struct l2view_conf){ .node = "n1",
-                                         .lb_class = "",
-                                         .members = &members,
-                                         .use_candidate_lists = use_candidate_lists }),
-                0);
+        view_script_init(w,
+                &(struct view_script_conf){ .node = "n1",
+                        .lb_class = "",
+                        .members = &members,
+                        .use_candidate_lists = use_candidate_lists });
         view_script_exec(w, "basic", "");
 }
 
@@ -169,10 +168,10 @@ static struct desired *published_after(struct view_script *w, const char *line)
         struct desired *d = NULL;
 
         view_script_exec(w, line, "");
-        if (l2view_is_dirty(w->view))
+        if (view_script_is_dirty(w))
                 view_script_run(w);
         if (l2view_desired_changed(w->view))
-                ck_assert_int_eq(l2view_next_desired(w->view, &d), 0);
+                d = l2view_next_desired(w->view);
         return d;
 }
 
@@ -428,13 +427,12 @@ TEST(new_vip_without_endpoints_is_only_probed, .rows = 2 * ARRAY_LEN(new_vips))
         struct l2view_counts counts;
 
         w = (struct view_script){ .manual_activation = true };
-        ck_assert_int_eq(l2view_new(&w.view,
-                                 &(struct l2view_conf){ .node = "n1",
-                                         .lb_class = "",
-                                         .members = &all_alive,
-                                         .use_candidate_lists = _i % 2,
-                                         .probe_new_vips = new_vips[k].probes }),
-                0);
+        view_script_init(&w,
+                &(struct view_script_conf){ .node = "n1",
+                        .lb_class = "",
+                        .members = &all_alive,
+                        .use_candidate_lists = _i % 2,
+                        .probe_new_vips = new_vips[k].probes });
         (void)desired_free(published_after(&w, "basic"));
         for (size_t i = 0; new_vips[k].steps[i].line; i++) {
                 CLEANUP(desired_freep) struct desired *d = published_after(&w, new_vips[k].steps[i].line);
@@ -456,12 +454,9 @@ TEST(conflict_of_a_probed_vip_is_forgotten_with_the_first_endpoint)
         struct l2view_counts counts;
 
         w = (struct view_script){ .manual_activation = true };
-        ck_assert_int_eq(l2view_new(&w.view,
-                                 &(struct l2view_conf){ .node = "n1",
-                                         .lb_class = "",
-                                         .members = &all_alive,
-                                         .probe_new_vips = true }),
-                0);
+        view_script_init(&w,
+                &(struct view_script_conf){
+                        .node = "n1", .lb_class = "", .members = &all_alive, .probe_new_vips = true });
         view_script_exec(&w, "basic", "");
         (void)desired_free(published_after(&w, NEW_SERVICE));
         l2view_set_inactive(w.view, &ip, NULL, true);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests spread groups (common/election/spread.h) as a speaker's view applies them: a table of cases, the bound
  * on the IPs per node, and the properties that hold through random changes. */
-#include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +9,6 @@
 #include "common/base/rng.h"
 #include "common/diagnose/model.h"
 #include "speaker/layer2/view/internal.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/view_script.h"
 #include "test/lib/unit.h"
 
@@ -38,7 +36,7 @@ static bool has_speaker(void *ctx, const char *node)
 }
 
 static const struct members members = { .is_alive = is_alive, .has_speaker = has_speaker };
-static const struct l2view_conf conf = {
+static const struct view_script_conf conf = {
         .node = "n1", .lb_class = "", .members = &members, .use_candidate_lists = true
 };
 
@@ -57,7 +55,7 @@ static void start(unsigned n_nodes)
 {
         w = (struct view_script){ .manual_activation = true };
         down = 0;
-        ck_assert_int_eq(l2view_new(&w.view, &conf), 0);
+        view_script_init(&w, &conf);
         l2view_use_spread_groups(w.view, true);
         for (unsigned i = 1; i <= n_nodes; i++)
                 exec("node n%u", i);
@@ -114,7 +112,7 @@ static void ignore_change(void *ctx, const struct l2view_change *c)
 
 static void settle(void)
 {
-        ck_assert_int_eq(l2view_run(w.view, 0, SIZE_MAX, ignore_change, NULL), 0);
+        ck_assert(view_script_batch(&w, SIZE_MAX, ignore_change, NULL));
 }
 
 static struct ip ip_of(unsigned n, bool v6)
@@ -425,30 +423,6 @@ TEST(change_reelects_a_bounded_number_of_ips)
         for (const struct l2view_vip *vip = w.view->dirty_vips; vip; vip = vip->next_dirty)
                 n++;
         ck_assert_uint_eq(n, SPREAD_MEMBERS_MAX + 1);
-}
-
-TEST(survives_allocation_failures)
-{
-        const struct object *o;
-
-        start(3);
-        put_endpoints(2, ~0u);
-        put_service((struct test_service)MEMBER(2, B));
-        put_service((struct test_service)MEMBER(1, A));
-        o = w.objects[w.n - 1].o;
-        settle();
-        for (unsigned n = 0, failed = 1; failed; n++) {
-                int r;
-
-                alloc_fault_arm(n);
-                r = l2view_update_service(w.view, o, o);
-                r = r < 0 ? r : l2view_run(w.view, 0, SIZE_MAX, ignore_change, NULL);
-                failed = alloc_fault_disarm();
-                ck_assert_int_eq(r, failed ? -ENOMEM : 0);
-                ck_assert_int_eq(l2view_update_service(w.view, o, o), 0);
-                settle();
-                ck_assert_uint_eq(owner(B, false), 3);
-        }
 }
 
 UNIT_MAIN(.teardown = stop);

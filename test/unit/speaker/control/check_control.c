@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests what the control loop gives an announcer. A stub runs beside layer 2, whose memberlist never joins. */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/runtime/log.h"
+#include "speaker/control/loop.h"
+#include "speaker/layer2/control/l2control.h"
+#include "test/lib/kube/connect.h"
+#include "test/lib/kube/fake_http.h"
+#include "test/lib/kube/fake_kube.h"
+#include "test/lib/unit.h"
+
+#define SERVICES "/api/v1/services"
+
+static struct fixture {
+        uv_loop_t loop;
+        struct fake_kube *api;
+        struct kube *kube;
+        struct metrics *reg;
+        struct control *control;
+        struct l2control *l2;
+        const struct control_host *host;
+        struct view_slots slots;
+        struct buf calls;
+        unsigned n_l2_leaves, n_left;
+} f;
+
+static int stub_open(void *self UNUSED, const struct control_host *host)
+{
+        f.host = host;
+        f.slots = view_reserve_slots(host->view, sizeof(unsigned), sizeof(unsigned));
+        return 0;
+}
+
+static void stub_close(void *self UNUSED, struct closer *owner UNUSED)
+{
+}
+
+static void on_object(void *self UNUSED, const struct resource_type *type UNUSED,
+        const struct object *old UNUSED, const struct object *now UNUSED)
+{
+}
+
+static void on_synced(void *self UNUSED)
+{
+        buf_adds(&f.calls, "synced;");
+}
+
+static void on_pod_uid(void *self UNUSED, const char *uid UNUSED)
+{
+}
+
+/* The slots count how often the Service and its first claim have been presented. */
+static void update(void *self UNUSED, const struct view_change *c)
+{
+        unsigned *service = view_service_slot(f.slots, c->service),
+                 *claim = view_claim_slot(f.slots, c->service->claims);
+
+        buf_addf(&f.calls, "update %u/%u lost=%d here=%zu;", ++*service, ++*claim, c->lost != NULL,
+                view_count_endpoints(c->service, "n1"));
+}
+
+static void withdraw(void *self UNUSED, const struct view_change *c)
+{
+        buf_addf(&f.calls, "withdraw %s lost=%d;", elect_reason_name(c->reason), c->lost != NULL);
+}
+
+static void ignore(void *self UNUSED)
+{
+}
+
+static uint64_t deadline(const void *self UNUSED)
+{
+        return UINT64_MAX;
+}
+
+static void check_config(void *self UNUSED, struct buf *errors)
+{
+        buf_adds(errors, "stub error");
+}
+
+static struct control_readiness ready(const void *self UNUSED)
+{
+        return (struct control_readiness){ .is_ready = true, .problem = "stub problem" };
+}
+
+static void leave(void *self)
+{
+        control_read_own_pod(f.control, self);
+}
+
+static void on_own_pod(void *self, bool deleted UNUSED)
+{
+        control_left(f.control, self);
+}
+
+static void on_peers(void *ctx UNUSED, const struct ip *ips UNUSED, size_t n UNUSED, size_t n_starting UNUSED)
+{
+}
+
+static void on_l2_leave(void *ctx UNUSED, bool deleted UNUSED)
+{
+        f.n_l2_leaves++;
+}
+
+static void on_left(void *ctx UNUSED)
+{
+        f.n_left++;
+}
+
+static void put_service(unsigned octet)
+{
+        char json[256];
+
+        (void)snprintf(json, sizeof(json),
+                "{\"metadata\":{\"name\":\"web\",\"namespace\":\"default\"},\"spec\":{\"type\":\"LoadBalancer\"},"
+                "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.%u\"}]}}}",
+                octet);
+        fake_kube_put(f.api, SERVICES, json);
+}
+
+static void expect_calls(const char *want)
+{
+        fake_run_for(&f.loop, 500);
+        ck_assert_str_eq(buf_str(&f.calls), want);
+        buf_reset(&f.calls);
+}
+
+static void setup(void)
+{
+        static const struct control_announcer_ops ops = { stub_open, stub_close, on_object, on_synced,
+                on_pod_uid, update, withdraw, ignore, deadline, check_config, ready, leave, on_own_pod };
+        struct control_announcer announcers[2] = { [1] = { &ops, &f } };
+
+        f = (struct fixture){ .calls = BUF_INIT };
+        ck_assert_int_eq(log_set_level("none"), 0);
+        ck_assert_int_eq(uv_loop_init(&f.loop), 0);
+        ck_assert_int_eq(metrics_new(&f.reg), 0);
+        f.api = fake_kube_new(&f.loop);
+        f.kube = connect_kube(&f.loop, fake_kube_url(f.api), NULL, f.reg);
+        put_service(1);
+        f.l2 = l2control_new(&(struct l2control_conf){ .state_file_path = "",
+                .use_memberlist = true,
+                .ml_labels = "app=metallb",
+                .reads_own_pod = true,
+                .on_synced = ignore,
+                .on_peers = on_peers,
+                .on_own_pod = on_l2_leave });
+        announcers[0] = l2control_announcer(f.l2);
+        ck_assert_int_eq(control_new(&f.control,
+                                 &(struct control_conf){ .kube = f.kube,
+                                         .reg = f.reg,
+                                         .ns = "lb",
+                                         .node = "n1",
+                                         .pod = "speaker-x",
+                                         .pod_labels = "",
+                                         .lb_class = "",
+                                         .announcers = announcers,
+                                         .n_announcers = 2 }),
+                0);
+        expect_calls("synced;update 1/1 lost=0 here=0;");
+}
+
+static void teardown(void)
+{
+        control_close(f.control, ignore, NULL);
+        fake_run_for(&f.loop, 100);
+        kube_close(f.kube, ignore, NULL);
+        fake_kube_close(f.api);
+        fake_finish_loop(&f.loop);
+        l2control_free(f.l2);
+        metrics_free(f.reg);
+        buf_fini(&f.calls);
+}
+
+TEST(services_are_presented_without_memberlist)
+{
+        fake_kube_put(f.api, "/apis/discovery.k8s.io/v1/endpointslices",
+                "{\"metadata\":{\"name\":\"x\",\"namespace\":\"default\",\"labels\":{\"kubernetes.io/service-name\":\"web\"}},"
+                "\"endpoints\":[{\"nodeName\":\"n1\"},{\"nodeName\":\"n1\"},{\"nodeName\":\"n2\"}]}");
+        expect_calls("update 2/2 lost=0 here=2;");
+        put_service(2);
+        expect_calls("update 3/1 lost=1 here=2;");
+        fake_kube_put(f.api, "/api/v1/nodes", "{\"metadata\":{\"name\":\"n1\"}}");
+        expect_calls("update 4/2 lost=0 here=2;");
+        view_present_all(f.host->view);
+        control_schedule(f.control);
+        expect_calls("update 5/3 lost=0 here=2;");
+        fake_kube_remove(f.api, SERVICES, "default", "web");
+        expect_calls("withdraw serviceDeleted lost=1;");
+}
+
+TEST(each_announcer_adds_to_readiness_and_errors)
+{
+        const cJSON *state = fake_kube_get(
+                f.api, "/apis/metallb.io/v1beta1/namespaces/lb/configurationstates", "speaker-n1");
+
+        ck_assert(!control_is_ready(f.control, &f.calls));
+        ck_assert_str_eq(buf_str(&f.calls), "waiting for the first list of other speakers; stub problem");
+        ck_assert_ptr_nonnull(strstr(json_str_at(state, "status.errorSummary", ""), "stub error"));
+}
+
+TEST(shutdown_waits_for_every_announcer)
+{
+        control_leave(f.control, on_left, NULL);
+        fake_run_for(&f.loop, 500);
+        ck_assert_uint_eq(f.n_l2_leaves, 1);
+        ck_assert_uint_eq(f.n_left, 0);
+        l2control_on_dataplane_event(f.l2, &(struct dataplane_event){ .type = DATAPLANE_LEFT });
+        ck_assert_uint_eq(f.n_left, 1);
+}
+
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60, .setup = setup, .teardown = teardown);
