@@ -84,7 +84,7 @@ static const struct {
         const char *line;
         int parsed, checked;
         int port;
-        const char *inert;
+        const char *ignored;
 } command_lines[] = {
         /* The arguments that the charts and manifests of MetalLB 0.14.3, 0.14.5 and 0.16.1 pass. */
         { "speaker --port=7472 --log-level=info", 0, 0, 7472, "" },
@@ -222,7 +222,7 @@ TEST(command_lines_are_parsed_and_validated, .rows = ARRAY_LEN(command_lines))
         if (command_lines[_i].parsed < 0)
                 return;
         ck_assert_int_eq(o.port, command_lines[_i].port);
-        ck_assert_str_eq(found.ignored, command_lines[_i].inert);
+        ck_assert_str_eq(found.ignored, command_lines[_i].ignored);
         ck_assert_msg(speaker_options_check(&o, &e) == command_lines[_i].checked, "%s: %s",
                 command_lines[_i].line, e.text);
         ck_assert_msg((e.text[0] != '\0') == (command_lines[_i].checked < 0), "%s", command_lines[_i].line);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests for l2status and status_sweep against a fake API server: which requests create, adopt, repair and delete
+/* Tests for service_status and status_sweep against a fake API server: which requests create, adopt, repair and delete
  * ServiceL2Status objects. */
 #include <errno.h>
 #include <fcntl.h>
