@@ -1,49 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* node_report - builds the report that this node publishes about itself (common/api/nodereport.h).
+/* node_report - writes the report that this node publishes about itself (common/api/nodereport.h).
  *
- * The encoded report is passed to a callback whenever it has changed: two seconds after the change, and at
- * least two seconds after the previous report. When nothing changes, the only activity is a check of the
- * kernel's ARP behavior twice a minute.
- *
- * A change in the memberlist cluster or in kube-proxy's behavior reaches all nodes at the same time. For such
- * changes, each node adds a random delay whose range grows with the number of members. The API server
- * therefore receives about ten reports a second, regardless of the cluster size. */
+ * Each announcer sets its own fields of the report, and then schedules a write. The encoded report is passed to a
+ * callback if it has changed: two seconds after the change, and at least two seconds after the previous report. */
 #include <uv.h>
 
 #include "common/api/nodereport.h"
-#include "speaker/layer2/dataplane/thread.h"
 
 struct node_reporter;
 
 struct node_reporter_conf { /* The struct is copied. */
         uv_loop_t *loop;
-        bool memberlist; /* Memberlist is enabled. */
         bool ignore_exclude_lb; /* --ignore-exclude-lb */
-        bool any_subnet; /* --require-subnet=off */
-        enum failover_forwarding_mode forwarding; /* --forwarding-check */
         unsigned debounce_ms; /* Delay from a change to the report; 0 means two seconds. */
-        /* Receives each new report. @text is valid only during the call. */
-        void (*write)(void *ctx, const char *text);
-        /* Stores up to @max IPv4 addresses of Services that this node does not announce, and returns their
-         * number. The reporter checks whether the kernel replies to ARP for these addresses anyway
-         * (kernel_arp.h), and logs a warning if so. NULL disables the check. */
-        size_t (*unannounced_ips)(void *ctx, struct ip *ips, size_t max);
-        struct metrics *reg; /* May be NULL. */
+        void (*write)(void *ctx,
+                const char *text); /* Receives each new report. @text is valid only during the call. */
         void *ctx;
 };
 
-/* Returns 0 or -ENOMEM. */
-int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf) MUST_CHECK;
+struct node_reporter *node_reporter_new(const struct node_reporter_conf *conf);
 void node_reporter_close(struct node_reporter *nr, void (*closed)(void *ctx), void *ctx);
 
-/* Updates the report from a dataplane event about interfaces, members, moves or this node's own state. Other events
- * are ignored. If out of memory, the previous data is kept. */
-void node_reporter_on_dataplane_event(struct node_reporter *nr, const struct dataplane_event *ev);
-/* Replaces the list of watched nodes. If a node has become silent or answers again, the report is written without
- * delay. Returns 0 or -ENOMEM. */
-int node_reporter_set_watched(
-        struct node_reporter *nr, const struct nodereport_watched *watched, size_t n) MUST_CHECK;
-/* Sets nodereport.spreads_over_speakers and nodereport.absent. If out of memory, the previous data is kept. */
-void node_reporter_set_speaker_nodes(
-        struct node_reporter *nr, bool spreads_over_speakers, const char *const *absent, size_t n);
+/* Returns the report. What its fields point to is borrowed until they change or node_reporter_close() is called. */
+struct nodereport *node_reporter_report(struct node_reporter *nr);
+/* Schedules a write after a change that concerns only this node. */
+void node_reporter_schedule(struct node_reporter *nr);
+/* Schedules a write after a change that @n_nodes nodes see at the same time. A random delay keeps the rate at which
+ * the API server receives reports at about ten a second, regardless of the cluster size. */
+void node_reporter_schedule_spread(struct node_reporter *nr, size_t n_nodes);
+/* Makes a scheduled write happen within @ms, which must not be 0. */
+void node_reporter_hurry(struct node_reporter *nr, unsigned ms);

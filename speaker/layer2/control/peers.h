@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* peers - discovers the other speakers. Reports the IP addresses of the Pods in the speaker's namespace that
+ * match a label selector. A watch keeps the list current; if RBAC permits listing but not watching, the Pods
+ * are listed every five minutes. Runs on the control loop. */
+#include "common/base/ip.h"
+#include "common/kube/informer.h"
+
+struct peers;
+
+struct peers_conf { /* Copied by peers_new(); the strings need not outlive that call. */
+        struct kube *kube;
+        /* Namespace, and the value of --ml-labels, such as "app=metallb,component=speaker". */
+        const char *ns, *labels;
+        /* Address family used by memberlist. Pod addresses of the other family are ignored. */
+        enum ip_family family;
+        /* Called once after the first list and again after every change. @ips is valid only during the
+         * call. Its first @n_starting entries belong to Pods whose speaker is about to start. */
+        void (*on_peers)(void *ctx, const struct ip *ips, size_t n, size_t n_starting);
+        /* Optional. Called for each change of a Pod, with its node before and after: "" if there is none. */
+        void (*on_pod_node)(void *ctx, const char *old, const char *now);
+        void *ctx;
+};
+
+/* Returns the result of informer_new(). After a failure, *ret must still be passed to peers_close(). */
+int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK;
+const struct informer *peers_informer(const struct peers *p); /* The cache of the speaker Pods. */
+/* Returns the UID of the only unfinished speaker Pod on @node that has this @name, where "" matches every name.
+ * Returns NULL if there is none or there are several. The string is valid until the loop runs again. */
+const char *peers_find_uid(const struct peers *p, const char *node, const char *name);
+/* Must be called before kube_close(). */
+void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx);
