@@ -133,7 +133,7 @@ def add(tar: tarfile.TarFile, name: str, data: bytes) -> None:
 
 
 DOCKER = """#!/bin/sh
-echo "$*" >>"$SAID"
+echo "$*" >>"$CALLS"
 [ "$1" != save ] || cp "$SAVED" "$3"
 """
 
@@ -150,8 +150,8 @@ def test_build_with_docker(tmp_path: Path) -> None:
     (tmp_path / "docker").chmod(0o755)
     subprocess.run([ROOT / "packaging/images", tmp_path / "out"], check=True, stdout=subprocess.DEVNULL, env={
         **os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "XDG_CACHE_HOME": str(tmp_path), "VERSION": "1.2.3",
-        "SOURCE_DATE_EPOCH": "7", "FRESH": "", "CONTAINER_TOOL": "", "PREFIX": "here/lb", "SAID": f"{tmp_path}/said", "SAVED": str(image)})
-    calls = re.sub(r"--platform linux/\S+ ", "", (tmp_path / "said").read_text()).split("\n")
+        "SOURCE_DATE_EPOCH": "7", "FRESH": "", "CONTAINER_TOOL": "", "PREFIX": "here/lb", "CALLS": f"{tmp_path}/log", "SAVED": str(image)})
+    calls = re.sub(r"--platform linux/\S+ ", "", (tmp_path / "log").read_text()).split("\n")
     base = "docker.io/library/debian:trixie-slim"
     assert calls == ["version", "build --help", f"inspect --type image {base}", *(line for name in ("controller", "speaker") for line in (
         "build --network host --build-arg VERSION=1.2.3 --build-arg SOURCE_DATE_EPOCH=7 --build-arg FRESH= "

@@ -101,18 +101,18 @@ select by. */}}
 secureMetricsPort was set. Since 0.16 the default is HTTPS on 9120, and secureMetricsPort is ignored if metricsPort is not 7472. */}}
 {{- define "metallb.metricsPlain" -}}
 {{- $p := .Values.prometheus }}
-{{- $said := dig "plainHTTP" nil $p }}
-{{- if kindIs "bool" $said }}
-{{- if $said }}yes{{ end }}
+{{- $plain := dig "plainHTTP" nil $p }}
+{{- if kindIs "bool" $plain }}
+{{- if $plain }}yes{{ end }}
 {{- else if and (eq (int $p.metricsPort) 7472) (not (dig "secureMetricsPort" nil $p)) }}yes{{ end }}
 {{- end }}
 
 {{- define "metallb.metricsPort" -}}
 {{- $port := dig "metricsPort" nil .Values.prometheus }}
 {{- $secure := dig "secureMetricsPort" nil .Values.prometheus }}
-{{- $unsaid := kindIs "invalid" $port }}
-{{- if and $secure (or $unsaid (eq (int $port) 7472)) }}{{ int $secure }}
-{{- else }}{{ ternary 9120 (int $port) $unsaid }}{{ end }}
+{{- $unset := kindIs "invalid" $port }}
+{{- if and $secure (or $unset (eq (int $port) 7472)) }}{{ int $secure }}
+{{- else }}{{ ternary 9120 (int $port) $unset }}{{ end }}
 {{- end }}
 
 {{/* "" when there are no metrics. */}}
