@@ -2,7 +2,6 @@
 /* Decodes an EndpointSlice by sorting its endpoints by node and counting them. */
 #include "common/api/endpointslice.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -55,8 +54,6 @@ static const struct endpointslice_api_servers *decode_api_servers(
                 return NULL;
         s = arena_calloc(o->arena, 1, sizeof(*s));
         ips = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(endpoints), sizeof(*ips));
-        if (!s || !ips)
-                return NULL;
         *s = (struct endpointslice_api_servers){ .ips = ips, .port = (uint16_t)port };
         cJSON_ArrayForEach (item, endpoints) {
                 const cJSON *addresses = NULL;
@@ -119,8 +116,6 @@ static int fill_endpointslice(struct object *o, const cJSON *json)
         s->api_servers = decode_api_servers(o, json, list);
         fill_digest(s, json, list);
         endpoints = xcalloc((size_t)cJSON_GetArraySize(list), sizeof(*endpoints));
-        if (!endpoints)
-                return -ENOMEM;
         cJSON_ArrayForEach (item, list) {
                 if (!cJSON_IsObject(item))
                         continue;
@@ -131,7 +126,7 @@ static int fill_endpointslice(struct object *o, const cJSON *json)
         for (size_t i = 0; i < n; i++)
                 n_nodes += is_first_of_node(endpoints, i);
         s->nodes = arena_calloc(o->arena, n_nodes, sizeof(*s->nodes));
-        for (size_t i = 0; s->nodes && i < n; i++) {
+        for (size_t i = 0; i < n; i++) {
                 if (is_first_of_node(endpoints, i))
                         s->nodes[s->n_nodes++].node = arena_dup(o->arena, endpoints[i].node);
                 if (endpoints[i].usable)
@@ -158,10 +153,9 @@ static int fill_pods(struct object *o, const cJSON *json)
 
         s->service = object_text(o->arena, json_at(json, "metadata.labels"), SERVICE_NAME_LABEL);
         s->address_type = object_text(o->arena, json, "addressType");
-        if (json_arr(json, "endpoints", &list) == 0)
-                s->ready = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->ready));
-        if (!s->ready)
+        if (json_arr(json, "endpoints", &list) < 0)
                 return 0;
+        s->ready = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->ready));
         cJSON_ArrayForEach (item, list) {
                 const cJSON *ref = json_at(item, "targetRef");
 

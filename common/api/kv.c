@@ -6,13 +6,27 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
+
+struct kv_member { /* A member of a JSON object, and its position there. */
+        const cJSON *item;
+        size_t index;
+};
 
 static int kv_cmp(const void *a, const void *b)
 {
         const struct kv *x = a, *y = b;
 
         return strcmp(x->key, y->key);
+}
+
+static int compare_members(const void *a, const void *b)
+{
+        const struct kv_member *x = a, *y = b;
+        int order = strcmp(x->item->string, y->item->string);
+
+        return order != 0 ? order : (x->index > y->index) - (x->index < y->index);
 }
 
 static bool should_keep(const cJSON *item, const char *const *prefixes)
@@ -50,39 +64,29 @@ static const char *intern_key(struct arena *a, const char *key)
 
 struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const char *const *prefixes)
 {
+        CLEANUP(freep) struct kv_member *members = NULL;
         struct kv_list l = { 0 };
         const cJSON *item;
-        size_t n = 0, kept = 0;
+        size_t n = 0;
 
         if (!cJSON_IsObject(json))
                 return l;
-        cJSON_ArrayForEach (item, json)
-                n += should_keep(item, prefixes);
-        l.v = arena_calloc(a, n, sizeof(*l.v));
-        if (!l.v)
-                return l;
+        members = xcalloc((size_t)cJSON_GetArraySize(json) + 1, sizeof(*members));
         cJSON_ArrayForEach (item, json) {
                 if (!should_keep(item, prefixes))
+                        continue;
+                members[n] = (struct kv_member){ item, n };
+                n++;
+        }
+        qsort(members, n, sizeof(*members), compare_members);
+        l.v = arena_calloc(a, n, sizeof(*l.v));
+        for (size_t i = 0; i < n; i++) {
+                item = members[i].item;
+                if (i > 0 && strcmp(members[i - 1].item->string, item->string) == 0)
                         continue;
                 l.v[l.n].key = intern_key(a, item->string);
                 l.v[l.n++].value = arena_dup(a, item->valuestring);
         }
-        qsort(l.v, l.n, sizeof(*l.v), kv_cmp);
-        for (size_t i = 0; i < l.n; i++) {
-                if (kept > 0 && strcmp(l.v[kept - 1].key, l.v[i].key) == 0) {
-                        /* Duplicate key. qsort() is not stable, so look up the first value in the JSON
-                         * again. */
-                        const char *first = l.v[i].value;
-
-                        /* If the first member with this key is not a string, keep the value of one of the
-                         * later members with this key. */
-                        (void)json_str(json, l.v[i].key, &first);
-                        l.v[kept - 1].value = arena_dup(a, first);
-                        continue;
-                }
-                l.v[kept++] = l.v[i];
-        }
-        l.n = kept;
         return l;
 }
 

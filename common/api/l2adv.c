@@ -3,21 +3,18 @@
  * effect. */
 #include "common/api/l2adv.h"
 
-#include <errno.h>
 #include <string.h>
 
-static int fill_selectors(struct selector_list *ret, struct l2adv *l, const cJSON *spec, const char *field)
+static void fill_selectors(struct selector_list *ret, struct l2adv *l, const cJSON *spec, const char *field)
 {
         const cJSON *list = cJSON_GetObjectItemCaseSensitive(spec, field);
         struct err e = { "" };
-        int r = selector_list_parse(ret, l->meta.arena, list, field, false, &e);
 
-        if (r == 0 || r == -ENOMEM)
-                return r;
+        if (selector_list_parse(ret, l->meta.arena, list, field, false, &e) == 0)
+                return;
         object_set_error(&l->warning, l->meta.arena, "%s", e.text);
-        r = selector_list_parse_lenient(ret, l->meta.arena, list);
-        l->has_invalid_selector |= r > 0;
-        return MIN(r, 0);
+        if (selector_list_parse_lenient(ret, l->meta.arena, list) > 0)
+                l->has_invalid_selector = true;
 }
 
 static void sort_unique(struct str_list *strings, struct arena *a)
@@ -25,13 +22,13 @@ static void sort_unique(struct str_list *strings, struct arena *a)
         size_t kept = 0;
 
         strings->v = arena_sort(a, strings->v, strings->n);
-        for (size_t i = 0; strings->v && i < strings->n; i++)
+        for (size_t i = 0; i < strings->n; i++)
                 if (kept == 0 || strcmp(strings->v[kept - 1], strings->v[i]) != 0)
                         strings->v[kept++] = strings->v[i];
         strings->n = kept;
 }
 
-static int fill_preferences(struct l2adv *l, const cJSON *spec)
+static void fill_preferences(struct l2adv *l, const cJSON *spec)
 {
         const cJSON *list = json_at(spec, "preferredNodeSelectors"), *item;
         struct err e = { "" };
@@ -42,19 +39,15 @@ static int fill_preferences(struct l2adv *l, const cJSON *spec)
                 l->has_invalid_selector = true;
         }
         if (!cJSON_IsArray(list))
-                return 0;
+                return;
         l->preferences =
                 arena_calloc(l->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*l->preferences));
-        if (!l->preferences)
-                return 0;
         cJSON_ArrayForEach (item, list) {
                 struct l2adv_preference *p = &l->preferences[l->n_preferences];
                 int r = selector_parse(
                         &p->nodes, l->meta.arena, cJSON_GetObjectItemCaseSensitive(item, "preference"), &e);
 
                 position++;
-                if (r == -ENOMEM)
-                        return r;
                 if (r < 0) {
                         (void)err_wrap(&e, r, "preferredNodeSelectors[%zu]", position - 1);
                         object_set_error(&l->warning, l->meta.arena, "%s", e.text);
@@ -67,7 +60,6 @@ static int fill_preferences(struct l2adv *l, const cJSON *spec)
                 p->weight = MAX(MIN(p->weight, (int64_t)INT32_MAX), (int64_t)INT32_MIN);
                 l->n_preferences++;
         }
-        return 0;
 }
 
 static int fill_l2adv(struct object *o, const cJSON *json)
@@ -92,12 +84,12 @@ static int fill_l2adv(struct object *o, const cJSON *json)
                 sort_unique(&l->pools, o->arena);
         }
         for (size_t i = 0; i < ARRAY_LEN(selectors); i++)
-                if (fill_selectors(selectors[i].list, l, spec, selectors[i].field) < 0)
-                        return -ENOMEM;
+                fill_selectors(selectors[i].list, l, spec, selectors[i].field);
         l->interfaces = str_list_field(o->arena, spec, "interfaces", &l->error);
         sort_unique(&l->interfaces, o->arena);
         l->conditions = condition_list_from(o->arena, json_at(json, "status.conditions"));
-        return fill_preferences(l, spec);
+        fill_preferences(l, spec);
+        return 0;
 }
 
 int l2adv_decode(struct object **ret, const cJSON *json)

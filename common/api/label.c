@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 #define PREFIX_BYTES 40
 #define HASH_BYTES   11
 
@@ -18,9 +20,8 @@ const char *label_value(char out[static LABEL_VALUE_MAX], const char *name)
                 memcpy(out, name, len + 1);
                 return out;
         }
-        out[0] = '\0';
         if (EVP_Digest(name, len, digest, NULL, EVP_sha256(), NULL) != 1)
-                return out;
+                alloc_failed();
         memcpy(out, name, PREFIX_BYTES);
         out[PREFIX_BYTES] = '-';
         at = PREFIX_BYTES + 1;

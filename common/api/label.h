@@ -7,6 +7,5 @@
 #define LABEL_VALUE_MAX 64 /* Buffer size, including the terminating NUL. */
 
 /* Copies @name to @out if the name has at most 63 bytes. Otherwise writes the first 40 bytes of the name, "-"
- * and 22 hex digits of the name's SHA-256 hash; the hash keeps long names distinct. Returns @out, which is ""
- * if OpenSSL runs out of memory. */
+ * and 22 hex digits of the name's SHA-256 hash; the hash keeps long names distinct. Returns @out. */
 const char *label_value(char out[static LABEL_VALUE_MAX], const char *name);

@@ -12,8 +12,6 @@ static void fill_ips(struct pod *p, const cJSON *status)
         if (json_arr(status, "podIPs", &list) == 0)
                 capacity += (size_t)cJSON_GetArraySize(list);
         p->ips = arena_calloc(p->meta.arena, capacity, sizeof(*p->ips));
-        if (!p->ips)
-                return;
         cJSON_ArrayForEach (item, list) {
                 if (ip_parse(&p->ips[p->n_ips], json_str_at(item, "ip", "")) == 0)
                         p->n_ips++;
@@ -121,8 +119,6 @@ static int fill_l2status(struct object *o, const cJSON *json)
         if (json_arr(status, "interfaces", &list) < 0)
                 return 0;
         s->interfaces.v = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->interfaces.v));
-        if (!s->interfaces.v)
-                return 0;
         cJSON_ArrayForEach (item, list) {
                 const char *name = json_str_at(item, "name", NULL);
 

@@ -12,11 +12,10 @@ static bool is_true(const cJSON *condition)
 static void fill_addresses(struct node *n, const cJSON *list)
 {
         const cJSON *item;
-        size_t capacity = cJSON_IsArray(list) ? (size_t)cJSON_GetArraySize(list) : 0;
 
-        n->addresses = arena_calloc(n->meta.arena, capacity, sizeof(*n->addresses));
-        if (!n->addresses)
+        if (!cJSON_IsArray(list))
                 return;
+        n->addresses = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*n->addresses));
         cJSON_ArrayForEach (item, list) {
                 const char *type = json_str_at(item, "type", "");
 
@@ -28,12 +27,11 @@ static void fill_addresses(struct node *n, const cJSON *list)
 
 static void fill_pod_cidrs(struct node *n, const cJSON *list)
 {
-        size_t capacity = cJSON_IsArray(list) ? (size_t)cJSON_GetArraySize(list) : 0;
         const cJSON *item;
 
-        n->pod_cidrs = arena_calloc(n->meta.arena, capacity, sizeof(*n->pod_cidrs));
-        if (!n->pod_cidrs)
+        if (!cJSON_IsArray(list))
                 return;
+        n->pod_cidrs = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*n->pod_cidrs));
         cJSON_ArrayForEach (item, list) {
                 if (cJSON_IsString(item) &&
                         ip_prefix_parse(&n->pod_cidrs[n->n_pod_cidrs], item->valuestring, NULL) == 0)

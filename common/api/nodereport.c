@@ -3,7 +3,6 @@
  * little space remains for the end of the report. Pure: no I/O, clock or logging. */
 #include "common/api/nodereport.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -213,7 +212,7 @@ static void put_list(struct buf *b, const char *key, struct nodereport *r, size_
 {
         bool first = true;
 
-        for (size_t i = 0; i < n && buf_ok(b); i++) {
+        for (size_t i = 0; i < n; i++) {
                 size_t rollback_len = b->len;
 
                 if (put == put_member && n > NODEREPORT_MEMBERS_MAX &&
@@ -224,8 +223,6 @@ static void put_list(struct buf *b, const char *key, struct nodereport *r, size_
                 else
                         buf_adds(b, ",");
                 put(b, r, i);
-                if (!buf_ok(b))
-                        return;
                 if (b->len > NODEREPORT_MAX - TAIL_RESERVE) {
                         b->len = rollback_len;
                         b->p[rollback_len] = '\0';
@@ -259,7 +256,7 @@ static void put_memberlist(struct buf *b, struct nodereport *r)
 
 void nodereport_encode(struct buf *out, struct nodereport *r)
 {
-        assert(out->len == 0); /* NODEREPORT_MAX applies to the whole buffer. */
+        assert(out->len == 0 && out->max == 0); /* NODEREPORT_MAX applies to the whole buffer. */
         sort_array(r->members, r->n_members, sizeof(*r->members), compare_members);
         sort_array(r->blocked, r->n_blocked, sizeof(*r->blocked), compare_addresses);
         sort_array(r->anomalies, r->n_anomalies, sizeof(*r->anomalies), compare_addresses);
@@ -348,8 +345,6 @@ static void get_members(struct nodereport *r, struct arena *a, const cJSON *memb
         const cJSON *list, *item;
 
         r->members = alloc_for_list(a, memberlist, "members", sizeof(*r->members), &list);
-        if (!r->members)
-                return;
         cJSON_ArrayForEach (item, list) {
                 struct nodereport_member *m = &r->members[r->n_members];
                 size_t state = index_of(json_str_at(item, "s", ""), state_names, NODEREPORT_N_MEMBER_STATES);
@@ -386,8 +381,6 @@ static struct nodereport_address *get_addresses(
         struct nodereport_address *v = alloc_for_list(a, tree, key, sizeof(*v), &list);
         size_t n = 0;
 
-        if (!v)
-                return NULL;
         cJSON_ArrayForEach (item, list) {
                 size_t reason = index_of(json_str_at(item, "s", ""), reason_names, NODEREPORT_N_REASONS);
                 struct nodereport_address *entry = &v[n];
@@ -412,8 +405,6 @@ static void get_subnets(struct nodereport_link *l, struct arena *a, const cJSON 
         const cJSON *list, *net;
 
         l->subnets = alloc_for_list(a, item, "nets", sizeof(*l->subnets), &list);
-        if (!l->subnets)
-                return;
         cJSON_ArrayForEach (net, list) {
                 if (cJSON_IsString(net) &&
                         ip_prefix_parse(&l->subnets[l->n_subnets], net->valuestring, NULL) == 0)
@@ -426,8 +417,6 @@ static void get_links(struct nodereport *r, struct arena *a, const cJSON *tree)
         const cJSON *list, *item;
 
         r->links = alloc_for_list(a, tree, "links", sizeof(*r->links), &list);
-        if (!r->links)
-                return;
         cJSON_ArrayForEach (item, list) {
                 struct nodereport_link *l = &r->links[r->n_links];
 
@@ -445,8 +434,6 @@ static void get_unfit(struct nodereport *r, struct arena *a, const cJSON *tree)
         const cJSON *list, *item;
 
         r->unfit = alloc_for_list(a, tree, "unfit", sizeof(*r->unfit), &list);
-        if (!r->unfit)
-                return;
         cJSON_ArrayForEach (item, list) {
                 if (ip_parse(&r->unfit[r->n_unfit].ip, json_str_at(item, "ip", "")) == 0)
                         r->unfit[r->n_unfit++].fitness = arena_dup(a, json_str_at(item, "s", ""));
@@ -462,8 +449,6 @@ static void get_forwarding(struct nodereport *r, struct arena *a, const cJSON *t
         if (mode < NODEREPORT_N_FORWARDING_MODES)
                 r->forwarding = (enum nodereport_forwarding)mode;
         r->unchecked = alloc_for_list(a, tree, "unchecked", sizeof(*r->unchecked), &list);
-        if (!r->unchecked)
-                return;
         cJSON_ArrayForEach (item, list) {
                 if (cJSON_IsString(item) && ip_parse(&r->unchecked[r->n_unchecked], item->valuestring) == 0)
                         r->n_unchecked++;
@@ -475,8 +460,6 @@ static void get_moves(struct nodereport *r, struct arena *a, const cJSON *tree)
         const cJSON *list, *item;
 
         r->moves = alloc_for_list(a, tree, "moves", sizeof(*r->moves), &list);
-        if (!r->moves)
-                return;
         cJSON_ArrayForEach (item, list) {
                 struct nodereport_move *m = &r->moves[r->n_moves];
 
@@ -494,8 +477,6 @@ static void get_watched(struct nodereport *r, struct arena *a, const cJSON *tree
         const cJSON *list, *item;
 
         r->watched = alloc_for_list(a, tree, "watched", sizeof(*r->watched), &list);
-        if (!r->watched)
-                return;
         cJSON_ArrayForEach (item, list) {
                 const char *name = json_str_at(item, "n", "");
 
@@ -511,8 +492,6 @@ static void get_speaker_nodes(struct nodereport *r, struct arena *a, const cJSON
 
         r->spreads_over_speakers = get_flag(tree, "speakernodes");
         r->absent = alloc_for_list(a, tree, "absent", sizeof(*r->absent), &list);
-        if (!r->absent)
-                return;
         cJSON_ArrayForEach (item, list) {
                 if (cJSON_IsString(item))
                         r->absent[r->n_absent++] = arena_dup(a, item->valuestring);
@@ -554,8 +533,6 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         get_moves(&r, a, tree);
         get_watched(&r, a, tree);
         get_speaker_nodes(&r, a, tree);
-        if (!arena_ok(a))
-                return -ENOMEM;
         *ret = r;
         return 0;
 }

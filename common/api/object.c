@@ -2,7 +2,6 @@
 /* Implements the shared parts of all decoders: metadata, reference counting, conditions and string lists. */
 #include "common/api/object.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -104,23 +103,16 @@ static void fill_metadata(struct object *o, bool minimal_metadata, const cJSON *
         o->deleting = json_str(meta, "deletionTimestamp", &text) == 0;
 }
 
-static int build_in_arena(
-        struct object **ret, size_t arena_bytes, const struct object_kind *kind, const cJSON *json)
+static struct object *build_in_arena(size_t arena_bytes, const struct object_kind *kind, const cJSON *json)
 {
-        CLEANUP(arena_freep) struct arena *a = arena_new(arena_bytes);
-        struct object *o = a ? arena_calloc(a, 1, kind->size) : NULL;
-        int r;
+        struct arena *a = arena_new(arena_bytes);
+        struct object *o = arena_calloc(a, 1, kind->size);
 
-        if (!o)
-                return -ENOMEM;
         o->arena = a;
         fill_metadata(o, kind->minimal_metadata, json_at(json, "metadata"));
-        r = kind->fill ? kind->fill(o, json) : 0;
-        if (r < 0 || !arena_ok(a))
-                return -ENOMEM;
-        (void)TAKE(a); /* The object now owns the arena. */
-        *ret = o;
-        return 0;
+        if (kind->fill)
+                (void)kind->fill(o, json);
+        return o;
 }
 
 /* Each object is decoded twice: once to measure it, and again into a block of exactly that size. Memory
@@ -129,14 +121,14 @@ int object_build(struct object **ret, const struct object_kind *kind, const cJSO
 {
         CLEANUP(object_freep) struct object *measured = NULL;
         const char *name = "";
-        int r;
 
         assert(kind->size >= sizeof(struct object));
         (void)json_str(json_at(json, "metadata"), "name", &name);
         if (name[0] == '\0')
                 return ERR_MALFORMED;
-        r = build_in_arena(&measured, MEASURE_ARENA_SIZE, kind, json);
-        return r < 0 ? r : build_in_arena(ret, arena_used(measured->arena), kind, json);
+        measured = build_in_arena(MEASURE_ARENA_SIZE, kind, json);
+        *ret = build_in_arena(arena_used(measured->arena), kind, json);
+        return 0;
 }
 
 struct condition_list condition_list_from(struct arena *a, const cJSON *json)
@@ -150,8 +142,6 @@ struct condition_list condition_list_from(struct arena *a, const cJSON *json)
         cJSON_ArrayForEach (item, json)
                 n += json_str_at(item, "type", NULL) != NULL;
         l.v = arena_calloc(a, n, sizeof(*l.v));
-        if (!l.v)
-                return l;
         cJSON_ArrayForEach (item, json) {
                 if (!json_str_at(item, "type", NULL))
                         continue;
@@ -186,8 +176,6 @@ struct str_list str_list_from(struct arena *a, const cJSON *json)
         cJSON_ArrayForEach (item, json)
                 n += cJSON_IsString(item) != 0;
         l.v = arena_calloc(a, n, sizeof(*l.v));
-        if (!l.v)
-                return l;
         cJSON_ArrayForEach (item, json) {
                 if (cJSON_IsString(item))
                         l.v[l.n++] = arena_dup(a, item->valuestring);
@@ -217,7 +205,7 @@ const char *str_list_find_duplicate(const struct str_list *l, struct arena *a)
 {
         const char **sorted = arena_sort(a, l->v, l->n);
 
-        for (size_t i = 1; sorted && i < l->n; i++)
+        for (size_t i = 1; i < l->n; i++)
                 if (strcmp(sorted[i - 1], sorted[i]) == 0)
                         return sorted[i];
         return NULL;

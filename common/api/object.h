@@ -5,8 +5,8 @@
  *
  * A decoder takes the JSON of one object and copies only the fields that the programs use, so the JSON tree
  * can be freed immediately. No content that the API server can store makes a decoder fail: a field of an
- * unexpected type is treated as absent. The only errors are ERR_MALFORMED (metadata.name is missing) and
- * -ENOMEM. A configuration error, such as a range that does not parse, is stored in the object as a message
+ * unexpected type is treated as absent. The only error is ERR_MALFORMED (metadata.name is missing).
+ * A configuration error, such as a range that does not parse, is stored in the object as a message
  * for the user. */
 #include "common/api/selector.h"
 #include "common/base/arena.h"
@@ -48,13 +48,12 @@ struct object_kind {
         size_t size; /* Size of the kind's struct, which starts with a struct object. */
         bool minimal_metadata; /* Do not keep the uid, labels and annotations; they stay "" or empty. */
         /* Copies the kind's fields from @json into @o, which is zeroed except for the metadata. Allocate
-         * strings and arrays from o->arena; object_build() checks the arena for failure. The callback runs
-         * twice per object, the first time only to measure the size. Returns 0 or -ENOMEM. NULL for a kind
-         * that has only metadata. */
-        int (*fill)(struct object *o, const cJSON *json);
+         * strings and arrays from o->arena. The callback runs twice per object, the first time only to measure
+         * the size. NULL for a kind that has only metadata. */
+        int (*fill)(struct object *o, const cJSON *json); /* CANNOT_FAIL */
 };
-/* Decodes an object into an arena of exactly the required size. Returns 0, ERR_MALFORMED (metadata.name is
- * missing) or -ENOMEM. */
+/* Decodes an object into an arena of exactly the required size. Returns 0, or ERR_MALFORMED if metadata.name
+ * is missing. */
 int object_build(struct object **ret, const struct object_kind *kind, const cJSON *json) MUST_CHECK;
 /* Stores a formatted message of printable ASCII in *@error, allocated from @a. Does nothing if *@error is
  * already set, so the first error wins. */

@@ -72,7 +72,7 @@ static void drop_empty_ranges(struct pool *p)
         p->addresses.n = n;
 }
 
-static int fill_ranges(struct pool *p, const cJSON *list)
+static void fill_ranges(struct pool *p, const cJSON *list)
 {
         CLEANUP(freep) struct pool_range_entry *entries = NULL;
         struct err e;
@@ -81,17 +81,13 @@ static int fill_ranges(struct pool *p, const cJSON *list)
         if (p->addresses.n == 0) {
                 object_set_error(&p->error, p->meta.arena,
                         "pool has no prefixes defined: spec.addresses is empty; add a CIDR or a range");
-                return 0;
+                return;
         }
         if (p->addresses.n != (size_t)cJSON_GetArraySize(list))
                 object_set_error(&p->error, p->meta.arena, "each entry of spec.addresses must be a string");
-        if (!arena_ok(p->meta.arena))
-                return -ENOMEM;
         drop_empty_ranges(p);
         entries = xcalloc(p->addresses.n, sizeof(*entries));
         p->ranges = arena_calloc(p->meta.arena, p->addresses.n, sizeof(*p->ranges));
-        if (!entries || !p->ranges)
-                return -ENOMEM;
         for (size_t i = 0; i < p->addresses.n; i++) {
                 struct ip_range *range = &p->ranges[p->n_ranges];
 
@@ -101,7 +97,6 @@ static int fill_ranges(struct pool *p, const cJSON *list)
                         entries[p->n_ranges++] = (struct pool_range_entry){ .range = *range, .index = i };
         }
         check_overlap(p, entries, p->n_ranges);
-        return 0;
 }
 
 /* Parses one entry of the reserved-addresses annotation: a single address, or any form that spec.addresses
@@ -116,7 +111,7 @@ static int parse_reserved(struct ip_range *ret, const char *text, struct err *e)
         return 0;
 }
 
-static int fill_reserved(struct pool *p)
+static void fill_reserved(struct pool *p)
 {
         const char *text = service_annotation(&p->meta, POOL_RESERVED_ANNOTATION);
         CLEANUP(freep) char *copy = NULL;
@@ -125,13 +120,11 @@ static int fill_reserved(struct pool *p)
         struct err e;
 
         if (!text)
-                return 0;
+                return;
         copy = cursor = xstrdup(text);
         for (const char *c = text; *c; c++)
                 capacity += *c == ',' || *c == '\n';
         p->reserved = arena_calloc(p->meta.arena, capacity, sizeof(*p->reserved));
-        if (!copy || !p->reserved)
-                return -ENOMEM;
         while (cursor) {
                 char *part = strsep(&cursor, ",\n");
                 size_t len;
@@ -149,28 +142,21 @@ static int fill_reserved(struct pool *p)
                         object_set_error(&p->error, p->meta.arena, "%s", e.text);
                 }
         }
-        return 0;
 }
 
-static int fill_selectors(
+static void fill_selectors(
         struct selector_list *ret, struct pool *p, const cJSON *allocation, const char *field)
 {
+        const cJSON *list = cJSON_GetObjectItemCaseSensitive(allocation, field);
         struct err e = { "" };
-        int r;
 
-        r = selector_list_parse(
-                ret, p->meta.arena, cJSON_GetObjectItemCaseSensitive(allocation, field), field, false, &e);
-        if (r == -ENOMEM)
-                return r;
-        if (r < 0)
+        if (selector_list_parse(ret, p->meta.arena, list, field, false, &e) < 0)
                 object_set_error(&p->error, p->meta.arena, "%s", e.text);
-        return 0;
 }
 
-static int fill_allocation(struct pool *p, const cJSON *allocation)
+static void fill_allocation(struct pool *p, const cJSON *allocation)
 {
         const char *duplicate;
-        int r;
 
         p->has_service_allocation = true;
         p->priority = MAX(json_int_clamped(allocation, "priority", 0), (int64_t)0);
@@ -179,8 +165,8 @@ static int fill_allocation(struct pool *p, const cJSON *allocation)
         if (duplicate)
                 object_set_error(&p->error, p->meta.arena, "duplicate definition in namespaces field: \"%s\"",
                         duplicate);
-        r = fill_selectors(&p->ns_selectors, p, allocation, "namespaceSelectors");
-        return r < 0 ? r : fill_selectors(&p->service_selectors, p, allocation, "serviceSelectors");
+        fill_selectors(&p->ns_selectors, p, allocation, "namespaceSelectors");
+        fill_selectors(&p->service_selectors, p, allocation, "serviceSelectors");
 }
 
 static void fill_status(struct pool *p, const cJSON *json)
@@ -212,19 +198,19 @@ static int fill_pool(struct object *o, const cJSON *json)
         struct pool *p = (struct pool *)o;
         const cJSON *spec = json_at(json, "spec"), *allocation = NULL;
         const char *routed = service_annotation(o, POOL_ROUTED_ANNOTATION);
-        int r;
 
         p->is_routed = routed && strcmp(routed, "true") == 0;
         p->auto_assign = true;
         (void)json_bool(spec, "autoAssign", &p->auto_assign);
         (void)json_bool(spec, "avoidBuggyIPs", &p->avoid_buggy_ips);
         fill_status(p, json);
-        r = fill_ranges(p, json_at(spec, "addresses"));
+        fill_ranges(p, json_at(spec, "addresses"));
         if (json_obj(spec, "serviceAllocation", &allocation) == -EPROTOTYPE)
                 object_set_error(&p->error, o->arena, "serviceAllocation is not an object");
-        if (r == 0 && allocation)
-                r = fill_allocation(p, allocation);
-        return r < 0 ? r : fill_reserved(p);
+        if (allocation)
+                fill_allocation(p, allocation);
+        fill_reserved(p);
+        return 0;
 }
 
 int pool_decode(struct object **ret, const cJSON *json)

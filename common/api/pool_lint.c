@@ -38,8 +38,9 @@ static bool add_subnet(struct pool_lint_subnets *s, const struct ip_prefix *pref
                 else
                         hi = mid;
         }
-        if (s->n == POOL_LINT_SUBNETS_MAX || ARRAY_RESERVE(s->v, s->cap, s->n + 1) < 0)
+        if (s->n == POOL_LINT_SUBNETS_MAX)
                 return false;
+        ARRAY_RESERVE(s->v, s->cap, s->n + 1);
         memmove(&s->v[lo + 1], &s->v[lo], (s->n++ - lo) * sizeof(*s->v));
         s->v[lo] = (struct pool_lint_subnet){ *prefix, 1 };
         return true;
@@ -114,6 +115,13 @@ static int coverage(const struct pool_lint_subnets *s, const struct ip_range *ra
         return first && last ? 2 : any;
 }
 
+static const char *subnet_advice(size_t n_subnets)
+{
+        if (n_subnets == 0)
+                return "Remove the range";
+        return n_subnets == 1 ? "Choose a range in that subnet" : "Choose a range in one of them";
+}
+
 bool pool_lint_off_subnet(char out[static POOL_LINT_TEXT_MAX], const struct pool *p, size_t range,
         const struct pool_lint_subnets *subnets)
 {
@@ -134,10 +142,7 @@ bool pool_lint_off_subnet(char out[static POOL_LINT_TEXT_MAX], const struct pool
         (void)snprintf(out, POOL_LINT_TEXT_MAX,
                 "%s is %soutside every node's subnet (%s), so clients need a route to it. %s, or annotate a routed pool with metallb.io/" POOL_ROUTED_ANNOTATION
                 "=true",
-                entry, covered ? "partly " : "", names,
-                n == 0           ? "Remove the range"
-                        : n == 1 ? "Choose a range in that subnet"
-                                 : "Choose a range in one of them");
+                entry, covered ? "partly " : "", names, subnet_advice(n));
         return true;
 }
 

@@ -22,8 +22,8 @@ struct pool_lint_subnets { /* The distinct subnets of all nodes. Zero-initialize
         bool is_incomplete; /* Some node may have a subnet that is not in @v. */
 };
 
-/* Adds the subnets of one speaker's node. Pass NULL for a speaker that has published no report. That, a
- * truncated report and a lack of memory all make the subnets unknown. */
+/* Adds the subnets of one speaker's node. Pass NULL for a speaker that has published no report. That and a
+ * truncated report make the subnets unknown. */
 void pool_lint_subnets_add(struct pool_lint_subnets *s, const struct nodereport *report);
 /* True if at least one subnet was added and none is missing. */
 bool pool_lint_subnets_known(const struct pool_lint_subnets *s);

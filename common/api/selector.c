@@ -106,7 +106,7 @@ static const char *requirement_text(struct arena *a, const struct selector_requi
                         buf_addf(&b, "%s%s", i > 0 ? "," : "", req->values[i]);
                 buf_addc(&b, ')');
         }
-        return buf_ok(&b) ? arena_dup_n(a, buf_str(&b), b.len) : NULL;
+        return arena_dup_n(a, buf_str(&b), b.len);
 }
 
 /* Joins the strings with commas, skipping any string that equals its predecessor. */
@@ -117,7 +117,7 @@ static const char *join_unique(struct arena *a, const char *const *texts, size_t
         for (size_t i = 0; i < n; i++)
                 if (i == 0 || strcmp(texts[i - 1], texts[i]) != 0)
                         buf_addf(&b, "%s%s", b.len > 0 ? "," : "", texts[i]);
-        return buf_ok(&b) ? arena_dup_n(a, buf_str(&b), b.len) : NULL;
+        return arena_dup_n(a, buf_str(&b), b.len);
 }
 
 static int add_label(struct selector_requirement *req, struct arena *a, const cJSON *item, struct err *e)
@@ -129,8 +129,6 @@ static int add_label(struct selector_requirement *req, struct arena *a, const cJ
                         item->string);
         *req = (struct selector_requirement){ .key = arena_dup(a, item->string), .op = OP_IN, .n_values = 1 };
         req->values = arena_calloc(a, 1, sizeof(*req->values));
-        if (!req->values)
-                return -ENOMEM;
         req->values[0] = arena_dup(a, item->valuestring);
         return 0;
 }
@@ -152,12 +150,10 @@ static int read_values(struct selector_requirement *req, struct arena *a, const 
         if (n == 0)
                 return 0;
         values = arena_calloc(a, n, sizeof(*values));
-        if (!values)
-                return -ENOMEM;
         cJSON_ArrayForEach (item, json)
                 values[req->n_values++] = arena_dup(a, item->valuestring);
         req->values = arena_sort(a, values, n);
-        return req->values ? 0 : -ENOMEM;
+        return 0;
 }
 
 static int read_expression(
@@ -219,7 +215,6 @@ static int compare_by_key(const void *a, const void *b)
 int selector_parse(const struct selector **ret, struct arena *a, const cJSON *json, struct err *e)
 {
         const cJSON *labels = NULL, *expressions = NULL;
-        const char **sorted = NULL;
         struct selector *s;
         int r;
 
@@ -230,27 +225,17 @@ int selector_parse(const struct selector **ret, struct arena *a, const cJSON *js
         if (json_arr(json, "matchExpressions", &expressions) == -EPROTOTYPE)
                 return err_set(e, -EINVAL, "matchExpressions is not a list");
         s = arena_calloc(a, 1, sizeof(*s));
-        if (!s)
-                return -ENOMEM;
         s->v = arena_calloc(a, array_size(labels) + array_size(expressions), sizeof(*s->v));
         /* Allocate one extra element so that the array is never NULL. */
         s->texts = arena_calloc(a, array_size(labels) + array_size(expressions) + 1, sizeof(*s->texts));
-        if (!arena_ok(a))
-                return -ENOMEM;
         r = read_requirements(s, a, labels, expressions, e);
         if (r < 0)
                 return r;
         if (s->n_labels > 1)
                 qsort(s->v, s->n_labels, sizeof(*s->v), compare_by_key);
-        for (size_t i = 0; i < s->n; i++) {
+        for (size_t i = 0; i < s->n; i++)
                 s->texts[i] = requirement_text(a, &s->v[i]);
-                if (!s->texts[i])
-                        return -ENOMEM;
-        }
-        sorted = arena_sort(a, s->texts, s->n);
-        s->canonical = sorted || s->n == 0 ? join_unique(a, sorted, s->n) : NULL;
-        if (!s->canonical || !arena_ok(a))
-                return -ENOMEM;
+        s->canonical = join_unique(a, arena_sort(a, s->texts, s->n), s->n);
         *ret = s;
         return 0;
 }
@@ -310,8 +295,6 @@ static int check_duplicate_expressions(
                                 field, duplicate);
         }
         sorted = arena_sort(a, s->texts + s->n_labels, s->n - s->n_labels);
-        if (!arena_ok(a))
-                return -ENOMEM;
         duplicate = find_duplicate(sorted, s->n - s->n_labels);
         return duplicate
                 ? err_set(e, -EINVAL, "duplicate definition of %s expression \"%s\"", field, duplicate)
@@ -324,21 +307,16 @@ static int check_duplicate_expressions(
 static int check_duplicate_selectors(
         const struct selector *const *v, size_t n, struct arena *a, const char *field, struct err *e)
 {
-        const char **written = arena_calloc(a, n, sizeof(*written)), **sorted, *duplicate;
+        const char **written = arena_calloc(a, n, sizeof(*written)), *duplicate;
 
-        for (size_t i = 0; written && i < n; i++) {
+        for (size_t i = 0; i < n; i++) {
                 const char *labels = join_unique(a, v[i]->texts, v[i]->n_labels);
                 const char *expressions =
                         join_unique(a, v[i]->texts + v[i]->n_labels, v[i]->n - v[i]->n_labels);
 
-                if (!labels || !expressions)
-                        return -ENOMEM;
                 written[i] = arena_printf(a, "%s;%s", labels, expressions);
         }
-        sorted = written ? arena_sort(a, written, n) : NULL;
-        if (!arena_ok(a))
-                return -ENOMEM;
-        duplicate = sorted ? find_duplicate(sorted, n) : NULL;
+        duplicate = find_duplicate(arena_sort(a, written, n), n);
         for (size_t i = 0; duplicate && i < n; i++)
                 if (strcmp(written[i], duplicate) == 0)
                         return err_set(
@@ -356,8 +334,6 @@ int selector_list_parse(struct selector_list *ret, struct arena *a, const cJSON 
         if (json && !cJSON_IsNull(json) && !cJSON_IsArray(json))
                 return err_set(e, -EINVAL, "%s is not a list", field);
         l.v = arena_calloc(a, array_size(json), sizeof(*l.v));
-        if (!arena_ok(a))
-                return -ENOMEM;
         cJSON_ArrayForEach (item, json) {
                 r = selector_parse(&l.v[l.n], a, item, e);
                 if (r < 0)
@@ -378,36 +354,26 @@ static const struct selector *match_nothing(struct arena *a)
 {
         struct selector *s = arena_calloc(a, 1, sizeof(*s));
 
-        if (!s)
-                return NULL;
         s->v = arena_calloc(a, 1, sizeof(*s->v));
-        if (!s->v)
-                return NULL;
         s->v[0] = (struct selector_requirement){ .key = "", .op = OP_IN };
         s->n = 1;
         s->canonical = "";
         return s;
 }
 
-int selector_list_parse_lenient(struct selector_list *ret, struct arena *a, const cJSON *json)
+size_t selector_list_parse_lenient(struct selector_list *ret, struct arena *a, const cJSON *json)
 {
         size_t n = cJSON_IsArray(json) ? array_size(json) : 1;
         struct selector_list l = { .v = arena_calloc(a, n, sizeof(*l.v)) };
         const cJSON *item = cJSON_IsArray(json) ? json->child : json;
-        int n_bad = 0;
+        size_t n_bad = 0;
 
-        for (; l.v && l.n < n; l.n++, item = item->next) {
-                int r = selector_parse(&l.v[l.n], a, item, NULL);
-
-                if (r == -ENOMEM)
-                        return r;
-                if (r < 0) {
+        for (; l.n < n; l.n++, item = item->next) {
+                if (selector_parse(&l.v[l.n], a, item, NULL) < 0) {
                         l.v[l.n] = match_nothing(a);
                         n_bad++;
                 }
         }
-        if (!arena_ok(a))
-                return -ENOMEM;
         *ret = l;
         return n_bad;
 }
@@ -434,18 +400,16 @@ static const struct selector *selector_dup(struct arena *a, const struct selecto
 {
         struct selector *s = arena_calloc(a, 1, sizeof(*s));
 
-        if (!s)
-                return NULL;
         s->n = from->n;
         s->n_labels = from->n_labels;
         s->canonical = arena_dup(a, from->canonical);
         s->v = arena_calloc(a, from->n, sizeof(*s->v));
-        for (size_t i = 0; s->v && i < from->n; i++) {
+        for (size_t i = 0; i < from->n; i++) {
                 const struct selector_requirement *req = &from->v[i];
 
                 s->v[i] = (struct selector_requirement){ .key = arena_dup(a, req->key), .op = req->op };
                 s->v[i].values = arena_calloc(a, req->n_values, sizeof(*req->values));
-                for (size_t j = 0; s->v[i].values && j < req->n_values; j++)
+                for (size_t j = 0; j < req->n_values; j++)
                         s->v[i].values[j] = arena_dup(a, req->values[j]);
                 s->v[i].n_values = req->n_values;
         }
@@ -457,10 +421,8 @@ int selector_list_dup(struct selector_list *ret, struct arena *a, const struct s
         struct selector_list copy = { .n = l->n };
 
         copy.v = arena_calloc(a, l->n, sizeof(*copy.v));
-        for (size_t i = 0; copy.v && i < l->n; i++)
+        for (size_t i = 0; i < l->n; i++)
                 copy.v[i] = selector_dup(a, l->v[i]);
-        if (!arena_ok(a))
-                return -ENOMEM;
         *ret = copy;
         return 0;
 }

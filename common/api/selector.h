@@ -30,7 +30,7 @@ bool kv_list_equal(const struct kv_list *a, const struct kv_list *b);
 
 struct selector;
 
-/* Compiles one LabelSelector into @a and sorts the values of each expression. Returns 0, -ENOMEM, or -EINVAL
+/* Compiles one LabelSelector into @a and sorts the values of each expression. Returns 0, or -EINVAL
  * with a message for:
  * - an unknown operator;
  * - In or NotIn without values, or Exists or DoesNotExist with values;
@@ -53,12 +53,12 @@ struct selector_list { /* Selectors that are ORed. */
 int selector_list_parse(struct selector_list *ret, struct arena *a, const cJSON *json, const char *field,
         bool allow_duplicates, struct err *e) MUST_CHECK;
 /* Compiles the usable part of a list that selector_list_parse() rejected. Duplicates are harmless and are
- * kept. Each invalid entry becomes a selector that matches nothing. Returns the number of invalid entries, or
- * -ENOMEM. */
-int selector_list_parse_lenient(struct selector_list *ret, struct arena *a, const cJSON *json) MUST_CHECK;
+ * kept. Each invalid entry becomes a selector that matches nothing. Returns the number of invalid entries. */
+size_t selector_list_parse_lenient(struct selector_list *ret, struct arena *a, const cJSON *json);
 /* True if any selector matches, or if the list is empty. */
 bool selector_list_matches(const struct selector_list *l, const struct kv_list *labels);
 /* True if the list is not empty and selector_list_parse_lenient() found every entry invalid. */
 bool selector_list_all_invalid(const struct selector_list *l);
-/* Makes a deep copy of @l in @a that does not depend on the original's arena. Returns 0 or -ENOMEM. */
-int selector_list_dup(struct selector_list *ret, struct arena *a, const struct selector_list *l) MUST_CHECK;
+/* Makes a deep copy of @l in @a that does not depend on the original's arena. */
+/* CANNOT_FAIL */
+int selector_list_dup(struct selector_list *ret, struct arena *a, const struct selector_list *l);

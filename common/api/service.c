@@ -2,7 +2,6 @@
 /* Decodes a Service at three levels of detail: full, brief, and only the fields needed to announce. */
 #include "common/api/service.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -25,8 +24,7 @@ static struct str_list decode_cluster_ips(struct arena *a, const cJSON *spec)
         if (single_ip[0] == '\0')
                 return l;
         l.v = arena_calloc(a, 1, sizeof(*l.v));
-        if (l.v)
-                l.v[l.n++] = arena_dup(a, single_ip);
+        l.v[l.n++] = arena_dup(a, single_ip);
         return l;
 }
 
@@ -58,8 +56,6 @@ static void fill_ports(struct service *s, const cJSON *spec)
         if (json_arr(spec, "ports", &list) < 0)
                 return;
         s->ports = arena_calloc(s->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->ports));
-        if (!s->ports)
-                return;
         cJSON_ArrayForEach (item, list) {
                 int64_t port = 0;
 
@@ -73,41 +69,36 @@ static void fill_ports(struct service *s, const cJSON *spec)
 
 /* Stores the ports of an ingress entry as compact JSON. The list is never interpreted, but must be written
  * back when the status is rewritten. */
-static int decode_ingress_ports(const char **ret, struct arena *a, const cJSON *item)
+static const char *decode_ingress_ports(struct arena *a, const cJSON *item)
 {
         const cJSON *list = NULL;
+        const char *copy;
         char *text;
 
         if (json_arr(item, "ports", &list) < 0 || cJSON_GetArraySize(list) == 0)
-                return 0;
+                return NULL;
         text = cJSON_PrintUnformatted(list);
-        if (!text)
-                return -ENOMEM;
-        *ret = arena_dup(a, text);
+        copy = arena_dup(a, text);
         cJSON_free(text);
-        return 0;
+        return copy;
 }
 
-static int fill_ingress(struct service *s, const cJSON *json)
+static void fill_ingress(struct service *s, const cJSON *json)
 {
         const cJSON *list = json_at(json, "status.loadBalancer.ingress"), *item;
         struct arena *a = s->meta.arena;
 
         if (!cJSON_IsArray(list))
-                return 0;
+                return;
         s->ingress = arena_calloc(a, (size_t)cJSON_GetArraySize(list), sizeof(*s->ingress));
-        if (!s->ingress)
-                return 0;
         cJSON_ArrayForEach (item, list) {
                 struct service_ingress *in = &s->ingress[s->n_ingress++];
 
                 in->ip = object_text(a, item, "ip");
                 in->hostname = object_text(a, item, "hostname");
                 in->ip_mode = object_text(a, item, "ipMode");
-                if (decode_ingress_ports(&in->ports, a, item) < 0)
-                        return -ENOMEM;
+                in->ports = decode_ingress_ports(a, item);
         }
-        return 0;
 }
 
 static uint16_t lowest_tcp_port(const cJSON *spec)
@@ -151,8 +142,6 @@ static int fill_announced(struct object *o, const cJSON *json)
         if (!cJSON_IsArray(list))
                 return 0;
         s->ingress = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->ingress));
-        if (!s->ingress)
-                return 0;
         cJSON_ArrayForEach (item, list)
                 s->ingress[s->n_ingress++] = (struct service_ingress){
                         .ip = object_text(o->arena, item, "ip"), .hostname = "", .ip_mode = ""
@@ -175,7 +164,8 @@ static int fill_brief(struct object *o, const cJSON *json)
         s->ipv6_first = cJSON_IsString(first) && strcmp(first->valuestring, "IPv6") == 0;
         s->selector = kv_list_from(o->arena, json_at(spec, "selector"));
         fill_ports(s, spec);
-        return fill_ingress(s, json);
+        fill_ingress(s, json);
+        return 0;
 }
 
 /* Decodes spec.externalIPs. Entries that do not parse are skipped without an error, because the API server

@@ -54,23 +54,17 @@ void cert_set_fini(struct cert_set *s)
         wipe(&s->tls_key);
 }
 
-static bool copy_text(char **ret, const char *from)
+static char *copy_text(const char *from)
 {
-        *ret = from ? xstrdup(from) : NULL;
-        return !from || *ret;
+        return from ? xstrdup(from) : NULL;
 }
 
-int cert_set_copy(struct cert_set *ret, const struct cert_set *from)
+struct cert_set cert_set_copy(const struct cert_set *from)
 {
-        struct cert_set s = CERT_SET_INIT;
-
-        if (!copy_text(&s.ca_crt, from->ca_crt) || !copy_text(&s.ca_key, from->ca_key) ||
-                !copy_text(&s.tls_crt, from->tls_crt) || !copy_text(&s.tls_key, from->tls_key)) {
-                cert_set_fini(&s);
-                return -ENOMEM;
-        }
-        *ret = s;
-        return 0;
+        return (struct cert_set){ .ca_crt = copy_text(from->ca_crt),
+                .ca_key = copy_text(from->ca_key),
+                .tls_crt = copy_text(from->tls_crt),
+                .tls_key = copy_text(from->tls_key) };
 }
 
 /* ---- parsing ---- */
@@ -349,8 +343,8 @@ static char *key_to_pem(EVP_PKEY *key)
                 : NULL;
 }
 
-/* Returns the PEM of the new CA, followed by the previous CA if that is still valid. Returns NULL if out of
- * memory. */
+/* Returns the PEM of the new CA, followed by the previous CA if that is still valid. Returns NULL if OpenSSL
+ * fails. */
 static char *build_ca_bundle(X509 *ca, const struct cert_set *old, int64_t now_s)
 {
         CLEANUP(x509_freep) X509 *previous = old ? read_cert(old->ca_crt) : NULL;
@@ -366,8 +360,7 @@ static char *build_ca_bundle(X509 *ca, const struct cert_set *old, int64_t now_s
                 return NULL;
         n = strlen(first) + strlen(second) + 1;
         both = xmalloc(n);
-        if (both)
-                (void)snprintf(both, n, "%s%s", first, second);
+        (void)snprintf(both, n, "%s%s", first, second);
         return both;
 }
 
@@ -381,11 +374,11 @@ static int generate_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, co
                 !fill_common(ca, key, serial ^ 0x5555555555555555, params->now_s - BACKDATE_S,
                         params->now_s + CA_LIFETIME_FACTOR * params->lifetime_s) ||
                 !fill_ca(ca, key))
-                return -ENOMEM;
+                return -EIO;
         s->ca_crt = build_ca_bundle(ca, old, params->now_s);
         s->ca_key = key_to_pem(key);
         if (!s->ca_crt || !s->ca_key)
-                return -ENOMEM;
+                return -EIO;
         *ret_ca = TAKE(ca);
         *ret_key = TAKE(key);
         return 0;
@@ -398,8 +391,8 @@ static int reuse_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, const
 
         if (!key_matches(ca, key))
                 return -EINVAL;
-        if (!copy_text(&s->ca_crt, old->ca_crt) || !copy_text(&s->ca_key, old->ca_key))
-                return -ENOMEM;
+        s->ca_crt = xstrdup(old->ca_crt);
+        s->ca_key = xstrdup(old->ca_key);
         *ret_ca = TAKE(ca);
         *ret_key = TAKE(key);
         return 0;
@@ -414,10 +407,10 @@ static int generate_leaf(
 
         if (!key || !leaf || !fill_common(leaf, key, serial, params->now_s - BACKDATE_S, to_s) ||
                 !fill_leaf(leaf, ca, ca_key, params))
-                return -ENOMEM;
+                return -EIO;
         s->tls_crt = cert_to_pem(leaf);
         s->tls_key = key_to_pem(key);
-        return s->tls_crt && s->tls_key ? 0 : -ENOMEM;
+        return s->tls_crt && s->tls_key ? 0 : -EIO;
 }
 
 int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_renewal renewal,

@@ -23,7 +23,7 @@ struct cert_set { /* Owned PEM strings; NULL if absent. */
         }
 
 void cert_set_fini(struct cert_set *s); /* Wipes and frees the strings. Safe to call twice. */
-int cert_set_copy(struct cert_set *ret, const struct cert_set *from) MUST_CHECK; /* Returns 0 or -ENOMEM. */
+struct cert_set cert_set_copy(const struct cert_set *from);
 
 struct cert_params {
         const char *dns; /* The DNS name that clients verify: "metallb-webhook-service.<ns>.svc". */
@@ -51,7 +51,8 @@ void cert_validate(struct cert_result *ret, const struct cert_set *s, const stru
 bool cert_is_trusted(const char *ca_crt, const char *tls_crt, int64_t now_s);
 
 /* Generates the certificates selected by @renewal. For CERT_RENEW_LEAF, the CA of @old signs the new leaf.
- * This takes 100 to 200 ms, so call it on a worker thread. @serial must be random. Returns 0, -ENOMEM, or
- * -EINVAL if the DNS name is invalid or the CA of @old cannot sign. */
+ * This takes 100 to 200 ms, so call it on a worker thread. @serial must be random. Returns 0, -EINVAL if the
+ * DNS name is invalid or the CA of @old has no matching key, or -EIO if OpenSSL fails, as it does for a CA whose
+ * key cannot sign with SHA-256. */
 int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_renewal renewal,
         const struct cert_params *params, uint64_t serial) MUST_CHECK;

@@ -2,7 +2,6 @@
 /* Implements cert_objects.h. Pure: no I/O, clock or logging. */
 #include "controller/webhook/cert_objects.h"
 
-#include <errno.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -27,13 +26,13 @@ static const char *decode_base64_field(struct arena *a, const cJSON *data, const
         if (len == 0 || len > 2 * PEM_MAX)
                 return NULL;
         out = xmalloc(len / 4 * 3 + 4);
-        n = out ? EVP_DecodeBlock(out, (const unsigned char *)text, (int)len) : -1;
+        n = EVP_DecodeBlock(out, (const unsigned char *)text, (int)len);
         while (n > 0 && len > 0 && text[len - 1] == '=') {
                 /* EVP_DecodeBlock() counts one byte for each padding character. */
                 n--;
                 len--;
         }
-        if (n <= 0 || memchr(out, '\0', (size_t)n))
+        if (n <= 0 || (size_t)n > PEM_MAX || memchr(out, '\0', (size_t)n))
                 return NULL;
         return arena_dup_n(a, (const char *)out, (size_t)n);
 }
@@ -43,10 +42,6 @@ static void add_base64(struct buf *b, const char *text)
         size_t len = text ? strlen(text) : 0;
         CLEANUP(freep) unsigned char *out = xmalloc(len / 3 * 4 + 8);
 
-        if (!out || len > PEM_MAX) {
-                b->failed = true;
-                return;
-        }
         buf_addc(b, '"');
         buf_add(b, out, (size_t)EVP_EncodeBlock(out, (const unsigned char *)(text ? text : ""), (int)len));
         buf_addc(b, '"');
@@ -123,8 +118,6 @@ static int fill_webhook_config(struct object *o, const cJSON *json)
         if (json_arr(json, "webhooks", &list) < 0)
                 return 0;
         b->v = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*b->v));
-        if (!b->v)
-                return 0;
         cJSON_ArrayForEach (item, list) {
                 b->v[b->n++] = (struct cert_objects_bundle){ .name = object_text(o->arena, item, "name"),
                         .ca = object_text(o->arena, json_at(item, "clientConfig"), "caBundle"),
@@ -151,8 +144,6 @@ static int fill_crd(struct object *o, const cJSON *json)
                 !cJSON_IsObject(config))
                 return 0;
         b->v = arena_calloc(o->arena, 1, sizeof(*b->v));
-        if (!b->v)
-                return 0;
         b->v[b->n++] = (struct cert_objects_bundle){ .name = "",
                 .ca = object_text(o->arena, config, "caBundle"),
                 .ns = object_text(o->arena, json_at(config, "service"), "namespace"),
@@ -168,19 +159,17 @@ int cert_objects_crd_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-int cert_objects_bundles_match(const struct object *o, const char *ca_crt)
+bool cert_objects_bundles_match(const struct object *o, const char *ca_crt)
 {
         const struct cert_objects_bundles *b = (const struct cert_objects_bundles *)o;
         CLEANUP(buf_fini) struct buf expected = BUF_INIT;
 
         add_base64(&expected, ca_crt);
-        if (!buf_ok(&expected))
-                return -ENOMEM;
         for (size_t i = 0; i < b->n; i++)
                 if (strncmp(b->v[i].ca, expected.p + 1, expected.len - 2) != 0 ||
                         b->v[i].ca[expected.len - 2] != '\0')
-                        return 0;
-        return 1;
+                        return false;
+        return true;
 }
 
 const char *cert_objects_foreign_namespace(const struct object *o, const char *ns)

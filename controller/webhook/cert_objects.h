@@ -12,7 +12,7 @@
 
 struct cert_objects_secret { /* A core/v1 Secret. */
         struct object meta;
-        /* Decoded from base64; NULL if absent, empty or not valid base64. */
+        /* Decoded from base64; NULL if absent, empty, not valid base64 or longer than 64 KiB. */
         const char *ca_crt, *ca_key, *tls_crt, *tls_key;
 };
 int cert_objects_secret_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -34,8 +34,8 @@ struct cert_objects_bundles {
 };
 int cert_objects_webhook_config_decode(struct object **ret, const cJSON *json) MUST_CHECK;
 int cert_objects_crd_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-/* Returns 1 if every CA bundle in @o equals @ca_crt (PEM), 0 if not, or -ENOMEM. */
-int cert_objects_bundles_match(const struct object *o, const char *ca_crt);
+/* True if every CA bundle in @o equals @ca_crt (PEM). */
+bool cert_objects_bundles_match(const struct object *o, const char *ca_crt);
 
 /* If a webhook in @o calls a Service outside @ns, returns that Service's namespace; the object then belongs
  * to another installation. Otherwise returns NULL. */

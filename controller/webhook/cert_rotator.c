@@ -101,16 +101,18 @@ static uint64_t now(const struct cert_rotator *rotator)
 
 static const char *name_of(const struct cert_rotator *rotator, enum cert_target target)
 {
-        return target == SECRET            ? rotator->secret
-                : target == WEBHOOK_CONFIG ? CERT_ROTATOR_WEBHOOK_CONFIG
-                                           : CERT_ROTATOR_CRD;
+        if (target == SECRET)
+                return rotator->secret;
+        return target == WEBHOOK_CONFIG ? CERT_ROTATOR_WEBHOOK_CONFIG : CERT_ROTATOR_CRD;
 }
 
 static const struct object *cached_object(const struct cert_rotator *rotator, enum cert_target target)
 {
         const struct informer *inf = rotator->resources[target].inf;
 
-        return inf ? informer_get(inf, target == SECRET ? rotator->ns : "", name_of(rotator, target)) : NULL;
+        if (!inf)
+                return NULL;
+        return informer_get(inf, target == SECRET ? rotator->ns : "", name_of(rotator, target));
 }
 
 static void on_timer(uv_timer_t *t)
@@ -212,8 +214,6 @@ static int send_body(struct cert_rotator *rotator, enum cert_target target, cons
         kube_resource_path(&path, targets[target].type, target == SECRET ? rotator->ns : NULL,
                 type ? name_of(rotator, target) : NULL, NULL);
         buf_adds(&path, "?fieldManager=" FIELD_MANAGER);
-        if (!buf_ok(&path) || !buf_ok(body))
-                return -ENOMEM;
         call.path = buf_str(&path);
         rotator->writing = target;
         r = kube_send(rotator->conf.kube, &rotator->request, &call);
@@ -309,15 +309,12 @@ static int start_job(struct cert_rotator *rotator, const struct cert_set *set, e
         int r;
 
         assert(!rotator->job);
-        if (!j)
-                return -ENOMEM;
         j->rotator = rotator;
         j->renewal = renewal;
         j->params = *params;
         (void)snprintf(j->rv, sizeof(j->rv), "%s", rv_of(cached_object(rotator, SECRET)));
-        r = cert_set_copy(&j->old, set);
-        if (r == 0)
-                r = uv_random(NULL, NULL, &j->serial, sizeof(j->serial), 0, NULL);
+        j->old = cert_set_copy(set);
+        r = uv_random(NULL, NULL, &j->serial, sizeof(j->serial), 0, NULL);
         if (r == 0)
                 r = uv_queue_work(kube_loop(rotator->conf.kube), &j->work, generate_on_worker, on_generated);
         if (r < 0) {
@@ -376,7 +373,7 @@ static bool ensure_ca_bundles(struct cert_rotator *rotator, const char *ca_crt)
                         continue;
                 }
                 if (resource->denied || !o || is_foreign_object(resource, o) ||
-                        cert_objects_bundles_match(o, ca_crt) == 1)
+                        cert_objects_bundles_match(o, ca_crt))
                         continue;
                 if (now(rotator) < resource->denied_until_ms) {
                         arm_timer(rotator, resource->denied_until_ms - now(rotator));
@@ -403,7 +400,6 @@ static void deliver_cert(struct cert_rotator *rotator, const struct cert_set *se
 
         if (!rotator->published_ca || strcmp(rotator->published_ca, set->ca_crt) != 0) {
                 free(rotator->published_ca);
-                /* If out of memory, the wait restarts on the next call, which is harmless. */
                 rotator->published_ca = xstrdup(set->ca_crt);
                 rotator->published_ms = now(rotator);
         }
@@ -583,10 +579,8 @@ static void register_metrics(struct cert_rotator *rotator, struct metrics *reg)
 int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *conf)
 {
         struct cert_rotator *rotator = xcalloc(1, sizeof(*rotator));
-        int r = -ENOMEM;
+        int r = 0;
 
-        if (!rotator)
-                return r;
         rotator->conf = *conf;
         rotator->ns = xstrdup(conf->ns);
         rotator->secret = xstrdup(conf->secret);
@@ -594,12 +588,7 @@ int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *
         rotator->backoff = (struct backoff){ .base_ms = 500, .cap_ms = RETRY_CAP_MS };
         rotator->rng.state = uv_hrtime();
         rotator->not_ready_reason = "the webhook Secret and configuration have not been read yet";
-        if (rotator->ns && rotator->secret && rotator->dns)
-                r = uv_timer_init(kube_loop(conf->kube), &rotator->timer);
-        if (r < 0) {
-                destroy(rotator);
-                return r;
-        }
+        (void)uv_timer_init(kube_loop(conf->kube), &rotator->timer); /* Cannot fail. */
         closer_init(&rotator->closer, destroy, rotator);
         register_metrics(rotator, kube_metrics(conf->kube));
         for (size_t i = 0; i < N_TARGETS; i++)

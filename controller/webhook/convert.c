@@ -3,7 +3,6 @@
  * does not know are preserved. Pure: no I/O, clock or logging. */
 #include "controller/webhook/convert.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,8 +30,8 @@ static cJSON *member(cJSON *obj, const char *key)
         return cJSON_GetObjectItemCaseSensitive(obj, key);
 }
 
-/* Returns the JSON object stored under @key, and creates it if it is missing or null. Returns NULL if out of
- * memory or if the member has another type. */
+/* Returns the JSON object stored under @key, and creates it if it is missing or null. Returns NULL if the
+ * member has another type. */
 static cJSON *ensure_object_member(cJSON *obj, const char *key)
 {
         cJSON *m = member(obj, key);
@@ -45,85 +44,77 @@ static cJSON *ensure_object_member(cJSON *obj, const char *key)
 
 /* ---- v1beta2 to v1beta1 ---- */
 
-static int save_to_annotation(cJSON *object, const cJSON *extra)
+static bool save_to_annotation(cJSON *object, const cJSON *extra)
 {
         cJSON *meta = ensure_object_member(object, "metadata");
         cJSON *annotations = meta ? ensure_object_member(meta, "annotations") : NULL;
-        char *text = cJSON_PrintUnformatted(extra);
-        const cJSON *added = NULL;
+        char *text;
 
-        if (text && annotations) {
-                cJSON_DeleteItemFromObjectCaseSensitive(annotations, CONVERT_ANNOTATION);
-                added = cJSON_AddStringToObject(annotations, CONVERT_ANNOTATION, text);
-        }
+        if (!annotations)
+                return false;
+        text = cJSON_PrintUnformatted(extra);
+        cJSON_DeleteItemFromObjectCaseSensitive(annotations, CONVERT_ANNOTATION);
+        cJSON_AddStringToObject(annotations, CONVERT_ANNOTATION, text);
         cJSON_free(text);
-        return added ? 0 : -ENOMEM;
+        return true;
 }
 
-static int to_v1beta1(cJSON *object)
+/* Returns false if a member has the wrong type, as the other functions that edit an object do. */
+static bool to_v1beta1(cJSON *object)
 {
         CLEANUP(json_deletep) cJSON *extra = cJSON_CreateObject();
         cJSON *spec = member(object, "spec");
 
-        if (!extra)
-                return -ENOMEM;
         for (size_t i = 0; i < ARRAY_LEN(only_v1beta2); i++) {
                 cJSON *m = cJSON_DetachItemFromObjectCaseSensitive(spec, only_v1beta2[i]);
 
-                if (m && !cJSON_AddItemToObject(extra, only_v1beta2[i], m)) {
-                        cJSON_Delete(m);
-                        return -ENOMEM;
-                }
+                if (m)
+                        cJSON_AddItemToObject(extra, only_v1beta2[i], m);
         }
-        return extra->child ? save_to_annotation(object, extra) : 0;
+        return !extra->child || save_to_annotation(object, extra);
 }
 
 /* ---- v1beta1 to v1beta2 ---- */
 
 /* Moves the fields saved in CONVERT_ANNOTATION back into the spec. Only the v1beta2-only fields are accepted,
  * because any user may have edited the annotation. */
-static int restore_from_annotation(cJSON *object, const char *text)
+static bool restore_from_annotation(cJSON *object, const char *text)
 {
         CLEANUP(json_deletep) cJSON *extra = NULL;
         cJSON *spec = ensure_object_member(object, "spec");
         int r = json_parse(&extra, text, strlen(text));
 
-        if (r == -ENOMEM || !spec)
-                return -ENOMEM;
+        if (!spec)
+                return false;
         for (size_t i = 0; r == 0 && i < ARRAY_LEN(only_v1beta2); i++) {
                 cJSON *m = cJSON_DetachItemFromObjectCaseSensitive(extra, only_v1beta2[i]);
 
                 if (!m)
                         continue;
                 cJSON_DeleteItemFromObjectCaseSensitive(spec, only_v1beta2[i]);
-                if (!cJSON_AddItemToObject(spec, only_v1beta2[i], m)) {
-                        cJSON_Delete(m);
-                        return -ENOMEM;
-                }
+                cJSON_AddItemToObject(spec, only_v1beta2[i], m);
         }
-        return 0;
+        return true;
 }
 
-static int to_v1beta2(cJSON *object)
+static bool to_v1beta2(cJSON *object)
 {
         cJSON *spec = member(object, "spec"), *meta = member(object, "metadata");
         cJSON *annotations = member(meta, "annotations");
         const char *text = NULL;
         int64_t port = 1;
-        int r = 0;
 
         /* In v1beta1, port 0 selects the default port. In v1beta2, the field is omitted instead. */
         if (json_int(spec, "peerPort", &port) == 0 && port == 0)
                 cJSON_DeleteItemFromObjectCaseSensitive(spec, "peerPort");
         if (json_str(annotations, CONVERT_ANNOTATION, &text) < 0)
-                return 0;
-        r = restore_from_annotation(object, text);
-        if (r < 0)
-                return r;
+                return true;
+        if (!restore_from_annotation(object, text))
+                return false;
         cJSON_DeleteItemFromObjectCaseSensitive(annotations, CONVERT_ANNOTATION);
         if (!annotations->child)
                 cJSON_DeleteItemFromObjectCaseSensitive(meta, "annotations");
-        return 0;
+        return true;
 }
 
 /* ---- ConversionReview handling ---- */
@@ -133,36 +124,37 @@ static bool is_supported_version(const char *version)
         return strcmp(version, GROUP "v1beta1") == 0 || strcmp(version, GROUP "v1beta2") == 0;
 }
 
-/* Explains why editing @object has failed: a member has the wrong type, or else memory has run out. */
-static int edit_error(const cJSON *object, struct err *e)
+/* Returns the path of the member that has made editing @object fail. */
+static const char *mistyped_member(const cJSON *object)
 {
-        static const char *const paths[] = { "spec", "metadata", "metadata.annotations" };
+        static const char *const paths[] = { "spec", "metadata" };
 
         for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
                 const cJSON *m = json_at(object, paths[i]);
                 bool has_wrong_type = m && !cJSON_IsNull(m) && !cJSON_IsObject(m);
 
                 if (has_wrong_type)
-                        return err_set(e, ERR_REJECTED, "cannot convert a BGPPeer whose %s is not an object",
-                                paths[i]);
+                        return paths[i];
         }
-        return -ENOMEM;
+        return "metadata.annotations";
 }
 
 static int convert_one(cJSON *object, const char *to, struct err *e)
 {
         const char *from = json_str_at(object, "apiVersion", "");
-        int r;
+        bool converted;
 
         if (strcmp(json_str_at(object, "kind", ""), "BGPPeer") != 0 || !is_supported_version(from))
                 return err_set(e, ERR_REJECTED, "cannot convert %.60s of %.60s",
                         json_str_at(object, "kind", ""), from);
         if (strcmp(from, to) == 0)
                 return 0;
-        r = strcmp(to, GROUP "v1beta1") == 0 ? to_v1beta1(object) : to_v1beta2(object);
-        if (r < 0)
-                return edit_error(object, e);
-        return cJSON_SetValuestring(member(object, "apiVersion"), to) ? 0 : -ENOMEM;
+        converted = strcmp(to, GROUP "v1beta1") == 0 ? to_v1beta1(object) : to_v1beta2(object);
+        if (!converted)
+                return err_set(e, ERR_REJECTED, "cannot convert a BGPPeer whose %s is not an object",
+                        mistyped_member(object));
+        cJSON_SetValuestring(member(object, "apiVersion"), to);
+        return 0;
 }
 
 static int convert_all(cJSON *objects, const char *to, struct err *e)
@@ -180,16 +172,13 @@ static int convert_all(cJSON *objects, const char *to, struct err *e)
         return 0;
 }
 
-static int write_objects(struct buf *out, cJSON *objects)
+static void write_objects(struct buf *out, cJSON *objects)
 {
         char *text = objects ? cJSON_PrintUnformatted(objects) : NULL;
 
-        if (objects && !text)
-                return -ENOMEM;
         buf_adds(out, ",\"convertedObjects\":");
         buf_adds(out, text ? text : "[]");
         cJSON_free(text);
-        return 0;
 }
 
 int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
@@ -204,7 +193,7 @@ int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
                 return err_set(e, ERR_TOO_BIG, "the review is too large");
         r = json_parse(&review, body, len);
         if (r < 0)
-                return err_set(e, r, r == -ENOMEM ? "out of memory" : "the body is not valid JSON");
+                return err_set(e, r, "the body is not valid JSON");
         version = json_str_at(review, "apiVersion", "");
         if (strcmp(json_str_at(review, "kind", ""), "ConversionReview") != 0 ||
                 (strcmp(version, "apiextensions.k8s.io/v1") != 0 &&
@@ -217,20 +206,17 @@ int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
                 return err_set(e, ERR_MALFORMED, "the request has no uid");
         (void)json_arr(request, "objects", &list);
         r = convert_all((cJSON *)(uintptr_t)list, json_str_at(request, "desiredAPIVersion", ""), &failure);
-        if (r == -ENOMEM)
-                return err_set(e, r, "out of memory");
         buf_adds(out, "{\"apiVersion\":");
         buf_add_json(out, version);
         buf_adds(out, ",\"kind\":\"ConversionReview\",\"response\":{\"uid\":");
         buf_add_json(out, uid);
         if (r == 0) {
-                r = write_objects(out, (cJSON *)(uintptr_t)list);
+                write_objects(out, (cJSON *)(uintptr_t)list);
                 buf_adds(out, ",\"result\":{\"status\":\"Success\"}}}");
         } else {
-                r = 0;
                 buf_adds(out, ",\"result\":{\"status\":\"Failure\",\"message\":");
                 buf_add_json(out, failure.text);
                 buf_adds(out, "}}}");
         }
-        return r < 0 || !buf_ok(out) ? err_set(e, -ENOMEM, "out of memory") : 0;
+        return 0;
 }

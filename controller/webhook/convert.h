@@ -16,5 +16,5 @@
 /* Appends the response to the ConversionReview in @body. The review may be apiextensions.k8s.io v1 or
  * v1beta1, and the response has the same version. Returns 0 even if the response reports a failure, such as
  * an object that is not a BGPPeer or an unknown version. Otherwise returns ERR_MALFORMED (@body is not a
- * usable review), ERR_TOO_BIG or -ENOMEM, with a message in @e. */
+ * usable review) or ERR_TOO_BIG, with a message in @e. */
 int convert_review(struct buf *out, const char *body, size_t len, struct err *e) MUST_CHECK;

@@ -47,38 +47,37 @@ struct webhook_validator {
         object_decode_fn decode; /* NULL if the validator reads the JSON directly. */
         /* Returns the mask of kinds that validate() needs. NULL if it needs none. */
         unsigned (*required_kinds)(const struct webhook_review *review);
-        /* Returns 0 or -ENOMEM. Called only for CREATE, UPDATE and DELETE. */
-        int (*validate)(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+        /* Called only for CREATE, UPDATE and DELETE. */
+        void (*validate)(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 };
 
 /* ---- review.c ---- */
-/* Denies the request with code 403; only the first denial is kept. Always returns 0, so that a validator can
- * end with `return webhook_deny(review, "...")`. */
-int webhook_deny(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Denies the request with code 403; only the first denial is kept. */
+void webhook_deny(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Like webhook_deny(), but with code 400, for a request that the API server should not have sent. */
-int webhook_bad_request(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
+void webhook_bad_request(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Adds an admission warning. A text that is too long for one warning continues in the next. Warnings beyond
  * WEBHOOK_WARNINGS_MAX are dropped. */
 void webhook_warn(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Returns the objects of @list sorted by name, as common/diagnose/l2adv.h requires. The caller frees the
- * array but not the objects. Returns NULL if out of memory. */
+ * array but not the objects. */
 const struct object **webhook_sort_by_name(const struct webhook_object_list *list);
 
 /* ---- pool_impact.c ---- */
 /* Adds a warning that names the Services that would lose an address if the pool
  * @old were replaced by @updated. @updated is NULL for a deletion. */
-int webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
-        const struct pool *old, const struct pool *updated) MUST_CHECK;
+void webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
+        const struct pool *old, const struct pool *updated);
 
 /* ---- validate_l2.c ---- */
 unsigned webhook_pool_required_kinds(const struct webhook_review *review);
-int webhook_validate_pool(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+void webhook_validate_pool(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 unsigned webhook_l2adv_required_kinds(const struct webhook_review *review);
-int webhook_validate_l2adv(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+void webhook_validate_l2adv(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 
 /* ---- validate_bgp.c ---- */
-int webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot);
-int webhook_validate_bgp_adv(struct webhook_review *review, const struct webhook_snapshot *snapshot);
-int webhook_validate_community(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+void webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+void webhook_validate_bgp_adv(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+void webhook_validate_community(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 unsigned webhook_bfd_required_kinds(const struct webhook_review *review);
-int webhook_validate_bfd(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+void webhook_validate_bfd(struct webhook_review *review, const struct webhook_snapshot *snapshot);

@@ -5,7 +5,6 @@
  * The current addresses of each Service are claimed in two allocators. The first has the old pool. The second
  * has the updated pool, and the other pools that could then own a part of the old range. A Service that keeps
  * fewer addresses in the second allocator is named in an admission warning. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,11 +43,9 @@ static int compare_range_starts(const void *a, const void *b)
 /* Copies, sorts and merges the ranges of the old pool to allow a binary search. A linear search would be
  * quadratic, because there may be as many Services as ranges. Merging is needed because the ranges of an
  * invalid pool may overlap. */
-static int copy_ranges(struct pool_impact *impact, const struct pool *old)
+static void copy_ranges(struct pool_impact *impact, const struct pool *old)
 {
         impact->ranges = xcalloc(old->n_ranges + 1, sizeof(*impact->ranges));
-        if (!impact->ranges)
-                return -ENOMEM;
         if (old->n_ranges > 0)
                 memcpy(impact->ranges, old->ranges, old->n_ranges * sizeof(*impact->ranges));
         if (old->n_ranges > 1)
@@ -61,7 +58,6 @@ static int copy_ranges(struct pool_impact *impact, const struct pool *old)
                 else if (ip_cmp(&impact->ranges[i].last, &previous->last) > 0)
                         previous->last = impact->ranges[i].last;
         }
-        return 0;
 }
 
 static int compare_ip_to_range(const void *ip, const void *range)
@@ -95,23 +91,20 @@ static int compare_by_age(const void *a, const void *b)
                 &(*(const struct service *const *)a)->meta, &(*(const struct service *const *)b)->meta);
 }
 
-static int collect_services(struct pool_impact *impact)
+static void collect_services(struct pool_impact *impact)
 {
         const struct webhook_object_list *all = &impact->snapshot->lists[WEBHOOK_SERVICES];
 
         for (size_t i = 0; i < all->n; i++)
                 impact->n_services += uses_old_pool(impact, service_of(all->v[i]));
         if (impact->n_services == 0)
-                return 0;
+                return;
         impact->services = xcalloc(impact->n_services, sizeof(*impact->services));
-        if (!impact->services)
-                return -ENOMEM;
         impact->n_services = 0;
         for (size_t i = 0; i < all->n; i++)
                 if (uses_old_pool(impact, service_of(all->v[i])))
                         impact->services[impact->n_services++] = service_of(all->v[i]);
         qsort(impact->services, impact->n_services, sizeof(*impact->services), compare_by_age);
-        return 0;
 }
 
 static int compare_name_to_object(const void *name, const void *o)
@@ -128,28 +121,21 @@ static const struct kv_list *namespace_labels(const struct pool_impact *impact, 
         return o ? &(*o)->labels : NULL;
 }
 
-/* Returns 1 if the Service would lose an address, 0 if not, or a negative error code. */
-static int would_lose_address(const struct pool_impact *impact, const struct service *s)
+static bool would_lose_address(const struct pool_impact *impact, const struct service *s)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(1024);
         struct request q;
         struct ip ips[2];
         size_t n = 0;
-        int before, after, r;
+        int before, after;
 
-        if (!a)
-                return -ENOMEM;
-        r = request_init(&q, a, s, namespace_labels(impact, s->meta.ns));
-        if (r < 0)
-                return r;
+        (void)!request_init(&q, a, s, namespace_labels(impact, s->meta.ns));
         assert(q.n_current <= ARRAY_LEN(ips));
         for (size_t i = 0; i < q.n_current; i++)
                 if (old_pool_contains(impact, &q.current[i]))
                         ips[n++] = q.current[i];
         before = ipam_claim(impact->before, &q, ips, n, 0, NULL);
         after = ipam_claim(impact->after, &q, ips, n, 0, NULL);
-        if (before < 0 || after < 0)
-                return -ENOMEM;
         return after < before;
 }
 
@@ -168,48 +154,46 @@ static void add_warning(struct webhook_review *review, const struct buf *names, 
 }
 
 /* Like overlap_build_ipam(), with the pools and namespaces of @snapshot. */
-static int build_allocator(struct ipam **ret, const struct webhook_snapshot *snapshot,
-        const struct pool *removed, const struct pool *added)
+static struct ipam *build_allocator(
+        const struct webhook_snapshot *snapshot, const struct pool *removed, const struct pool *added)
 {
         const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS];
         const struct webhook_object_list *namespaces = &snapshot->lists[WEBHOOK_NAMESPACES];
-        int r = overlap_build_ipam(ret, pools->v, pools->known ? pools->n : 0, removed, added);
+        struct ipam *m = NULL;
 
-        if (r >= 0)
-                ipam_set_namespaces(*ret, namespaces->v, namespaces->n);
-        return r;
+        (void)!overlap_build_ipam(&m, pools->v, pools->known ? pools->n : 0, removed, added);
+        ipam_set_namespaces(m, namespaces->v, namespaces->n);
+        return m;
 }
 
-int webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
+void webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
         const struct pool *old, const struct pool *updated)
 {
         CLEANUP(pool_impact_fini) struct pool_impact impact = { .snapshot = snapshot };
         CLEANUP(buf_fini) struct buf names = BUF_INIT;
         bool by_namespace = old->ns_selectors.n > 0 || (updated && updated->ns_selectors.n > 0);
         size_t n = 0;
-        int r;
 
-        if (!snapshot->lists[WEBHOOK_SERVICES].known ||
-                (by_namespace && !snapshot->lists[WEBHOOK_NAMESPACES].known))
-                return 0;
+        if (!snapshot->lists[WEBHOOK_SERVICES].known)
+                return;
+        if (by_namespace && !snapshot->lists[WEBHOOK_NAMESPACES].known)
+                return;
         impact.namespaces = webhook_sort_by_name(&snapshot->lists[WEBHOOK_NAMESPACES]);
-        r = impact.namespaces ? copy_ranges(&impact, old) : -ENOMEM;
-        if (r == 0)
-                r = collect_services(&impact);
-        if (r < 0 || impact.n_services == 0)
-                return r;
-        r = build_allocator(&impact.before, snapshot, NULL, old);
-        if (r >= 0)
-                r = build_allocator(&impact.after, snapshot, old, updated);
-        for (size_t i = 0; i < impact.n_services && r >= 0; i++) {
-                r = would_lose_address(&impact, impact.services[i]);
-                if (r > 0 && n++ < NAMES_MAX)
-                        buf_addf(&names, "%s%s/%s", n > 1 ? ", " : "", impact.services[i]->meta.ns,
-                                impact.services[i]->meta.name);
+        copy_ranges(&impact, old);
+        collect_services(&impact);
+        if (impact.n_services == 0)
+                return;
+        impact.before = build_allocator(snapshot, NULL, old);
+        impact.after = build_allocator(snapshot, old, updated);
+        for (size_t i = 0; i < impact.n_services; i++) {
+                const struct service *s = impact.services[i];
+
+                if (!would_lose_address(&impact, s))
+                        continue;
+                if (n < NAMES_MAX)
+                        buf_addf(&names, "%s%s/%s", n > 0 ? ", " : "", s->meta.ns, s->meta.name);
+                n++;
         }
-        if (r < 0 || !buf_ok(&names))
-                return -ENOMEM;
         if (n > 0)
                 add_warning(review, &names, n);
-        return 0;
 }

@@ -13,34 +13,31 @@
 
 /* ---- denials and warnings ---- */
 
-static int PRINTF_LIKE(3, 0) deny(struct webhook_review *review, int code, const char *fmt, va_list ap)
+static void PRINTF_LIKE(3, 0) deny(struct webhook_review *review, int code, const char *fmt, va_list ap)
 {
         if (review->code)
-                return 0;
+                return;
         review->code = code;
         /* Truncates a long message. */
         (void)vsnprintf(review->denial.text, sizeof(review->denial.text), fmt, ap);
-        return 0;
 }
 
-int webhook_deny(struct webhook_review *review, const char *fmt, ...)
+void webhook_deny(struct webhook_review *review, const char *fmt, ...)
 {
         va_list ap;
 
         va_start(ap, fmt);
-        (void)deny(review, 403, fmt, ap);
+        deny(review, 403, fmt, ap);
         va_end(ap);
-        return 0;
 }
 
-int webhook_bad_request(struct webhook_review *review, const char *fmt, ...)
+void webhook_bad_request(struct webhook_review *review, const char *fmt, ...)
 {
         va_list ap;
 
         va_start(ap, fmt);
-        (void)deny(review, 400, fmt, ap);
+        deny(review, 400, fmt, ap);
         va_end(ap);
-        return 0;
 }
 
 /* Returns the length of the first warning of @text: all of the text if it fits, otherwise its complete
@@ -110,9 +107,8 @@ const struct object **webhook_sort_by_name(const struct webhook_object_list *lis
 {
         const struct object **v = xcalloc(list->n + 1, sizeof(const struct object *));
 
-        for (size_t i = 0; v && i < list->n; i++)
+        for (size_t i = 0; i < list->n; i++)
                 v[i] = list->v[i];
-        if (v)
-                object_sort_by_name(v, list->n);
+        object_sort_by_name(v, list->n);
         return v;
 }

@@ -4,7 +4,6 @@
  * until the cache contains the pool changes that were just admitted. */
 #include "controller/webhook/server.h"
 
-#include <errno.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -106,12 +105,19 @@ static void arm_timer(struct webhook_server *w, uint64_t at_ms)
 
 /* ---- reading the caches ---- */
 
+static const struct informer *own_informer(const struct webhook_server *w, enum webhook_kind kind)
+{
+        switch (kind) {
+        case WEBHOOK_POOLS: return w->pools;
+        case WEBHOOK_L2ADVS: return w->l2advs;
+        case WEBHOOK_CONFSTATES: return w->confstates;
+        default: return NULL;
+        }
+}
+
 static const struct informer *synced_informer(const struct webhook_server *w, enum webhook_kind kind)
 {
-        const struct informer *own = kind == WEBHOOK_POOLS ? w->pools
-                : kind == WEBHOOK_L2ADVS                   ? w->l2advs
-                : kind == WEBHOOK_CONFSTATES               ? w->confstates
-                                                           : NULL;
+        const struct informer *own = own_informer(w, kind);
 
         if (own)
                 return informer_is_synced(own) ? own : NULL;
@@ -146,10 +152,19 @@ static void observe_request(struct webhook_server *w, const char *path, int stat
         series_observe(metrics_with(w->m_latency, path), (double)(uv_hrtime() - started_ns) / 1e9);
 }
 
+static int http_status_of(int code)
+{
+        switch (code) {
+        case ERR_MISSING: return 404;
+        case ERR_TOO_BIG: return 413;
+        default: return 400;
+        }
+}
+
 static void reply_error(struct webhook_server *w, struct http_server_request *r, const char *path, int code,
         const char *message, uint64_t started_ns)
 {
-        int status = code == ERR_MISSING ? 404 : code == ERR_TOO_BIG ? 413 : code == -ENOMEM ? 503 : 400;
+        int status = http_status_of(code);
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
         if (log_limit_ok(&w->log_limit, uv_now(w->loop), LOG_INTERVAL_MS, NULL))
@@ -195,9 +210,8 @@ static void respond(struct webhook_request *req)
         };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         unsigned required = webhook_review_required_kinds(req->review);
-        int r = 0;
 
-        for (unsigned k = 0; k < WEBHOOK_N_KINDS && r == 0; k++) {
+        for (unsigned k = 0; k < WEBHOOK_N_KINDS; k++) {
                 const struct informer *inf =
                         required & 1u << k ? informer_for_request(req, (enum webhook_kind)k) : NULL;
 
@@ -205,23 +219,16 @@ static void respond(struct webhook_request *req)
                         continue;
                 snapshot.lists[k].v = owned[k] = informer_list(inf, &snapshot.lists[k].n);
                 snapshot.lists[k].known = true;
-                r = owned[k] ? 0 : -ENOMEM;
         }
-        if (r == 0)
-                r = webhook_review_respond(req->review, &snapshot, &out);
+        webhook_review_respond(req->review, &snapshot, &out);
         for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
                 free(owned[k]);
         http_server_set_user_data(req->http, NULL);
-        if (r < 0) {
-                reply_error(
-                        w, req->http, webhook_review_path(req->review), r, "out of memory", req->started_ns);
-        } else {
-                log_result(req->review);
-                if (webhook_review_changes_pools(req->review))
-                        expect_pool_change(w, webhook_review_name(req->review));
-                observe_request(w, webhook_review_path(req->review), 200, req->started_ns);
-                http_server_reply(req->http, 200, JSON, buf_str(&out), out.len);
-        }
+        log_result(req->review);
+        if (webhook_review_changes_pools(req->review))
+                expect_pool_change(w, webhook_review_name(req->review));
+        observe_request(w, webhook_review_path(req->review), 200, req->started_ns);
+        http_server_reply(req->http, 200, JSON, buf_str(&out), out.len);
         request_free(req);
 }
 
@@ -341,7 +348,7 @@ static void on_request(void *ctx, struct http_server_request *r)
         struct err e = { "" };
         size_t len;
         const char *body = http_server_body(r, &len);
-        int code = -ENOMEM;
+        int code;
 
         if (strcmp(http_server_method(r), "POST") != 0) {
                 static const char text[] = "method not allowed: use POST\n";
@@ -354,8 +361,7 @@ static void on_request(void *ctx, struct http_server_request *r)
                 return;
         }
         req = xcalloc(1, sizeof(*req));
-        if (req)
-                code = webhook_review_new(&req->review, http_server_path(r), body, len, &e);
+        code = webhook_review_new(&req->review, http_server_path(r), body, len, &e);
         if (code < 0) {
                 /* Do not use an unknown path as a metric label, because any client could then create
                  * unlimited series. */
@@ -453,12 +459,6 @@ static void on_cert(void *ctx, const char *crt, const char *key)
         wipe(&w->key);
         w->crt = xstrdup(crt);
         w->key = xstrdup(key);
-        if (!w->crt || !w->key) {
-                wipe(&w->crt);
-                wipe(&w->key);
-                log_error("out of memory while loading the new webhook certificate; keeping the old one");
-                return;
-        }
         w->use_files = false;
         fill_tls(w, &tls);
         if (!w->http)
@@ -592,8 +592,6 @@ int webhook_server_new(struct webhook_server **ret, const struct webhook_server_
         struct webhook_server *w = xcalloc(1, sizeof(*w));
         int r;
 
-        if (!w)
-                return -ENOMEM;
         w->conf = *conf;
         w->loop = kube_loop(conf->kube);
         w->use_files = !conf->rotate;

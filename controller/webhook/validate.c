@@ -3,7 +3,6 @@
  * and writes the response. Pure: no I/O, clock or logging. */
 #include "controller/webhook/validate.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -81,10 +80,9 @@ static int parse_review(struct webhook_review *review, struct err *e)
                         json_str_at(review->json ? review->json : review->old_json, "metadata.name", "");
         if (strcmp(json_str_at(request, "kind.kind", ""), review->validator->kind) != 0 ||
                 strcmp(json_str_at(request, "kind.group", ""), GROUP) != 0)
-                (void)webhook_bad_request(review,
-                        "%s validates objects of kind %s." GROUP ", not %.60s.%.60s", review->validator->path,
-                        review->validator->kind, json_str_at(request, "kind.kind", ""),
-                        json_str_at(request, "kind.group", ""));
+                webhook_bad_request(review, "%s validates objects of kind %s." GROUP ", not %.60s.%.60s",
+                        review->validator->path, review->validator->kind,
+                        json_str_at(request, "kind.kind", ""), json_str_at(request, "kind.group", ""));
         return 0;
 }
 
@@ -94,9 +92,8 @@ static int decode(struct object **ret, const struct webhook_review *review, cons
 {
         cJSON *meta = cJSON_GetObjectItemCaseSensitive(json, "metadata");
 
-        if (cJSON_IsObject(meta) && !cJSON_GetObjectItemCaseSensitive(meta, "name") &&
-                !cJSON_AddStringToObject(meta, "name", UNNAMED))
-                return -ENOMEM;
+        if (cJSON_IsObject(meta) && !cJSON_GetObjectItemCaseSensitive(meta, "name"))
+                cJSON_AddStringToObject(meta, "name", UNNAMED);
         return review->validator->decode(ret, json);
 }
 
@@ -112,21 +109,20 @@ static bool json_text_equal(const cJSON *a, const cJSON *b)
         return same;
 }
 
-static int decode_objects(struct webhook_review *review)
+static void decode_objects(struct webhook_review *review)
 {
         int r = 0;
 
         review->spec_unchanged = review->json && review->old_json &&
                 json_text_equal(json_at(review->json, "spec"), json_at(review->old_json, "spec"));
         if (!review->validator->decode || review->code)
-                return 0;
+                return;
         if (review->json)
                 r = decode(&review->object, review, review->json);
         if (r == 0 && review->old_json)
                 r = decode(&review->old, review, review->old_json);
-        if (r == ERR_MALFORMED)
-                return webhook_bad_request(review, "the object has no metadata.name");
-        return r;
+        if (r < 0)
+                webhook_bad_request(review, "the object has no metadata.name");
 }
 
 int webhook_review_new(
@@ -135,8 +131,6 @@ int webhook_review_new(
         CLEANUP(webhook_review_freep) struct webhook_review *review = xcalloc(1, sizeof(*review));
         int r;
 
-        if (!review)
-                return err_set(e, -ENOMEM, "out of memory");
         for (size_t i = 0; i < ARRAY_LEN(validators); i++)
                 if (strcmp(validators[i].path, path) == 0)
                         review->validator = &validators[i];
@@ -146,13 +140,11 @@ int webhook_review_new(
                 return err_set(e, ERR_TOO_BIG, "the review is too large");
         r = json_parse(&review->root, body, len);
         if (r < 0)
-                return err_set(e, r, r == -ENOMEM ? "out of memory" : "the body is not valid JSON");
+                return err_set(e, r, "the body is not valid JSON");
         r = parse_review(review, e);
         if (r < 0)
                 return r;
-        r = decode_objects(review);
-        if (r < 0)
-                return err_set(e, r, "out of memory");
+        decode_objects(review);
         *ret = TAKE(review);
         return 0;
 }
@@ -182,20 +174,23 @@ unsigned webhook_review_required_kinds(const struct webhook_review *review)
                 : 0;
 }
 
-static int validate_review(struct webhook_review *review, const struct webhook_snapshot *snapshot)
+static void validate_review(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
         if (!needs_validation(review))
-                return 0;
-        if (review->op != WEBHOOK_OP_DELETE && !review->json)
-                return webhook_bad_request(review, "the request has no object");
+                return;
+        if (review->op != WEBHOOK_OP_DELETE && !review->json) {
+                webhook_bad_request(review, "the request has no object");
+                return;
+        }
         if (review->op != WEBHOOK_OP_DELETE && json_at(review->json, "metadata.deletionTimestamp"))
-                return 0;
+                return;
         if (review->op == WEBHOOK_OP_CREATE && strcmp(review->ns, snapshot->ns) != 0)
-                return webhook_deny(review,
+                webhook_deny(review,
                         "resource must be created in %s namespace: %s objects in other namespaces are ignored. Set "
                         "metadata.namespace or add -n %s",
                         snapshot->ns, review->validator->kind, snapshot->ns);
-        return review->validator->validate(review, snapshot);
+        else
+                review->validator->validate(review, snapshot);
 }
 
 static void write_status(const struct webhook_review *review, struct buf *out)
@@ -210,13 +205,10 @@ static void write_status(const struct webhook_review *review, struct buf *out)
         buf_addc(out, '}');
 }
 
-int webhook_review_respond(
+void webhook_review_respond(
         struct webhook_review *review, const struct webhook_snapshot *snapshot, struct buf *out)
 {
-        int r = validate_review(review, snapshot);
-
-        if (r < 0)
-                return r;
+        validate_review(review, snapshot);
         review->responded = true;
         buf_adds(out,
                 "{\"apiVersion\":\"" REVIEW_VERSION "\",\"kind\":\"AdmissionReview\",\"response\":{\"uid\":");
@@ -228,7 +220,6 @@ int webhook_review_respond(
                 buf_add_json(out, review->warnings[i].text);
         }
         buf_adds(out, review->n_warnings > 0 ? "]}}" : "}}");
-        return buf_ok(out) ? 0 : -ENOMEM;
 }
 
 bool webhook_review_changes_pools(const struct webhook_review *review)

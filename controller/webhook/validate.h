@@ -62,7 +62,7 @@ struct webhook_review; /* One admission request and its result. */
 
 /* Parses the review in @body. @path selects the expected kind. @body is not used after the call. Returns 0,
  * or one of these errors with a message in @e: ERR_MISSING (unknown path), ERR_MALFORMED (not JSON, or not a
- * usable review), ERR_TOO_BIG, -ENOMEM. */
+ * usable review), ERR_TOO_BIG. */
 int webhook_review_new(struct webhook_review **ret, const char *path, const char *body, size_t len,
         struct err *e) MUST_CHECK;
 struct webhook_review *webhook_review_free(struct webhook_review *review);
@@ -71,9 +71,9 @@ DEFINE_CLEANUP(struct webhook_review, webhook_review_free);
 /* Returns a mask with the bit (1u << kind) set for each kind that the response depends on. */
 unsigned webhook_review_required_kinds(const struct webhook_review *review);
 
-/* Validates the request and appends the AdmissionReview response to @out. Returns 0 or -ENOMEM. */
-int webhook_review_respond(
-        struct webhook_review *review, const struct webhook_snapshot *snapshot, struct buf *out) MUST_CHECK;
+/* Validates the request and appends the AdmissionReview response to @out. */
+void webhook_review_respond(
+        struct webhook_review *review, const struct webhook_snapshot *snapshot, struct buf *out);
 
 /* Accessors for logs and metrics. */
 const char *webhook_review_path(const struct webhook_review *review);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* validate_bgp - validates the BGP kinds. Creates and updates are checked on their own, without other
  * objects, and get a warning that this implementation ignores them. Pure: no I/O, clock or logging. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,38 +25,30 @@ static bool skip_spec_checks(const struct webhook_review *review)
         return review->code != 0 || review->op == WEBHOOK_OP_DELETE || review->spec_unchanged;
 }
 
-static int check_selectors(struct webhook_review *review, const cJSON *spec, const char *field)
+static void check_selectors(struct webhook_review *review, const cJSON *spec, const char *field)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
         const cJSON *list = cJSON_GetObjectItemCaseSensitive(spec, field);
         struct selector_list parsed;
         struct err e = { "" };
-        int r;
 
-        if (!arena)
-                return -ENOMEM;
-        r = selector_list_parse(&parsed, arena, list, field, false, &e);
-        if (r == -ENOMEM)
-                return r;
-        return r < 0 ? webhook_deny(review, "%s", e.text) : 0;
+        if (selector_list_parse(&parsed, arena, list, field, false, &e) < 0)
+                webhook_deny(review, "%s", e.text);
 }
 
 /* Denies the request unless @field is a list of strings without duplicates. */
-static int check_names(struct webhook_review *review, const cJSON *spec, const char *field)
+static void check_names(struct webhook_review *review, const cJSON *spec, const char *field)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
         const char *error = NULL, *duplicate;
         struct str_list names;
 
-        if (!arena)
-                return -ENOMEM;
         names = str_list_field(arena, spec, field, &error);
         duplicate = str_list_find_duplicate(&names, arena);
-        if (!arena_ok(arena))
-                return -ENOMEM;
         if (error)
-                return webhook_deny(review, "%s", error);
-        return duplicate ? webhook_deny(review, "duplicate definition of %s \"%.80s\"", field, duplicate) : 0;
+                webhook_deny(review, "%s", error);
+        if (duplicate)
+                webhook_deny(review, "duplicate definition of %s \"%.80s\"", field, duplicate);
 }
 
 static void check_ip(struct webhook_review *review, const cJSON *spec, const char *field)
@@ -66,7 +57,7 @@ static void check_ip(struct webhook_review *review, const cJSON *spec, const cha
         struct ip ip;
 
         if (*text != '\0' && ip_parse(&ip, text) < 0)
-                (void)webhook_deny(
+                webhook_deny(
                         review, "invalid BGPPeer address: %s \"%.60s\" is not an IP address", field, text);
 }
 
@@ -118,8 +109,7 @@ static bool read_duration(struct webhook_review *review, const cJSON *spec, cons
 
         *ret_s = 0;
         if (text && !parse_duration(ret_s, text))
-                (void)webhook_deny(
-                        review, "%s \"%.60s\" is not a duration; use a value such as 90s", field, text);
+                webhook_deny(review, "%s \"%.60s\" is not a duration; use a value such as 90s", field, text);
         return text;
 }
 
@@ -135,10 +125,10 @@ static void check_timers(struct webhook_review *review, const cJSON *spec)
         if (!has_hold_time && has_keepalive)
                 hold_time = 3 * keepalive;
         if (hold_time <= -1 || (hold_time >= 1 && hold_time < 3))
-                (void)webhook_deny(review, "invalid BGPPeer timers: holdTime%s must be 0 or at least 3s",
+                webhook_deny(review, "invalid BGPPeer timers: holdTime%s must be 0 or at least 3s",
                         has_hold_time ? "" : ", three times keepaliveTime,");
         if (has_hold_time && has_keepalive && keepalive > hold_time)
-                (void)webhook_deny(
+                webhook_deny(
                         review, "invalid BGPPeer timers: keepaliveTime must not be longer than holdTime");
 }
 
@@ -166,19 +156,19 @@ static bool is_community(const char *text)
         }
 }
 
-int webhook_validate_community(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
+void webhook_validate_community(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
 {
         const cJSON *list = NULL, *item;
 
         warn_unsupported(review);
         if (skip_spec_checks(review))
-                return 0;
+                return;
         (void)json_arr(json_at(review->json, "spec"), "communities", &list);
         cJSON_ArrayForEach (item, list) {
                 const char *name = json_str_at(item, "name", ""), *value = json_str_at(item, "value", "");
 
                 if (!is_community(value))
-                        return webhook_deny(review,
+                        webhook_deny(review,
                                 "parsing community \"%.60s\": invalid community value: \"%.60s\" is neither 1234:5678 nor large:1:2:3",
                                 name, value);
         }
@@ -189,10 +179,8 @@ int webhook_validate_community(struct webhook_review *review, const struct webho
                 /* Compare with the next 1000 entries only, so that a huge list cannot take quadratic time. */
                 for (size_t i = 0; other && i < 1000; i++, other = other->next)
                         if (strcmp(json_str_at(other, "name", ""), name) == 0)
-                                return webhook_deny(
-                                        review, "duplicate definition of community \"%.60s\"", name);
+                                webhook_deny(review, "duplicate definition of community \"%.60s\"", name);
         }
-        return 0;
 }
 
 /* ---- BGPAdvertisement ---- */
@@ -203,7 +191,7 @@ static void check_prefix_length(
         int64_t length = json_int_clamped(spec, field, 1);
 
         if (length < 0 || length > max)
-                (void)webhook_deny(review, "%s must be from 0 to %d", field, (int)max);
+                webhook_deny(review, "%s must be from 0 to %d", field, (int)max);
 }
 
 static void check_communities(struct webhook_review *review, const cJSON *spec)
@@ -216,36 +204,34 @@ static void check_communities(struct webhook_review *review, const cJSON *spec)
                  * later. */
                 if (cJSON_IsString(item) && strchr(item->valuestring, ':') &&
                         !is_community(item->valuestring))
-                        (void)webhook_deny(review,
+                        webhook_deny(review,
                                 "invalid community value: \"%.60s\" is neither 1234:5678 nor large:1:2:3",
                                 item->valuestring);
         }
 }
 
-int webhook_validate_bgp_adv(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
+void webhook_validate_bgp_adv(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
 {
         static const char *const selectors[] = { "ipAddressPoolSelectors", "nodeSelectors",
                 "serviceSelectors" };
         static const char *const names[] = { "ipAddressPools", "peers", "communities" };
         const cJSON *spec = json_at(review->json, "spec");
-        int r = 0;
 
         warn_unsupported(review);
         if (skip_spec_checks(review))
-                return 0;
-        for (size_t i = 0; i < ARRAY_LEN(names) && r == 0; i++)
-                r = check_names(review, spec, names[i]);
-        for (size_t i = 0; i < ARRAY_LEN(selectors) && r == 0; i++)
-                r = check_selectors(review, spec, selectors[i]);
+                return;
+        for (size_t i = 0; i < ARRAY_LEN(names); i++)
+                check_names(review, spec, names[i]);
+        for (size_t i = 0; i < ARRAY_LEN(selectors); i++)
+                check_selectors(review, spec, selectors[i]);
         check_prefix_length(review, spec, "aggregationLength", 32);
         check_prefix_length(review, spec, "aggregationLengthV6", 128);
         if (cJSON_GetArraySize(json_at(spec, "serviceSelectors")) > 0 &&
                 (json_int_clamped(spec, "aggregationLength", 32) != 32 ||
                         json_int_clamped(spec, "aggregationLengthV6", 128) != 128))
-                (void)webhook_deny(
+                webhook_deny(
                         review, "serviceSelectors and a shorter aggregationLength are mutually exclusive");
         check_communities(review, spec);
-        return r;
 }
 
 /* ---- BGPPeer ---- */
@@ -255,15 +241,36 @@ static bool has_text(const cJSON *spec, const char *field)
         return *json_str_at(spec, field, "") != '\0';
 }
 
-int webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
+/* Checks the fields that say who the two sides of the session are. */
+static void check_identity(struct webhook_review *review, const cJSON *spec)
+{
+        int64_t my_asn = json_int_clamped(spec, "myASN", 0);
+        bool has_address = has_text(spec, "peerAddress"), has_interface = has_text(spec, "interface");
+        bool multi_hop = false;
+
+        if (my_asn == 0)
+                webhook_deny(review, "the peer has no myASN");
+        if (has_address && has_interface)
+                webhook_deny(review, "peerAddress and interface are mutually exclusive");
+        if (!has_address && !has_interface)
+                webhook_deny(review, "the peer has neither peerAddress nor interface");
+        if (json_int_clamped(spec, "peerASN", 0) != 0 && has_text(spec, "dynamicASN"))
+                webhook_deny(review, "peerASN and dynamicASN are mutually exclusive");
+        if (json_int_clamped(spec, "peerASN", 0) == 0 && !has_text(spec, "dynamicASN"))
+                webhook_deny(review, "the peer has neither peerASN nor dynamicASN");
+        (void)json_bool(spec, "ebgpMultiHop", &multi_hop);
+        if (multi_hop && json_int_clamped(spec, "peerASN", 0) == my_asn)
+                webhook_deny(review, "ebgpMultiHop cannot be set if peerASN equals myASN");
+}
+
+void webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
 {
         const cJSON *spec = json_at(review->json, "spec");
-        int64_t my_asn = json_int_clamped(spec, "myASN", 0);
-        bool disable_mp = false, multi_hop = false;
+        bool disable_mp = false;
 
         warn_unsupported(review);
         if (skip_spec_checks(review))
-                return 0;
+                return;
         (void)json_bool(spec, "disableMP", &disable_mp);
         if (disable_mp)
                 webhook_warn(review, "disableMP is deprecated");
@@ -271,22 +278,10 @@ int webhook_validate_bgp_peer(struct webhook_review *review, const struct webhoo
         check_ip(review, spec, "routerID");
         check_ip(review, spec, "peerAddress");
         check_timers(review, spec);
-        if (my_asn == 0)
-                return webhook_deny(review, "the peer has no myASN");
-        if (has_text(spec, "peerAddress") && has_text(spec, "interface"))
-                return webhook_deny(review, "peerAddress and interface are mutually exclusive");
-        if (!has_text(spec, "peerAddress") && !has_text(spec, "interface"))
-                return webhook_deny(review, "the peer has neither peerAddress nor interface");
-        if (json_int_clamped(spec, "peerASN", 0) != 0 && has_text(spec, "dynamicASN"))
-                return webhook_deny(review, "peerASN and dynamicASN are mutually exclusive");
-        if (json_int_clamped(spec, "peerASN", 0) == 0 && !has_text(spec, "dynamicASN"))
-                return webhook_deny(review, "the peer has neither peerASN nor dynamicASN");
-        (void)json_bool(spec, "ebgpMultiHop", &multi_hop);
-        if (multi_hop && json_int_clamped(spec, "peerASN", 0) == my_asn)
-                return webhook_deny(review, "ebgpMultiHop cannot be set if peerASN equals myASN");
+        check_identity(review, spec);
         if (has_text(spec, "password") && *json_str_at(spec, "passwordSecret.name", "") != '\0')
-                return webhook_deny(review, "password and passwordSecret are mutually exclusive");
-        return check_selectors(review, spec, "nodeSelectors");
+                webhook_deny(review, "password and passwordSecret are mutually exclusive");
+        check_selectors(review, spec, "nodeSelectors");
 }
 
 /* ---- BFDProfile ---- */
@@ -296,15 +291,14 @@ unsigned webhook_bfd_required_kinds(const struct webhook_review *review)
         return review->op == WEBHOOK_OP_DELETE ? 1u << WEBHOOK_BGP_PEERS : 0;
 }
 
-int webhook_validate_bfd(struct webhook_review *review, const struct webhook_snapshot *snapshot)
+void webhook_validate_bfd(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
         const struct webhook_object_list *peers = &snapshot->lists[WEBHOOK_BGP_PEERS];
 
         warn_unsupported(review);
         for (size_t i = 0; review->op == WEBHOOK_OP_DELETE && i < peers->n; i++)
                 if (strcmp(bgppeer_of(peers->v[i])->bfd_profile, review->name) == 0)
-                        return webhook_deny(review,
+                        webhook_deny(review,
                                 "BGPPeer \"%.80s\" uses this BFDProfile; remove its spec.bfdProfile first",
                                 peers->v[i]->name);
-        return 0;
 }

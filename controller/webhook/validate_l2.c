@@ -2,7 +2,6 @@
 /* validate_l2 - validates IPAddressPools and L2Advertisements. The decoders have already found the errors
  * within a single object; this file reports them and checks the object against other objects. Pure: no I/O,
  * clock or logging. */
-#include <errno.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,45 +17,42 @@
 
 /* ---- overlapping pools ---- */
 
-static int validate_overlap(
+static void validate_overlap(
         struct webhook_review *review, struct pool *p, const struct webhook_object_list *pools)
 {
         CLEANUP(overlap_fini) struct overlap o = { 0 };
-        int r;
 
         if (!pools->known)
-                return 0;
+                return;
         if (review->op == WEBHOOK_OP_CREATE)
                 /* In an overlap, a pool that is being created counts as the youngest, whatever its
                  * creationTimestamp says. */
                 p->meta.created_s = INT64_MAX;
-        r = overlap_check(&o, pools->v, pools->n, p);
-        if (r < 0 || !o.error)
-                return r;
+        (void)!overlap_check(&o, pools->v, pools->n, p);
+        if (!o.error)
+                return;
         if (o.invalidated_pool)
-                return webhook_deny(review, "this change would make pool \"%s\" invalid: %s",
-                        o.invalidated_pool, o.error);
-        if (!o.is_tolerable)
-                return webhook_deny(review, "%s", o.error);
-        webhook_warn(review,
-                "IPAddressPool %.60s overlaps pool %.60s and assigns no IPs until you delete that pool or remove the overlap",
-                p->meta.name, o.overlaps_with);
-        return 0;
+                webhook_deny(review, "this change would make pool \"%s\" invalid: %s", o.invalidated_pool,
+                        o.error);
+        else if (!o.is_tolerable)
+                webhook_deny(review, "%s", o.error);
+        else
+                webhook_warn(review,
+                        "IPAddressPool %.60s overlaps pool %.60s and assigns no IPs until you delete that pool or remove the overlap",
+                        p->meta.name, o.overlaps_with);
 }
 
 /* ---- IPAddressPool ---- */
 
-static int warn_if_not_advertised(
+static void warn_if_not_advertised(
         struct webhook_review *review, const struct pool *p, const struct webhook_snapshot *snapshot)
 {
         CLEANUP(freep) const struct object **l2advs = NULL;
         struct diagnose_l2adv_result result;
 
         if (!snapshot->lists[WEBHOOK_L2ADVS].known)
-                return 0;
+                return;
         l2advs = webhook_sort_by_name(&snapshot->lists[WEBHOOK_L2ADVS]);
-        if (!l2advs)
-                return -ENOMEM;
         diagnose_l2adv_pool(&result,
                 &(struct diagnose_l2adv_input){ .l2advs = l2advs,
                         .n_l2advs = snapshot->lists[WEBHOOK_L2ADVS].n,
@@ -64,7 +60,6 @@ static int warn_if_not_advertised(
                 p);
         if (!result.ok)
                 webhook_warn(review, "IPAddressPool %.60s: %s", p->meta.name, result.message);
-        return 0;
 }
 
 static void collect_subnets(struct pool_lint_subnets *subnets, const struct webhook_object_list *states)
@@ -78,7 +73,7 @@ static void collect_subnets(struct pool_lint_subnets *subnets, const struct webh
                         continue;
                 a = arena_new(1024);
                 pool_lint_subnets_add(
-                        subnets, a && text && nodereport_decode(&report, a, text) == 0 ? &report : NULL);
+                        subnets, text && nodereport_decode(&report, a, text) == 0 ? &report : NULL);
         }
 }
 
@@ -133,37 +128,43 @@ static bool has_same_error(const struct pool *a, const struct pool *b)
         return x && y && strcmp(x, y) == 0;
 }
 
-int webhook_validate_pool(struct webhook_review *review, const struct webhook_snapshot *snapshot)
+/* Checks a new or changed spec against the other objects. @old is NULL for a new pool. */
+static void validate_pool_spec(struct webhook_review *review, const struct webhook_snapshot *snapshot,
+        const struct pool *old, struct pool *p)
+{
+        validate_overlap(review, p, &snapshot->lists[WEBHOOK_POOLS]);
+        if (old && !review->code)
+                webhook_warn_pool_impact(review, snapshot, old, p);
+}
+
+void webhook_validate_pool(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
         struct pool *p = (struct pool *)review->object;
-        const struct pool *old = review->old ? pool_of(review->old) : NULL;
+        const struct pool *old = pool_of(review->old);
         const char *error;
-        int r;
 
-        if (review->op == WEBHOOK_OP_DELETE)
-                return old ? webhook_warn_pool_impact(review, snapshot, old, NULL) : 0;
+        if (review->op == WEBHOOK_OP_DELETE) {
+                if (old)
+                        webhook_warn_pool_impact(review, snapshot, old, NULL);
+                return;
+        }
         /* A request whose objects are missing or cannot be decoded was denied before this call. */
         assert(p && (old || !review->spec_unchanged));
         error = pool_config_error(p);
         if (review->spec_unchanged && has_same_error(p, old)) {
                 webhook_warn(review, "the pool is still invalid: %s", error);
-                return 0;
+                return;
         }
         if (error)
-                return webhook_deny(review, "%s", error);
-        if (!review->spec_unchanged) {
-                r = validate_overlap(review, p, &snapshot->lists[WEBHOOK_POOLS]);
-                if (r < 0 || review->code)
-                        return r;
-        }
-        if (old && !review->spec_unchanged) {
-                r = webhook_warn_pool_impact(review, snapshot, old, p);
-                if (r < 0)
-                        return r;
-        }
+                webhook_deny(review, "%s", error);
+        else if (!review->spec_unchanged)
+                validate_pool_spec(review, snapshot, old, p);
+        if (review->code)
+                return;
         warn_about_entries(review, p, snapshot);
         warn_about_annotations(review, p);
-        return review->op == WEBHOOK_OP_CREATE ? 0 : warn_if_not_advertised(review, p, snapshot);
+        if (review->op != WEBHOOK_OP_CREATE)
+                warn_if_not_advertised(review, p, snapshot);
 }
 
 /* ---- L2Advertisement ---- */
@@ -179,7 +180,7 @@ unsigned webhook_l2adv_required_kinds(const struct webhook_review *review)
         return required;
 }
 
-static int warn_if_ineffective(
+static void warn_if_ineffective(
         struct webhook_review *review, const struct l2adv *l, const struct webhook_snapshot *snapshot)
 {
         const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS],
@@ -192,30 +193,26 @@ static int warn_if_ineffective(
         struct diagnose_l2adv_result result;
 
         if (!pools->known)
-                return 0;
+                return;
         input.pools = sorted_pools = webhook_sort_by_name(pools);
         input.nodes = sorted_nodes = webhook_sort_by_name(nodes);
-        if (!sorted_pools || !sorted_nodes)
-                return -ENOMEM;
         diagnose_l2adv(&result, &input, l);
         if (!result.ok)
                 webhook_warn(review, "L2Advertisement %.60s is not fully effective: %s", l->meta.name,
                         result.message);
-        return 0;
 }
 
-int webhook_validate_l2adv(struct webhook_review *review, const struct webhook_snapshot *snapshot)
+void webhook_validate_l2adv(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
         const struct l2adv *l = review->object ? l2adv_of(review->object) : NULL;
         const char *spec_error = l ? l2adv_config_error(l) : NULL;
 
         if (review->op == WEBHOOK_OP_DELETE)
-                return 0;
-        if (spec_error && review->spec_unchanged) {
+                return;
+        if (!spec_error)
+                warn_if_ineffective(review, l, snapshot);
+        else if (review->spec_unchanged)
                 webhook_warn(review, "the L2Advertisement is still invalid: %s", spec_error);
-                return 0;
-        }
-        if (spec_error)
-                return webhook_deny(review, "%s", spec_error);
-        return warn_if_ineffective(review, l, snapshot);
+        else
+                webhook_deny(review, "%s", spec_error);
 }

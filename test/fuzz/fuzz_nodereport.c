@@ -18,7 +18,7 @@ static void check_round_trip(struct nodereport *r)
         struct nodereport copy;
 
         nodereport_encode(&first, r);
-        assert(a && buf_ok(&first) && first.len <= NODEREPORT_MAX);
+        assert(first.len <= NODEREPORT_MAX);
         assert(nodereport_decode(&copy, a, buf_str(&first)) == 0);
         assert(copy.has_memberlist == r->has_memberlist && copy.failback_until_s == r->failback_until_s);
         assert(r->truncated || (copy.n_blocked == r->n_blocked && copy.n_anomalies == r->n_anomalies));
@@ -40,10 +40,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         char *text = malloc(size + 1);
         struct nodereport r;
 
-        if (!a || !text) {
-                free(text);
+        if (!text)
                 return 0;
-        }
         memcpy(text, data, size);
         text[size] = '\0';
         if (nodereport_decode(&r, a, text) == 0)

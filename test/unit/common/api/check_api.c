@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the decoders of Kubernetes objects. The sample objects are in the form that an API server returns.
- * Two properties are checked for every decoder: decoding succeeds with any JSON type in any field, and any
- * failed allocation results in -ENOMEM without a leak. */
+ * Every decoder must succeed with any JSON type in any field. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +13,6 @@
 #include "common/api/pool.h"
 #include "common/api/service.h"
 #include "common/base/buf.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define META(more) "\"metadata\":{\"name\":\"x\"" more "}"
@@ -790,7 +788,6 @@ static void build_huge(struct buf *text, int kind, unsigned n)
         for (unsigned i = 0; i < n; i++)
                 buf_addf(text, "%s%s%u%s", i > 0 ? "," : "", huge[kind].before, 1000 + i, huge[kind].after);
         buf_adds(text, huge[kind].tail);
-        ck_assert(buf_ok(text));
 }
 
 TEST(huge_lists_use_linear_memory, .rows = ARRAY_LEN(huge), .timeout_s = 60)
@@ -803,46 +800,6 @@ TEST(huge_lists_use_linear_memory, .rows = ARRAY_LEN(huge), .timeout_s = 60)
         o = decode_json(huge[_i].decode, buf_str(&text));
         ck_assert_uint_gt(arena_size(o->arena), n * 4);
         ck_assert_uint_lt(arena_size(o->arena), n * 600);
-}
-
-static void decode_with_faults(object_decode_fn decode, const char *text, unsigned at_least)
-{
-        CLEANUP(json_deletep) cJSON *json = NULL;
-        cJSON_Hooks hooks = { alloc_fault_malloc, free };
-        unsigned n;
-
-        cJSON_InitHooks(&hooks);
-        json = parse_json(text);
-        for (n = 0;; n++) {
-                struct object *o = NULL;
-                int r;
-
-                alloc_fault_arm(n);
-                r = decode(&o, json);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        (void)object_free(o);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_ptr_null(o);
-        }
-        ck_assert_uint_ge(n, at_least);
-}
-
-TEST(survives_failing_allocations, .rows = ARRAY_LEN(kinds), .timeout_s = 60)
-{
-        decode_with_faults(kinds[_i].decode, kinds[_i].json, 2);
-}
-
-/* These objects exceed the first block of their arena, so that the arena's own allocations fail too. */
-TEST(huge_survives_failing_allocations, .rows = ARRAY_LEN(huge), .timeout_s = 60)
-{
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
-
-        /* L2Advertisement elements are large, so fewer are needed. */
-        build_huge(&text, _i, huge[_i].decode == l2adv_decode ? 60 : 600);
-        decode_with_faults(huge[_i].decode, buf_str(&text), 3);
 }
 
 UNIT_MAIN();

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the encoding and decoding of node reports, including the size limits. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/api/nodereport.h"
 #include "common/base/json.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 /* A report with every key of format 1, without its opening "v". */
@@ -227,7 +225,6 @@ TEST(large_cluster_is_summarized, .rows = ARRAY_LEN(size_cases))
         r.n_members = size_cases[_i].n;
         r.members = members_new(size_cases[_i].n, size_cases[_i].n_dead);
         nodereport_encode(&b, &r);
-        ck_assert(buf_ok(&b));
         ck_assert_uint_le(b.len, NODEREPORT_MAX);
         ck_assert_int_eq(nodereport_decode(&got, a, buf_str(&b)), 0);
         ck_assert(got.truncated == size_cases[_i].truncated);
@@ -254,33 +251,6 @@ TEST(oversized_report_is_rejected)
         text[NODEREPORT_MAX] = '\0';
         ck_assert_int_eq(nodereport_decode(&r, a, text), 0);
         free(text);
-}
-
-TEST(decode_survives_failing_allocations, .rows = 2)
-{
-        cJSON_Hooks hooks = { alloc_fault_malloc, free };
-        CLEANUP(arena_freep) struct arena *texts = arena_new(16);
-        const char *text = _i == 0 ? full_report(texts, 1) : format2_report;
-
-        cJSON_InitHooks(&hooks);
-        for (unsigned n = 0;; n++) {
-                struct arena *a = arena_new(16);
-                struct nodereport r = { .version = NULL };
-                int code;
-
-                ck_assert_ptr_nonnull(a);
-                alloc_fault_arm(n);
-                code = nodereport_decode(&r, a, text);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(code, 0);
-                        (void)arena_free(a);
-                        break;
-                }
-                ck_assert_int_eq(code, -ENOMEM);
-                ck_assert_ptr_null(r.version);
-                (void)arena_free(a);
-        }
-        cJSON_InitHooks(NULL);
 }
 
 UNIT_MAIN();

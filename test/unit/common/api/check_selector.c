@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "common/api/selector.h"
+#include "common/base/buf.h"
 #include "common/base/json.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
@@ -91,28 +91,18 @@ TEST(well_known_keys_are_not_copied)
 
 TEST(copy_outlives_its_original, .rows = ARRAY_LEN(valid_cases))
 {
-        CLEANUP(arena_freep) struct arena *own = NULL;
+        CLEANUP(arena_freep) struct arena *own = arena_new(1);
         CLEANUP(json_deletep)
         cJSON *json = literal_json(valid_cases[_i].json), *labels_json = literal_json(LABELS);
-        struct arena *a = NULL;
-        struct selector_list copy = { NULL, 77 };
+        struct arena *a = arena_new(256);
+        const struct selector *s = NULL;
+        struct selector_list l = { &s, 1 }, copy;
         struct kv_list labels, none = { 0 };
-        int r = -ENOMEM;
 
-        for (unsigned n = 0; r < 0; n++) {
-                const struct selector *s = NULL;
-                struct selector_list l = { &s, 1 };
-
-                a = arena_new(256);
-                ck_assert_int_eq(selector_parse(&s, a, json, NULL), 0);
-                own = arena_free(own);
-                own = arena_new(1);
-                alloc_fault_arm(n);
-                r = selector_list_dup(&copy, own, &l);
-                ck_assert_int_eq(r, alloc_fault_disarm() ? -ENOMEM : 0);
-                ck_assert_uint_eq(copy.n, r < 0 ? 77 : 1);
-                a = arena_free(a);
-        }
+        ck_assert_int_eq(selector_parse(&s, a, json, NULL), 0);
+        selector_list_dup(&copy, own, &l);
+        ck_assert_uint_eq(copy.n, 1);
+        arena_free(a);
         labels = kv_list_from(own, labels_json);
         ck_assert_str_eq(selector_text(copy.v[0]), valid_cases[_i].text);
         ck_assert_int_eq(selector_list_matches(&copy, &labels), valid_cases[_i].matches);
@@ -290,7 +280,6 @@ TEST(kv_list_sorts_and_deduplicates)
               *wrong = literal_json("[\"a\",\"b\"]"), *flat = literal_json("\"a\"");
         struct kv_list l = kv_list_from(a, json);
 
-        ck_assert(arena_ok(a));
         ck_assert_uint_eq(l.n, 4);
         ck_assert_str_eq(l.v[0].key, "a");
         ck_assert_str_eq(l.v[1].key, "aa");
@@ -312,28 +301,23 @@ TEST(kv_list_sorts_and_deduplicates)
         ck_assert_ptr_null(kv_get(&l, "a"));
 }
 
-TEST(parse_survives_failing_allocations)
+/* Each repetition of a key must not copy the first value again. */
+TEST(repeated_keys_use_linear_memory)
 {
-        static const char text[] =
-                "[{\"matchLabels\":{\"b\":\"2\",\"a\":\"1\"}},{\"matchExpressions\":[" ZONE_AB "," APP "]}]";
-        CLEANUP(json_deletep) cJSON *json = literal_json(text);
-        unsigned n;
+        CLEANUP(arena_freep) struct arena *a = arena_new(64);
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        CLEANUP(json_deletep) cJSON *json = NULL;
+        struct kv_list l;
 
-        for (n = 0;; n++) {
-                CLEANUP(arena_freep) struct arena *a = arena_new(1);
-                struct selector_list l;
-                int r;
-
-                ck_assert_ptr_nonnull(a);
-                alloc_fault_arm(n);
-                r = selector_list_parse(&l, a, json, "x", false, NULL);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-        }
-        ck_assert_uint_gt(n, 4);
+        buf_addf(&text, "{\"k\":\"%010000d\"", 1);
+        for (int i = 0; i < 1000; i++)
+                buf_adds(&text, ",\"k\":\"\"");
+        buf_adds(&text, "}");
+        json = literal_json(buf_str(&text));
+        l = kv_list_from(a, json);
+        ck_assert_uint_eq(l.n, 1);
+        ck_assert_uint_eq(strlen(l.v[0].value), 10000);
+        ck_assert_uint_lt(arena_used(a), 2 * text.len);
 }
 
 /* The longest list that an object can hold must not take quadratic time. */

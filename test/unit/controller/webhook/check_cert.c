@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "controller/webhook/cert_objects.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/files.h"
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
@@ -287,29 +286,12 @@ TEST(rejects_invalid_name_or_ca)
         ck_assert_ptr_null(s.ca_crt);
 }
 
-/* Fails each of this program's allocations in turn. OpenSSL's internal allocations are not tested. */
-TEST(out_of_memory)
-{
-        bool failed = true;
-
-        for (unsigned n = 0; failed; n++) {
-                CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-                int r;
-
-                alloc_fault_arm(n);
-                r = cert_generate(&s, &initial, CERT_RENEW_LEAF, &params, 7);
-                failed = alloc_fault_disarm();
-                ck_assert_msg(r == 0 || (failed && r == -ENOMEM), "allocation %u: %d", n, r);
-        }
-}
-
 /* ---- Kubernetes objects ---- */
 
 static cJSON *parsed(const struct buf *b)
 {
         cJSON *tree = NULL;
 
-        ck_assert(buf_ok(b));
         ck_assert_msg(json_parse(&tree, b->p, b->len) == 0, "%s", b->p);
         return tree;
 }

@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static char *to_json_quotes(const char *text)
@@ -208,38 +207,6 @@ TEST(rejects_too_many_json_values)
         ck_assert_ptr_nonnull(text);
         memset(text, ',', n);
         ck_assert_int_eq(convert_review(&out, text, n, &e), ERR_TOO_BIG);
-}
-
-TEST(out_of_memory, .rows = 2)
-{
-        static const char head[] =
-                "{'kind':'ConversionReview','apiVersion':'apiextensions.k8s.io/v1','request':{'uid':'u',"
-                "'desiredAPIVersion':'metallb.io/%s','objects':[%s]}}";
-        cJSON_Hooks hooks = { alloc_fault_malloc, free };
-        CLEANUP(freep) char *text = NULL;
-        struct buf b = BUF_INIT;
-        bool failed = true;
-
-        if (_i == 0)
-                buf_addf(&b, head, "v1beta1", V2("'name':'p'", COMMON_FIELDS V1BETA2_FIELDS));
-        else
-                buf_addf(&b, head, "v1beta2",
-                        V1("'annotations':{'metallb.io/bgppeer-v1beta2':'{\\'vrf\\':\\'x\\'}'}",
-                                "'peerPort':0"));
-        text = to_json_quotes(buf_str(&b));
-        buf_fini(&b);
-        cJSON_InitHooks(&hooks);
-        for (unsigned n = 0; failed; n++) {
-                CLEANUP(buf_fini) struct buf out = BUF_INIT;
-                struct err e;
-                int r;
-
-                alloc_fault_arm(n);
-                r = convert_review(&out, text, strlen(text), &e);
-                failed = alloc_fault_disarm();
-                ck_assert_msg(failed ? r == -ENOMEM : r == 0, "allocation %u: %d", n, r);
-        }
-        cJSON_InitHooks(NULL);
 }
 
 UNIT_MAIN();

@@ -75,7 +75,6 @@ static void put_secret(struct fixture *r, const struct cert_set *s)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         cert_objects_secret_body(&b, NS, "cert", NULL, s);
-        ck_assert(buf_ok(&b));
         fake_cluster_put(r->api, "secrets", buf_str(&b));
 }
 
@@ -168,7 +167,6 @@ static void send_post(struct tcp_client *c, const char *path, const char *text)
         buf_addf(&b, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Length: %zu\r\n\r\n", path, strlen(text));
         head = b.len;
         buf_adds(&b, text);
-        ck_assert(buf_ok(&b));
         for (char *p = b.p + head; *p; p++)
                 if (*p == '\'')
                         *p = '"';
