@@ -18,7 +18,7 @@ static void apply_datagram(struct linktab *t, const uint8_t *p, size_t len, stru
 
         require(exact != NULL);
         memcpy(exact, p, len);
-        require(linktab_apply(t, exact, len, changes) == 0);
+        linktab_apply(t, exact, len, changes);
         free(exact);
 }
 
@@ -47,8 +47,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct linktab_result changes;
         size_t split;
 
-        if (size < 2 || linktab_new(&t) < 0)
+        if (size < 2)
                 return 0;
+        t = linktab_new();
         split = MIN((size_t)eth_get_be16(data), size - 2);
         data += 2;
         apply_datagram(t, data, split, &changes);

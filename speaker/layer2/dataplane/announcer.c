@@ -25,10 +25,8 @@ void engine_sync_schedule(struct engine *e)
                         bool on = engine_can_send(fam);
 
                         if (on && (!fam->scheduled || iface->reannounce)) {
-                                fam->scheduled = announce_add_iface(
-                                                         e->announce, engine_families[f], iface->index) == 0;
-                                if (!fam->scheduled)
-                                        engine_retry_later(e);
+                                announce_add_iface(e->announce, engine_families[f], iface->index);
+                                fam->scheduled = true;
                         } else if (!on && fam->scheduled) {
                                 announce_remove_iface(e->announce, engine_families[f], iface->index);
                                 fam->scheduled = false;

@@ -3,7 +3,6 @@
  * engine.h. */
 #include "speaker/layer2/dataplane/engine.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -110,16 +109,10 @@ static int create_components(struct engine *e)
                 r = engine_selftest_new(e);
         if (r >= 0)
                 r = ratelimit_new(&e->limit, e->conf.max_sender_s, salt);
-        if (r >= 0)
-                r = segment_new(&e->segment);
-        if (r >= 0)
-                r = node_macs_new(&e->node_macs);
-        if (r >= 0)
-                r = mcast_new(&e->groups, e->loop, engine_on_groups_result, e);
-        if (r >= 0)
-                r = desired_new(&e->desired, 0);
-        if (r >= 0)
-                desired_seal(e->desired);
+        e->segment = segment_new();
+        e->node_macs = node_macs_new();
+        (void)!desired_new(&e->desired, 0);
+        desired_seal(e->desired);
         return r;
 }
 
@@ -142,8 +135,6 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct dataplane_conf
         CLEANUP(engine_freep) struct engine *e = xcalloc(1, sizeof(*e));
         int r;
 
-        if (!e)
-                return err_set(err, -ENOMEM, "out of memory");
         e->loop = loop;
         e->conf = *conf;
         e->conf.refresh_ms = conf->refresh_ms ? conf->refresh_ms : DEFAULT_REFRESH_MS;
@@ -160,6 +151,7 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct dataplane_conf
         r = netlink_monitor_new(&e->links, loop, on_links_changed, e, err);
         if (r < 0)
                 return r;
+        e->groups = mcast_new(loop, engine_on_groups_result, e);
         (void)uv_timer_init(loop, &e->announce_timer); /* These initializations cannot fail. */
         (void)uv_timer_init(loop, &e->deferred_timer);
         (void)uv_timer_init(loop, &e->housekeeping_timer);

@@ -61,13 +61,11 @@ void engine_report_api(struct engine *e, bool reachable); /* See dataplane_repor
 void engine_report_pod(struct engine *e, const char *node, const struct failover_pod *pod);
 void engine_leave(struct engine *e, bool pod_deleted); /* See dataplane_leave(). */
 /* Returns the memberlist members in a single allocation, which the caller frees with free(). Returns NULL if
- * allocation fails or memberlist is disabled. */
+ * memberlist is disabled. */
 struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_n) MUST_CHECK;
-/* Returns this node's status in a single allocation, which the caller frees with free(). Returns NULL if
- * allocation fails. */
+/* Returns this node's status in a single allocation, which the caller frees with free(). */
 struct dataplane_node_status *engine_get_node_status(const struct engine *e) MUST_CHECK;
 /* Takes ownership of @x. NULL excludes no interface. */
 void engine_set_exclude(struct engine *e, struct exclude *x);
-/* Returns a snapshot of the interfaces that the engine uses, which the caller frees with free(). Returns NULL
- * if allocation fails. */
+/* Returns a snapshot of the interfaces that the engine uses, which the caller frees with free(). */
 struct engine_link_list *engine_get_links(const struct engine *e) MUST_CHECK;

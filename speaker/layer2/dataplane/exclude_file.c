@@ -13,8 +13,6 @@ int exclude_file_load(struct exclude **ret, const char *path, struct err *e)
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         int r = read_file(&text, path, 0, EXCLUDE_BYTES_MAX);
 
-        if (r == -ENOMEM)
-                return err_set(e, r, "%s: out of memory", path);
         if (r == ERR_TOO_BIG)
                 return err_set(e, r, "%s: larger than %d bytes", path, EXCLUDE_BYTES_MAX);
         if (r < 0 && r != -ENOENT && r != -ENOTDIR) /* A missing file is treated as empty. */

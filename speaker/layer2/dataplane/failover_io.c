@@ -18,8 +18,7 @@ static void start_announcing(struct engine *e, size_t vip)
 
         if (!v->counters)
                 v->counters = dataplane_metrics_vip(&e->metrics, ip);
-        if (announce_add(e->announce, ip) < 0)
-                e->schedule_failed = true;
+        announce_add(e->announce, ip);
 }
 
 static void on_set_answering(void *ctx, size_t vip, bool answers)
@@ -138,20 +137,11 @@ static void on_event(void *ctx, const struct failover_event *ev)
  * all ownership changes since the previous call. */
 static void apply_ownership_changes(struct engine *e)
 {
-        bool retry = e->schedule_failed;
-
         if (e->ranges_changed) {
                 engine_compile_filters(e);
                 engine_attach_filters(e);
         }
-        e->owned_changed = e->schedule_failed = false;
-        for (size_t i = 0; i < e->desired->n && retry; i++)
-                if (e->vips[i].answering)
-                        start_announcing(e, i); /* VIPs that are already scheduled are unaffected. */
-        if (e->schedule_failed) {
-                e->owned_changed = true;
-                engine_retry_later(e);
-        }
+        e->owned_changed = false;
         series_set(e->metrics.owned, (double)e->n_owned);
         engine_sync_groups(e);
         engine_send_announcements(e);
@@ -253,15 +243,11 @@ void engine_report_pod(struct engine *e, const char *node, const struct failover
         engine_failover_tick_soon(e);
 }
 
-int engine_failover_set_desired(struct engine *e, const struct desired *d)
+void engine_failover_set_desired(struct engine *e, const struct desired *d)
 {
-        int r = failover_set_desired(e->failover, d, uv_now(e->loop));
-
-        if (r == 0)
-                /* Join the memberlist cluster on the first desired set, even if that set was restored from
-                 * the state file. */
-                engine_join(e);
-        return r;
+        (void)!failover_set_desired(e->failover, d, uv_now(e->loop));
+        /* Join the memberlist cluster on the first desired set, even if that set was restored from the state file. */
+        engine_join(e);
 }
 
 void engine_failover_on_applied(struct engine *e)

@@ -41,10 +41,6 @@ void engine_sync_groups(struct engine *e)
         for (size_t i = 0; i < e->n_ifaces; i++)
                 room += e->ifaces[i]->family[ENGINE_V6].socket ? e->n_vips[ENGINE_V6] : 0;
         v = xcalloc(room + 1, sizeof(*v));
-        if (!v) {
-                engine_retry_later(e);
-                return;
-        }
         for (size_t i = 0; i < e->n_ifaces; i++) {
                 const struct engine_iface *iface = e->ifaces[i];
 

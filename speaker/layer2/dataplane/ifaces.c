@@ -2,7 +2,6 @@
 /* Manages the interfaces that the engine uses, and their packet sockets. The logic is level-triggered:
  * whatever the trigger, engine_sync_ifaces() compares the engine's interfaces and sockets with what the link
  * table and the desired set require, and corrects the difference. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -68,10 +67,7 @@ static void set_socket_wanted(struct engine_iface_family *fam, unsigned f, bool 
         };
 
         if (want && !fam->socket) {
-                if (packet_socket_new(&fam->socket, e->loop, &conf) < 0) {
-                        engine_retry_later(e);
-                        return;
-                }
+                fam->socket = packet_socket_new(e->loop, &conf);
                 fam->filter_gen = e->filter_gen[f];
                 e->groups_dirty |= f == ENGINE_V6;
         } else if (!want && fam->socket) {
@@ -107,16 +103,13 @@ static void iface_remove(struct engine *e, size_t at)
         memmove(e->ifaces + at, e->ifaces + at + 1, (e->n_ifaces - at) * sizeof(struct engine_iface *));
 }
 
-static int iface_new(struct engine *e, const struct linktab_link *l, struct engine_iface **ret)
+static struct engine_iface *iface_new(struct engine *e, const struct linktab_link *l)
 {
         size_t at = e->n_ifaces;
         struct engine_iface *iface;
 
-        if (ARRAY_RESERVE(e->ifaces, e->cap_ifaces, e->n_ifaces + 1) < 0)
-                return -ENOMEM;
+        ARRAY_RESERVE(e->ifaces, e->cap_ifaces, e->n_ifaces + 1);
         iface = xcalloc(1, sizeof(*iface));
-        if (!iface)
-                return -ENOMEM;
         iface->engine = e;
         iface->index = l->index;
         for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
@@ -127,8 +120,7 @@ static int iface_new(struct engine *e, const struct linktab_link *l, struct engi
         memmove(e->ifaces + at + 1, e->ifaces + at, (e->n_ifaces - at) * sizeof(struct engine_iface *));
         e->ifaces[at] = iface;
         e->n_ifaces++;
-        *ret = iface;
-        return 0;
+        return iface;
 }
 
 static void iface_update(struct engine *e, struct engine_iface *iface, const struct linktab_link *l)
@@ -196,10 +188,9 @@ static void match_ifaces(struct engine *e, const struct linktab *tab)
                 if (!is_usable(e, l))
                         continue;
                 iface = engine_find_iface(e, l->index);
-                if (!iface && iface_new(e, l, &iface) < 0)
-                        engine_retry_later(e);
-                else
-                        iface->seen = true;
+                if (!iface)
+                        iface = iface_new(e, l);
+                iface->seen = true;
         }
         for (size_t i = e->n_ifaces; i-- > 0;)
                 if (!e->ifaces[i]->seen)
@@ -224,7 +215,6 @@ void engine_sync_ifaces(struct engine *e)
         assert(!e->closer.closing); /* A socket opened now would never be closed. */
         if (!tab) /* The first netlink dump is incomplete. Its completion calls this function again. */
                 return;
-        e->sync_again = false;
         match_ifaces(e, tab);
         segment_clear_stacked(e->segment);
         for (size_t i = 0; i < e->n_ifaces; i++)

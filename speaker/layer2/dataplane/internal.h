@@ -15,7 +15,7 @@
  * - deferred.c
  * - engine.c
  *
- * The exception is scheduling. Any file may call the five functions under "scheduling" below, which only
+ * The exception is scheduling. Any file may call the four functions under "scheduling" below, which only
  * start a timer. The work then runs from the event loop. */
 #include "common/base/rng.h"
 #include "common/runtime/closer.h"
@@ -129,15 +129,12 @@ struct engine {
         } reported; /* The values at the last DATAPLANE_NODE_STATUS. */
         uint64_t leaving_ms;
         bool owned_changed; /* Ownership has changed since the last apply_ownership_changes(). */
-        bool schedule_failed; /* A VIP could not be added to the announcement schedule for lack of memory. */
         size_t n_vips[ENGINE_N_FAMILIES]; /* Number of VIPs in the desired set, per address family. */
         /* Number of VIPs with `answering` set, and with `requests_pass` set. */
         size_t n_owned, n_requests_pass;
         struct dataplane_metrics metrics;
         struct dataplane_conf conf; /* With the defaults filled in. */
         uv_thread_t thread; /* The only thread that may use the engine. */
-        /* Queue of desired sets that could not be applied yet for lack of memory; NULL if empty. */
-        struct desired *pending;
         struct exclude *exclude;
         struct packet_socket_batcher batcher;
         struct mcast *groups;
@@ -164,7 +161,7 @@ struct engine {
         uint64_t warned_ms;
         bool warned_idle; /* The warning that no interface is usable has been issued. */
         uv_timer_t announce_timer; /* Fires at the announcement schedule's next deadline. */
-        /* Runs deferred work: attaching filters, or retrying an operation that ran out of memory. */
+        /* Runs deferred work: attaching filters. */
         uv_timer_t deferred_timer;
         uv_timer_t housekeeping_timer; /* Runs periodic work, such as polling the sockets' drop counters. */
         uv_timer_t failover_timer; /* Fires at the failover state machine's next deadline. */
@@ -186,7 +183,6 @@ struct engine {
         uint64_t last_stall_ms; /* Time at which a stall was last detected, from uv_now(). */
         uv_prepare_t prepare;
         uv_check_t check;
-        bool sync_again;
         struct closer closer;
 };
 
@@ -221,8 +217,6 @@ static inline bool engine_vip_allows_iface(const struct desired_vip *v, const st
 }
 
 /* ---- scheduling: each function starts a timer and returns ---- */
-/* Schedules engine_sync_ifaces() in one second, after an allocation failure. In deferred.c. */
-void engine_retry_later(struct engine *e);
 /* Schedules engine_attach_filters() for the next loop iteration. In deferred.c. */
 void engine_attach_filters_soon(struct engine *e);
 /* Schedules engine_send_announcements() for the next loop iteration. In announcer.c. */
@@ -363,7 +357,7 @@ void engine_check_left(struct engine *e);
 /* ---- failover_io.c ---- */
 int engine_failover_new(struct engine *e) MUST_CHECK;
 /* Passes a full desired set to the failover state machine, before the engine applies it. */
-int engine_failover_set_desired(struct engine *e, const struct desired *d) MUST_CHECK;
+void engine_failover_set_desired(struct engine *e, const struct desired *d);
 void engine_failover_on_applied(struct engine *e); /* Called after desired sets have been applied. */
 /* These two functions handle a received frame that claims, or probes for, a VIP in the desired set. */
 void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, const struct frame_info *info);
@@ -379,6 +373,3 @@ void engine_handle_frame(
  * set. */
 void engine_sync_ifaces(struct engine *e);
 void engine_close_sockets(struct engine *e); /* Closes the packet sockets of all interfaces. */
-
-/* ---- vips.c ---- */
-void engine_apply_pending(struct engine *e); /* Applies the queued desired sets. */

@@ -46,7 +46,7 @@ uint64_t legacy_peer_learn_macs(const struct swim *s, struct failover *failover)
         uint64_t again = NEIGH_MS;
         struct swim_member m;
 
-        for (size_t i = 0; v && swim_member_at(s, i, &m); i++)
+        for (size_t i = 0; swim_member_at(s, i, &m); i++)
                 if (legacy_peer_is_alive(&m))
                         v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
         if (all.n > 0 && neigh_read(on_neighbour, &all) == 0)
@@ -54,5 +54,5 @@ uint64_t legacy_peer_learn_macs(const struct swim *s, struct failover *failover)
                         failover_add_peer_macs(failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n);
                         again = v[i].n == 0 ? NEIGH_SOON_MS : again;
                 }
-        return v && all.n == 0 ? 0 : again;
+        return all.n == 0 ? 0 : again;
 }

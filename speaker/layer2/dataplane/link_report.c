@@ -78,8 +78,6 @@ struct engine_link_list *engine_get_links(const struct engine *e)
                 n += linktab_bond_may_use_mac(tab, linktab_at(tab, i));
         size = sizeof(*list) + n * sizeof(struct link_state_iface);
         list = xcalloc(1, size + subnets * sizeof(struct ip_prefix));
-        if (!list)
-                return NULL;
         list->v = (struct link_state_iface *)(void *)(list + 1);
         next = (struct ip_prefix *)(void *)((char *)list + size);
         for (int own = 1; own >= 0; own--)
@@ -116,10 +114,6 @@ void engine_report_links_if_changed(struct engine *e)
 {
         struct engine_link_list *now = engine_get_links(e);
 
-        if (!now) {
-                engine_retry_later(e);
-                return;
-        }
         if (e->reported_links && link_lists_equal(e->reported_links, now)) {
                 free(now);
                 return;

@@ -3,7 +3,6 @@
  * members. */
 #include "speaker/layer2/dataplane/membership.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,11 +94,8 @@ static void update_member(struct membership *ms, const struct swim_member *m)
         if (m->self)
                 return;
         meta = status_of(m->status) == FAILOVER_PEER_ALIVE ? node_meta_decode(m->meta, m->n_meta) : NULL;
-        if ((!meta && status_of(m->status) == FAILOVER_PEER_ALIVE) ||
-                failover_update_peer(ms->conf.failover, m->name, status_of(m->status),
-                        &(struct failover_route){ .ip = m->addr.ip, .port = m->addr.port }, meta,
-                        uv_now(ms->loop)) < 0)
-                ms->conf.on_warning(ms->conf.ctx, "out of memory for a memberlist update");
+        (void)!failover_update_peer(ms->conf.failover, m->name, status_of(m->status),
+                &(struct failover_route){ .ip = m->addr.ip, .port = m->addr.port }, meta, uv_now(ms->loop));
         if (legacy_peer_is_alive(m) && ms->neigh_ms == 0) {
                 ms->neigh_ms = uv_now(ms->loop) + NEIGH_FIRST_MS;
                 schedule(ms, NEIGH_FIRST_MS);
@@ -182,8 +178,8 @@ static void publish_meta(struct membership *ms)
         size_t n = node_meta_encode(bytes, &m);
         const char *mute[PEER_LIST_MAX];
 
-        if (memberlist_set_meta(ms->gossip, bytes, n) < 0)
-                ms->conf.on_warning(ms->conf.ctx, "out of memory for this node's memberlist metadata");
+        _Static_assert(NODE_META_MAX <= MEMBERLIST_META_MAX, "memberlist must accept any metadata");
+        (void)!memberlist_set_meta(ms->gossip, bytes, n);
         /* Speakers of earlier releases take over according to the metadata, so they get it at once. */
         memberlist_send_alive_to(ms->gossip, mute,
                 failover_get_peers(ms->conf.failover, FAILOVER_LIST_MUTE, mute, PEER_LIST_MAX));
@@ -234,11 +230,6 @@ void membership_set_links(struct membership *ms, const struct link_state_iface *
         for (size_t i = 0; i < n; i++)
                 n_subnets += links[i].n_subnets;
         subnets = xcalloc(n_subnets + 1, sizeof(*subnets));
-        if (!subnets) {
-                ms->conf.on_warning(
-                        ms->conf.ctx, "out of memory for the interfaces in this node's memberlist metadata");
-                return;
-        }
         for (size_t i = 0; i < n; i++) {
                 struct node_meta_link *to = &ms->links[i];
 
@@ -309,9 +300,7 @@ void membership_after_tick(struct membership *ms)
                 const struct swim_fast_ping_conf ping = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS,
                         FAST_PING_PER_S };
 
-                if (memberlist_set_fast_ping(ms->gossip, &ping) < 0)
-                        ms->conf.on_warning(
-                                ms->conf.ctx, "out of memory for monitoring the nodes that announce IPs");
+                (void)!memberlist_set_fast_ping(ms->gossip, &ping);
         }
         if (list_changed(ms, FAILOVER_LIST_AWAITED, names, &n)) {
                 ms->members_changed = true;
@@ -406,8 +395,6 @@ struct dataplane_member *membership_get_members(const struct membership *ms, siz
         for (size_t i = 0; i < n; i++)
                 text += member_at(s, i, awaited, &m) ? strlen(m.name) + 1 + m.n_meta : 0;
         all = xcalloc(1, (n + 1) * sizeof(*all) + text);
-        if (!all)
-                return NULL;
         names = (char *)(all + n + 1);
         for (size_t i = 0; i < n; i++) {
                 bool alive;
@@ -443,15 +430,12 @@ static int by_address(const void *a, const void *b)
         return ip_cmp(a, b);
 }
 
-/* A peer that was starting stays so, although its Pod changes or is gone for a moment before its speaker joins.
- * After an allocation failure, the previous peers stay. */
+/* A peer that was starting stays so, although its Pod changes or is gone for a moment before its speaker joins. */
 static void keep_peers(struct membership *ms, const struct ip *ips, size_t n, size_t n_starting)
 {
         struct membership_peer *peers = xcalloc(n + ms->n_peers + 1, sizeof(*peers));
         size_t n_all = n, kept = 0;
 
-        if (!peers)
-                return;
         for (size_t i = 0; i < n; i++)
                 peers[i] = (struct membership_peer){ .ip = ips[i], .starting = i < n_starting };
         for (size_t i = 0; i < ms->n_peers; i++)
@@ -477,7 +461,7 @@ static bool is_announcing(const struct swim_member *m)
 {
         CLEANUP(freep) struct node_meta *meta = node_meta_decode(m->meta, m->n_meta);
 
-        return !meta || !meta->leaving; /* A speaker also sets `leaving` until it knows its VIPs. */
+        return !meta->leaving; /* A speaker also sets `leaving` until it knows its VIPs. */
 }
 
 static void observe_members(struct membership *ms, struct join_wait_facts *f)
@@ -571,10 +555,11 @@ void membership_set_peers(struct membership *ms, const struct ip *peers, size_t 
         struct swim_addr *list = xcalloc(n + 1, sizeof(*list));
 
         assert(!ms->closer.closing);
-        for (size_t i = 0; list && i < n; i++)
+        for (size_t i = 0; i < n; i++)
                 list[i].ip = peers[i];
-        if (!list || memberlist_set_peers(ms->gossip, list, n) < 0)
-                ms->conf.on_warning(ms->conf.ctx, "out of memory for the addresses of other speakers");
+        if (memberlist_set_peers(ms->gossip, list, n) < 0)
+                ms->conf.on_warning(ms->conf.ctx,
+                        "there are too many speaker Pods, so new speakers are not contacted; run the speaker on fewer nodes");
         free(list);
         if (!ms->joined)
                 keep_peers(ms, peers, n, n_starting);
@@ -612,8 +597,6 @@ int membership_new(
         struct memberlist_conf gossip = conf->gossip;
         int code;
 
-        if (!ms)
-                return err_set(e, -ENOMEM, "out of memory");
         ms->loop = loop;
         ms->conf = *conf;
         ms->spread = conf->spread_groups ? NODE_META_SPREAD_ON : NODE_META_SPREAD_OFF;

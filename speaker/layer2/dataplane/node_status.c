@@ -31,7 +31,7 @@ void engine_notify_node_status(struct engine *e)
 struct dataplane_node_status *engine_get_node_status(const struct engine *e)
 {
         CLEANUP(freep) struct failover_blocked_vip *blocked = xcalloc(BLOCKED_MAX, sizeof(*blocked));
-        size_t n = blocked ? failover_get_blocked(e->failover, blocked, BLOCKED_MAX) : 0, names_size = 1;
+        size_t n = failover_get_blocked(e->failover, blocked, BLOCKED_MAX), names_size = 1;
         struct failover_blocked_vip *copy;
         struct dataplane_node_status *s;
         char *names;
@@ -39,9 +39,7 @@ struct dataplane_node_status *engine_get_node_status(const struct engine *e)
         assert(engine_on_own_thread(e));
         for (size_t i = 0; i < n; i++)
                 names_size += blocked[i].node ? strlen(blocked[i].node) + 1 : 0;
-        s = blocked ? xcalloc(1, sizeof(*s) + n * sizeof(*blocked) + names_size) : NULL;
-        if (!s)
-                return NULL;
+        s = xcalloc(1, sizeof(*s) + n * sizeof(*blocked) + names_size);
         if (e->selftest)
                 s->n_failures = selftest_get_failures(e->selftest, s->failures);
         s->n_unfit = failover_get_unfit(e->failover, s->unfit, ARRAY_LEN(s->unfit));

@@ -126,6 +126,4 @@ void engine_failover_on_ifaces(struct engine *e)
 {
         if (engine_any_socket_opening(e))
                 e->opening_ms = uv_now(e->loop);
-        if (e->owned_changed)
-                engine_failover_tick_soon(e);
 }

@@ -55,8 +55,7 @@ void engine_set_reach_wanted(struct engine *e, bool want)
                 reach_close(TAKE(e->reach), closer_unref, closer_ref(&e->closer));
         if (!want || e->reach)
                 return;
-        if (reach_new(&e->reach, e->loop, &conf) < 0)
-                engine_retry_later(e);
+        e->reach = reach_new(e->loop, &conf);
 }
 
 const struct linktab_link *engine_reach_link(const struct engine *e, unsigned ifindex)

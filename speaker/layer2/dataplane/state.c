@@ -25,8 +25,8 @@ void engine_warn(struct engine *e, const char *message)
         if (e->last_warning && strcmp(e->last_warning, reason) == 0 && now - e->warned_ms < WARN_REPEAT_MS)
                 return;
         free(e->last_warning);
-        e->last_warning =
-                xstrdup(reason); /* If the copy fails, the warning may be repeated once too often. */
+        e->last_warning = xstrdup(reason);
+
         e->warned_ms = now;
         engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_WARNING, .message = message });
 }
@@ -40,14 +40,12 @@ struct engine *engine_free(struct engine *e)
         free(e->ifaces);
         (void)exclude_free(e->exclude);
         (void)desired_free(e->desired);
-        (void)desired_free(e->pending);
         (void)announce_free(e->announce);
         (void)failover_free(e->failover);
         (void)selftest_free(e->selftest);
         (void)node_macs_free(e->node_macs);
         (void)segment_free(e->segment);
         (void)ratelimit_free(e->limit);
-        (void)mcast_free(e->groups);
         free(e->vips);
         free(e->reported_links);
         free(e->last_warning);

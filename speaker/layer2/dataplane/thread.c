@@ -58,7 +58,7 @@ static void finish(struct dataplane *dp)
         (void)uv_thread_join(&dp->thread);
         closer_close_handle(&dp->closer, &dp->events);
         closer_close_last(&dp->closer, &dp->heartbeat);
-        if (dp->has_exclude_poll)
+        if (dp->exclude_file)
                 closer_close_handle(&dp->closer, &dp->exclude_poll);
 }
 
@@ -213,20 +213,18 @@ int dataplane_new(
         struct err read_error = { "" }; /* The reason why the exclusion file could not be read. */
         int r = 0;
 
-        if (!dp || uv_mutex_init(&dp->lock) < 0) {
-                free(dp);
-                return err_set(e, -ENOMEM, "out of memory");
-        }
+        if (uv_mutex_init(&dp->lock) < 0)
+                alloc_failed();
         dp->conf = *conf;
         dp->control_thread = uv_thread_self();
         if (conf->exclude_file) {
                 dp->exclude_file = xstrdup(conf->exclude_file);
-                r = dp->exclude_file ? exclude_file_load(&x, dp->exclude_file, &read_error) : -ENOMEM;
+                r = exclude_file_load(&x, dp->exclude_file, &read_error);
                 if (r == -EACCES)
                         r = exclude_parse(
                                 &x, EXCLUDE_FILE_DEFAULT_YAML, strlen(EXCLUDE_FILE_DEFAULT_YAML), e);
                 else if (r < 0)
-                        r = err_set(e, r, "%s", r == -ENOMEM ? "out of memory" : read_error.text);
+                        r = err_set(e, r, "%s", read_error.text);
         }
         if (r == 0)
                 r = dataplane_loop_new(dp, &x, e);
@@ -241,13 +239,11 @@ int dataplane_new(
         (void)uv_timer_start(&dp->heartbeat, on_heartbeat, 0,
                 conf->heartbeat_ms ? conf->heartbeat_ms : DEFAULT_HEARTBEAT_MS);
         closer_init(&dp->closer, dataplane_free, dp);
-        if (dp->exclude_file && uv_fs_poll_init(control, &dp->exclude_poll) >= 0) {
-                dp->has_exclude_poll = true;
+        if (dp->exclude_file) {
+                (void)uv_fs_poll_init(control, &dp->exclude_poll); /* Never fails. */
                 if (uv_fs_poll_start(&dp->exclude_poll, on_exclude_file_changed, dp->exclude_file,
                             EXCLUDE_POLL_MS) < 0)
-                        dataplane_queue_warning(dp,
-                                "out of memory for watching the list of excluded interfaces; restart the speaker to "
-                                "apply changes");
+                        alloc_failed();
         }
         if (read_error.text[0] != '\0') {
                 (void)err_wrap(&read_error, 0,
@@ -283,8 +279,6 @@ int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n, si
 
         assert(dataplane_on_control_thread(dp));
         assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */
-        if (!p)
-                return -ENOMEM;
         p->n = n;
         p->n_starting = n_starting;
         if (n > 0)
@@ -300,8 +294,6 @@ int dataplane_set_nodes(struct dataplane *dp, const struct node_macs_address *v,
 
         assert(dataplane_on_control_thread(dp));
         assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */
-        if (!table)
-                return -ENOMEM;
         free(atomic_exchange(&dp->next_nodes, table));
         (void)uv_async_send(&dp->wake);
         return 0;
@@ -313,8 +305,6 @@ int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
 
         assert(dataplane_on_control_thread(dp));
         assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */
-        if (!copy)
-                return -ENOMEM;
         *copy = *keys;
         old = atomic_exchange(&dp->next_keys, copy);
         if (old)

@@ -71,7 +71,6 @@ struct dataplane {
         uv_fs_poll_t exclude_poll;
         uv_timer_t heartbeat;
         unsigned missed; /* Number of consecutive missed heartbeats. */
-        bool has_exclude_poll;
         struct closer closer;
         /* Fields used only by the dataplane thread. */
         uv_loop_t loop;

@@ -24,12 +24,11 @@ static void notify(struct dataplane *dp)
 }
 
 /* Appends an item to an outbox. Every item must reach the control loop, so the outbox has no fixed limit; its
- * size depends on the number of VIPs. If the outbox cannot grow, the item is dropped, which affects only the
- * status shown to users. */
+ * size depends on the number of VIPs. */
 static void outbox_add(struct dataplane_outbox *o, const void *item, size_t size)
 {
-        if (array_reserve(&o->v, &o->cap, o->n + 1, size) == 0)
-                memcpy((char *)o->v + o->n++ * size, item, size);
+        array_reserve(&o->v, &o->cap, o->n + 1, size);
+        memcpy((char *)o->v + o->n++ * size, item, size);
 }
 
 static void add_failover_event(struct dataplane_outbox *o, const struct failover_event *ev)
@@ -57,7 +56,7 @@ static void add_warning(struct dataplane *dp, const char *message)
                         "%s", message);
 }
 
-/* Returns the snapshot that an event of @type stands for. Returns NULL for other types, and if out of memory. */
+/* Returns the snapshot that an event of @type stands for. Returns NULL for other types. */
 static void *take_snapshot(const struct dataplane *dp, enum dataplane_event_type type, size_t *ret_n)
 {
         switch (type) {
@@ -69,7 +68,7 @@ static void *take_snapshot(const struct dataplane *dp, enum dataplane_event_type
 }
 
 /* Queues an event for the control loop. A snapshot is taken, and the one that it replaces is freed, outside the
- * lock. If a snapshot cannot be taken, the previous one stays until the next change. */
+ * lock. */
 static void queue_event(void *ctx, const struct dataplane_event *ev)
 {
         struct dataplane *dp = ctx;

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Applies desired sets from the control loop. A full set lists all VIPs; a partial set lists only changes. A
- * set that cannot be applied for lack of memory stays queued, as do all later sets. */
-#include <errno.h>
+/* Applies desired sets from the control loop. A full set lists all VIPs; a partial set lists only changes. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -69,17 +67,14 @@ static void forget_vip(struct engine *e, size_t vip)
                 dataplane_metrics_remove_vip(&e->metrics, ip);
 }
 
-static int put_vip(struct engine *e, const struct desired_vip *now)
+static void put_vip(struct engine *e, const struct desired_vip *now)
 {
         const struct desired_vip *found = desired_find(e->desired, &now->ip), old = found ? *found : *now;
         int at = desired_put(e->desired, now);
 
-        if (at < 0)
-                return at;
         update_vip_state(e, &e->vips[at], found ? &old : NULL, now);
         failover_put_vip(e->failover, (size_t)at, !found, uv_now(e->loop));
         engine_add_to_ranges(e, (size_t)at);
-        return 0;
 }
 
 static void drop_vip(struct engine *e, const struct ip *ip)
@@ -99,43 +94,31 @@ static void drop_vip(struct engine *e, const struct ip *ip)
 
 /* ---- applying sets ---- */
 
-/* Merges a partial set into the current desired set. After a failure some changes may already be applied,
- * which is harmless because the whole partial set is retried. */
-static int apply_partial_set(struct engine *e, struct desired *d)
+/* Merges a partial set into the current desired set. */
+static void apply_partial_set(struct engine *e, struct desired *d)
 {
-        struct engine_vip *vips = xrealloc(e->vips, (e->desired->n + d->n + 1) * sizeof(*vips));
-        int r;
-
-        if (!vips)
-                return -ENOMEM;
-        e->vips = vips;
+        e->vips = xreallocarray(e->vips, e->desired->n + d->n + 1, sizeof(*e->vips));
         e->desired->node_ineligible = d->node_ineligible;
         e->desired->node_draining = d->node_draining;
         e->desired->incomplete = d->incomplete;
-        r = failover_begin_partial(e->failover, d);
-        for (size_t i = 0; i < d->n && r == 0; i++) {
+        (void)!failover_begin_partial(e->failover, d);
+        for (size_t i = 0; i < d->n; i++) {
                 e->groups_dirty |= d->vips[i].ip.family == IP_V6;
                 if (d->vips[i].removed)
                         drop_vip(e, &d->vips[i].ip);
                 else
-                        r = put_vip(e, &d->vips[i]);
+                        put_vip(e, &d->vips[i]);
         }
         failover_finish_partial(e->failover);
         engine_compile_filters(e);
-        if (r < 0)
-                return r;
-        e->pending = TAKE(d->next);
         (void)desired_free(d);
-        return 0;
 }
 
-/* Replaces the current desired set. All steps that can fail come first, so a failure changes nothing. */
-static int apply_full_set(struct engine *e, struct desired *d)
+static void apply_full_set(struct engine *e, struct desired *d)
 {
-        CLEANUP(freep) struct engine_vip *vips = xcalloc(d->n + 1, sizeof(*vips));
+        struct engine_vip *vips = xcalloc(d->n + 1, sizeof(*vips));
 
-        if (!vips || engine_failover_set_desired(e, d) < 0)
-                return -ENOMEM;
+        engine_failover_set_desired(e, d);
         for (size_t i = 0; i < e->desired->n; i++)
                 if (!desired_find(d, &e->desired->vips[i].ip))
                         forget_vip(e, i);
@@ -148,33 +131,27 @@ static int apply_full_set(struct engine *e, struct desired *d)
         }
         (void)desired_free(e->desired);
         e->desired = d;
-        e->pending = TAKE(d->next);
         free(e->vips);
-        e->vips = TAKE(vips);
+        e->vips = vips;
         engine_rebuild_filters(e);
         e->groups_dirty = true;
-        return 0;
-}
-
-void engine_apply_pending(struct engine *e)
-{
-        int r = 0;
-
-        while (e->pending && r == 0)
-                r = e->pending->is_partial ? apply_partial_set(e, e->pending) : apply_full_set(e, e->pending);
-        assert(e->n_vips[ENGINE_V4] + e->n_vips[ENGINE_V6] == e->desired->n);
-        engine_failover_on_applied(e);
-        engine_sync_ifaces(e);
-        if (r < 0) {
-                engine_warn(e, "out of memory; keeping the previous set of announced IPs");
-                engine_retry_later(e);
-        }
 }
 
 void engine_set_desired(struct engine *e, struct desired *d)
 {
         assert(engine_on_own_thread(e));
-        e->pending = desired_queue(e->pending, d);
-        if (!e->closer.closing)
-                engine_apply_pending(e);
+        if (e->closer.closing) {
+                (void)desired_free(d);
+                return;
+        }
+        for (struct desired *next; d; d = next) {
+                next = TAKE(d->next);
+                if (d->is_partial)
+                        apply_partial_set(e, d);
+                else
+                        apply_full_set(e, d);
+        }
+        assert(e->n_vips[ENGINE_V4] + e->n_vips[ENGINE_V6] == e->desired->n);
+        engine_failover_on_applied(e);
+        engine_sync_ifaces(e);
 }

@@ -118,8 +118,6 @@ int announce_new(struct announce **ret, const struct announce_conf *conf)
                 (conf->limit_s > 0 && conf->limit_s < FRAME_LIMIT_MIN))
                 return -EINVAL;
         a = xcalloc(1, sizeof(*a));
-        if (!a)
-                return -ENOMEM;
         a->conf = *conf;
         a->total = (struct announce_bucket){ conf->rate_s, ANNOUNCE_BUCKET_S * 1000, 0 };
         a->first_rounds = (struct announce_bucket){ conf->rate_s * ANNOUNCE_FIRST_ROUND_FACTOR, 25, 0 };
@@ -247,24 +245,23 @@ static struct announce_job *jobs_new(const struct ip *ip, unsigned ifindex)
 {
         struct announce_job *both = xcalloc(2, sizeof(*both));
 
-        for (unsigned i = 0; both && i < 2; i++)
+        for (unsigned i = 0; i < 2; i++)
                 both[i] = (struct announce_job){
                         .ip = *ip, .ifindex = ifindex, .is_iface = ifindex != 0, .secondary = i == 1
                 };
         return both;
 }
 
-static int heap_reserve(struct announce *a, size_t jobs)
+/* Inserts the two jobs @j at position @at of @l, and starts their burst. */
+static void jobs_add(struct announce *a, struct announce_job_list *l, size_t at, struct announce_job *j)
 {
-        return ARRAY_RESERVE(a->heap, a->heap_cap, 2 * jobs);
-}
-
-static void jobs_insert(struct announce_job_list *l, size_t at, struct announce_job *j)
-{
-        assert(at <= l->n && l->n < l->cap);
+        assert(at <= l->n);
+        ARRAY_RESERVE(l->v, l->cap, l->n + 1);
         memmove(l->v + at + 1, l->v + at, (l->n - at) * sizeof(struct announce_job *));
         l->v[at] = j;
         l->n++;
+        ARRAY_RESERVE(a->heap, a->heap_cap, 2 * (a->vips.n + a->ifaces.n));
+        start_burst(a, j);
 }
 
 static void jobs_remove(struct announce *a, struct announce_job_list *l, size_t at)
@@ -323,22 +320,10 @@ static struct announce_job *find_vip(const struct announce *a, const struct ip *
         return at < a->vips.n && ip_equal(&a->vips.v[at]->ip, ip) ? a->vips.v[at] : NULL;
 }
 
-int announce_add(struct announce *a, const struct ip *ip)
+void announce_add(struct announce *a, const struct ip *ip)
 {
-        size_t at = vip_position(a, ip);
-        struct announce_job_list *l = &a->vips;
-        struct announce_job *j;
-
-        if (at < l->n && ip_equal(&l->v[at]->ip, ip))
-                return 0;
-        if (ARRAY_RESERVE(l->v, l->cap, l->n + 1) < 0 || heap_reserve(a, l->n + a->ifaces.n + 1) < 0)
-                return -ENOMEM;
-        j = jobs_new(ip, 0);
-        if (!j)
-                return -ENOMEM;
-        jobs_insert(l, at, j);
-        start_burst(a, j);
-        return 0;
+        if (!find_vip(a, ip))
+                jobs_add(a, &a->vips, vip_position(a, ip), jobs_new(ip, 0));
 }
 
 void announce_remove(struct announce *a, const struct ip *ip)
@@ -357,24 +342,15 @@ void announce_restart(struct announce *a, const struct ip *ip)
                 start_burst(a, j);
 }
 
-int announce_add_iface(struct announce *a, enum ip_family family, unsigned ifindex)
+void announce_add_iface(struct announce *a, enum ip_family family, unsigned ifindex)
 {
         size_t at = iface_position(a, family, ifindex);
         struct announce_job_list *l = &a->ifaces;
-        struct announce_job *j;
 
-        if (at < l->n && iface_cmp(l->v[at], family, ifindex) == 0) {
+        if (at < l->n && iface_cmp(l->v[at], family, ifindex) == 0)
                 start_burst(a, l->v[at]);
-                return 0;
-        }
-        if (ARRAY_RESERVE(l->v, l->cap, l->n + 1) < 0 || heap_reserve(a, a->vips.n + l->n + 1) < 0)
-                return -ENOMEM;
-        j = jobs_new(&(struct ip){ .family = (uint8_t)family }, ifindex);
-        if (!j)
-                return -ENOMEM;
-        jobs_insert(l, at, j);
-        start_burst(a, j);
-        return 0;
+        else
+                jobs_add(a, l, at, jobs_new(&(struct ip){ .family = (uint8_t)family }, ifindex));
 }
 
 void announce_remove_iface(struct announce *a, enum ip_family family, unsigned ifindex)

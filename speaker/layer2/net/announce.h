@@ -62,21 +62,19 @@ struct announce_conf {
         uint32_t limit_s; /* frames in any second, FRAME_LIMIT_MIN to FRAME_LIMIT_MAX; 0: no limit */
 };
 
-/* Creates a scheduler, copying @conf. An interface is tracked separately for each IP family. Returns 0,
- * -EINVAL or -ENOMEM. */
+/* Creates a scheduler, copying @conf. An interface is tracked separately for each IP family. Returns 0 or
+ * -EINVAL. */
 int announce_new(struct announce **ret, const struct announce_conf *conf) MUST_CHECK;
 struct announce *announce_free(struct announce *a);
 DEFINE_CLEANUP(struct announce, announce_free);
 
-/* Adds a VIP and starts its burst. A VIP that is already present keeps its state. Returns 0, or -ENOMEM with
- * nothing changed. */
-int announce_add(struct announce *a, const struct ip *ip) MUST_CHECK;
+/* Adds a VIP and starts its burst. A VIP that is already present keeps its state. */
+void announce_add(struct announce *a, const struct ip *ip);
 void announce_remove(struct announce *a, const struct ip *ip); /* an unknown VIP is ignored */
 /* Starts a new burst for the VIP. An unknown VIP is ignored. */
 void announce_restart(struct announce *a, const struct ip *ip);
-/* Adds an interface and starts its burst, or restarts the burst of a known interface. Returns 0 or
- * -ENOMEM. */
-int announce_add_iface(struct announce *a, enum ip_family family, unsigned ifindex) MUST_CHECK;
+/* Adds an interface and starts its burst, or restarts the burst of a known interface. */
+void announce_add_iface(struct announce *a, enum ip_family family, unsigned ifindex);
 /* An unknown interface is ignored. */
 void announce_remove_iface(struct announce *a, enum ip_family family, unsigned ifindex);
 

@@ -3,7 +3,6 @@
  * clock or logging. */
 #include "speaker/layer2/net/exclude.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,7 +106,7 @@ static int compile(pcre2_code **ret, const char *pattern, struct err *e)
                 *ret = pcre2_compile((PCRE2_SPTR)text, len, OPTIONS, &r, &at, NULL);
         while (!*ret && rewrite_for_pcre2(text, &len, at, r));
         if (!*ret && r == PCRE2_ERROR_HEAP_FAILED)
-                return -ENOMEM;
+                alloc_failed();
         if (!*ret) {
                 (void)pcre2_get_error_message(r, (PCRE2_UCHAR *)message, sizeof(message));
                 return err_set(e, ERR_MALFORMED, "pattern \"%.100s\": %s", pattern, message);
@@ -136,12 +135,10 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
         if (n > EXCLUDE_COUNT_MAX)
                 return err_set(e, ERR_TOO_BIG, KEY " has more than %d patterns", EXCLUDE_COUNT_MAX);
         x = xcalloc(1, sizeof(*x) + (size_t)n * sizeof(x->v[0]));
-        if (!x)
-                return -ENOMEM;
         x->data = pcre2_match_data_create(1, NULL);
         x->limits = pcre2_match_context_create(NULL);
         if (!x->data || !x->limits)
-                return -ENOMEM;
+                alloc_failed();
         (void)pcre2_set_match_limit(x->limits, MATCH_LIMIT);
         (void)pcre2_set_depth_limit(x->limits, DEPTH_MAX);
         (void)pcre2_set_heap_limit(x->limits, HEAP_KIB);
@@ -152,8 +149,8 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
 
                 if (!unquoted && !cJSON_IsString(item))
                         return err_set(e, ERR_MALFORMED, KEY "[%zu] must be a string", x->n);
-                if (unquoted && !(plain = cJSON_PrintUnformatted(item)))
-                        return -ENOMEM;
+                if (unquoted)
+                        plain = cJSON_PrintUnformatted(item);
                 r = compile(&x->v[x->n], unquoted ? plain : item->valuestring, e);
                 if (r < 0)
                         return err_wrap(e, r, KEY "[%zu]", x->n);

@@ -21,7 +21,7 @@
 struct exclude;
 
 /* Parses the file's content, a YAML mapping. The list announcedInterfacesToExclude may be missing or empty.
- * Returns 0, -ENOMEM, or ERR_MALFORMED or ERR_TOO_BIG with a message in @e. */
+ * Returns 0, or ERR_MALFORMED or ERR_TOO_BIG with a message in @e. */
 int exclude_parse(struct exclude **ret, const char *yaml, size_t len, struct err *e) MUST_CHECK;
 struct exclude *exclude_free(struct exclude *x);
 DEFINE_CLEANUP(struct exclude, exclude_free);

@@ -3,7 +3,6 @@
  * or logging. */
 #include "speaker/layer2/net/linktab.h"
 
-#include <errno.h>
 #include <linux/if.h>
 #include <linux/if_arp.h>
 #include <linux/if_link.h>
@@ -61,14 +60,9 @@ static struct linktab_link *link_free(struct linktab_link *l)
 }
 DEFINE_CLEANUP(struct linktab_link, link_free);
 
-int linktab_new(struct linktab **ret)
+struct linktab *linktab_new(void)
 {
-        struct linktab *t = xcalloc(1, sizeof(*t));
-
-        if (!t)
-                return -ENOMEM;
-        *ret = t;
-        return 0;
+        return xcalloc(1, sizeof(struct linktab));
 }
 
 struct linktab *linktab_free(struct linktab *t)
@@ -135,17 +129,15 @@ bool linktab_bond_may_use_mac(const struct linktab *t, const struct linktab_link
         return bond && !eth_mac_equal(bond->mac, l->mac);
 }
 
-static int insert(struct linktab *t, struct linktab_link *l)
+static void insert(struct linktab *t, struct linktab_link *l)
 {
         size_t at = position(t, l->index);
 
         assert(at == t->n || t->v[at]->index > l->index); /* The caller has found no link with this index. */
-        if (ARRAY_RESERVE(t->v, t->cap, t->n + 1) < 0)
-                return -ENOMEM;
+        ARRAY_RESERVE(t->v, t->cap, t->n + 1);
         memmove(t->v + at + 1, t->v + at, (t->n - at) * sizeof(struct linktab_link *));
         t->v[at] = l;
         t->n++;
-        return 0;
 }
 
 static void remove_at(struct linktab *t, size_t at)
@@ -353,28 +345,24 @@ void linktab_propagate_notify(struct linktab *t)
         }
 }
 
-static int new_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+static void new_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
 {
         CLEANUP(link_freep) struct linktab_link *updated = xcalloc(1, sizeof(*updated));
         struct linktab_link *old;
 
-        if (!updated)
-                return -ENOMEM;
         if (!link_parse(updated, p, len))
-                return 0;
+                return;
         mark_master_pending(t, updated);
         old = find(t, updated->index);
         if (!old) {
-                if (insert(t, updated) < 0)
-                        return -ENOMEM;
-                (void)TAKE(updated);
+                insert(t, TAKE(updated));
                 result->changed = true;
-                return 0;
+                return;
         }
         updated->notify_seq += old->notify_seq + (updated->carrier_ups != old->carrier_ups);
         if (links_equal(old, updated)) {
                 old->stale = false;
-                return 0;
+                return;
         }
         updated->notify_pending = old->notify_pending;
         updated->addrs = TAKE(old->addrs);
@@ -388,7 +376,6 @@ static int new_link(struct linktab *t, const uint8_t *p, size_t len, struct link
         *old = *updated;
         updated->addrs = NULL;
         result->changed = true;
-        return 0;
 }
 
 static void del_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
@@ -466,31 +453,27 @@ static struct linktab_addr *find_addr(struct linktab_link *l, const struct linkt
         return NULL;
 }
 
-static int new_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+static void new_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
 {
-        struct linktab_addr a, *v, *old;
+        struct linktab_addr a, *old;
         struct linktab_link *l;
         unsigned index;
 
         if (!addr_parse(&a, &index, p, len))
-                return 0;
+                return;
         l = find(t, index);
         if (!l || !linktab_link_can_announce(l))
-                return 0;
+                return;
         old = find_addr(l, &a);
         if (old) {
                 old->stale = false;
-                return 0;
+                return;
         }
         if (l->n_addrs == LINKTAB_ADDRS_MAX)
-                return 0;
-        v = xrealloc(l->addrs, (l->n_addrs + 1) * sizeof(*v));
-        if (!v)
-                return -ENOMEM;
-        l->addrs = v;
-        v[l->n_addrs++] = a;
+                return;
+        l->addrs = xreallocarray(l->addrs, l->n_addrs + 1, sizeof(a));
+        l->addrs[l->n_addrs++] = a;
         result->changed = true;
-        return 0;
 }
 
 static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
@@ -512,7 +495,7 @@ static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct lin
         result->changed = true;
 }
 
-static int apply_message(struct linktab *t, const struct nlmsghdr *h, const uint8_t *p, size_t len,
+static void apply_message(struct linktab *t, const struct nlmsghdr *h, const uint8_t *p, size_t len,
         struct linktab_result *result)
 {
         if (h->nlmsg_flags & NLM_F_DUMP_INTR)
@@ -528,14 +511,14 @@ static int apply_message(struct linktab *t, const struct nlmsghdr *h, const uint
                         result->error = code;
                 else if (h->nlmsg_type == NLMSG_DONE)
                         result->dump_done = true;
-                return 0;
+                break;
         }
-        case NLMSG_OVERRUN: result->needs_dump = true; return 0;
-        case RTM_NEWLINK: return new_link(t, p, len, result);
-        case RTM_DELLINK: del_link(t, p, len, result); return 0;
-        case RTM_NEWADDR: return new_addr(t, p, len, result);
-        case RTM_DELADDR: del_addr(t, p, len, result); return 0;
-        default: return 0;
+        case NLMSG_OVERRUN: result->needs_dump = true; break;
+        case RTM_NEWLINK: new_link(t, p, len, result); break;
+        case RTM_DELLINK: del_link(t, p, len, result); break;
+        case RTM_NEWADDR: new_addr(t, p, len, result); break;
+        case RTM_DELADDR: del_addr(t, p, len, result); break;
+        default: break;
         }
 }
 
@@ -557,17 +540,14 @@ static bool message_next(struct nlmsghdr *ret, const uint8_t **ret_body, const u
         return true;
 }
 
-int linktab_apply(struct linktab *t, const void *bytes, size_t len, struct linktab_result *result)
+void linktab_apply(struct linktab *t, const void *bytes, size_t len, struct linktab_result *result)
 {
         const uint8_t *p = bytes, *body;
         struct nlmsghdr h;
-        int r = 0;
 
         *result = (struct linktab_result){ .changed = false };
         while (message_next(&h, &body, &p, &len))
-                if (apply_message(t, &h, body, h.nlmsg_len - sizeof(h), result) < 0)
-                        r = -ENOMEM;
-        return r;
+                apply_message(t, &h, body, h.nlmsg_len - sizeof(h), result);
 }
 
 unsigned linktab_local_route(const void *bytes, size_t len)

@@ -55,7 +55,7 @@ bool linktab_link_subnet_contains(const struct linktab_link *l, const struct ip 
 
 struct linktab;
 
-int linktab_new(struct linktab **ret) MUST_CHECK;
+struct linktab *linktab_new(void) MUST_CHECK;
 struct linktab *linktab_free(struct linktab *t);
 DEFINE_CLEANUP(struct linktab, linktab_free);
 
@@ -66,10 +66,8 @@ struct linktab_result {
         int error; /* the kernel's error response to a request, as -errno; 0: none */
 };
 
-/* Applies one datagram of rtnetlink messages, skipping malformed ones. @result is always filled. Returns 0,
- * or -ENOMEM if a message could not be applied; the table is then still consistent, but needs another
- * dump. */
-int linktab_apply(struct linktab *t, const void *bytes, size_t len, struct linktab_result *result) MUST_CHECK;
+/* Applies one datagram of rtnetlink messages, skipping malformed ones. @result is always filled. */
+void linktab_apply(struct linktab *t, const void *bytes, size_t len, struct linktab_result *result);
 /* Propagates a notify event from a bridge member to the bridge and to all interfaces stacked on it, at any
  * depth, by changing their notify_seq. This scans the whole table, so call it once before the table is read,
  * not after each message. */

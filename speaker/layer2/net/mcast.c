@@ -72,7 +72,6 @@ static int set_group_option(int fd, int option, const struct mcast_membership *m
 /* Stores the index of a socket with room for another membership in *ret, creating a socket if needed. */
 static int get_free_socket(struct mcast *g, size_t *ret)
 {
-        struct mcast_socket *v;
         int fd;
 
         for (size_t i = 0; i < g->n_sockets; i++) {
@@ -81,15 +80,13 @@ static int get_free_socket(struct mcast *g, size_t *ret)
                         return 0;
                 }
         }
-        v = xrealloc(g->sockets, (g->n_sockets + 1) * sizeof(*v));
-        if (!v)
-                return -ENOMEM;
-        g->sockets = v;
+
         fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         if (fd < 0)
                 return -errno;
+        g->sockets = xreallocarray(g->sockets, g->n_sockets + 1, sizeof(*g->sockets));
         *ret = g->n_sockets;
-        v[g->n_sockets++] = (struct mcast_socket){ .fd = fd };
+        g->sockets[g->n_sockets++] = (struct mcast_socket){ .fd = fd };
         return 0;
 }
 
@@ -179,11 +176,6 @@ static void sync_work(uv_work_t *w)
 
         g->n_failed = 0;
         g->code = 0;
-        if (!v) {
-                g->n_failed = g->n_desired;
-                g->code = -ENOMEM;
-                return;
-        }
         g->n_desired = sort_and_trim(g, g->desired, g->n_desired);
         while (i < g->n_desired || old < g->n) { /* Both lists are sorted, so one merge pass compares them. */
                 int c = i == g->n_desired ? 1 : old == g->n ? -1 : cmp(&g->desired[i], &g->v[old].m);
@@ -201,17 +193,16 @@ static void sync_work(uv_work_t *w)
         g->n = g->n_desired;
 }
 
-struct mcast *mcast_free(struct mcast *g)
+static void destroy(void *object)
 {
-        if (!g)
-                return NULL;
+        struct mcast *g = object;
+
         assert(!g->busy);
         free(g->next);
         free(g->desired);
         free(g->v);
         free(g->sockets);
         free(g);
-        return NULL;
 }
 
 static void close_work(uv_work_t *w)
@@ -256,24 +247,15 @@ static void start_sync(struct mcast *g)
         (void)uv_queue_work(g->loop, &g->work, sync_work, after_sync);
 }
 
-static void destroy(void *object)
-{
-        (void)mcast_free(object);
-}
-
-int mcast_new(
-        struct mcast **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code), void *ctx)
+struct mcast *mcast_new(uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code), void *ctx)
 {
         struct mcast *g = xcalloc(1, sizeof(*g));
 
-        if (!g)
-                return -ENOMEM;
         closer_init(&g->closer, destroy, g);
         g->loop = loop;
         g->on_done = on_done;
         g->ctx = ctx;
-        *ret = g;
-        return 0;
+        return g;
 }
 
 void mcast_sync(struct mcast *g, struct mcast_membership *v, size_t n)

@@ -28,12 +28,9 @@ struct mcast_membership {
 };
 
 /* @on_done is called when the latest list passed to mcast_sync() has been applied, except for @n_failed
- * memberships. @code is the error of one of those. Failed memberships are retried on the next mcast_sync().
- * Returns 0 or -ENOMEM. */
-int mcast_new(struct mcast **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code),
-        void *ctx) MUST_CHECK;
-/* Frees an instance on which mcast_sync() was never called. Accepts NULL and returns NULL. */
-struct mcast *mcast_free(struct mcast *g);
+ * memberships. @code is the error of one of those. Failed memberships are retried on the next mcast_sync(). */
+struct mcast *mcast_new(
+        uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code), void *ctx) MUST_CHECK;
 void mcast_close(struct mcast *g, void (*closed)(void *ctx), void *ctx);
 
 /* Sets the desired memberships. Takes ownership of @v, which must come from malloc(). It may be unsorted and

@@ -130,7 +130,8 @@ static int receive(struct netlink_monitor *l, bool *changed)
         }
         if (from.nl_pid != 0) /* accept messages from the kernel only */
                 return 0;
-        if (linktab_apply(l->tab, l->bytes, (size_t)len, &result) < 0 || result.needs_dump)
+        linktab_apply(l->tab, l->bytes, (size_t)len, &result);
+        if (result.needs_dump)
                 l->needs_dump = true;
         if (result.changed && l->ready)
                 *changed = true;
@@ -197,10 +198,7 @@ int netlink_monitor_new(
                 .nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR };
         int r;
 
-        if (l)
-                l->fd = -1;
-        if (!l || linktab_new(&l->tab) < 0)
-                return err_set(e, -ENOMEM, "interfaces: out of memory");
+        l->tab = linktab_new();
         l->on_change = on_change;
         l->ctx = ctx;
         l->fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);

@@ -3,7 +3,6 @@
  * table is replaced. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/net/node_macs.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -85,8 +84,6 @@ struct node_macs_table *node_macs_table_new(const struct node_macs_address *v, s
         for (size_t i = 0; i < n; i++)
                 names_size += strlen(v[i].node) + 1;
         t = xcalloc(1, sizeof(*t) + n * sizeof(*v) + names_size);
-        if (!t)
-                return NULL;
         names = (char *)(t->v + n);
         for (; t->n < n; t->n++) {
                 t->v[t->n] = v[t->n];
@@ -150,8 +147,6 @@ static struct node_macs_entry *add_entry(struct node_macs *m, const uint8_t mac[
         if (m->cache.n >= 2 * m->table->n + NODE_MACS_OTHERS)
                 return NULL;
         e = xcalloc(1, sizeof(*e));
-        if (!e)
-                return NULL;
         memcpy(e->mac, mac, 6);
         e->pending_until_ms = now_ms + NODE_MACS_REPLY_MS;
         (void)tree_insert(&m->cache, &e->node, compare_entries); /* The key is not in the tree. */
@@ -312,10 +307,9 @@ void node_macs_set_table(struct node_macs *m, struct node_macs_table *table)
         }
 }
 
-int node_macs_new(struct node_macs **ret)
+struct node_macs *node_macs_new(void)
 {
-        *ret = xcalloc(1, sizeof(**ret));
-        return *ret ? 0 : -ENOMEM;
+        return xcalloc(1, sizeof(struct node_macs));
 }
 
 struct node_macs *node_macs_free(struct node_macs *m)

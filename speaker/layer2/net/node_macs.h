@@ -26,12 +26,12 @@ struct node_macs_address {
 
 struct node_macs_table;
 /* Copies @v into a single allocation, which the caller frees with free(). An address that several Nodes have, such
- * as that of a NAT gateway, is left out. Returns NULL if allocation fails. */
+ * as that of a NAT gateway, is left out. */
 struct node_macs_table *node_macs_table_new(const struct node_macs_address *v, size_t n) MUST_CHECK;
 
 struct node_macs;
 
-int node_macs_new(struct node_macs **ret) MUST_CHECK; /* Returns 0 or -ENOMEM. */
+struct node_macs *node_macs_new(void) MUST_CHECK;
 struct node_macs *node_macs_free(struct node_macs *m);
 DEFINE_CLEANUP(struct node_macs, node_macs_free);
 void node_macs_set_table(struct node_macs *m, struct node_macs_table *table); /* Takes ownership of @table. */

@@ -436,12 +436,10 @@ static void start_close(struct packet_socket *ps)
         start_batches(ps->batcher);
 }
 
-int packet_socket_new(struct packet_socket **ret, uv_loop_t *loop, const struct packet_socket_conf *conf)
+struct packet_socket *packet_socket_new(uv_loop_t *loop, const struct packet_socket_conf *conf)
 {
         struct packet_socket *ps = xcalloc(1, sizeof(*ps));
 
-        if (!ps)
-                return -ENOMEM;
         closer_init(&ps->closer, free, ps);
         ps->loop = loop;
         ps->batcher = conf->batcher;
@@ -458,8 +456,7 @@ int packet_socket_new(struct packet_socket **ret, uv_loop_t *loop, const struct 
         ps->backoff_ms = BACKOFF_MIN_MS;
         (void)uv_timer_init(loop, &ps->timer); /* cannot fail */
         start_open(ps);
-        *ret = ps;
-        return 0;
+        return ps;
 }
 
 void packet_socket_close(struct packet_socket *ps, void (*closed)(void *ctx), void *ctx)

@@ -61,9 +61,8 @@ struct packet_socket_conf {
         void *ctx;
 };
 
-/* Starts opening the socket. Callbacks never run inside this call. Returns 0 or -ENOMEM. */
-int packet_socket_new(
-        struct packet_socket **ret, uv_loop_t *loop, const struct packet_socket_conf *conf) MUST_CHECK;
+/* Starts opening the socket. Callbacks never run inside this call. */
+struct packet_socket *packet_socket_new(uv_loop_t *loop, const struct packet_socket_conf *conf) MUST_CHECK;
 void packet_socket_close(struct packet_socket *ps, void (*closed)(void *ctx), void *ctx);
 
 /* Records the interface's new name. An open socket is not affected. */

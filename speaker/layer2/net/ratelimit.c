@@ -31,8 +31,6 @@ int ratelimit_new(struct ratelimit **ret, uint32_t rate_s, uint64_t salt)
         if (rate_s == 0)
                 return -EINVAL;
         l = xcalloc(1, sizeof(*l));
-        if (!l)
-                return -ENOMEM;
         l->rate_s = rate_s;
         l->salt = salt;
         *ret = l;

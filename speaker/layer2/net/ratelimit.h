@@ -11,8 +11,8 @@
 
 struct ratelimit;
 
-/* @salt is a random number that keeps an attacker from choosing addresses that share a row. Returns 0,
- * -EINVAL if @rate_s is 0, or -ENOMEM. */
+/* @salt is a random number that keeps an attacker from choosing addresses that share a row. Returns 0, or
+ * -EINVAL if @rate_s is 0. */
 int ratelimit_new(struct ratelimit **ret, uint32_t rate_s, uint64_t salt) MUST_CHECK;
 struct ratelimit *ratelimit_free(struct ratelimit *l);
 DEFINE_CLEANUP(struct ratelimit, ratelimit_free);

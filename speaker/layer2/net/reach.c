@@ -435,12 +435,10 @@ static void open_sockets(struct reach *r)
                         open_socket(&r->sockets[i], ether_types[i]);
 }
 
-int reach_new(struct reach **ret, uv_loop_t *loop, const struct reach_conf *conf)
+struct reach *reach_new(uv_loop_t *loop, const struct reach_conf *conf)
 {
         struct reach *r = xcalloc(1, sizeof(*r));
 
-        if (!r)
-                return -ENOMEM;
         closer_init(&r->closer, free, r);
         r->loop = loop;
         r->conf = *conf;
@@ -449,8 +447,7 @@ int reach_new(struct reach **ret, uv_loop_t *loop, const struct reach_conf *conf
                 r->sockets[i].fd = -1;
         }
         open_sockets(r);
-        *ret = r;
-        return 0;
+        return r;
 }
 
 static void close_descriptor(uv_work_t *w)

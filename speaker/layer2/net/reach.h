@@ -30,9 +30,9 @@ struct reach_conf { /* reach_new() copies this struct. */
         void (*on_neighbor)(void *ctx, const struct ip *ip, const uint8_t mac[static 6]);
 };
 
-/* Returns 0 or -ENOMEM. It also succeeds if the sockets cannot be opened. The functions that send then return
- * false, and retry opening at most once per second. */
-int reach_new(struct reach **ret, uv_loop_t *loop, const struct reach_conf *conf) MUST_CHECK;
+/* If the sockets cannot be opened, the functions that send return false, and retry opening at most once per
+ * second. */
+struct reach *reach_new(uv_loop_t *loop, const struct reach_conf *conf) MUST_CHECK;
 /* Closes the sockets and then calls @closed, which may be NULL. No other callback follows this call. */
 void reach_close(struct reach *r, void (*closed)(void *ctx), void *ctx);
 

@@ -3,7 +3,6 @@
  * linear scans are enough. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/net/segment.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,14 +21,9 @@ struct segment {
         size_t n;
 };
 
-int segment_new(struct segment **ret)
+struct segment *segment_new(void)
 {
-        struct segment *s = xcalloc(1, sizeof(*s));
-
-        if (!s)
-                return -ENOMEM;
-        *ret = s;
-        return 0;
+        return xcalloc(1, sizeof(struct segment));
 }
 
 struct segment *segment_free(struct segment *s)

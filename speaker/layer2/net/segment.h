@@ -20,7 +20,7 @@
 
 struct segment;
 
-int segment_new(struct segment **ret) MUST_CHECK; /* returns 0 or -ENOMEM */
+struct segment *segment_new(void) MUST_CHECK;
 struct segment *segment_free(struct segment *s);
 DEFINE_CLEANUP(struct segment, segment_free);
 

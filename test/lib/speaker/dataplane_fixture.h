@@ -36,8 +36,7 @@ void dataplane_fixture_start(struct dataplane_fixture *b, const struct dataplane
  * immediately classified as foreign. */
 void dataplane_fixture_start_with_memberlist(struct dataplane_fixture *b);
 /* Runs the engine on the test's own loop, without a thread. The engine then runs only when the test steps the
- * loop, and its allocations can be made to fail. Returns once the links are known. Periodic announcements are
- * disabled. */
+ * loop. Returns once the links are known. Periodic announcements are disabled. */
 void dataplane_fixture_start_inline(struct dataplane_fixture *b);
 /* Starts the dataplane thread on lan_new_with_link(), publishes @vip and waits until it is answered. Returns
  * the socket on b0. */

@@ -14,10 +14,8 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/layer2/dataplane/engine.h"
 #include "speaker/layer2/net/arp.h"
 #include "speaker/view/link_health.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/files.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
@@ -505,58 +503,28 @@ TEST(close_at_every_step)
         }
 }
 
-TEST(survives_allocation_failure_at_startup)
+/* Case 0 starts without an exclusion file. The others fail at an early step and at the last step of the start. */
+TEST(start_leaves_no_handle_behind, .rows = 3)
 {
+        const struct memberlist_conf gossip = {
+                .name = "", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan
+        };
+        const struct dataplane_conf confs[] = { { .exclude_file = "/nowhere/at/all" }, { .refresh_ms = 1 },
+                { .gossip = &gossip } };
+        struct dataplane *dp = NULL;
+        struct err e = { "" };
+        unsigned closed = 0;
         uv_loop_t loop;
 
         (void)lan_new_with_link();
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        for (unsigned n = 0;; n++) {
-                struct dataplane_conf conf = { .exclude_file = "/nowhere/at/all" };
-                struct dataplane *w = NULL;
-                struct err e = { "" };
-                unsigned closed = 0;
-                bool hit;
-                int r;
-
-                alloc_fault_arm(n);
-                r = dataplane_new(&w, &loop, &conf, &e);
-                hit = alloc_fault_disarm();
-                ck_assert_msg(r == (hit ? -ENOMEM : 0), "allocation %u: %s", n, e.text);
-                if (w)
-                        dataplane_close(w, count_call, &closed);
-                ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
-                ck_assert_uint_eq(closed, hit ? 0 : 1);
-                if (!hit)
-                        break;
-        }
+        ck_assert_int_eq(dataplane_new(&dp, &loop, &confs[_i], &e) == 0, _i == 0);
+        ck_assert_int_eq(e.text[0] == '\0', _i == 0);
+        if (dp)
+                dataplane_close(dp, count_call, &closed);
+        ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
+        ck_assert_uint_eq(closed, _i == 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
-}
-
-static bool vip_acquired(struct dataplane_fixture *b, const void *arg)
-{
-        (void)arg;
-        return b->n_taken > 0;
-}
-
-/* The control loop publishes each set only once, so the engine must retry by itself. */
-TEST(set_is_retried_after_allocation_failure)
-{
-        bool hit = true;
-
-        (void)lan_new_with_link();
-        for (unsigned n = 0; hit; n++) {
-                struct desired *d =
-                        dataplane_fixture_desired(NULL, (const char *const[]){ "192.0.2.10", NULL });
-                struct dataplane_fixture b;
-
-                dataplane_fixture_start_inline(&b);
-                alloc_fault_arm(n);
-                engine_set_desired(b.engine, d);
-                hit = alloc_fault_disarm();
-                dataplane_fixture_until(&b, vip_acquired, NULL, "the set is in force");
-                dataplane_fixture_stop(&b);
-        }
 }
 
 static bool has_n_links(struct dataplane_fixture *b, const void *arg)

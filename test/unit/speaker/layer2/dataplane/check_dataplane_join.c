@@ -83,11 +83,11 @@ TEST(members_are_reported_when_the_wait_is_over, .rows = ARRAY_LEN(peers))
         while (b.n_link_events == 0)
                 dataplane_fixture_step(&b);
         start_ns = uv_hrtime();
-        ck_assert_int_eq(dataplane_set_peers(b.dataplane, &peer, 1, peers[_i].starting), 0);
+        dataplane_set_peers(b.dataplane, &peer, 1, peers[_i].starting);
         dataplane_join(b.dataplane);
         while (uv_hrtime() - start_ns < 100000000)
                 dataplane_fixture_step(&b);
-        ck_assert_int_eq(dataplane_set_peers(b.dataplane, &peer, 1, 0), 0); /* The Pod changes again. */
+        dataplane_set_peers(b.dataplane, &peer, 1, 0); /* The Pod changes again. */
         dataplane_fixture_until(&b, has_members, NULL, peers[_i].name);
         ms = (uv_hrtime() - start_ns) / 1000000;
         ck_assert_msg(ms + 10 >= peers[_i].min_ms && ms < peers[_i].max_ms, "%s: %u ms", peers[_i].name,

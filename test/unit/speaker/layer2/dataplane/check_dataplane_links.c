@@ -744,7 +744,7 @@ TEST(open_failure_on_removed_interface_is_reported_late)
         lan_ip("link del a0");
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         begun = uv_hrtime() / 1000000;
-        ck_assert_int_eq(packet_socket_new(&r, &loop, &conf), 0);
+        r = packet_socket_new(&loop, &conf);
         while (!f.at_ms)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         ck_assert_uint_ge(f.at_ms - begun, 1000); /* The second failure is reported, not the first. */

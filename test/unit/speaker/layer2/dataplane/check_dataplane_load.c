@@ -10,7 +10,6 @@
 #include "speaker/layer2/dataplane/internal.h"
 #include "speaker/layer2/net/announce.h"
 #include "speaker/layer2/net/arp.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
@@ -189,9 +188,8 @@ static struct desired *partial_set(const char *text)
         return d;
 }
 
-/* Case 0 goes through the thread's mailbox. In case n, the engine runs without a thread and the n-th
- * allocation fails. */
-TEST(applies_partial_sets, .rows = 10)
+/* Case 0 goes through the thread's mailbox. Case 1 runs without a thread. */
+TEST(applies_partial_sets, .rows = 2)
 {
         static const char *const changes[] = { "+10.9.7.7@a0", "-10.9.0.0", "+10.9.0.1@other", "-10.9.9.9",
                 "+2001:db8::7" };
@@ -210,13 +208,10 @@ TEST(applies_partial_sets, .rows = 10)
         for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
                 struct desired *d = partial_set(changes[i]);
 
-                if (_i > 0 && i == 0)
-                        alloc_fault_arm((unsigned)_i - 1);
                 if (_i == 0)
                         dataplane_publish(b.dataplane, d);
                 else
                         engine_set_desired(b.engine, d);
-                (void)alloc_fault_disarm();
         }
         (void)dataplane_fixture_until_answered(&b, b0, "10.9.7.7");
         (void)dataplane_fixture_until_answered(&b, b0, "2001:db8::7");

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "speaker/layer2/net/ndp.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
@@ -243,26 +242,6 @@ TEST(joins_solicited_node_groups)
         ck_assert_msg(b.n_warnings == 0, "%s", b.last_warning);
         dataplane_fixture_stop(&b);
         until_group(&b, "a0", G11, false);
-}
-
-/* Work that failed for lack of memory is retried later, including the multicast joins. */
-TEST(groups_are_joined_after_allocation_failure)
-{
-        bool hit = true;
-
-        (void)lan_new_with_link();
-        for (unsigned n = 0; hit; n++) {
-                struct desired *d =
-                        dataplane_fixture_desired(NULL, (const char *const[]){ "fd00::10", NULL });
-                struct dataplane_fixture b;
-
-                dataplane_fixture_start_inline(&b);
-                alloc_fault_arm(n);
-                engine_set_desired(b.engine, d);
-                hit = alloc_fault_disarm();
-                until_group(&b, "a0", G10, true);
-                dataplane_fixture_stop(&b);
-        }
 }
 
 /* The kernel rejects a join on an interface that was removed, or whose MTU is too small for IPv6, before

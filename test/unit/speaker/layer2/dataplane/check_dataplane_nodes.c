@@ -116,7 +116,7 @@ TEST(claims_of_a_node_are_no_conflicts, .rows = 2)
 
         lan_ip_remote("addr add 192.0.2.2/24 dev b0");
         dataplane_fixture_start_with_memberlist(&b);
-        ck_assert_int_eq(dataplane_set_nodes(b.dataplane, &node, 1), 0);
+        dataplane_set_nodes(b.dataplane, &node, 1);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, VIP);
         (void)dataplane_fixture_until_answered(&b, b0, VIP);
         for (int i = 0; i < 2; i++) {

@@ -278,7 +278,7 @@ TEST(probes_after_suspend)
         gossip.name = "n2";
         gossip.bind = peer;
         ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, NULL), 0);
-        ck_assert_int_eq(dataplane_set_peers(b.dataplane, &peer, 1, 0), 0);
+        dataplane_set_peers(b.dataplane, &peer, 1, 0);
         dataplane_publish(b.dataplane, set_with_two_candidates());
         dataplane_fixture_until(&b, two_members, NULL, "the other member is known");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "speaker/layer2/net/announce.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define LOG_MAX 200000
@@ -140,7 +139,7 @@ static void set_vips(struct fixture *fx, unsigned first, unsigned n)
         for (unsigned i = first; i < first + n; i++) { /* VIPs that are already present are added again. */
                 const struct ip ip = vip(i);
 
-                ck_assert_int_eq(announce_add(fx->a, &ip), 0);
+                announce_add(fx->a, &ip);
         }
         fx->first = first;
         fx->n_own = n;
@@ -187,7 +186,7 @@ TEST(burst_has_five_rounds)
 
         fixture_init(&fx, UINT32_MAX, 500);
         start = fx.now_ms;
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 1);
         run(&fx, 60000);
         ck_assert_uint_eq(fx.n, 5);
@@ -210,7 +209,7 @@ TEST(new_pair_is_sent_once_per_round, .rows = 3)
         fixture_init(&fx, UINT32_MAX, 500);
         if (_i == 0)
                 set_vips(&fx, 1, 1);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         if (_i == 1)
                 set_vips(&fx, 1, 1);
         if (_i == 2) {
@@ -229,7 +228,7 @@ TEST(regained_vip_restarts_burst)
         uint64_t retake;
 
         fixture_init(&fx, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 1);
         run(&fx, 1500);
         set_vips(&fx, 1, 0);
@@ -249,7 +248,7 @@ TEST(removed_vip_is_not_announced)
         struct fixture fx;
 
         fixture_init(&fx, 30000, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 2);
         run(&fx, 100);
         set_vips(&fx, 2, 1);
@@ -266,7 +265,7 @@ TEST(adding_known_vip_starts_no_burst)
         struct fixture fx;
 
         fixture_init(&fx, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 3);
         run(&fx, 2000);
         set_vips(&fx, 1, 3);
@@ -281,7 +280,7 @@ TEST(refreshes_are_jittered)
         uint64_t least = UINT64_MAX, most = 0;
 
         fixture_init(&fx, 30000, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 1);
         run(&fx, 3600000);
         ck_assert_uint_gt(fx.n, 5 + 105); /* about 120 refreshes per hour */
@@ -307,10 +306,10 @@ TEST(refreshes_cover_later_interfaces)
         size_t before;
 
         fixture_init(&fx, 30000, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 7), 0);
+        announce_add_iface(fx.a, IP_V4, 7);
         set_vips(&fx, 1, 1);
         run(&fx, 10000);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 8), 0);
+        announce_add_iface(fx.a, IP_V4, 8);
         run(&fx, 10000);
         ck_assert_uint_eq(count(&fx, &ip, 8), ANNOUNCE_ROUNDS);
         before = count(&fx, &ip, 7);
@@ -326,13 +325,12 @@ TEST(readded_interface_restarts_burst)
         uint64_t up;
 
         fixture_init(&fx, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 4), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
+        announce_add_iface(fx.a, IP_V4, 4);
         set_vips(&fx, 1, 2);
         run(&fx, 60000);
         ck_assert_uint_eq(fx.n, 20);
-        ck_assert_int_eq(
-                announce_add_iface(fx.a, IP_V4, 4), 0); /* as after regaining carrier or a MAC change */
+        announce_add_iface(fx.a, IP_V4, 4); /* as after regaining carrier or a MAC change */
         up = fx.now_ms;
         run(&fx, 60000);
         ck_assert_uint_eq(fx.n, 30);
@@ -348,8 +346,8 @@ TEST(removed_interface_is_not_used)
         struct fixture fx;
 
         fixture_init(&fx, 30000, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 4), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
+        announce_add_iface(fx.a, IP_V4, 4);
         set_vips(&fx, 1, 2);
         run(&fx, 100);
         announce_remove_iface(fx.a, IP_V4, 3);
@@ -369,8 +367,8 @@ TEST(denied_pair_is_not_announced)
 
         fixture_init(&fx, UINT32_MAX, 500);
         fx.denied_iface = 3;
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 4), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
+        announce_add_iface(fx.a, IP_V4, 4);
         set_vips(&fx, 1, 1);
         run(&fx, 60000);
         ck_assert_uint_eq(count(&fx, &ip, 3), 0);
@@ -384,10 +382,10 @@ TEST(families_do_not_mix)
         struct fixture fx;
 
         fixture_init(&fx, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V6, 4), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
+        announce_add_iface(fx.a, IP_V6, 4);
         for (size_t i = 0; i < ARRAY_LEN(ips); i++)
-                ck_assert_int_eq(announce_add(fx.a, &ips[i]), 0);
+                announce_add(fx.a, &ips[i]);
         run(&fx, 60000);
         ck_assert_uint_eq(count(&fx, &ips[0], 3), 5);
         ck_assert_uint_eq(count(&fx, &ips[1], 4), 5);
@@ -431,7 +429,7 @@ TEST(thousand_vips_follow_priority_and_rate, .rows = 4)
         start = fx.now_ms;
         for (unsigned i = 0; i < 2; i++) {
                 for (unsigned c = 0; c < n_ifaces && ifaces_first == (i == 0); c++)
-                        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 4 - c), 0);
+                        announce_add_iface(fx.a, IP_V4, 4 - c);
                 if (ifaces_first == (i == 1))
                         set_vips(&fx, 1, n);
         }
@@ -473,7 +471,7 @@ TEST(other_interfaces_do_not_delay_primary, .rows = 4)
                 if (_i % 2 == 0)
                         set_vips(&fx, 0, N);
                 for (unsigned i = all ? 1 : fx.primary_iface; i <= fx.primary_iface; i++)
-                        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, i), 0);
+                        announce_add_iface(fx.a, IP_V4, i);
                 set_vips(&fx, 0, N);
                 run(&fx, 8000 + ANNOUNCE_SLOW_MS);
                 check_rate(&fx, 500);
@@ -504,7 +502,7 @@ TEST(flapping_stays_within_rate_limit)
         struct fixture fx;
 
         fixture_init(&fx, 30000, 100);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         for (unsigned i = 0; i < 600; i++) {
                 set_vips(&fx, 1, i % 2 ? 0 : 200);
                 run(&fx, 100);
@@ -512,7 +510,7 @@ TEST(flapping_stays_within_rate_limit)
         check_rate(&fx, 100);
         /* Without the total limit, there would be ten times as many. */
         ck_assert_uint_gt(fx.n_frames, 100 * 60);
-        ck_assert_int_eq(announce_add(fx.a, &late), 0);
+        announce_add(fx.a, &late);
         run(&fx, 50);
         ck_assert_uint_eq(count(&fx, &late, 3), 1);
         fixture_fini(&fx);
@@ -541,8 +539,8 @@ TEST(blocked_interface_is_retried, .rows = ARRAY_LEN(queue_cases))
         fx.blocked_iface = 3;
         if (queue_cases[_i].new_iface)
                 set_vips(&fx, 1, 100);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 4), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
+        announce_add_iface(fx.a, IP_V4, 4);
         if (!queue_cases[_i].new_iface)
                 set_vips(&fx, 1, 100);
         run(&fx, queue_cases[_i].blocked_ms);
@@ -564,7 +562,7 @@ TEST(refresh_interval_stretches_to_rate_limit)
         struct fixture fx;
 
         fixture_init(&fx, 1000, 100);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 200); /* 400 frames per refresh */
         run(&fx, 60000);
         fx.n = fx.n_frames = 0;
@@ -582,7 +580,7 @@ TEST(new_vip_goes_before_repeats)
         size_t before;
 
         fixture_init(&fx, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 1000);
         run(&fx, 6000);
         set_vips(&fx, 1, 1001);
@@ -602,7 +600,7 @@ TEST(work_per_call_is_bounded)
         fixture_init(&fx, UINT32_MAX, 50000);
         fx.denied_iface = 1;
         for (unsigned i = 1; i <= 300; i++)
-                ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, i), 0);
+                announce_add_iface(fx.a, IP_V4, i);
         set_vips(&fx, 1, 300);
         fx.n_checks = 0;
         (void)announce_pop(fx.a, fx.now_ms, &item);
@@ -625,7 +623,7 @@ TEST(survives_vip_and_interface_churn)
                 unsigned what = (unsigned)rng_below(&rng, 4), which = 1 + (unsigned)rng_below(&rng, 9);
 
                 if (what == 0)
-                        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, which), 0);
+                        announce_add_iface(fx.a, IP_V4, which);
                 else if (what == 1)
                         announce_remove_iface(fx.a, IP_V4, which);
                 else if (what == 2)
@@ -635,7 +633,7 @@ TEST(survives_vip_and_interface_churn)
         }
         for (unsigned i = 1; i <= 9; i++)
                 announce_remove_iface(fx.a, IP_V4, i);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 5), 0);
+        announce_add_iface(fx.a, IP_V4, 5);
         set_vips(&fx, 100, 3);
         run(&fx, 20000);
         fx.n = 0;
@@ -682,7 +680,7 @@ TEST(twenty_vips_pass_a_limiting_switch, .rows = 20)
         fixture_init_with(&fx, 30000, 500, 0, (uint64_t)_i);
         if (_i % 2)
                 set_vips(&fx, 1, 20);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 20);
         run(&fx, 9500);
         ck_assert_uint_eq(fx.log[19].at_ms, fx.log[0].at_ms); /* The first round is not spread. */
@@ -697,7 +695,7 @@ TEST(repeats_vary_their_order)
         struct fixture fx;
 
         fixture_init(&fx, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 20);
         run(&fx, 60000);
         ck_assert_uint_eq(fx.n, 100);
@@ -717,7 +715,7 @@ TEST(probes_postpone_the_slow_round)
         struct fixture fx;
 
         fixture_init(&fx, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
         set_vips(&fx, 1, 1);
         run(&fx, 4300);
         announce_count_probes(fx.a, &other, 60, fx.now_ms);
@@ -735,8 +733,8 @@ TEST(limit_holds_in_every_second, .rows = 3)
         struct fixture fx;
 
         fixture_init_with(&fx, 30000, 500, limit, 42);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_add_iface(fx.a, IP_V4, 4), 0);
+        announce_add_iface(fx.a, IP_V4, 3);
+        announce_add_iface(fx.a, IP_V4, 4);
         set_vips(&fx, 1, 40);
         run(&fx, 100);
         ck_assert_uint_ge(fx.n, MIN(limit, 40u)); /* The first frames do not wait. */
@@ -760,29 +758,6 @@ TEST(limit_holds_in_every_second, .rows = 3)
                 ck_assert_uint_gt(count(&fx, &ip, 4), ANNOUNCE_ROUNDS);
         }
         fixture_fini(&fx);
-}
-
-TEST(survives_allocation_failure)
-{
-        struct fixture fx;
-
-        for (unsigned n = 0;; n++) {
-                int r;
-
-                fixture_init(&fx, UINT32_MAX, 500);
-                alloc_fault_arm(n);
-                r = announce_add_iface(fx.a, IP_V4, 3);
-                for (unsigned i = 0; r == 0 && i < 20; i++) /* the arrays grow twice */
-                        r = announce_add(fx.a, &(struct ip){ IP_V4, { 10, 0, 0, (uint8_t)i } });
-                if (!alloc_fault_disarm()) {
-                        ck_assert_int_eq(r, 0);
-                        fixture_fini(&fx);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                run(&fx, 10000); /* The entries that were added before the failure keep working. */
-                fixture_fini(&fx);
-        }
 }
 
 UNIT_MAIN(.timeout_s = 60);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the parsing of excludel2.yaml and the matching of interface names, including compatibility with Go's
  * regular expressions. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +8,6 @@
 #include <pcre2.h>
 
 #include "speaker/layer2/net/exclude.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 /* Each case has a Go pattern, a name that it matches, and a name that it does not match (NULL if there is
@@ -270,27 +268,6 @@ TEST(match_limit_counts_as_excluded)
         x = exclude_of("^a(b?c?d?e?f?g?h?i?j?k?l?m?n?o?p?q?r?s?t?u?v?w?x?){100}$", &e);
         ck_assert_msg(x != NULL, "%s", e.text);
         ck_assert(exclude_matches(x, "a!") && !exclude_matches(x, "eth0"));
-}
-
-TEST(allocation_failure_returns_enomem)
-{
-        static const char yaml[] = "announcedInterfacesToExclude: [\"^lo$\", \"^eth\\\\d\"]\n";
-
-        for (unsigned n = 0;; n++) {
-                struct exclude *x = NULL;
-                struct err e = { "" };
-                int r;
-
-                alloc_fault_arm(n);
-                r = exclude_parse(&x, yaml, strlen(yaml), &e);
-                if (!alloc_fault_disarm()) {
-                        ck_assert_msg(r == 0, "%s", e.text);
-                        (void)exclude_free(x);
-                        break;
-                }
-                ck_assert_int_eq(r, -ENOMEM);
-                ck_assert_ptr_null(x);
-        }
 }
 
 /* MetalLB's YAML parser accepts a key in any case, and unquoted numbers and booleans as patterns. */

@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "speaker/layer2/net/linktab.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/literal.h"
 #include "test/lib/unit.h"
 
@@ -156,7 +155,7 @@ static struct linktab *new_table(void)
 {
         struct linktab *t = NULL;
 
-        ck_assert_int_eq(linktab_new(&t), 0);
+        t = linktab_new();
         return t;
 }
 
@@ -164,7 +163,7 @@ static struct linktab_result apply(struct linktab *t, struct nl_builder *n)
 {
         struct linktab_result result;
 
-        ck_assert_int_eq(linktab_apply(t, n->b, n->len, &result), 0);
+        linktab_apply(t, n->b, n->len, &result);
         linktab_propagate_notify(t);
         n->len = 0;
         return result;
@@ -624,11 +623,11 @@ TEST(corrupt_messages_stay_in_bounds)
 
                         ck_assert(exact && shorter);
                         memcpy(shorter, n.b, i);
-                        ck_assert_int_eq(linktab_apply(t, shorter, i, &result), 0);
+                        linktab_apply(t, shorter, i, &result);
                         memcpy(exact, n.b, len);
                         if (i < len)
                                 exact[i] = edge_values[k];
-                        ck_assert_int_eq(linktab_apply(t, exact, len, &result), 0);
+                        linktab_apply(t, exact, len, &result);
                         free(exact);
                         free(shorter);
                         (void)linktab_free(t);
@@ -658,34 +657,17 @@ TEST(validates_name_length, .rows = ARRAY_LEN(name_cases))
         (void)linktab_free(t);
 }
 
-TEST(recovers_from_allocation_failure)
+TEST(table_grows_for_many_links)
 {
+        CLEANUP(linktab_freep) struct linktab *t = linktab_new();
         struct nl_builder n = { .len = 0 };
 
         for (int i = 1; i < 40; i++)
                 put_link(&n, RTM_NEWLINK, (struct iface){ .index = i, .name = "eth0", .flags = UP });
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
-        for (unsigned k = 0;; k++) {
-                struct linktab *t = NULL;
-                struct linktab_result result;
-                bool hit;
-                int r;
-
-                alloc_fault_arm(k);
-                r = linktab_new(&t);
-                if (r == 0)
-                        r = linktab_apply(t, n.b, n.len, &result);
-                hit = alloc_fault_disarm();
-                ck_assert_int_eq(r, hit ? -ENOMEM : 0);
-                if (t && hit) { /* The next dump supplies whatever was missed. */
-                        ck_assert_int_eq(linktab_apply(t, n.b, n.len, &result), 0);
-                        ck_assert_uint_eq(linktab_count(t), 39);
-                        ck_assert_uint_eq(linktab_find(t, 2)->n_addrs, 1);
-                }
-                (void)linktab_free(t);
-                if (!hit)
-                        break;
-        }
+        ck_assert(apply(t, &n).changed);
+        ck_assert_uint_eq(linktab_count(t), 39);
+        ck_assert_uint_eq(linktab_find(t, 2)->n_addrs, 1);
 }
 
 UNIT_MAIN(.timeout_s = 60);

@@ -59,7 +59,7 @@ static void fixture_init(struct fixture *f, const struct node_macs_address *v, s
 {
         *f = (struct fixture){ .addr = { .ip = NEAR(1), .subnet = { NEAR(0), 24 } }, .now_ms = 1000000 };
         f->link = (struct linktab_link){ .addrs = &f->addr, .n_addrs = 1 };
-        ck_assert_int_eq(node_macs_new(&f->m), 0);
+        f->m = node_macs_new();
         node_macs_set_table(f->m, node_macs_table_new(v, n));
 }
 

@@ -48,7 +48,7 @@ TEST(opens_with_buffer_smaller_than_a_page, .rows = 2)
         conf.ifindex = if_nametoindex("a0");
         bpf_build_fallback(&filter, conf.family);
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(packet_socket_new(&ps, &loop, &conf), 0);
+        ps = packet_socket_new(&loop, &conf);
         while (!open)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         packet_socket_close(ps, on_closed, NULL);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "speaker/layer2/net/ratelimit.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const uint8_t flooder_mac[6] = { 2, 0, 0, 0, 0, 1 };
@@ -96,15 +95,10 @@ TEST(evicts_least_recently_seen_sender)
 TEST(new_reports_errors)
 {
         struct ratelimit *l = NULL;
-        int r;
 
         ck_assert_int_eq(ratelimit_new(&l, 0, 5), -EINVAL);
         ck_assert_ptr_null(l);
-        alloc_fault_arm(0);
-        r = ratelimit_new(&l, 1, 5);
-        ck_assert(alloc_fault_disarm());
-        ck_assert_int_eq(r, -ENOMEM);
-        ck_assert_ptr_null(l);
+
         ck_assert_ptr_null(ratelimit_free(NULL));
 }
 

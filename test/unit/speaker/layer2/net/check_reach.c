@@ -120,7 +120,7 @@ static void setup(void)
                 lan_ip_remote("neigh add %s lladdr 02:00:00:00:01:0a dev b0", ip_format(&addrs[i].ip, text));
         }
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(reach_new(&reach, &loop, &conf), 0);
+        reach = reach_new(&loop, &conf);
         /* IPv6 starts to work a moment after the link comes up. */
         for (unsigned i = 0; i < 50 && seen.n == 0; i++)
                 if (reach_echo(reach, &local, remote_mac, NULL, 0))
@@ -392,7 +392,7 @@ TEST(sockets_are_opened_later)
         close_reach();
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, limit.rlim_max }), 0);
-        ck_assert_int_eq(reach_new(&reach, &loop, &conf), 0);
+        reach = reach_new(&loop, &conf);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
         ck_assert(!reach_echo(reach, &local, remote_mac, NULL, 1));
         (void)run(1100);

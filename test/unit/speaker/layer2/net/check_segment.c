@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests how the speaker learns and expires pairs of interfaces that share a LAN. */
-#include <errno.h>
 
 #include "speaker/layer2/net/segment.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static struct segment *new_segment(void)
 {
         struct segment *s = NULL;
 
-        ck_assert_int_eq(segment_new(&s), 0);
+        s = segment_new();
         return s;
 }
 
@@ -126,18 +124,6 @@ TEST(pair_count_is_limited)
         ck_assert(!segment_same(s, 9001, 9002));
         ck_assert(segment_reset(s, 1));
         ck_assert(segment_record_received(s, 9001, 9002));
-}
-
-TEST(allocation_failure_returns_enomem)
-{
-        struct segment *s = NULL;
-        int r;
-
-        alloc_fault_arm(0);
-        r = segment_new(&s);
-        ck_assert(alloc_fault_disarm());
-        ck_assert_int_eq(r, -ENOMEM);
-        ck_assert_ptr_null(segment_free(s));
 }
 
 UNIT_MAIN();
