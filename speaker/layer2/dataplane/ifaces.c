@@ -47,7 +47,11 @@ static void on_socket_state(void *ctx, bool open, const char *message)
  * interfaces each socket gets enough room for a flood, and with hundreds each gets little. */
 static uint32_t ring_buffer_bytes(const struct engine *e)
 {
-        return e->n_ifaces <= 8 ? 128 << 10 : e->n_ifaces <= 32 ? 64 << 10 : 16 << 10;
+        if (e->n_ifaces <= 8)
+                return 128 << 10;
+        if (e->n_ifaces <= 32)
+                return 64 << 10;
+        return 16 << 10;
 }
 
 static void set_socket_wanted(struct engine_iface_family *fam, unsigned f, bool want)

@@ -19,9 +19,9 @@ static enum link_state link_state_of(const struct engine_iface_family *fam)
 {
         if (!fam->iface->running)
                 return LINK_STATE_NO_CARRIER;
-        return fam->failed             ? LINK_STATE_NO_SOCKET
-                : engine_can_send(fam) ? LINK_STATE_USABLE
-                                       : LINK_STATE_UNKNOWN;
+        if (fam->failed)
+                return LINK_STATE_NO_SOCKET;
+        return engine_can_send(fam) ? LINK_STATE_USABLE : LINK_STATE_UNKNOWN;
 }
 
 /* Copies the distinct subnets of the link's addresses to @to, and returns their number. */

@@ -38,7 +38,9 @@ static const struct engine_iface *sender_of(const struct engine_iface *iface, co
                 same_vlan = q;
                 n_same_vlan++;
         }
-        return n_any == 1 ? any : n_same_vlan == 1 ? same_vlan : NULL;
+        if (n_any == 1)
+                return any;
+        return n_same_vlan == 1 ? same_vlan : NULL;
 }
 
 /* Handles a frame that this node itself sent. If the sending interface can be identified, that interface and

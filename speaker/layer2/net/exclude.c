@@ -59,37 +59,56 @@ static size_t rewind_to(const char *chars, const char *text, size_t at)
         return at;
 }
 
+/* Returns the length of the anchor that ends before @at, or 0 if there is none. */
+static size_t anchor_len_before(const char *text, size_t at)
+{
+        const bool follows_escape = at > 1 && text[at - 2] == '\\';
+
+        if (at > 0 && strchr("^$", text[at - 1]))
+                return 1;
+        return follows_escape && strchr("AzbB", text[at - 1]) ? 2 : 0;
+}
+
+/* Puts the anchor before the quantifier at @at into a group. Returns false if there is no anchor. */
+static bool group_anchor(char *text, size_t *len, size_t at)
+{
+        const size_t anchor_len = anchor_len_before(text, at);
+
+        if (anchor_len == 0)
+                return false;
+        insert(text, len, at, ")", 1);
+        insert(text, len, at - anchor_len, "(?:", 3);
+        return true;
+}
+
+/* Escapes the character at @at. Returns false if it is escaped already, or is not special in brackets. */
+static bool escape_in_brackets(char *text, size_t *len, size_t at)
+{
+        const bool is_special = text[at] != '\0' && strchr("-:.=", text[at]);
+
+        if (at == 0 || !is_special)
+                return false;
+        if (text[at - 1] == '\\')
+                return false;
+        insert(text, len, at, "\\", 1);
+        return true;
+}
+
 /* Rewrites a construct that Go accepts but PCRE2 rejects: a repeated anchor (^*), or a bracket expression
  * such as [\w-.] or [:ab:]. Adding a group or a backslash makes PCRE2 read it as Go does. Returns false for
  * any other error. */
 static bool rewrite_for_pcre2(char *text, size_t *len, size_t at, int error)
 {
-        size_t anchor;
-
         if (*len > TEXT_MAX - 4)
                 return false;
-        if (error == PCRE2_ERROR_QUANTIFIER_INVALID) {
-                at = rewind_to("*+?{", text, at);
-                anchor = at > 0 && strchr("^$", text[at - 1])                            ? 1
-                        : at > 1 && text[at - 2] == '\\' && strchr("AzbB", text[at - 1]) ? 2
-                                                                                         : 0;
-                if (anchor == 0)
-                        return false;
-                insert(text, len, at, ")", 1);
-                insert(text, len, at - anchor, "(?:", 3);
-                return true;
+        switch (error) {
+        case PCRE2_ERROR_QUANTIFIER_INVALID: return group_anchor(text, len, rewind_to("*+?{", text, at));
+        case PCRE2_ERROR_CLASS_INVALID_RANGE: return escape_in_brackets(text, len, rewind_to("-", text, at));
+        case PCRE2_ERROR_POSIX_CLASS_NOT_IN_CLASS:
+        case PCRE2_ERROR_POSIX_NO_SUPPORT_COLLATING:
+                return escape_in_brackets(text, len, rewind_to("[", text, at) + 1);
+        default: return false;
         }
-        if (error == PCRE2_ERROR_CLASS_INVALID_RANGE)
-                at = rewind_to("-", text, at);
-        else if (error == PCRE2_ERROR_POSIX_CLASS_NOT_IN_CLASS ||
-                error == PCRE2_ERROR_POSIX_NO_SUPPORT_COLLATING)
-                at = rewind_to("[", text, at) + 1;
-        else
-                return false;
-        if (at == 0 || text[at - 1] == '\\' || text[at] == '\0' || !strchr("-:.=", text[at]))
-                return false;
-        insert(text, len, at, "\\", 1);
-        return true;
 }
 
 static int compile(pcre2_code **ret, const char *pattern, struct err *e)
@@ -118,6 +137,21 @@ static int compile(pcre2_code **ret, const char *pattern, struct err *e)
         return err_set(e, ERR_MALFORMED, "pattern \"%.100s\": back-references are not supported", pattern);
 }
 
+/* Creates an empty list with room for @n patterns. */
+static struct exclude *exclude_new(size_t n)
+{
+        struct exclude *x = xcalloc(1, sizeof(*x) + n * sizeof(x->v[0]));
+
+        x->data = pcre2_match_data_create(1, NULL);
+        x->limits = pcre2_match_context_create(NULL);
+        if (!x->data || !x->limits)
+                alloc_failed();
+        (void)pcre2_set_match_limit(x->limits, MATCH_LIMIT);
+        (void)pcre2_set_depth_limit(x->limits, DEPTH_MAX);
+        (void)pcre2_set_heap_limit(x->limits, HEAP_KIB);
+        return x;
+}
+
 static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
@@ -134,14 +168,7 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
         n = list ? cJSON_GetArraySize(list) : 0;
         if (n > EXCLUDE_COUNT_MAX)
                 return err_set(e, ERR_TOO_BIG, KEY " has more than %d patterns", EXCLUDE_COUNT_MAX);
-        x = xcalloc(1, sizeof(*x) + (size_t)n * sizeof(x->v[0]));
-        x->data = pcre2_match_data_create(1, NULL);
-        x->limits = pcre2_match_context_create(NULL);
-        if (!x->data || !x->limits)
-                alloc_failed();
-        (void)pcre2_set_match_limit(x->limits, MATCH_LIMIT);
-        (void)pcre2_set_depth_limit(x->limits, DEPTH_MAX);
-        (void)pcre2_set_heap_limit(x->limits, HEAP_KIB);
+        x = exclude_new((size_t)n);
         cJSON_ArrayForEach (item, list) {
                 CLEANUP(freep) char *plain = NULL;
                 /* An unquoted number or boolean is treated as a string too. */

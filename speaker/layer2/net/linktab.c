@@ -412,8 +412,16 @@ static struct ip_prefix prefix_of(const struct ip *ip, unsigned len)
         return p;
 }
 
-/* Parses an address message. AF_INET and AF_INET6 are written as numbers, because a pure file must not
- * include <sys/socket.h>. */
+/* AF_INET and AF_INET6 are written as numbers, because a pure file must not include <sys/socket.h>. */
+static enum ip_family family_of(const struct ifaddrmsg *head)
+{
+        switch (head->ifa_family) {
+        case 2: return IP_V4;
+        case 10: return IP_V6;
+        default: return IP_NONE;
+        }
+}
+
 static bool addr_parse(struct linktab_addr *ret, unsigned *ret_index, const uint8_t *p, size_t left)
 {
         struct ip local = { .family = IP_NONE }, address = { .family = IP_NONE };
@@ -424,7 +432,7 @@ static bool addr_parse(struct linktab_addr *ret, unsigned *ret_index, const uint
         if (left < sizeof(head))
                 return false;
         memcpy(&head, p, sizeof(head));
-        family = head.ifa_family == 2 ? IP_V4 : head.ifa_family == 10 ? IP_V6 : IP_NONE;
+        family = family_of(&head);
         if (family == IP_NONE || head.ifa_prefixlen > (family == IP_V4 ? 32 : 128))
                 return false;
         p += NLMSG_ALIGN(sizeof(head));

@@ -172,22 +172,22 @@ static void sync_work(uv_work_t *w)
 {
         struct mcast *g = container_of(w, struct mcast, work);
         struct mcast_entry *v = xcalloc(g->n_desired + 1, sizeof(*v));
-        size_t old = 0, i = 0;
+        size_t old = 0;
 
         g->n_failed = 0;
         g->code = 0;
         g->n_desired = sort_and_trim(g, g->desired, g->n_desired);
-        while (i < g->n_desired || old < g->n) { /* Both lists are sorted, so one merge pass compares them. */
-                int c = i == g->n_desired ? 1 : old == g->n ? -1 : cmp(&g->desired[i], &g->v[old].m);
+        /* Both lists are sorted, so one merge pass compares them. */
+        for (size_t i = 0; i < g->n_desired; i++) {
+                bool exists;
 
-                if (c > 0) {
+                while (old < g->n && cmp(&g->v[old].m, &g->desired[i]) < 0)
                         leave(g, &g->v[old++]);
-                        continue;
-                }
-                v[i] = reconcile_membership(g, &g->desired[i], c == 0 ? &g->v[old] : NULL);
-                old += c == 0;
-                i++;
+                exists = old < g->n && cmp(&g->v[old].m, &g->desired[i]) == 0;
+                v[i] = reconcile_membership(g, &g->desired[i], exists ? &g->v[old++] : NULL);
         }
+        while (old < g->n)
+                leave(g, &g->v[old++]);
         free(g->v);
         g->v = v;
         g->n = g->n_desired;

@@ -66,19 +66,38 @@ static bool fields_are_consistent(const struct ndp_msg *m)
         return memcmp(m->dst, group_prefix, sizeof(group_prefix)) == 0 && !m->has_lladdr;
 }
 
+/* A router decrements the hop limit, so a packet that still has the highest one was sent on this link. */
+static bool is_icmp_from_this_link(const uint8_t *frame)
+{
+        const uint8_t *ip6 = frame + IP6;
+        const bool is_ipv6 = eth_get_be16(frame + 12) == ETH_TYPE_IPV6 && ip6[0] >> 4 == 6;
+
+        return is_ipv6 && ip6[6] == NEXT_ICMP && ip6[7] == HOP_LIMIT;
+}
+
+static bool is_solicitation_or_advertisement(const uint8_t *icmp)
+{
+        const uint8_t type = icmp[0], code = icmp[1];
+
+        return (type == NDP_SOLICIT || type == NDP_ADVERT) && code == 0;
+}
+
 int ndp_parse(struct ndp_msg *ret, const uint8_t *frame, size_t len)
 {
         struct ndp_msg m = { .type = 0 };
         const uint8_t *ip6 = frame + IP6, *icmp = frame + ICMP6;
         size_t payload;
 
-        if (len < OPTIONS || eth_get_be16(frame + 12) != ETH_TYPE_IPV6 || ip6[0] >> 4 != 6)
+        if (len < OPTIONS)
                 return ERR_MALFORMED;
         payload = eth_get_be16(ip6 + 4);
-        if (payload < NDP_FIXED || payload > len - ICMP6 || ip6[6] != NEXT_ICMP || ip6[7] != HOP_LIMIT)
+        if (payload < NDP_FIXED || payload > len - ICMP6)
                 return ERR_MALFORMED;
-        if ((icmp[0] != NDP_SOLICIT && icmp[0] != NDP_ADVERT) || icmp[1] != 0 ||
-                checksum(ip6, icmp, payload) != 0)
+        if (!is_icmp_from_this_link(frame))
+                return ERR_MALFORMED;
+        if (!is_solicitation_or_advertisement(icmp))
+                return ERR_MALFORMED;
+        if (checksum(ip6, icmp, payload) != 0)
                 return ERR_MALFORMED;
         memcpy(m.eth_dst, frame, 6);
         memcpy(m.eth_src, frame + 6, 6);

@@ -110,6 +110,24 @@ static bool dump_done(struct netlink_monitor *l)
         return true;
 }
 
+/* Applies the datagram in l->bytes, and advances the dump. Returns true if on_change must be called. */
+static bool apply_datagram(struct netlink_monitor *l, size_t len)
+{
+        struct linktab_result result;
+        bool changed;
+
+        linktab_apply(l->tab, l->bytes, len, &result);
+        l->needs_dump |= result.needs_dump;
+        changed = result.changed && l->ready;
+        if (l->dump == DUMP_NONE)
+                return changed;
+        if (result.error < 0)
+                schedule_dump_retry(l);
+        else if (result.dump_done)
+                changed |= dump_done(l);
+        return changed;
+}
+
 /* Receives and applies one datagram. Returns -EAGAIN if none is waiting. */
 static int receive(struct netlink_monitor *l, bool *changed)
 {
@@ -119,7 +137,6 @@ static int receive(struct netlink_monitor *l, bool *changed)
                 .msg_name = &from, .msg_namelen = sizeof(from), .msg_iov = &iov, .msg_iovlen = 1
         };
         ssize_t len = recvmsg(l->fd, &msg, MSG_DONTWAIT);
-        struct linktab_result result;
 
         if (len < 0 && (errno == EAGAIN || errno == EINTR))
                 return -EAGAIN;
@@ -130,15 +147,7 @@ static int receive(struct netlink_monitor *l, bool *changed)
         }
         if (from.nl_pid != 0) /* accept messages from the kernel only */
                 return 0;
-        linktab_apply(l->tab, l->bytes, (size_t)len, &result);
-        if (result.needs_dump)
-                l->needs_dump = true;
-        if (result.changed && l->ready)
-                *changed = true;
-        if (result.error < 0 && l->dump != DUMP_NONE)
-                schedule_dump_retry(l);
-        else if (result.dump_done && l->dump != DUMP_NONE && dump_done(l))
-                *changed = true;
+        *changed |= apply_datagram(l, (size_t)len);
         return 0;
 }
 

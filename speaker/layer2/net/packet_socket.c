@@ -115,6 +115,16 @@ static bool iface_has_changed(const struct packet_socket *ps, int status)
                 strcmp(name, ps->open_name) != 0;
 }
 
+static const char *activation_error(pcap_t *p, int status)
+{
+        switch (status) {
+        case PCAP_ERROR_PERM_DENIED:
+                return "no permission for a packet socket (capability NET_RAW); " PACKET_SOCKET_NET_RAW_FIX;
+        case PCAP_ERROR: return pcap_geterr(p);
+        default: return pcap_statustostr(status);
+        }
+}
+
 /* Opens one socket; runs in the thread pool. Sets ps->pcap on success and ps->error on failure, and updates
  * ps->iface_changed. */
 static void *open_one(void *arg)
@@ -138,11 +148,7 @@ static void *open_one(void *arg)
         (void)pcap_set_tstamp_precision(p, PCAP_TSTAMP_PRECISION_NANO);
         status = pcap_activate(p);
         if (status < 0)
-                (void)err_set(&ps->error, 0, "%s: %s", ps->open_name,
-                        status == PCAP_ERROR_PERM_DENIED
-                                ? "no permission for a packet socket (capability NET_RAW); " PACKET_SOCKET_NET_RAW_FIX
-                                : status == PCAP_ERROR ? pcap_geterr(p)
-                                                       : pcap_statustostr(status));
+                (void)err_set(&ps->error, 0, "%s: %s", ps->open_name, activation_error(p, status));
         else if (pcap_setnonblock(p, 1, text) < 0)
                 (void)err_set(&ps->error, 0, "%s: %s", ps->open_name, text);
         else if (pcap_datalink(p) != DLT_EN10MB || !is_bound_to(pcap_fileno(p), ps->ifindex))
