@@ -27,17 +27,14 @@ static void on_set_answering(void *ctx, size_t vip, bool answers)
         struct engine_vip *v = &e->vips[vip];
 
         assert(vip < e->desired->n);
-        if (v->answering == answers)
-                return;
         assert(answers ? e->n_owned < e->desired->n : e->n_owned > 0);
-        v->answering = answers;
         e->n_owned += answers ? 1 : (size_t)-1;
         e->owned_changed = true;
         if (answers && !v->requests_pass)
                 engine_add_to_ranges(e, vip);
         /* Only the top two candidates join an IPv6 VIP's multicast group in advance. Any other node must
          * update its groups when it starts or stops answering. */
-        e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !v->in_top_two;
+        e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !engine_is_in_top(e, vip, 2);
         if (answers)
                 start_announcing(e, vip);
         else
@@ -49,11 +46,10 @@ static void on_set_proxying(void *ctx, size_t vip, bool proxies)
         struct engine *e = ctx;
         struct engine_vip *v = &e->vips[vip];
 
-        v->proxying = proxies;
         e->owned_changed = true;
         if (proxies && !v->requests_pass)
                 engine_add_to_ranges(e, vip);
-        e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !v->in_top_two;
+        e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !engine_is_in_top(e, vip, 2);
 }
 
 static void on_check_api(void *ctx)

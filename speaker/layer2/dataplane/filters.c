@@ -23,7 +23,7 @@ void engine_add_to_ranges(struct engine *e, size_t vip)
 
         e->ranges_changed = true;
         bpf_ranges_add(&e->vip_ranges[engine_family_index(ip)], ip);
-        if (v->requests_pass || !(v->answering || v->proxying || v->is_top_candidate || e->pass_all_requests))
+        if (v->requests_pass || !(e->pass_all_requests || engine_may_reply(e, vip, 1)))
                 return;
         v->requests_pass = true;
         e->n_requests_pass++;

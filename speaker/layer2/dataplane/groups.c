@@ -47,8 +47,7 @@ void engine_sync_groups(struct engine *e)
                 for (size_t k = 0; iface->family[ENGINE_V6].socket && k < e->desired->n; k++) {
                         const struct desired_vip *vip = &e->desired->vips[k];
 
-                        if (vip->ip.family == IP_V6 &&
-                                (e->vips[k].answering || e->vips[k].proxying || e->vips[k].in_top_two) &&
+                        if (vip->ip.family == IP_V6 && engine_may_reply(e, k, 2) &&
                                 engine_vip_allows_iface(vip, iface))
                                 v[n++] = (struct mcast_membership){ iface->index, iface->groups_gen,
                                         ndp_solicited_node_group(&vip->ip) };

@@ -80,13 +80,7 @@ struct engine_iface {
 struct engine_vip { /* The engine's state for the VIP at the same index in desired->vips. */
         struct series *counters; /* See dataplane_metrics_vip(). */
         unsigned claim_ifindex; /* The interface on which another host last claimed the VIP; 0 if none. */
-        bool answering; /* This node answers for the VIP. Otherwise this node is only a candidate. */
-        bool proxying; /* This node answers on behalf of the owner, whose speaker is away. */
         bool requests_pass; /* The packet filters pass every request for the VIP. */
-        /* This node is one of the top two candidates, so it joins the VIP's multicast group in advance and
-         * can take over at once. */
-        bool in_top_two;
-        bool is_top_candidate; /* This node is the first candidate, and will most likely own the VIP. */
 };
 
 struct engine_exclude_cache_entry { /* Cached result of matching one interface against the exclusion list. */
@@ -130,7 +124,7 @@ struct engine {
         uint64_t leaving_ms;
         bool owned_changed; /* Ownership has changed since the last apply_ownership_changes(). */
         size_t n_vips[ENGINE_N_FAMILIES]; /* Number of VIPs in the desired set, per address family. */
-        /* Number of VIPs with `answering` set, and with `requests_pass` set. */
+        /* Number of VIPs that this node answers for, and with `requests_pass` set. */
         size_t n_owned, n_requests_pass;
         struct dataplane_metrics metrics;
         struct dataplane_conf conf; /* With the defaults filled in. */
@@ -208,6 +202,17 @@ static inline const struct desired_vip *engine_find_vip(
                 *ret = &e->vips[v - e->desired->vips];
         return v;
 }
+
+/* Only the failover state machine stores which VIPs this node answers for. */
+static inline bool engine_is_answering(const struct engine *e, size_t vip)
+{
+        return failover_state_answers(failover_get_state(e->failover, vip));
+}
+
+/* True if this node replies for the VIP, for itself or on the owner's behalf, or is among its first @n candidates
+ * and so may have to reply at any moment. In state.c. */
+bool engine_may_reply(const struct engine *e, size_t vip, size_t n);
+bool engine_is_in_top(const struct engine *e, size_t vip, size_t n);
 
 static inline bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *iface)
 {

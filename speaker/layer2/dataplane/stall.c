@@ -25,7 +25,7 @@ bool engine_check_stall(struct engine *e)
         for (size_t i = 0; i < e->desired->n; i++)
                 /* A VIP that this node still answers for after failover_on_stall() can have no other owner.
                  * Announce it again, because a resumed machine may be attached elsewhere in the network. */
-                if (e->vips[i].answering)
+                if (engine_is_answering(e, i))
                         announce_restart(e->announce, &e->desired->vips[i].ip);
         engine_failover_tick_soon(e);
         engine_send_announcements_soon(e);

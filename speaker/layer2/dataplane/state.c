@@ -11,6 +11,25 @@
 
 const enum ip_family engine_families[ENGINE_N_FAMILIES] = { IP_V4, IP_V6 };
 
+bool engine_is_in_top(const struct engine *e, size_t vip, size_t n)
+{
+        const struct candidate_list *candidates = e->desired->vips[vip].candidates;
+
+        if (!candidates)
+                return true;
+        for (size_t i = 0; i < MIN(candidate_list_count(candidates), n); i++)
+                if (strcmp(candidates->entries[i].node, e->conf.node) == 0)
+                        return true;
+        return false;
+}
+
+bool engine_may_reply(const struct engine *e, size_t vip, size_t n)
+{
+        const enum failover_state state = failover_get_state(e->failover, vip);
+
+        return failover_state_answers(state) || state == FAILOVER_PROXYING || engine_is_in_top(e, vip, n);
+}
+
 void engine_emit(struct engine *e, struct dataplane_event ev)
 {
         e->conf.on_event(e->conf.ctx, &ev);

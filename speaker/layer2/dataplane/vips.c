@@ -31,36 +31,24 @@ static bool lost_shared_interface(
         return false;
 }
 
-/* True if this node is among the first @n candidates, and so may have to answer at any moment. Also true if
- * the VIP has no candidate list. */
-static bool is_in_top(const struct engine *e, const struct desired_vip *v, size_t n)
-{
-        for (size_t i = 0; i < candidate_list_count(v->candidates) && i < n; i++)
-                if (strcmp(v->candidates->entries[i].node, e->conf.node) == 0)
-                        return true;
-        return !v->candidates;
-}
-
 /* Updates the engine's state @v for the VIP's new entry @now. @old is the previous entry, or NULL for a new
  * VIP. */
 static void update_vip_state(
         struct engine *e, struct engine_vip *v, const struct desired_vip *old, const struct desired_vip *now)
 {
         if (!old) {
-                *v = (struct engine_vip){ .answering = false };
+                *v = (struct engine_vip){ .counters = NULL };
                 e->n_vips[engine_family_index(&now->ip)]++;
-        } else if (v->answering && (gained_interface(old, now) || lost_shared_interface(e, old, now))) {
+        } else if (gained_interface(old, now) || lost_shared_interface(e, old, now)) {
+                /* The schedule ignores a VIP that this node does not own. */
                 announce_restart(e->announce, &now->ip);
         }
-        v->in_top_two = is_in_top(e, now, 2);
-        v->is_top_candidate = is_in_top(e, now, 1);
 }
 
 static void forget_vip(struct engine *e, size_t vip)
 {
         const struct ip *ip = &e->desired->vips[vip].ip;
 
-        assert(!e->vips[vip].answering); /* The failover state machine has already withdrawn the VIP. */
         assert(e->n_vips[engine_family_index(ip)] > 0);
         e->n_vips[engine_family_index(ip)]--;
         if (e->vips[vip].counters)
