@@ -1,110 +1,130 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs the announcement schedule (net/announce.h): keeps the schedule's list of interfaces up to date, and
- * sends the announcements that are due. Also tracks which interfaces share a LAN, because a change requires
- * new announcements. */
+/* Runs the announcement schedule: keeps its VIPs and interfaces up to date, and sends what is due. */
+#include "speaker/layer2/dataplane/announcer.h"
+
 #include <errno.h>
 
-#include "speaker/layer2/dataplane/internal.h"
+#include "common/runtime/timer.h"
 #include "speaker/layer2/net/arp.h"
 #include "speaker/layer2/net/ndp.h"
 
 #define ANNOUNCE_BATCH 32 /* Maximum number of announcements sent before the loop polls the sockets again. */
 #define FRAME_MAX      MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)
 
-static void on_announce_timer(uv_timer_t *t);
+/* ---- the schedule ---- */
 
-/* ---- interfaces in the schedule ---- */
-
-void engine_sync_schedule(struct engine *e)
+void announcer_start_vip(struct dataplane_announcer *a, size_t vip)
 {
-        for (size_t i = 0; i < e->n_ifaces; i++) {
-                struct engine_iface *iface = e->ifaces[i];
+        const struct ip *ip = &a->vips->desired->vips[vip].ip;
+        struct dataplane_vip *v = &a->vips->v[vip];
 
-                for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
-                        struct engine_iface_family *fam = &iface->family[f];
-                        bool on = engine_can_send(fam);
+        if (!v->counters)
+                v->counters = dataplane_metrics_vip(a->metrics, ip);
+        announce_add(a->schedule, ip);
+}
 
-                        if (on && (!fam->scheduled || iface->reannounce)) {
-                                announce_add_iface(e->announce, engine_families[f], iface->index);
+void announcer_stop_vip(struct dataplane_announcer *a, size_t vip)
+{
+        announce_remove(a->schedule, &a->vips->desired->vips[vip].ip);
+}
+
+void announcer_restart_vip(struct dataplane_announcer *a, const struct ip *ip)
+{
+        announce_restart(a->schedule, ip);
+}
+
+static void unschedule(struct dataplane_announcer *a, struct dataplane_iface *iface, unsigned f)
+{
+        if (iface->family[f].scheduled)
+                announce_remove_iface(a->schedule, family_at(f), iface->index);
+        iface->family[f].scheduled = false;
+}
+
+void announcer_remove_gone_ifaces(struct dataplane_announcer *a)
+{
+        for (size_t i = 0; i < a->ifaces->n; i++)
+                for (unsigned f = 0; f < N_FAMILIES; f++)
+                        if (a->ifaces->v[i]->gone)
+                                unschedule(a, a->ifaces->v[i], f);
+}
+
+void announcer_sync_ifaces(struct dataplane_announcer *a)
+{
+        for (size_t i = 0; i < a->ifaces->n; i++) {
+                struct dataplane_iface *iface = a->ifaces->v[i];
+
+                for (unsigned f = 0; f < N_FAMILIES; f++) {
+                        struct dataplane_iface_family *fam = &iface->family[f];
+
+                        if (!iface_can_send(fam)) {
+                                unschedule(a, iface, f);
+                        } else if (!fam->scheduled || iface->reannounce) {
+                                announce_add_iface(a->schedule, family_at(f), iface->index);
                                 fam->scheduled = true;
-                        } else if (!on && fam->scheduled) {
-                                announce_remove_iface(e->announce, engine_families[f], iface->index);
-                                fam->scheduled = false;
                         }
                 }
                 iface->reannounce = false;
         }
-        engine_failover_on_ifaces(e);
+        if (ifaces_any_socket_opening(a->ifaces))
+                a->ifaces->opening_ms = uv_now(a->loop);
 }
 
-void engine_update_shared_flags(struct engine *e)
+void announcer_on_segments_changed(struct dataplane_announcer *a)
 {
-        unsigned n = 0;
-
-        for (size_t i = 0; i < e->n_ifaces; i++) {
-                e->ifaces[i]->shared = segment_is_shared(e->segment, e->ifaces[i]->index);
-                n += e->ifaces[i]->shared;
-        }
-        series_set(e->metrics.shared, n);
+        ifaces_on_segments_changed(a->ifaces);
+        announcer_sync_ifaces(a);
+        announcer_send_soon(
+                a); /* Deferred, because the caller may be in the middle of sending an announcement. */
 }
 
-void engine_reannounce_on_shared(struct engine *e)
+static bool may_announce(void *ctx, const struct ip *ip, unsigned ifindex)
 {
-        for (size_t i = 0; i < e->n_ifaces; i++)
-                e->ifaces[i]->reannounce |= e->ifaces[i]->shared;
+        const struct dataplane_announcer *a = ctx;
+        const struct desired_vip *v = desired_find(a->vips->desired, ip);
+        const struct dataplane_iface *iface = ifaces_find(a->ifaces, ifindex);
+
+        if (!v || !iface)
+                return false;
+        if (!failover_may_announce(a->vips->failover, vips_index(a->vips, v), uv_now(a->loop)))
+                return false;
+        return iface_can_announce(v, iface) && iface_is_preferred(v, iface);
 }
 
-void engine_segments_changed(struct engine *e)
+static unsigned primary_iface(void *ctx, const struct ip *ip)
 {
-        /* Re-announce on interfaces that shared a LAN before, and on interfaces that share a LAN now. */
-        engine_reannounce_on_shared(e);
-        engine_update_shared_flags(e);
-        engine_reannounce_on_shared(e);
-        engine_sync_schedule(e);
-        /* Deferred, because the caller may be in the middle of sending an announcement. */
-        engine_send_announcements_soon(e);
+        const struct dataplane_announcer *a = ctx;
+        const struct desired_vip *v = desired_find(a->vips->desired, ip);
+
+        return v ? ifaces_primary_index(a->ifaces, v) : 0;
 }
 
 /* ---- sending ---- */
 
-bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
-{
-        struct engine *e = engine;
-        const struct desired_vip *v = desired_find(e->desired, ip);
-        const struct engine_iface *iface = engine_find_iface(e, ifindex);
-
-        return v && iface &&
-                failover_may_announce(e->failover, (size_t)(v - e->desired->vips), uv_now(e->loop)) &&
-                engine_can_announce_on(v, iface) && engine_is_preferred_iface(e, v, iface);
-}
-
 /* True if interface @index can receive frames of the address family of @sender, which is the struct
- * engine_iface_family that sent an announcement. An interface has sockets only for the families of the VIPs
+ * dataplane_iface_family that sent an announcement. An interface has sockets only for the families of the VIPs
  * that it may announce. */
 static bool can_receive(const void *sender, unsigned index)
 {
-        const struct engine_iface_family *fam = sender;
-        const struct engine_iface *iface = engine_find_iface(fam->iface->engine, index);
+        const struct dataplane_iface_family *fam = sender;
+        const struct dataplane_iface *iface = ifaces_find(fam->iface->table, index);
 
-        return iface && engine_can_send(&iface->family[fam - fam->iface->family]);
+        return iface && iface_can_send(&iface->family[fam - fam->iface->family]);
 }
 
 /* Returns false if the announcement must be retried. */
-static bool engine_send_announcement(struct engine *e, const struct announce_item *item)
+static bool send_announcement(struct dataplane_announcer *a, const struct announce_item *item)
 {
-        struct engine_iface *iface = engine_find_iface(e, item->ifindex);
+        struct dataplane_iface *iface = ifaces_find(a->ifaces, item->ifindex);
         bool v6 = item->ip.family == IP_V6;
         uint8_t out[FRAME_MAX];
-        struct engine_vip *vip = NULL;
+        const struct desired_vip *v = desired_find(a->vips->desired, &item->ip);
         int r = 0;
 
-        assert(iface && iface->family[v6].socket); /* engine_should_announce() has just accepted this item. */
+        assert(v && iface && iface->family[v6].socket); /* may_announce() has just accepted this item. */
         /* Retry when the current packet filter has been attached to this socket. The outdated filter would
          * drop the requests that the announcement may trigger. */
-        if (iface->family[v6].filter_gen != e->filter_gen[v6])
+        if (iface->family[v6].filter_gen != a->filters->current[v6].gen)
                 return false;
-        /* engine_should_announce() has just found both the VIP and the interface. */
-        (void)engine_find_vip(e, &item->ip, &vip);
         for (unsigned form = ANNOUNCE_AS_REQUEST; form <= ANNOUNCE_AS_REPLY && r != -ENOBUFS && r != -EAGAIN;
                 form <<= 1) {
                 if (!(item->forms & form))
@@ -116,44 +136,69 @@ static bool engine_send_announcement(struct engine *e, const struct announce_ite
                                 form == ANNOUNCE_AS_REQUEST ? ARP_REQUEST : ARP_REPLY);
                 r = packet_socket_send(iface->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
                 if (r == 0)
-                        series_count(vip->counters, DATAPLANE_VIP_GRATUITOUS);
+                        series_count(a->vips->v[vips_index(a->vips, v)].counters, DATAPLANE_VIP_GRATUITOUS);
         }
         if (r == 0 && iface->shared &&
                 segment_record_sent(
-                        e->segment, iface->index, uv_now(e->loop), can_receive, &iface->family[v6]))
-                engine_segments_changed(e);
+                        a->ifaces->segment, iface->index, uv_now(a->loop), can_receive, &iface->family[v6]))
+                announcer_on_segments_changed(a);
         return r != -ENOBUFS && r != -EAGAIN;
 }
 
-void engine_send_announcements(struct engine *e)
+static void on_timer(uv_timer_t *t)
 {
-        uint64_t now = uv_now(e->loop), due;
+        announcer_send(container_of(t, struct dataplane_announcer, timer));
+}
+
+void announcer_send(struct dataplane_announcer *a)
+{
+        uint64_t now = uv_now(a->loop), due;
         struct announce_item item;
 
-        /* A link that has come back may belong to a node that has been replaced meanwhile. */
-        if (engine_check_stall(e) || e->links_changed) {
-                engine_send_announcements_soon(e);
+        if (a->paused || stall_is_recent(a->stall)) {
+                announcer_send_soon(a);
                 return;
         }
-        for (unsigned n = 0; n < ANNOUNCE_BATCH && announce_pop(e->announce, now, &item); n++)
-                if (!engine_send_announcement(e, &item))
-                        announce_retry(e->announce, &item, now);
-        due = announce_deadline(e->announce);
+        for (unsigned n = 0; n < ANNOUNCE_BATCH && announce_pop(a->schedule, now, &item); n++)
+                if (!send_announcement(a, &item))
+                        announce_retry(a->schedule, &item, now);
+        due = announce_deadline(a->schedule);
         if (due == UINT64_MAX)
-                (void)uv_timer_stop(&e->announce_timer);
+                (void)uv_timer_stop(&a->timer);
         else
-                timer_at(&e->announce_timer, on_announce_timer, due);
+                timer_at(&a->timer, on_timer, due);
 }
 
-void engine_send_announcements_soon(struct engine *e)
+void announcer_send_soon(struct dataplane_announcer *a)
 {
-        timer_soon(&e->announce_timer, on_announce_timer);
+        timer_soon(&a->timer, on_timer);
 }
 
-static void on_announce_timer(uv_timer_t *t)
-{
-        struct engine *e = container_of(t, struct engine, announce_timer);
+/* ---- lifecycle ---- */
 
-        if (!e->closer.closing)
-                engine_send_announcements(e);
+int announcer_init(struct dataplane_announcer *a, const struct dataplane_conf *conf, struct rng *rng)
+{
+        const struct announce_conf schedule = {
+                .refresh_ms = conf->refresh_ms,
+                .rate_s = conf->max_frames_s,
+                .limit_s = conf->announce_rate,
+                .rng = rng,
+                .may_announce = may_announce,
+                .primary_iface = primary_iface,
+                .ctx = a,
+        };
+
+        a->has_rate_limit = conf->announce_rate > 0;
+        (void)uv_timer_init(a->loop, &a->timer); /* Never fails. */
+        return announce_new(&a->schedule, &schedule);
+}
+
+void announcer_close(struct dataplane_announcer *a, struct closer *closer)
+{
+        closer_close_handle(closer, &a->timer);
+}
+
+void announcer_fini(struct dataplane_announcer *a)
+{
+        a->schedule = announce_free(a->schedule);
 }

@@ -1,87 +1,124 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Drives the failover state machine (failover/failover.h): passes it desired sets and received frames, runs
- * its timer, and applies its decisions. */
+/* Implements failover_io.h. */
+#include "speaker/layer2/dataplane/failover_io.h"
+
 #include <string.h>
 
-#include "speaker/layer2/dataplane/internal.h"
+#include "common/runtime/timer.h"
 
-#define SOCKET_WAIT_MS 1000
+/* Probes wait at most this long for packet sockets that are opening, on which replies would be missed. */
+#define SOCKET_WAIT_MS   1000
+#define LEAVE_TIMEOUT_MS 1200 /* Slightly longer than the one second allowed for a handover. */
 
-/* ---- callbacks from the failover state machine ---- */
+/* ---- decisions of the state machine ---- */
 
-/* Adds a VIP to the announcement schedule. Each VIP is added when this node starts to answer for it, so that
- * the cost for one VIP is independent of the number of VIPs. */
-static void start_announcing(struct engine *e, size_t vip)
+static void on_set_replying(void *ctx, size_t vip, bool replies)
 {
-        const struct ip *ip = &e->desired->vips[vip].ip;
-        struct engine_vip *v = &e->vips[vip];
+        struct failover_io *io = ctx;
 
-        if (!v->counters)
-                v->counters = dataplane_metrics_vip(&e->metrics, ip);
-        announce_add(e->announce, ip);
+        assert(vip < io->vips->desired->n);
+        io->owned_changed = true;
+        if (replies)
+                filters_on_replying(io->filters, vip);
+        groups_on_replying_changed(io->groups, vip);
 }
 
 static void on_set_answering(void *ctx, size_t vip, bool answers)
 {
-        struct engine *e = ctx;
-        struct engine_vip *v = &e->vips[vip];
+        struct failover_io *io = ctx;
 
-        assert(vip < e->desired->n);
-        assert(answers ? e->n_owned < e->desired->n : e->n_owned > 0);
-        e->n_owned += answers ? 1 : (size_t)-1;
-        e->owned_changed = true;
-        if (answers && !v->requests_pass)
-                engine_add_to_ranges(e, vip);
-        /* Only the top two candidates join an IPv6 VIP's multicast group in advance. Any other node must
-         * update its groups when it starts or stops answering. */
-        e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !engine_is_in_top(e, vip, 2);
-        if (answers)
-                start_announcing(e, vip);
-        else
-                announce_remove(e->announce, &e->desired->vips[vip].ip);
-}
-
-static void on_set_proxying(void *ctx, size_t vip, bool proxies)
-{
-        struct engine *e = ctx;
-        struct engine_vip *v = &e->vips[vip];
-
-        e->owned_changed = true;
-        if (proxies && !v->requests_pass)
-                engine_add_to_ranges(e, vip);
-        e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !engine_is_in_top(e, vip, 2);
-}
-
-static void on_check_api(void *ctx)
-{
-        struct engine *e = ctx;
-
-        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_CHECK_API });
-}
-
-static void on_read_pod(void *ctx, const char *node)
-{
-        engine_emit(ctx, (struct dataplane_event){ DATAPLANE_READ_POD, .node = node });
+        on_set_replying(io, vip, answers);
+        if (answers) {
+                assert(io->n_owned < io->vips->desired->n);
+                io->n_owned++;
+                announcer_start_vip(io->announcer, vip);
+        } else {
+                assert(io->n_owned > 0);
+                io->n_owned--;
+                announcer_stop_vip(io->announcer, vip);
+        }
 }
 
 static void on_announce(void *ctx, size_t vip)
 {
-        struct engine *e = ctx;
+        struct failover_io *io = ctx;
 
-        announce_restart(e->announce, &e->desired->vips[vip].ip);
-        engine_send_announcements_soon(e);
+        announcer_restart_vip(io->announcer, &io->vips->desired->vips[vip].ip);
+        announcer_send_soon(io->announcer);
 }
 
 static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 {
-        struct engine *e = ctx;
-        bool checks_owner = mac && failover_get_state(e->failover, vip) != FAILOVER_VERIFYING;
+        struct failover_io *io = ctx;
+        const bool checks_owner = mac && failover_get_state(io->failover, vip) != FAILOVER_VERIFYING;
+        const bool may_wait = uv_now(io->loop) - io->ifaces->opening_ms < SOCKET_WAIT_MS;
 
-        if (uv_now(e->loop) - e->opening_ms < SOCKET_WAIT_MS && engine_any_socket_opening(e))
+        if (may_wait && ifaces_any_socket_opening(io->ifaces))
                 return 0;
-        return engine_send_probe(
-                e, &e->desired->vips[vip], mac, checks_owner ? ENGINE_PROBE_CHECK : ENGINE_PROBE_CONFLICT);
+        return announcer_send_probe(
+                io->announcer, vip, mac, checks_owner ? PROBE_TYPE_CHECK : PROBE_TYPE_CONFLICT);
 }
+
+static bool on_check(void *ctx, const struct failover_check *check)
+{
+        struct failover_io *io = ctx;
+
+        return checks_send(io->checks, check);
+}
+
+/* A message on the LAN is always encrypted, because any client could send one. */
+static void on_send(void *ctx, const struct failover_route *to, const uint8_t *bytes, size_t n)
+{
+        CLEANUP(buf_fini) struct buf sealed = BUF_INIT;
+        struct failover_io *io = ctx;
+        struct memberlist *ml = io->membership ? membership_transport(io->membership) : NULL;
+
+        if (!ml)
+                return;
+        if (to->ip.family != IP_NONE)
+                memberlist_send_user(ml, &(struct swim_addr){ to->ip, to->port }, bytes, n);
+        else if (memberlist_seal(ml, bytes, n, &sealed) == 0)
+                checks_send_message(io->checks, to, (const uint8_t *)sealed.p, sealed.len);
+}
+
+/* ---- questions of the state machine ---- */
+
+static void get_link(void *ctx, size_t vip, struct failover_link *ret)
+{
+        const struct failover_io *io = ctx;
+
+        *ret = ifaces_best_link(io->ifaces, &io->vips->desired->vips[vip], io->require_subnet);
+}
+
+static bool is_gateway(void *ctx, size_t vip, const uint8_t mac[static 6])
+{
+        struct failover_io *io = ctx;
+
+        return checks_is_gateway(io->checks, vip, mac);
+}
+
+static const char *find_node(void *ctx, size_t vip, const uint8_t mac[static 6])
+{
+        struct failover_io *io = ctx;
+
+        return checks_find_node(io->checks, vip, mac);
+}
+
+static void on_check_api(void *ctx)
+{
+        const struct failover_io *io = ctx;
+
+        events_emit(io->events, (struct dataplane_event){ .type = DATAPLANE_CHECK_API });
+}
+
+static void on_read_pod(void *ctx, const char *node)
+{
+        const struct failover_io *io = ctx;
+
+        events_emit(io->events, (struct dataplane_event){ DATAPLANE_READ_POD, .node = node });
+}
+
+/* ---- events of the state machine ---- */
 
 static bool ends_probing(const struct failover_event *ev)
 {
@@ -95,9 +132,9 @@ static bool ends_probing(const struct failover_event *ev)
 }
 
 /* Reports whether another host answered the probes for a VIP that has desired_vip.probe_first set. */
-static void notify_probe_result(struct engine *e, const struct failover_event *ev)
+static void notify_probe_result(struct failover_io *io, const struct failover_event *ev)
 {
-        const struct desired_vip *v = desired_find(e->desired, &ev->ip);
+        const struct desired_vip *v = desired_find(io->vips->desired, &ev->ip);
         struct dataplane_probe_result result = { .ip = ev->ip,
                 .answered = ev->type != FAILOVER_EVENT_ACQUIRED };
         const bool is_saved = v && v->probe_first;
@@ -110,7 +147,7 @@ static void notify_probe_result(struct engine *e, const struct failover_event *e
         if (ev->type != FAILOVER_EVENT_ACQUIRED && failover_state_answers(ev->state))
                 return;
         memcpy(result.mac, ev->mac, sizeof(result.mac));
-        engine_emit(e,
+        events_emit(io->events,
                 (struct dataplane_event){
                         .type = DATAPLANE_PROBE_RESULTS, .probe_results = &result, .n_probe_results = 1 });
 }
@@ -118,173 +155,211 @@ static void notify_probe_result(struct engine *e, const struct failover_event *e
 static void on_event(void *ctx, const struct failover_event *ev)
 {
         struct failover_event copy = *ev;
-        struct engine *e = ctx;
-        struct engine_vip *vip = NULL;
-        const struct engine_iface *iface =
-                engine_find_vip(e, &ev->ip, &vip) ? engine_find_iface(e, vip->claim_ifindex) : NULL;
+        struct failover_io *io = ctx;
+        const struct desired_vip *v = desired_find(io->vips->desired, &ev->ip);
+        const struct dataplane_iface *iface =
+                v ? ifaces_find(io->ifaces, io->vips->v[vips_index(io->vips, v)].claim_ifindex) : NULL;
 
-        notify_probe_result(e, ev);
+        notify_probe_result(io, ev);
         if (iface)
                 memcpy(copy.link, iface->name, sizeof(copy.link));
-        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &copy });
+        events_emit(io->events, (struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &copy });
 }
+
+/* ---- the timer ---- */
 
 /* Updates the packet filters and multicast groups, and sends the announcements that are due. One call covers
  * all ownership changes since the previous call. */
-static void apply_ownership_changes(struct engine *e)
+static void apply_ownership_changes(struct failover_io *io)
 {
-        if (e->ranges_changed) {
-                engine_compile_filters(e);
-                engine_attach_filters(e);
-        }
-        e->owned_changed = false;
-        series_set(e->metrics.owned, (double)e->n_owned);
-        engine_sync_groups(e);
-        engine_send_announcements(e);
+        if (filters_compile(io->filters))
+                filters_attach(io->filters);
+        io->owned_changed = false;
+        series_set(io->metrics->owned, (double)io->n_owned);
+        groups_sync(io->groups);
+        failover_io_check_stall(io);
+        announcer_send(io->announcer);
 }
 
-static void on_failover_timer(uv_timer_t *t);
-
-static void arm_timer(struct engine *e)
+static void report_if_left(struct failover_io *io)
 {
-        timer_at(&e->failover_timer, on_failover_timer,
-                MIN(failover_deadline(e->failover), uv_now(e->loop) + e->stall_ms * 2 / 5));
-}
-
-static void on_failover_timer(uv_timer_t *t)
-{
-        struct engine *e = container_of(t, struct engine, failover_timer);
-
-        if (e->closer.closing)
+        if (!io->cluster_left)
                 return;
-        if (engine_check_stall(e)) {
-                engine_failover_tick_soon(e);
+        if (!failover_is_idle(io->failover) && uv_now(io->loop) - io->leaving_ms < LEAVE_TIMEOUT_MS)
                 return;
-        }
-        failover_tick(e->failover, uv_now(e->loop));
-        e->links_changed = false;
-        if (e->owned_changed)
-                apply_ownership_changes(e);
-        if (e->membership)
-                membership_after_tick(e->membership);
-        engine_notify_node_status(e);
-        engine_check_left(e);
-        arm_timer(e);
+        io->cluster_left = false;
+        events_emit(io->events, (struct dataplane_event){ .type = DATAPLANE_LEFT });
 }
 
-void engine_failover_tick_soon(struct engine *e)
+static void on_timer(uv_timer_t *t)
+{
+        struct failover_io *io = container_of(t, struct failover_io, timer);
+
+        failover_io_check_stall(io);
+        if (stall_is_recent(io->stall)) {
+                failover_io_tick_soon(io);
+                return;
+        }
+        failover_tick(io->failover, uv_now(io->loop));
+        io->announcer->paused = false;
+        if (io->owned_changed)
+                apply_ownership_changes(io);
+        if (io->membership)
+                membership_after_tick(io->membership);
+        node_status_report(
+                io->node_status, io->membership && membership_is_joined(io->membership), io->leaving);
+        report_if_left(io);
+        timer_at(t, on_timer,
+                MIN(failover_deadline(io->failover), uv_now(io->loop) + io->stall->limit_ms * 2 / 5));
+}
+
+void failover_io_tick_soon(struct failover_io *io)
 {
         /* Restarting a timer that is about to fire would let a stream of inputs postpone it. */
-        if (!uv_is_active((uv_handle_t *)&e->failover_timer) || uv_timer_get_due_in(&e->failover_timer) > 1)
-                timer_soon(&e->failover_timer, on_failover_timer);
+        if (!uv_is_active((uv_handle_t *)&io->timer) || uv_timer_get_due_in(&io->timer) > 1)
+                timer_soon(&io->timer, on_timer);
 }
 
-void engine_failover_on_input(struct engine *e)
+/* ---- inputs ---- */
+
+void failover_io_on_input(struct failover_io *io)
 {
-        if (e->owned_changed || e->links_changed || e->leaving ||
-                failover_deadline(e->failover) < uv_now(e->loop) + uv_timer_get_due_in(&e->failover_timer))
-                engine_failover_tick_soon(e);
+        const bool is_due_sooner =
+                failover_deadline(io->failover) < uv_now(io->loop) + uv_timer_get_due_in(&io->timer);
+
+        if (io->owned_changed || io->leaving || is_due_sooner)
+                failover_io_tick_soon(io);
 }
 
-/* ---- inputs to the failover state machine ---- */
-
-int engine_failover_new(struct engine *e)
+void failover_io_on_desired(struct failover_io *io)
 {
-        struct failover_conf conf = {
-                .node = e->conf.node ? e->conf.node : "",
-                .use_memberlist = e->conf.gossip != NULL,
-                .require_subnet = e->conf.require_subnet,
-                .policy = e->conf.policy,
-                .probes = e->conf.probes,
-                .probe_gap_ms = e->conf.probe_gap_ms ? e->conf.probe_gap_ms : FAILOVER_PROBE_GAP_MS,
-                .failover_ms = e->conf.failover_ms,
-                .restart_grace_ms = e->conf.restart_grace_ms,
-                .forwarding = e->conf.forwarding,
-                .failback_ms = e->conf.failback_ms,
-                .initial_failback_ms = e->conf.initial_failback_ms,
+        io->owned_changed = true;
+        failover_io_tick_soon(io);
+}
+
+void failover_io_on_links(struct failover_io *io)
+{
+        failover_on_links(io->failover);
+        io->announcer->paused = true;
+        failover_io_tick_soon(io);
+}
+
+void failover_io_check_stall(struct failover_io *io)
+{
+        if (!stall_detect(io->stall))
+                return;
+        failover_on_stall(io->failover, uv_now(io->loop));
+        /* A VIP that this node still answers for can have no other owner. Announce it again, because a resumed machine
+ * may be attached elsewhere in the network. */
+        for (size_t i = 0; i < io->vips->desired->n; i++)
+                if (vips_is_answering(io->vips, i))
+                        announcer_restart_vip(io->announcer, &io->vips->desired->vips[i].ip);
+        failover_io_tick_soon(io);
+        announcer_send_soon(io->announcer);
+}
+
+void failover_io_on_members(void *ctx)
+{
+        failover_io_tick_soon(ctx);
+}
+
+void failover_io_on_datagram(void *ctx, const struct failover_route *from, const uint8_t *bytes, size_t n)
+{
+        struct failover_io *io = ctx;
+
+        failover_io_check_stall(io);
+        failover_on_message(io->failover, from, bytes, n, uv_now(io->loop));
+        failover_io_on_input(io);
+}
+
+void failover_io_on_lan_message(void *ctx, const struct failover_route *from, const uint8_t *bytes, size_t n)
+{
+        struct failover_io *io = ctx;
+        struct memberlist_bytes plain;
+
+        if (!io->membership)
+                return;
+        if (memberlist_unseal(membership_transport(io->membership), bytes, n, &plain) < 0)
+                return;
+        failover_on_message(io->failover, from, plain.p, plain.n, uv_now(io->loop));
+        failover_io_on_input(io);
+}
+
+void failover_io_on_check_reply(void *ctx, const uint8_t mac[static 6], uint32_t token, bool reset)
+{
+        struct failover_io *io = ctx;
+
+        failover_on_check_reply(io->failover, mac, token, reset, uv_now(io->loop));
+        failover_io_on_input(io);
+}
+
+static void on_cluster_left(void *ctx)
+{
+        struct failover_io *io = ctx;
+
+        io->cluster_left = true;
+        failover_io_tick_soon(io);
+}
+
+void failover_io_leave(struct failover_io *io, bool pod_deleted)
+{
+        if (io->leaving)
+                return;
+        io->leaving = true;
+        io->leaving_ms = uv_now(io->loop);
+        failover_leave(io->failover, pod_deleted, io->leaving_ms);
+        if (io->membership)
+                membership_leave(io->membership, on_cluster_left, io);
+        else
+                io->cluster_left = true;
+        failover_io_tick_soon(io);
+}
+
+/* ---- lifecycle ---- */
+
+void failover_io_init(
+        struct failover_io *io, const struct dataplane_conf *conf, const uint64_t seed[static 3])
+{
+        const struct failover_conf machine = {
+                .node = conf->node ? conf->node : "",
+                .use_memberlist = conf->gossip != NULL,
+                .require_subnet = conf->require_subnet,
+                .policy = conf->policy,
+                .probes = conf->probes,
+                .probe_gap_ms = conf->probe_gap_ms ? conf->probe_gap_ms : FAILOVER_PROBE_GAP_MS,
+                .failover_ms = conf->failover_ms,
+                .restart_grace_ms = conf->restart_grace_ms,
+                .forwarding = conf->forwarding,
+                .failback_ms = conf->failback_ms,
+                .initial_failback_ms = conf->initial_failback_ms,
+                .seed = { seed[0], seed[1], seed[2] },
                 .set_answering = on_set_answering,
                 .announce = on_announce,
-                .set_proxying = on_set_proxying,
-                .get_link = engine_get_link,
+                .set_proxying = on_set_replying,
+                .get_link = get_link,
                 .probe = on_probe,
-                .check = engine_send_check,
-                .is_gateway = engine_is_gateway,
-                .find_node = engine_find_node,
-                .send = engine_send_message,
+                .check = on_check,
+                .is_gateway = is_gateway,
+                .find_node = find_node,
+                .send = on_send,
                 .check_api = on_check_api,
                 .read_pod = on_read_pod,
                 .event = on_event,
-                .ctx = e,
+                .ctx = io,
         };
-        int r = uv_random(NULL, NULL, conf.seed, sizeof(conf.seed), 0, NULL);
 
-        return r < 0 ? r : failover_new(&e->failover, &conf, uv_now(e->loop));
+        io->require_subnet = conf->require_subnet;
+        (void)!failover_new(&io->failover, &machine, uv_now(io->loop));
+        (void)uv_timer_init(io->loop, &io->timer); /* Never fails. */
+        failover_io_tick_soon(io);
 }
 
-void engine_report_api(struct engine *e, bool reachable)
+void failover_io_close(struct failover_io *io, struct closer *closer)
 {
-        assert(engine_on_own_thread(e));
-        if (e->closer.closing)
-                return;
-        failover_on_api_result(e->failover, reachable, uv_now(e->loop));
-        engine_failover_tick_soon(e);
+        closer_close_handle(closer, &io->timer);
 }
 
-void engine_report_pod(struct engine *e, const char *node, const struct failover_pod *pod)
+void failover_io_fini(struct failover_io *io)
 {
-        assert(engine_on_own_thread(e));
-        if (e->closer.closing)
-                return;
-        failover_on_pod(e->failover, node, pod, uv_now(e->loop));
-        engine_failover_tick_soon(e);
-}
-
-void engine_failover_set_desired(struct engine *e, const struct desired *d)
-{
-        (void)!failover_set_desired(e->failover, d, uv_now(e->loop));
-        /* Join the memberlist cluster on the first desired set, even if that set was restored from the state file. */
-        engine_join(e);
-}
-
-void engine_failover_on_applied(struct engine *e)
-{
-        e->opening_ms = uv_now(e->loop);
-        e->owned_changed = true;
-        engine_failover_tick_soon(e);
-        engine_selftest_on_applied(e);
-}
-
-static bool is_conflict(struct engine *e, size_t vip, const uint8_t mac[static 6])
-{
-        return failover_is_foreign_host(e->failover, vip, mac, uv_now(e->loop)) &&
-                !engine_may_be_node(e, vip, mac);
-}
-
-void engine_failover_on_announcement(struct engine_iface *iface, size_t vip, const struct frame_info *info)
-{
-        struct engine *e = iface->engine;
-
-        if (!engine_is_client_facing(e, &e->desired->vips[vip], iface)) {
-                dataplane_metrics_drop(&e->metrics, info->claimed.family == IP_V6, DATAPLANE_DROP_IRRELEVANT);
-                return;
-        }
-        e->vips[vip].claim_ifindex = iface->index;
-        engine_selftest_on_reply(iface, vip, info);
-        if (is_conflict(e, vip, info->sender_mac)) {
-                dataplane_metrics_drop(&e->metrics, info->claimed.family == IP_V6, DATAPLANE_DROP_CONFLICT);
-                series_count(e->vips[vip].counters, DATAPLANE_VIP_CONFLICTS);
-        }
-        failover_on_claim(e->failover, vip, info->sender_mac, info->eth_src, uv_now(e->loop));
-        engine_failover_on_input(e);
-}
-
-void engine_failover_on_probe(struct engine_iface *iface, size_t vip, const struct frame_info *info)
-{
-        struct engine *e = iface->engine;
-
-        if (linktab_by_mac(netlink_monitor_table(e->links), info->sender_mac) ||
-                !engine_is_client_facing(e, &e->desired->vips[vip], iface))
-                return;
-        failover_on_probe(e->failover, vip, info->sender_mac, uv_now(e->loop));
-        engine_failover_on_input(e);
+        io->failover = failover_free(io->failover);
 }

@@ -1,59 +1,97 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Determines which IPv6 solicited-node multicast groups each interface must join, and reports failed joins.
- * net/mcast.h joins and leaves the groups. */
+/* Implements groups.h. */
+#include "speaker/layer2/dataplane/groups.h"
+
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
-#include "common/base/alloc.h"
-#include "speaker/layer2/dataplane/internal.h"
+#include "common/base/array.h"
 #include "speaker/layer2/net/ndp.h"
 
 #define NETLINK_DELAY_MS 1000 /* Netlink is expected to report an interface change within this time. */
+/* This many candidates of a VIP join its group in advance, so that they can take over at once. */
+#define EARLY_CANDIDATES 2
 
-void engine_on_groups_result(void *ctx, size_t n_failed, int code)
+static void on_result(void *ctx, size_t n_failed, int code)
 {
-        struct engine *e = ctx;
-        uint64_t now = uv_now(e->loop);
+        struct dataplane_groups *g = ctx;
+        uint64_t now = uv_now(g->loop);
         char message[160];
 
-        if (n_failed == 0 || e->groups_failed == 0)
-                e->groups_failed_ms = now;
-        e->groups_failed = n_failed; /* The housekeeping timer retries the failed joins. */
-        if (n_failed == 0 || e->closer.closing)
+        if (n_failed == 0 || g->n_failed == 0)
+                g->failed_ms = now;
+        g->n_failed = n_failed;
+        if (n_failed == 0)
                 return;
         /* Do not warn yet. The interface was probably removed or lost IPv6, and the netlink notification is
          * still on its way. */
-        if ((code == -ENODEV || code == -EINVAL) && now - e->groups_failed_ms < NETLINK_DELAY_MS)
+        if ((code == -ENODEV || code == -EINVAL) && now - g->failed_ms < NETLINK_DELAY_MS)
                 return;
         (void)snprintf(message, sizeof(message), "cannot join %zu IPv6 multicast groups (%s)", n_failed,
                 err_name(code));
-        engine_warn(e, message);
+        events_warn(g->events, message);
 }
 
-void engine_sync_groups(struct engine *e)
+void groups_on_vips_changed(struct dataplane_groups *g)
 {
-        struct mcast_membership *v;
-        size_t room = 0, n = 0;
+        g->dirty = true;
+}
 
-        if (!e->groups_dirty)
+void groups_on_replying_changed(struct dataplane_groups *g, size_t vip)
+{
+        if (g->vips->desired->vips[vip].ip.family == IP_V6)
+                g->dirty |= !vips_is_in_top(g->vips, vip, EARLY_CANDIDATES);
+}
+
+static bool needs_group(const struct dataplane_vips *vips, size_t vip)
+{
+        if (vips->desired->vips[vip].ip.family != IP_V6)
+                return false;
+        return vips_is_replying(vips, vip) || vips_is_in_top(vips, vip, EARLY_CANDIDATES);
+}
+
+void groups_sync(struct dataplane_groups *g)
+{
+        struct mcast_membership *v = NULL;
+        size_t n = 0, cap = 0;
+
+        if (!g->dirty && !g->ifaces->groups_changed)
                 return;
-        for (size_t i = 0; i < e->n_ifaces; i++)
-                room += e->ifaces[i]->family[ENGINE_V6].socket ? e->n_vips[ENGINE_V6] : 0;
-        v = xcalloc(room + 1, sizeof(*v));
-        for (size_t i = 0; i < e->n_ifaces; i++) {
-                const struct engine_iface *iface = e->ifaces[i];
+        g->dirty = g->ifaces->groups_changed = false;
+        ARRAY_RESERVE(v, cap, 1); /* Even an empty list must be allocated. */
+        for (size_t k = 0; k < g->vips->desired->n; k++) {
+                const struct desired_vip *vip = &g->vips->desired->vips[k];
 
-                for (size_t k = 0; iface->family[ENGINE_V6].socket && k < e->desired->n; k++) {
-                        const struct desired_vip *vip = &e->desired->vips[k];
+                if (!needs_group(g->vips, k))
+                        continue;
+                for (size_t i = 0; i < g->ifaces->n; i++) {
+                        const struct dataplane_iface *iface = g->ifaces->v[i];
+                        const bool listens = iface->family[FAMILY_V6].socket && iface_is_allowed(vip, iface);
 
-                        if (vip->ip.family == IP_V6 && engine_may_reply(e, k, 2) &&
-                                engine_vip_allows_iface(vip, iface))
-                                v[n++] = (struct mcast_membership){ iface->index, iface->groups_gen,
-                                        ndp_solicited_node_group(&vip->ip) };
+                        if (!listens)
+                                continue;
+                        ARRAY_RESERVE(v, cap, n + 1);
+                        v[n++] = (struct mcast_membership){ iface->index, iface->groups_gen,
+                                ndp_solicited_node_group(&vip->ip) };
                 }
         }
-        assert(n <= room);
-        e->groups_dirty = false;
-        mcast_sync(e->groups, v, n);
+        mcast_sync(g->mcast, v, n);
+}
+
+void groups_retry_failed(struct dataplane_groups *g)
+{
+        if (g->n_failed == 0)
+                return;
+        g->dirty = true;
+        groups_sync(g);
+}
+
+void groups_init(struct dataplane_groups *g)
+{
+        g->mcast = mcast_new(g->loop, on_result, g);
+}
+
+void groups_close(struct dataplane_groups *g, struct closer *closer)
+{
+        mcast_close(TAKE(g->mcast), closer_unref, closer_ref(closer));
 }

@@ -3,18 +3,18 @@
  * state. */
 #include <string.h>
 
-#include "speaker/layer2/dataplane/internal.h"
+#include "speaker/layer2/dataplane/ifaces.h"
 
-struct engine_iface *engine_find_iface(const struct engine *e, unsigned index)
+struct dataplane_iface *ifaces_find(const struct dataplane_ifaces *t, unsigned index)
 {
-        size_t lo = 0, hi = e->n_ifaces;
+        size_t lo = 0, hi = t->n;
 
         while (lo < hi) {
                 size_t mid = lo + (hi - lo) / 2;
 
-                if (e->ifaces[mid]->index == index)
-                        return e->ifaces[mid];
-                if (e->ifaces[mid]->index < index)
+                if (t->v[mid]->index == index)
+                        return t->v[mid];
+                if (t->v[mid]->index < index)
                         lo = mid + 1;
                 else
                         hi = mid;
@@ -23,59 +23,58 @@ struct engine_iface *engine_find_iface(const struct engine *e, unsigned index)
 }
 
 /* Returns a sort key. Of several interfaces on one LAN, the interface with the lowest key replies for @ip. */
-static uint64_t iface_rank(const struct engine_iface *iface, const struct ip *ip)
+static uint64_t iface_rank(const struct dataplane_iface *iface, const struct ip *ip)
 {
         return (linktab_link_subnet_contains(iface->link, ip) ? 0 : (uint64_t)1 << 32) + iface->index;
 }
 
-bool engine_can_announce_on(const struct desired_vip *v, const struct engine_iface *iface)
+bool iface_can_announce(const struct desired_vip *v, const struct dataplane_iface *iface)
 {
-        return engine_can_send(&iface->family[engine_family_index(&v->ip)]) &&
-                engine_vip_allows_iface(v, iface);
+        return iface_can_send(&iface->family[family_index(&v->ip)]) && iface_is_allowed(v, iface);
 }
 
 /* True if @q is on the same LAN as @iface, and is preferred to it for @v. */
 static bool outranks(
-        const struct engine_iface *q, const struct engine_iface *iface, const struct desired_vip *v)
+        const struct dataplane_iface *q, const struct dataplane_iface *iface, const struct desired_vip *v)
 {
-        return q->shared && engine_can_announce_on(v, q) &&
-                iface_rank(q, &v->ip) < iface_rank(iface, &v->ip) &&
-                segment_same(q->engine->segment, iface->index, q->index);
+        return q->shared && iface_can_announce(v, q) && iface_rank(q, &v->ip) < iface_rank(iface, &v->ip) &&
+                segment_same(q->table->segment, iface->index, q->index);
 }
 
-bool engine_is_preferred_iface(
-        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface)
+bool iface_is_preferred(const struct desired_vip *v, const struct dataplane_iface *iface)
 {
-        for (size_t i = 0; i < e->n_ifaces && iface->shared; i++)
-                if (outranks(e->ifaces[i], iface, v))
+        const struct dataplane_ifaces *t = iface->table;
+
+        for (size_t i = 0; i < t->n && iface->shared; i++)
+                if (outranks(t->v[i], iface, v))
                         return false;
         return true;
 }
 
-bool engine_preferred_iface_hears(const struct engine *e, const struct desired_vip *v,
-        const struct engine_iface *iface, const uint8_t sender[static 6])
+bool iface_preferred_one_hears(const struct desired_vip *v, const struct dataplane_iface *iface,
+        const struct senders *senders, const uint8_t sender[static 6])
 {
-        for (size_t i = 0; i < e->n_ifaces; i++)
-                if (outranks(e->ifaces[i], iface, v) &&
-                        senders_has(&e->senders, e->ifaces[i]->index, sender, uv_now(e->loop)))
+        const struct dataplane_ifaces *t = iface->table;
+
+        for (size_t i = 0; i < t->n; i++)
+                if (outranks(t->v[i], iface, v) &&
+                        senders_has(senders, t->v[i]->index, sender, uv_now(t->loop)))
                         return true;
         return false;
 }
 
-unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
+unsigned ifaces_primary_index(const struct dataplane_ifaces *t, const struct desired_vip *v)
 {
-        const struct engine *e = engine;
-        const struct desired_vip *v = desired_find(e->desired, ip);
-        const struct engine_iface *best = NULL;
+        const struct dataplane_iface *best = NULL;
 
-        for (size_t i = 0; i < e->n_ifaces && v; i++)
-                if (engine_can_announce_on(v, e->ifaces[i]) &&
-                        (!best || iface_rank(e->ifaces[i], ip) < iface_rank(best, ip)))
-                        best = e->ifaces[i];
+        for (size_t i = 0; i < t->n; i++)
+                if (iface_can_announce(v, t->v[i]) &&
+                        (!best || iface_rank(t->v[i], &v->ip) < iface_rank(best, &v->ip)))
+                        best = t->v[i];
         return best ? best->index : 0;
 }
 
-const struct ip *engine_iface_address(const struct engine_iface *iface)
+const struct ip *iface_address(const struct dataplane_iface *iface)
 {
         for (size_t i = 0; i < iface->link->n_addrs; i++)
                 if (!ip_is_link_local(&iface->link->addrs[i].ip))
@@ -83,20 +82,18 @@ const struct ip *engine_iface_address(const struct engine_iface *iface)
         return NULL;
 }
 
-static bool is_usable_for(const struct desired_vip *v, const struct engine_iface *iface)
+static bool is_usable_for(const struct desired_vip *v, const struct dataplane_iface *iface)
 {
-        return iface->running && !iface->family[engine_family_index(&v->ip)].failed &&
-                engine_vip_allows_iface(v, iface);
+        return iface->running && !iface->family[family_index(&v->ip)].failed && iface_is_allowed(v, iface);
 }
 
 /* True if an interface other than @best may announce @v, and has no address. */
 static bool has_unaddressed_iface(
-        const struct engine *e, const struct desired_vip *v, const struct engine_iface *best)
+        const struct dataplane_ifaces *t, const struct desired_vip *v, const struct dataplane_iface *best)
 {
-        for (size_t i = 0; i < e->n_ifaces; i++) {
-                const struct engine_iface *iface = e->ifaces[i];
-                const bool is_unaddressed =
-                        iface != best && is_usable_for(v, iface) && !engine_iface_address(iface);
+        for (size_t i = 0; i < t->n; i++) {
+                const struct dataplane_iface *iface = t->v[i];
+                const bool is_unaddressed = iface != best && is_usable_for(v, iface) && !iface_address(iface);
 
                 if (is_unaddressed)
                         return true;
@@ -104,37 +101,56 @@ static bool has_unaddressed_iface(
         return false;
 }
 
-void engine_get_link(void *engine, size_t vip, struct failover_link *ret)
+struct failover_link ifaces_best_link(
+        const struct dataplane_ifaces *t, const struct desired_vip *v, bool require_subnet)
 {
-        const struct engine *e = engine;
-        const struct desired_vip *v = &e->desired->vips[vip];
-        const struct engine_iface *best = NULL;
-        unsigned f = engine_family_index(&v->ip);
+        const struct dataplane_iface *best = NULL;
+        unsigned f = family_index(&v->ip);
         bool on_subnet = false;
+        struct failover_link link;
 
-        for (size_t i = 0; i < e->n_ifaces && !on_subnet; i++) {
-                const struct engine_iface *iface = e->ifaces[i];
+        for (size_t i = 0; i < t->n && !on_subnet; i++) {
+                const struct dataplane_iface *iface = t->v[i];
 
                 if (!is_usable_for(v, iface))
                         continue;
                 on_subnet = linktab_link_subnet_contains(iface->link, &v->ip);
                 best = !best || on_subnet ? iface : best;
         }
-        *ret = (struct failover_link){ .lan = best && engine_can_send(&best->family[f]) ? best->index : 0,
-                .fitness = (uint8_t)fitness_of_links(best, on_subnet, e->conf.require_subnet),
-                .ambiguous = !on_subnet && has_unaddressed_iface(e, v, best) };
+        link = (struct failover_link){ .lan = best && iface_can_send(&best->family[f]) ? best->index : 0,
+                .fitness = (uint8_t)fitness_of_links(best, on_subnet, require_subnet),
+                .ambiguous = !on_subnet && has_unaddressed_iface(t, v, best) };
         if (best)
-                memcpy(ret->mac, best->mac, sizeof(ret->mac));
+                memcpy(link.mac, best->mac, sizeof(link.mac));
+        return link;
 }
 
-bool engine_is_client_facing(
-        const struct engine *e, const struct desired_vip *v, const struct engine_iface *iface)
+bool iface_is_client_facing(const struct desired_vip *v, const struct dataplane_iface *iface)
 {
+        const struct dataplane_ifaces *t = iface->table;
+
         if (linktab_link_subnet_contains(iface->link, &v->ip))
                 return true;
-        for (size_t i = 0; i < e->n_ifaces; i++)
-                if (e->ifaces[i] != iface && engine_vip_allows_iface(v, e->ifaces[i]) &&
-                        e->ifaces[i]->running && linktab_link_subnet_contains(e->ifaces[i]->link, &v->ip))
+        for (size_t i = 0; i < t->n; i++)
+                if (t->v[i] != iface && iface_is_allowed(v, t->v[i]) && t->v[i]->running &&
+                        linktab_link_subnet_contains(t->v[i]->link, &v->ip))
                         return false;
         return true;
+}
+
+bool ifaces_is_local_mac(const struct dataplane_ifaces *t, const uint8_t mac[static 6])
+{
+        return linktab_by_mac(netlink_monitor_table(t->links), mac) != NULL;
+}
+
+bool ifaces_any_socket_opening(const struct dataplane_ifaces *t)
+{
+        for (size_t i = 0; i < t->n; i++)
+                for (unsigned f = 0; f < N_FAMILIES; f++) {
+                        const struct dataplane_iface_family *fam = &t->v[i]->family[f];
+
+                        if (fam->socket && !fam->failed && fam->iface->running && !iface_can_send(fam))
+                                return true;
+                }
+        return false;
 }

@@ -35,7 +35,7 @@ struct membership {
         uv_loop_t *loop;
         struct membership_conf conf;
         struct memberlist *gossip;
-        /* Checks whether the join is complete, looks up legacy speakers, and calls on_members. */
+        /* Checks whether the join is complete, looks up legacy speakers, and reports the members. */
         uv_timer_t timer;
         struct node_meta_link links[LINKS_MAX];
         struct ip_prefix *subnets; /* Storage for the subnets of `links`. */
@@ -150,7 +150,8 @@ static void on_user_message(void *ctx, const struct swim_addr *from, const uint8
         struct membership *ms = ctx;
 
         if (!ms->closer.closing)
-                ms->conf.on_message(ms->conf.ctx, from, bytes, n);
+                ms->conf.on_message(ms->conf.ctx,
+                        &(struct failover_route){ .ip = from->ip, .port = from->port }, bytes, n);
 }
 
 static void on_gossip_warning(void *ctx, const char *message)
@@ -158,7 +159,7 @@ static void on_gossip_warning(void *ctx, const char *message)
         struct membership *ms = ctx;
 
         if (!ms->closer.closing)
-                ms->conf.on_warning(ms->conf.ctx, message);
+                events_warn(ms->conf.events, message);
 }
 
 /* ---- this node's metadata ---- */
@@ -529,7 +530,7 @@ static void on_timer(uv_timer_t *t)
         if (ms->joined && (ms->members_changed || !ms->members_reported)) {
                 ms->members_reported = true;
                 ms->members_changed = false;
-                ms->conf.on_members(ms->conf.ctx);
+                events_emit(ms->conf.events, (struct dataplane_event){ .type = DATAPLANE_MEMBERS });
         }
 }
 
@@ -558,7 +559,7 @@ void membership_set_peers(struct membership *ms, const struct ip *peers, size_t 
         for (size_t i = 0; i < n; i++)
                 list[i].ip = peers[i];
         if (memberlist_set_peers(ms->gossip, list, n) < 0)
-                ms->conf.on_warning(ms->conf.ctx,
+                events_warn(ms->conf.events,
                         "there are too many speaker Pods, so new speakers are not contacted; run the speaker on fewer nodes");
         free(list);
         if (!ms->joined)

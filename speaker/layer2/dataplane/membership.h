@@ -2,11 +2,10 @@
 #pragma once
 /* membership - connects memberlist (speaker/layer2/memberlist) to the failover state machine. Member liveness is
  * passed to the state machine. In the other direction, the list of peers to send fast pings to and this
- * node's metadata are passed to memberlist. All functions run on the dataplane thread's loop.
- * on_failover_input and on_warning may be invoked from within a call; on_members and on_message never are. */
+ * node's metadata are passed to memberlist. All functions run on the dataplane thread's loop. */
 #include <uv.h>
 
-#include "speaker/layer2/dataplane/thread.h"
+#include "speaker/layer2/dataplane/events.h"
 #include "speaker/layer2/failover/failover.h"
 #include "speaker/layer2/memberlist/transport.h"
 
@@ -15,13 +14,14 @@ struct membership;
 struct membership_conf { /* Copied by membership_new(), which fills in the callbacks of `gossip`. */
         struct memberlist_conf gossip;
         struct failover *failover; /* Borrowed. */
+        /* Borrowed. Receives warnings, and DATAPLANE_MEMBERS when the result of membership_get_members() has changed. */
+        struct dataplane_events *events;
         bool spread_groups; /* --spread-groups */
-        /* Called after input was passed to the failover state machine. */
+        /* Called after input was passed to the failover state machine. Both callbacks run from the event loop, never
+ * within a call. */
         void (*on_failover_input)(void *ctx);
-        void (*on_members)(void *ctx); /* Called when the result of membership_get_members() has changed. */
         /* Called for each ownership message that arrives by UDP. */
-        void (*on_message)(void *ctx, const struct swim_addr *from, const uint8_t *bytes, size_t n);
-        void (*on_warning)(void *ctx, const char *message);
+        void (*on_message)(void *ctx, const struct failover_route *from, const uint8_t *bytes, size_t n);
         void *ctx;
 };
 

@@ -1,49 +1,47 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Takes snapshots of this node's status (struct dataplane_node_status), and emits DATAPLANE_NODE_STATUS
- * when it changes. */
+/* Implements node_status.h. */
+#include "speaker/layer2/dataplane/node_status.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/alloc.h"
-#include "speaker/layer2/dataplane/internal.h"
 
 /* Maximum number of blocked VIPs in a snapshot. A VIP is blocked if this node would own it, but another host
  * answers for it. */
 #define BLOCKED_MAX 256
 
-void engine_notify_node_status(struct engine *e)
+void node_status_report(struct node_status *ns, bool joined, bool leaving)
 {
-        uint64_t until_ms = failover_failback_deadline(e->failover);
-        bool joined = e->membership && membership_is_joined(e->membership),
-             changed = failover_status_changed(e->failover);
+        const uint64_t until_ms = failover_failback_deadline(ns->failover);
+        const bool lists_changed = failover_status_changed(ns->failover) || ns->selftest_changed;
+        const bool fields_changed =
+                until_ms != ns->failback_until_ms || joined != ns->joined || leaving != ns->leaving;
 
-        changed |= e->selftest_changed;
-        e->selftest_changed = false;
-        if (!changed && until_ms == e->reported.failback_until_ms && joined == e->reported.joined &&
-                e->leaving == e->reported.leaving)
+        if (!lists_changed && !fields_changed)
                 return;
-        e->reported.failback_until_ms = until_ms;
-        e->reported.joined = joined;
-        e->reported.leaving = e->leaving;
-        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS });
+        ns->selftest_changed = false;
+        ns->failback_until_ms = until_ms;
+        ns->joined = joined;
+        ns->leaving = leaving;
+        events_emit(ns->events, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS });
 }
 
-struct dataplane_node_status *engine_get_node_status(const struct engine *e)
+struct dataplane_node_status *node_status_snapshot(const struct node_status *ns)
 {
         CLEANUP(freep) struct failover_blocked_vip *blocked = xcalloc(BLOCKED_MAX, sizeof(*blocked));
-        size_t n = failover_get_blocked(e->failover, blocked, BLOCKED_MAX), names_size = 1;
+        size_t n = failover_get_blocked(ns->failover, blocked, BLOCKED_MAX), names_size = 1;
         struct failover_blocked_vip *copy;
         struct dataplane_node_status *s;
         char *names;
 
-        assert(engine_on_own_thread(e));
         for (size_t i = 0; i < n; i++)
                 names_size += blocked[i].node ? strlen(blocked[i].node) + 1 : 0;
         s = xcalloc(1, sizeof(*s) + n * sizeof(*blocked) + names_size);
-        if (e->selftest)
-                s->n_failures = selftest_get_failures(e->selftest, s->failures);
-        s->n_unfit = failover_get_unfit(e->failover, s->unfit, ARRAY_LEN(s->unfit));
-        s->n_unchecked = failover_get_unchecked(e->failover, s->unchecked, ARRAY_LEN(s->unchecked));
+        if (ns->selftest)
+                s->n_failures = selftest_get_failures(ns->selftest, s->failures);
+        s->n_unfit = failover_get_unfit(ns->failover, s->unfit, ARRAY_LEN(s->unfit));
+        s->n_unchecked = failover_get_unchecked(ns->failover, s->unchecked, ARRAY_LEN(s->unchecked));
         copy = (struct failover_blocked_vip *)(s + 1);
         names = (char *)(copy + n) + 1; /* The first byte is the empty string used for unknown nodes. */
         for (size_t i = 0; i < n; i++) {
@@ -55,9 +53,9 @@ struct dataplane_node_status *engine_get_node_status(const struct engine *e)
                 memcpy(names, blocked[i].node, strlen(blocked[i].node) + 1);
                 names += strlen(blocked[i].node) + 1;
         }
-        s->joined = e->reported.joined;
-        s->leaving = e->leaving;
-        s->failback_until_ms = e->reported.failback_until_ms;
+        s->joined = ns->joined;
+        s->leaving = ns->leaving;
+        s->failback_until_ms = ns->failback_until_ms;
         s->blocked = copy;
         s->n_blocked = n;
         return s;

@@ -1,89 +1,96 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs the self-test (failover/selftest.h) on this node's interfaces. IPv4 uses ARP probes, which change no
- * host's ARP cache (RFC 5227 section 2.1.1). IPv6 uses ordinary neighbor solicitations from the interface's
- * link-local address. The VIP's owner replies as it would to any client. */
-#include <string.h>
+/* Implements selftest_io.h. */
+#include "speaker/layer2/dataplane/selftest_io.h"
 
-#include "speaker/layer2/dataplane/internal.h"
+#include "common/runtime/timer.h"
 
-static void on_selftest_timer(uv_timer_t *t);
+static void on_timer(uv_timer_t *t);
 
-static void arm_timer(struct engine *e)
+static void arm_timer(struct selftest_io *s)
 {
-        uint64_t due = selftest_deadline(e->selftest);
+        uint64_t due = selftest_deadline(s->selftest);
 
         if (due == UINT64_MAX)
-                (void)uv_timer_stop(&e->selftest_timer);
+                (void)uv_timer_stop(&s->timer);
         else
-                timer_at(&e->selftest_timer, on_selftest_timer, due);
+                timer_at(&s->timer, on_timer, due);
 }
 
-static void on_selftest_timer(uv_timer_t *t)
+static void on_timer(uv_timer_t *t)
 {
-        struct engine *e = container_of(t, struct engine, selftest_timer);
+        struct selftest_io *s = container_of(t, struct selftest_io, timer);
 
-        if (e->closer.closing)
-                return;
-        selftest_tick(e->selftest, uv_now(e->loop));
-        if (selftest_changed(e->selftest)) {
-                e->selftest_changed = true;
-                engine_failover_tick_soon(e);
+        selftest_tick(s->selftest, uv_now(s->loop));
+        if (selftest_changed(s->selftest)) {
+                s->node_status->selftest_changed = true;
+                failover_io_tick_soon(s->failover_io);
         }
-        arm_timer(e);
+        arm_timer(s);
 }
 
 static bool should_test(void *ctx, size_t vip, const char **ret_node)
 {
-        struct engine *e = ctx;
+        struct selftest_io *s = ctx;
 
-        return failover_should_selftest(e->failover, vip, ret_node);
+        return failover_should_selftest(s->vips->failover, vip, ret_node);
 }
 
 static unsigned on_probe(void *ctx, size_t vip)
 {
-        struct engine *e = ctx;
+        struct selftest_io *s = ctx;
 
-        return engine_send_probe(e, &e->desired->vips[vip], NULL, ENGINE_PROBE_CHECK);
+        return announcer_send_probe(s->announcer, vip, NULL, PROBE_TYPE_CHECK);
 }
 
 static void on_result(void *ctx, enum selftest_result r)
 {
-        struct engine *e = ctx;
+        struct selftest_io *s = ctx;
 
-        series_add(metrics_with(e->metrics.selftests, selftest_result_name(r)), 1);
+        series_add(metrics_with(s->metrics->selftests, selftest_result_name(r)), 1);
 }
 
-int engine_selftest_new(struct engine *e)
+int selftest_io_init(struct selftest_io *s, const struct dataplane_conf *conf, struct rng *rng)
 {
-        const struct selftest_conf conf = { .interval_ms = e->conf.selftest_ms,
-                .rng = &e->rng,
+        const struct selftest_conf test = { .interval_ms = conf->selftest_ms,
+                .rng = rng,
                 .should_test = should_test,
                 .probe = on_probe,
                 .result = on_result,
-                .ctx = e };
+                .ctx = s };
 
-        return e->conf.selftest_ms > 0 && e->conf.gossip ? selftest_new(&e->selftest, &conf) : 0;
+        (void)uv_timer_init(s->loop, &s->timer); /* Never fails. */
+        return conf->selftest_ms > 0 && conf->gossip ? selftest_new(&s->selftest, &test) : 0;
 }
 
-void engine_selftest_on_applied(struct engine *e)
+void selftest_io_on_desired(struct selftest_io *s)
 {
-        if (!e->selftest)
+        if (!s->selftest)
                 return;
-        selftest_set_desired(e->selftest, e->desired, uv_now(e->loop));
-        arm_timer(e);
+        selftest_set_desired(s->selftest, s->vips->desired, uv_now(s->loop));
+        arm_timer(s);
 }
 
-void engine_selftest_on_reply(struct engine_iface *iface, size_t vip, const struct frame_info *info)
+void selftest_io_on_claim(
+        struct selftest_io *s, const struct dataplane_iface *iface, size_t vip, const struct frame_info *info)
 {
-        struct engine *e = iface->engine;
         const char *owner;
         bool from_owner, is_suspect;
 
-        if (!e->selftest)
+        if (!s->selftest)
                 return;
-        from_owner = failover_is_owner_mac(e->failover, vip, info->sender_mac);
-        is_suspect = !from_owner && failover_should_selftest(e->failover, vip, &owner);
-        if (is_suspect && engine_may_be_node(e, vip, info->sender_mac))
+        from_owner = failover_is_owner_mac(s->vips->failover, vip, info->sender_mac);
+        is_suspect = !from_owner && failover_should_selftest(s->vips->failover, vip, &owner);
+        if (is_suspect && checks_may_be_node(s->checks, vip, info->sender_mac))
                 return; /* The failover state machine reports a Node that answers. */
-        selftest_on_reply(e->selftest, &info->claimed, info->sender_mac, iface->name, from_owner);
+        selftest_on_reply(s->selftest, &info->claimed, info->sender_mac, iface->name, from_owner);
+}
+
+void selftest_io_close(struct selftest_io *s, struct closer *closer)
+{
+        closer_close_handle(closer, &s->timer);
+}
+
+void selftest_io_fini(struct selftest_io *s)
+{
+        s->selftest = selftest_free(s->selftest);
 }

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Detects stalls of the event loop, such as a stopped process or a suspended machine, during which other
- * nodes may have taken over this node's VIPs. */
+/* Implements stall.h. */
+#include "speaker/layer2/dataplane/stall.h"
+
 #include <time.h>
 
-#include "speaker/layer2/dataplane/internal.h"
-
-uint64_t engine_boottime_ms(void)
+static uint64_t boottime_ms(void)
 {
         struct timespec t = { .tv_sec = 0 };
 
@@ -13,21 +12,26 @@ uint64_t engine_boottime_ms(void)
         return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-bool engine_check_stall(struct engine *e)
+static bool is_overdue(const struct dataplane_stall *s)
 {
-        uint64_t now = engine_boottime_ms();
+        return s->alive_ms != 0 && boottime_ms() - s->alive_ms >= s->limit_ms;
+}
 
-        if (e->alive_ms == 0 || now - e->alive_ms < e->stall_ms)
-                return e->last_stall_ms == uv_now(e->loop);
-        e->alive_ms = now;
-        e->last_stall_ms = uv_now(e->loop);
-        failover_on_stall(e->failover, e->last_stall_ms);
-        for (size_t i = 0; i < e->desired->n; i++)
-                /* A VIP that this node still answers for after failover_on_stall() can have no other owner.
-                 * Announce it again, because a resumed machine may be attached elsewhere in the network. */
-                if (engine_is_answering(e, i))
-                        announce_restart(e->announce, &e->desired->vips[i].ip);
-        engine_failover_tick_soon(e);
-        engine_send_announcements_soon(e);
+void stall_on_sleep(struct dataplane_stall *s)
+{
+        s->alive_ms = boottime_ms();
+}
+
+bool stall_detect(struct dataplane_stall *s)
+{
+        if (!is_overdue(s))
+                return false;
+        s->alive_ms = boottime_ms();
+        s->detected_ms = uv_now(s->loop);
         return true;
+}
+
+bool stall_is_recent(const struct dataplane_stall *s)
+{
+        return s->detected_ms == uv_now(s->loop) || is_overdue(s);
 }

@@ -190,9 +190,9 @@ static int start(struct dataplane *dp, uv_loop_t *control, struct err *e)
         r = dataplane_thread_new(dp);
         if (r < 0) {
                 uv_mutex_unlock(&dp->lock);
-                engine_close(dp->engine, dataplane_on_engine_closed, dp);
-                (void)uv_run(&dp->loop, UV_RUN_DEFAULT);
-                (void)uv_loop_close(&dp->loop);
+                dataplane_loop_close(dp->loop, dataplane_on_loop_closed, dp);
+                (void)uv_run(&dp->uv, UV_RUN_DEFAULT);
+                (void)uv_loop_close(&dp->uv);
                 return err_set(e, r, "cannot start the dataplane thread: %s", err_name(r));
         }
         r = uv_async_init(control, &dp->events, on_events);
@@ -227,7 +227,7 @@ int dataplane_new(
                         r = err_set(e, r, "%s", read_error.text);
         }
         if (r == 0)
-                r = dataplane_loop_new(dp, &x, e);
+                r = dataplane_thread_prepare(dp, &x, e);
         if (r == 0)
                 r = start(dp, control, e);
         if (r < 0) {

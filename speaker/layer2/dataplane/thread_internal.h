@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* thread_internal - the state that the two threads share. thread.c runs on the control loop and calls
- * thread_main.c, which runs on the dataplane thread and calls the engine. No other code may include this
+ * thread_main.c, which runs on the dataplane thread and calls loop.h. No other code may include this
  * header.
  *
  * Desired sets, the exclusion list, peers, Nodes and keys go to the thread through single-slot mailboxes, each an
@@ -9,13 +9,13 @@
  * replacing it. Pods go to the thread under the mutex. Events and the latest snapshots of the links, members and node status come back under a mutex
  * that is held only briefly; the queue of warnings is bounded.
  *
- * To close, the control loop sets `stop`. The thread closes the engine, lets its loop finish, and sets `done`
+ * To close, the control loop sets `stop`. The thread closes its loop, lets it finish, and sets `done`
  * as its last action. The control loop then joins the thread, which returns immediately, and closes its own
  * handles. */
 #include <stdatomic.h>
 
 #include "common/runtime/closer.h"
-#include "speaker/layer2/dataplane/engine.h"
+#include "speaker/layer2/dataplane/loop.h"
 #include "speaker/layer2/dataplane/thread.h"
 
 /* Maximum number of warnings that wait for the control loop. Further warnings are dropped, which is
@@ -52,7 +52,7 @@ struct queued_pod { /* A request for the speaker Pod of a node, or the result. *
 
 /* The events other than warnings that wait for the control loop. A snapshot replaces the previous one. */
 struct dataplane_event_batch {
-        struct engine_link_list *links;
+        struct dataplane_link_list *links;
         struct dataplane_member *members;
         size_t n_members;
         struct dataplane_node_status *node_status;
@@ -73,11 +73,11 @@ struct dataplane {
         unsigned missed; /* Number of consecutive missed heartbeats. */
         struct closer closer;
         /* Fields used only by the dataplane thread. */
-        uv_loop_t loop;
+        uv_loop_t uv;
         uv_thread_t thread;
         uv_async_t wake;
         bool has_events; /* The `events` handle is initialized. Set before the thread starts its loop. */
-        struct engine *engine;
+        struct dataplane_loop *loop;
         bool stopping;
         /* Fields shared by both threads. */
         _Atomic(struct desired *) next_desired;
@@ -105,12 +105,12 @@ static inline bool dataplane_on_control_thread(const struct dataplane *dp)
 }
 
 /* ---- thread_main.c: the functions that thread.c also uses ---- */
-/* Creates the dataplane loop and its engine, before the thread exists. Takes ownership of *@x on success. */
-int dataplane_loop_new(struct dataplane *dp, struct exclude **x, struct err *e) MUST_CHECK;
+/* Creates the dataplane loop, before the thread exists. Takes ownership of *@x on success. */
+int dataplane_thread_prepare(struct dataplane *dp, struct exclude **x, struct err *e) MUST_CHECK;
 /* Creates the thread with all signals blocked, because the control loop handles signals. */
 int dataplane_thread_new(struct dataplane *dp) MUST_CHECK;
-/* The callback for engine_close(). Closes the last handle of the dataplane loop. */
-void dataplane_on_engine_closed(void *ctx);
+/* The callback for dataplane_loop_close(). Closes the last handle of the dataplane loop. */
+void dataplane_on_loop_closed(void *ctx);
 /* Queues a warning for the control loop. May be called on either thread. */
 void dataplane_queue_warning(struct dataplane *dp, const char *message);
 /* Appends to an array of struct queued_pod. The caller holds the lock. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The dataplane thread's side of thread.h: runs the engine, passes it the control loop's commands, and queues
+/* The dataplane thread's side of thread.h: runs its loop, passes it the control loop's commands, and queues
  * its events. thread_internal.h describes how the two threads communicate. */
 #include <pthread.h>
 #include <signal.h>
@@ -60,9 +60,9 @@ static void add_warning(struct dataplane *dp, const char *message)
 static void *take_snapshot(const struct dataplane *dp, enum dataplane_event_type type, size_t *ret_n)
 {
         switch (type) {
-        case DATAPLANE_LINKS: return engine_get_links(dp->engine);
-        case DATAPLANE_MEMBERS: return engine_get_members(dp->engine, ret_n);
-        case DATAPLANE_NODE_STATUS: return engine_get_node_status(dp->engine);
+        case DATAPLANE_LINKS: return dataplane_loop_get_links(dp->loop);
+        case DATAPLANE_MEMBERS: return dataplane_loop_get_members(dp->loop, ret_n);
+        case DATAPLANE_NODE_STATUS: return dataplane_loop_get_node_status(dp->loop);
         default: return NULL;
         }
 }
@@ -110,11 +110,11 @@ void dataplane_queue_warning(struct dataplane *dp, const char *message)
 
 /* ---- commands from the control loop ---- */
 
-void dataplane_on_engine_closed(void *ctx)
+void dataplane_on_loop_closed(void *ctx)
 {
         struct dataplane *dp = ctx;
 
-        dp->engine = NULL;
+        dp->loop = NULL;
         uv_mutex_lock(&dp->lock); /* Wait until request_stop() in thread.c has finished with the handle. */
         uv_close((uv_handle_t *)&dp->wake, NULL);
         uv_mutex_unlock(&dp->lock);
@@ -131,7 +131,7 @@ static void take_pods(struct dataplane *dp)
         dp->pods = (struct dataplane_outbox){ .v = NULL };
         uv_mutex_unlock(&dp->lock);
         for (size_t i = 0; i < n; i++)
-                engine_report_pod(dp->engine, pods[i].node, &pods[i].pod);
+                dataplane_loop_report_pod(dp->loop, pods[i].node, &pods[i].pod);
         free(pods);
 }
 
@@ -151,36 +151,36 @@ static void on_wake(uv_async_t *a)
                 return;
         if (atomic_load(&dp->stop)) {
                 dp->stopping = true;
-                engine_close(dp->engine, dataplane_on_engine_closed, dp);
+                dataplane_loop_close(dp->loop, dataplane_on_loop_closed, dp);
                 return;
         }
         x = atomic_exchange(&dp->next_exclude, NULL);
         if (x)
-                engine_set_exclude(dp->engine, x);
+                dataplane_loop_set_exclude(dp->loop, x);
         keys = atomic_exchange(&dp->next_keys, NULL);
         if (keys) {
-                engine_set_keys(dp->engine, keys);
+                dataplane_loop_set_keys(dp->loop, keys);
                 keyring_wipe(keys);
                 free(keys);
         }
         if (atomic_load(&dp->join))
-                engine_join(dp->engine);
+                dataplane_loop_join(dp->loop);
         peers = atomic_exchange(&dp->next_peers, NULL);
         if (peers)
-                engine_set_peers(dp->engine, peers->ips, peers->n, peers->n_starting);
+                dataplane_loop_set_peers(dp->loop, peers->ips, peers->n, peers->n_starting);
         free(peers);
         nodes = atomic_exchange(&dp->next_nodes, NULL);
         if (nodes)
-                engine_set_nodes(dp->engine, nodes);
+                dataplane_loop_set_nodes(dp->loop, nodes);
         d = atomic_exchange(&dp->next_desired, NULL);
         if (d)
-                engine_set_desired(dp->engine, d);
+                dataplane_loop_set_desired(dp->loop, d);
         api_result = atomic_exchange(&dp->api_result, 0);
         if (api_result != 0)
-                engine_report_api(dp->engine, api_result > 0);
+                dataplane_loop_report_api(dp->loop, api_result > 0);
         take_pods(dp);
         if (atomic_load(&dp->leave))
-                engine_leave(dp->engine, atomic_load(&dp->pod_deleted));
+                dataplane_loop_leave(dp->loop, atomic_load(&dp->pod_deleted));
 }
 
 /* ---- the thread ---- */
@@ -217,10 +217,10 @@ static void thread_main(void *arg)
         uv_mutex_unlock(&dp->lock);
         (void)pthread_setname_np(pthread_self(), "wire"); /* The name is only for display to operators. */
         request_short_timeslice();
-        engine_adopt(dp->engine);
-        (void)uv_run(&dp->loop, UV_RUN_DEFAULT); /* Returns when the engine and the wake handle are closed. */
-        assert(!dp->engine); /* The loop ends only after the engine has closed. */
-        r = uv_loop_close(&dp->loop);
+        dataplane_loop_adopt(dp->loop);
+        (void)uv_run(&dp->uv, UV_RUN_DEFAULT); /* Returns when the last handle is closed. */
+        assert(!dp->loop); /* Its handles keep the libuv loop running. */
+        r = uv_loop_close(&dp->uv);
         assert(r == 0);
         (void)r;
         uv_mutex_lock(&dp->lock);
@@ -231,28 +231,28 @@ static void thread_main(void *arg)
 
 /* ---- setup, which runs on the control loop ---- */
 
-int dataplane_loop_new(struct dataplane *dp, struct exclude **x, struct err *e)
+int dataplane_thread_prepare(struct dataplane *dp, struct exclude **x, struct err *e)
 {
         struct dataplane_conf conf = dp->conf;
-        int r = uv_loop_init(&dp->loop);
+        int r = uv_loop_init(&dp->uv);
 
         if (r < 0)
                 return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
-        r = uv_async_init(&dp->loop, &dp->wake, on_wake);
+        r = uv_async_init(&dp->uv, &dp->wake, on_wake);
         if (r < 0) {
-                (void)uv_loop_close(&dp->loop); /* The loop has no open handles. */
+                (void)uv_loop_close(&dp->uv); /* The loop has no open handles. */
                 return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
         }
         conf.on_event = queue_event;
         conf.ctx = dp;
-        r = engine_new(&dp->engine, &dp->loop, &conf, *x, e);
+        r = dataplane_loop_new(&dp->loop, &dp->uv, &conf, *x, e);
         if (r == 0) {
                 (void)TAKE(*x);
                 return 0;
         }
         uv_close((uv_handle_t *)&dp->wake, NULL);
-        (void)uv_run(&dp->loop, UV_RUN_DEFAULT);
-        (void)uv_loop_close(&dp->loop);
+        (void)uv_run(&dp->uv, UV_RUN_DEFAULT);
+        (void)uv_loop_close(&dp->uv);
         return r;
 }
 

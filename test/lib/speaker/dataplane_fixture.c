@@ -91,7 +91,7 @@ void dataplane_fixture_start_inline(struct dataplane_fixture *b)
 
         memset(b, 0, sizeof(*b));
         ck_assert_int_eq(uv_loop_init(&b->loop), 0);
-        ck_assert_int_eq(engine_new(&b->engine, &b->loop, &conf, NULL, NULL), 0);
+        ck_assert_int_eq(dataplane_loop_new(&b->inline_loop, &b->loop, &conf, NULL, NULL), 0);
         while (b->n_link_events == 0)
                 (void)uv_run(&b->loop, UV_RUN_ONCE);
 }
@@ -120,8 +120,8 @@ bool dataplane_fixture_has_conflict(struct dataplane_fixture *b, const void *arg
 
 void dataplane_fixture_stop(struct dataplane_fixture *b)
 {
-        if (b->engine)
-                engine_close(b->engine, on_closed, b);
+        if (b->inline_loop)
+                dataplane_loop_close(b->inline_loop, on_closed, b);
         else
                 dataplane_close(b->dataplane, on_closed, b);
         ck_assert_uint_eq(b->n_closed, 0); /* The close callback must not run synchronously. */
@@ -157,8 +157,8 @@ static void publish(
 
         for (size_t i = 0; i < d->n; i++)
                 d->vips[i].probe_first = probe_first;
-        if (b->engine)
-                engine_set_desired(b->engine, d);
+        if (b->inline_loop)
+                dataplane_loop_set_desired(b->inline_loop, d);
         else
                 dataplane_publish(b->dataplane, d);
 }

@@ -2,7 +2,7 @@
 #pragma once
 /* dataplane_fixture - runs the dataplane on a test LAN (lan.h), with a simulated client on the other side.
  * Tests use the fixture to start the dataplane, publish VIPs, send requests and wait for replies. */
-#include "speaker/layer2/dataplane/engine.h"
+#include "speaker/layer2/dataplane/loop.h"
 #include "speaker/layer2/dataplane/thread.h"
 #include "test/lib/speaker/lan.h"
 
@@ -12,7 +12,7 @@
 struct dataplane_fixture {
         uv_loop_t loop;
         struct dataplane *dataplane;
-        struct engine *engine; /* Set by dataplane_fixture_start_inline(). */
+        struct dataplane_loop *inline_loop; /* Set by dataplane_fixture_start_inline(). */
         struct metrics *reg;
         unsigned n_closed, n_conflicts, n_warnings, n_link_events;
         struct link_state_iface links[128];
@@ -35,7 +35,7 @@ void dataplane_fixture_start(struct dataplane_fixture *b, const struct dataplane
 /* Starts the dataplane as the only member of a memberlist cluster, so that any host that claims a VIP is
  * immediately classified as foreign. */
 void dataplane_fixture_start_with_memberlist(struct dataplane_fixture *b);
-/* Runs the engine on the test's own loop, without a thread. The engine then runs only when the test steps the
+/* Runs the dataplane on the test's own loop, without a thread. The dataplane then runs only when the test steps the
  * loop. Returns once the links are known. Periodic announcements are disabled. */
 void dataplane_fixture_start_inline(struct dataplane_fixture *b);
 /* Starts the dataplane thread on lan_new_with_link(), publishes @vip and waits until it is answered. Returns
@@ -48,7 +48,7 @@ void dataplane_fixture_stop(struct dataplane_fixture *b);
  * them to one interface; NULL allows all interfaces. An entry "ADDRESS@NAME" restricts that address to
  * interface NAME. */
 void dataplane_fixture_publish(struct dataplane_fixture *b, const char *interface, const char *const *texts);
-/* Builds such a set without publishing it, for use with engine_set_desired(). */
+/* Builds such a set without publishing it, for use with dataplane_loop_set_desired(). */
 struct desired *dataplane_fixture_desired(const char *interface, const char *const *texts);
 /* Like dataplane_fixture_publish(), but each VIP is announced only if no other host answers a probe. */
 void dataplane_fixture_publish_probe_first(

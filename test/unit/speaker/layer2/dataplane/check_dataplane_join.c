@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests how long a starting speaker waits for the other speakers: the rule, and the engine on a real LAN. */
+/* Tests how long a starting speaker waits for the other speakers: the rule, and the dataplane on a real LAN. */
 #include "speaker/layer2/dataplane/join_wait.h"
 
 #include "common/runtime/log.h"

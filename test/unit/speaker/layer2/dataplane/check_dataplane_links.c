@@ -124,7 +124,7 @@ TEST(announces_after_interface_down_and_up)
         dataplane_fixture_stop(&b);
 }
 
-/* The carrier flaps while the engine is not running, so the link state is the same before and after. */
+/* The carrier flaps while the dataplane is not running, so the link state is the same before and after. */
 TEST(announces_after_unobserved_carrier_flap)
 {
         struct dataplane_fixture b;

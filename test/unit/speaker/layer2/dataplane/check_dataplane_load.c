@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/mac.h"
-#include "speaker/layer2/dataplane/internal.h"
+#include "speaker/layer2/dataplane/loop.h"
 #include "speaker/layer2/net/announce.h"
 #include "speaker/layer2/net/arp.h"
 #include "test/lib/speaker/dataplane_fixture.h"
@@ -83,14 +83,14 @@ TEST(announces_a_thousand_vips_in_priority_order, .rows = 2)
         }
         lan_ip("addr add 10.9.100.1/16 dev %s", local);
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, build_set(0));
+        dataplane_loop_set_desired(b.inline_loop, build_set(0));
         for (unsigned i = 0; i < nics; i++) {
                 remote[1] = (char)('0' + i);
                 fd[i] = lan_socket(remote, true);
                 dataplane_fixture_until_announced(&b, fd[i], "10.9.200.1", i << 8 | 0x0a);
         }
         begun = uv_hrtime();
-        engine_set_desired(b.engine, build_set(MANY));
+        dataplane_loop_set_desired(b.inline_loop, build_set(MANY));
         while (received < MANY) {
                 unsigned long before = frames_sent();
 
@@ -133,13 +133,13 @@ TEST(announced_vip_is_answered_on_every_interface, .rows = 4)
         }
         fd = lan_socket(remote, true);
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, build_set(0));
+        dataplane_loop_set_desired(b.inline_loop, build_set(0));
         (void)dataplane_fixture_until_answered(&b, fd, "10.9.200.1");
         for (uint64_t end = uv_hrtime() + 200000000; uv_hrtime() < end;)
                 dataplane_fixture_step(&b);
         while (next_announcement(fd, &ip) != 0)
                 continue;
-        engine_set_desired(b.engine, build_set(1));
+        dataplane_loop_set_desired(b.inline_loop, build_set(1));
         while (next_announcement(fd, &ip) == 0 || ip != 0)
                 (void)uv_run(&b.loop, UV_RUN_NOWAIT);
         dataplane_fixture_request(fd, "10.9.0.0", "10.9.100.77");
@@ -162,7 +162,7 @@ TEST(announcements_are_retried_when_tx_queue_is_full)
         b0 = lan_socket("b0", true);
         lan_tc("qdisc replace dev a0 root pfifo limit 0");
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, build_set(9));
+        dataplane_loop_set_desired(b.inline_loop, build_set(9));
         for (uint64_t end = uv_hrtime() + 1500000000;
                 uv_hrtime() < end;) /* Longer than the interval between rounds. */
                 dataplane_fixture_step(&b);
@@ -211,7 +211,7 @@ TEST(applies_partial_sets, .rows = 2)
                 if (_i == 0)
                         dataplane_publish(b.dataplane, d);
                 else
-                        engine_set_desired(b.engine, d);
+                        dataplane_loop_set_desired(b.inline_loop, d);
         }
         (void)dataplane_fixture_until_answered(&b, b0, "10.9.7.7");
         (void)dataplane_fixture_until_answered(&b, b0, "2001:db8::7");
@@ -236,8 +236,8 @@ TEST(partial_set_carries_node_eligibility)
                 struct failover_flags flags;
 
                 d->node_ineligible = out;
-                engine_set_desired(b.engine, d);
-                flags = failover_get_flags(b.engine->failover);
+                dataplane_loop_set_desired(b.inline_loop, d);
+                flags = failover_get_flags(b.inline_loop->failover_io.failover);
                 ck_assert_int_eq(flags.ineligible, out);
         }
         dataplane_fixture_stop(&b);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "speaker/layer2/dataplane/internal.h"
+#include "speaker/layer2/dataplane/loop.h"
 #include "speaker/layer2/dataplane/thread_internal.h"
 #include "speaker/layer2/net/arp.h"
 #include "test/lib/literal.h"
@@ -44,12 +44,12 @@ static void run_for(struct dataplane_fixture *b, uint64_t ms)
 
 static bool is_node(struct dataplane_fixture *b, const void *arg UNUSED)
 {
-        return engine_find_node(b->engine, 0, remote_mac) != NULL;
+        return checks_find_node(&b->inline_loop->checks, 0, remote_mac) != NULL;
 }
 
 static bool was_claimed(struct dataplane_fixture *b, const void *arg UNUSED)
 {
-        return b->engine->vips[0].claim_ifindex != 0;
+        return b->inline_loop->vips.v[0].claim_ifindex != 0;
 }
 
 static void claim_vip(int fd)
@@ -76,8 +76,9 @@ static int start(struct dataplane_fixture *b, const char *node_ip)
         lan_ip_remote("addr add 192.0.2.2/24 dev b0");
         lan_ip_remote("link set lo up");
         dataplane_fixture_start_inline(b);
-        engine_set_nodes(b->engine, node_macs_table_new(nodes, ARRAY_LEN(nodes)));
-        engine_set_desired(b->engine, dataplane_fixture_desired(NULL, (const char *const[]){ VIP, NULL }));
+        dataplane_loop_set_nodes(b->inline_loop, node_macs_table_new(nodes, ARRAY_LEN(nodes)));
+        dataplane_loop_set_desired(
+                b->inline_loop, dataplane_fixture_desired(NULL, (const char *const[]){ VIP, NULL }));
         (void)dataplane_fixture_until_answered(b, b0, VIP);
         return b0;
 }
@@ -100,9 +101,10 @@ TEST(only_a_node_is_recognized, .rows = ARRAY_LEN(cases))
         }
         if (cases[_i].is_node)
                 dataplane_fixture_until(&b, is_node, NULL, cases[_i].name);
-        ck_assert_pstr_eq(engine_find_node(b.engine, 0, remote_mac), cases[_i].is_node ? "n4" : NULL);
-        ck_assert_int_eq(engine_may_be_node(b.engine, 0, remote_mac), cases[_i].is_node);
-        ck_assert(!uv_is_active((uv_handle_t *)&b.engine->node_macs_timer));
+        ck_assert_pstr_eq(
+                checks_find_node(&b.inline_loop->checks, 0, remote_mac), cases[_i].is_node ? "n4" : NULL);
+        ck_assert_int_eq(checks_may_be_node(&b.inline_loop->checks, 0, remote_mac), cases[_i].is_node);
+        ck_assert(!uv_is_active((uv_handle_t *)&b.inline_loop->checks.sweep_timer));
         dataplane_fixture_stop(&b);
 }
 
@@ -148,8 +150,8 @@ TEST(pod_requests_and_results_cross_the_thread_boundary)
         dataplane_fixture_start(&b, NULL);
         for (unsigned i = 1; i <= QUEUED_PODS_MAX + 1; i++) {
                 (void)snprintf(node, sizeof(node), "n%u", i);
-                engine_emit(
-                        b.dataplane->engine, (struct dataplane_event){ DATAPLANE_READ_POD, .node = node });
+                events_emit(&b.dataplane->loop->events,
+                        (struct dataplane_event){ DATAPLANE_READ_POD, .node = node });
                 dataplane_report_pod(b.dataplane, node, &(struct failover_pod){ .ended = true });
         }
         dataplane_fixture_until(&b, pods_were_taken, NULL, "both queues are empty");
@@ -167,9 +169,9 @@ TEST(node_is_not_unfit_for_a_vip_that_it_only_probes, .rows = 2)
         (void)lan_new_with_link();
         dataplane_fixture_start_inline(&b);
         d->vips[0].probe_only = _i == 1;
-        engine_set_desired(b.engine, d);
+        dataplane_loop_set_desired(b.inline_loop, d);
         run_for(&b, 2 * FAILOVER_TIME_MS);
-        status = engine_get_node_status(b.engine);
+        status = dataplane_loop_get_node_status(b.inline_loop);
         ck_assert_uint_eq(status->n_unfit, _i == 0);
         dataplane_fixture_stop(&b);
 }

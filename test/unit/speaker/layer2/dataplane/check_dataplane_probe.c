@@ -328,7 +328,7 @@ TEST(probes_and_drops_stale_requests_after_stall, .rows = 2)
         lan_veth("a1", "b1", 1);
         fd1 = lan_socket("b1", true);
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, dataplane_fixture_desired(NULL, alone));
+        dataplane_loop_set_desired(b.inline_loop, dataplane_fixture_desired(NULL, alone));
         (void)dataplane_fixture_until_answered(&b, fd0, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, fd1, "192.0.2.10");
         for (unsigned i = 0; i < 32; i++)

@@ -4,18 +4,15 @@
  * IPv4 probes are ARP probes, which have no sender address and so change no host's ARP cache (RFC 5227
  * section 2.1.1). IPv6 probes are duplicate address detection (DAD) probes (RFC 4862 section 5.4.2), which
  * signal that this node is about to use the address. If the interface has a link-local address, an ordinary
- * neighbor solicitation is sent too, because MetalLB answers only those.
- *
- * Failover probes are briefly postponed while packet sockets are being opened, because replies on those
- * interfaces would be missed. */
+ * neighbor solicitation is sent too, because MetalLB answers only those. */
 #include <string.h>
 
-#include "speaker/layer2/dataplane/internal.h"
+#include "speaker/layer2/dataplane/announcer.h"
 #include "speaker/layer2/net/arp.h"
 #include "speaker/layer2/net/ndp.h"
 
 static void build_arp(uint8_t out[static ARP_FRAME_LEN], const struct ip *ip,
-        const struct engine_iface *iface, const uint8_t *mac)
+        const struct dataplane_iface *iface, const uint8_t *mac)
 {
         struct arp_msg m = { .op = ARP_REQUEST };
 
@@ -30,7 +27,7 @@ static void build_arp(uint8_t out[static ARP_FRAME_LEN], const struct ip *ip,
 }
 
 static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip,
-        const struct engine_iface *iface, const struct ip *from, const uint8_t *mac)
+        const struct dataplane_iface *iface, const struct ip *from, const uint8_t *mac)
 {
         struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = from != NULL };
         struct ip group = ndp_solicited_node_group(ip);
@@ -50,7 +47,7 @@ static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip,
         return ndp_build(out, &m);
 }
 
-static const struct ip *link_local(const struct engine_iface *iface)
+static const struct ip *link_local(const struct dataplane_iface *iface)
 {
         for (size_t i = 0; i < iface->link->n_addrs; i++)
                 if (iface->link->addrs[i].ip.family == IP_V6 && ip_is_link_local(&iface->link->addrs[i].ip))
@@ -59,9 +56,9 @@ static const struct ip *link_local(const struct engine_iface *iface)
 }
 
 static unsigned probe_on_iface(
-        struct engine_iface *iface, const struct ip *ip, const uint8_t *mac, bool use_dad)
+        struct dataplane_iface *iface, const struct ip *ip, const uint8_t *mac, bool use_dad)
 {
-        struct packet_socket *sock = iface->family[engine_family_index(ip)].socket;
+        struct packet_socket *sock = iface->family[family_index(ip)].socket;
         uint8_t frame[MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)];
         const struct ip *from;
         unsigned sent;
@@ -79,51 +76,43 @@ static unsigned probe_on_iface(
 }
 
 /* Returns the number of frames that a probe for @v takes on @iface; 0 if @v is not probed there. */
-static unsigned frames_on_iface(const struct engine_iface *iface, const struct desired_vip *v, bool use_dad)
+static unsigned frames_on_iface(
+        const struct dataplane_iface *iface, const struct desired_vip *v, bool use_dad)
 {
-        if (!engine_can_announce_on(v, iface) || !engine_is_client_facing(iface->engine, v, iface))
+        if (!iface_can_announce(v, iface) || !iface_is_client_facing(v, iface))
                 return 0;
         return v->ip.family == IP_V6 && use_dad && link_local(iface) ? 2 : 1;
 }
 
-unsigned engine_send_probe(
-        struct engine *e, const struct desired_vip *v, const uint8_t *mac, enum engine_probe_type type)
+unsigned announcer_send_probe(
+        struct dataplane_announcer *a, size_t vip, const uint8_t *mac, enum probe_type type)
 {
-        const bool urgent = type == ENGINE_PROBE_CONFLICT, use_dad = urgent && !mac;
-        const uint64_t now = uv_now(e->loop);
+        const struct desired_vip *v = &a->vips->desired->vips[vip];
+        const bool urgent = type == PROBE_TYPE_CONFLICT, use_dad = urgent && !mac;
+        const uint64_t now = uv_now(a->loop);
         unsigned total = 0, sent = 0;
 
         /* Wait until there is room for all interfaces, because the caller does not repeat a partial probe. */
-        for (size_t i = 0; i < e->n_ifaces && e->conf.announce_rate > 0; i++)
-                total += frames_on_iface(e->ifaces[i], v, use_dad);
-        if (!announce_may_probe(e->announce, total, urgent, now))
+        for (size_t i = 0; i < a->ifaces->n && a->has_rate_limit; i++)
+                total += frames_on_iface(a->ifaces->v[i], v, use_dad);
+        if (!announce_may_probe(a->schedule, total, urgent, now))
                 return 0;
-        for (size_t i = 0; i < e->n_ifaces; i++) {
-                unsigned n = frames_on_iface(e->ifaces[i], v, use_dad);
+        for (size_t i = 0; i < a->ifaces->n; i++) {
+                unsigned n = frames_on_iface(a->ifaces->v[i], v, use_dad);
 
-                if (n == 0 || !announce_may_probe(e->announce, n, true, now))
+                if (n == 0 || !announce_may_probe(a->schedule, n, true, now))
                         continue;
-                n = probe_on_iface(e->ifaces[i], &v->ip, mac, use_dad);
-                announce_count_probes(e->announce, &v->ip, n, now);
+                n = probe_on_iface(a->ifaces->v[i], &v->ip, mac, use_dad);
+                announce_count_probes(a->schedule, &v->ip, n, now);
                 sent += n;
         }
         return sent;
 }
 
-bool engine_any_socket_opening(const struct engine *e)
+bool announcer_reserve_query(struct dataplane_announcer *a, const struct ip *ip)
 {
-        for (size_t i = 0; i < e->n_ifaces; i++)
-                for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
-                        const struct engine_iface_family *fam = &e->ifaces[i]->family[f];
-
-                        if (fam->socket && !fam->failed && fam->iface->running && !engine_can_send(fam))
-                                return true;
-                }
-        return false;
-}
-
-void engine_failover_on_ifaces(struct engine *e)
-{
-        if (engine_any_socket_opening(e))
-                e->opening_ms = uv_now(e->loop);
+        if (!announce_may_probe(a->schedule, 1, false, uv_now(a->loop)))
+                return false;
+        announce_count_probes(a->schedule, ip, 1, uv_now(a->loop));
+        return true;
 }

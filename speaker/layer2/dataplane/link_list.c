@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Takes snapshots of the interfaces that the engine uses, and reports changes to the failover state machine,
- * to memberlist and to the control loop. */
+/* Takes and compares snapshots of the interfaces that the dataplane uses. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/alloc.h"
-#include "speaker/layer2/dataplane/internal.h"
+#include "speaker/layer2/dataplane/ifaces.h"
 #include "speaker/layer2/net/eth.h"
 
 static void copy_identity(struct link_state_iface *out, const struct linktab_link *l)
@@ -15,13 +14,13 @@ static void copy_identity(struct link_state_iface *out, const struct linktab_lin
         out->index = l->index;
 }
 
-static enum link_state link_state_of(const struct engine_iface_family *fam)
+static enum link_state link_state_of(const struct dataplane_iface_family *fam)
 {
         if (!fam->iface->running)
                 return LINK_STATE_NO_CARRIER;
         if (fam->failed)
                 return LINK_STATE_NO_SOCKET;
-        return engine_can_send(fam) ? LINK_STATE_USABLE : LINK_STATE_UNKNOWN;
+        return iface_can_send(fam) ? LINK_STATE_USABLE : LINK_STATE_UNKNOWN;
 }
 
 /* Copies the distinct subnets of the link's addresses to @to, and returns their number. */
@@ -50,13 +49,13 @@ static bool has_own_subnet(const struct linktab_link *l)
 }
 
 static void fill_link_state(
-        struct link_state_iface *out, const struct engine_iface *iface, struct ip_prefix **subnet_buf)
+        struct link_state_iface *out, const struct dataplane_iface *iface, struct ip_prefix **subnet_buf)
 {
         copy_identity(out, iface->link);
-        out->up = iface->running && !iface->family[ENGINE_V4].failed && !iface->family[ENGINE_V6].failed;
+        out->up = iface->running && !iface->family[FAMILY_V4].failed && !iface->family[FAMILY_V6].failed;
         out->in_vrf = iface->in_vrf;
-        out->arp = link_state_of(&iface->family[ENGINE_V4]);
-        out->ndp = link_state_of(&iface->family[ENGINE_V6]);
+        out->arp = link_state_of(&iface->family[FAMILY_V4]);
+        out->ndp = link_state_of(&iface->family[FAMILY_V6]);
         out->subnets = *subnet_buf;
         out->n_subnets = copy_subnets(*subnet_buf, iface->link);
         *subnet_buf += out->n_subnets;
@@ -64,16 +63,15 @@ static void fill_link_state(
 
 /* Interfaces that have only link-local addresses, typically those of containers and virtual machines, are
  * listed last. They are then the first to be omitted when the node metadata cannot hold every link. */
-struct engine_link_list *engine_get_links(const struct engine *e)
+struct dataplane_link_list *link_list_new(const struct dataplane_ifaces *t)
 {
-        const struct linktab *tab = netlink_monitor_table(e->links);
-        size_t subnets = 0, n = e->n_ifaces, size;
-        struct engine_link_list *list;
+        const struct linktab *tab = netlink_monitor_table(t->links);
+        size_t subnets = 0, n = t->n, size;
+        struct dataplane_link_list *list;
         struct ip_prefix *next;
 
-        assert(engine_on_own_thread(e));
-        for (size_t i = 0; i < e->n_ifaces; i++)
-                subnets += e->ifaces[i]->link->n_addrs;
+        for (size_t i = 0; i < t->n; i++)
+                subnets += t->v[i]->link->n_addrs;
         for (size_t i = 0; tab && i < linktab_count(tab); i++)
                 n += linktab_bond_may_use_mac(tab, linktab_at(tab, i));
         size = sizeof(*list) + n * sizeof(struct link_state_iface);
@@ -81,9 +79,9 @@ struct engine_link_list *engine_get_links(const struct engine *e)
         list->v = (struct link_state_iface *)(void *)(list + 1);
         next = (struct ip_prefix *)(void *)((char *)list + size);
         for (int own = 1; own >= 0; own--)
-                for (size_t i = 0; i < e->n_ifaces; i++)
-                        if (has_own_subnet(e->ifaces[i]->link) == own)
-                                fill_link_state(&list->v[list->n++], e->ifaces[i], &next);
+                for (size_t i = 0; i < t->n; i++)
+                        if (has_own_subnet(t->v[i]->link) == own)
+                                fill_link_state(&list->v[list->n++], t->v[i], &next);
         list->n_all = list->n;
         for (size_t i = 0; tab && i < linktab_count(tab); i++)
                 if (linktab_bond_may_use_mac(tab, linktab_at(tab, i)))
@@ -91,7 +89,7 @@ struct engine_link_list *engine_get_links(const struct engine *e)
         return list;
 }
 
-static bool link_lists_equal(const struct engine_link_list *a, const struct engine_link_list *b)
+bool link_list_equal(const struct dataplane_link_list *a, const struct dataplane_link_list *b)
 {
         if (a->n != b->n || a->n_all != b->n_all)
                 return false;
@@ -108,22 +106,4 @@ static bool link_lists_equal(const struct engine_link_list *a, const struct engi
                                 return false;
         }
         return true;
-}
-
-void engine_report_links_if_changed(struct engine *e)
-{
-        struct engine_link_list *now = engine_get_links(e);
-
-        if (e->reported_links && link_lists_equal(e->reported_links, now)) {
-                free(now);
-                return;
-        }
-        free(e->reported_links);
-        e->reported_links = now;
-        failover_on_links(e->failover);
-        e->links_changed = true;
-        engine_failover_tick_soon(e);
-        if (e->membership)
-                membership_set_links(e->membership, now->v, now->n_all);
-        engine_emit(e, (struct dataplane_event){ .type = DATAPLANE_LINKS });
 }
