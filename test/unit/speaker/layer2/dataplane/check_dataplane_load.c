@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the dataplane under load: a thousand VIPs to announce at once, and a NIC whose transmit queue is full
  * for a while. SHOW_TIMES=1 prints the timings, for test/bench. */
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -240,6 +241,51 @@ TEST(partial_set_carries_node_eligibility)
                 flags = failover_get_flags(b.inline_loop->failover_io.failover);
                 ck_assert_int_eq(flags.ineligible, out);
         }
+        dataplane_fixture_stop(&b);
+}
+
+/* Provided by the sanitizers, and NULL in other builds. */
+int install_allocation_hooks(void (*on_malloc)(const volatile void *p, size_t size),
+        void (*on_free)(const volatile void *p)) __asm__("__sanitizer_install_malloc_and_free_hooks")
+        __attribute__((weak));
+
+static _Thread_local unsigned n_allocations;
+
+static void count_allocation(const volatile void *p UNUSED, size_t size UNUSED)
+{
+        n_allocations++;
+}
+
+static void ignore_free(const volatile void *p UNUSED)
+{
+}
+
+TEST(reply_allocates_nothing, .rows = 2)
+{
+        const char *vip = _i == FAMILY_V4 ? "192.0.2.10" : "fd00::10";
+        uint8_t frame[128], mac[6];
+        size_t len = dataplane_fixture_build_request(frame, vip, _i == FAMILY_V4 ? "192.0.2.77" : "fd00::77");
+        int b0 = lan_new_with_link();
+        struct dataplane_fixture b;
+        unsigned before, after;
+
+        if (install_allocation_hooks && n_allocations == 0)
+                ck_assert(install_allocation_hooks(count_allocation, ignore_free));
+        dataplane_fixture_start_inline(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, vip);
+        (void)dataplane_fixture_until_answered(&b, b0, vip);
+        while (dataplane_fixture_answered(b0, vip, mac))
+                continue;
+        before = n_allocations;
+        /* A receive time in the future is never stale. */
+        responder_on_frame(
+                &b.inline_loop->responder, &b.inline_loop->ifaces.v[0]->family[_i], frame, len, UINT64_MAX);
+        after = n_allocations;
+        ck_assert_uint_eq(after, before);
+        ck_assert_int_eq(before > 0, install_allocation_hooks != NULL); /* The hook counts. */
+        ck_assert_int_eq(
+                poll(&(struct pollfd){ .fd = b0, .events = POLLIN }, 1, DATAPLANE_FIXTURE_TIMEOUT_MS), 1);
+        ck_assert(dataplane_fixture_answered(b0, vip, mac));
         dataplane_fixture_stop(&b);
 }
 
