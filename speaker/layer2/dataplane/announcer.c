@@ -111,38 +111,48 @@ static bool can_receive(const void *sender, unsigned index)
         return iface && iface_can_send(&iface->family[fam - fam->iface->family]);
 }
 
+/* Sends one announcement of @ip. Returns the result of packet_socket_send(). */
+static int send_frame(const struct dataplane_iface_family *fam, const struct ip *ip, enum announce_form form)
+{
+        uint8_t out[FRAME_MAX];
+
+        if (ip->family == IP_V6) {
+                ndp_build_announcement(out, ip, fam->iface->mac);
+                return packet_socket_send(fam->socket, out, NDP_FRAME_LEN);
+        }
+        arp_build_announcement(
+                out, ip, fam->iface->mac, form == ANNOUNCE_AS_REQUEST ? ARP_REQUEST : ARP_REPLY);
+        return packet_socket_send(fam->socket, out, ARP_FRAME_LEN);
+}
+
 /* Returns false if the announcement must be retried. */
 static bool send_announcement(struct dataplane_announcer *a, const struct announce_item *item)
 {
-        struct dataplane_iface *iface = ifaces_find(a->ifaces, item->ifindex);
-        bool v6 = item->ip.family == IP_V6;
-        uint8_t out[FRAME_MAX];
+        const struct dataplane_iface *iface = ifaces_find(a->ifaces, item->ifindex);
         const struct desired_vip *v = desired_find(a->vips->desired, &item->ip);
+        const unsigned f = family_index(&item->ip);
         int r = 0;
 
-        assert(v && iface && iface->family[v6].socket); /* may_announce() has just accepted this item. */
+        assert(v && iface && iface->family[f].socket); /* may_announce() has just accepted this item. */
         /* Retry when the current packet filter has been attached to this socket. The outdated filter would
-         * drop the requests that the announcement may trigger. */
-        if (iface->family[v6].filter_gen != a->filters->current[v6].gen)
+ * drop the requests that the announcement may trigger. */
+        if (iface->family[f].filter_gen != a->filters->current[f].gen)
                 return false;
-        for (unsigned form = ANNOUNCE_AS_REQUEST; form <= ANNOUNCE_AS_REPLY && r != -ENOBUFS && r != -EAGAIN;
-                form <<= 1) {
+        for (unsigned form = ANNOUNCE_AS_REQUEST; form <= ANNOUNCE_AS_REPLY; form <<= 1) {
                 if (!(item->forms & form))
                         continue;
-                if (v6)
-                        ndp_build_announcement(out, &item->ip, iface->mac);
-                else
-                        arp_build_announcement(out, &item->ip, iface->mac,
-                                form == ANNOUNCE_AS_REQUEST ? ARP_REQUEST : ARP_REPLY);
-                r = packet_socket_send(iface->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
+                r = send_frame(&iface->family[f], &item->ip, (enum announce_form)form);
+                if (r == -ENOBUFS || r == -EAGAIN)
+                        return false;
                 if (r == 0)
                         series_count(a->vips->v[vips_index(a->vips, v)].counters, DATAPLANE_VIP_GRATUITOUS);
         }
-        if (r == 0 && iface->shared &&
-                segment_record_sent(
-                        a->ifaces->segment, iface->index, uv_now(a->loop), can_receive, &iface->family[v6]))
+        if (r < 0 || !iface->shared)
+                return true;
+        if (segment_record_sent(
+                    a->ifaces->segment, iface->index, uv_now(a->loop), can_receive, &iface->family[f]))
                 announcer_on_segments_changed(a);
-        return r != -ENOBUFS && r != -EAGAIN;
+        return true;
 }
 
 static void on_timer(uv_timer_t *t)
