@@ -124,7 +124,7 @@ TEST(announces_after_interface_down_and_up)
         dataplane_fixture_stop(&b);
 }
 
-/* The carrier flaps while the engine is not running, so the link state is the same before and after. */
+/* The carrier flaps while the dataplane is not running, so the link state is the same before and after. */
 TEST(announces_after_unobserved_carrier_flap)
 {
         struct dataplane_fixture b;
@@ -744,7 +744,7 @@ TEST(open_failure_on_removed_interface_is_reported_late)
         lan_ip("link del a0");
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         begun = uv_hrtime() / 1000000;
-        ck_assert_int_eq(packet_socket_new(&r, &loop, &conf), 0);
+        r = packet_socket_new(&loop, &conf);
         while (!f.at_ms)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         ck_assert_uint_ge(f.at_ms - begun, 1000); /* The second failure is reported, not the first. */

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the dataplane under load: a thousand VIPs to announce at once, and a NIC whose transmit queue is full
  * for a while. SHOW_TIMES=1 prints the timings, for test/bench. */
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/base/mac.h"
-#include "speaker/layer2/dataplane/internal.h"
+#include "speaker/layer2/dataplane/loop.h"
 #include "speaker/layer2/net/announce.h"
 #include "speaker/layer2/net/arp.h"
-#include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
@@ -84,14 +84,14 @@ TEST(announces_a_thousand_vips_in_priority_order, .rows = 2)
         }
         lan_ip("addr add 10.9.100.1/16 dev %s", local);
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, build_set(0));
+        dataplane_loop_set_desired(b.inline_loop, build_set(0));
         for (unsigned i = 0; i < nics; i++) {
                 remote[1] = (char)('0' + i);
                 fd[i] = lan_socket(remote, true);
                 dataplane_fixture_until_announced(&b, fd[i], "10.9.200.1", i << 8 | 0x0a);
         }
         begun = uv_hrtime();
-        engine_set_desired(b.engine, build_set(MANY));
+        dataplane_loop_set_desired(b.inline_loop, build_set(MANY));
         while (received < MANY) {
                 unsigned long before = frames_sent();
 
@@ -134,13 +134,13 @@ TEST(announced_vip_is_answered_on_every_interface, .rows = 4)
         }
         fd = lan_socket(remote, true);
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, build_set(0));
+        dataplane_loop_set_desired(b.inline_loop, build_set(0));
         (void)dataplane_fixture_until_answered(&b, fd, "10.9.200.1");
         for (uint64_t end = uv_hrtime() + 200000000; uv_hrtime() < end;)
                 dataplane_fixture_step(&b);
         while (next_announcement(fd, &ip) != 0)
                 continue;
-        engine_set_desired(b.engine, build_set(1));
+        dataplane_loop_set_desired(b.inline_loop, build_set(1));
         while (next_announcement(fd, &ip) == 0 || ip != 0)
                 (void)uv_run(&b.loop, UV_RUN_NOWAIT);
         dataplane_fixture_request(fd, "10.9.0.0", "10.9.100.77");
@@ -163,7 +163,7 @@ TEST(announcements_are_retried_when_tx_queue_is_full)
         b0 = lan_socket("b0", true);
         lan_tc("qdisc replace dev a0 root pfifo limit 0");
         dataplane_fixture_start_inline(&b);
-        engine_set_desired(b.engine, build_set(9));
+        dataplane_loop_set_desired(b.inline_loop, build_set(9));
         for (uint64_t end = uv_hrtime() + 1500000000;
                 uv_hrtime() < end;) /* Longer than the interval between rounds. */
                 dataplane_fixture_step(&b);
@@ -189,9 +189,8 @@ static struct desired *partial_set(const char *text)
         return d;
 }
 
-/* Case 0 goes through the thread's mailbox. In case n, the engine runs without a thread and the n-th
- * allocation fails. */
-TEST(applies_partial_sets, .rows = 10)
+/* Case 0 goes through the thread's mailbox. Case 1 runs without a thread. */
+TEST(applies_partial_sets, .rows = 2)
 {
         static const char *const changes[] = { "+10.9.7.7@a0", "-10.9.0.0", "+10.9.0.1@other", "-10.9.9.9",
                 "+2001:db8::7" };
@@ -210,13 +209,10 @@ TEST(applies_partial_sets, .rows = 10)
         for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
                 struct desired *d = partial_set(changes[i]);
 
-                if (_i > 0 && i == 0)
-                        alloc_fault_arm((unsigned)_i - 1);
                 if (_i == 0)
                         dataplane_publish(b.dataplane, d);
                 else
-                        engine_set_desired(b.engine, d);
-                (void)alloc_fault_disarm();
+                        dataplane_loop_set_desired(b.inline_loop, d);
         }
         (void)dataplane_fixture_until_answered(&b, b0, "10.9.7.7");
         (void)dataplane_fixture_until_answered(&b, b0, "2001:db8::7");
@@ -241,10 +237,55 @@ TEST(partial_set_carries_node_eligibility)
                 struct failover_flags flags;
 
                 d->node_ineligible = out;
-                engine_set_desired(b.engine, d);
-                flags = failover_get_flags(b.engine->failover);
+                dataplane_loop_set_desired(b.inline_loop, d);
+                flags = failover_get_flags(b.inline_loop->failover_io.failover);
                 ck_assert_int_eq(flags.ineligible, out);
         }
+        dataplane_fixture_stop(&b);
+}
+
+/* Provided by the sanitizers, and NULL in other builds. */
+int install_allocation_hooks(void (*on_malloc)(const volatile void *p, size_t size),
+        void (*on_free)(const volatile void *p)) __asm__("__sanitizer_install_malloc_and_free_hooks")
+        __attribute__((weak));
+
+static _Thread_local unsigned n_allocations;
+
+static void count_allocation(const volatile void *p UNUSED, size_t size UNUSED)
+{
+        n_allocations++;
+}
+
+static void ignore_free(const volatile void *p UNUSED)
+{
+}
+
+TEST(reply_allocates_nothing, .rows = 2)
+{
+        const char *vip = _i == FAMILY_V4 ? "192.0.2.10" : "fd00::10";
+        uint8_t frame[128], mac[6];
+        size_t len = dataplane_fixture_build_request(frame, vip, _i == FAMILY_V4 ? "192.0.2.77" : "fd00::77");
+        int b0 = lan_new_with_link();
+        struct dataplane_fixture b;
+        unsigned before, after;
+
+        if (install_allocation_hooks && n_allocations == 0)
+                ck_assert(install_allocation_hooks(count_allocation, ignore_free));
+        dataplane_fixture_start_inline(&b);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, vip);
+        (void)dataplane_fixture_until_answered(&b, b0, vip);
+        while (dataplane_fixture_answered(b0, vip, mac))
+                continue;
+        before = n_allocations;
+        /* A receive time in the future is never stale. */
+        responder_on_frame(
+                &b.inline_loop->responder, &b.inline_loop->ifaces.v[0]->family[_i], frame, len, UINT64_MAX);
+        after = n_allocations;
+        ck_assert_uint_eq(after, before);
+        ck_assert_int_eq(before > 0, install_allocation_hooks != NULL); /* The hook counts. */
+        ck_assert_int_eq(
+                poll(&(struct pollfd){ .fd = b0, .events = POLLIN }, 1, DATAPLANE_FIXTURE_TIMEOUT_MS), 1);
+        ck_assert(dataplane_fixture_answered(b0, vip, mac));
         dataplane_fixture_stop(&b);
 }
 
