@@ -84,10 +84,9 @@ CLUSTER := $(patsubst test/cluster/%.c,$(BIN)/cluster/%,$(wildcard test/cluster/
 INTEROP := $(patsubst test/interop/%.c,$(BIN)/interop/%,$(wildcard test/interop/*.c))
 # Every unit test links these objects, which replace library functions. The fixtures are in an archive, because linking all of them
 # would pull the whole project into each test.
-HOOKS   := $(patsubst %,$(O)/test/lib/%.o,alloc_fault clock keys)
+HOOKS   := $(patsubst %,$(O)/test/lib/%.o,clock keys)
 FIXTURES := $(filter-out $(HOOKS),$(patsubst %.c,$(O)/%.o,$(wildcard test/lib/*.c test/lib/*/*.c)))
-WRAP    := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=strndup,--wrap=EVP_PKEY_Q_keygen \
-           -Wl,--wrap=_mark_point
+WRAP    := -Wl,--wrap=EVP_PKEY_Q_keygen,--wrap=_mark_point
 
 # clangd finds this file in build/. Only the default build writes it, so that the editor's flags do not change with each test run.
 COMPILE_COMMANDS := $(if $(STATIC)$(filter-out $(BUILD),$(BIN)),,$(BUILD)/compile_commands.json)
@@ -222,7 +221,7 @@ $(BINS): $(O)/common.a $(O)/lean
 	$(LINK)
 	$(Q)$(CC) $(LDALL) -Wl,--gc-sections $(if $(STATIC),-Wl$(comma)-Map=$@.map) -o $@ $(filter %.o,$^) \
 		$(filter-out %/common.a,$(filter %.a,$^)) $(O)/common.a $(LEANLIBS)
-# In a static link --wrap would also catch the libraries' allocations, so the project's objects are wrapped in a partial link first.
+# In a static link --wrap would also catch the libraries' own calls, so the project's objects are wrapped in a partial link first.
 # On ARMv7 libc's clock_gettime is pulled in with other symbols; -z muldefs lets the one in test/lib/clock.c win.
 .SECONDEXPANSION:
 unit_object = $(patsubst %.c,$(O)/%.o,$(filter %/$(1).c,$(UNITSRC)))

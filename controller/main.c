@@ -195,8 +195,8 @@ static void term_begin(struct controller *c)
         if (r == 0)
                 r = manager_new(&c->manager, &conf);
         if (r == 0) {
-                bgp_unsupported_new(
-                        &c->bgp_unsupported, c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
+                c->bgp_unsupported =
+                        bgp_unsupported_new(c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
                 other_controllers_begin(c);
         }
         if (r == 0 && c->opt.mark_dead_pods)
@@ -484,9 +484,10 @@ static int open_components(struct controller *c, struct err *e)
         elector_conf.kube = ownpod_conf.kube = c->kube;
         c->pods_marked = dead_marker_counter(c->metrics);
         r = open_telemetry(c, e);
-        if (r == 0)
-                r = events_new(&c->events, c->kube, "metallb-controller", c->identity, c->metrics);
-        if (r == 0 && c->opt.ml_secret[0] != '\0') {
+        if (r < 0)
+                return r;
+        c->events = events_new(c->kube, "metallb-controller", c->identity, c->metrics);
+        if (c->opt.ml_secret[0] != '\0') {
                 const struct memberlist_secret_conf conf = { .kube = c->kube,
                         .ns = c->opt.ns,
                         .name = c->opt.ml_secret,
@@ -494,9 +495,9 @@ static int open_components(struct controller *c, struct err *e)
 
                 c->memberlist_secret = memberlist_secret_new(&conf);
         }
-        if (r == 0 && c->opt.pod_name[0] != '\0')
-                r = ownpod_new(&c->ownpod, &ownpod_conf);
-        if (r == 0 && c->opt.webhook_mode != CONTROLLER_WEBHOOK_DISABLED)
+        if (c->opt.pod_name[0] != '\0')
+                c->ownpod = ownpod_new(&ownpod_conf);
+        if (c->opt.webhook_mode != CONTROLLER_WEBHOOK_DISABLED)
                 r = open_webhook(c);
         if (r == 0 && c->opt.webhook_mode == CONTROLLER_WEBHOOK_ONLY)
                 r = confstate_begin(c);
@@ -510,7 +511,7 @@ static int run(struct controller *c)
         struct err e = { "" };
         int r = uv_loop_init(&c->loop), closed;
 
-        (void)!metrics_new(&c->metrics);
+        c->metrics = metrics_new();
         if (r < 0) {
                 log_error("cannot start", F_ERR(r));
                 return 1;

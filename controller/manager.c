@@ -756,7 +756,7 @@ static int create_components(struct manager *mgr)
                 .ctx = mgr };
         int code = 0;
 
-        ipam_new(&mgr->ipam, &ipam_conf);
+        mgr->ipam = ipam_new(&ipam_conf);
         mgr->writer = writer_new(mgr->conf.kube, &writer_conf);
         for (size_t i = 0; i < N_KINDS && code == 0; i++)
                 code = resource_open(&mgr->resources[i]);
@@ -774,9 +774,7 @@ static int create_components(struct manager *mgr)
         if (code < 0)
                 return code;
         mgr->reconciler = reconciler_new(&reconciler_conf);
-        code = l2adv_status_new(&mgr->l2adv_status, &l2adv_conf);
-        if (code < 0)
-                return code;
+        mgr->l2adv_status = l2adv_status_new(&l2adv_conf);
         pools_conf.l2adv_status = mgr->l2adv_status;
         mgr->pool_status = pool_status_new(&pools_conf);
         return 0;

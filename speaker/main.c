@@ -228,7 +228,7 @@ static int run(struct speaker *s)
                 log_error("cannot start", F_ERR(r));
                 return 1;
         }
-        (void)!metrics_new(&s->metrics);
+        s->metrics = metrics_new();
         r = open_all(s, &e);
         if (r < 0) {
                 log_error("cannot start", F_STR("error", e.text[0] != '\0' ? e.text : err_name(r)));

@@ -314,8 +314,9 @@ static int request_list(
 {
         const struct resource_type *t = snapshot_types[l->kind].api;
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        int r = stream_new(&b->stream, STREAM_LIST, OBJECT_MAX, on_object, b);
+        int r;
 
+        b->stream = stream_new(STREAM_LIST, OBJECT_MAX, on_object, b);
         b->list = l;
         b->n_items = b->n_skipped = 0;
         buf_reset(&b->body);
@@ -326,8 +327,7 @@ static int request_list(
                 buf_adds(&path, "?fieldSelector=");
                 buf_add_url(&path, l->selector);
         }
-        if (r == 0)
-                r = get(b, &path);
+        r = get(b, &path);
         if (r == 0 && stream_end(b->stream) < 0)
                 r = err_set(&b->error, ERR_MALFORMED, "the response is not a complete list");
         b->stream = stream_free(b->stream);

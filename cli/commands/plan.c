@@ -80,7 +80,7 @@ static void set_new_pools(struct cli_plan *c)
 
         for (size_t i = 0; i < l->n; i++)
                 pools[i] = pool_of(l->v[i]);
-        (void)!ipam_set_pools(c->old_model.ipam, pools, l->n, 0);
+        ipam_set_pools(c->old_model.ipam, pools, l->n, 0);
 }
 
 static int by_age(const void *a, const void *b)

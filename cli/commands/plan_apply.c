@@ -197,7 +197,7 @@ static void check_group(struct overlap *ret, const struct plan_apply *apply, con
         for (size_t i = 0; i < size; i++, x = x->next_in_group)
                 if (x->at != SIZE_MAX)
                         v[n++] = l->v[x->at];
-        (void)!overlap_check(ret, v, n, p);
+        overlap_check(ret, v, n, p);
 }
 
 /* ---- Overlap validation, as in the webhook ---- */
@@ -246,10 +246,10 @@ static void note_blocked_pools(struct plan_apply *apply, const struct snapshot_l
         const struct ipam_conf conf = { 0 };
         struct ipam_pool_info info;
 
-        (void)!ipam_new(&m, &conf);
+        m = ipam_new(&conf);
         for (size_t i = 0; i < l->n; i++)
                 v[i] = pool_of(l->v[i]);
-        (void)!ipam_set_pools(m, v, l->n, 0);
+        ipam_set_pools(m, v, l->n, 0);
         for (size_t i = 0; ipam_pool_at(m, i, &info); i++)
                 if (info.overlaps_with && plan_apply_files_contain(apply, SNAP_POOL, info.name))
                         plan_apply_add_note(apply,

@@ -129,7 +129,7 @@ static void print_spread_group(struct cli_output *out, struct model *m, const st
         if (m->spread_off || result->n_addresses == 0 || !result->addresses[0].pool ||
                 !spread_groups_find(m->groups, &result->addresses[0].l2.election.key, &group))
                 return;
-        (void)!spread_place(orders, group.n, &group, m->cluster, m->elect);
+        spread_place(orders, group.n, &group, m->cluster, m->elect);
         cli_print(out, CLI_COLOR_DIM, "spread      ");
         cli_print(out, CLI_COLOR_NONE, "group %s places", group.name);
         for (size_t i = 0; i < group.n; i++)
@@ -166,7 +166,7 @@ static const char *describe_trial_allocation(struct model *m, const struct reque
         q.key = buf_str(&key);
         q.pool = info->name;
         q.n_ips = 0;
-        (void)!ipam_claim(m->ipam, &q, NULL, 0, 0, NULL);
+        ipam_claim(m->ipam, &q, NULL, 0, 0, NULL);
         r = ipam_allocate(m->ipam, &q, 0, &rejections);
         if (r == 0 && is_full_by_status(m, original, spec))
                 result = "has no free IP";
@@ -345,7 +345,7 @@ static void print_diagnosis(struct cli_output *out, struct model *m, const struc
                 snapshot_find(m->snap, SNAP_NAMESPACE, "", result->service->object->meta.ns);
         struct request q;
 
-        (void)!request_init(&q, a, result->service->object, ns ? &ns->labels : NULL);
+        request_init(&q, a, result->service->object, ns ? &ns->labels : NULL);
         print_summary(out, m, result);
         if (result->service->reason == ELECT_NOT_LOAD_BALANCER ||
                 result->service->reason == ELECT_OTHER_CLASS)

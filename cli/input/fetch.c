@@ -181,10 +181,10 @@ static int send_list_request(struct fetch_state *f, struct fetch_list *list, con
                 .on_data = on_data,
                 .on_done = on_list,
                 .ctx = list };
-        int r = stream_new(&list->stream, STREAM_LIST, OBJECT_MAX, on_object, list);
+        int r;
 
-        if (r == 0)
-                r = kube_send(f->kube, NULL, &call);
+        list->stream = stream_new(STREAM_LIST, OBJECT_MAX, on_object, list);
+        r = kube_send(f->kube, NULL, &call);
         if (r < 0)
                 list->stream = stream_free(list->stream);
         else

@@ -103,7 +103,7 @@ static void fill_digest(struct endpointslice *s, const cJSON *json, const cJSON 
         }
 }
 
-static int fill_endpointslice(struct object *o, const cJSON *json)
+static void fill_endpointslice(struct object *o, const cJSON *json)
 {
         struct endpointslice *s = (struct endpointslice *)o;
         const cJSON *list = NULL, *item, *labels = json_at(json_at(json, "metadata"), "labels");
@@ -112,7 +112,7 @@ static int fill_endpointslice(struct object *o, const cJSON *json)
 
         s->service = object_text(o->arena, labels, SERVICE_NAME_LABEL);
         if (json_arr(json, "endpoints", &list) < 0 || cJSON_GetArraySize(list) == 0)
-                return 0;
+                return;
         s->api_servers = decode_api_servers(o, json, list);
         fill_digest(s, json, list);
         endpoints = xcalloc((size_t)cJSON_GetArraySize(list), sizeof(*endpoints));
@@ -134,7 +134,6 @@ static int fill_endpointslice(struct object *o, const cJSON *json)
                 else
                         s->nodes[s->n_nodes - 1].not_usable++;
         }
-        return 0;
 }
 
 int endpointslice_decode(struct object **ret, const cJSON *json)
@@ -146,7 +145,7 @@ int endpointslice_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-static int fill_pods(struct object *o, const cJSON *json)
+static void fill_pods(struct object *o, const cJSON *json)
 {
         struct endpointslice_pods *s = (struct endpointslice_pods *)o;
         const cJSON *list = NULL, *item;
@@ -154,7 +153,7 @@ static int fill_pods(struct object *o, const cJSON *json)
         s->service = object_text(o->arena, json_at(json, "metadata.labels"), SERVICE_NAME_LABEL);
         s->address_type = object_text(o->arena, json, "addressType");
         if (json_arr(json, "endpoints", &list) < 0)
-                return 0;
+                return;
         s->ready = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->ready));
         cJSON_ArrayForEach (item, list) {
                 const cJSON *ref = json_at(item, "targetRef");
@@ -171,7 +170,6 @@ static int fill_pods(struct object *o, const cJSON *json)
                 s->ready[s->n_ready].name = object_text(o->arena, ref, "name");
                 s->ready[s->n_ready++].uid = object_text(o->arena, ref, "uid");
         }
-        return 0;
 }
 
 int endpointslice_pods_decode(struct object **ret, const cJSON *json)

@@ -12,7 +12,7 @@ static const char *first_nonempty(
         return arena_dup(a, text[0] != '\0' ? text : json_str_at(json, fallback_path, ""));
 }
 
-static int fill_event(struct object *o, const cJSON *json)
+static void fill_event(struct object *o, const cJSON *json)
 {
         struct event *e = (struct event *)o;
         const cJSON *involved = json_at(json, "involvedObject");
@@ -30,7 +30,6 @@ static int fill_event(struct object *o, const cJSON *json)
         if (json_time(timestamp, &e->last_s) < 0 &&
                 json_time(json_str_at(json, "eventTime", ""), &e->last_s) < 0)
                 e->last_s = o->created_s;
-        return 0;
 }
 
 int event_decode(struct object **ret, const cJSON *json)
@@ -40,13 +39,12 @@ int event_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-static int fill_confstate(struct object *o, const cJSON *json)
+static void fill_confstate(struct object *o, const cJSON *json)
 {
         struct confstate_object *c = (struct confstate_object *)o;
 
         c->result = object_text(o->arena, json_at(json, "status"), "result");
         c->summary = object_text(o->arena, json_at(json, "status"), "errorSummary");
-        return 0;
 }
 
 int confstate_decode(struct object **ret, const cJSON *json)

@@ -62,7 +62,7 @@ static void fill_preferences(struct l2adv *l, const cJSON *spec)
         }
 }
 
-static int fill_l2adv(struct object *o, const cJSON *json)
+static void fill_l2adv(struct object *o, const cJSON *json)
 {
         struct l2adv *l = (struct l2adv *)o;
         const cJSON *spec = json_at(json, "spec");
@@ -89,7 +89,6 @@ static int fill_l2adv(struct object *o, const cJSON *json)
         sort_unique(&l->interfaces, o->arena);
         l->conditions = condition_list_from(o->arena, json_at(json, "status.conditions"));
         fill_preferences(l, spec);
-        return 0;
 }
 
 int l2adv_decode(struct object **ret, const cJSON *json)

@@ -69,7 +69,7 @@ static void fill_container(struct pod *p, const cJSON *json)
                 p->deletion_s = 0;
 }
 
-static int fill_pod(struct object *o, const cJSON *json)
+static void fill_pod(struct object *o, const cJSON *json)
 {
         struct pod *p = (struct pod *)o;
         const cJSON *status = json_at(json, "status"), *conditions = NULL, *containers = NULL, *item;
@@ -90,7 +90,6 @@ static int fill_pod(struct object *o, const cJSON *json)
         } else {
                 p->image = "";
         }
-        return 0;
 }
 
 int pod_decode(struct object **ret, const cJSON *json)
@@ -100,7 +99,7 @@ int pod_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-static int fill_l2status(struct object *o, const cJSON *json)
+static void fill_l2status(struct object *o, const cJSON *json)
 {
         struct l2status *s = (struct l2status *)o;
         const cJSON *status = json_at(json, "status"), *list = NULL, *item;
@@ -117,7 +116,7 @@ static int fill_l2status(struct object *o, const cJSON *json)
                 s->service_ns = object_text(o->arena, labels, "metallb.io/service-namespace");
         }
         if (json_arr(status, "interfaces", &list) < 0)
-                return 0;
+                return;
         s->interfaces.v = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->interfaces.v));
         cJSON_ArrayForEach (item, list) {
                 const char *name = json_str_at(item, "name", NULL);
@@ -125,7 +124,6 @@ static int fill_l2status(struct object *o, const cJSON *json)
                 if (name)
                         s->interfaces.v[s->interfaces.n++] = arena_dup(o->arena, name);
         }
-        return 0;
 }
 
 int l2status_decode_brief(struct object **ret, const cJSON *json)
@@ -144,12 +142,11 @@ int l2status_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-static int fill_config_map(struct object *o, const cJSON *json)
+static void fill_config_map(struct object *o, const cJSON *json)
 {
         const char *text = json_str_at(json_at(json, "data"), "config", "");
 
         ((struct config_map *)o)->is_legacy_config = strstr(text, "address-pools") != NULL;
-        return 0;
 }
 
 int config_map_decode(struct object **ret, const cJSON *json)
@@ -159,10 +156,9 @@ int config_map_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-static int fill_bgppeer(struct object *o, const cJSON *json)
+static void fill_bgppeer(struct object *o, const cJSON *json)
 {
         ((struct bgppeer *)o)->bfd_profile = object_text(o->arena, json_at(json, "spec"), "bfdProfile");
-        return 0;
 }
 
 int bgppeer_decode(struct object **ret, const cJSON *json)

@@ -39,7 +39,7 @@ static void fill_pod_cidrs(struct node *n, const cJSON *list)
         }
 }
 
-static int fill_node(struct object *o, const cJSON *json)
+static void fill_node(struct object *o, const cJSON *json)
 {
         struct node *n = (struct node *)o;
         const cJSON *item, *conditions = json_at(json, "status.conditions");
@@ -58,7 +58,6 @@ static int fill_node(struct object *o, const cJSON *json)
         n->excluded = kv_get(&o->labels, NODE_EXCLUDE_LABEL) != NULL;
         fill_addresses(n, json_at(json, "status.addresses"));
         fill_pod_cidrs(n, json_at(json, "spec.podCIDRs"));
-        return 0;
 }
 
 int node_decode(struct object **ret, const cJSON *json)

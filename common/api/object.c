@@ -111,7 +111,7 @@ static struct object *build_in_arena(size_t arena_bytes, const struct object_kin
         o->arena = a;
         fill_metadata(o, kind->minimal_metadata, json_at(json, "metadata"));
         if (kind->fill)
-                (void)kind->fill(o, json);
+                kind->fill(o, json);
         return o;
 }
 

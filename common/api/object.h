@@ -50,7 +50,7 @@ struct object_kind {
         /* Copies the kind's fields from @json into @o, which is zeroed except for the metadata. Allocate
          * strings and arrays from o->arena. The callback runs twice per object, the first time only to measure
          * the size. NULL for a kind that has only metadata. */
-        int (*fill)(struct object *o, const cJSON *json); /* CANNOT_FAIL */
+        void (*fill)(struct object *o, const cJSON *json);
 };
 /* Decodes an object into an arena of exactly the required size. Returns 0, or ERR_MALFORMED if metadata.name
  * is missing. */

@@ -193,7 +193,7 @@ static void fill_status(struct pool *p, const cJSON *json)
         p->conditions = condition_list_from(p->meta.arena, json_at(status, "conditions"));
 }
 
-static int fill_pool(struct object *o, const cJSON *json)
+static void fill_pool(struct object *o, const cJSON *json)
 {
         struct pool *p = (struct pool *)o;
         const cJSON *spec = json_at(json, "spec"), *allocation = NULL;
@@ -210,7 +210,6 @@ static int fill_pool(struct object *o, const cJSON *json)
         if (allocation)
                 fill_allocation(p, allocation);
         fill_reserved(p);
-        return 0;
 }
 
 int pool_decode(struct object **ret, const cJSON *json)

@@ -416,7 +416,7 @@ static const struct selector *selector_dup(struct arena *a, const struct selecto
         return s;
 }
 
-int selector_list_dup(struct selector_list *ret, struct arena *a, const struct selector_list *l)
+void selector_list_dup(struct selector_list *ret, struct arena *a, const struct selector_list *l)
 {
         struct selector_list copy = { .n = l->n };
 
@@ -424,5 +424,4 @@ int selector_list_dup(struct selector_list *ret, struct arena *a, const struct s
         for (size_t i = 0; i < l->n; i++)
                 copy.v[i] = selector_dup(a, l->v[i]);
         *ret = copy;
-        return 0;
 }

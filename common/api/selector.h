@@ -60,5 +60,4 @@ bool selector_list_matches(const struct selector_list *l, const struct kv_list *
 /* True if the list is not empty and selector_list_parse_lenient() found every entry invalid. */
 bool selector_list_all_invalid(const struct selector_list *l);
 /* Makes a deep copy of @l in @a that does not depend on the original's arena. */
-/* CANNOT_FAIL */
-int selector_list_dup(struct selector_list *ret, struct arena *a, const struct selector_list *l);
+void selector_list_dup(struct selector_list *ret, struct arena *a, const struct selector_list *l);

@@ -132,7 +132,7 @@ static void fill_basic_spec(struct service *s, const cJSON *json)
                 s->lb_class = arena_dup(s->meta.arena, text);
 }
 
-static int fill_announced(struct object *o, const cJSON *json)
+static void fill_announced(struct object *o, const cJSON *json)
 {
         const cJSON *list = json_at(json, "status.loadBalancer.ingress"), *item;
         struct service *s = (struct service *)o;
@@ -140,16 +140,15 @@ static int fill_announced(struct object *o, const cJSON *json)
         fill_basic_spec(s, json);
         s->lb_ip = "";
         if (!cJSON_IsArray(list))
-                return 0;
+                return;
         s->ingress = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->ingress));
         cJSON_ArrayForEach (item, list)
                 s->ingress[s->n_ingress++] = (struct service_ingress){
                         .ip = object_text(o->arena, item, "ip"), .hostname = "", .ip_mode = ""
                 };
-        return 0;
 }
 
-static int fill_brief(struct object *o, const cJSON *json)
+static void fill_brief(struct object *o, const cJSON *json)
 {
         struct service *s = (struct service *)o;
         const cJSON *spec = json_at(json, "spec"), *families = NULL, *first;
@@ -165,7 +164,6 @@ static int fill_brief(struct object *o, const cJSON *json)
         s->selector = kv_list_from(o->arena, json_at(spec, "selector"));
         fill_ports(s, spec);
         fill_ingress(s, json);
-        return 0;
 }
 
 /* Decodes spec.externalIPs. Entries that do not parse are skipped without an error, because the API server
@@ -196,14 +194,14 @@ const char *service_ingress_manager(const cJSON *json)
         return *name == '\0' || strcmp(name, "controller") == 0 || strcasestr(name, "metallb") ? NULL : name;
 }
 
-static int fill_service(struct object *o, const cJSON *json)
+static void fill_service(struct object *o, const cJSON *json)
 {
         struct service *s = (struct service *)o;
 
         s->ingress_manager = arena_dup(o->arena, service_ingress_manager(json));
         s->external_ips = decode_external_ips(o->arena, json_at(json, "spec"));
         s->conditions = condition_list_from(o->arena, json_at(json, "status.conditions"));
-        return fill_brief(o, json);
+        fill_brief(o, json);
 }
 
 int service_decode_announced(struct object **ret, const cJSON *json)

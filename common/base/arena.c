@@ -58,11 +58,6 @@ struct arena *arena_free(struct arena *a)
         return NULL;
 }
 
-bool arena_ok(const struct arena *a)
-{
-        return a != NULL;
-}
-
 size_t arena_size(const struct arena *a)
 {
         return a->blocks ? a->blocks->total : sizeof(*a) + a->end;

@@ -15,7 +15,6 @@ struct arena *arena_new(size_t first_size) MUST_CHECK;
 struct arena *arena_free(struct arena *a); /* Accepts NULL. Always returns NULL. */
 DEFINE_CLEANUP(struct arena, arena_free);
 
-bool arena_ok(const struct arena *a);
 size_t arena_size(const struct arena *a); /* Bytes taken from malloc(), for limits and metrics. */
 /* Returns the bytes allocated from the arena so far. With this value as @first_size, the
  * same calls would fit into a single block. */

@@ -7,13 +7,13 @@
 
 #include "common/base/alloc.h"
 
-int array_reserve(void *array_ptr, size_t *cap, size_t n, size_t size)
+void array_reserve(void *array_ptr, size_t *cap, size_t n, size_t size)
 {
         size_t next = MAX(*cap, (size_t)16);
         void *array;
 
         if (n <= *cap)
-                return 0;
+                return;
         if (n > SIZE_MAX / 2 / size)
                 alloc_failed();
         while (next < n)
@@ -22,5 +22,4 @@ int array_reserve(void *array_ptr, size_t *cap, size_t n, size_t size)
         array = xrealloc(array, next * size);
         memcpy(array_ptr, &array, sizeof(array));
         *cap = next;
-        return 0;
 }

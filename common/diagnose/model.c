@@ -218,7 +218,7 @@ static int add_services(struct model *m)
                         return ERR_TOO_BIG;
                 s = add_service(m, o);
                 add_claims(m, s);
-                (void)!spread_groups_update(&m->own_groups, NULL, s->object, m->snap->lb_class);
+                spread_groups_update(&m->own_groups, NULL, s->object, m->snap->lb_class);
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_ENDPOINTSLICE)
         {
@@ -245,21 +245,21 @@ static int build(struct model *m)
 {
         int r;
 
-        (void)!elect_new(&m->elect);
-        (void)!cluster_new(&m->cluster, "", false, 0, &m->members);
+        m->elect = elect_new();
+        m->cluster = cluster_new("", false, 0, &m->members);
         SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
         {
-                (void)!cluster_update_node(m->cluster, NULL, o, 0);
+                cluster_update_node(m->cluster, NULL, o, 0);
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
         {
-                (void)!cluster_update_pool(m->cluster, NULL, o, 0);
+                cluster_update_pool(m->cluster, NULL, o, 0);
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
         {
-                (void)!cluster_update_l2adv(m->cluster, NULL, o, 0);
+                cluster_update_l2adv(m->cluster, NULL, o, 0);
         }
-        (void)!cluster_build(m->cluster);
+        cluster_build(m->cluster);
         m->tables = cluster_tables(m->cluster);
         m->speakers = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->speakers));
         m->reachable = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->reachable));

@@ -65,9 +65,9 @@ int model_elect(struct model *m, const struct model_address *address, const stru
         in.claims = claims;
         ret->key = key;
         if (!m->spread_off)
-                (void)!spread_apply(&in, &key, m->groups, m->cluster, m->elect);
-        (void)!elect_run(&ret->result, m->elect, &in, node_results);
-        (void)!elect_rank(m->elect, &in, node_results);
+                spread_apply(&in, &key, m->groups, m->cluster, m->elect);
+        elect_run(&ret->result, m->elect, &in, node_results);
+        elect_rank(m->elect, &in, node_results);
         ret->claims = claims;
         ret->n_claims = n;
         if (m->speakers_disabled)

@@ -22,9 +22,9 @@ static void fill_ipam(struct model *m)
         SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
         for (size_t i = 0; i < node_of(o)->n_addresses; i++)
                 ips[n++] = node_of(o)->addresses[i];
-        (void)!ipam_set_pools(m->ipam, pools, l->n, 0);
+        ipam_set_pools(m->ipam, pools, l->n, 0);
         ipam_set_namespaces(m->ipam, namespaces->v, namespaces->n);
-        (void)!ipam_set_nodes(m->ipam, ips, n);
+        ipam_set_nodes(m->ipam, ips, n);
 }
 
 /* Records why the Service got no IP by repeating the allocation. The allocation fails again, so it does not
@@ -35,7 +35,7 @@ static void record_rejections(struct model *m, struct model_service *s, const st
         struct ipam_rejection_list *rejections = arena_calloc(m->arena, 1, sizeof(*rejections));
         struct request q;
 
-        (void)!request_init(&q, a, in->service, in->ns_labels);
+        request_init(&q, a, in->service, in->ns_labels);
         if (q.error != REQUEST_OK)
                 return;
         (void)!ipam_allocate(m->ipam, &q, 0, rejections); /* The rejections say why it fails. */
@@ -68,7 +68,7 @@ int model_replan(struct model *m, struct model_service *s)
 
         if (bounded_is_full(m->arena))
                 return ERR_TOO_BIG;
-        (void)!plan_service(&plan, a, m->ipam, &conf, &in, 0);
+        plan_service(&plan, a, m->ipam, &conf, &in, 0);
         s->state = plan.state;
         s->message = "";
         s->rejections = NULL;
@@ -98,8 +98,8 @@ static void restore_allocation(
         if (now.n == allocation->n && memcmp(now.ips, allocation->ips, now.n * sizeof(now.ips[0])) == 0)
                 return;
         a = arena_new(4096);
-        (void)!request_init(&q, a, s->object, ns ? &ns->labels : NULL);
-        (void)!ipam_claim(m->ipam, &q, allocation->ips, allocation->n, 0, NULL);
+        request_init(&q, a, s->object, ns ? &ns->labels : NULL);
+        ipam_claim(m->ipam, &q, allocation->ips, allocation->n, 0, NULL);
 }
 
 static int simulate_service(struct model *m, struct model_service *s)
@@ -124,14 +124,14 @@ void model_load_ipam(struct model *m)
         if (m->ipam)
                 ipam_reset(m->ipam);
         else
-                (void)!ipam_new(&m->ipam, &none);
+                m->ipam = ipam_new(&none);
         fill_ipam(m);
         for (size_t i = 0; i < l->n; i++) {
                 const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", l->v[i]->ns);
 
                 v[i] = (struct plan_input){ service_of(l->v[i]), ns ? &ns->labels : NULL };
         }
-        (void)!plan_claim_all(m->ipam, &conf, v, l->n, 0);
+        plan_claim_all(m->ipam, &conf, v, l->n, 0);
 }
 
 int model_simulate_allocation(struct model *m)

@@ -201,7 +201,7 @@ static int by_key_and_index(const void *a, const void *b)
         return c != 0 ? c : (x->index > y->index) - (x->index < y->index);
 }
 
-int snapshot_seal(struct snapshot *s)
+void snapshot_seal(struct snapshot *s)
 {
         for (size_t k = 0; k < SNAP_KINDS; k++) {
                 struct snapshot_list *l = &s->lists[k];
@@ -218,7 +218,6 @@ int snapshot_seal(struct snapshot *s)
                 }
                 l->n = n;
         }
-        return 0;
 }
 
 const struct object *snapshot_find(

@@ -97,7 +97,7 @@ void snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct 
 int snapshot_add_json(struct snapshot *s, const cJSON *json, struct err *e) MUST_CHECK;
 /* Seals the snapshot, which means sorting all lists by namespace and name. If an object was added twice, the
  * later version is kept. */
-int snapshot_seal(struct snapshot *s); /* CANNOT_FAIL */
+void snapshot_seal(struct snapshot *s);
 
 /* Returns the object, or NULL. snapshot_seal() must have been called on @s. @ns is "" for a cluster-scoped
  * kind. */

@@ -12,7 +12,7 @@ static const char *arena_text(struct arena *a, const struct buf *b)
         return arena_dup(a, buf_str(b));
 }
 
-static int fill_webhook(struct object *o, const cJSON *json)
+static void fill_webhook(struct object *o, const cJSON *json)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct snapshot_summary *summary = (struct snapshot_summary *)o;
@@ -30,10 +30,9 @@ static int fill_webhook(struct object *o, const cJSON *json)
         }
         if (!summary->text)
                 summary->text = "";
-        return 0;
 }
 
-static int fill_configmap(struct object *o, const cJSON *json)
+static void fill_configmap(struct object *o, const cJSON *json)
 {
         const cJSON *data = json_at(json, "data");
 
@@ -46,7 +45,6 @@ static int fill_configmap(struct object *o, const cJSON *json)
         } else if (strcmp(o->name, "kubeadm-config") == 0) {
                 ((struct snapshot_summary *)o)->text = object_text(o->arena, data, "ClusterConfiguration");
         }
-        return 0;
 }
 
 /* Returns true for a kube-vip container that handles only the control plane and assigns no IPs to Services.
@@ -81,7 +79,7 @@ static bool uses_host_port(const cJSON *pod, int64_t port)
         return false;
 }
 
-static int fill_workload(struct object *o, const cJSON *json)
+static void fill_workload(struct object *o, const cJSON *json)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct snapshot_summary *summary = (struct snapshot_summary *)o;
@@ -100,10 +98,9 @@ static int fill_workload(struct object *o, const cJSON *json)
                 if (!is_control_plane_only_kube_vip(c))
                         buf_addf(&b, " %s", json_str_at(c, "image", ""));
         summary->text = arena_text(o->arena, &b);
-        return 0;
 }
 
-static int fill_cidr(struct object *o, const cJSON *json)
+static void fill_cidr(struct object *o, const cJSON *json)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         const cJSON *item;
@@ -112,15 +109,13 @@ static int fill_cidr(struct object *o, const cJSON *json)
                 if (cJSON_IsString(item))
                         buf_addf(&b, "%s%s", b.len > 0 ? "," : "", item->valuestring);
         ((struct snapshot_summary *)o)->text = arena_text(o->arena, &b);
-        return 0;
 }
 
-static int fill_status_manager(struct object *o, const cJSON *json)
+static void fill_status_manager(struct object *o, const cJSON *json)
 {
         const char *name = service_ingress_manager(json);
 
         ((struct snapshot_summary *)o)->text = name ? arena_dup(o->arena, name) : "";
-        return 0;
 }
 
 int snapshot_decode_cidr(struct object **ret, const cJSON *json)

@@ -39,12 +39,13 @@ struct cluster *cluster_new_on(struct inventory *inventory, uint32_t grace_ms, c
         return c;
 }
 
-int cluster_new(struct cluster **ret, const char *self, bool ignore_exclude, uint32_t grace_ms,
-        const struct members *members)
+struct cluster *cluster_new(
+        const char *self, bool ignore_exclude, uint32_t grace_ms, const struct members *members)
 {
-        *ret = cluster_new_on(inventory_new(self, ignore_exclude, grace_ms), grace_ms, members);
-        (*ret)->owns_inventory = true;
-        return 0;
+        struct cluster *c = cluster_new_on(inventory_new(self, ignore_exclude, grace_ms), grace_ms, members);
+
+        c->owns_inventory = true;
+        return c;
 }
 
 static void entry_drop(struct cluster *c, struct cluster_entry *entry)
@@ -77,18 +78,16 @@ const struct inventory *cluster_inventory(const struct cluster *c)
 
 /* ---- applying updates ---- */
 
-int cluster_update_node(
+void cluster_update_node(
         struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
 {
         inventory_update_node(c->inventory, old, cur, now_ms);
-        return 0;
 }
 
-int cluster_update_pool(
+void cluster_update_pool(
         struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
 {
         inventory_update_pool(c->inventory, old, cur, now_ms);
-        return 0;
 }
 
 /* Removes the deleted L2Advertisements that expire at or before @now_ms. */
@@ -151,7 +150,7 @@ static void entry_delete(struct cluster *c, struct cluster_entry *entry, uint64_
         entry->expires_ms = now_ms + c->grace_ms;
 }
 
-int cluster_update_l2adv(
+void cluster_update_l2adv(
         struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
 {
         const char *name = cur ? cur->name : old->name;
@@ -161,14 +160,13 @@ int cluster_update_l2adv(
         if (!cur) {
                 if (entry)
                         entry_delete(c, entry, now_ms);
-                return 0;
+                return;
         }
         c->changed |= !old || !inventory_is_same_spec(old, cur);
         if (entry)
                 entry_replace(entry, cur);
         else
                 entry_add(c, cur);
-        return 0;
 }
 
 void cluster_members_changed(struct cluster *c)
@@ -301,7 +299,7 @@ static void build_pools(struct cluster *c, const struct inventory_tables *from)
         }
 }
 
-int cluster_build(struct cluster *c)
+void cluster_build(struct cluster *c)
 {
         inventory_build(c->inventory);
         (void)arena_free(c->tables.arena);
@@ -311,7 +309,6 @@ int cluster_build(struct cluster *c)
         c->changed = false;
         c->version = inventory_version(c->inventory);
         c->readiness_version = inventory_readiness_version(c->inventory);
-        return 0;
 }
 
 const struct cluster_tables *cluster_tables(const struct cluster *c)

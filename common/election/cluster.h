@@ -40,19 +40,19 @@ struct cluster;
  * re-created. */
 struct cluster *cluster_new_on(struct inventory *inventory, uint32_t grace_ms, const struct members *members);
 /* Creates a cluster with an inventory of its own; see inventory_new(). */
-int cluster_new(struct cluster **ret, const char *self, bool ignore_exclude, uint32_t grace_ms,
-        const struct members *members); /* CANNOT_FAIL */
+struct cluster *cluster_new(
+        const char *self, bool ignore_exclude, uint32_t grace_ms, const struct members *members);
 struct cluster *cluster_free(struct cluster *c);
 const struct inventory *cluster_inventory(const struct cluster *c);
 
 /* The three update functions apply one change: @old is NULL for an added object and @cur is NULL for a
  * deleted object. The first two update the inventory. */
-int cluster_update_node(struct cluster *c, const struct object *old, const struct object *cur,
-        uint64_t now_ms); /* CANNOT_FAIL */
-int cluster_update_pool(struct cluster *c, const struct object *old, const struct object *cur,
-        uint64_t now_ms); /* CANNOT_FAIL */
-int cluster_update_l2adv(struct cluster *c, const struct object *old, const struct object *cur,
-        uint64_t now_ms); /* CANNOT_FAIL */
+void cluster_update_node(
+        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms);
+void cluster_update_pool(
+        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms);
+void cluster_update_l2adv(
+        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms);
 void cluster_members_changed(struct cluster *c);
 
 /* Returns true if an election input has changed since the last cluster_build(). */
@@ -61,7 +61,7 @@ bool cluster_is_changed(const struct cluster *c);
 uint64_t cluster_deadline(const struct cluster *c);
 void cluster_expire(struct cluster *c, uint64_t now_ms);
 
-int cluster_build(struct cluster *c); /* CANNOT_FAIL */
+void cluster_build(struct cluster *c);
 const struct cluster_tables *cluster_tables(const struct cluster *c);
 /* Returns the pool that contains @ip, or NULL. */
 const struct cluster_pool *cluster_pool_of(const struct cluster *c, const struct ip *ip);

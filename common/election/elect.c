@@ -18,7 +18,7 @@ struct elect {
         EVP_MD_CTX *ctx;
 };
 
-int elect_new(struct elect **ret)
+struct elect *elect_new(void)
 {
         struct elect *e = xcalloc(1, sizeof(*e));
 
@@ -26,8 +26,7 @@ int elect_new(struct elect **ret)
         e->ctx = EVP_MD_CTX_new();
         if (!e->sha256 || !e->ctx || EVP_DigestInit_ex(e->ctx, e->sha256, NULL) != 1)
                 alloc_failed();
-        *ret = e;
-        return 0;
+        return e;
 }
 
 struct elect *elect_free(struct elect *e)
@@ -191,7 +190,7 @@ static int compare_candidates(const struct elect_node_result *x, const struct el
         return memcmp(x->digest, y->digest, sizeof(x->digest));
 }
 
-int elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
+void elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
         struct elect_node_result *node_results)
 {
         struct elect_result res = { .reason = ELECT_NO_CANDIDATE, .chosen = SIZE_MAX };
@@ -224,7 +223,6 @@ int elect_run(struct elect_result *ret, struct elect *e, const struct elect_inpu
         }
 
         *ret = res;
-        return 0;
 }
 
 static int by_rank(const void *a, const void *b)
@@ -259,7 +257,7 @@ size_t elect_candidate_list(struct elect *e, const struct elect_input *in,
         return n;
 }
 
-int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results)
+void elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results)
 {
         CLEANUP(freep)
         struct elect_node_result **order = xcalloc(in->n_nodes + 1, sizeof(struct elect_node_result *));
@@ -274,5 +272,4 @@ int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_
         qsort(order, n, sizeof(struct elect_node_result *), by_rank);
         for (size_t i = 0; i < n; i++)
                 order[i]->rank = (uint32_t)(i + 1);
-        return 0;
 }

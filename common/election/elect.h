@@ -104,17 +104,16 @@ struct elect_result {
 
 struct elect; /* Reusable SHA-256 state, so that an election does not allocate memory. */
 
-int elect_new(struct elect **ret); /* CANNOT_FAIL */
+struct elect *elect_new(void);
 struct elect *elect_free(struct elect *e);
 DEFINE_CLEANUP(struct elect, elect_free);
 
 /* Runs the election. @node_results must have room for in->n_nodes entries. At most one digest is computed per
  * candidate. */
-int elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
-        struct elect_node_result *node_results); /* CANNOT_FAIL */
+void elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
+        struct elect_node_result *node_results);
 /* Sets the rank of every candidate in the @node_results that elect_run() produced. */
-int elect_rank(struct elect *e, const struct elect_input *in,
-        struct elect_node_result *node_results); /* CANNOT_FAIL */
+void elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results);
 /* Writes the node indexes of the first @max candidates to @ret_list, in rank order, using the @node_results that
  * elect_run() produced. Returns their number, which is at most ELECT_CANDIDATES_MAX. */
 size_t elect_candidate_list(struct elect *e, const struct elect_input *in,

@@ -124,8 +124,8 @@ static void rank_nodes(struct elect_node_result *results, const struct spread_me
         elect_rank(e, &in, results);
 }
 
-int spread_place(struct elect_order *ret, size_t n, const struct spread_group *group, const struct cluster *c,
-        struct elect *e)
+void spread_place(struct elect_order *ret, size_t n, const struct spread_group *group,
+        const struct cluster *c, struct elect *e)
 {
         const size_t n_nodes = cluster_tables(c)->n_nodes;
         CLEANUP(freep) struct elect_node *nodes = xcalloc(n_nodes + 1, sizeof(*nodes));
@@ -148,10 +148,9 @@ int spread_place(struct elect_order *ret, size_t n, const struct spread_group *g
                         ret[k].nodes[ret[k].n++] = node;
                 }
         }
-        return 0;
 }
 
-int spread_apply(struct elect_input *in, const struct ip *key, const struct spread_groups *groups,
+size_t spread_apply(struct elect_input *in, const struct ip *key, const struct spread_groups *groups,
         const struct cluster *c, struct elect *e)
 {
         struct elect_order orders[SPREAD_MEMBERS_MAX];
@@ -162,5 +161,5 @@ int spread_apply(struct elect_input *in, const struct ip *key, const struct spre
                 return 0;
         spread_place(orders, group.index + 1, &group, c, e);
         in->spread = orders[group.index];
-        return (int)group.index + 1;
+        return group.index + 1;
 }

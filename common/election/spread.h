@@ -14,10 +14,10 @@
 #include "common/election/spread_group.h"
 
 /* Stores the orders of the first @n members of @group in @ret. */
-int spread_place(struct elect_order *ret, size_t n, const struct spread_group *group, const struct cluster *c,
-        struct elect *e); /* CANNOT_FAIL */
+void spread_place(struct elect_order *ret, size_t n, const struct spread_group *group,
+        const struct cluster *c, struct elect *e);
 
 /* Sets in->spread for the election of @key. The order is empty if @key is not a member of a group. Returns the
  * number of members that had to be placed. */
-int spread_apply(struct elect_input *in, const struct ip *key, const struct spread_groups *groups,
-        const struct cluster *c, struct elect *e); /* CANNOT_FAIL */
+size_t spread_apply(struct elect_input *in, const struct ip *key, const struct spread_groups *groups,
+        const struct cluster *c, struct elect *e);

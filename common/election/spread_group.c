@@ -120,7 +120,7 @@ static void relink(struct spread_groups *g, struct spread_entry *e, bool add)
         assert(!duplicate); /* The caller passes each Service as @old before it passes another version. */
 }
 
-int spread_groups_update(
+void spread_groups_update(
         struct spread_groups *g, const struct service *old, const struct service *now, const char *lb_class)
 {
         struct spread_entry wanted, *e;
@@ -133,11 +133,10 @@ int spread_groups_update(
         }
         if (!now || !entry_init(&wanted, now) || !now->is_load_balancer ||
                 !service_class_matches(now, lb_class))
-                return 0;
+                return;
         e = xmalloc(sizeof(*e));
         *e = wanted;
         relink(g, e, true);
-        return 0;
 }
 
 void spread_groups_fini(struct spread_groups *g)

@@ -33,8 +33,8 @@ struct spread_group {
 const char *spread_group_name(const struct service *s);
 
 /* Replaces @old with @now; either may be NULL. @now is borrowed until it is passed as @old. */
-int spread_groups_update(struct spread_groups *g, const struct service *old, const struct service *now,
-        const char *lb_class); /* CANNOT_FAIL */
+void spread_groups_update(
+        struct spread_groups *g, const struct service *old, const struct service *now, const char *lb_class);
 void spread_groups_fini(struct spread_groups *g);
 
 /* Finds the group of the member @key. Returns false if there is none, or if the group is full without it. */

@@ -277,7 +277,7 @@ int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls
 
         if (!s->tls_config)
                 return err_set(e, -EINVAL, "a plain HTTP server cannot use a certificate");
-        (void)tlsctx_config_new(&config, tls);
+        config = tlsctx_config_new(tls);
         tlsctx_config_stamp(config, &stamp);
         r = tlsctx_new(&ctx, config, e);
         if (r < 0) {

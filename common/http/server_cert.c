@@ -63,7 +63,7 @@ int http_server_load_tls(struct http_server *s, const struct http_server_tls *tl
         SSL_CTX *ctx;
         int r;
 
-        (void)tlsctx_config_new(&s->tls_config, tls);
+        s->tls_config = tlsctx_config_new(tls);
         tlsctx_config_stamp(s->tls_config, &s->stamp);
         r = tlsctx_new(&ctx, s->tls_config, reason);
         if (r == 0) {

@@ -30,7 +30,7 @@ static char *copy_optional(const char *text)
         return text ? xstrdup(text) : NULL;
 }
 
-int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls)
+struct tlsctx_config *tlsctx_config_new(const struct http_server_tls *tls)
 {
         struct tlsctx_config *config = xcalloc(1, sizeof(*config));
 
@@ -42,8 +42,7 @@ int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *
         config->key_pem = copy_optional(tls->key_pem);
         config->ciphers = copy_optional(tls->ciphers);
         config->groups = copy_optional(tls->groups);
-        *ret = config;
-        return 0;
+        return config;
 }
 
 struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *config)

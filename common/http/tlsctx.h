@@ -13,7 +13,7 @@
  * reference count. */
 struct tlsctx_config;
 
-int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls); /* CANNOT_FAIL */
+struct tlsctx_config *tlsctx_config_new(const struct http_server_tls *tls);
 struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *config);
 /* Accepts NULL. Always returns NULL. */
 struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *config);

@@ -107,7 +107,7 @@ static bool claim_orphan(
         return true;
 }
 
-int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
+size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
         struct ipam_rejection_list *rejections)
 {
         struct ipam_svc *s = ipam_svc_find(m, q->key);
@@ -128,5 +128,5 @@ int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, si
                         ipam_rejections_add(rejections, &rejection);
         }
         ipam_svc_assign(m, s, q, to, n_kept, now_ms);
-        return (int)n_kept;
+        return n_kept;
 }

@@ -8,15 +8,14 @@
 #include "common/base/alloc.h"
 #include "common/ipam/internal.h"
 
-int ipam_new(struct ipam **ret, const struct ipam_conf *conf)
+struct ipam *ipam_new(const struct ipam_conf *conf)
 {
         struct ipam *m = xcalloc(1, sizeof(*m));
 
         m->conf = *conf;
         m->set_aside_due_ms = UINT64_MAX;
         m->reuse_queue_tail = &m->reuse_queue;
-        *ret = m;
-        return 0;
+        return m;
 }
 
 struct ipam *ipam_free(struct ipam *m)

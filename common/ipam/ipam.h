@@ -69,27 +69,24 @@ struct ipam_conf {
         uint64_t orphan_grace_ms;
 };
 
-/* CANNOT_FAIL */
-int ipam_new(struct ipam **ret, const struct ipam_conf *conf);
+struct ipam *ipam_new(const struct ipam_conf *conf);
 struct ipam *ipam_free(struct ipam *m);
 DEFINE_CLEANUP(struct ipam, ipam_free);
 
 /* ---- pools and node addresses ---- */
 
-/* Replaces the set of pools. @pools is the complete set, in any order; all needed data is copied. Returns 1
- * if anything changed, otherwise 0.
+/* Replaces the set of pools. @pools is the complete set, in any order; all needed data is copied. Returns
+ * true if anything changed.
  * Each allocated address moves to the pool that now contains it. An address that is in no pool is released
  * after conf.orphan_grace_ms, because a pool that is being replaced or split may be back by then. Afterwards,
  * ipam_next_runnable() returns every affected Service and every waiting Service. */
-/* CANNOT_FAIL */
-int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms);
+bool ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms);
 /* Evaluates the pools' namespace selectors for @namespaces, which is the complete set. Until this call, the
  * selectors of a new or changed pool count as matching nothing. Afterwards, ipam_next_runnable() returns the
  * Services that may have lost the right to their address. */
 void ipam_set_namespaces(struct ipam *m, const struct object *const *namespaces, size_t n);
-/* Replaces the set of node addresses. Returns 1 if this affected a pool, otherwise 0. */
-/* CANNOT_FAIL */
-int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n);
+/* Replaces the set of node addresses. Returns true if this affected a pool. */
+bool ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n);
 
 #define IPAM_COUNT_MAX ((int64_t)9007199254740991) /* 2^53 - 1, which every JSON parser represents exactly. */
 
@@ -225,8 +222,7 @@ bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip
  * - A Service that was not registered yet keeps an address outside all pools for conf.orphan_grace_ms if its
  *   annotation names the pool that the address came from.
  * @rejections (may be NULL) receives one entry per lost address. Returns the number of addresses kept. */
-/* CANNOT_FAIL */
-int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
+size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
         struct ipam_rejection_list *rejections);
 
 /* Allocates the requested addresses to a Service that was passed to ipam_claim(), starting from its current

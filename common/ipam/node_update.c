@@ -39,7 +39,7 @@ static size_t mark_affected_pools(struct ipam *m, const struct ip *new_ips, size
         return n;
 }
 
-int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n)
+bool ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n)
 {
         struct ip *sorted_ips = xcalloc(n + 1, sizeof(*sorted_ips));
         size_t kept = 0, n_affected;

@@ -94,19 +94,18 @@ static struct ipam *make_ipam(
                         all[kept++] = v[i];
         if (with)
                 all[kept++] = with;
-        ipam_new(&m, &conf);
+        m = ipam_new(&conf);
         ipam_set_pools(m, all, kept, 0);
         return m;
 }
 
-int overlap_build_ipam(struct ipam **ret, const struct object *const *stored, size_t n,
-        const struct pool *old, const struct pool *p)
+struct ipam *overlap_build_ipam(
+        const struct object *const *stored, size_t n, const struct pool *old, const struct pool *p)
 {
         CLEANUP(freep) const struct pool **v = xcalloc(n + 1, sizeof(const struct pool *));
         size_t n_related = collect_related_pools(v, stored, n, (const struct pool *const[2]){ old, p });
 
-        *ret = make_ipam(v, n_related, (p ? p : old)->meta.name, p);
-        return 0;
+        return make_ipam(v, n_related, (p ? p : old)->meta.name, p);
 }
 
 /* ---- overlaps that are tolerated until the other pool is updated ---- */
@@ -195,7 +194,7 @@ static bool find_invalidated_pool(struct overlap *o, const char *except)
         return false;
 }
 
-int overlap_check(struct overlap *ret, const struct object *const *stored, size_t n, const struct pool *p)
+void overlap_check(struct overlap *ret, const struct object *const *stored, size_t n, const struct pool *p)
 {
         CLEANUP(freep) const struct pool **v = xcalloc(n + 1, sizeof(const struct pool *));
         const struct pool *old = NULL;
@@ -208,23 +207,22 @@ int overlap_check(struct overlap *ret, const struct object *const *stored, size_
                         old = pool_of(stored[i]);
         n_v = collect_related_pools(v, stored, n, (const struct pool *const[2]){ p, old });
         if (n_v == 0)
-                return 0;
+                return;
         ret->before = make_ipam(v, n_v, "", NULL);
         ret->after = make_ipam(v, n_v, p->meta.name, p);
         if (!ipam_pool_get(ret->after, p->meta.name, &info) || !info.error) {
                 /* The change is acceptable unless it invalidates another pool. */
                 (void)find_invalidated_pool(ret, p->meta.name);
-                return 0;
+                return;
         }
         ret->error = info.error;
         ret->overlaps_with = info.overlaps_with;
         /* An edit that makes a valid pool invalid is never tolerated. */
         if (ipam_pool_get(ret->before, p->meta.name, &was) && !was.error)
-                return 0;
+                return;
         if (!info.overlaps_with || p->error)
-                return 0;
+                return;
         ret->is_tolerable = is_renamed(v, n_v, info.overlaps_with, p) || carves_out_single_ips(v, n_v, p);
-        return 0;
 }
 
 void overlap_fini(struct overlap *o)

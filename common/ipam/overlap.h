@@ -23,13 +23,11 @@ struct overlap {
 
 /* Checks @p against the IPAddressPools in @stored (any order) that have a different name. Call overlap_fini()
  * afterwards. */
-/* CANNOT_FAIL */
-int overlap_check(struct overlap *ret, const struct object *const *stored, size_t n, const struct pool *p);
+void overlap_check(struct overlap *ret, const struct object *const *stored, size_t n, const struct pool *p);
 void overlap_fini(struct overlap *o);
 
 /* Creates an allocator with @p and the pools in @stored whose validity can depend on @p, that is, the pools
  * that overlap it directly or transitively. If @p is NULL, the allocator has the pools that can depend on
  * @old, without @old itself. */
-/* CANNOT_FAIL */
-int overlap_build_ipam(struct ipam **ret, const struct object *const *stored, size_t n,
-        const struct pool *old, const struct pool *p);
+struct ipam *overlap_build_ipam(
+        const struct object *const *stored, size_t n, const struct pool *old, const struct pool *p);

@@ -822,7 +822,7 @@ static void plan_not_lb(struct plan_builder *b, uint64_t now_ms)
                 add_log(b, PLAN_INFO, "clearAssignment", "notLoadBalancer", "", "not a LoadBalancer");
 }
 
-int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct plan_conf *conf,
+void plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct plan_conf *conf,
         const struct plan_input *in, uint64_t now_ms)
 {
         struct plan p = { .pending_reason = "" };
@@ -848,7 +848,6 @@ int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct
         drop_repeated_events(&b);
         report_external_ip_conflicts(&b);
         *ret = p;
-        return 0;
 }
 
 void plan_allocate_only(
@@ -952,7 +951,7 @@ static void put_foreign_last(const struct ipam *m, struct plan_input *v, size_t 
         memcpy(v + n_first, last, n_last * sizeof(*last));
 }
 
-int plan_claim_all(
+void plan_claim_all(
         struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n, uint64_t now_ms)
 {
         if (n > 1)
@@ -973,5 +972,4 @@ int plan_claim_all(
                         claim_one(m, in, i >= n, now_ms);
         }
         put_foreign_last(m, v, n);
-        return 0;
 }

@@ -123,14 +123,12 @@ struct plan {
  * Addresses that a Service has recently skipped are set aside again.
  * This produces no status updates. Call plan_service() afterwards for each Service in the resulting order of
  * @v, in which Services with another load balancer's address come last. */
-/* CANNOT_FAIL */
-int plan_claim_all(
+void plan_claim_all(
         struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n, uint64_t now_ms);
 
 /* Plans one Service. All strings in @ret are allocated in @a or borrowed from @in, and are valid while both
  * exist. */
-/* CANNOT_FAIL */
-int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct plan_conf *conf,
+void plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct plan_conf *conf,
         const struct plan_input *in, uint64_t now_ms);
 
 /* Performs only the allocation step of plan_service(). Use it when ipam_next_runnable() returns a Service

@@ -145,8 +145,8 @@ struct ipam_pool_spec *ipam_spec_new(const struct pool *in, const char *fingerpr
                 spec->reserved[f] = copy_bounds(a, in->reserved, in->n_reserved, f, &spec->n_reserved[f]);
                 spec->covered[f] = copy_bounds(a, in->ranges, in->n_ranges, f, &spec->n_covered[f]);
         }
-        (void)!selector_list_dup(&spec->ns_selectors, a, &in->ns_selectors);
-        (void)!selector_list_dup(&spec->service_selectors, a, &in->service_selectors);
+        selector_list_dup(&spec->ns_selectors, a, &in->ns_selectors);
+        selector_list_dup(&spec->service_selectors, a, &in->service_selectors);
         return spec;
 }
 

@@ -368,17 +368,17 @@ static void commit(struct pool_update *update, uint64_t now_ms)
         free(old);
 }
 
-int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms)
+bool ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms)
 {
         CLEANUP(pool_update_fini) struct pool_update update = { .m = m };
 
         stage_pools(&update, pools, n);
         ipam_tick(m, now_ms);
         if (!update.is_changed)
-                return 0;
+                return false;
         accept_all(&update);
         commit(&update, now_ms);
-        return 1;
+        return true;
 }
 
 void ipam_pools_clear(struct ipam *m)

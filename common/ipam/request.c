@@ -227,7 +227,7 @@ static const char *backend_key(struct arena *a, const struct service *s)
         return arena_dup(a, buf_str(&b));
 }
 
-int request_init(
+void request_init(
         struct request *ret, struct arena *a, const struct service *s, const struct kv_list *ns_labels)
 {
         const char *pool = service_annotation(&s->meta, REQUEST_POOL_SUFFIX);
@@ -255,5 +255,4 @@ int request_init(
         read_refusal(&q, s);
         read_ports(&q, a, s);
         *ret = q;
-        return 0;
 }

@@ -63,6 +63,5 @@ bool request_has_ip(const struct request *q, const struct ip *ip); /* True if @i
 
 /* Parses the request of @s into @ret. Strings are borrowed from @s and @ns_labels or allocated in @a, so all
  * three must outlive @ret. */
-/* CANNOT_FAIL */
-int request_init(
+void request_init(
         struct request *ret, struct arena *a, const struct service *s, const struct kv_list *ns_labels);

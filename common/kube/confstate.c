@@ -96,7 +96,7 @@ static void fill_owners(struct confstate_cached *cached, const cJSON *list)
         cJSON_free(text);
 }
 
-static int fill_object(struct object *o, const cJSON *json)
+static void fill_object(struct object *o, const cJSON *json)
 {
         struct confstate_cached *cached = (struct confstate_cached *)o;
         const cJSON *status = json_at(json, "status");
@@ -105,7 +105,6 @@ static int fill_object(struct object *o, const cJSON *json)
         cached->summary = object_text(o->arena, status, "errorSummary");
         cached->conditions = condition_list_from(o->arena, json_at(status, "conditions"));
         fill_owners(cached, json_at(json, "metadata.ownerReferences"));
-        return 0;
 }
 
 static int decode(struct object **ret, const cJSON *json)

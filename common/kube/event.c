@@ -226,8 +226,7 @@ static void destroy(void *object)
         free(ev);
 }
 
-int events_new(
-        struct events **ret, struct kube *k, const char *component, const char *host, struct metrics *reg)
+struct events *events_new(struct kube *k, const char *component, const char *host, struct metrics *reg)
 {
         struct events *ev = xcalloc(1, sizeof(*ev));
 
@@ -242,8 +241,7 @@ int events_new(
         ev->timer.data = ev;
         ev->waiter = (struct kube_waiter){ .on_reachable = on_reachable, .ctx = ev };
         closer_init(&ev->closer, destroy, ev);
-        *ret = ev;
-        return 0;
+        return ev;
 }
 
 static size_t count_in_flight(const struct events *ev)

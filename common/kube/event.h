@@ -16,9 +16,7 @@
 
 struct events;
 
-/* CANNOT_FAIL */
-int events_new(
-        struct events **ret, struct kube *k, const char *component, const char *host, struct metrics *reg);
+struct events *events_new(struct kube *k, const char *component, const char *host, struct metrics *reg);
 /* Closes the recorder. Events that are still pending are lost; they are counted and reported in one log
  * line. */
 void events_close(struct events *ev, void (*closed)(void *ctx), void *ctx);

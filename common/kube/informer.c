@@ -434,17 +434,17 @@ static void prepare_request(struct informer *inf, enum informer_phase phase, str
         inf->stream = stream_free(inf->stream);
         switch (phase) {
         case LISTING:
-                (void)stream_new(&inf->stream, STREAM_LIST, inf->conf.max_object, on_list_item, inf);
+                inf->stream = stream_new(STREAM_LIST, inf->conf.max_object, on_list_item, inf);
                 if (!inf->continue_token)
                         begin_list(inf);
                 list_url(inf, url);
                 break;
         case CHECKING:
-                (void)stream_new(&inf->stream, STREAM_LIST, inf->conf.max_object, skip_item, inf);
+                inf->stream = stream_new(STREAM_LIST, inf->conf.max_object, skip_item, inf);
                 check_url(inf, url);
                 break;
         case WATCHING:
-                (void)stream_new(&inf->stream, STREAM_WATCH, inf->conf.max_object, on_watch_item, inf);
+                inf->stream = stream_new(STREAM_WATCH, inf->conf.max_object, on_watch_item, inf);
                 watch_url(inf, url);
                 break;
         }

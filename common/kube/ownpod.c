@@ -103,7 +103,7 @@ static void destroy(void *object)
         free(p);
 }
 
-int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
+struct ownpod *ownpod_new(const struct ownpod_conf *conf)
 {
         struct ownpod *p = xcalloc(1, sizeof(*p));
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
@@ -120,8 +120,7 @@ int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
         closer_init(&p->closer, destroy, p);
         send_get(p);
 
-        *ret = p;
-        return 0;
+        return p;
 }
 
 void ownpod_close(struct ownpod *p, void (*closed)(void *ctx), void *ctx)

@@ -18,6 +18,6 @@ struct ownpod_conf { /* Copied by ownpod_new(). */
         void *ctx;
 };
 
-int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf); /* CANNOT_FAIL */
+struct ownpod *ownpod_new(const struct ownpod_conf *conf);
 /* Call this before kube_close(). */
 void ownpod_close(struct ownpod *p, void (*closed)(void *ctx), void *ctx);

@@ -58,7 +58,7 @@ struct stream {
         bool has_metadata;
 };
 
-int stream_new(struct stream **ret, enum stream_mode mode, size_t max_object,
+struct stream *stream_new(enum stream_mode mode, size_t max_object,
         int (*on_object)(void *ctx, const char *bytes, size_t len, bool truncated), void *ctx)
 {
         struct stream *s = xcalloc(1, sizeof(*s));
@@ -67,8 +67,7 @@ int stream_new(struct stream **ret, enum stream_mode mode, size_t max_object,
         s->max_object = max_object;
         s->on_object = on_object;
         s->ctx = ctx;
-        *ret = s;
-        return 0;
+        return s;
 }
 
 struct stream *stream_free(struct stream *s)

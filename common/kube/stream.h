@@ -30,8 +30,7 @@ enum stream_mode { STREAM_LIST, STREAM_WATCH };
  *
  * metadata.managedFields makes up half of many objects. It is delivered as an empty list, unless it shows
  * that another load balancer wrote the Service's ingress IPs. */
-/* CANNOT_FAIL */
-int stream_new(struct stream **ret, enum stream_mode mode, size_t max_object,
+struct stream *stream_new(enum stream_mode mode, size_t max_object,
         int (*on_object)(void *ctx, const char *bytes, size_t len, bool truncated), void *ctx);
 struct stream *stream_free(struct stream *s);
 DEFINE_CLEANUP(struct stream, stream_free);

@@ -53,13 +53,12 @@ struct metrics {
         struct metrics_family *families;
 };
 
-int metrics_new(struct metrics **ret)
+struct metrics *metrics_new(void)
 {
         struct metrics *m = xcalloc(1, sizeof(*m));
 
         pthread_mutex_init(&m->lock, NULL); /* Cannot fail on Linux with default attributes. */
-        *ret = m;
-        return 0;
+        return m;
 }
 
 static struct metrics_family *family_free(struct metrics_family *f)

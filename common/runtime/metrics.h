@@ -16,7 +16,7 @@ struct series;
 
 enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
 
-int metrics_new(struct metrics **ret); /* CANNOT_FAIL */
+struct metrics *metrics_new(void);
 struct metrics *metrics_free(struct metrics *m);
 DEFINE_CLEANUP(struct metrics, metrics_free);
 

@@ -494,8 +494,8 @@ static void collect_unannounced(
 /* Fills the pools and the L2Advertisements of @l from the caches. */
 static void collect_config(const struct announced_status *a, struct announced_lists *l, struct arena *arena)
 {
-        (void)!speaker_health_collect_informer(&l->pools, arena, a->conf.pools);
-        (void)!speaker_health_collect_informer(&l->l2advs, arena, a->conf.l2advs(a->conf.ctx));
+        speaker_health_collect_informer(&l->pools, arena, a->conf.pools);
+        speaker_health_collect_informer(&l->l2advs, arena, a->conf.l2advs(a->conf.ctx));
 }
 
 /* True if no L2Advertisement covers the Service's pools; sets @ret in that case. */
@@ -595,8 +595,8 @@ static int diagnose_from_caches(struct announced_status *a)
         assert(a->speakers && a->eps_list);
         collect_unannounced(a, &l.services, arena);
         collect_config(a, &l, arena);
-        (void)!speaker_health_collect(a->speakers, &l, arena);
-        (void)!speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
+        speaker_health_collect(a->speakers, &l, arena);
+        speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
         r = announced_new(&model, &l);
         return r < 0 ? r : diagnose_batch(a, model);
 }
@@ -883,7 +883,7 @@ static bool is_partly_announced(struct announced_status *a, const struct service
         struct announced_lists l;
 
         collect_config(a, &l, arena);
-        (void)!speaker_health_collect_informer(&l.nodes, arena, nodes_of(a));
+        speaker_health_collect_informer(&l.nodes, arena, nodes_of(a));
         return announced_check_partial(&a->last_condition, s, &l);
 }
 
@@ -1052,7 +1052,7 @@ void announced_status_mark_dirty(struct announced_status *a, bool config_changed
 int announced_status_new(struct announced_status **ret, const struct announced_status_conf *conf)
 {
         struct announced_status *a = xcalloc(1, sizeof(*a));
-        int r;
+        int r = 0;
 
         a->conf = *conf;
         a->spread = (struct announced_spread){
@@ -1063,11 +1063,7 @@ int announced_status_new(struct announced_status **ret, const struct announced_s
         TAILQ_INIT(&a->unannounced);
         TAILQ_INIT(&a->handovers);
         announced_event_queue_init(&a->events);
-        r = uv_timer_init(kube_loop(conf->kube), &a->timer);
-        if (r < 0) {
-                free(a);
-                return r;
-        }
+        (void)uv_timer_init(kube_loop(conf->kube), &a->timer); /* Cannot fail. */
         closer_init(&a->closer, destroy, a);
         if (conf->speakers_disabled) {
                 a->is_unavailable = true;

@@ -70,7 +70,7 @@ void announced_spread_update(
         spread_groups_each_dependent(&s->groups, service_of(old), collect, &affected);
         if (old)
                 tree_remove(&s->services, &e->node);
-        (void)!spread_groups_update(&s->groups, service_of(old), now, s->lb_class);
+        spread_groups_update(&s->groups, service_of(old), now, s->lb_class);
         if (now) {
                 e->o = object_ref(o);
                 (void)tree_insert(&s->services, &e->node, order_by_name); /* The name is not in the tree. */

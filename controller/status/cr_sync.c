@@ -415,7 +415,7 @@ static void destroy(void *object)
         free(sync);
 }
 
-int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf)
+struct cr_sync *cr_sync_new(const struct cr_sync_conf *conf)
 {
         struct cr_sync *sync = xcalloc(1, sizeof(*sync));
 
@@ -423,8 +423,7 @@ int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf)
         closer_init(&sync->closer, destroy, sync);
         sync->conf = *conf;
         sync->conf.retry_ms = conf->retry_ms ? conf->retry_ms : RETRY_MS;
-        *ret = sync;
-        return 0;
+        return sync;
 }
 
 void cr_sync_stop(struct cr_sync *sync)

@@ -41,8 +41,7 @@ struct cr_sync_conf { /* All pointers are borrowed and must stay valid until the
         unsigned retry_ms;
 };
 
-/* CANNOT_FAIL */
-int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf);
+struct cr_sync *cr_sync_new(const struct cr_sync_conf *conf);
 /* Stops sending writes. Call this before closing the writer (writer.h). */
 void cr_sync_stop(struct cr_sync *sync);
 /* Closes asynchronously. Close the writer first, because all writer jobs must have completed. */

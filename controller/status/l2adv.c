@@ -296,7 +296,7 @@ static void destroy(void *object)
         free(s);
 }
 
-int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *conf)
+struct l2adv_status *l2adv_status_new(const struct l2adv_status_conf *conf)
 {
         struct l2adv_status *s = xcalloc(1, sizeof(*s));
         const struct cr_sync_conf sync_conf = { .kube = conf->kube,
@@ -309,16 +309,11 @@ int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *
                 .build_patch = build_patch,
                 .on_batch_done = on_batch_done,
                 .ctx = s };
-        int r = cr_sync_new(&s->sync, &sync_conf);
 
-        if (r < 0) {
-                free(s);
-                return r;
-        }
+        s->sync = cr_sync_new(&sync_conf);
         s->conf = *conf;
         closer_init(&s->closer, destroy, s);
-        *ret = s;
-        return 0;
+        return s;
 }
 
 void l2adv_status_stop(struct l2adv_status *s)

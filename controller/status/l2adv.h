@@ -31,7 +31,7 @@ struct l2adv_status_conf {
         void *ctx;
 };
 
-int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *conf) MUST_CHECK;
+struct l2adv_status *l2adv_status_new(const struct l2adv_status_conf *conf);
 /* Shut down in this order: l2adv_status_stop(), close the writer (writer.h), then l2adv_status_close(). The
  * close is asynchronous and requires that all writer jobs have completed. */
 void l2adv_status_stop(struct l2adv_status *s); /* See cr_sync_stop(). */

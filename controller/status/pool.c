@@ -351,7 +351,7 @@ struct pool_status *pool_status_new(const struct pool_status_conf *conf)
                 .on_batch_done = on_batch_done,
                 .ctx = p };
 
-        cr_sync_new(&p->sync, &sync_conf);
+        p->sync = cr_sync_new(&sync_conf);
         p->conf = *conf;
         closer_init(&p->closer, destroy, p);
         register_metrics(p, kube_metrics(conf->kube));

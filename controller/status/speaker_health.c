@@ -50,19 +50,20 @@ static int add_object(void *ctx, const struct object *o)
         return 0;
 }
 
-int speaker_health_collect_informer(struct announced_list *l, struct arena *arena, const struct informer *inf)
+void speaker_health_collect_informer(
+        struct announced_list *l, struct arena *arena, const struct informer *inf)
 {
         *l = (struct announced_list){ .known = inf != NULL };
         l->v = arena_calloc(arena, (inf ? informer_count(inf) : 0) + 1, sizeof(const struct object *));
-        return inf ? informer_each(inf, add_object, l) : 0;
+        if (inf)
+                (void)informer_each(inf, add_object, l); /* add_object() always returns 0. */
 }
 
-int speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena)
+void speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena)
 {
         speaker_health_collect_informer(&l->nodes, arena, s->conf.nodes(s->conf.ctx));
         speaker_health_collect_informer(&l->states, arena, usable_informer(&s->resources[STATES]));
         speaker_health_collect_informer(&l->pods, arena, usable_informer(&s->resources[PODS]));
-        return 0;
 }
 
 /* ---- updating the summary ---- */

@@ -30,9 +30,7 @@ void speaker_health_mark_dirty(struct speaker_health *s); /* Call when a Node ha
 const struct announced_speakers *speaker_health_summary(const struct speaker_health *s);
 /* Fills @l with the cached Nodes, ConfigurationStates and Pods, as input for a diagnosis. The lists are valid
  * until the caller returns to the event loop. */
-/* CANNOT_FAIL */
-int speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena);
+void speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena);
 /* Fills @l with all objects of @inf. If @inf is NULL, the list is marked as unknown. */
-/* CANNOT_FAIL */
-int speaker_health_collect_informer(
+void speaker_health_collect_informer(
         struct announced_list *l, struct arena *arena, const struct informer *inf);

@@ -58,7 +58,7 @@ static int report_object(void *ctx, const struct object *o)
                 .uid = o->uid };
         char *uid = pass->current.v[pass->current.n++];
 
-        /* calloc() has provided the terminating NUL. */
+        /* xcalloc() has provided the terminating NUL. */
         memcpy(uid, o->uid, MIN(strlen(o->uid), (size_t)UID_TEXT - 1));
         if (reported->n > 0 && bsearch(uid, reported->v, reported->n, UID_TEXT, compare_uids))
                 return 0;
@@ -120,8 +120,8 @@ static void destroy(void *object)
         free(task);
 }
 
-int bgp_unsupported_new(struct bgp_unsupported **ret, struct kube *k, struct events *ev, const char *ns,
-        unsigned initial_delay_ms)
+struct bgp_unsupported *bgp_unsupported_new(
+        struct kube *k, struct events *ev, const char *ns, unsigned initial_delay_ms)
 {
         struct bgp_unsupported *task = xcalloc(1, sizeof(*task));
 
@@ -129,8 +129,7 @@ int bgp_unsupported_new(struct bgp_unsupported **ret, struct kube *k, struct eve
         (void)uv_timer_init(kube_loop(k), &task->timer); /* Cannot fail. */
         closer_init(&task->closer, destroy, task);
         uv_timer_start(&task->timer, on_timer, initial_delay_ms, 0);
-        *ret = task;
-        return 0;
+        return task;
 }
 
 void bgp_unsupported_close(struct bgp_unsupported *task, void (*closed)(void *ctx), void *ctx)

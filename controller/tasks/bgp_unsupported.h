@@ -11,8 +11,7 @@
 struct bgp_unsupported;
 
 /* Starts the task. The first list runs after @initial_delay_ms. All pointers, including @ns, are borrowed. */
-/* CANNOT_FAIL */
-int bgp_unsupported_new(struct bgp_unsupported **ret, struct kube *k, struct events *ev, const char *ns,
-        unsigned initial_delay_ms);
+struct bgp_unsupported *bgp_unsupported_new(
+        struct kube *k, struct events *ev, const char *ns, unsigned initial_delay_ms);
 /* Closes asynchronously, then calls @closed. */
 void bgp_unsupported_close(struct bgp_unsupported *task, void (*closed)(void *ctx), void *ctx);

@@ -49,7 +49,7 @@ static void add_base64(struct buf *b, const char *text)
 
 /* ---- Secret ---- */
 
-static int fill_secret(struct object *o, const cJSON *json)
+static void fill_secret(struct object *o, const cJSON *json)
 {
         struct cert_objects_secret *s = (struct cert_objects_secret *)o;
         const cJSON *data = json_at(json, "data");
@@ -58,7 +58,6 @@ static int fill_secret(struct object *o, const cJSON *json)
         s->ca_key = decode_base64_field(o->arena, data, "ca.key");
         s->tls_crt = decode_base64_field(o->arena, data, "tls.crt");
         s->tls_key = decode_base64_field(o->arena, data, "tls.key");
-        return 0;
 }
 
 int cert_objects_secret_decode(struct object **ret, const cJSON *json)
@@ -110,13 +109,13 @@ void cert_objects_secret_body(
 
 /* ---- CA bundles ---- */
 
-static int fill_webhook_config(struct object *o, const cJSON *json)
+static void fill_webhook_config(struct object *o, const cJSON *json)
 {
         struct cert_objects_bundles *b = (struct cert_objects_bundles *)o;
         const cJSON *list = NULL, *item;
 
         if (json_arr(json, "webhooks", &list) < 0)
-                return 0;
+                return;
         b->v = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(list), sizeof(*b->v));
         cJSON_ArrayForEach (item, list) {
                 b->v[b->n++] = (struct cert_objects_bundle){ .name = object_text(o->arena, item, "name"),
@@ -124,7 +123,6 @@ static int fill_webhook_config(struct object *o, const cJSON *json)
                         .ns = object_text(o->arena, json_at(item, "clientConfig.service"), "namespace"),
                         .service = object_text(o->arena, json_at(item, "clientConfig.service"), "name") };
         }
-        return 0;
 }
 
 int cert_objects_webhook_config_decode(struct object **ret, const cJSON *json)
@@ -135,20 +133,19 @@ int cert_objects_webhook_config_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-static int fill_crd(struct object *o, const cJSON *json)
+static void fill_crd(struct object *o, const cJSON *json)
 {
         struct cert_objects_bundles *b = (struct cert_objects_bundles *)o;
         const cJSON *config = json_at(json, "spec.conversion.webhook.clientConfig");
 
         if (strcmp(json_str_at(json, "spec.conversion.strategy", ""), "Webhook") != 0 ||
                 !cJSON_IsObject(config))
-                return 0;
+                return;
         b->v = arena_calloc(o->arena, 1, sizeof(*b->v));
         b->v[b->n++] = (struct cert_objects_bundle){ .name = "",
                 .ca = object_text(o->arena, config, "caBundle"),
                 .ns = object_text(o->arena, json_at(config, "service"), "namespace"),
                 .service = object_text(o->arena, json_at(config, "service"), "name") };
-        return 0;
 }
 
 int cert_objects_crd_decode(struct object **ret, const cJSON *json)

@@ -127,9 +127,9 @@ static bool would_lose_address(const struct pool_impact *impact, const struct se
         struct request q;
         struct ip ips[2];
         size_t n = 0;
-        int before, after;
+        size_t before, after;
 
-        (void)!request_init(&q, a, s, namespace_labels(impact, s->meta.ns));
+        request_init(&q, a, s, namespace_labels(impact, s->meta.ns));
         assert(q.n_current <= ARRAY_LEN(ips));
         for (size_t i = 0; i < q.n_current; i++)
                 if (old_pool_contains(impact, &q.current[i]))
@@ -159,9 +159,8 @@ static struct ipam *build_allocator(
 {
         const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS];
         const struct webhook_object_list *namespaces = &snapshot->lists[WEBHOOK_NAMESPACES];
-        struct ipam *m = NULL;
+        struct ipam *m = overlap_build_ipam(pools->v, pools->known ? pools->n : 0, removed, added);
 
-        (void)!overlap_build_ipam(&m, pools->v, pools->known ? pools->n : 0, removed, added);
         ipam_set_namespaces(m, namespaces->v, namespaces->n);
         return m;
 }

@@ -28,7 +28,7 @@ static void validate_overlap(
                 /* In an overlap, a pool that is being created counts as the youngest, whatever its
                  * creationTimestamp says. */
                 p->meta.created_s = INT64_MAX;
-        (void)!overlap_check(&o, pools->v, pools->n, p);
+        overlap_check(&o, pools->v, pools->n, p);
         if (!o.error)
                 return;
         if (o.invalidated_pool)

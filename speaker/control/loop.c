@@ -354,10 +354,8 @@ static int open_writers(struct control *c)
                         .series = &c->config.stale },
         };
         struct control_host *h = &c->host;
-        int r = events_new(&h->events, h->kube, "metallb-speaker", h->node, h->reg);
 
-        if (r < 0)
-                return r;
+        h->events = events_new(h->kube, "metallb-speaker", h->node, h->reg);
         announcements_init(&c->announcements, h->node, h->events, h->reg);
         (void)metrics_register(h->reg, defs, ARRAY_LEN(defs));
         return confstate_new(&c->config.confstate, h->loop,
@@ -394,17 +392,16 @@ static int open_announcers(struct control *c, const struct control_announcer *v,
         return r;
 }
 
-static int look_up_own_pod(struct control *c)
+static void look_up_own_pod(struct control *c)
 {
         const struct control_host *h = &c->host;
 
         if (h->pod[0] == '\0') {
                 on_uid(c, NULL);
-                return 0;
+                return;
         }
-        return ownpod_new(&c->pod.lookup,
-                &(struct ownpod_conf){
-                        .kube = h->kube, .ns = h->ns, .pod = h->pod, .on_uid = on_uid, .ctx = c });
+        c->pod.lookup = ownpod_new(&(struct ownpod_conf){
+                .kube = h->kube, .ns = h->ns, .pod = h->pod, .on_uid = on_uid, .ctx = c });
 }
 
 int control_new(struct control **ret, const struct control_conf *conf)
@@ -452,5 +449,7 @@ int control_new(struct control **ret, const struct control_conf *conf)
                 r = open_informers(c);
         if (r == 0)
                 r = open_announcers(c, conf->announcers, conf->n_announcers);
-        return r == 0 ? look_up_own_pod(c) : r;
+        if (r == 0)
+                look_up_own_pod(c);
+        return r;
 }

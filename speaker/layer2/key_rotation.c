@@ -14,7 +14,7 @@
 
 static void publish_keys(struct key_rotation *kr, const char *message)
 {
-        (void)!dataplane_set_keys(kr->conf.dataplane, kr->conf.keys);
+        dataplane_set_keys(kr->conf.dataplane, kr->conf.keys);
         log_info(
                 "the memberlist secret has changed", F_STR("now", message), F_UINT("keys", kr->conf.keys->n));
 }

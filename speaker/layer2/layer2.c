@@ -44,14 +44,14 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_startin
 {
         struct layer2 *s = ctx;
 
-        (void)!dataplane_set_peers(s->dataplane, ips, n, n_starting);
+        dataplane_set_peers(s->dataplane, ips, n, n_starting);
 }
 
 static void on_nodes(void *ctx, const struct node_macs_address *v, size_t n)
 {
         struct layer2 *s = ctx;
 
-        (void)!dataplane_set_nodes(s->dataplane, v, n);
+        dataplane_set_nodes(s->dataplane, v, n);
 }
 
 static void on_api_checked(void *ctx, bool reachable)

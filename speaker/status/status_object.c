@@ -51,7 +51,7 @@ char **status_object_copy_names(const char *const *names, size_t n)
         return block;
 }
 
-static int fill(struct object *o, const cJSON *json)
+static void fill(struct object *o, const cJSON *json)
 {
         struct status_object *s = (struct status_object *)o;
         const cJSON *meta = json_at(json, "metadata"), *labels = json_at(meta, "labels");
@@ -67,7 +67,6 @@ static int fill(struct object *o, const cJSON *json)
         if (json_arr(meta, "ownerReferences", &owners) == 0 && cJSON_GetArraySize(owners) == 1)
                 s->owner_hash =
                         status_object_hash_owner(json_str_at(cJSON_GetArrayItem(owners, 0), "uid", ""));
-        return 0;
 }
 
 static void hash_list(struct status_object *s, const cJSON *json, const struct status_object_kind *kind)

@@ -96,7 +96,7 @@ int status_sweep_start(struct status_sweep **ret, const struct status_sweep_conf
 
         s->conf = *conf;
         (void)label_value(s->node, conf->node);
-        (void)!stream_new(&s->stream, STREAM_LIST, OBJECT_MAX, on_object, s);
+        s->stream = stream_new(STREAM_LIST, OBJECT_MAX, on_object, s);
         kube_resource_path(&path, conf->kind->type, conf->ns, NULL, NULL);
         add_query(&path, conf, s->node);
         r = kube_send(conf->kube, &s->request,

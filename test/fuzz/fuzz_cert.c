@@ -71,12 +71,11 @@ static void check_secret_round_trip(const struct cert_set *s)
 static void check_tls_context(const char *pem)
 {
         const struct http_server_tls tls = { .cert_pem = pem, .key_pem = pem };
-        struct tlsctx_config *config = NULL;
+        struct tlsctx_config *config = tlsctx_config_new(&tls);
         int64_t begin_s, end_s;
         SSL_CTX *ctx = NULL;
         struct err e = { "" };
 
-        require(tlsctx_config_new(&config, &tls) == 0);
         if (tlsctx_new(&ctx, config, &e) == 0)
                 tlsctx_validity(ctx, &begin_s, &end_s);
         else

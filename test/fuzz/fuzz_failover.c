@@ -217,7 +217,7 @@ static void add_vip(struct desired *set, unsigned id)
                                 .score = i == 0 && members & 32,
                                 .draining = how & 32 };
         desired_add(set, &ip, NULL, 0);
-        candidate_list_get(&list, NULL, entries, n);
+        list = candidate_list_get(NULL, entries, n);
         desired_set_candidates(set, &ip, list);
         set->vips[set->n - 1].probe_first = members & 64;
         set->vips[set->n - 1].tcp_port = members & 128 ? 0 : 80;
@@ -229,9 +229,8 @@ static void add_vip(struct desired *set, unsigned id)
 static void change_set(bool partial)
 {
         unsigned how = next();
-        struct desired *set;
+        struct desired *set = desired_new(VIPS);
 
-        desired_new(&set, VIPS);
         for (unsigned id = 0; id < VIPS; id++)
                 if (how >> id & 1)
                         add_vip(set, id);
@@ -252,7 +251,7 @@ static void change_set(bool partial)
         for (size_t i = 0; i < set->n; i++) {
                 bool is_new = !desired_find(f.set, &set->vips[i].ip);
 
-                failover_put_vip(f.fo, (size_t)desired_put(f.set, &set->vips[i]), is_new, f.now_ms);
+                failover_put_vip(f.fo, desired_put(f.set, &set->vips[i]), is_new, f.now_ms);
         }
         failover_finish_partial(f.fo);
         (void)desired_free(set);
@@ -375,7 +374,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         conf.failback_ms = failbacks_ms[a / 64];
         conf.policy = b % 3;
         conf.forwarding = b / 3 % 3;
-        failover_new(&f.fo, &conf, f.now_ms);
+        f.fo = failover_new(&conf, f.now_ms);
         change_set(false);
         while (f.left > 0) {
                 step();

@@ -52,10 +52,10 @@ static void check_msg(const uint8_t *bytes, size_t n)
                 require_in_input(m.meta), require_in_input(m.vsn), require_in_input(m.payload);
         require_in_input(m.source_addr), require_in_input(m.source_node), require_in_input(m.error);
         require(m.type != MEMBERLIST_MSG_ALIVE || m.vsn.n == MEMBERLIST_VSN_LEN);
-        require(memberlist_msg_encode(&out, &m) == 0);
+        memberlist_msg_encode(&out, &m);
         require(memberlist_msg_decode(&back, (uint8_t *)out.p, out.len) == 0);
         require_same_msg(&m, &back);
-        require(memberlist_msg_encode(&twice, &back) == 0);
+        memberlist_msg_encode(&twice, &back);
         require(out.len == twice.len && memcmp(out.p, twice.p, out.len) == 0);
 }
 
@@ -76,7 +76,7 @@ static void check_push_pull(const uint8_t *bytes, size_t n)
                 require_in_input(e.name), require_in_input(e.addr), require_in_input(e.meta),
                         require_in_input(e.vsn);
                 require(r.offset <= n && (e.vsn.n == 0 || e.vsn.n == MEMBERLIST_VSN_LEN));
-                require(memberlist_entry_encode(&out, &e) == 0);
+                memberlist_entry_encode(&out, &e);
                 again.p = (uint8_t *)out.p;
                 again.n = out.len;
                 require(memberlist_entry_decode(&back, &again) == 0 && again.offset == out.len);

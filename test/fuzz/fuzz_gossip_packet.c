@@ -28,7 +28,7 @@ static void split_messages(const uint8_t *bytes, size_t n)
         size_t seen = 0;
         unsigned bad = 0;
 
-        require(packet_for_each_message(bytes, n, on_message, &seen, &bad) == 0);
+        packet_for_each_message(bytes, n, on_message, &seen, &bad);
         require(seen <= n + PACKET_PLAIN_MAX);
 }
 

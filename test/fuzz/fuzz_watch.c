@@ -55,12 +55,10 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 static void run(
         struct run_result *result, enum stream_mode mode, const uint8_t *data, size_t size, struct rng *rng)
 {
-        struct stream *st = NULL;
+        struct stream *st = stream_new(mode, result->max, on_object, result);
         const char *metadata;
         size_t len = 0;
 
-        if (stream_new(&st, mode, result->max, on_object, result) < 0)
-                abort();
         for (size_t at = 0; at < size && result->feed_result == 0;) {
                 size_t n = rng ? 1 + rng_below(rng, 9) : size;
                 char *exact;

@@ -117,7 +117,7 @@ static int append_winner(struct program *p, const char *ip, struct buf *b)
         const struct elect_l2adv l2adv = { .selected_nodes = all }, *l2advs[] = { &l2adv };
         const struct elect_claim claim = { .any_endpoint = true, .l2advs = l2advs, .n_l2advs = 1 };
         struct elect_input in = { .key = ip, .nodes = nodes, .claims = &claim, .n_claims = 1 };
-        CLEANUP(elect_freep) struct elect *e = NULL;
+        CLEANUP(elect_freep) struct elect *e = elect_new();
         struct elect_result r;
         struct swim_member m;
 
@@ -125,7 +125,8 @@ static int append_winner(struct program *p, const char *ip, struct buf *b)
         for (size_t i = 0; swim_member_at(memberlist_swim(p->ml), i, &m) && in.n_nodes < MEMBERS_MAX; i++)
                 if (m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT)
                         nodes[in.n_nodes++] = (struct elect_node){ .name = m.name, .has_speaker = true };
-        if (elect_new(&e) < 0 || elect_run(&r, e, &in, candidates) < 0 || r.reason != ELECT_ANNOUNCED)
+        elect_run(&r, e, &in, candidates);
+        if (r.reason != ELECT_ANNOUNCED)
                 return -EINVAL;
         buf_adds(b, "\"winner\":");
         buf_add_json(b, nodes[r.chosen].name);
@@ -350,9 +351,9 @@ int main(int argc, char **argv)
         p.conf.event = on_event;
         p.conf.warning = on_warning;
         p.conf.ctx = &p;
-        if (parse_args(&p, argc, argv, &meta) < 0 || metrics_new(&p.reg) < 0 || uv_loop_init(&p.loop) < 0)
+        if (parse_args(&p, argc, argv, &meta) < 0 || uv_loop_init(&p.loop) < 0)
                 return 2;
-        p.conf.reg = p.reg;
+        p.conf.reg = p.reg = metrics_new();
         if (memberlist_new(&p.ml, &p.loop, &p.conf, &e) < 0) {
                 (void)fprintf(stderr, "%s\n", e.text);
                 (void)uv_run(&p.loop, UV_RUN_DEFAULT);

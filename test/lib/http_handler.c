@@ -91,7 +91,7 @@ void http_handler_start(struct http_handler *h, struct http_server_conf conf)
         log_set_fd(2);
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&h->loop), 0);
-        ck_assert_int_eq(metrics_new(&h->reg), 0);
+        h->reg = metrics_new();
         h->big = malloc(HTTP_HANDLER_BIG_SIZE);
         ck_assert_ptr_nonnull(h->big);
         for (size_t i = 0; i < HTTP_HANDLER_BIG_SIZE; i++)

@@ -12,6 +12,8 @@ BANNED = re.compile(
     r"(?<![A-Za-z0-9_.>])(gets|strcpy|strcat|sprintf|vsprintf|strtok|strncpy|atoi|atol|atof|alloca|asprintf|vasprintf|"
     r"inet_ntoa|inet_addr|gethostbyname|localtime|gmtime|ctime|system|popen|rand|srand|mktemp|tmpnam)\s*\("
 )
+ALLOCATOR = re.compile(r"(?<![A-Za-z0-9_.>])(malloc|calloc|realloc|reallocarray|strdup|strndup)\s*\(")
+ALLOC_FILE = "common/base/alloc.c"
 IMPURE = re.compile(
     r'#include\s+(<uv\.h>|<curl/|<pcap|<sys/socket\.h>|<libwebsockets\.h>|<libmnl|'
     r'"common/runtime/log\.h"|"common/kube/kube\.h")'
@@ -25,9 +27,12 @@ CALLS_WITH_EFFECT = re.compile(r"\bassert\s*\([^;]*(\+\+|--|[^=!<>]=[^=])")
 def check_banned() -> list[str]:
     bad = []
     for p in sources(".c", ".h"):
+        may_allocate = rel(p).startswith("test/") or rel(p) == ALLOC_FILE
         for n, line in enumerate(code_of(p.read_text()).split("\n"), 1):
             for m in BANNED.finditer(line):
                 bad.append(f"{rel(p)}:{n}: banned function {m.group(1)}")
+            if not may_allocate:
+                bad += [f"{rel(p)}:{n}: only {ALLOC_FILE} may call {name}(); use x{name}()" for name in ALLOCATOR.findall(line)]
             if CALLS_WITH_EFFECT.search(line):
                 bad.append(f"{rel(p)}:{n}: assert with a side effect")
     return bad

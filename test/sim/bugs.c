@@ -162,7 +162,7 @@ static void emit_twice(void *ctx, const struct failover_event *ev)
         original.event(ctx, ev);
 }
 
-WRAP(int, failover_new, struct failover **ret, const struct failover_conf *conf, uint64_t now_ms)
+WRAP(struct failover *, failover_new, const struct failover_conf *conf, uint64_t now_ms)
 {
         struct failover_conf changed = original = *conf;
 
@@ -177,7 +177,7 @@ WRAP(int, failover_new, struct failover **ret, const struct failover_conf *conf,
         case NO_GRACE: changed.restart_grace_ms = 0; break;
         default: break;
         }
-        return __real_failover_new(ret, &changed, now_ms);
+        return __real_failover_new(&changed, now_ms);
 }
 
 /* The replies of one node are ignored half of the time, so it seems to fail. */

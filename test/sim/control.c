@@ -109,7 +109,7 @@ static void elect(struct sim_failover_member *m, struct desired *set, unsigned v
         if (!m->published[vip])
                 return;
         desired_add(set, &ip, lan_name, cluster->named_interface);
-        candidate_list_get(&list, &cluster->lists, entries, n);
+        list = candidate_list_get(&cluster->lists, entries, n);
         desired_set_candidates(set, &ip, list);
         describe_service(m, &set->vips[set->n - 1], sim_tested_service(cluster, vip));
 }
@@ -128,12 +128,12 @@ static void apply_changes(struct sim_failover_member *m, const struct desired *s
                 }
         for (const struct desired_vip *v = set->vips; v < set->vips + set->n; v++) {
                 const struct desired_vip *old = desired_find(m->set, &v->ip);
-                int at;
+                size_t at;
 
                 if (old && old->candidates == v->candidates && old->endpoints_digest == v->endpoints_digest)
                         continue;
                 at = desired_put(m->set, v);
-                failover_put_vip(m->failover, (size_t)at, !old, now_ms);
+                failover_put_vip(m->failover, at, !old, now_ms);
         }
         failover_finish_partial(m->failover);
 }
@@ -158,9 +158,8 @@ static void publish_view(struct sim_failover_member *m, uint64_t now_ms)
 {
         struct sim_failover *cluster = m->cluster;
         bool *present = get_members(m), incomplete = !m->set && rng_below(&cluster->rng, 3) == 0;
-        struct desired *set;
+        struct desired *set = desired_new(cluster->n_vips);
 
-        desired_new(&set, cluster->n_vips);
         for (unsigned vip = 0; vip < (incomplete ? cluster->n_vips / 2 : cluster->n_vips); vip++)
                 elect(m, set, vip, present);
         free(present);
@@ -176,9 +175,8 @@ static void publish_view(struct sim_failover_member *m, uint64_t now_ms)
 static void publish_saved(struct sim_failover_member *m, uint64_t now_ms)
 {
         struct sim_failover *cluster = m->cluster;
-        struct desired *set;
+        struct desired *set = desired_new(cluster->n_vips);
 
-        desired_new(&set, cluster->n_vips);
         for (unsigned vip = 0; vip < cluster->n_vips; vip++) {
                 const struct ip ip = sim_vip_ip(vip);
 

@@ -341,7 +341,7 @@ static void *on_start(struct sim *s, unsigned k)
                 .k = k,
                 .vips = xcalloc(cluster->n_vips, sizeof(*m->vips)),
                 .announce_ms = UINT64_MAX };
-        failover_new(&m->failover, &conf, s->now_ms);
+        m->failover = failover_new(&conf, s->now_ms);
         m->flags = failover_get_flags(m->failover);
         publish_meta(m);
         sim_control_start(m);

@@ -69,8 +69,8 @@ static void send_state(struct sim *s, enum sim_packet_kind kind, unsigned from, 
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-        if (swim_local_state(s->nodes[from].swim, join, &out) == 0)
-                sim_send_stream(s, kind, from, to, 0, out.p, out.len);
+        swim_local_state(s->nodes[from].swim, join, &out);
+        sim_send_stream(s, kind, from, to, 0, out.p, out.len);
 }
 
 static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
@@ -185,7 +185,7 @@ static void set_peers(struct sim *s, struct sim_node *n)
                         all[count++] = addr_of(k);
         join_list_fini(&n->joins);
         join_list_init(&n->joins, rng_next(&s->rng));
-        (void)!join_set_peers(&n->joins, all, count, s->now_ms);
+        join_set_peers(&n->joins, all, count, s->now_ms);
         free(all);
         free(n->dialed_ms);
         n->dialed_ms = xcalloc(s->conf.n, sizeof(*n->dialed_ms));
@@ -431,8 +431,7 @@ static void form_cluster(struct sim *s)
         s->tuning.udp_buffer = 65000;
         s->tuning.retransmit_mult = 0;
         s->forming = true;
-        if (memberlist_push_pull_encode(&out, true, s->conf.n) < 0)
-                abort();
+        memberlist_push_pull_encode(&out, true, s->conf.n);
         for (unsigned k = 0; k < s->conf.n; k++) {
                 struct swim_addr at = addr_of(k);
                 struct memberlist_entry e = {
@@ -449,8 +448,7 @@ static void form_cluster(struct sim *s)
                         abort();
                 e.incarnation = own.incarnation;
                 e.meta = (struct memberlist_bytes){ own.meta, own.n_meta };
-                if (memberlist_entry_encode(&out, &e) < 0)
-                        abort();
+                memberlist_entry_encode(&out, &e);
         }
         for (unsigned k = 0; k < s->conf.n; k++) {
                 if (swim_merge(s->nodes[k].swim, (const uint8_t *)out.p, out.len, s->now_ms) < 0)

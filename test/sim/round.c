@@ -328,8 +328,8 @@ static void accuse(struct schedule *r, unsigned x)
                 .node = name,
                 .from = name };
 
-        if (memberlist_msg_encode(&out, &m) == 0)
-                sim_send_datagram(s, x, (unsigned)rng_below(&r->rng, s->conf.n), out.p, out.len);
+        memberlist_msg_encode(&out, &m);
+        sim_send_datagram(s, x, (unsigned)rng_below(&r->rng, s->conf.n), out.p, out.len);
         s->nodes[x].disturbed_ms = r->last_fault_ms = s->now_ms;
 }
 

@@ -75,7 +75,7 @@ static void notify_changes(const struct control_members *old, const struct contr
         }
 }
 
-int control_members_set(struct control_members *list, const struct dataplane_member *members, size_t n,
+void control_members_set(struct control_members *list, const struct dataplane_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx)
 {
         CLEANUP(freep) const struct dataplane_member **sorted = xcalloc(n + 1, sizeof(*sorted));
@@ -90,7 +90,6 @@ int control_members_set(struct control_members *list, const struct dataplane_mem
         notify_changes(list, &next, on_change, ctx);
         control_members_fini(list);
         *list = next;
-        return 0;
 }
 
 static int by_text(const void *a, const void *b)

@@ -21,9 +21,8 @@ struct control_members {
 void control_members_fini(struct control_members *list);
 /* Replaces the member list. Calls @on_change for each member that became alive or ceased to be, before the new list takes
  * effect. */
-int control_members_set(struct control_members *list, const struct dataplane_member *members, size_t n,
-        void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined),
-        void *ctx); /* CANNOT_FAIL */
+void control_members_set(struct control_members *list, const struct dataplane_member *members, size_t n,
+        void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx);
 /* True if @node is alive or awaited. Has the signature of the callback in struct members. */
 bool control_members_has(void *members, const char *node);
 /* Returns how well @node can announce @ip. Has the signature of l2view_conf.reachability. A node that is

@@ -69,11 +69,10 @@ static void update_outcome_metric(struct warm_start *ws)
 
 static struct desired *build_desired(const struct state_file *s)
 {
-        struct desired *d = NULL;
+        struct desired *d = desired_new(s->n);
 
-        (void)!desired_new(&d, s->n);
         for (size_t i = 0; i < s->n; i++)
-                (void)!desired_add(d, &s->vips[i].ip, s->vips[i].interfaces, s->vips[i].n_interfaces);
+                desired_add(d, &s->vips[i].ip, s->vips[i].interfaces, s->vips[i].n_interfaces);
         for (size_t i = 0; i < d->n; i++)
                 d->vips[i].probe_first = true;
         d->incomplete = true;

@@ -59,11 +59,11 @@ static void put_vip(struct dataplane_loop *l, const struct desired_vip *now)
 {
         const struct desired_vip *found = desired_find(l->vips.desired, &now->ip),
                                  old = found ? *found : *now;
-        int at = desired_put(l->vips.desired, now);
+        size_t at = desired_put(l->vips.desired, now);
 
         update_vip_state(l, &l->vips.v[at], found ? &old : NULL, now);
-        failover_put_vip(l->failover_io.failover, (size_t)at, !found, uv_now(l->uv));
-        filters_put_vip(&l->filters, (size_t)at);
+        failover_put_vip(l->failover_io.failover, at, !found, uv_now(l->uv));
+        filters_put_vip(&l->filters, at);
 }
 
 static void drop_vip(struct dataplane_loop *l, const struct ip *ip)
@@ -90,7 +90,7 @@ static void apply_partial_set(struct dataplane_loop *l, struct desired *d)
         l->vips.desired->node_ineligible = d->node_ineligible;
         l->vips.desired->node_draining = d->node_draining;
         l->vips.desired->incomplete = d->incomplete;
-        (void)!failover_begin_partial(l->failover_io.failover, d);
+        failover_begin_partial(l->failover_io.failover, d);
         for (size_t i = 0; i < d->n; i++) {
                 if (d->vips[i].ip.family == IP_V6)
                         groups_on_vips_changed(&l->groups);
@@ -108,7 +108,7 @@ static void apply_full_set(struct dataplane_loop *l, struct desired *d)
 {
         struct dataplane_vip *vips = xcalloc(d->n + 1, sizeof(*vips));
 
-        (void)!failover_set_desired(l->failover_io.failover, d, uv_now(l->uv));
+        failover_set_desired(l->failover_io.failover, d, uv_now(l->uv));
         for (size_t i = 0; i < l->vips.desired->n; i++)
                 if (!desired_find(d, &l->vips.desired->vips[i].ip))
                         forget_vip(l, i);

@@ -349,7 +349,7 @@ void failover_io_init(
         };
 
         io->require_subnet = conf->require_subnet;
-        (void)!failover_new(&io->failover, &machine, uv_now(io->loop));
+        io->failover = failover_new(&machine, uv_now(io->loop));
         (void)uv_timer_init(io->loop, &io->timer); /* Never fails. */
         failover_io_tick_soon(io);
 }

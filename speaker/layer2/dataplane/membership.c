@@ -178,9 +178,11 @@ static void publish_meta(struct membership *ms)
         uint8_t bytes[NODE_META_MAX];
         size_t n = node_meta_encode(bytes, &m);
         const char *mute[PEER_LIST_MAX];
+        int r;
 
         _Static_assert(NODE_META_MAX <= MEMBERLIST_META_MAX, "memberlist must accept any metadata");
-        (void)!memberlist_set_meta(ms->gossip, bytes, n);
+        r = memberlist_set_meta(ms->gossip, bytes, n);
+        assert(r == 0);
         /* Speakers of earlier releases take over according to the metadata, so they get it at once. */
         memberlist_send_alive_to(ms->gossip, mute,
                 failover_get_peers(ms->conf.failover, FAILOVER_LIST_MUTE, mute, PEER_LIST_MAX));
@@ -300,8 +302,9 @@ void membership_after_tick(struct membership *ms)
         if (list_changed(ms, FAILOVER_LIST_FAST_PING, names, &n)) {
                 const struct swim_fast_ping_conf ping = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS,
                         FAST_PING_PER_S };
+                const int r = memberlist_set_fast_ping(ms->gossip, &ping);
 
-                (void)!memberlist_set_fast_ping(ms->gossip, &ping);
+                assert(r == 0); /* The durations and the rate are valid constants. */
         }
         if (list_changed(ms, FAILOVER_LIST_AWAITED, names, &n)) {
                 ms->members_changed = true;

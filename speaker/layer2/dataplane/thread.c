@@ -273,7 +273,7 @@ void dataplane_join(struct dataplane *dp)
         (void)uv_async_send(&dp->wake);
 }
 
-int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n, size_t n_starting)
+void dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n, size_t n_starting)
 {
         struct dataplane_peer_list *p = xmalloc(sizeof(*p) + n * sizeof(*ips));
 
@@ -285,10 +285,9 @@ int dataplane_set_peers(struct dataplane *dp, const struct ip *ips, size_t n, si
                 memcpy(p->ips, ips, n * sizeof(*ips));
         free(atomic_exchange(&dp->next_peers, p));
         (void)uv_async_send(&dp->wake);
-        return 0;
 }
 
-int dataplane_set_nodes(struct dataplane *dp, const struct node_macs_address *v, size_t n)
+void dataplane_set_nodes(struct dataplane *dp, const struct node_macs_address *v, size_t n)
 {
         struct node_macs_table *table = node_macs_table_new(v, n);
 
@@ -296,10 +295,9 @@ int dataplane_set_nodes(struct dataplane *dp, const struct node_macs_address *v,
         assert(!dp->closer.closing); /* The handle that wakes the dataplane thread may be closed. */
         free(atomic_exchange(&dp->next_nodes, table));
         (void)uv_async_send(&dp->wake);
-        return 0;
 }
 
-int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
+void dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
 {
         struct keyring *copy = xmalloc(sizeof(*copy)), *old;
 
@@ -311,7 +309,6 @@ int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys)
                 keyring_wipe(old);
         free(old);
         (void)uv_async_send(&dp->wake);
-        return 0;
 }
 
 void dataplane_report_api(struct dataplane *dp, bool reachable)

@@ -162,14 +162,11 @@ void dataplane_publish(struct dataplane *dp, struct desired *d);
 void dataplane_join(struct dataplane *dp);
 /* Sets the IP addresses of the other speakers' Pods; @peers is copied. The speakers of the first @n_starting
  * are about to start (join_wait.h). Has no effect if memberlist is disabled. */
-/* CANNOT_FAIL */
-int dataplane_set_peers(struct dataplane *dp, const struct ip *peers, size_t n, size_t n_starting);
+void dataplane_set_peers(struct dataplane *dp, const struct ip *peers, size_t n, size_t n_starting);
 /* Sets the addresses by which Nodes without a speaker are recognized (net/node_macs.h); @v is copied. */
-/* CANNOT_FAIL */
-int dataplane_set_nodes(struct dataplane *dp, const struct node_macs_address *v, size_t n);
+void dataplane_set_nodes(struct dataplane *dp, const struct node_macs_address *v, size_t n);
 /* Replaces the memberlist encryption keys. */
-/* CANNOT_FAIL */
-int dataplane_set_keys(struct dataplane *dp, const struct keyring *keys);
+void dataplane_set_keys(struct dataplane *dp, const struct keyring *keys);
 /* Reports the result of the check that DATAPLANE_CHECK_API asked for. */
 void dataplane_report_api(struct dataplane *dp, bool reachable);
 /* Reports the Pod that DATAPLANE_READ_POD asked for. */

@@ -7,7 +7,7 @@
 
 void vips_init(struct dataplane_vips *t)
 {
-        (void)!desired_new(&t->desired, 0);
+        t->desired = desired_new(0);
         desired_seal(t->desired);
 }
 

@@ -72,7 +72,7 @@ static void withdraw(struct failover *fo, struct failover_vip *v, uint64_t now_m
         failover_free_slots(v);
 }
 
-int failover_set_desired(struct failover *fo, const struct desired *set, uint64_t now_ms)
+void failover_set_desired(struct failover *fo, const struct desired *set, uint64_t now_ms)
 {
         struct failover_vip *vips = xcalloc(set->n + 1, sizeof(*vips));
 
@@ -95,13 +95,11 @@ int failover_set_desired(struct failover *fo, const struct desired *set, uint64_
         forget_unused_peers(fo, now_ms);
         failover_finish_partial(fo);
         failover_wake_all(fo);
-        return 0;
 }
 
-int failover_begin_partial(struct failover *fo, const struct desired *partial)
+void failover_begin_partial(struct failover *fo, const struct desired *partial)
 {
         fo->vips = xreallocarray(fo->vips, fo->set->n + partial->n + 1, sizeof(*fo->vips));
-        return 0;
 }
 
 void failover_put_vip(struct failover *fo, size_t vip, bool is_new, uint64_t now_ms)

@@ -25,7 +25,7 @@ static void start_failback_delay(struct failover *fo, uint64_t now_ms)
         }
 }
 
-int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms)
+struct failover *failover_new(const struct failover_conf *conf, uint64_t now_ms)
 {
         struct failover *fo = xcalloc(1, sizeof(*fo));
 
@@ -47,8 +47,7 @@ int failover_new(struct failover **ret, const struct failover_conf *conf, uint64
         fo->self = failover_peer_get(fo, conf->node);
         fo->conf.node = fo->self->name;
         start_failback_delay(fo, now_ms);
-        *ret = fo;
-        return 0;
+        return fo;
 }
 
 struct failover *failover_free(struct failover *fo)

@@ -131,8 +131,7 @@ struct failover_conf { /* Copied by failover_new(). */
 };
 
 /* Creates the state machine and starts the failback delay. */
-/* CANNOT_FAIL */
-int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms);
+struct failover *failover_new(const struct failover_conf *conf, uint64_t now_ms);
 struct failover *failover_free(struct failover *fo);
 DEFINE_CLEANUP(struct failover, failover_free);
 
@@ -141,13 +140,12 @@ DEFINE_CLEANUP(struct failover, failover_free);
 /* Replaces the desired set. @set is borrowed until the next set is passed. VIPs that are in both sets keep
  * their state. VIPs that are missing from @set are lost immediately, and the callbacks receive their old
  * indexes. All other decisions wait for failover_tick(). */
-/* CANNOT_FAIL */
-int failover_set_desired(struct failover *fo, const struct desired *set, uint64_t now_ms);
+void failover_set_desired(struct failover *fo, const struct desired *set, uint64_t now_ms);
 /* These four functions update this module's state while the caller merges a partial set (one that holds only
  * changes) into the current desired set. First call failover_begin_partial().
  * Then, for each VIP of the partial set, call failover_put_vip() after desired_put(), or failover_drop_vip()
  * before desired_drop(). Finally copy the set's flags and call failover_finish_partial(). */
-int failover_begin_partial(struct failover *fo, const struct desired *partial); /* CANNOT_FAIL */
+void failover_begin_partial(struct failover *fo, const struct desired *partial);
 void failover_put_vip(struct failover *fo, size_t vip, bool is_new, uint64_t now_ms);
 void failover_drop_vip(struct failover *fo, size_t vip, uint64_t now_ms);
 void failover_finish_partial(struct failover *fo);

@@ -50,7 +50,7 @@ static bool all_tried(const struct join_list *j)
         return j->has_list;
 }
 
-int join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n, uint64_t now_ms)
+void join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n, uint64_t now_ms)
 {
         struct join_peer *list = xcalloc(n + 1, sizeof(*list));
         size_t kept = 0, n_dialing = 0;
@@ -79,7 +79,6 @@ int join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n,
         j->has_list = true;
         j->next_scan_ms = now_ms;
         j->first_pass_done |= n == 0;
-        return 0;
 }
 
 static uint32_t retry_interval_ms(const struct join_list *j)

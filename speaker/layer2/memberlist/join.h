@@ -31,8 +31,7 @@ void join_list_init(struct join_list *j, uint64_t seed);
 void join_list_fini(struct join_list *j);
 /* Replaces the peer list with a copy of @peers, without duplicates. Peers that were already listed keep their
  * backoff. */
-/* CANNOT_FAIL */
-int join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n, uint64_t now_ms);
+void join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n, uint64_t now_ms);
 /* Stores the next address to dial in *ret. The caller must report the outcome with join_done(). @is_member
  * returns whether a live member has a given address. Returns false if there is nothing to dial until
  * join_deadline(). */

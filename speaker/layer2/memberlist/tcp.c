@@ -208,7 +208,7 @@ static int send_msg(struct memberlist_conn *c, const struct memberlist_msg *m)
 {
         CLEANUP(buf_fini) struct buf plain = BUF_INIT;
 
-        (void)memberlist_msg_encode(&plain, m);
+        memberlist_msg_encode(&plain, m);
         return send_plain(c, &plain);
 }
 
@@ -216,7 +216,7 @@ static int send_local_state(struct memberlist_conn *c, bool join)
 {
         CLEANUP(buf_fini) struct buf plain = BUF_INIT;
 
-        (void)swim_local_state(c->ml->swim, join, &plain);
+        swim_local_state(c->ml->swim, join, &plain);
         return send_plain(c, &plain);
 }
 
@@ -524,7 +524,7 @@ int memberlist_tcp_ping(struct memberlist *ml, const struct swim_addr *to, const
                 return -ENOBUFS;
         if (to->ip.family != ml->conf.bind.family)
                 return -EAFNOSUPPORT;
-        (void)memberlist_msg_encode(&plain, &m);
+        memberlist_msg_encode(&plain, &m);
         if (RAND_bytes(nonce, sizeof(nonce)) != 1)
                 return -EIO;
         c = conn_new(ml, ROLE_OUTBOUND_PING);

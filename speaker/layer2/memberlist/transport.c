@@ -167,7 +167,7 @@ int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, s
                 if (list[i].port == 0)
                         list[i].port = ml->conf.port;
         }
-        (void)join_set_peers(&ml->joins, list, n, uv_now(ml->loop));
+        join_set_peers(&ml->joins, list, n, uv_now(ml->loop));
         if (!ml->closer.closing)
                 memberlist_arm_timer(ml);
         return 0;

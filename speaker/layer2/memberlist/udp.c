@@ -58,7 +58,7 @@ static void handle_datagram(
                 return;
         }
         key_hints_record(&ml->key_hints, &from->ip, (unsigned)r);
-        (void)packet_for_each_message(plain.p, plain.n, on_message, &rx, &n_malformed);
+        packet_for_each_message(plain.p, plain.n, on_message, &rx, &n_malformed);
         series_add(ml->metrics.malformed, n_malformed);
 }
 
@@ -162,7 +162,7 @@ void memberlist_udp_send(
                 return;
         }
         series_add(ml->metrics.bytes[1][0], (double)ml->udp_out.len);
-        (void)packet_for_each_message(bytes, n, count_message, ml, &n_malformed);
+        packet_for_each_message(bytes, n, count_message, ml, &n_malformed);
 }
 
 /* ---- User messages ---- */

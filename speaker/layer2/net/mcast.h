@@ -33,6 +33,6 @@ struct mcast *mcast_new(
         uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code), void *ctx) MUST_CHECK;
 void mcast_close(struct mcast *g, void (*closed)(void *ctx), void *ctx);
 
-/* Sets the desired memberships. Takes ownership of @v, which must come from malloc(). It may be unsorted and
+/* Sets the desired memberships. Takes ownership of @v, which must come from xmalloc(). It may be unsorted and
  * contain duplicates. */
 void mcast_sync(struct mcast *g, struct mcast_membership *v, size_t n);

@@ -91,31 +91,28 @@ static void sweep_unreferenced(struct candidate_list_table *table)
         table->n_after_sweep = HASH_COUNT(table->lists);
 }
 
-int candidate_list_get(struct candidate_list **ret, struct candidate_list_table *table,
-        const struct candidate_list_entry *entries, size_t n)
+struct candidate_list *candidate_list_get(
+        struct candidate_list_table *table, const struct candidate_list_entry *entries, size_t n)
 {
         struct interned_list *fresh, *existing = NULL;
 
-        *ret = NULL;
         n = MIN(n, (size_t)CANDIDATE_LIST_MAX);
         if (n == 0)
-                return 0;
+                return NULL;
         fresh = list_new(entries, n);
         if (table)
                 HASH_FIND(hh, table->lists, key_of(fresh), fresh->key_len, existing);
         if (existing) {
                 free(fresh);
-                *ret = candidate_list_ref(&existing->pub);
-                return 0;
+                return candidate_list_ref(&existing->pub);
         }
-        *ret = &fresh->pub;
         if (!table)
-                return 0;
+                return &fresh->pub;
         if (HASH_COUNT(table->lists) > table->n_after_sweep + table->n_after_sweep / 4 + 16)
                 sweep_unreferenced(table);
         HASH_ADD_KEYPTR(hh, table->lists, key_of(fresh), fresh->key_len, fresh);
         (void)candidate_list_ref(&fresh->pub); /* The table's reference. */
-        return 0;
+        return &fresh->pub;
 }
 
 struct candidate_list *candidate_list_ref(struct candidate_list *l)

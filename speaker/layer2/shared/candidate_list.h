@@ -38,11 +38,10 @@ struct candidate_list_table { /* The interned lists of one thread. A zero-initia
         size_t n_after_sweep; /* Number of lists that remained after unreferenced lists were last freed. */
 };
 
-/* Returns in *ret a list with a copy of @entries, truncated to CANDIDATE_LIST_MAX. Reuses an equal list from
- * @table if there is one; if @table is NULL, always creates a list. The caller owns one reference. */
-/* CANNOT_FAIL */
-int candidate_list_get(struct candidate_list **ret, struct candidate_list_table *table,
-        const struct candidate_list_entry *entries, size_t n);
+/* Returns a list with a copy of @entries, truncated to CANDIDATE_LIST_MAX, or NULL if @n is 0. Reuses an equal
+ * list from @table if there is one; if @table is NULL, always creates a list. The caller owns one reference. */
+struct candidate_list *candidate_list_get(
+        struct candidate_list_table *table, const struct candidate_list_entry *entries, size_t n);
 struct candidate_list *candidate_list_ref(struct candidate_list *l);
 void candidate_list_unref(struct candidate_list *l); /* May be called from any thread. */
 void candidate_list_table_fini(struct candidate_list_table *table);

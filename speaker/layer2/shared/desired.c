@@ -56,13 +56,12 @@ static void set_grow(struct desired_impl *s, size_t cap)
         index_all(s);
 }
 
-int desired_new(struct desired **ret, size_t max_vips)
+struct desired *desired_new(size_t max_vips)
 {
         struct desired_impl *s = xcalloc(1, sizeof(*s));
 
         set_grow(s, MAX(max_vips, (size_t)1));
-        *ret = &s->pub;
-        return 0;
+        return &s->pub;
 }
 
 struct desired *desired_free(struct desired *d)
@@ -101,7 +100,7 @@ static void merge_interfaces(struct desired_impl *s, struct desired_vip *v, cons
 
         for (size_t i = 0; i < total; i++)
                 all[i] = i < n ? more[i] : v->interfaces[i - n];
-        ifset_get(&names, &s->names, all, total);
+        names = ifset_get(&s->names, all, total);
         v->interfaces = ifset_names(names);
         v->n_interfaces = (uint32_t)ifset_count(names);
 }
@@ -116,7 +115,7 @@ static bool same_interfaces(const struct desired_vip *v, const char *const *name
         return true;
 }
 
-int desired_add(struct desired *d, const struct ip *ip, const char *const *interfaces, size_t n)
+void desired_add(struct desired *d, const struct ip *ip, const char *const *interfaces, size_t n)
 {
         struct desired_vip fresh = { .ip = *ip };
         struct desired_impl *s = impl_of(d);
@@ -127,14 +126,14 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
         if (*slot != 0) {
                 v = &d->vips[*slot - 1];
                 if (v->n_interfaces == 0)
-                        return 0;
+                        return;
                 if (n > 0) {
                         merge_interfaces(s, v, interfaces, n);
-                        return 0;
+                        return;
                 }
                 v->interfaces = NULL;
                 v->n_interfaces = 0;
-                return 0;
+                return;
         }
         is_like_previous = d->n > 0 && same_interfaces(&d->vips[d->n - 1], interfaces, n);
         if (is_like_previous) {
@@ -152,7 +151,6 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
         assert(d->n < s->cap && *slot == 0);
         d->vips[d->n++] = fresh;
         *slot = (uint32_t)d->n;
-        return 0;
 }
 
 void desired_set_candidates(struct desired *d, const struct ip *ip, struct candidate_list *l)
@@ -167,7 +165,7 @@ void desired_set_candidates(struct desired *d, const struct ip *ip, struct candi
         d->vips[at - 1].candidates = l;
 }
 
-int desired_put(struct desired *d, const struct desired_vip *v)
+size_t desired_put(struct desired *d, const struct desired_vip *v)
 {
         uint32_t slot = *slot_of(impl_of(d), &v->ip);
         size_t at = slot ? slot - 1 : d->n;
@@ -187,7 +185,7 @@ int desired_put(struct desired *d, const struct desired_vip *v)
         d->vips[at].tcp_port = v->tcp_port;
         d->vips[at].endpoints_digest = v->endpoints_digest;
         desired_set_candidates(d, &v->ip, candidate_list_ref(v->candidates));
-        return (int)at;
+        return at;
 }
 
 void desired_drop(struct desired *d, size_t at)

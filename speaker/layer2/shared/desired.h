@@ -49,13 +49,12 @@ struct desired {
 };
 
 /* Creates an empty set with initial room for @max_vips. */
-int desired_new(struct desired **ret, size_t max_vips); /* CANNOT_FAIL */
+struct desired *desired_new(size_t max_vips);
 struct desired *desired_free(struct desired *d);
 DEFINE_CLEANUP(struct desired, desired_free);
 
 /* Adds a VIP. Adding the same VIP again merges the interface lists, where "all interfaces" takes precedence. */
-/* CANNOT_FAIL */
-int desired_add(struct desired *d, const struct ip *ip, const char *const *interfaces, size_t n);
+void desired_add(struct desired *d, const struct ip *ip, const char *const *interfaces, size_t n);
 /* Sets the candidate list of a VIP that was already added. Takes over the reference to @l. */
 void desired_set_candidates(struct desired *d, const struct ip *ip, struct candidate_list *l);
 void desired_seal(struct desired *d); /* Sorts the set. Call once, after the last VIP has been added. */
@@ -63,8 +62,7 @@ void desired_seal(struct desired *d); /* Sorts the set. Call once, after the las
 const struct desired_vip *desired_find(const struct desired *d, const struct ip *ip);
 /* Copies @v, an entry of another set, into @d. The copy replaces the entry with the same IP address, or is
  * appended. Returns the entry's index. */
-/* CANNOT_FAIL */
-int desired_put(struct desired *d, const struct desired_vip *v);
+size_t desired_put(struct desired *d, const struct desired_vip *v);
 /* Removes the VIP at index @at, and moves the last VIP to that index. */
 void desired_drop(struct desired *d, size_t at);
 /* Appends @d, and any sets linked to @d, to the queue @waiting (NULL if empty). If @d is a full set, the sets

@@ -44,14 +44,13 @@ static struct ifset *ifset_make(const char *const *names, size_t n, size_t *ret_
         return s;
 }
 
-int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, size_t n)
+struct ifset *ifset_get(struct ifset_table *t, const char **names, size_t n)
 {
         struct ifset *fresh, *existing;
         size_t unique = 0, key_len;
 
         if (n == 0) {
-                *ret = NULL;
-                return 0;
+                return NULL;
         }
         qsort(names, n, sizeof(names[0]), by_text);
         for (size_t i = 0; i < n; i++) {
@@ -65,12 +64,10 @@ int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, siz
         if (existing) {
                 free(fresh);
                 existing->refs++;
-                *ret = existing;
-                return 0;
+                return existing;
         }
         HASH_ADD_KEYPTR(hh, t->sets, fresh->names[0], key_len, fresh);
-        *ret = fresh;
-        return 0;
+        return fresh;
 }
 
 struct ifset *ifset_ref(struct ifset *s)

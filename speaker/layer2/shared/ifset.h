@@ -9,9 +9,8 @@ struct ifset_table {
         struct ifset *sets;
 };
 
-/* Returns in *ret a reference to the set of @names, or NULL if @n is 0. Sorts @names in place. */
-/* CANNOT_FAIL */
-int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, size_t n);
+/* Returns a reference to the set of @names, or NULL if @n is 0. Sorts @names in place. */
+struct ifset *ifset_get(struct ifset_table *t, const char **names, size_t n);
 struct ifset *ifset_ref(struct ifset *s);
 void ifset_unref(struct ifset_table *t, struct ifset *s); /* Accepts a NULL set. */
 /* Frees every set in the table, regardless of its reference count. */

@@ -18,7 +18,6 @@ _Static_assert(CANDIDATE_LIST_MAX <= ELECT_CANDIDATES_MAX, "the election must fi
 
 struct ifset *l2view_interfaces_of(struct l2view *v, const struct elect_input *in, size_t node)
 {
-        struct ifset *set = NULL;
         size_t n = 0;
 
         for (size_t c = 0; c < in->n_claims; c++) {
@@ -39,8 +38,7 @@ struct ifset *l2view_interfaces_of(struct l2view *v, const struct elect_input *i
                         n += names->n;
                 }
         }
-        (void)!ifset_get(&set, &v->interfaces, v->names.p, n);
-        return set;
+        return ifset_get(&v->interfaces, v->names.p, n);
 }
 
 /* Forgets the owner from l2view_set_inactive(), because that node may no longer be a candidate. */
@@ -161,7 +159,7 @@ void l2view_build_candidates(
                         ifset_names(interfaces[i]), ifset_count(interfaces[i]), ranks[chosen[i]].score,
                         l2view_is_draining(v, t->nodes[chosen[i]].name) };
         }
-        (void)!candidate_list_get(&list, &v->candidate_lists, entries, n);
+        list = candidate_list_get(&v->candidate_lists, entries, n);
         for (size_t i = 0; i < n; i++) {
                 if (chosen[i] == t->self_index) {
                         ifset_unref(&v->interfaces, vip->interfaces);

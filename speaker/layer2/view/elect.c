@@ -128,7 +128,7 @@ size_t l2view_elect_vip(struct l2view *v, struct l2view_vip *vip)
                 fill_input(v, vip, pool, &in, &key);
                 in.key = ip_format(&key, text);
                 if (v->use_spread_groups)
-                        n_placed = (size_t)spread_apply(&in, &key, &v->spread_groups, v->cluster, v->elect);
+                        n_placed = spread_apply(&in, &key, &v->spread_groups, v->cluster, v->elect);
                 elect_run(&res, v->elect, &in, v->ranks.p);
                 if (self != SIZE_MAX)
                         vip->local_reason = ((const struct elect_node_result *)v->ranks.p)[self].status;

@@ -31,7 +31,7 @@ struct l2view *l2view_new(const struct l2view_conf *conf)
         v->reachability_ctx = conf->reachability_ctx;
         v->lb_class = xstrdup(conf->lb_class);
         v->node = xstrdup(conf->node);
-        elect_new(&v->elect);
+        v->elect = elect_new();
         v->cluster = cluster_new_on(view_inventory(v->view), conf->grace_ms, conf->members);
         return v;
 }
@@ -167,7 +167,7 @@ static void set_owner(struct l2view *v, struct l2view_vip *vip, enum l2view_owne
         l2view_clear_owner(v, vip);
         vip->owner = owner;
         if (node)
-                (void)!ifset_get(&vip->owner_name, &v->owner_names, &node, 1);
+                vip->owner_name = ifset_get(&v->owner_names, &node, 1);
         if (!vip->claims) /* No Service claims the VIP, so step 2 frees its entry unless it is active. */
                 l2view_mark_vip(v, vip);
         for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)

@@ -54,7 +54,7 @@ static void add_vip(struct desired *d, const struct l2view_vip *vip)
                 .interfaces = ifset_names(interfaces),
                 .candidates = vip->candidates };
 
-        (void)!desired_put(d, &entry);
+        desired_put(d, &entry);
 }
 
 static struct desired *seal(const struct l2view *v, struct desired *d)
@@ -72,7 +72,7 @@ struct desired *l2view_desired(const struct l2view *v)
 
         for (size_t i = 0; i < v->n_sorted; i++)
                 n += is_desired(v, v->sorted[i]);
-        (void)!desired_new(&d, n + n / FULL_SET_DIVISOR);
+        d = desired_new(n + n / FULL_SET_DIVISOR);
         for (size_t i = 0; i < v->n_sorted; i++)
                 if (is_desired(v, v->sorted[i]))
                         add_vip(d, v->sorted[i]);
@@ -82,7 +82,7 @@ struct desired *l2view_desired(const struct l2view *v)
 static void add_change(const struct l2view *v, struct desired *d, const struct ip *ip)
 {
         const struct l2view_vip *vip = l2view_find_vip(v, ip);
-        int at;
+        size_t at;
 
         if (vip && is_desired(v, vip)) {
                 add_vip(d, vip);
@@ -94,9 +94,8 @@ static void add_change(const struct l2view *v, struct desired *d, const struct i
 
 static struct desired *partial_set(const struct l2view *v)
 {
-        struct desired *d = NULL;
+        struct desired *d = desired_new(v->n_changed);
 
-        (void)!desired_new(&d, v->n_changed);
         for (size_t i = 0; i < v->n_changed; i++)
                 add_change(v, d, (const struct ip *)v->changed.p + i);
         d->is_partial = true;

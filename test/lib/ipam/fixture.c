@@ -17,7 +17,7 @@ void ipam_fixture_init(struct ipam_fixture *w, uint64_t reuse_delay_ms)
         w->conf.lb_class = "";
         w->now_ms = 1000;
         w->ipam_conf.reuse_delay_ms = reuse_delay_ms;
-        ipam_new(&w->m, &w->ipam_conf);
+        w->m = ipam_new(&w->ipam_conf);
 }
 
 static void svc_fini(struct ipam_fixture_svc *s)
@@ -67,7 +67,7 @@ int ipam_fixture_set_pools(struct ipam_fixture *w)
 void ipam_fixture_restart(struct ipam_fixture *w)
 {
         w->m = ipam_free(w->m);
-        ipam_new(&w->m, &w->ipam_conf);
+        w->m = ipam_new(&w->ipam_conf);
         ipam_fixture_set_pools(w);
         ipam_set_nodes(w->m, w->nodes, w->n_nodes);
 }

@@ -43,7 +43,7 @@ static int claim(struct ipam_fixture *w, const char *key, const struct ip *ips, 
         struct request q;
 
         read_request(&q, a, w, key);
-        return ipam_claim(w->m, &q, ips, n, w->now_ms, rejections);
+        return (int)ipam_claim(w->m, &q, ips, n, w->now_ms, rejections);
 }
 
 /* Claims the Service's current addresses and then allocates, like plan_service(). */
@@ -144,7 +144,7 @@ static void do_stats(struct ipam_fixture *w)
 static void do_delay(struct ipam_fixture *w, uint64_t ms)
 {
         w->m = ipam_free(w->m);
-        ipam_new(&w->m, &(struct ipam_conf){ .reuse_delay_ms = ms });
+        w->m = ipam_new(&(struct ipam_conf){ .reuse_delay_ms = ms });
 }
 
 static struct {

@@ -46,9 +46,9 @@ void controller_fixture_init(struct controller_fixture *s)
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
         s->api = fake_cluster_new(&s->loop);
         fake_cluster_set_fault(s->api, inject_fault, s);
-        ck_assert_int_eq(metrics_new(&s->m), 0);
+        s->m = metrics_new();
         s->k = connect_kube(&s->loop, fake_cluster_url(s->api), &limits, s->m);
-        ck_assert_int_eq(events_new(&s->events, s->k, "metallb-controller", "h", s->m), 0);
+        s->events = events_new(s->k, "metallb-controller", "h", s->m);
         fake_cluster_put(s->api, "namespaces", "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"x\"}}}");
         fake_cluster_put(s->api, "nodes",
                 "{\"metadata\":{\"name\":\"n1\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":"

@@ -62,7 +62,7 @@ void dataplane_fixture_start(struct dataplane_fixture *b, const struct dataplane
         if (conf)
                 c = *conf;
         ck_assert_int_eq(uv_loop_init(&b->loop), 0);
-        ck_assert_int_eq(metrics_new(&b->reg), 0);
+        b->reg = metrics_new();
         c.reg = b->reg;
         c.on_event = on_event;
         c.ctx = b;
@@ -133,9 +133,8 @@ void dataplane_fixture_stop(struct dataplane_fixture *b)
 
 struct desired *dataplane_fixture_desired(const char *interface, const char *const *texts)
 {
-        struct desired *d = NULL;
+        struct desired *d = desired_new(4);
 
-        ck_assert_int_eq(desired_new(&d, 4), 0);
         for (; *texts; texts++) {
                 const char *at = strchr(*texts, '@'), *on = at ? at + 1 : interface;
                 char text[IP_TEXT_MAX];
@@ -144,7 +143,7 @@ struct desired *dataplane_fixture_desired(const char *interface, const char *con
                 (void)snprintf(
                         text, sizeof(text), "%.*s", at ? (int)(at - *texts) : (int)strlen(*texts), *texts);
                 ip = literal_ip(text);
-                ck_assert_int_eq(desired_add(d, &ip, &on, on ? 1 : 0), 0);
+                desired_add(d, &ip, &on, on ? 1 : 0);
         }
         desired_seal(d);
         return d;

@@ -2,7 +2,6 @@
 /* Computes and applies partial desired sets for tests; see desired_sets.h. */
 #include "test/lib/speaker/desired_sets.h"
 
-#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static bool is_same(const struct desired_vip *a, const struct desired_vip *b)
@@ -19,18 +18,17 @@ static bool is_same(const struct desired_vip *a, const struct desired_vip *b)
 
 struct desired *desired_sets_diff(const struct desired *old, const struct desired *now)
 {
-        struct desired *d = NULL;
+        struct desired *d = desired_new(0);
 
-        ck_assert_int_eq(desired_new(&d, 0), 0);
         for (size_t i = 0; i < old->n; i++) {
                 if (desired_find(now, &old->vips[i].ip))
                         continue;
-                ck_assert_int_eq(desired_add(d, &old->vips[i].ip, NULL, 0), 0);
+                desired_add(d, &old->vips[i].ip, NULL, 0);
                 d->vips[d->n - 1].removed = true;
         }
         for (size_t i = 0; i < now->n; i++)
                 if (!is_same(desired_find(old, &now->vips[i].ip), &now->vips[i]))
-                        ck_assert_int_ge(desired_put(d, &now->vips[i]), 0);
+                        desired_put(d, &now->vips[i]);
         d->is_partial = true;
         desired_seal(d);
         return d;
@@ -42,11 +40,10 @@ static void apply_vip(
         const struct desired_vip *old = desired_find(current, &v->ip);
 
         if (!v->removed) {
-                int at = desired_put(current, v);
+                size_t at = desired_put(current, v);
 
-                ck_assert_int_ge(at, 0);
                 if (failover)
-                        failover_put_vip(failover, (size_t)at, !old, now_ms);
+                        failover_put_vip(failover, at, !old, now_ms);
         } else if (old) {
                 if (failover)
                         failover_drop_vip(failover, (size_t)(old - current->vips), now_ms);
@@ -57,10 +54,9 @@ static void apply_vip(
 void desired_sets_apply(
         struct desired **current, struct desired *d, struct failover *failover, uint64_t now_ms)
 {
-        bool paused = alloc_fault_pause();
-
         if (d->is_partial) {
-                ck_assert(!failover || failover_begin_partial(failover, d) == 0);
+                if (failover)
+                        failover_begin_partial(failover, d);
                 for (size_t i = 0; i < d->n; i++)
                         apply_vip(*current, &d->vips[i], failover, now_ms);
                 (*current)->node_ineligible = d->node_ineligible;
@@ -70,9 +66,9 @@ void desired_sets_apply(
                         failover_finish_partial(failover);
                 (void)desired_free(d);
         } else {
-                ck_assert(!failover || failover_set_desired(failover, d, now_ms) == 0);
+                if (failover)
+                        failover_set_desired(failover, d, now_ms);
                 (void)desired_free(*current);
                 *current = d;
         }
-        alloc_fault_resume(paused);
 }

@@ -78,9 +78,8 @@ static void on_event(void *ctx, const struct failover_event *ev)
 static struct desired *parse_desired(struct failover_fixture *w, const char *candidates, unsigned listed)
 {
         char *copy = strdup(candidates), *save = NULL;
-        struct desired *d = NULL;
+        struct desired *d = desired_new(4);
 
-        ck_assert_int_eq(desired_new(&d, 4), 0);
         for (char *one = strtok_r(copy, " ", &save); one; one = strtok_r(NULL, " ", &save)) {
                 struct candidate_list_entry entries[CANDIDATE_LIST_MAX] = { 0 };
                 char *names = strchr(one, '='), *save2 = NULL;
@@ -101,7 +100,7 @@ static struct desired *parse_desired(struct failover_fixture *w, const char *can
                 if (ip_parse(&ip, one) < 0)
                         ck_abort_msg("%s is no IP address", one);
                 desired_add(d, &ip, NULL, 0);
-                candidate_list_get(&list, &w->candidate_lists, entries, n);
+                list = candidate_list_get(&w->candidate_lists, entries, n);
                 desired_set_candidates(d, &ip, list);
                 d->vips[d->n - 1].tcp_port = w->udp_only ? 0 : FAILOVER_FIXTURE_PORT;
                 d->vips[d->n - 1].comparable = !w->udp_only && !w->not_comparable;
@@ -354,7 +353,7 @@ void failover_fixture_start(struct failover_fixture *w, size_t i)
         w->conf.ctx = n;
         for (size_t k = 0; k < ARRAY_LEN(w->conf.seed); k++)
                 w->conf.seed[k] = ++w->random * UINT64_C(0x9e3779b97f4a7c15);
-        ck_assert_int_eq(failover_new(&n->failover, &w->conf, w->now_ms), 0);
+        n->failover = failover_new(&w->conf, w->now_ms);
         for (size_t k = 0; k < w->n; k++) {
                 n->missed[k] = false;
                 n->lost_ms[k] = 0;

@@ -407,21 +407,20 @@ static inline const char *parse_list(struct candidate_list **ret, const char *te
                         entries[n++].node = t.hosts[node_number(text)].name;
                 else if (*text == '+')
                         entries[n - 1].score = text[1] - '0';
-        ck_assert(candidate_list_get(ret, NULL, entries, n) == 0);
+        *ret = candidate_list_get(NULL, entries, n);
         return text;
 }
 
 /* Gives n1 one VIP for each candidate list in @lists, such as "n0,n1 n1,n0". */
 static inline void set_lists(const char *lists)
 {
-        struct desired *d;
+        struct desired *d = desired_new(4);
 
-        ck_assert(desired_new(&d, 4) == 0);
         for (bool more = *lists; more || d->n < t.n_vips;) {
                 struct desired_vip v = t.vips[d->n];
                 const char *end = parse_list(&v.candidates, lists);
 
-                ck_assert(desired_put(d, &v) >= 0);
+                desired_put(d, &v);
                 candidate_list_unref(v.candidates);
                 more = *end;
                 lists = more ? end + 1 : lists;
@@ -534,7 +533,7 @@ static inline void teardown(void)
 
 static inline void start(const char *lists)
 {
-        ck_assert(failover_new(&t.fo, &t.conf, t.now_ms) == 0);
+        t.fo = failover_new(&t.conf, t.now_ms);
         for (int i = 0; t.conf.use_memberlist && i < NODES; i++)
                 if (i != SELF && t.hosts[i].speaker != SPEAKER_NONE)
                         set_status(i, FAILOVER_PEER_ALIVE);

@@ -8,7 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_http.h"
 
 void loopback_members_init(struct loopback_members *r)
@@ -37,7 +36,6 @@ struct swim_addr loopback_members_addr(unsigned i)
 static void on_event(void *ctx, const struct swim_event *ev)
 {
         struct loopback_members_node *m = ctx;
-        bool paused = alloc_fault_pause();
         unsigned n = 0;
 
         m->n_events[ev->type]++;
@@ -48,7 +46,6 @@ static void on_event(void *ctx, const struct swim_event *ev)
                 ck_assert_uint_gt(strlen(ev->member->name), 0);
         if (n == m->close_at_event)
                 loopback_members_close(m->cluster, (unsigned)(m - m->cluster->m));
-        alloc_fault_resume(paused);
 }
 
 static void on_warning(void *ctx, const char *message)
@@ -77,7 +74,7 @@ int loopback_members_try_open(struct loopback_members *r, unsigned i)
         m->at = loopback_members_addr(i);
         (void)snprintf(m->name, sizeof(m->name), "m%u", i);
         if (!m->reg)
-                ck_assert_int_eq(metrics_new(&m->reg), 0);
+                m->reg = metrics_new();
         c.reg = m->reg;
         return memberlist_new(&m->g, &r->loop, &c, NULL);
 }

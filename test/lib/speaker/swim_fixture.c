@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "speaker/layer2/memberlist/wire/packet.h"
-#include "test/lib/alloc_fault.h"
 
 const char *swim_fixture_name(unsigned k)
 {
@@ -59,7 +58,6 @@ static void record_message(void *ctx, const uint8_t *bytes, size_t n)
 static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
 {
         struct swim_fixture *b = ctx;
-        bool paused = alloc_fault_pause();
         unsigned bad = 0;
 
         b->n_bytes += n;
@@ -69,13 +67,11 @@ static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes,
                 buf_reset(copy);
                 buf_add(copy, bytes, n);
                 ck_assert(buf_ok(copy));
-                ck_assert_int_eq(packet_for_each_message((const uint8_t *)copy->p, copy->len, record_message,
-                                         &(struct record_ctx){ b, to, crc }, &bad),
-                        0);
+                packet_for_each_message((const uint8_t *)copy->p, copy->len, record_message,
+                        &(struct record_ctx){ b, to, crc }, &bad);
                 ck_assert_uint_eq(bad, 0);
                 b->n_datagrams++;
         }
-        alloc_fault_resume(paused);
 }
 
 static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
@@ -176,10 +172,8 @@ void swim_fixture_deliver(struct swim_fixture *b, unsigned from, const struct me
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct swim_addr at = swim_fixture_addr(from);
-        bool paused = alloc_fault_pause();
 
-        ck_assert_int_eq(memberlist_msg_encode(&out, m), 0);
-        alloc_fault_resume(paused);
+        memberlist_msg_encode(&out, m);
         swim_handle_packet(b->s, &at, (const uint8_t *)out.p, out.len, b->now_ms);
 }
 

@@ -158,7 +158,7 @@ static void fixture_open(void)
 
         ck_assert(log_set_level("error") == 0);
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);
-        ck_assert_int_eq(metrics_new(&w.reg), 0);
+        w.reg = metrics_new();
         w.version = 1;
         w.api = fake_http_new(&w.loop, serve, NULL);
         w.kube = connect_kube(&w.loop, fake_http_url(w.api), NULL, w.reg);

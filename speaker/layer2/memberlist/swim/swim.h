@@ -114,8 +114,7 @@ void swim_handle_packet(
 int swim_merge(struct swim *s, const uint8_t *bytes, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Appends the local state as a push/pull message, starting with the type byte. Call this before merging the
  * peer's state. */
-/* CANNOT_FAIL */
-int swim_local_state(const struct swim *s, bool join, struct buf *out);
+void swim_local_state(const struct swim *s, bool join, struct buf *out);
 /* Reports that the TCP ping with sequence number @seq was acked. */
 void swim_stream_acked(struct swim *s, uint32_t seq, uint64_t now_ms);
 /* Runs all timers that are due. Call this at swim_deadline(). One call is enough after a stall, because

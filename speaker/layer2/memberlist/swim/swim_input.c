@@ -104,7 +104,7 @@ void swim_handle_packet(
         s->now_ms = MAX(s->now_ms, now_ms);
         if (n == 0)
                 return;
-        (void)packet_for_each_message(bytes, n, on_message, &rx, &bad);
+        packet_for_each_message(bytes, n, on_message, &rx, &bad);
         s->stats.bad_messages += bad;
 }
 
@@ -223,9 +223,9 @@ int swim_merge(struct swim *s, const uint8_t *bytes, size_t n, uint64_t now_ms)
         return 0;
 }
 
-int swim_local_state(const struct swim *s, bool join, struct buf *out)
+void swim_local_state(const struct swim *s, bool join, struct buf *out)
 {
-        (void)memberlist_push_pull_encode(out, join, s->n_nodes);
+        memberlist_push_pull_encode(out, join, s->n_nodes);
         for (size_t i = 0; i < s->n_nodes; i++) {
                 const struct swim_node *n = s->nodes[i];
                 const struct memberlist_entry e = {
@@ -238,7 +238,6 @@ int swim_local_state(const struct swim *s, bool join, struct buf *out)
                         .state = n->state,
                 };
 
-                (void)memberlist_entry_encode(out, &e);
+                memberlist_entry_encode(out, &e);
         }
-        return 0;
 }

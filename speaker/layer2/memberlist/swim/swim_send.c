@@ -97,7 +97,7 @@ static size_t remaining_budget(const struct swim *s, size_t used)
 void swim_send(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *m, bool piggyback)
 {
         buf_reset(&s->msg);
-        (void)memberlist_msg_encode(&s->msg, m);
+        memberlist_msg_encode(&s->msg, m);
         if (piggyback)
                 (void)send_with_broadcasts(s, to, &s->msg, remaining_budget(s, s->msg.len), false);
         else
@@ -112,7 +112,7 @@ void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct mem
         compound_begin(s, ARRAY_LEN(both));
         for (size_t i = 0; i < ARRAY_LEN(both); i++) {
                 buf_reset(&s->msg);
-                (void)memberlist_msg_encode(&s->msg, both[i]);
+                memberlist_msg_encode(&s->msg, both[i]);
                 compound_add(s, i, s->msg.p, s->msg.len);
         }
         transmit(s, to, &s->out, crc);
@@ -172,7 +172,7 @@ void swim_broadcast(struct swim *s, struct swim_node *about, const struct member
                 return;
         }
         buf_reset(&s->msg);
-        (void)memberlist_msg_encode(&s->msg, m);
+        memberlist_msg_encode(&s->msg, m);
         swim_queue_add(&s->queue, &about->broadcast, about == s->self, (const uint8_t *)s->msg.p, s->msg.len);
         schedule_gossip(s);
 }

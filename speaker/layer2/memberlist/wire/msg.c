@@ -176,7 +176,7 @@ static void put_alive(struct buf *out, const struct memberlist_msg *m)
         put_bytes(out, "Vsn", m->vsn);
 }
 
-int memberlist_msg_encode(struct buf *out, const struct memberlist_msg *m)
+void memberlist_msg_encode(struct buf *out, const struct memberlist_msg *m)
 {
         buf_addc(out, (char)m->type);
         switch (m->type) {
@@ -206,12 +206,11 @@ int memberlist_msg_encode(struct buf *out, const struct memberlist_msg *m)
         case MEMBERLIST_MSG_HAS_CRC:
         case MEMBERLIST_MSG_HAS_LABEL: assert(!"this message type is encoded by packet.c");
         }
-        return 0;
 }
 
 /* ---- Push/pull ---- */
 
-int memberlist_push_pull_encode(struct buf *out, bool join, size_t n)
+void memberlist_push_pull_encode(struct buf *out, bool join, size_t n)
 {
         buf_addc(out, (char)MEMBERLIST_MSG_PUSH_PULL);
         memberlist_pack_map(out, 3);
@@ -221,10 +220,9 @@ int memberlist_push_pull_encode(struct buf *out, bool join, size_t n)
         memberlist_pack_int(out, (int64_t)n);
         memberlist_pack_key(out, "UserStateLen");
         memberlist_pack_int(out, 0);
-        return 0;
 }
 
-int memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e)
+void memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e)
 {
         memberlist_pack_map(out, 7);
         put_bytes(out, "Addr", e->addr);
@@ -235,7 +233,6 @@ int memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e)
         memberlist_pack_key(out, "State");
         memberlist_pack_int(out, e->state);
         put_bytes(out, "Vsn", e->vsn);
-        return 0;
 }
 
 /* Decodes a struct at the reader's position. The reader advances only on success. */

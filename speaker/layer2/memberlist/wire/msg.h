@@ -65,7 +65,7 @@ struct memberlist_msg {
 };
 
 /* Appends the type byte and body of @m. Does not handle push/pull, compound or compress messages. */
-int memberlist_msg_encode(struct buf *out, const struct memberlist_msg *m); /* CANNOT_FAIL */
+void memberlist_msg_encode(struct buf *out, const struct memberlist_msg *m);
 /* Decodes one complete message from a datagram, ignoring trailing bytes. Returns 0, -EBADMSG if the message
  * is malformed or a value is out of range, or -ENOTSUP for a type that this function does not handle. For
  * compound and compress messages, see packet.h. */
@@ -95,8 +95,8 @@ struct memberlist_entry { /* The state of one node in a push/pull message. */
 
 /* Appends the header of a push/pull message with @n entries and no user state. Call memberlist_entry_encode()
  * @n times to complete the message. */
-int memberlist_push_pull_encode(struct buf *out, bool join, size_t n); /* CANNOT_FAIL */
-int memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e); /* CANNOT_FAIL */
+void memberlist_push_pull_encode(struct buf *out, bool join, size_t n);
+void memberlist_entry_encode(struct buf *out, const struct memberlist_entry *e);
 
 struct memberlist_reader { /* A read cursor over the bytes of one stream message. */
         const uint8_t *p;

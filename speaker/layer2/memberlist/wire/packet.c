@@ -274,13 +274,12 @@ static void walk(struct message_walker *w, const uint8_t *bytes, size_t n, unsig
                 walk_compressed(w, bytes + 1, n - 1, depth + 1);
 }
 
-int packet_for_each_message(const uint8_t *plain, size_t n,
+void packet_for_each_message(const uint8_t *plain, size_t n,
         void (*on_message)(void *ctx, const uint8_t *bytes, size_t n), void *ctx, unsigned *n_malformed)
 {
         struct message_walker w = { on_message, ctx, n_malformed, PACKET_PLAIN_MAX };
 
         walk(&w, plain, n, 0);
-        return 0;
 }
 
 /* ---- Streams ---- */

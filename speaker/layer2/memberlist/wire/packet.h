@@ -56,8 +56,7 @@ int packet_decode(struct memberlist_bytes *ret_plain, const struct packet_conf *
 /* Calls @on_message for each message in a plaintext datagram, in order, unpacking compound and compress
  * messages. The message bytes are valid only during the call. A malformed part is counted in *n_malformed and
  * skipped. */
-/* CANNOT_FAIL */
-int packet_for_each_message(const uint8_t *plain, size_t n,
+void packet_for_each_message(const uint8_t *plain, size_t n,
         void (*on_message)(void *ctx, const uint8_t *bytes, size_t n), void *ctx, unsigned *n_malformed);
 
 /* Like packet_encode(), for a stream message. The label is included only if @outbound, meaning that this side

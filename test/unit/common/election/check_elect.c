@@ -68,9 +68,9 @@ TEST(ranks_match_known_vectors, .rows = ARRAY_LEN(vectors))
         for (; vectors[_i].nodes[in.n_nodes]; in.n_nodes++)
                 nodes[in.n_nodes] = (struct elect_node){ vectors[_i].nodes[in.n_nodes], true, false, false,
                         false, false, false };
-        ck_assert_int_eq(elect_new(&e), 0);
-        ck_assert_int_eq(elect_run(&res, e, &in, node_results), 0);
-        ck_assert_int_eq(elect_rank(e, &in, node_results), 0);
+        e = elect_new();
+        elect_run(&res, e, &in, node_results);
+        elect_rank(e, &in, node_results);
         for (size_t rank = 1; rank <= in.n_nodes; rank++) {
                 for (size_t i = 0; i < in.n_nodes; i++) {
                         size_t bytes = want_digest == 64 ? 32 : 4, at = strlen(digests);
@@ -242,8 +242,8 @@ TEST(assigns_status_to_every_node, .rows = ARRAY_LEN(cases))
         char got[8];
 
         build_case((size_t)_i, &b, nodes, &in);
-        ck_assert_int_eq(elect_new(&e), 0);
-        ck_assert_int_eq(elect_run(&res, e, &in, node_results), 0);
+        e = elect_new();
+        elect_run(&res, e, &in, node_results);
         format_statuses(got, node_results, 5);
         ck_assert_msg(
                 res.reason == cases[_i].reason, "%s: %s", cases[_i].name, elect_reason_name(res.reason));
@@ -258,7 +258,7 @@ TEST(assigns_status_to_every_node, .rows = ARRAY_LEN(cases))
                 b.claims[c] = b.claims[in.n_claims - 1 - c];
                 b.claims[in.n_claims - 1 - c] = t;
         }
-        ck_assert_int_eq(elect_run(&res, e, &in, node_results), 0);
+        elect_run(&res, e, &in, node_results);
         format_statuses(got, node_results, 5);
         ck_assert_str_eq(got, cases[_i].statuses);
         ck_assert_int_eq(res.reason, cases[_i].reason);
@@ -345,17 +345,17 @@ TEST(winner_is_stable_under_reordering_and_removal, .rows = 5)
         struct elect_result first, again;
         struct random_input w;
 
-        ck_assert_int_eq(elect_new(&e), 0);
+        e = elect_new();
         for (unsigned round = 0; round < 200; round++) {
                 const char *winner;
                 size_t out;
 
                 make_random_input(&w, &rng);
-                ck_assert_int_eq(elect_run(&first, e, &w.in, node_results), 0);
+                elect_run(&first, e, &w.in, node_results);
                 winner = first.chosen == SIZE_MAX ? NULL : w.nodes[first.chosen].name;
                 for (unsigned i = 0; i < 20; i++)
                         swap_nodes(&w, rng_below(&rng, w.in.n_nodes), rng_below(&rng, w.in.n_nodes));
-                ck_assert_int_eq(elect_run(&again, e, &w.in, node_results), 0);
+                elect_run(&again, e, &w.in, node_results);
                 ck_assert_int_eq(again.reason, first.reason);
                 ck_assert_uint_eq(again.n_candidates, first.n_candidates);
                 ck_assert(winner == (again.chosen == SIZE_MAX ? NULL : w.nodes[again.chosen].name));
@@ -367,7 +367,7 @@ TEST(winner_is_stable_under_reordering_and_removal, .rows = 5)
                         continue;
                 swap_nodes(&w, out, w.in.n_nodes - 1);
                 w.in.n_nodes--;
-                ck_assert_int_eq(elect_run(&again, e, &w.in, node_results), 0);
+                elect_run(&again, e, &w.in, node_results);
                 ck_assert_msg(again.chosen != SIZE_MAX && w.nodes[again.chosen].name == winner,
                         "seed %d round %u: removing a loser moved the address", _i, round);
         }
@@ -375,19 +375,18 @@ TEST(winner_is_stable_under_reordering_and_removal, .rows = 5)
 
 TEST(rank_agrees_with_run)
 {
-        CLEANUP(elect_freep) struct elect *e = NULL;
+        CLEANUP(elect_freep) struct elect *e = elect_new();
         struct rng rng = { 42 };
         struct elect_node_result node_results[MAX_NODES];
         struct elect_result res;
         struct random_input w;
 
-        ck_assert_int_eq(elect_new(&e), 0);
         for (unsigned round = 0; round < 500; round++) {
                 size_t ranked = 0;
 
                 make_random_input(&w, &rng);
-                ck_assert_int_eq(elect_run(&res, e, &w.in, node_results), 0);
-                ck_assert_int_eq(elect_rank(e, &w.in, node_results), 0);
+                elect_run(&res, e, &w.in, node_results);
+                elect_rank(e, &w.in, node_results);
                 for (size_t i = 0; i < w.in.n_nodes; i++) {
                         ranked += node_results[i].rank > 0;
                         ck_assert_int_eq(node_results[i].rank == 1, node_results[i].status == ELECT_CHOSEN);
@@ -399,22 +398,21 @@ TEST(rank_agrees_with_run)
 
 TEST(candidate_list_agrees_with_rank)
 {
-        CLEANUP(elect_freep) struct elect *e = NULL;
+        CLEANUP(elect_freep) struct elect *e = elect_new();
         struct rng rng = { 43 };
         struct elect_node_result node_results[MAX_NODES];
         struct elect_result res;
         struct random_input w;
 
-        ck_assert_int_eq(elect_new(&e), 0);
         for (unsigned round = 0; round < 500; round++) {
                 size_t list[ELECT_CANDIDATES_MAX], max = round % (ELECT_CANDIDATES_MAX + 2), n;
 
                 make_random_input(&w, &rng);
-                ck_assert_int_eq(elect_run(&res, e, &w.in, node_results), 0);
+                elect_run(&res, e, &w.in, node_results);
                 n = elect_candidate_list(e, &w.in, node_results, max, list);
                 max = MIN(max, ARRAY_LEN(list));
                 ck_assert_uint_eq(n, MIN(max, res.n_candidates));
-                ck_assert_int_eq(elect_rank(e, &w.in, node_results), 0);
+                elect_rank(e, &w.in, node_results);
                 for (size_t i = 0; i < n; i++)
                         ck_assert_uint_eq(node_results[list[i]].rank, i + 1);
         }
@@ -422,15 +420,14 @@ TEST(candidate_list_agrees_with_rank)
 
 TEST(empty_input_elects_no_node)
 {
-        CLEANUP(elect_freep) struct elect *e = NULL;
+        CLEANUP(elect_freep) struct elect *e = elect_new();
         struct elect_input in = { .key = "10.0.0.1" };
         struct elect_result res;
 
-        ck_assert_int_eq(elect_new(&e), 0);
-        ck_assert_int_eq(elect_run(&res, e, &in, NULL), 0);
+        elect_run(&res, e, &in, NULL);
         ck_assert_int_eq(res.reason, ELECT_NO_IP);
         ck_assert_uint_eq(res.chosen, SIZE_MAX);
-        ck_assert_int_eq(elect_rank(e, &in, NULL), 0);
+        elect_rank(e, &in, NULL);
 }
 
 TEST(every_code_has_a_message)

@@ -119,7 +119,7 @@ static void prepare(struct fixture *fx)
         fx->alive = fx->ready = true;
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&fx->loop), 0);
-        ck_assert_int_eq(metrics_new(&fx->reg), 0);
+        fx->reg = metrics_new();
         ck_assert_int_eq(tlsopt_parse(&fx->tls, "", "", "", NULL), 0);
 }
 
@@ -480,11 +480,10 @@ TEST(reports_certificate_state)
 
 TEST(process_metrics_are_sane)
 {
-        struct metrics *reg;
+        struct metrics *reg = metrics_new();
         struct procstat p;
         volatile double burn = 1;
 
-        ck_assert_int_eq(metrics_new(&reg), 0);
         procstat_init(&p, reg);
         for (int i = 0; i < 20000000; i++)
                 burn = burn + 1;

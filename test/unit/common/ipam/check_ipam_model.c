@@ -879,7 +879,7 @@ static void run_model(uint64_t seed, unsigned n_ops, uint64_t orphan_ms)
         ipam_fixture_init(&r->w, 0);
         r->w.ipam_conf.orphan_grace_ms = orphan_ms;
         ipam_fixture_restart(&r->w);
-        ipam_new(&r->standby, &r->w.ipam_conf);
+        r->standby = ipam_new(&r->w.ipam_conf);
         r->seed = seed;
         r->rng.state = seed;
         for (int i = 0; i < MODEL_SVCS; i++)

@@ -178,7 +178,7 @@ TEST(describing_a_long_ingress_list_takes_linear_memory)
         memset(name, 'h', NAME_LEN);
         for (size_t i = 0; i < N; i++)
                 ingress[i] = (struct service_ingress){ .ip = "", .hostname = name, .ip_mode = "" };
-        ipam_new(&m, &(struct ipam_conf){ 0 });
+        m = ipam_new(&(struct ipam_conf){ 0 });
         ck_assert_uint_gt(strlen(plan_describe_foreign_ips(a, m, "d/x", &s)), (size_t)N * NAME_LEN);
         ck_assert_uint_lt(arena_used(a), (size_t)2 * N * NAME_LEN);
 }

@@ -451,9 +451,9 @@ static void fixture_open(struct fixture *w, int status)
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
         w->f = fake_http_new(&w->loop, on_request, w);
         conf.server = strdup(fake_http_url(w->f));
-        ck_assert_int_eq(metrics_new(&w->reg), 0);
+        w->reg = metrics_new();
         ck_assert_int_eq(kube_new(&w->k, &w->loop, &conf, NULL, w->reg, NULL), 0);
-        ck_assert_int_eq(events_new(&w->ev, w->k, "speaker", "n1", w->reg), 0);
+        w->ev = events_new(w->k, "speaker", "n1", w->reg);
         free(conf.server);
 }
 

@@ -82,7 +82,7 @@ TEST(only_missing_permission_is_logged, .rows = 2)
         w.k = connect_kube(&w.loop, fake_cluster_url(w.api), NULL, NULL);
         ck_assert_int_eq(kube_send(w.k, NULL, &granted), 0);
         conf.kube = w.k;
-        ck_assert_int_eq(ownpod_new(&pod, &conf), 0);
+        pod = ownpod_new(&conf);
         fake_run_for(&w.loop, 500);
         ck_assert_uint_eq(w.n_null_uids, 1);
         fake_run_for(&w.loop, 20000);

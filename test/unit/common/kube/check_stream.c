@@ -133,7 +133,7 @@ static void check_case(int i, size_t chunk)
         const char *metadata;
         int r;
 
-        ck_assert_int_eq(stream_new(&s, cases[i].mode, cases[i].max, on_object, &seen), 0);
+        s = stream_new(cases[i].mode, cases[i].max, on_object, &seen);
         r = write_in_chunks(s, cases[i].text, chunk);
         ck_assert_msg(r == cases[i].write_result, "%s by %zu: fed %d", cases[i].name, chunk, r);
         ck_assert_msg(stream_end(s) == cases[i].end_result, "%s by %zu: end %d", cases[i].name, chunk,
@@ -166,7 +166,7 @@ TEST(result_is_independent_of_split_point, .rows = ARRAY_LEN(cases))
                 struct collected seen = { .n = 0 };
                 int r;
 
-                ck_assert_int_eq(stream_new(&s, cases[_i].mode, cases[_i].max, on_object, &seen), 0);
+                s = stream_new(cases[_i].mode, cases[_i].max, on_object, &seen);
                 r = stream_write(s, cases[_i].text, cut);
                 if (r == 0)
                         r = stream_write(s, cases[_i].text + cut, len - cut);
@@ -191,7 +191,7 @@ TEST(truncated_list_is_never_complete, .rows = ARRAY_LEN(cases))
                 CLEANUP(stream_freep) struct stream *s = NULL;
                 struct collected seen = { .n = 0 };
 
-                ck_assert_int_eq(stream_new(&s, STREAM_LIST, cases[_i].max, on_object, &seen), 0);
+                s = stream_new(STREAM_LIST, cases[_i].max, on_object, &seen);
                 ck_assert_int_eq(stream_write(s, cases[_i].text, cut), 0);
                 ck_assert_int_eq(stream_end(s), ERR_MALFORMED);
                 buf_fini(&seen.text);
@@ -203,7 +203,7 @@ TEST(errors_are_sticky)
         CLEANUP(stream_freep) struct stream *s = NULL;
         struct collected seen = { .stop_at = 2 };
 
-        ck_assert_int_eq(stream_new(&s, STREAM_WATCH, 100, on_object, &seen), 0);
+        s = stream_new(STREAM_WATCH, 100, on_object, &seen);
         ck_assert_int_eq(stream_write(s, "{}{}{}", 6), -EINTR);
         ck_assert_int_eq(stream_write(s, "{}", 2), -EINTR);
         ck_assert_int_eq(stream_end(s), -EINTR);
@@ -220,7 +220,7 @@ TEST(metadata_is_bounded)
         buf_adds(&text, "{\"metadata\":{\"continue\":\"");
         for (unsigned i = 0; i < STREAM_METADATA_MAX; i++)
                 buf_addc(&text, 'x');
-        ck_assert_int_eq(stream_new(&s, STREAM_LIST, 100, on_object, &seen), 0);
+        s = stream_new(STREAM_LIST, 100, on_object, &seen);
         ck_assert_int_eq(stream_write(s, text.p, text.len), ERR_TOO_BIG);
         ck_assert_int_eq(stream_end(s), ERR_TOO_BIG);
 }
@@ -232,7 +232,7 @@ TEST(memory_is_bounded_by_the_limit)
         char chunk[1000];
 
         memset(chunk, 'x', sizeof(chunk));
-        ck_assert_int_eq(stream_new(&s, STREAM_WATCH, 10000, on_object, &seen), 0);
+        s = stream_new(STREAM_WATCH, 10000, on_object, &seen);
         ck_assert_int_eq(stream_write(s, "{\"", 2), 0);
         for (unsigned i = 0; i < 1000; i++)
                 ck_assert_int_eq(stream_write(s, chunk, sizeof(chunk)), 0);

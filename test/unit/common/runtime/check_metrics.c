@@ -48,10 +48,9 @@ static const struct {
 
 TEST(prints_numbers, .rows = ARRAY_LEN(number_cases))
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         char want[128];
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         series_set(metrics_series(metrics_family(m, METRIC_GAUGE, "g", "help", NULL, NULL, 0), NULL),
                 number_cases[_i].value);
         (void)snprintf(want, sizeof(want), "# HELP g help\n# TYPE g gauge\ng %s\n", number_cases[_i].want);
@@ -78,10 +77,9 @@ static const struct {
 
 TEST(escapes_labels, .rows = ARRAY_LEN(escape_cases))
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         char want[256];
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         series_add(metrics_with(metrics_family(m, METRIC_COUNTER, "c", "a\\b\n\"c\"", one_label, NULL, 0),
                            escape_cases[_i].value),
                 1);
@@ -92,10 +90,9 @@ TEST(escapes_labels, .rows = ARRAY_LEN(escape_cases))
 
 TEST(sorts_families_and_series)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct metrics_family *b, *a;
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         b = metrics_family(m, METRIC_GAUGE, "metallb_b", "Second.", two_labels, NULL, 0);
         ck_assert_ptr_nonnull(
                 metrics_family(m, METRIC_GAUGE, "metallb_c", "Never used.", one_label, NULL, 0));
@@ -116,11 +113,10 @@ TEST(sorts_families_and_series)
 
 TEST(histogram_is_cumulative)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         static const double seen[] = { 0.0009765625, 0.005, 0.25, 1, 1.5, 10, 11, 1000 };
         struct series *s;
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         s = metrics_with(
                 metrics_family(m, METRIC_HISTOGRAM, "h", "H.", one_label, bounds, ARRAY_LEN(bounds)), "p");
         for (size_t i = 0; i < ARRAY_LEN(seen); i++)
@@ -141,10 +137,9 @@ TEST(histogram_is_cumulative)
 
 TEST(histogram_without_labels)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct series *s;
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         s = metrics_series(metrics_family(m, METRIC_HISTOGRAM, "h", "H.", NULL, bounds, 1), NULL);
         series_observe(s, NAN);
         series_observe(s, HUGE_VAL);
@@ -155,10 +150,9 @@ TEST(histogram_without_labels)
 
 TEST(counters_never_decrease)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct series *c, *g;
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         c = metrics_series(metrics_family(m, METRIC_COUNTER, "c", "C.", NULL, NULL, 0), NULL);
         g = metrics_series(metrics_family(m, METRIC_GAUGE, "g", "G.", NULL, NULL, 0), NULL);
         series_add(c, 2.5);
@@ -173,10 +167,9 @@ TEST(counters_never_decrease)
 
 TEST(same_name_returns_same_handle)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct metrics_family *f;
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         ck_assert_ptr_nonnull(f);
         ck_assert_ptr_eq(metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0), f);
@@ -189,10 +182,9 @@ TEST(same_name_returns_same_handle)
 
 TEST(removes_series)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct metrics_family *f;
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         metrics_drop(f, "never was");
         for (int i = 0; i < 3; i++)
@@ -227,11 +219,10 @@ TEST(null_handles_do_nothing)
 /* Creates more series than fit into one print batch, in an order that differs from the output order. */
 TEST(many_series_print_in_order)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
         struct metrics_family *f;
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         buf_adds(&want, "# HELP g G.\n# TYPE g gauge\n");
         for (unsigned i = 0; i < 1000; i++) {
@@ -247,11 +238,10 @@ TEST(many_series_print_in_order)
 
 TEST(series_are_bounded)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         struct metrics_family *f;
         char name[16];
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         for (unsigned i = 0; i < 20000; i++) {
                 (void)snprintf(name, sizeof(name), "%u", i);
@@ -265,12 +255,11 @@ TEST(series_are_bounded)
 
 TEST(output_limit_is_reported)
 {
-        CLEANUP(metrics_freep) struct metrics *m = NULL;
+        CLEANUP(metrics_freep) struct metrics *m = metrics_new();
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct metrics_family *f;
         char name[16];
 
-        ck_assert_int_eq(metrics_new(&m), 0);
         f = metrics_family(m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         for (unsigned i = 0; i < 500; i++) {
                 (void)snprintf(name, sizeof(name), "%u", i);
@@ -313,7 +302,7 @@ TEST(counts_while_printing)
         pthread_t thread;
         double last = 0;
 
-        ck_assert_int_eq(metrics_new(&s.m), 0);
+        s.m = metrics_new();
         s.counts = metrics_family(s.m, METRIC_COUNTER, "c", "C.", one_label, NULL, 0);
         s.churn = metrics_family(s.m, METRIC_GAUGE, "g", "G.", one_label, NULL, 0);
         s.times = metrics_family(s.m, METRIC_HISTOGRAM, "h", "H.", one_label, bounds, ARRAY_LEN(bounds));

@@ -32,7 +32,7 @@ TEST(table_fills_the_handles)
 
         register_table(NULL, &h);
         ck_assert(!h.plain && !h.fixed && !h.family);
-        ck_assert_int_eq(metrics_new(&m), 0);
+        m = metrics_new();
         register_table(m, &h);
         series_observe(h.plain, 2);
         series_set(h.fixed, 7);
@@ -56,8 +56,8 @@ TEST(counter_group_prints_like_separate_counters)
         CLEANUP(buf_fini) struct buf got = BUF_INIT, want = BUF_INIT;
         struct metrics_family *group;
 
-        ck_assert_int_eq(metrics_new(&grouped), 0);
-        ck_assert_int_eq(metrics_new(&separate), 0);
+        grouped = metrics_new();
+        separate = metrics_new();
         group = metrics_counter_group(grouped, group_defs, ARRAY_LEN(group_defs));
         ck_assert_ptr_eq(metrics_counter_group(grouped, group_defs, ARRAY_LEN(group_defs)), group);
         for (size_t row = 0; row < ARRAY_LEN(group_defs); row++) {

@@ -142,7 +142,7 @@ static void setup(void)
         conf.server = strdup(fake_cluster_url(f.api));
         ck_assert_int_eq(kube_new(&f.kube, &f.loop, &conf, NULL, NULL, NULL), 0);
         kube_conf_fini(&conf);
-        ck_assert_int_eq(events_new(&f.events, f.kube, "metallb-controller", "h", NULL), 0);
+        f.events = events_new(f.kube, "metallb-controller", "h", NULL);
         ck_assert_int_eq(informer_new(&f.nodes, f.kube, &nodes), 0);
         ck_assert_int_eq(informer_new(&f.services, f.kube, &services), 0);
         start_marker();

@@ -129,9 +129,9 @@ static void fixture_open(struct fixture *w, unsigned retry_ms)
         ck_assert_int_eq(informer_new(&w->pools, w->k, &pools), 0);
         sync_conf.kube = w->k;
         sync_conf.writer = w->writer;
-        ck_assert_int_eq(events_new(&w->events, w->k, "metallb-controller", "h", NULL), 0);
+        w->events = events_new(w->k, "metallb-controller", "h", NULL);
         sync_conf.events = w->events;
-        cr_sync_new(&w->sync, &sync_conf);
+        w->sync = cr_sync_new(&sync_conf);
         ck_assert(fake_run_until(&w->loop, is_synced, w));
         cr_sync_enqueue(w->sync, "p", true);
         ck_assert(fake_run_until(&w->loop, has_written, w));

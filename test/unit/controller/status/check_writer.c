@@ -67,7 +67,7 @@ static void fixture_init(struct fixture *s)
         ck_assert_int_eq(uv_loop_init(&s->loop), 0);
         s->api = fake_cluster_new(&s->loop);
         fake_cluster_set_fault(s->api, inject_fault, s);
-        ck_assert_int_eq(metrics_new(&s->m), 0);
+        s->m = metrics_new();
         s->k = connect_kube(&s->loop, fake_cluster_url(s->api), &limits, s->m);
         s->w = writer_new(s->k, &wconf);
 }

@@ -46,9 +46,9 @@ static void setup(struct fixture *r, unsigned denials)
         fake_cluster_put(r->api, "pods",
                 "{\"metadata\":{\"namespace\":\"theirs\",\"name\":\"c\",\"labels\":{\"app.kubernetes.io/name\":\"metallb\","
                 "\"app.kubernetes.io/component\":\"controller\"}},\"status\":{\"phase\":\"Running\"}}");
-        ck_assert_int_eq(metrics_new(&r->m), 0);
+        r->m = metrics_new();
         r->k = connect_kube(&r->loop, fake_cluster_url(r->api), NULL, r->m);
-        ck_assert_int_eq(events_new(&r->events, r->k, "metallb-controller", "h", r->m), 0);
+        r->events = events_new(r->k, "metallb-controller", "h", r->m);
         task_conf.kube = r->k;
         task_conf.events = r->events;
         task_conf.reg = r->m;

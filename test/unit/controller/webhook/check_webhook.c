@@ -56,7 +56,7 @@ static void fixture_init(struct fixture *r)
         *r = (struct fixture){ .n_closed = 0 };
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        ck_assert_int_eq(metrics_new(&r->reg), 0);
+        r->reg = metrics_new();
         r->api = fake_cluster_new(&r->loop);
         r->kube = connect_kube(&r->loop, fake_cluster_url(r->api), NULL, r->reg);
         ck_assert_int_eq(tlsopt_parse(&r->tls, "", "", "", NULL), 0);
@@ -782,8 +782,8 @@ static void bgp_fixture_init(struct bgp_fixture *i)
         fixture_init(&i->r);
         fake_cluster_put(i->r.api, "bgppeers", "{\"metadata\":{\"name\":\"p\",\"namespace\":\"" NS "\"}}");
         fake_cluster_put(i->r.api, "communities", "{\"metadata\":{\"name\":\"c\",\"namespace\":\"" NS "\"}}");
-        ck_assert_int_eq(events_new(&i->events, i->r.kube, "metallb-controller", "h", i->r.reg), 0);
-        ck_assert_int_eq(bgp_unsupported_new(&i->task, i->r.kube, i->events, NS, 0), 0);
+        i->events = events_new(i->r.kube, "metallb-controller", "h", i->r.reg);
+        i->task = bgp_unsupported_new(i->r.kube, i->events, NS, 0);
 }
 
 static void bgp_fixture_fini(struct bgp_fixture *i)

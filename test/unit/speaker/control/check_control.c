@@ -136,7 +136,7 @@ static void setup(void)
         f = (struct fixture){ .calls = BUF_INIT };
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(uv_loop_init(&f.loop), 0);
-        ck_assert_int_eq(metrics_new(&f.reg), 0);
+        f.reg = metrics_new();
         f.api = fake_kube_new(&f.loop);
         f.kube = connect_kube(&f.loop, fake_kube_url(f.api), NULL, f.reg);
         put_service(1);

@@ -48,7 +48,7 @@ static void fixture_open(struct fixture *w)
         w->announcer = l2control_announcer(w->l2);
         log_set_fd(fileno(w->log));
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
-        ck_assert_int_eq(metrics_new(&w->conf.reg), 0);
+        w->conf.reg = metrics_new();
         w->api = fake_kube_new(&w->loop);
         w->conf.kube = connect_kube(&w->loop, fake_kube_url(w->api), NULL, w->conf.reg);
         ck_assert_int_eq(control_new(&w->control, &w->conf), 0);

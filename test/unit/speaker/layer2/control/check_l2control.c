@@ -250,7 +250,7 @@ static void fixture_init(struct fixture *r)
         ck_assert_int_eq(unlink(path), 0);
         log_set_fd(r->log_fd);
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        ck_assert_int_eq(metrics_new(&r->reg), 0);
+        r->reg = metrics_new();
         r->api = fake_kube_new(&r->loop);
         r->kube = connect_kube(&r->loop, fake_kube_url(r->api), NULL, r->reg);
 }

@@ -81,7 +81,7 @@ static void fixture_init(struct fixture *r)
         ck_assert_int_ge(r->log_fd, 0);
         log_set_fd(r->log_fd);
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        ck_assert_int_eq(metrics_new(&r->reg), 0);
+        r->reg = metrics_new();
         announcements_init(&r->announcements, "n1", NULL, r->reg);
         r->shared = view_new(&(struct view_conf){ .node = "n1", .lb_class = "" });
         r->view = l2view_new(&(struct l2view_conf){

@@ -53,15 +53,11 @@ static unsigned long frames_sent(void)
 /* Builds a set of @n consecutive addresses from 10.9.0.0, plus 10.9.200.1. */
 static struct desired *build_set(unsigned n)
 {
-        struct desired *d = NULL;
+        struct desired *d = desired_new(n + 1);
 
-        ck_assert_int_eq(desired_new(&d, n + 1), 0);
         for (unsigned i = 0; i < n; i++)
-                ck_assert_int_eq(
-                        desired_add(
-                                d, &(struct ip){ IP_V4, { 10, 9, (uint8_t)(i >> 8), (uint8_t)i } }, NULL, 0),
-                        0);
-        ck_assert_int_eq(desired_add(d, &(struct ip){ IP_V4, { 10, 9, 200, 1 } }, NULL, 0), 0);
+                desired_add(d, &(struct ip){ IP_V4, { 10, 9, (uint8_t)(i >> 8), (uint8_t)i } }, NULL, 0);
+        desired_add(d, &(struct ip){ IP_V4, { 10, 9, 200, 1 } }, NULL, 0);
         desired_seal(d);
         return d;
 }

@@ -248,12 +248,11 @@ static struct desired *set_with_two_candidates(void)
 {
         const struct candidate_list_entry entries[] = { { .node = "n1" }, { .node = "n2" } };
         const struct ip vip = { IP_V4, { 192, 0, 2, 10 } };
-        struct desired *d = NULL;
+        struct desired *d = desired_new(1);
         struct candidate_list *list;
 
-        ck_assert_int_eq(desired_new(&d, 1), 0);
-        ck_assert_int_eq(desired_add(d, &vip, NULL, 0), 0);
-        ck_assert_int_eq(candidate_list_get(&list, NULL, entries, ARRAY_LEN(entries)), 0);
+        desired_add(d, &vip, NULL, 0);
+        list = candidate_list_get(NULL, entries, ARRAY_LEN(entries));
         desired_set_candidates(d, &vip, list);
         desired_seal(d);
         return d;

@@ -604,11 +604,11 @@ TEST(restored_desired_set_clears_leaving_flag)
         failover_fixture_start(&w, 0);
         ck_assert(w.nodes[0].advertised_flags.leaving);
         ck_assert_int_eq(ip_parse(&ip, A), 0);
-        ck_assert_int_eq(desired_new(&set, 1), 0);
-        ck_assert_int_eq(desired_add(set, &ip, NULL, 0), 0);
+        set = desired_new(1);
+        desired_add(set, &ip, NULL, 0);
         set->vips[0].probe_first = true;
         desired_seal(set);
-        ck_assert_int_eq(failover_set_desired(w.nodes[0].failover, set, w.now_ms), 0);
+        failover_set_desired(w.nodes[0].failover, set, w.now_ms);
         ck_assert(!failover_get_flags(w.nodes[0].failover).leaving);
         failover_fixture_kill(&w, 0);
 }

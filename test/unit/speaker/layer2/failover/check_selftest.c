@@ -60,12 +60,9 @@ static void set_addresses(struct fixture *w, size_t n)
 {
         struct desired *old = w->set;
 
-        ck_assert_int_eq(desired_new(&w->set, n), 0);
+        w->set = desired_new(n);
         for (size_t i = 0; i < n; i++)
-                ck_assert_int_eq(
-                        desired_add(w->set, &(struct ip){ IP_V4, { 10, 0, (uint8_t)(i >> 8), (uint8_t)i } },
-                                NULL, 0),
-                        0);
+                desired_add(w->set, &(struct ip){ IP_V4, { 10, 0, (uint8_t)(i >> 8), (uint8_t)i } }, NULL, 0);
         desired_seal(w->set);
         selftest_set_desired(w->t, w->set, w->now_ms);
         (void)desired_free(old);

@@ -32,7 +32,7 @@ static void set_peers(struct join_list *j, const char *peers, uint64_t now)
 
         for (size_t i = 0; i < n; i++)
                 list[i] = peer_addr((unsigned char)peers[i]);
-        ck_assert_int_eq(join_set_peers(j, list, n, now), 0);
+        join_set_peers(j, list, n, now);
 }
 
 /* Checks that exactly the peers in @want are dialed at @now, given the live @members. Each peer is one
@@ -97,7 +97,7 @@ TEST(retries_forever_at_expected_rate, .rows = ARRAY_LEN(retry_cases))
         join_list_init(&j, 2);
         for (unsigned i = 0; i < peers; i++)
                 list[i] = peer_addr(i + 1);
-        ck_assert_int_eq(join_set_peers(&j, list, peers, 0), 0);
+        join_set_peers(&j, list, peers, 0);
         for (uint64_t now = 0; now < 600000; now += 100)
                 while (join_next(&j, in_set, (char[]){ "" }, now, &to)) {
                         join_done(&j, &to, retry_cases[_i].end, now);

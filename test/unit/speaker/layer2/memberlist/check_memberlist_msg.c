@@ -159,7 +159,7 @@ TEST(encodes_like_go, .rows = ARRAY_LEN(vectors))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-        ck_assert_int_eq(memberlist_msg_encode(&out, &vectors[_i].m), 0);
+        memberlist_msg_encode(&out, &vectors[_i].m);
         hex_expect(vectors[_i].name, out.p, out.len, vectors[_i].hex);
 }
 
@@ -376,9 +376,9 @@ TEST(push_pull_round_trips)
         expect_entry(&e, &entry_b);
         ck_assert_uint_eq(r.n - r.offset, 4);
 
-        ck_assert_int_eq(memberlist_push_pull_encode(&out, true, 2), 0);
-        ck_assert_int_eq(memberlist_entry_encode(&out, &entry_a), 0);
-        ck_assert_int_eq(memberlist_entry_encode(&out, &entry_b), 0);
+        memberlist_push_pull_encode(&out, true, 2);
+        memberlist_entry_encode(&out, &entry_a);
+        memberlist_entry_encode(&out, &entry_b);
         out.p[out.len] = '\0';
         hex_expect("push/pull", out.p, out.len,
                 "0683a44a6f696ec3a54e6f64657302ac5573657253746174654c656e00" PP_A PP_B);
@@ -431,7 +431,7 @@ TEST(push_pull_header_enforces_limits, .rows = ARRAY_LEN(head_cases))
         ck_assert(head.join == head_cases[_i].join && r.offset == r.n);
         if (!head_cases[_i].canonical)
                 return;
-        ck_assert_int_eq(memberlist_push_pull_encode(&out, head.join, head.n_entries), 0);
+        memberlist_push_pull_encode(&out, head.join, head.n_entries);
         hex_expect(head_cases[_i].name, out.p + 1, out.len - 1, head_cases[_i].hex);
 }
 

@@ -427,7 +427,7 @@ TEST(unpacks_compound_and_compressed_messages, .rows = ARRAY_LEN(each_rows))
         size_t n;
 
         bytes = hex_bytes(each_rows[_i].hex, &n);
-        ck_assert_int_eq(packet_for_each_message(bytes, n, record_message, &seen, &bad), 0);
+        packet_for_each_message(bytes, n, record_message, &seen, &bad);
         ck_assert_str_eq(buf_str(&seen), each_rows[_i].seen);
         ck_assert_msg(bad == each_rows[_i].bad, "%s: %u bad", each_rows[_i].name, bad);
 }
@@ -459,12 +459,12 @@ TEST(datagram_decompression_is_limited)
         zeros[0] = MEMBERLIST_MSG_USER;
         add_compressed(&one, zeros, PACKET_PLAIN_MAX);
         ck_assert_uint_lt(one.len, MEMBERLIST_PACKET_MAX);
-        ck_assert_int_eq(packet_for_each_message((uint8_t *)one.p, one.len, count_bytes, &seen, &bad), 0);
+        packet_for_each_message((uint8_t *)one.p, one.len, count_bytes, &seen, &bad);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 0);
 
         buf_reset(&one);
         add_compressed(&one, zeros, PACKET_PLAIN_MAX + 1);
-        ck_assert_int_eq(packet_for_each_message((uint8_t *)one.p, one.len, count_bytes, &seen, &bad), 0);
+        packet_for_each_message((uint8_t *)one.p, one.len, count_bytes, &seen, &bad);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 1);
 
         buf_reset(&one);
@@ -475,7 +475,7 @@ TEST(datagram_decompression_is_limited)
         for (int i = 0; i < 3; i++)
                 buf_add(&two, one.p, one.len);
         seen = bad = 0;
-        ck_assert_int_eq(packet_for_each_message((uint8_t *)two.p, two.len, count_bytes, &seen, &bad), 0);
+        packet_for_each_message((uint8_t *)two.p, two.len, count_bytes, &seen, &bad);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 1);
 }
 
@@ -627,9 +627,9 @@ TEST(stream_parsing_is_incremental)
         const char *error;
         size_t n = 20000, len = 0;
 
-        ck_assert_int_eq(memberlist_push_pull_encode(&all, false, n), 0);
+        memberlist_push_pull_encode(&all, false, n);
         for (size_t i = 0; i < n; i++)
-                ck_assert_int_eq(memberlist_entry_encode(&all, &e), 0);
+                memberlist_entry_encode(&all, &e);
         while (len < all.len) {
                 ck_assert_int_eq(
                         packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, len, &scratch, &error),
@@ -706,7 +706,7 @@ static int round_trip_all_layers(void)
         if (r == 0)
                 r = packet_decode(&back, &c, (uint8_t *)out.p, out.len, &scratch, &why);
         if (r == 0)
-                r = packet_for_each_message(back.p, back.n, count_bytes, &seen, &bad);
+                packet_for_each_message(back.p, back.n, count_bytes, &seen, &bad);
         if (r == 0)
                 r = packet_encode_stream(&stream, &c, true, plain, sizeof(plain), nonce);
         if (r == 0)

@@ -665,7 +665,7 @@ TEST(member_table_is_limited)
         loopback_members_open(&r, 1);
         loopback_members_peers(&r, 1, 0, 1);
         loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
-        ck_assert_int_eq(memberlist_push_pull_encode(&list, false, 30000), 0);
+        memberlist_push_pull_encode(&list, false, 30000);
         for (unsigned i = 0; i < 30000; i++) {
                 const uint8_t addr[4] = { 127, 255, (uint8_t)(i >> 8), (uint8_t)i };
                 char name[16];
@@ -676,7 +676,7 @@ TEST(member_table_is_limited)
                         .vsn = { (const uint8_t *)"\1\5\2\0\0", 6 },
                         .incarnation = 1 };
 
-                ck_assert_int_eq(memberlist_entry_encode(&list, &e), 0);
+                memberlist_entry_encode(&list, &e);
         }
         ck_assert_int_eq(packet_encode_stream(&encoded, &plain, true, (uint8_t *)list.p, list.len, nonce), 0);
         fd = dial_member(&r, 0);

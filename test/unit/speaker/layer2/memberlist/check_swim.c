@@ -468,9 +468,9 @@ static int merge(struct swim_fixture *b, const struct memberlist_entry *e, size_
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-        ck_assert_int_eq(memberlist_push_pull_encode(&out, false, n), 0);
+        memberlist_push_pull_encode(&out, false, n);
         for (size_t i = 0; i < n; i++)
-                ck_assert_int_eq(memberlist_entry_encode(&out, &e[i]), 0);
+                memberlist_entry_encode(&out, &e[i]);
         return swim_merge(b->s, (const uint8_t *)out.p, out.len, b->now_ms);
 }
 
@@ -574,7 +574,7 @@ TEST(local_state_lists_all_members)
         unsigned seen = 0;
 
         ck_assert_int_eq(swim_set_meta(a->s, (const uint8_t *)"ours", 4, a->now_ms), 0);
-        ck_assert_int_eq(swim_local_state(a->s, true, &out), 0);
+        swim_local_state(a->s, true, &out);
         r = (struct memberlist_reader){ (const uint8_t *)out.p, out.len, 1 };
         ck_assert_int_eq(memberlist_push_pull_decode(&head, &r), 0);
         ck_assert(head.join);

@@ -30,7 +30,7 @@ static struct candidate_list *list_of(struct candidate_list_table *table, const 
                 for (char *i = strtok_r(interfaces, ",", &more); i; i = strtok_r(NULL, ",", &more))
                         names[n][entries[n].n_interfaces++] = i;
         }
-        ck_assert_int_eq(candidate_list_get(&l, table, entries, n), 0);
+        l = candidate_list_get(table, entries, n);
         free(copy);
         return l;
 }
@@ -71,9 +71,8 @@ TEST(equal_lists_are_interned, .rows = ARRAY_LEN(differences))
 
 TEST(empty_list_is_null)
 {
-        struct candidate_list *l;
+        struct candidate_list *l = candidate_list_get(NULL, NULL, 0);
 
-        ck_assert_int_eq(candidate_list_get(&l, NULL, NULL, 0), 0);
         ck_assert_ptr_null(l);
         ck_assert_uint_eq(candidate_list_count(l), 0);
         ck_assert_ptr_null(candidate_list_ref(l));

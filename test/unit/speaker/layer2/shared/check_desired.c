@@ -11,7 +11,7 @@
 #include "test/lib/unit.h"
 
 /* Adds @ip with the interfaces in @names, such as "eth0,eth1". "" means all interfaces. */
-static int add_ip(struct desired *d, struct ip ip, const char *names)
+static void add_ip(struct desired *d, struct ip ip, const char *names)
 {
         const char *v[8];
         char text[64], *remaining = text;
@@ -20,12 +20,12 @@ static int add_ip(struct desired *d, struct ip ip, const char *names)
         (void)snprintf(text, sizeof(text), "%s", names);
         while (*names && (v[n] = strsep(&remaining, ",")))
                 n++;
-        return desired_add(d, &ip, v, n);
+        desired_add(d, &ip, v, n);
 }
 
-static int add(struct desired *d, const char *ip_text, const char *names)
+static void add(struct desired *d, const char *ip_text, const char *names)
 {
-        return add_ip(d, literal_ip(ip_text), names);
+        add_ip(d, literal_ip(ip_text), names);
 }
 
 static const struct {
@@ -49,9 +49,9 @@ TEST(adding_twice_merges_interfaces, .rows = ARRAY_LEN(merge_cases))
         struct ip ip = literal_ip("192.0.2.1");
         char got[64] = "";
 
-        ck_assert_int_eq(desired_new(&d, 1), 0);
-        ck_assert_int_eq(add(d, "192.0.2.1", merge_cases[_i].first), 0);
-        ck_assert_int_eq(add(d, "192.0.2.1", merge_cases[_i].second), 0);
+        d = desired_new(1);
+        add(d, "192.0.2.1", merge_cases[_i].first);
+        add(d, "192.0.2.1", merge_cases[_i].second);
         desired_seal(d);
         ck_assert_uint_eq(d->n, 1);
         v = desired_find(d, &ip);
@@ -72,13 +72,13 @@ TEST(finds_exactly_the_added_vips)
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct rng rng = { 3 };
 
-        ck_assert_int_eq(desired_new(&d, 10), 0); /* Far more VIPs than this are added. */
+        d = desired_new(10); /* Far more VIPs than this are added. */
         for (unsigned i = 0; i < 5000; i++) {
                 struct ip ip = { .family = i % 2 ? IP_V4 : IP_V6 };
                 uint64_t v = rng_below(&rng, 4000) * 2;
 
                 memcpy(ip.b, &v, 4);
-                ck_assert_int_eq(desired_add(d, &ip, NULL, 0), 0);
+                desired_add(d, &ip, NULL, 0);
         }
         desired_seal(d);
         for (size_t i = 0; i < d->n; i++) {
@@ -97,7 +97,7 @@ TEST(empty_set_finds_nothing)
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct ip ip = literal_ip("192.0.2.1");
 
-        ck_assert_int_eq(desired_new(&d, 0), 0);
+        d = desired_new(0);
         desired_seal(d);
         ck_assert_uint_eq(d->n, 0);
         ck_assert_ptr_null(desired_find(d, &ip));
@@ -111,10 +111,10 @@ static uint64_t digest_of(const char *first, const char *second, const char *int
         struct ip ip = literal_ip("192.0.2.1");
         struct candidate_list *list;
 
-        ck_assert_int_eq(desired_new(&d, 1), 0);
-        ck_assert_int_eq(add(d, first, interfaces), 0);
-        ck_assert_int_eq(add(d, second, interfaces), 0);
-        ck_assert_int_eq(candidate_list_get(&list, NULL, &entry, 1), 0);
+        d = desired_new(1);
+        add(d, first, interfaces);
+        add(d, second, interfaces);
+        list = candidate_list_get(NULL, &entry, 1);
         desired_set_candidates(d, &ip, list);
         desired_seal(d);
         d->vips[0].probe_first = probe_first;
@@ -144,13 +144,13 @@ TEST(digest_covers_flags_and_port, .rows = 3)
         struct desired_vip v = { .ip = literal_ip("192.0.2.1") };
         uint64_t before;
 
-        ck_assert_int_eq(desired_new(&d, 1), 0);
-        ck_assert_int_eq(desired_put(d, &v), 0);
+        d = desired_new(1);
+        ck_assert_uint_eq(desired_put(d, &v), 0);
         before = desired_digest(d);
         d->node_draining = _i == 0;
         d->incomplete = _i == 1;
         v.tcp_port = _i == 2 ? 256 : 0;
-        ck_assert_int_eq(desired_put(d, &v), 0);
+        ck_assert_uint_eq(desired_put(d, &v), 0);
         ck_assert_uint_ne(desired_digest(d), before);
 }
 
@@ -161,8 +161,8 @@ TEST(names_are_copied)
         const char *names[] = { name };
         struct ip ip = literal_ip("192.0.2.1");
 
-        ck_assert_int_eq(desired_new(&d, 1), 0);
-        ck_assert_int_eq(desired_add(d, &ip, names, 1), 0);
+        d = desired_new(1);
+        desired_add(d, &ip, names, 1);
         name[3] = '9';
         desired_seal(d);
         ck_assert(desired_vip_allows(desired_find(d, &ip), "eth0"));

@@ -333,7 +333,7 @@ TEST(detects_kernel_arp_replies)
         lan_ip("addr add 192.0.2.5/32 dev kube-ipvs0");
         lan_ip("addr add 192.0.2.101/32 dev kube-ipvs0");
         ck_assert_int_eq(uv_loop_init(&r.loop), 0);
-        ck_assert_int_eq(metrics_new(&conf.reg), 0);
+        conf.reg = metrics_new();
         start(&r, conf, 20, false);
         kernel_replies = metrics_series(
                 metrics_family(conf.reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", NULL, NULL, 0),

@@ -77,7 +77,7 @@ TEST(logs_expected_messages, .rows = ARRAY_LEN(scripts))
         int pipe[2];
 
         w = (struct view_script){ .now_ms = 1000000 };
-        ck_assert_int_eq(metrics_new(&reg), 0);
+        reg = metrics_new();
         ck_assert_int_eq(pipe2(pipe, O_NONBLOCK | O_CLOEXEC), 0);
         ck_assert_int_eq(log_set_level("debug"), 0);
         log_set_fd(pipe[1]);

@@ -27,8 +27,8 @@ TEST(full_set_replaces_queued_sets, .rows = ARRAY_LEN(queues))
         for (uint8_t i = 0; queues[_i].published[i]; i++) {
                 struct desired *d = NULL;
 
-                ck_assert_int_eq(desired_new(&d, 1), 0);
-                ck_assert_int_eq(desired_add(d, &(struct ip){ IP_V4, { i } }, NULL, 0), 0);
+                d = desired_new(1);
+                desired_add(d, &(struct ip){ IP_V4, { i } }, NULL, 0);
                 d->is_partial = queues[_i].published[i] == 'p';
                 first = desired_queue(first, d);
         }

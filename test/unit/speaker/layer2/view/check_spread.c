@@ -256,7 +256,7 @@ TEST(no_node_has_more_than_its_share, .rows = ARRAY_LEN(cluster_sizes))
                         put_service((struct test_service){ k, k, "g", .ip4 = 1 + round * 16 + k });
                 settle();
                 ck_assert(spread_groups_find(&w.view->spread_groups, &key, &group));
-                ck_assert_int_eq(spread_place(orders, group.n, &group, w.view->cluster, w.view->elect), 0);
+                spread_place(orders, group.n, &group, w.view->cluster, w.view->elect);
                 for (size_t lost = 0; lost <= n_nodes; lost++)
                         assert_bound(orders, n_nodes, lost);
         }
@@ -369,7 +369,8 @@ static void assert_model_agrees(void)
                 snap.lists[kinds[k]] = (struct snapshot_list){ .v = borrowed[k], .state = SNAP_KNOWN };
         for (const struct view_script_object *o = w.objects; o < w.objects + w.n; o++)
                 borrowed[o->kind][snap.lists[kinds[o->kind]].n++] = o->o;
-        ck_assert(snapshot_seal(&snap) == 0 && model_init(&m, &snap) == 0);
+        snapshot_seal(&snap);
+        ck_assert(model_init(&m, &snap) == 0);
         for (const struct l2view_vip *vip = TAILQ_FIRST(&w.view->vips); vip; vip = TAILQ_NEXT(vip, link)) {
                 struct model_election e;
 
