@@ -98,6 +98,7 @@ struct announced_status {
         struct announced_entry_list unannounced, handovers; /* Both lists are ordered oldest first. */
         struct announced_event_queue events;
         struct announced_spread spread;
+        struct log_limit too_big_log;
         /* When to call on_service_changed() for all Services with several addresses; UINT64_MAX if not
          * scheduled. */
         uint64_t multi_ip_due_ms;
@@ -509,6 +510,13 @@ static bool is_uncovered(
         return announced_check_uncovered(ret, s, &l);
 }
 
+static void warn_too_big(struct announced_status *a)
+{
+        if (log_limit_ok(&a->too_big_log, now(a), RESYNC_MAX_MS, NULL))
+                log_warn(
+                        "the cluster's objects are too large to diagnose, so the Announced condition may not say why a Service is not announced");
+}
+
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
  * true. */
 static bool diagnose_entry(
@@ -526,10 +534,13 @@ static bool diagnose_entry(
                 return false;
         }
         /* The Service is not cached, became unannounced after the list started, or is still in its grace
-         * period; or its diagnosis is too large. The next round tries again. */
-        if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry) ||
-                announced_diagnose(model, service_of(o), &diagnosis) < 0)
+         * period. The next round tries again. */
+        if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry))
                 return false;
+        if (announced_diagnose(model, service_of(o), &diagnosis) < 0) {
+                warn_too_big(a);
+                return false;
+        }
         /* A missing L2Advertisement takes precedence over missing endpoints, so that the condition from
          * announced_status_initial() needs no second write. */
         if (strcmp(diagnosis.reason, "NoEndpoints") == 0)
@@ -618,8 +629,11 @@ static void finish_list(struct announced_status *a)
 
 static void continue_diagnosis(struct announced_status *a)
 {
-        /* If the model is too large, end this round. The next round tries again. */
-        a->is_diagnosing = diagnose_from_caches(a) > 0;
+        int r = diagnose_from_caches(a);
+
+        if (r < 0) /* The model is too large. This round ends, and the next round tries again. */
+                warn_too_big(a);
+        a->is_diagnosing = r > 0;
         if (a->is_diagnosing)
                 return;
         update_stale_deadline(a);

@@ -12,7 +12,8 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
-#define DEBOUNCE_MS 500
+#define DEBOUNCE_MS   500
+#define LOG_REPEAT_MS 60000
 /* Longest informer retry interval. It applies when RBAC denies the list or the CRD is not installed. */
 #define RETRY_CAP_MS 60000
 
@@ -30,6 +31,7 @@ struct speaker_health {
         struct speaker_health_resource resources[N_KINDS];
         struct announced_speakers summary;
         bool has_summary; /* @summary has been computed at least once. */
+        struct log_limit too_big_log;
         uv_timer_t timer;
         struct closer closer;
 };
@@ -84,7 +86,13 @@ static void on_timer(uv_timer_t *t)
         struct announced_speakers summary;
 
         speaker_health_collect(s, &l, arena);
-        (void)!announced_collect_speakers(&summary, &l);
+        if (announced_collect_speakers(&summary, &l) < 0) { /* Keep the previous summary and retry. */
+                if (log_limit_ok(&s->too_big_log, uv_now(t->loop), LOG_REPEAT_MS, NULL))
+                        log_warn(
+                                "the Nodes and the speakers' reports are too large to evaluate, so the Announced condition may miss a speaker that is down");
+                schedule_update(s, DEBOUNCE_MS);
+                return;
+        }
         announced_speakers_fini(&s->summary);
         s->summary = summary;
         s->has_summary = true;
