@@ -88,14 +88,18 @@ static enum failover_peer_status status_of(enum swim_status s)
 static void update_member(struct membership *ms, const struct swim_member *m)
 {
         struct node_meta *meta;
+        int r;
 
         ms->members_changed = true;
         schedule(ms, 0);
         if (m->self)
                 return;
         meta = status_of(m->status) == FAILOVER_PEER_ALIVE ? node_meta_decode(m->meta, m->n_meta) : NULL;
-        (void)!failover_update_peer(ms->conf.failover, m->name, status_of(m->status),
+        r = failover_update_peer(ms->conf.failover, m->name, status_of(m->status),
                 &(struct failover_route){ .ip = m->addr.ip, .port = m->addr.port }, meta, uv_now(ms->loop));
+        if (r < 0)
+                events_warn(ms->conf.events,
+                        "there are too many peers, so failover ignores new speakers; run the speaker on fewer nodes");
         if (legacy_peer_is_alive(m) && ms->neigh_ms == 0) {
                 ms->neigh_ms = uv_now(ms->loop) + NEIGH_FIRST_MS;
                 schedule(ms, NEIGH_FIRST_MS);
