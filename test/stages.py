@@ -31,7 +31,7 @@ LATE_MESSAGE = re.compile(r"\bLate: not within ")  # the message of a timed-out 
 # These unit tests depend on the real clock or on threads, so they do not run beside CPU-heavy tests.
 TIMED = re.compile(r"check_(dataplane.*|key_rotation|relist|memtrim|base)$")
 # These unit tests start first, so that no long test runs alone at the end.
-LONGEST = ("check_webhook", "check_control", "check_informer", "check_manager_nodes", "check_reconciler", "check_memberlist_transport",
+LONGEST = ("check_webhook", "check_l2control", "check_informer", "check_manager_nodes", "check_reconciler", "check_memberlist_transport",
            "check_reach", "check_dataplane_links", "check_failover_legacy", "check_failover_moves", "check_ipam_model")
 # A program that calls none of these functions only computes, so load can delay it but cannot change its result.
 WAITING_CALLS = re.compile(r" (uv_run|pthread_create|posix_spawnp?|u?sleep|nanosleep)\b")

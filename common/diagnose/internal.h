@@ -23,7 +23,7 @@ int model_read_speakers(struct model *m) MUST_CHECK;
 
 /* Returns the value of model.spread_off. Speakers whose reports cannot be read are assumed to use spread groups. */
 const char *model_why_spread_is_off(struct model *m);
-/* Sets elect_node.outside_spread in m->tables->nodes as the speakers do (speaker/control/speaker_nodes.h). */
+/* Sets elect_node.outside_spread in m->tables->nodes as the speakers do (speaker/layer2/control/speaker_nodes.h). */
 void model_mark_spread_nodes(struct model *m);
 
 /* ---- snapshot_summary.c ---- */

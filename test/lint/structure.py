@@ -23,6 +23,7 @@ MEMBERLIST = (f"{L2}/memberlist", f"{L2}/memberlist/swim", f"{L2}/memberlist/wir
 # What every announcer may use. None of it may include a protocol's folder.
 NEUTRAL = (*CORE, *KUBE, "common/eligibility", "speaker/view", "speaker/status")
 ANNOUNCER_API = tuple(f"speaker/control/{name}.h" for name in ("announcer", "config_errors", "pod_proof", "pod_reader"))
+DIAGNOSE_L2_API = "common/diagnose/layer2/layer2.h"
 DATAPLANE_API = f"{L2}/dataplane/thread.h"
 
 # The folders and single headers that each folder may include, besides itself and common/base. A key that names a file adds to
@@ -37,12 +38,13 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "common/ipam": CORE,
     "common/eligibility": CORE,
     "common/election": (*CORE, "common/eligibility"),
-    "common/diagnose": (*CORE, "common/ipam", "common/eligibility", "common/election"),
+    "common/diagnose": (*CORE, "common/ipam", "common/eligibility", "common/election", DIAGNOSE_L2_API),
+    "common/diagnose/layer2": (*CORE, "common/ipam", "common/eligibility", "common/election", "common/diagnose"),
 
     "cli": (*COMMON, "cli/commands", "cli/input", "cli/bug_report"),
     "cli/input": (*COMMON, "cli/commands", "cli/bug_report"),
     "cli/bug_report": (*COMMON, "cli/commands"),
-    "cli/commands": COMMON,
+    "cli/commands": (*COMMON, DIAGNOSE_L2_API),
 
     "controller": (*COMMON, *CONTROLLER),
     "controller/main.c": ("cli/cli.h",),
@@ -60,10 +62,6 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "speaker/control": NEUTRAL,
     "speaker/status": (*CORE, *KUBE),
     "speaker/view": (*CORE, "common/eligibility"),
-    # Forwarding headers, which only tests include.
-    "speaker/control/members.h": (f"{L2}/control/members.h",),
-    "speaker/control/warm_start.h": (f"{L2}/control/warm_start.h",),
-    "speaker/view/link_health.h": (f"{L2}/view/link_health.h",),
 
     L2: (*CORE, *ANNOUNCER_API, "speaker/options.h", f"{L2}/control/l2control.h", DATAPLANE_API, f"{L2}/net", *MEMBERLIST),
     f"{L2}/control": (*NEUTRAL, *ANNOUNCER_API, "common/election", "common/diagnose", f"{L2}/status", f"{L2}/view",

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The control loop of a simulated speaker (speaker/control/loop.c and warm_start.c): keeps its own view of the
  * API, and publishes desired sets from that view and from the members that it knows. */
-#include "speaker/control/warm_start.h"
+#include "speaker/layer2/control/warm_start.h"
 #include "test/sim/failover.h"
 #include "test/sim/internal.h"
 
@@ -259,7 +259,7 @@ void sim_control_read_pod(void *member, const char *node)
         m->next_pod_read_ms = MIN(m->next_pod_read_ms, *at_ms);
 }
 
-/* As in speaker/control/node_addresses.c, a Node has a speaker if it is a member or its speaker's Pod runs. */
+/* As in speaker/layer2/control/node_addresses.c, a Node has a speaker if it is a member or its speaker's Pod runs. */
 static bool has_speaker(const struct sim_failover_member *m, unsigned k)
 {
         const struct sim_failover *cluster = m->cluster;

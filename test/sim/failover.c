@@ -9,7 +9,7 @@
 #include "speaker/layer2/net/announce.h"
 #include "test/sim/internal.h"
 
-/* These values mirror speaker/layer2/dataplane/membership.c and membership_io.c. */
+/* These values mirror speaker/layer2/dataplane/membership.c and loop.c, and speaker/control/pod_reader.h. */
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200

@@ -278,7 +278,7 @@ bool sim_lan_connects(
 /* True if IP packets pass on the network that carries gossip, the API and the traffic between Pods. */
 bool sim_ip_reaches(const struct sim_failover *cluster, unsigned from, unsigned to);
 bool sim_lan_has_address(const struct sim_failover *cluster, unsigned k);
-/* Returns what engine_get_link() returns on node @k. */
+/* Returns what ifaces_best_link() returns on node @k. */
 struct failover_link sim_lan_best_link(const struct sim_failover *cluster, unsigned k);
 unsigned sim_lan_reply(const void *ctx, unsigned k, unsigned vip); /* A sim_reply_fn. */
 void sim_lan_request(

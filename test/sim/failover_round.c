@@ -2,7 +2,7 @@
 /* Runs a single event, or a schedule of overlapping ones, in a cluster of 2 to 1,000 members; see schedule.h. */
 #include <stdio.h>
 
-#include "speaker/control/warm_start.h"
+#include "speaker/layer2/control/warm_start.h"
 #include "test/sim/internal.h"
 #include "test/sim/schedule.h"
 

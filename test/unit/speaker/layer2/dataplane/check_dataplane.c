@@ -15,7 +15,7 @@
 
 #include "common/runtime/log.h"
 #include "speaker/layer2/net/arp.h"
-#include "speaker/view/link_health.h"
+#include "speaker/layer2/view/link_health.h"
 #include "test/lib/files.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"

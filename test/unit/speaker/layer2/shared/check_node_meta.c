@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the node metadata encoding, and the control loop's member list (speaker/control/members.h), which
+/* Tests the node metadata encoding, and the control loop's member list (speaker/layer2/control/members.h), which
  * uses the metadata. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/control/members.h"
+#include "speaker/layer2/control/members.h"
 #include "speaker/layer2/shared/node_meta.h"
 #include "test/lib/unit.h"
 

@@ -1,4 +1,0 @@
-/* SPDX-License-Identifier: Apache-2.0 */
-#pragma once
-/* The former path of this header, for the tests that still include it. */
-#include "speaker/layer2/view/link_health.h"
