@@ -179,7 +179,7 @@ static bool check_webhooks(struct check_report *c)
                 n++;
                 SNAPSHOT_FOREACH(e, s, SNAP_ENDPOINTSLICE)
                 usable |= strcmp(e->ns, s->ns) == 0 && strcmp(endpointslice_of(e)->service, slash + 1) == 0 &&
-                        claim_has_usable_endpoint(endpointslice_of(e));
+                        eligibility_count_endpoints(endpointslice_of(e), NULL) > 0;
                 if (!snapshot_summary_of(o)->is_ok)
                         check_add_row(c, CHECK_FAIL, "webhook",
                                 "%s has no caBundle, so pools cannot be changed. Check the controller's log",

@@ -63,7 +63,7 @@ static void add_claims(struct model *m, struct model_service *s)
         struct ip *ips = arena_calloc(m->arena, s->object->n_ingress + 1, sizeof(*ips));
         size_t n;
 
-        s->reason = claim_addresses(s->object, m->snap->lb_class, ips, &n);
+        s->reason = eligibility_addresses(s->object, m->snap->lb_class, ips, &n);
         s->claims = arena_calloc(m->arena, n + 1, sizeof(*s->claims));
         for (size_t i = 0; i < n; i++) {
                 struct model_claim *c = &s->claims[s->n_claims++];
@@ -230,7 +230,7 @@ static int add_services(struct model *m)
                 e = arena_calloc(m->arena, 1, sizeof(*e));
                 *e = (struct model_endpoints){ endpointslice_of(o), s->endpointslices };
                 s->endpointslices = e;
-                s->any_endpoint |= claim_has_usable_endpoint(e->eps);
+                s->any_endpoint |= eligibility_count_endpoints(e->eps, NULL) > 0;
         }
         ANNOUNCEMENT_FOREACH_PROTOCOL(p)
         {
@@ -246,14 +246,15 @@ static int build(struct model *m)
         int r;
 
         m->elect = elect_new();
-        m->cluster = cluster_new("", false, 0, &m->members);
+        m->inventory = inventory_new("", false, 0);
+        m->cluster = cluster_new(m->inventory, 0, &m->members);
         SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
         {
-                cluster_update_node(m->cluster, NULL, o, 0);
+                inventory_update_node(m->inventory, NULL, o, 0);
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
         {
-                cluster_update_pool(m->cluster, NULL, o, 0);
+                inventory_update_pool(m->inventory, NULL, o, 0);
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
         {
@@ -291,6 +292,7 @@ void model_fini(struct model *m)
         spread_groups_fini(&m->own_groups);
         m->ipam = ipam_free(m->ipam);
         m->cluster = cluster_free(m->cluster);
+        m->inventory = inventory_free(m->inventory);
         m->elect = elect_free(m->elect);
         m->arena = arena_free(m->arena);
 }

@@ -83,6 +83,7 @@ struct model_speaker { /* What is known about the speaker on one node. */
 struct model {
         const struct snapshot *snap;
         struct arena *arena; /* Owns the model's memory and the strings of all diagnoses. */
+        struct inventory *inventory;
         struct cluster *cluster;
         const struct cluster_tables *tables;
         struct elect *elect;

@@ -36,7 +36,7 @@ static const char *describe_no_pool(struct diagnose_context *ctx, const struct i
 {
         struct model *m = ctx->model;
 
-        if (cluster_is_node_ip(m->cluster, ip))
+        if (inventory_is_node_ip(m->inventory, ip))
                 return "the IP belongs to a node. Request another IP";
         if (completeness_files_lack(m->snap, SNAP_POOL))
                 return "the files contain no IPAddressPool";

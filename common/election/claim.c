@@ -7,8 +7,9 @@ void claim_mark_local_endpoints(const struct cluster *c, const struct endpointsl
 {
         for (size_t i = 0; i < eps->n_nodes; i++) {
                 const struct endpointslice_node *n = &eps->nodes[i];
-                size_t index =
-                        n->usable > 0 && n->node[0] != '\0' ? cluster_node_index(c, n->node) : SIZE_MAX;
+                size_t index = n->usable > 0 && n->node[0] != '\0'
+                        ? inventory_node_index(cluster_inventory(c), n->node)
+                        : SIZE_MAX;
 
                 if (index != SIZE_MAX)
                         elect_set_bit(map, index);

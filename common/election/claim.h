@@ -9,17 +9,6 @@
 #include "common/election/cluster.h"
 #include "common/eligibility/eligibility.h"
 
-static inline enum elect_reason claim_addresses(
-        const struct service *s, const char *lb_class, struct ip *ips, size_t *ret_n)
-{
-        return eligibility_addresses(s, lb_class, ips, ret_n);
-}
-
-static inline bool claim_has_usable_endpoint(const struct endpointslice *eps)
-{
-        return eligibility_count_endpoints(eps, NULL) > 0;
-}
-
 /* Sets the bit in @map of every node that has a usable (ready or serving) endpoint in @eps. */
 void claim_mark_local_endpoints(const struct cluster *c, const struct endpointslice *eps, uint64_t *map);
 

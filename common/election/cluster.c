@@ -21,7 +21,6 @@ struct cluster_entry { /* An L2Advertisement. */
 
 struct cluster {
         struct inventory *inventory;
-        bool owns_inventory;
         const struct members *members;
         uint32_t grace_ms;
         struct cluster_entry *l2advs;
@@ -31,20 +30,11 @@ struct cluster {
         struct cluster_tables tables;
 };
 
-struct cluster *cluster_new_on(struct inventory *inventory, uint32_t grace_ms, const struct members *members)
+struct cluster *cluster_new(struct inventory *inventory, uint32_t grace_ms, const struct members *members)
 {
         struct cluster *c = xcalloc(1, sizeof(*c));
 
         *c = (struct cluster){ .inventory = inventory, .members = members, .grace_ms = grace_ms };
-        return c;
-}
-
-struct cluster *cluster_new(
-        const char *self, bool ignore_exclude, uint32_t grace_ms, const struct members *members)
-{
-        struct cluster *c = cluster_new_on(inventory_new(self, ignore_exclude, grace_ms), grace_ms, members);
-
-        c->owns_inventory = true;
         return c;
 }
 
@@ -65,8 +55,6 @@ struct cluster *cluster_free(struct cluster *c)
         HASH_ITER (hh, c->l2advs, entry, after)
                 entry_drop(c, entry);
         (void)arena_free(c->tables.arena);
-        if (c->owns_inventory)
-                (void)inventory_free(c->inventory);
         free(c);
         return NULL;
 }
@@ -77,18 +65,6 @@ const struct inventory *cluster_inventory(const struct cluster *c)
 }
 
 /* ---- applying updates ---- */
-
-void cluster_update_node(
-        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
-{
-        inventory_update_node(c->inventory, old, cur, now_ms);
-}
-
-void cluster_update_pool(
-        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms)
-{
-        inventory_update_pool(c->inventory, old, cur, now_ms);
-}
 
 /* Removes the deleted L2Advertisements that expire at or before @now_ms. */
 void cluster_expire(struct cluster *c, uint64_t now_ms)

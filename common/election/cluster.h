@@ -38,19 +38,11 @@ struct cluster;
 /* Creates a cluster that borrows @inventory and @members. The owner of the inventory updates it and lets its
  * objects expire. A deleted L2Advertisement stays in effect for @grace_ms, because it may be about to be
  * re-created. */
-struct cluster *cluster_new_on(struct inventory *inventory, uint32_t grace_ms, const struct members *members);
-/* Creates a cluster with an inventory of its own; see inventory_new(). */
-struct cluster *cluster_new(
-        const char *self, bool ignore_exclude, uint32_t grace_ms, const struct members *members);
+struct cluster *cluster_new(struct inventory *inventory, uint32_t grace_ms, const struct members *members);
 struct cluster *cluster_free(struct cluster *c);
 const struct inventory *cluster_inventory(const struct cluster *c);
 
-/* The three update functions apply one change: @old is NULL for an added object and @cur is NULL for a
- * deleted object. The first two update the inventory. */
-void cluster_update_node(
-        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms);
-void cluster_update_pool(
-        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms);
+/* Applies one change: @old is NULL for an added object and @cur is NULL for a deleted object. */
 void cluster_update_l2adv(
         struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms);
 void cluster_members_changed(struct cluster *c);
@@ -65,14 +57,3 @@ void cluster_build(struct cluster *c);
 const struct cluster_tables *cluster_tables(const struct cluster *c);
 /* Returns the pool that contains @ip, or NULL. */
 const struct cluster_pool *cluster_pool_of(const struct cluster *c, const struct ip *ip);
-
-static inline bool cluster_is_node_ip(const struct cluster *c, const struct ip *ip)
-{
-        return inventory_is_node_ip(cluster_inventory(c), ip);
-}
-
-/* Returns the index of the node in the tables, or SIZE_MAX if the node is unknown. */
-static inline size_t cluster_node_index(const struct cluster *c, const char *name)
-{
-        return inventory_node_index(cluster_inventory(c), name);
-}

@@ -389,7 +389,7 @@ static int open_announcer(void *self, const struct control_host *h)
                 .use_candidate_lists = conf->use_memberlist,
                 .probe_new_vips = conf->probes,
                 .members = &l->speakers.members,
-                .reachability = conf->use_memberlist ? control_members_reachability : NULL,
+                .reachability = conf->use_memberlist ? l2members_reachability : NULL,
                 .reachability_ctx = &l->speakers.alive });
         service_events_init(&l->reports.services, h->announcements, h->reg);
         failover_events_init(&l->reports.failover, h->node, h->reg);

@@ -8,7 +8,7 @@
 #include "common/base/alloc.h"
 #include "common/base/fnv.h"
 
-void control_members_fini(struct control_members *list)
+void l2members_fini(struct l2members *list)
 {
         for (size_t i = 0; i < list->n; i++) {
                 free(list->names[i]);
@@ -18,7 +18,7 @@ void control_members_fini(struct control_members *list)
         free(list->alive);
         free(list->ips);
         free(list->metas);
-        *list = (struct control_members){ .known = list->known };
+        *list = (struct l2members){ .known = list->known };
 }
 
 static int by_name(const void *a, const void *b)
@@ -29,7 +29,7 @@ static int by_name(const void *a, const void *b)
         return strcmp(x->name, y->name);
 }
 
-static void copy_members(struct control_members *list, const struct dataplane_member **sorted, size_t n)
+static void copy_members(struct l2members *list, const struct dataplane_member **sorted, size_t n)
 {
         list->names = xcalloc(n + 1, sizeof(*list->names));
         list->alive = xcalloc(n + 1, sizeof(*list->alive));
@@ -49,15 +49,14 @@ static void copy_members(struct control_members *list, const struct dataplane_me
 }
 
 /* Compares the entries at @a and @b. The end of a list sorts last. */
-static int compare_next(
-        const struct control_members *old, size_t a, const struct control_members *now, size_t b)
+static int compare_next(const struct l2members *old, size_t a, const struct l2members *now, size_t b)
 {
         if (a == old->n)
                 return 1;
         return b == now->n ? -1 : strcmp(old->names[a], now->names[b]);
 }
 
-static void notify_changes(const struct control_members *old, const struct control_members *now,
+static void notify_changes(const struct l2members *old, const struct l2members *now,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx)
 {
         size_t a = 0, b = 0;
@@ -75,11 +74,11 @@ static void notify_changes(const struct control_members *old, const struct contr
         }
 }
 
-void control_members_set(struct control_members *list, const struct dataplane_member *members, size_t n,
+void l2members_set(struct l2members *list, const struct dataplane_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx)
 {
         CLEANUP(freep) const struct dataplane_member **sorted = xcalloc(n + 1, sizeof(*sorted));
-        struct control_members next = { .known = true };
+        struct l2members next = { .known = true };
         size_t n_present = 0;
 
         for (size_t i = 0; i < n; i++)
@@ -88,7 +87,7 @@ void control_members_set(struct control_members *list, const struct dataplane_me
         qsort(sorted, n_present, sizeof(*sorted), by_name);
         copy_members(&next, sorted, n_present);
         notify_changes(list, &next, on_change, ctx);
-        control_members_fini(list);
+        l2members_fini(list);
         *list = next;
 }
 
@@ -97,20 +96,20 @@ static int by_text(const void *a, const void *b)
         return strcmp(a, *(const char *const *)b);
 }
 
-static char **find(const struct control_members *list, const char *node)
+static char **find(const struct l2members *list, const char *node)
 {
         return list->n > 0 ? bsearch(node, list->names, list->n, sizeof(list->names[0]), by_text) : NULL;
 }
 
-bool control_members_has(void *members, const char *node)
+bool l2members_has(void *members, const char *node)
 {
         return find(members, node) != NULL;
 }
 
-enum node_meta_reach control_members_reachability(
+enum node_meta_reach l2members_reachability(
         void *members, const char *node, const struct ip *ip, const char *const *interfaces, size_t n)
 {
-        const struct control_members *list = members;
+        const struct l2members *list = members;
         char **at = find(list, node);
 
         return at ? node_meta_reachability_with_dampened(list->metas[at - list->names], ip, interfaces, n)

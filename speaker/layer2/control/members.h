@@ -6,7 +6,7 @@
 #include "speaker/layer2/dataplane/thread.h"
 #include "speaker/layer2/shared/node_meta.h"
 
-struct control_members {
+struct l2members {
         char **names; /* Node names of the alive and the awaited members, sorted; owned. */
         bool *alive; /* Parallel to names; false for a member that is only awaited. */
         struct ip *ips; /* IP address of each member, parallel to names. */
@@ -18,15 +18,15 @@ struct control_members {
         bool known; /* The memberlist cluster has been joined, or memberlist is disabled. */
 };
 
-void control_members_fini(struct control_members *list);
+void l2members_fini(struct l2members *list);
 /* Replaces the member list. Calls @on_change for each member that became alive or ceased to be, before the new list takes
  * effect. */
-void control_members_set(struct control_members *list, const struct dataplane_member *members, size_t n,
+void l2members_set(struct l2members *list, const struct dataplane_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx);
 /* True if @node is alive or awaited. Has the signature of the callback in struct members. */
-bool control_members_has(void *members, const char *node);
+bool l2members_has(void *members, const char *node);
 /* Returns how well @node can announce @ip. Has the signature of l2view_conf.reachability. A node that is
  * unknown or advertises no links is assumed to reach @ip. A dampened link (a link that has just recovered)
  * counts as up. */
-enum node_meta_reach control_members_reachability(
+enum node_meta_reach l2members_reachability(
         void *members, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);

@@ -12,7 +12,7 @@
 #include "speaker/control/pod_proof.h"
 
 struct node_addresses_builder {
-        struct control_members *members;
+        struct l2members *members;
         const char **running; /* The nodes of the speaker Pods that run, sorted. */
         size_t n_running;
         struct node_macs_address *v;
@@ -54,7 +54,7 @@ static int add_node(void *ctx, const struct object *o)
 {
         struct node_addresses_builder *b = ctx;
         const struct node *node = node_of(o);
-        const bool has_speaker = control_members_has(b->members, o->name) ||
+        const bool has_speaker = l2members_has(b->members, o->name) ||
                 bsearch(&o->name, b->running, b->n_running, sizeof(*b->running), by_name);
         const bool is_needed = !has_speaker || b->n_with_speaker < NODE_ADDRESSES_SPEAKERS;
 
@@ -72,7 +72,7 @@ static int add_node(void *ctx, const struct object *o)
 }
 
 void node_addresses_update(struct node_addresses *a, const struct informer *nodes, const struct peers *peers,
-        struct control_members *members)
+        struct l2members *members)
 {
         CLEANUP(builder_fini) struct node_addresses_builder b = { .members = members };
         const struct informer *pods = peers_informer(peers);

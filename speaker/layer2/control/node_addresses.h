@@ -21,6 +21,6 @@ struct node_addresses { /* Zero-initialize the fields that the caller does not s
 
 /* Builds the list. Does nothing until the speaker Pods are known. */
 void node_addresses_update(struct node_addresses *a, const struct informer *nodes, const struct peers *peers,
-        struct control_members *members);
+        struct l2members *members);
 /* True if this update of a Node may change the list. @old or @now may be NULL. */
 bool node_addresses_differ(const struct object *old, const struct object *now);

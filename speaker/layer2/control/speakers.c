@@ -28,7 +28,7 @@ bool speakers_set_members(struct speakers *s, const struct dataplane_member *mem
         const uint64_t links = s->alive.links_hash, awaited = s->alive.awaited_hash;
         bool changed = !s->alive.known;
 
-        control_members_set(&s->alive, members, n, on_member, &changed);
+        l2members_set(&s->alive, members, n, on_member, &changed);
         changed |= s->alive.awaited_hash != awaited;
         /* In a small cluster every eligible node fits in the candidate list, so a change in the links that a
          * member advertises concerns only the dataplane thread and needs no new election. */
@@ -128,7 +128,7 @@ int speakers_open(struct speakers *s)
         s->alive.known = !conf->use_memberlist;
         if (!conf->use_memberlist)
                 return 0;
-        s->members = (struct members){ control_members_has, &s->alive, speaker_nodes_has, &s->nodes };
+        s->members = (struct members){ l2members_has, &s->alive, speaker_nodes_has, &s->nodes };
         s->addresses = (struct node_addresses){ .on_change = conf->on_nodes, .ctx = conf->ctx };
         return peers_new(&s->peers,
                 &(struct peers_conf){ .kube = h->kube,
@@ -147,6 +147,6 @@ void speakers_close(struct speakers *s, struct closer *owner)
         if (s->node_watch)
                 node_watch_close(s->node_watch, closer_unref, closer_ref(owner));
         pod_reader_close(s->pod_reader, closer_unref, closer_ref(owner));
-        control_members_fini(&s->alive);
+        l2members_fini(&s->alive);
         speaker_nodes_fini(&s->nodes);
 }

@@ -16,7 +16,7 @@ struct speakers { /* Zero-initialize, and set the first four fields, which are b
 
         struct members
                 members; /* For the election. Without memberlist it is empty, so every Node counts as alive. */
-        struct control_members alive;
+        struct l2members alive;
         struct speaker_nodes nodes;
         struct peers *peers; /* NULL if memberlist is disabled. */
         struct pod_reader *pod_reader;

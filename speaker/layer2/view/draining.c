@@ -71,7 +71,7 @@ void l2view_prune_draining(struct l2view *v)
 {
         for (struct tree_node *node = tree_first(&v->draining_nodes), *next; node; node = next) {
                 next = tree_next(node);
-                if (cluster_node_index(v->cluster, entry_of(node)->name) == SIZE_MAX)
+                if (inventory_node_index(cluster_inventory(v->cluster), entry_of(node)->name) == SIZE_MAX)
                         drop(v, node);
         }
 }

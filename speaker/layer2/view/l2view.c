@@ -32,7 +32,7 @@ struct l2view *l2view_new(const struct l2view_conf *conf)
         v->lb_class = xstrdup(conf->lb_class);
         v->node = xstrdup(conf->node);
         v->elect = elect_new();
-        v->cluster = cluster_new_on(view_inventory(v->view), conf->grace_ms, conf->members);
+        v->cluster = cluster_new(view_inventory(v->view), conf->grace_ms, conf->members);
         return v;
 }
 

@@ -183,39 +183,38 @@ TEST(members_reports_joins_and_leaves)
         uint64_t was;
         struct dataplane_member m[] = { { .name = "b", .alive = true },
                 { .name = "a", .alive = true, .self = true }, { .name = "c", .alive = false } };
-        struct control_members r = { .known = false };
+        struct l2members r = { .known = false };
         struct change_log h = { "" };
 
-        ck_assert(!control_members_has(&r, "a"));
-        control_members_set(&r, m, 3, on_change, &h);
+        ck_assert(!l2members_has(&r, "a"));
+        l2members_set(&r, m, 3, on_change, &h);
         ck_assert_str_eq(h.text, "+a+b");
-        ck_assert(r.known && control_members_has(&r, "a") && control_members_has(&r, "b") &&
-                !control_members_has(&r, "c"));
+        ck_assert(r.known && l2members_has(&r, "a") && l2members_has(&r, "b") && !l2members_has(&r, "c"));
         m[0].alive = false;
         m[2].alive = true;
         h.text[0] = '\0';
-        control_members_set(&r, m, 3, on_change, &h);
+        l2members_set(&r, m, 3, on_change, &h);
         ck_assert_str_eq(h.text, "-b+c");
         was = r.links_hash;
-        ck_assert_int_eq(control_members_reachability(&r, "c", &ip, eth1, 1), NODE_META_REACHABLE);
+        ck_assert_int_eq(l2members_reachability(&r, "c", &ip, eth1, 1), NODE_META_REACHABLE);
         m[2].meta = meta;
         m[2].n_meta = node_meta_encode(meta, &(struct node_meta){ .links = &eth0, .n_links = 1 });
-        control_members_set(&r, m, 3, on_change, &h);
+        l2members_set(&r, m, 3, on_change, &h);
         ck_assert(r.links_hash != was);
         was = r.links_hash;
-        ck_assert_int_eq(control_members_reachability(&r, "c", &ip, eth1, 1), NODE_META_UNREACHABLE);
-        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, eth1, 1), NODE_META_REACHABLE);
+        ck_assert_int_eq(l2members_reachability(&r, "c", &ip, eth1, 1), NODE_META_UNREACHABLE);
+        ck_assert_int_eq(l2members_reachability(&r, "a", &ip, eth1, 1), NODE_META_REACHABLE);
         m[2].n_meta = node_meta_encode(
                 meta, &(struct node_meta){ .in_failback_delay = true, .links = &eth0, .n_links = 1 });
-        control_members_set(&r, m, 3, on_change, &h);
+        l2members_set(&r, m, 3, on_change, &h);
         ck_assert(r.links_hash == was);
         m[0].alive = true;
         h.text[0] = '\0';
-        control_members_set(&r, m, 3, on_change, &h);
+        l2members_set(&r, m, 3, on_change, &h);
         ck_assert_str_eq(h.text, "+b");
-        control_members_fini(&r);
+        l2members_fini(&r);
         /* An unknown node counts as reachable. */
-        ck_assert_int_eq(control_members_reachability(&r, "b", &ip, eth1, 1), NODE_META_REACHABLE);
+        ck_assert_int_eq(l2members_reachability(&r, "b", &ip, eth1, 1), NODE_META_REACHABLE);
 }
 
 /* Otherwise, after a switch restart, a truncated candidate list could omit the only nodes that are on the
@@ -228,15 +227,15 @@ TEST(members_counts_dampened_link_as_reachable, .rows = 2)
                 .name = "eth0", .dampened = _i, .subnets = &lan, .n_subnets = 1
         };
         uint8_t meta[NODE_META_MAX];
-        struct control_members r = { 0 };
+        struct l2members r = { 0 };
         struct change_log h = { "" };
         struct dataplane_member m = { .name = "a", .alive = true, .meta = meta };
 
         m.n_meta = node_meta_encode(meta, &(struct node_meta){ .links = &eth0, .n_links = 1 });
-        control_members_set(&r, &m, 1, on_change, &h);
-        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, NULL, 0),
+        l2members_set(&r, &m, 1, on_change, &h);
+        ck_assert_int_eq(l2members_reachability(&r, "a", &ip, NULL, 0),
                 _i ? NODE_META_REACHABLE : NODE_META_UNREACHABLE);
-        control_members_fini(&r);
+        l2members_fini(&r);
 }
 
 UNIT_MAIN();

@@ -378,7 +378,8 @@ static void assert_model_agrees(void)
                         e.result.chosen != vip->chosen)
                         ck_abort_msg("the model elects another node");
                 for (size_t i = 0; i < candidate_list_count(vip->candidates); i++)
-                        if (e.node_results[cluster_node_index(m.cluster, vip->candidates->entries[i].node)]
+                        if (e.node_results[inventory_node_index(
+                                                   m.inventory, vip->candidates->entries[i].node)]
                                         .rank != i + 1)
                                 ck_abort_msg("the model has another order");
         }
