@@ -159,7 +159,7 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
         int n, r;
 
         if (!cJSON_IsNull(tree) && !cJSON_IsObject(tree))
-                return err_set(e, ERR_MALFORMED, "expected a mapping with the list " KEY " is expected");
+                return err_set(e, ERR_MALFORMED, "expected a mapping with the list " KEY);
         list = cJSON_GetObjectItem(tree, KEY); /* The lookup is case-insensitive, as in MetalLB. */
         if (cJSON_IsNull(list))
                 list = NULL;
