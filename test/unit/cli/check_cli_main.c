@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "test/lib/files.h"
 #include "test/unit/cli/fixture.h"
 
 #define ARGS_MAX 16
@@ -182,15 +183,31 @@ TEST(too_many_objects_are_an_error, .timeout_s = 60)
         ck_assert_msg(strstr(out, "more than 200000 nodes"), "%.200s", out);
 }
 
-#define PROMPT "$ kubectl metallb "
+#define PROMPT  "$ kubectl metallb "
+#define ANSWERS "test/unit/golden/answers.txt"
 
-/* Runs every command in test/unit/golden/answers.txt on the recorded cluster and compares the output. On a
- * mismatch the new output is written to /tmp/answers.txt. After an intended change, review the diff and
- * replace the golden file. */
+/* Fails the test at the first line in which @got differs from @want. */
+static void expect_same_lines(const char *want, const char *got)
+{
+        for (int number = 1; *want || *got; number++) {
+                const size_t n = strcspn(want, "\n"), step = n + (want[n] == '\n');
+
+                ck_assert_msg(strncmp(want, got, n + 1) == 0,
+                        "\n" ANSWERS ":%d:\n-%.*s\n+%.*s\n"
+                        "If the change is intended, run the test with UPDATE_GOLDEN=1 and review the diff.",
+                        number, (int)n, want, (int)strcspn(got, "\n"), got);
+                want += step;
+                got += step;
+        }
+}
+
+/* Runs every command in test/unit/golden/answers.txt on the recorded cluster and compares the output. With
+ * UPDATE_GOLDEN=1 in the environment, the file is replaced with the actual output. */
 TEST(output_matches_golden_file)
 {
         static char want[OUT_MAX], out[OUT_MAX];
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
+        const char *update = getenv("UPDATE_GOLDEN");
         int back = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd;
         size_t n = 0;
 
@@ -210,10 +227,11 @@ TEST(output_matches_golden_file)
                         buf_addf(&got, "(exit code %d)\n", r);
         }
         ck_assert(fchdir(back) == 0 && close(back) == 0);
-        if (strcmp(buf_str(&got), want) != 0)
-                write_file("/tmp/answers.txt", buf_str(&got));
-        ck_assert_msg(strcmp(buf_str(&got), want) == 0, "diff test/unit/golden/answers.txt /tmp/answers.txt");
         ck_assert_uint_ge(n, 10);
+        if (update && strcmp(update, "1") == 0)
+                files_replace(ANSWERS, buf_str(&got));
+        else
+                expect_same_lines(want, buf_str(&got));
 }
 
 UNIT_MAIN();
