@@ -98,6 +98,7 @@ struct announced_status {
         struct announced_entry_list unannounced, handovers; /* Both lists are ordered oldest first. */
         struct announced_event_queue events;
         struct announced_spread spread;
+        struct log_limit too_big_log;
         /* When to call on_service_changed() for all Services with several addresses; UINT64_MAX if not
          * scheduled. */
         uint64_t multi_ip_due_ms;
@@ -494,8 +495,8 @@ static void collect_unannounced(
 /* Fills the pools and the L2Advertisements of @l from the caches. */
 static void collect_config(const struct announced_status *a, struct announced_lists *l, struct arena *arena)
 {
-        (void)!speaker_health_collect_informer(&l->pools, arena, a->conf.pools);
-        (void)!speaker_health_collect_informer(&l->l2advs, arena, a->conf.l2advs(a->conf.ctx));
+        speaker_health_collect_informer(&l->pools, arena, a->conf.pools);
+        speaker_health_collect_informer(&l->l2advs, arena, a->conf.l2advs(a->conf.ctx));
 }
 
 /* True if no L2Advertisement covers the Service's pools; sets @ret in that case. */
@@ -507,6 +508,13 @@ static bool is_uncovered(
 
         collect_config(a, &l, arena);
         return announced_check_uncovered(ret, s, &l);
+}
+
+static void warn_too_big(struct announced_status *a)
+{
+        if (log_limit_ok(&a->too_big_log, now(a), RESYNC_MAX_MS, NULL))
+                log_warn(
+                        "the cluster's objects are too large to diagnose, so the Announced condition may not say why a Service is not announced");
 }
 
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
@@ -526,10 +534,13 @@ static bool diagnose_entry(
                 return false;
         }
         /* The Service is not cached, became unannounced after the list started, or is still in its grace
-         * period; or its diagnosis is too large. The next round tries again. */
-        if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry) ||
-                announced_diagnose(model, service_of(o), &diagnosis) < 0)
+         * period. The next round tries again. */
+        if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry))
                 return false;
+        if (announced_diagnose(model, service_of(o), &diagnosis) < 0) {
+                warn_too_big(a);
+                return false;
+        }
         /* A missing L2Advertisement takes precedence over missing endpoints, so that the condition from
          * announced_status_initial() needs no second write. */
         if (strcmp(diagnosis.reason, "NoEndpoints") == 0)
@@ -595,8 +606,8 @@ static int diagnose_from_caches(struct announced_status *a)
         assert(a->speakers && a->eps_list);
         collect_unannounced(a, &l.services, arena);
         collect_config(a, &l, arena);
-        (void)!speaker_health_collect(a->speakers, &l, arena);
-        (void)!speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
+        speaker_health_collect(a->speakers, &l, arena);
+        speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
         r = announced_new(&model, &l);
         return r < 0 ? r : diagnose_batch(a, model);
 }
@@ -618,8 +629,11 @@ static void finish_list(struct announced_status *a)
 
 static void continue_diagnosis(struct announced_status *a)
 {
-        /* If the model is too large, end this round. The next round tries again. */
-        a->is_diagnosing = diagnose_from_caches(a) > 0;
+        int r = diagnose_from_caches(a);
+
+        if (r < 0) /* The model is too large. This round ends, and the next round tries again. */
+                warn_too_big(a);
+        a->is_diagnosing = r > 0;
         if (a->is_diagnosing)
                 return;
         update_stale_deadline(a);
@@ -883,7 +897,7 @@ static bool is_partly_announced(struct announced_status *a, const struct service
         struct announced_lists l;
 
         collect_config(a, &l, arena);
-        (void)!speaker_health_collect_informer(&l.nodes, arena, nodes_of(a));
+        speaker_health_collect_informer(&l.nodes, arena, nodes_of(a));
         return announced_check_partial(&a->last_condition, s, &l);
 }
 
@@ -1052,7 +1066,7 @@ void announced_status_mark_dirty(struct announced_status *a, bool config_changed
 int announced_status_new(struct announced_status **ret, const struct announced_status_conf *conf)
 {
         struct announced_status *a = xcalloc(1, sizeof(*a));
-        int r;
+        int r = 0;
 
         a->conf = *conf;
         a->spread = (struct announced_spread){
@@ -1063,11 +1077,7 @@ int announced_status_new(struct announced_status **ret, const struct announced_s
         TAILQ_INIT(&a->unannounced);
         TAILQ_INIT(&a->handovers);
         announced_event_queue_init(&a->events);
-        r = uv_timer_init(kube_loop(conf->kube), &a->timer);
-        if (r < 0) {
-                free(a);
-                return r;
-        }
+        (void)uv_timer_init(kube_loop(conf->kube), &a->timer); /* Cannot fail. */
         closer_init(&a->closer, destroy, a);
         if (conf->speakers_disabled) {
                 a->is_unavailable = true;

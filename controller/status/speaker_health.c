@@ -12,7 +12,8 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
-#define DEBOUNCE_MS 500
+#define DEBOUNCE_MS   500
+#define LOG_REPEAT_MS 60000
 /* Longest informer retry interval. It applies when RBAC denies the list or the CRD is not installed. */
 #define RETRY_CAP_MS 60000
 
@@ -30,6 +31,7 @@ struct speaker_health {
         struct speaker_health_resource resources[N_KINDS];
         struct announced_speakers summary;
         bool has_summary; /* @summary has been computed at least once. */
+        struct log_limit too_big_log;
         uv_timer_t timer;
         struct closer closer;
 };
@@ -50,19 +52,20 @@ static int add_object(void *ctx, const struct object *o)
         return 0;
 }
 
-int speaker_health_collect_informer(struct announced_list *l, struct arena *arena, const struct informer *inf)
+void speaker_health_collect_informer(
+        struct announced_list *l, struct arena *arena, const struct informer *inf)
 {
         *l = (struct announced_list){ .known = inf != NULL };
         l->v = arena_calloc(arena, (inf ? informer_count(inf) : 0) + 1, sizeof(const struct object *));
-        return inf ? informer_each(inf, add_object, l) : 0;
+        if (inf)
+                (void)informer_each(inf, add_object, l); /* add_object() always returns 0. */
 }
 
-int speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena)
+void speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena)
 {
         speaker_health_collect_informer(&l->nodes, arena, s->conf.nodes(s->conf.ctx));
         speaker_health_collect_informer(&l->states, arena, usable_informer(&s->resources[STATES]));
         speaker_health_collect_informer(&l->pods, arena, usable_informer(&s->resources[PODS]));
-        return 0;
 }
 
 /* ---- updating the summary ---- */
@@ -83,7 +86,13 @@ static void on_timer(uv_timer_t *t)
         struct announced_speakers summary;
 
         speaker_health_collect(s, &l, arena);
-        (void)!announced_collect_speakers(&summary, &l);
+        if (announced_collect_speakers(&summary, &l) < 0) { /* Keep the previous summary and retry. */
+                if (log_limit_ok(&s->too_big_log, uv_now(t->loop), LOG_REPEAT_MS, NULL))
+                        log_warn(
+                                "the Nodes and the speakers' reports are too large to evaluate, so the Announced condition may miss a speaker that is down");
+                schedule_update(s, DEBOUNCE_MS);
+                return;
+        }
         announced_speakers_fini(&s->summary);
         s->summary = summary;
         s->has_summary = true;

@@ -9,7 +9,7 @@
 #include "speaker/layer2/net/announce.h"
 #include "test/sim/internal.h"
 
-/* These values mirror speaker/layer2/dataplane/membership.c and membership_io.c. */
+/* These values mirror speaker/layer2/dataplane/membership.c and loop.c, and speaker/control/pod_reader.h. */
 #define FAST_PING_MS         100
 #define FAST_PING_TIMEOUT_MS 80
 #define FAST_PING_PER_S      200
@@ -341,7 +341,7 @@ static void *on_start(struct sim *s, unsigned k)
                 .k = k,
                 .vips = xcalloc(cluster->n_vips, sizeof(*m->vips)),
                 .announce_ms = UINT64_MAX };
-        failover_new(&m->failover, &conf, s->now_ms);
+        m->failover = failover_new(&conf, s->now_ms);
         m->flags = failover_get_flags(m->failover);
         publish_meta(m);
         sim_control_start(m);

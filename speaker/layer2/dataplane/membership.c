@@ -88,14 +88,18 @@ static enum failover_peer_status status_of(enum swim_status s)
 static void update_member(struct membership *ms, const struct swim_member *m)
 {
         struct node_meta *meta;
+        int r;
 
         ms->members_changed = true;
         schedule(ms, 0);
         if (m->self)
                 return;
         meta = status_of(m->status) == FAILOVER_PEER_ALIVE ? node_meta_decode(m->meta, m->n_meta) : NULL;
-        (void)!failover_update_peer(ms->conf.failover, m->name, status_of(m->status),
+        r = failover_update_peer(ms->conf.failover, m->name, status_of(m->status),
                 &(struct failover_route){ .ip = m->addr.ip, .port = m->addr.port }, meta, uv_now(ms->loop));
+        if (r < 0)
+                events_warn(ms->conf.events,
+                        "there are too many peers, so failover ignores new speakers; run the speaker on fewer nodes");
         if (legacy_peer_is_alive(m) && ms->neigh_ms == 0) {
                 ms->neigh_ms = uv_now(ms->loop) + NEIGH_FIRST_MS;
                 schedule(ms, NEIGH_FIRST_MS);
@@ -178,9 +182,11 @@ static void publish_meta(struct membership *ms)
         uint8_t bytes[NODE_META_MAX];
         size_t n = node_meta_encode(bytes, &m);
         const char *mute[PEER_LIST_MAX];
+        int r;
 
         _Static_assert(NODE_META_MAX <= MEMBERLIST_META_MAX, "memberlist must accept any metadata");
-        (void)!memberlist_set_meta(ms->gossip, bytes, n);
+        r = memberlist_set_meta(ms->gossip, bytes, n);
+        assert(r == 0);
         /* Speakers of earlier releases take over according to the metadata, so they get it at once. */
         memberlist_send_alive_to(ms->gossip, mute,
                 failover_get_peers(ms->conf.failover, FAILOVER_LIST_MUTE, mute, PEER_LIST_MAX));
@@ -300,8 +306,9 @@ void membership_after_tick(struct membership *ms)
         if (list_changed(ms, FAILOVER_LIST_FAST_PING, names, &n)) {
                 const struct swim_fast_ping_conf ping = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS,
                         FAST_PING_PER_S };
+                const int r = memberlist_set_fast_ping(ms->gossip, &ping);
 
-                (void)!memberlist_set_fast_ping(ms->gossip, &ping);
+                assert(r == 0); /* The durations and the rate are valid constants. */
         }
         if (list_changed(ms, FAILOVER_LIST_AWAITED, names, &n)) {
                 ms->members_changed = true;
