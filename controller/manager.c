@@ -788,7 +788,7 @@ static void register_metrics(struct manager *mgr, struct metrics *reg)
                         .series = &mgr->config_loaded },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 int manager_new(struct manager **ret, const struct manager_conf *conf)

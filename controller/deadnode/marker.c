@@ -460,6 +460,6 @@ struct series *dead_marker_counter(struct metrics *reg)
                         .series = &marked },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
         return marked;
 }

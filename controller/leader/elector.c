@@ -300,7 +300,7 @@ static void register_metrics(struct elector *el, struct metrics *reg)
                         "Times this process became or stopped being the leader.", .series = &el->changes },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 int elector_new(struct elector **ret, const struct elector_conf *conf)

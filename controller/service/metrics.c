@@ -111,7 +111,7 @@ void reconciler_metrics_init(struct reconciler_metrics *metrics, struct metrics 
                         METRIC_BOUNDS(reconcile_bounds), .series = &metrics->reconcile },
         };
 
-        (void)metrics_register(m, defs, ARRAY_LEN(defs));
+        metrics_register(m, defs, ARRAY_LEN(defs));
         for (int i = 0; i < RECONCILER_N_RESULTS; i++)
                 metrics->results[i] = metrics_with(by_result, "service", results[i]);
         series_set(max_workers, max_writing);

@@ -328,12 +328,12 @@ static void register_metrics(struct pool_status *p, struct metrics *reg)
                         "1 if the configuration of any pool is invalid.", .series = &p->stale },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
         for (size_t i = 0; i < N_GAUGES; i++) {
                 const struct metric_def def = { METRIC_GAUGE, gauge_defs[i].name, gauge_defs[i].help,
                         .labels = { "pool" }, .family = &p->families[i] };
 
-                (void)metrics_register(reg, &def, 1);
+                metrics_register(reg, &def, 1);
         }
 }
 

@@ -431,7 +431,7 @@ static void register_metrics(struct writer *w, struct metrics *reg)
                         .family = &w->results },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 struct writer *writer_new(struct kube *k, const struct writer_conf *conf)

@@ -212,7 +212,7 @@ static void register_metrics(struct other_controllers *task, struct metrics *reg
                         .series = &task->controllers_gauge },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 struct other_controllers *other_controllers_new(const struct other_controllers_conf *conf)

@@ -573,7 +573,7 @@ static void register_metrics(struct cert_rotator *rotator, struct metrics *reg)
                         .series = &rotator->expiry },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *conf)

@@ -584,7 +584,7 @@ static void register_metrics(struct webhook_server *w, struct metrics *reg)
                         METRIC_BOUNDS(bounds), .family = &w->m_latency },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 int webhook_server_new(struct webhook_server **ret, const struct webhook_server_conf *conf)

@@ -125,7 +125,7 @@ void informer_set_init(struct informer_set *s, const struct informer_set_conf *c
         };
 
         *s = (struct informer_set){ .conf = *conf };
-        (void)metrics_register(conf->reg, defs, ARRAY_LEN(defs));
+        metrics_register(conf->reg, defs, ARRAY_LEN(defs));
         (void)uv_timer_init(kube_loop(conf->kube), &s->outage_log_timer); /* Never fails. */
 }
 

@@ -357,7 +357,7 @@ static int open_writers(struct control *c)
 
         h->events = events_new(h->kube, "metallb-speaker", h->node, h->reg);
         announcements_init(&c->announcements, h->node, h->events, h->reg);
-        (void)metrics_register(h->reg, defs, ARRAY_LEN(defs));
+        metrics_register(h->reg, defs, ARRAY_LEN(defs));
         return confstate_new(&c->config.confstate, h->loop,
                 &(struct confstate_conf){ .kube = h->kube, .ns = h->ns, .node = h->node });
 }

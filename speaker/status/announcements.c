@@ -9,7 +9,7 @@ void announcements_init(struct announcements *a, const char *node, struct events
                 .labels = { "ip", "node", "protocol", "service" }, .family = &a->gauge };
 
         *a = (struct announcements){ .node = node, .events = events };
-        (void)metrics_register(reg, &def, 1);
+        metrics_register(reg, &def, 1);
 }
 
 void announcements_set_gauge(const struct announcements *a, const char *protocol, const char *service,

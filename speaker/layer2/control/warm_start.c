@@ -382,7 +382,7 @@ static void register_metrics(struct warm_start *ws, struct metrics *reg)
                         .labels = { "state" }, .family = &ws->outcome_metric },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 struct warm_start *warm_start_new(const struct warm_start_conf *conf)

@@ -69,7 +69,7 @@ void dataplane_metrics_init(struct dataplane_metrics *s, struct metrics *reg)
 
         *s = (struct dataplane_metrics){ .vips = metrics_counter_group(
                                                  reg, vip_counters, ARRAY_LEN(vip_counters)) };
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
         for (unsigned i = 0; i < DATAPLANE_N_DROP_REASONS; i++) {
                 if (!reasons[i])
                         continue;

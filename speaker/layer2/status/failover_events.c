@@ -61,7 +61,7 @@ void failover_events_init(struct failover_events *fe, const char *node, struct m
 
         *fe = (struct failover_events){ .node = node };
         STAILQ_INIT(&fe->pending_moves);
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
         (void)metrics_with(fe->forwarding_failures, node);
         for (int c = 0; c < FAILOVER_N_CAUSES; c++) {
                 /* Create every series with the value 0. Otherwise Prometheus would not see the first

@@ -347,7 +347,7 @@ static void register_metrics(struct l2report *nr, struct metrics *reg)
                         .series = &nr->kernel_replies },
         };
 
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 struct l2report *l2report_new(const struct l2report_conf *conf)

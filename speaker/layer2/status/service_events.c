@@ -25,7 +25,7 @@ void service_events_init(struct service_events *se, const struct announcements *
         };
 
         *se = (struct service_events){ .shared = shared };
-        (void)metrics_register(reg, defs, ARRAY_LEN(defs));
+        metrics_register(reg, defs, ARRAY_LEN(defs));
 }
 
 /* Appends the address's interfaces as a JSON array, such as ["eth0","eth1"], or ["*"] for all interfaces. */
