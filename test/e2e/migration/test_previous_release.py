@@ -58,6 +58,10 @@ def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 def test_no_flag_or_environment_variable_was_removed(release: Path, program: str) -> None:
     then, now = (set(re.findall(r"^  --\S+(?: \w+)?$|\$METALLB_\w+", run(tree / "build" / program, "--help"), re.M))
                  for tree in (release, ROOT))
+    # The linker may put a letter right before a string. The sources then show where the name begins.
+    binary = (ROOT / "build" / program).read_bytes()
+    sources = b"".join(p.read_bytes() for top in ("common", program) for p in (ROOT / top).rglob("*.c"))
+    now |= {name for name in then if name + b"\0" in binary and b'"%s"' % name in sources}
     assert len(then) > 20 and then - now == set()
 
 
@@ -71,6 +75,10 @@ def test_no_metric_was_removed(release: Path, program: str) -> None:
     """Searches the binaries, to include metrics that appear only after a fault."""
     then, now = (set(re.findall(rb"(?<!\w)((?:metallb|process)_\w+)\0", (tree / "build" / program).read_bytes()))
                  for tree in (release, ROOT))
+    # The linker may put a letter right before a string. The sources then show where the name begins.
+    binary = (ROOT / "build" / program).read_bytes()
+    sources = b"".join(p.read_bytes() for top in ("common", program) for p in (ROOT / top).rglob("*.c"))
+    now |= {name for name in then if name + b"\0" in binary and b'"%s"' % name in sources}
     assert len(then) > 20 and then - now == set()
 
 
