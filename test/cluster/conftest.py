@@ -4,12 +4,15 @@ release, unless its file keeps one in a module fixture. With LAB_KEEP=1 the run 
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
 from test.cluster.cluster import Cluster
+
+POD_TABLE = re.compile(r"NAMESPACE +NAME +READY")
 
 
 @pytest.fixture(scope="session")
@@ -39,5 +42,5 @@ def pytest_runtest_makereport(item: pytest.Item, call: Any) -> Iterator[None]:
     report = outcome.get_result()
     item.failed = getattr(item, "failed", False) or report.failed  # type: ignore[attr-defined]
     shared_cluster = getattr(item, "funcargs", {}).get("shared_cluster")
-    if report.failed and isinstance(shared_cluster, Cluster) and "NAMESPACE" not in str(report.longrepr):
+    if report.failed and isinstance(shared_cluster, Cluster) and not POD_TABLE.search(str(report.longrepr)):
         report.sections.append(("the cluster", "\n".join(shared_cluster.tails())))

@@ -64,11 +64,16 @@ def send_signal(cluster: Cluster, pod: dict[str, Any], signal: str) -> None:
 
 
 def test_rolling_update_with_a_slow_image_pull_resets_nothing(live: Cluster, ip: str) -> None:
-    with slow_registry(live, live.tars[1], PULL_S) as image, traffic(live, ip) as impact:
-        started = time.monotonic()
-        live.kubectl("set", "image", "daemonset/metallb-speaker", f"speaker={image}", "-n", NAMESPACE)
-        live.kubectl("rollout", "status", "daemonset/metallb-speaker", "-n", NAMESPACE, "--timeout=240s", timeout=250)
-        assert time.monotonic() - started > len(live.nodes) * PULL_S
+    try:
+        with slow_registry(live, live.tars[1], PULL_S) as image, traffic(live, ip) as impact:
+            started = time.monotonic()
+            live.kubectl("set", "image", "daemonset/metallb-speaker", f"speaker={image}", "-n", NAMESPACE)
+            live.kubectl("rollout", "status", "daemonset/metallb-speaker", "-n", NAMESPACE, "--timeout=240s", timeout=250)
+            assert time.monotonic() - started > len(live.nodes) * PULL_S
+    finally:
+        # A node of this cluster loses its images in a reboot, and could not pull this one again.
+        live.kubectl("rollout", "undo", "daemonset/metallb-speaker", "-n", NAMESPACE)
+        wait_rollout(live)
     assert_undisturbed(impact)
 
 
