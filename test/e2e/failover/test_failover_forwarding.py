@@ -33,7 +33,7 @@ def test_dead_pods_move_nothing(labs: Labs, verdict: str) -> None:
     assert_broken_but_not_moved(situations.all_pods_dead(labs, verdict))
 
 
-def test_service_with_the_policy_local_convicts_no_node(labs: Labs) -> None:
+def test_service_with_the_policy_local_fails_no_node(labs: Labs) -> None:
     """Each node would reach another Pod, so a comparison proves nothing."""
     outcome = situations.flushed_rules_with_policy_local(labs)
     assert_broken_but_not_moved(outcome)
