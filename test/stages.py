@@ -202,7 +202,7 @@ def mutation_stage() -> Iterator[Result]:
         yield Result("build of the mutants", FAIL, built.stderr[-3000:])
         return
     tests = [case for program in cases.programs() for case in cases.cases_of(program)]
-    hunt.hunt(mutants, tests, jobs=2)
+    hunt.hunt(mutants, tests, listed, jobs=2)
     for requirement, lines in hunt.findings(mutants, tests, set(hunt.read_last_run()), listed).items():
         print(f"   {requirement}: {'no' if lines else 'yes'}", flush=True)
         yield Result(requirement, FAIL if lines else PASS, "\n".join(lines))

@@ -28,7 +28,7 @@ def main() -> int:
         return 1
     skipped = hunt.read_last_run() if args.survivors else {}
     tests = [case for name in programs for case in cases.cases_of(name)]
-    hunt.hunt([m for m in mutants if m.name not in skipped and re.search(args.mutants, m.name)], tests, args.jobs, args.budget)
+    hunt.hunt([m for m in mutants if m.name not in skipped and re.search(args.mutants, m.name)], tests, listed, args.jobs, args.budget)
     findings = hunt.findings(mutants, tests, set(hunt.read_last_run()), listed)
     for requirement, lines in findings.items():
         print(f"{'FAILED' if lines else 'ok'}: {requirement}", *lines, sep="\n  ")

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds the instrumented programs, and runs one test case with or without a mutant."""
 
-import os
 import re
 import subprocess
+import threading
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,6 +13,9 @@ from test.mutation import conditions
 OUT = ROOT / "build/mutation"
 SOURCES = ROOT / "speaker/layer2/failover"
 TESTS = ROOT / "test/unit/speaker/layer2/failover"
+OTHER_MODULES = ("selftest", "spread_support")  # They share the folder, but are no part of the state machine.
+NO_MUTANT = 65536  # MUTANTS_MAX in mutant.h
+CASE_MAX_S = 60
 CONDITIONS_PER_FILE = 512  # Each file has its own range of numbers, so that a change recompiles only that file.
 SIM_SEEDS = {"--event-seed": 300, "--failover-seed": 30}
 # A mutant hangs if a case needs this much more CPU time with it than without it.
@@ -40,40 +43,55 @@ class Mutant:
         return f"{self.place}: {self.condition.text} -> {'false' if self.number % 2 else 'true'}"
 
 
+class Servers(threading.local):
+    """The fork servers (mutant.c) of one thread. Each exits when its input is closed, at the latest with this process."""
+
+    def __init__(self) -> None:
+        self.by_program: dict[str, subprocess.Popen] = {}
+
+    def ask(self, program: str, request: str) -> list[int]:
+        if program not in self.by_program:
+            self.by_program[program] = subprocess.Popen([OUT / program], cwd=ROOT, env={**ENV, "MUTANT_SERVER": "1"}, text=True,
+                                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        server = self.by_program[program]
+        assert server.stdin and server.stdout
+        print(request, file=server.stdin, flush=True)
+        reply = server.stdout.readline()
+        if not reply.endswith("\n"):
+            raise SetupError(f"The fork server of {program} has exited. Check the limits on processes and memory.")
+        return list(map(int, reply.split()))
+
+
+SERVERS = Servers()
+
+
 @dataclass
 class Case:
     program: str
-    args: tuple[str, ...] = ()
-    test: str = ""
+    test: str  # a unit test's row, or the simulator's arguments
     passes: bool = False  # without a mutant; otherwise the case is not used
     cpu_s: float = 0
     reached: frozenset[int] = frozenset()  # the mutants that would change the value of a condition
 
     @property
     def name(self) -> str:
-        return " ".join((self.program, *(self.args or (self.test,))))
-
-    def start(self, output: int, **env: str) -> subprocess.Popen:
-        return subprocess.Popen([OUT / self.program, *self.args], cwd=ROOT, env={**ENV, "CASE": self.test, **env}, stdout=output,
-                                stderr=subprocess.STDOUT)
+        return f"{self.program} {self.test}"
 
     def measure(self) -> None:
         """Runs the case without a mutant."""
-        with self.start(subprocess.PIPE) as process:
-            output = process.stdout.read().decode(errors="replace")
-            _, process.returncode, usage = os.wait4(process.pid, 0)
-        self.cpu_s = usage.ru_utime + usage.ru_stime
-        self.passes = process.returncode == 0
-        self.reached = frozenset(map(int, output.partition("\nreached")[2].split() if self.passes else ()))
+        *reached, status, cpu_us = SERVERS.ask(self.program, f"{NO_MUTANT} {1000 * CASE_MAX_S} {self.test}")
+        self.cpu_s = max(cpu_us, 1) / 1e6
+        self.passes = status == 0
+        self.reached = frozenset(reached if self.passes else ())
 
     def catches(self, mutant: Mutant) -> bool:
         limit_ms = round(1000 * (HANG_FACTOR * self.cpu_s + HANG_EXTRA_S))
-        return self.start(subprocess.DEVNULL, MUTANT=f"{mutant.number}:{limit_ms}").wait() != 0
+        status, _ = SERVERS.ask(self.program, f"{mutant.number} {limit_ms} {self.test}")
+        return status != 0
 
 
 def state_machine_files() -> list[Path]:
-    return sorted(p for p in SOURCES.glob("*.[ch]")
-                  if p.name in ("internal.h", "judge.c", "message.c") or '#include "speaker/layer2/failover/internal.h"' in p.read_text())
+    return sorted(p for p in SOURCES.glob("*.[ch]") if p.stem not in OTHER_MODULES)
 
 
 def instrument() -> list[Mutant]:
@@ -89,7 +107,7 @@ def instrument() -> list[Mutant]:
             found = conditions.find(source)
         except SyntaxError as e:
             raise SetupError(f"{rel(path)}: {e}") from e
-        assert len(found) <= CONDITIONS_PER_FILE
+        assert len(found) <= CONDITIONS_PER_FILE and 2 * (first + CONDITIONS_PER_FILE) <= NO_MUTANT
         text = conditions.instrument(source, found, first)
         if not copy.exists() or copy.read_bytes() != text:
             copy.write_bytes(text)
@@ -98,7 +116,7 @@ def instrument() -> list[Mutant]:
 
 
 def programs() -> list[str]:
-    return [*sorted(p.stem for p in TESTS.glob("check_*.c") if re.match(r"check_(failover|judge|message)", p.stem)), "sim"]
+    return [*sorted(p.stem for p in TESTS.glob("check_*.c") if p.stem.removeprefix("check_") not in OTHER_MODULES), "sim"]
 
 
 def make_arguments(names: list[str]) -> list[str]:
@@ -107,6 +125,6 @@ def make_arguments(names: list[str]) -> list[str]:
 
 def cases_of(program: str) -> list[Case]:
     if program == "sim":
-        return [Case(program, (flag, str(seed))) for flag, n in SIM_SEEDS.items() for seed in range(n)]
+        return [Case(program, f"{flag} {seed}") for flag, n in SIM_SEEDS.items() for seed in range(n)]
     listing = subprocess.run([OUT / program], env={**ENV, "CASE": "list"}, capture_output=True, text=True, check=True).stdout
-    return [Case(program, test=name) for name in re.findall(r"^case (\S+)$", listing, re.M)]
+    return [Case(program, name) for name in re.findall(r"^case (\S+)$", listing, re.M)]

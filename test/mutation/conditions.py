@@ -18,7 +18,7 @@ COMPARISONS = ("==", "!=", *BOUNDS)
 LOOPS = ("for_statement", "while_statement", "do_statement")
 IGNORED_CALLS = (b"assert", b"static_assert", b"_Static_assert", b"MIN", b"MAX")
 # The parser does not expand macros, so those that are neither a call nor a name are blanked out.
-MACROS = re.compile(rb"\b(CLEANUP|HASH_ITER) ?\([^()]*\)|\bMUST_CHECK\b")
+MACROS = re.compile(rb"\b(CLEANUP|DEFINE_CLEANUP|HASH_ITER) ?\([^()]*\)|\bMUST_CHECK\b")
 
 
 @dataclass(frozen=True)

@@ -3,7 +3,8 @@
 
 import json
 import math
-from collections import Counter
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from itertools import groupby
 from pathlib import Path
@@ -11,6 +12,7 @@ from pathlib import Path
 from test.mutation.cases import OUT, Case, Mutant, SetupError
 
 CAUGHT_PERCENT_MIN = 97
+LISTED_BUDGET_S = 0.25  # A listed mutant is expected to survive, and all cases together take 10 s. It counts as a survivor after this time.
 LIST = Path(__file__).with_name("survivors.txt")
 LAST_RUN = OUT / "caught.json"  # the name of each caught mutant, and of the case that caught it
 
@@ -19,23 +21,50 @@ def read_last_run() -> dict[str, str]:
     return json.loads(LAST_RUN.read_text()) if LAST_RUN.exists() else {}
 
 
-def hunt(mutants: list[Mutant], cases: list[Case], jobs: int, budget_s: float = math.inf) -> None:
+def take_turns(cases: list[Case], group: Callable[[Case], str], cost: Callable[[Case], float]) -> list[Case]:
+    """Orders the cases so that each group gets the same share of the time, and keeps the order within a group."""
+    spent: defaultdict[str, float] = defaultdict(float)
+
+    def finish_time(case: Case) -> float:
+        spent[group(case)] += cost(case)
+        return spent[group(case)]
+
+    return sorted(cases, key=finish_time)
+
+
+def best_first(cases: list[Case], successes: Counter[str]) -> list[Case]:
+    """Prefers cases that are cheap or have caught similar mutants. Rows of one test, and tests of one program, tend to miss together."""
+
+    def cost(case: Case) -> float:
+        return case.cpu_s / (1 + 20 * successes[case.name])
+
+    by_test = take_turns(sorted(cases, key=cost), lambda case: case.name.partition(":")[0], cost)
+    return take_turns(by_test, lambda case: case.program, cost)
+
+
+def hunt(mutants: list[Mutant], cases: list[Case], listed: set[str], jobs: int, budget_s: float = math.inf) -> None:
     """Updates LAST_RUN for these mutants. Gives up on a mutant when its cases have used the CPU time budget_s."""
     caught = read_last_run()
-    successes = Counter((name.split(":")[0], case) for name, case in caught.items())
-    named = [(case.name, case) for case in cases]
+    by_name = {case.name: case for case in cases}
+    successes: defaultdict[str, Counter[str]] = defaultdict(Counter)  # for each function, the cases that have caught mutants there
+    for name, killer in caught.items():
+        successes[name.partition(":")[0]][killer] += 1
+
+    def attempts(mutant: Mutant) -> Iterator[Case]:
+        last = by_name.get(caught.get(mutant.name, ""))
+        if last and mutant.number in last.reached:
+            yield last
+        yield from best_first([case for case in cases if mutant.number in case.reached], successes[mutant.place])
 
     def try_cases(mutant: Mutant) -> None:
-        # The case that caught the mutant last time goes first, then those that are cheap or caught others in the same function.
-        last, place, spent_s = caught.get(mutant.name), mutant.place, 0.0
-        reaching = [(name, case) for name, case in named if mutant.number in case.reached]
-        for name, case in sorted(reaching, key=lambda c: (c[0] != last, c[1].cpu_s / (1 + 20 * successes[place, c[0]]))):
+        left_s = min(budget_s, LISTED_BUDGET_S) if mutant.name in listed else budget_s
+        for case in attempts(mutant):
             if case.catches(mutant):
-                caught[mutant.name] = name
-                successes[place, name] += 1
+                caught[mutant.name] = case.name
+                successes[mutant.place][case.name] += 1
                 return
-            spent_s += case.cpu_s
-            if spent_s > budget_s:
+            left_s -= case.cpu_s
+            if left_s < 0:
                 break
         caught.pop(mutant.name, None)
 
@@ -67,5 +96,5 @@ def findings(mutants: list[Mutant], cases: list[Case], caught: set[str], listed:
         f"the tests catch {n_caught} of {n} mutants ({100 * n_caught / max(n, 1):.1f} %)":
             [] if enough else [f"At least {CAUGHT_PERCENT_MIN} % are required. Add tests, or delete conditions that change nothing."],
         f"each survivor is in {LIST.name}": [f"{m.name} (line {m.condition.line})" for m in survivors if m.name not in listed],
-        f"each entry of {LIST.name} exists": sorted(listed - {m.name for m in mutants}),
+        f"each entry of {LIST.name} exists and survives": sorted(listed - {m.name for m in survivors}),
     }

@@ -9,8 +9,8 @@ $(M)/src/%.o: $(M)/src/%.c $(O)/flags
 # Without keys.o a test does not load OpenSSL, which takes longer than most cases.
 $(M)/check_%: $$(call unit_object,check_$$*) $(MUTATED) $(filter-out %/keys.o,$(HOOKS)) \
 		$(O)/test.a $(O)/speaker.a $(O)/common.a
-	$(Q)$(CC) $(LDALL) -s $(WRAP) -o $@ $^ $(TLIBS) $(LIBS)
+	$(Q)$(CC) $(LDALL) -s -Wl,--wrap=main $(WRAP) -o $@ $^ $(TLIBS) $(LIBS)
 $(M)/sim: $(SIMOBJ) $(MUTATED) $(O)/speaker.a $(O)/common.a
-	$(Q)$(CC) $(LDALL) -s $(SIMWRAP:%=-Wl$(comma)--wrap=%) -o $@ $^ $(LIBS)
+	$(Q)$(CC) $(LDALL) -s -Wl,--wrap=main $(SIMWRAP:%=-Wl$(comma)--wrap=%) -o $@ $^ $(LIBS)
 
 -include $(MUTATED:.o=.d)
