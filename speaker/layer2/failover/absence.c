@@ -146,7 +146,7 @@ static void seek_restart_proof(struct failover *fo, const struct failover_vip *v
 
 static bool is_proxy_ahead(const struct failover_situation *s)
 {
-        return s->proxy && failover_position(s->order, s->proxy) < s->order->self;
+        return failover_position(s->order, s->proxy) < s->order->self;
 }
 
 /* The standby that answers on the owner's behalf has the best evidence, so it decides. That wait has a limit too. */

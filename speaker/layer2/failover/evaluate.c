@@ -151,8 +151,8 @@ static bool evaluate_once(struct failover *fo, struct failover_vip *v, uint64_t 
 void failover_evaluate(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         v->due_ms = NEVER;
-        if (!fo->dirty) /* Evaluating one VIP can only raise the watch levels. */
-                fo->sweep_ms = MIN(fo->sweep_ms, now_ms + FAILOVER_SKEW_MS);
+        /* Evaluating one VIP can only raise the watch levels. */
+        fo->sweep_ms = MIN(fo->sweep_ms, now_ms + FAILOVER_SKEW_MS);
         if (!failover_refresh(fo, v, now_ms)) {
                 failover_wake_vip(fo, v, now_ms + FAILOVER_RETRY_MS);
                 return;

@@ -367,10 +367,9 @@ static void follow_mute_owner(
         struct failover *fo, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
 {
         struct failover_peer *best = best_if_mute(o);
-        const bool presumes_owner = best && (best != v->owner || v->state != FAILOVER_BACKUP);
         bool is_suspect;
 
-        if (presumes_owner)
+        if (best)
                 failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, best, now_ms);
         if (!v->owner)
                 return;
@@ -413,15 +412,12 @@ static void step_claiming(struct failover *fo, struct failover_vip *v, uint64_t 
 
 void failover_step_first_use(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        const struct failover_peer *was = v->owner;
         const struct failover_order o = failover_get_order(fo, v);
         const bool may_claim = o.self != SIZE_MAX && !best_if_mute(&o) && !v->probed;
         bool claims;
 
         follow_mute_owner(fo, v, &o, now_ms);
-        if (v->owner != was)
-                return;
-        v->next_in_line = v->state == FAILOVER_BACKUP && o.owner == 0 && o.ahead == 0;
+        v->next_in_line = o.owner == 0 && o.ahead == 0;
         track_since(&v->unowned_ms, may_claim, now_ms);
         claims = may_claim && !must_wait(fo, v, &o, now_ms);
         if (claims)

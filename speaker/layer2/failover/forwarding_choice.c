@@ -62,7 +62,7 @@ struct failover_vip *forwarding_next_vip(struct failover *fo, const struct failo
 struct failover_vip *forwarding_find_vip(struct failover *fo, const struct failover_peer *p,
         const struct failover_scope *s, const struct ip *ip, unsigned needs)
 {
-        struct failover_vip *v = ip->family != IP_NONE ? failover_find_vip(fo, ip) : NULL;
+        struct failover_vip *v = failover_find_vip(fo, ip);
 
         return v && suits(fo, v, p, s, needs) ? v : NULL;
 }
