@@ -43,6 +43,8 @@ struct script_seen { /* What n1 has done since the last forget(). */
         unsigned pings[HOSTS], syns[HOSTS], vip_syns[VIPS], checks[FAILOVER_CHECK_WITNESSES + 1];
         struct failover_check check, syn[HOSTS]; /* The last ones. `syn` and `syns` are those for a VIP. */
         unsigned probes, decoys, announcements, api_checks, pod_reads, ticks, n_events;
+        unsigned probes_to[HOSTS]; /* The probes that were sent to that MAC address. */
+        unsigned answering_calls, proxying_calls;
         unsigned events[FAILOVER_EVENT_NODE_ANSWERS + 1];
         struct failover_event event; /* The last one. */
 };
@@ -188,19 +190,25 @@ static inline unsigned on_probe(void *ctx UNUSED, size_t v, const uint8_t *mac)
                 return 0;
         t.seen.probes++;
         t.seen.decoys += mac && mac_equal(mac, NOBODY_MAC);
-        for (int i = 0; i < HOSTS; i++)
-                if (t.hosts[i].claims && (!mac || mac_equal(mac, t.hosts[i].mac)))
+        for (int i = 0; i < HOSTS; i++) {
+                const bool is_target = mac && mac_equal(mac, t.hosts[i].mac);
+
+                t.seen.probes_to[i] += is_target;
+                if (t.hosts[i].claims && (!mac || is_target))
                         post((struct script_packet){ SCRIPT_CLAIM, i, (uint32_t)v, NULL });
+        }
         return 1;
 }
 
 static inline void on_set_answering(void *ctx UNUSED, size_t v, bool answers)
 {
+        t.seen.answering_calls++;
         ck_assert(answers == failover_state_answers(failover_get_state(t.fo, v)));
 }
 
 static inline void on_set_proxying(void *ctx UNUSED, size_t v, bool proxies)
 {
+        t.seen.proxying_calls++;
         ck_assert(proxies == (failover_get_state(t.fo, v) == FAILOVER_PROXYING));
 }
 
@@ -306,7 +314,7 @@ static inline struct ownership_entry tell(int i)
         return t.seen.message[i].entries[0];
 }
 
-static inline struct ownership_entry say(int i, enum ownership_role role, uint32_t epoch, uint8_t flags)
+static inline struct ownership_entry say(int i, enum ownership_role role, uint32_t epoch, uint16_t flags)
 {
         t.hosts[i].says.role = role;
         t.hosts[i].says.epoch = epoch;
@@ -411,17 +419,29 @@ static inline const char *parse_list(struct candidate_list **ret, const char *te
         return text;
 }
 
-/* Gives n1 one VIP for each candidate list in @lists, such as "n0,n1 n1,n0". */
-static inline void set_lists(const char *lists)
+static inline struct desired *new_set(void)
 {
         struct desired *d;
 
         ck_assert(desired_new(&d, 4) == 0);
+        return d;
+}
+
+static inline void put_vip(struct desired *d, const struct desired_vip *v)
+{
+        ck_assert(desired_put(d, v) >= 0);
+}
+
+/* Gives n1 one VIP for each candidate list in @lists, such as "n0,n1 n1,n0". */
+static inline void set_lists(const char *lists)
+{
+        struct desired *d = new_set();
+
         for (bool more = *lists; more || d->n < t.n_vips;) {
                 struct desired_vip v = t.vips[d->n];
                 const char *end = parse_list(&v.candidates, lists);
 
-                ck_assert(desired_put(d, &v) >= 0);
+                put_vip(d, &v);
                 candidate_list_unref(v.candidates);
                 more = *end;
                 lists = more ? end + 1 : lists;
@@ -464,6 +484,28 @@ static inline void lose(int i)
 {
         fall_silent(i);
         run(T_MS / 2);
+}
+
+/* Like lose(), but returns much later, just after one of the requests that n1 then sends once a second. */
+static inline void lose_for_long(int i)
+{
+        lose(i);
+        run(2 * M_MS);
+        forget();
+        while (t.seen.requests[i] == 0)
+                run(1);
+        forget();
+}
+
+/* The host @sender asks for the first VIP. Returns the MAC address with which n1 answers, or NULL. */
+static inline const uint8_t *ask_for_vip(unsigned lan, bool has_address, int sender)
+{
+        const struct failover_request r = { .lan = lan,
+                .lan_mac = t.hosts[1].mac,
+                .lan_address = has_address ? &t.vips[9].ip : NULL,
+                .sender = t.hosts[sender].mac };
+
+        return failover_on_request(t.fo, 0, &r, t.now_ms);
 }
 
 static inline void set_fitness(int i, enum fitness fitness)

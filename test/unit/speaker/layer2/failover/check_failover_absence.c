@@ -152,6 +152,40 @@ TEST(pod_is_proof_only_if_it_changes_during_the_silence, .rows = 6)
         EXPECT_EQ(t.seen.pod_reads > 0, !rows[_i].proof);
 }
 
+TEST(better_standby_is_asked_about_a_silent_owner_even_if_it_was_just_heard)
+{
+        start_as_standby(SECOND);
+        fall_silent(0);
+        run(HEARTBEAT_MS - 20);
+        tell(2);
+        tell(3);
+        run(19);
+        forget();
+        run(1);
+        EXPECT_EQ(state(), FAILOVER_CHECKING_OWNER);
+        EXPECT_EQ(t.seen.requests[2], 1);
+        EXPECT_EQ(t.seen.requests[3] + t.seen.requests[0], 0);
+}
+
+TEST(node_whose_clients_may_be_out_of_reach_of_pings_cannot_be_proven_down, .rows = 2)
+{
+        const bool down = _i;
+
+        t.hosts[0].says.flags = OWNERSHIP_NO_PROXY;
+        start_as_standby(FIRST);
+        if (down)
+                power_off(0);
+        else
+                fall_silent(0);
+        run(1000);
+        forget();
+        run(1000);
+        /* The other standbys are asked whether they hear the owner only while its node is silent. */
+        EXPECT_EQ(t.seen.requests[2] > 0, down);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), M_MS - 2000, 5);
+        EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_SPEAKER_DOWN);
+}
+
 /* ---- Answering on the owner's behalf ---- */
 
 TEST(proxy_starts_by_rank_and_at_once_after_an_announced_restart, .rows = 4)
@@ -229,6 +263,27 @@ TEST(proxy_covers_a_starting_legacy_speaker_for_a_moment, .rows = 3)
         EXPECT_EQ(state() == FAILOVER_PROXYING, _i == 0);
         if (_i == 0)
                 EXPECT_NEAR(run_until(FAILOVER_BACKUP, 5000), FAILOVER_SKEW_MS, 2);
+}
+
+TEST(proxy_answers_everyone_but_the_owner)
+{
+        start_as_standby(FIRST);
+        restart_speaker(0);
+        run(10);
+        ck_assert(ask_for_vip(LAN, true, FOREIGN));
+        ck_assert(!ask_for_vip(LAN, true, 0));
+}
+
+TEST(responder_is_told_once_when_proxying_or_answering_starts_or_ends)
+{
+        start_with_short_grace(FIRST);
+        restart_speaker(0);
+        run(10);
+        EXPECT_EQ(t.seen.proxying_calls, 1);
+        EXPECT_EQ(t.seen.answering_calls, 0);
+        run_until(FAILOVER_ACTIVE, 2 * GRACE_MS);
+        EXPECT_EQ(t.seen.proxying_calls, 2);
+        EXPECT_EQ(t.seen.answering_calls, 1);
 }
 
 /* ---- How long the VIP stays ---- */
@@ -378,6 +433,52 @@ TEST(failed_owner_without_a_speaker_is_replaced_after_t, .rows = 2)
                 EXPECT_EQ(t.seen.event.move, FAILOVER_MOVE_NOT_FORWARDING);
 }
 
+TEST(failed_owner_keeps_the_vip_if_the_first_standby_has_failed_too)
+{
+        start_as_standby(FIRST);
+        t.hosts[0].no_forwarding = true;
+        run(3000);
+        t.hosts[2].says.fitness = FITNESS_NOT_FORWARDING;
+        say(2, OWNERSHIP_STANDBY, 3, OWNERSHIP_FAILED);
+        restart_speaker(0);
+        EXPECT_EQ(run_until(FAILOVER_ACTIVE, 2000), 2000);
+}
+
+TEST(later_standby_lets_the_first_one_read_the_pod_before_the_grace_ends, .rows = 2)
+{
+        const bool announced = _i;
+
+        start_with_short_grace(SECOND);
+        if (announced)
+                restart_speaker(0);
+        else
+                fall_silent(0);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 2 * GRACE_MS),
+                (announced ? GRACE_MS + FAILOVER_RETRY_MS : M_MS) + STAGGER_MS, 5);
+}
+
+TEST(replies_to_probes_keep_a_vip_whose_candidates_are_not_known_yet)
+{
+        start(NO_LIST);
+        say(0, OWNERSHIP_OWNER, 3, 0);
+        run(1000);
+        t.hosts[0].claims = true;
+        fall_silent(0);
+        EXPECT_EQ(run_until(FAILOVER_ACTIVE, 2 * M_MS), 2 * M_MS);
+}
+
+TEST(silent_speaker_gets_no_grace_without_proof_just_after_this_node_has_booted)
+{
+        t.now_ms = 1;
+        t.hosts[0].says.role = OWNERSHIP_OWNER;
+        t.hosts[0].says.epoch = 3;
+        start(FIRST);
+        run(50);
+        peer(0)->restarted_ms = 0; /* As if another standby had named the owner. */
+        fall_silent(0);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 2 * M_MS), M_MS, 5);
+}
+
 /* ---- Taking over ---- */
 
 TEST(takeover_follows_the_rank, .rows = 3)
@@ -505,6 +606,89 @@ TEST(provisional_owner_asks_for_the_gateway_often_only_while_it_answers, .rows =
         EXPECT_NEAR(t.seen.checks[FAILOVER_CHECK_WITNESSES], _i ? 4 : 2, 1);
 }
 
+TEST(vip_of_a_stopped_speaker_also_waits_for_a_socket_that_is_opening)
+{
+        start_as_standby(FIRST);
+        set_link(0, FITNESS_FIT);
+        set_fitness(0, FITNESS_LEAVING);
+        fall_silent(0);
+        EXPECT_EQ(run_until(FAILOVER_ACTIVE, 1000), 1000);
+        set_link(LAN, FITNESS_FIT);
+        EXPECT_EQ(run_until(FAILOVER_ACTIVE, 1000), 1);
+}
+
+TEST(takeover_without_a_witness_waits_for_m_unless_the_owner_is_ineligible, .rows = 2)
+{
+        const bool ineligible = _i;
+
+        start_as_standby("n0,n1");
+        cut_lan();
+        if (ineligible) {
+                fall_silent(0);
+                set_lists("n1");
+        } else {
+                restart_speaker(0);
+        }
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 2 * M_MS),
+                ineligible ? FAILOVER_RETRY_MS : M_MS + 2 * STAGGER_MS, 5);
+}
+
+static const struct {
+        const char *name;
+        bool never_answered, off_subnet, cannot_ask, client_asks, neighbor_returns;
+        bool announces;
+} unwitnessed[] = {
+        { "hosts used to answer", .announces = false },
+        { "only the owner used to answer", .cannot_ask = true, .announces = false },
+        { "no host has ever answered", .never_answered = true, .announces = true },
+        { "this node is off the subnet", .off_subnet = true, .announces = true },
+        { "a client asks", .client_asks = true, .announces = true },
+        { "a host answers again", .neighbor_returns = true, .announces = true },
+};
+
+TEST(owner_without_a_witness_announces_only_once_if_hosts_used_to_answer, .rows = ARRAY_LEN(unwitnessed))
+{
+        t.links[0].fitness = unwitnessed[_i].off_subnet ? FITNESS_OFF_SUBNET : FITNESS_FIT;
+        t.no_source[FAILOVER_CHECK_WITNESSES] = unwitnessed[_i].cannot_ask;
+        if (unwitnessed[_i].never_answered)
+                cut_lan();
+        start_as_standby("n0,n1");
+        cut_lan();
+        fall_silent(0);
+        ck_assert(run_until(FAILOVER_ACTIVE, 2 * M_MS) < 2 * M_MS);
+
+        t.hosts[NEIGHBOR].no_pings = !unwitnessed[_i].neighbor_returns;
+        if (unwitnessed[_i].client_asks)
+                ask_for_vip(LAN, true, FOREIGN);
+        run(2000);
+        ck_assert_msg(failover_may_announce(t.fo, 0, t.now_ms) == unwitnessed[_i].announces, "%s",
+                unwitnessed[_i].name);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_MOVED], unwitnessed[_i].client_asks);
+}
+
+TEST(owner_with_a_witness_goes_on_announcing_but_off_the_subnet_reports_no_move, .rows = 2)
+{
+        const bool off_subnet = _i;
+
+        t.links[0].fitness = off_subnet ? FITNESS_OFF_SUBNET : FITNESS_FIT;
+        start_as_standby("n0,n1");
+        power_off(0);
+        run(3000);
+        ck_assert(failover_may_announce(t.fo, 0, t.now_ms));
+        EXPECT_EQ(t.seen.n_events, 1);
+        EXPECT_EQ(t.seen.event.move, off_subnet ? FAILOVER_MOVE_NONE : FAILOVER_MOVE_NODE_DOWN);
+}
+
+TEST(provisional_epoch_stays_below_the_old_owners_after_a_tie)
+{
+        start_as_standby(FIRST);
+        t.hosts[GATEWAY].no_pings = true;
+        power_off(0);
+        run_until(FAILOVER_ACTIVE, 2000);
+        EXPECT_EQ(say(2, OWNERSHIP_OWNER, 2, 0).epoch, 2);
+        EXPECT_EQ(state(), FAILOVER_ACTIVE);
+}
+
 /* ---- Weak evidence ---- */
 
 TEST(standby_without_the_api_server_waits_longer_unless_it_has_proof, .rows = 4)
@@ -571,6 +755,63 @@ TEST(owner_that_returns_just_before_the_takeover_gets_t_to_resume)
         t.no_api = false;
         failover_on_api_result(t.fo, true, t.now_ms);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), T_MS + STAGGER_MS / 2, STAGGER_MS / 2);
+}
+
+TEST(owner_that_returns_gets_no_more_time_unless_it_resumes_and_keeps_answering, .rows = 2)
+{
+        const bool resumes = _i;
+
+        start_as_standby(FIRST);
+        t.no_api = true;
+        fall_silent(0);
+        run(M_MS + T_MS + 100);
+        t.hosts[0].silent = false;
+        say(0, resumes ? OWNERSHIP_RECHECKING : OWNERSHIP_STANDBY, 0, 0);
+        t.no_api = false;
+        failover_on_api_result(t.fo, true, t.now_ms);
+        if (resumes)
+                fall_silent(0);
+        ck_assert(run_until(FAILOVER_ACTIVE, M_MS) < (resumes ? T_MS / 2 : 5));
+}
+
+TEST(proof_that_comes_late_also_ends_the_wait_for_the_api_server, .rows = 3)
+{
+        static const struct {
+                bool announced, loses_power, stops_forwarding;
+                enum failover_move move;
+        } rows[] = {
+                { .announced = true, .move = FAILOVER_MOVE_SPEAKER_DOWN },
+                { .loses_power = true, .move = FAILOVER_MOVE_NODE_DOWN },
+                { .stops_forwarding = true, .move = FAILOVER_MOVE_NOT_FORWARDING },
+        };
+
+        t.conf.restart_grace_ms = M_MS - 500;
+        start_as_standby(FIRST);
+        t.no_api = true;
+        if (rows[_i].announced)
+                restart_speaker(0);
+        else
+                fall_silent(0);
+        run(2000);
+        t.hosts[0].no_forwarding = rows[_i].stops_forwarding;
+        run(1000);
+        if (rows[_i].loses_power)
+                t.hosts[0].no_pings = t.hosts[0].no_forwarding = true;
+        ck_assert(run_until(FAILOVER_ACTIVE, M_MS) < M_MS - 3000);
+        EXPECT_EQ(t.seen.event.move, rows[_i].move);
+}
+
+TEST(claim_of_a_peer_that_was_not_probed_does_not_discredit_the_owners_replies)
+{
+        start_as_standby(FIRST);
+        t.hosts[0].claims = true;
+        fall_silent(0);
+        for (int ms = 0; ms < 2 * M_MS; ms += 100) {
+                run(100);
+                claim(3);
+        }
+
+        EXPECT_EQ(owner(), 0);
 }
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -236,6 +236,43 @@ TEST(owner_that_is_no_candidate_is_still_checked)
         ck_assert(t.seen.syns[0] > 0);
 }
 
+TEST(former_owner_that_is_no_candidate_is_not_checked)
+{
+        start_as_standby(FOLLOWED);
+        fail_check();
+        say(2, OWNERSHIP_OWNER, 5, 0);
+        say(0, OWNERSHIP_CLAIMING, 5, 0);
+        set_lists("n2,n1");
+        run(10);
+        forget();
+        run(M_MS);
+        EXPECT_EQ(t.seen.syns[0], 0);
+}
+
+TEST(third_node_with_an_unknown_mac_address_never_has_its_turn, .rows = 4)
+{
+        memset(t.hosts[2].says.mac, 0, 6);
+        start_as_standby("n0,n1,n2,n3");
+        scope()->n_checks = _i;
+        fail_check();
+        EXPECT_EQ(t.seen.syns[3], REFERENCE_SYNS);
+}
+
+TEST(node_is_not_compared_if_no_syn_can_be_sent_to_it)
+{
+        t.no_source[FAILOVER_CHECK_SYN] = true;
+        t.hosts[0].says.flags = OWNERSHIP_PASSED;
+        start_as_standby(FOLLOWED);
+        t.hosts[0].no_pings = true;
+        start_check();
+        run(300);
+        EXPECT_EQ(scope()->burst.evidence.this_node.passed, 0);
+        t.hosts[0].no_pings = false;
+        run(100);
+        EXPECT_EQ(scope()->burst.round, 0);
+        EXPECT_EQ(scope()->verdict, VERDICT_PASSED);
+}
+
 /* ---- Scopes ---- */
 
 TEST(each_lan_and_family_is_checked_by_itself, .rows = 2)
@@ -267,7 +304,7 @@ TEST(last_scope_is_reused_only_if_it_is_not_in_use, .rows = 3)
         if (_i == 1)
                 peer(0)->scopes[SCOPES_MAX - 1].verdict = VERDICT_NO_PINGS;
         set_lists(FOLLOWED);
-        run(1);
+        run(10);
         EXPECT_EQ(peer(0)->scopes[SCOPES_MAX - 1].lan, SCOPES_MAX + (_i == 2));
 }
 
@@ -411,6 +448,86 @@ TEST(stall_ends_a_burst)
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NOT_FORWARDING], 0);
 }
 
+TEST(node_has_not_left_the_lan_if_it_states_that_it_has_a_witness_too, .rows = 4)
+{
+        static const struct {
+                bool has_gateway;
+                uint16_t stated;
+                bool fails;
+        } rows[] = {
+                { true, OWNERSHIP_HEARS_HOST, true },
+                { true, OWNERSHIP_HEARS_HOST | OWNERSHIP_HEARS_GATEWAY, false },
+                { false, 0, true },
+                { false, OWNERSHIP_HEARS_HOST, false },
+        };
+
+        t.hosts[GATEWAY].no_pings = !rows[_i].has_gateway;
+        start_as_standby(FOLLOWED);
+        t.hosts[0].no_pings = true;
+        t.hosts[0].says.flags = rows[_i].stated;
+        start_failing_check();
+        run(CHECK_MS);
+        EXPECT_EQ(
+                tell(0).flags, OWNERSHIP_YOURS | (rows[_i].fails ? OWNERSHIP_FAILED | OWNERSHIP_OFF_LAN : 0));
+}
+
+TEST(event_about_a_node_that_has_left_the_lan_names_the_vip_that_showed_it_first)
+{
+        t.n_vips = 2;
+        t.vips[0].comparable = false;
+        start_as_standby(FOLLOWED);
+        scope()->first_cursor = 1;
+        scope()->n_checks = 3;
+        t.hosts[0].no_pings = true;
+        fail_check();
+        ck_assert(ip_equal(&t.seen.event.ip, &t.vips[0].ip));
+}
+
+TEST(node_that_passes_again_causes_no_event)
+{
+        start_as_standby(FOLLOWED);
+        fail_check();
+        t.hosts[0].no_forwarding = false;
+        run_check();
+        EXPECT_EQ(tell(0).flags, OWNERSHIP_YOURS);
+        EXPECT_EQ(t.seen.n_events, 0);
+}
+
+TEST(new_vip_does_not_end_a_verdict)
+{
+        start_as_standby(FOLLOWED);
+        fail_check();
+        t.n_vips = 2;
+        set_lists(FOLLOWED);
+        run(10);
+        EXPECT_EQ(tell(0).flags, OWNERSHIP_YOURS | OWNERSHIP_FAILED);
+}
+
+TEST(burst_of_pings_says_nothing_about_the_service)
+{
+        t.vips[0].comparable = false;
+        start_as_standby(FOLLOWED);
+        t.hosts[0].no_pings = t.hosts[GATEWAY].no_pings = true;
+        start_failing_check();
+        run(CHECK_MS);
+        EXPECT_EQ(scope()->verdict, VERDICT_INCONCLUSIVE);
+        ck_assert(vip()->answers);
+}
+
+TEST(burst_that_another_node_passes_is_repeated_soon_even_if_its_vip_is_gone)
+{
+        t.n_vips = 2;
+        t.vips[0].comparable = false;
+        start_as_standby(FOLLOWED);
+        start_failing_check();
+        run(1100);
+        t.n_vips = 0;
+        set_lists(FOLLOWED);
+        forget();
+        run(FAILOVER_CHECK_PERIOD_MS - 1100);
+        EXPECT_EQ(t.seen.syns[0], 1);
+}
+
 /* ---- Replies ---- */
 
 static const struct {
@@ -473,6 +590,14 @@ TEST(late_reply_counts_only_for_what_it_shows, .rows = 3)
         run(CHECK_MS);
         reply(0, scope()->burst.token + (_i == 0 ? 1 : PING - COMPARED));
         EXPECT_EQ(scope()->verdict, _i == 2 ? VERDICT_INCONCLUSIVE : VERDICT_PASSED);
+}
+
+TEST(no_reply_counts_before_the_first_check)
+{
+        start_as_owner("n1,n0");
+        EXPECT_EQ(failover_forwarding_compare(t.fo, vip(), peer(0), t.now_ms), VERDICT_NONE);
+        reply(0, 1);
+        EXPECT_EQ(scope()->verdict, VERDICT_NONE);
 }
 
 /* ---- Checks for a failback ---- */
@@ -549,6 +674,140 @@ TEST(second_syn_ack_does_not_renew_a_verdict)
         run(100);
         reply(0, t.seen.syn[0].token);
         EXPECT_EQ(scope()->verdict_ms, verdict_ms);
+}
+
+static enum failover_verdict compare(void)
+{
+        return failover_forwarding_compare(t.fo, vip(), peer(0), t.now_ms);
+}
+
+/* No SYN passes through any node. In the last row n0 seems to be off the LAN at first. */
+TEST(failback_does_not_wait_for_the_end_of_a_burst, .rows = 3)
+{
+        static const struct {
+                uint32_t failover_ms;
+                uint64_t first_ping_ms, moves_ms;
+        } rows[] = {
+                { T_MS, 0, 630 },
+                { 6 * T_MS, 0, 1600 },
+                { T_MS, 800, 875 },
+        };
+
+        t.conf.failover_ms = rows[_i].failover_ms;
+        t.no_pods[0] = true;
+        t.hosts[0].no_pings = rows[_i].first_ping_ms > 0;
+        start_failback_to_n0(FOLLOWED);
+        run(rows[_i].first_ping_ms);
+        t.hosts[0].no_pings = false;
+        EXPECT_NEAR(rows[_i].first_ping_ms + run_until(FAILOVER_YIELDING, M_MS), rows[_i].moves_ms, 15);
+}
+
+TEST(failback_without_a_tcp_port_needs_a_node_that_is_on_the_lan)
+{
+        t.vips[0].tcp_port = 0;
+        t.hosts[0].no_pings = true;
+        start_failback_to_n0(FOLLOWED);
+        EXPECT_EQ(run_until(FAILOVER_YIELDING, M_MS), M_MS);
+        t.hosts[0].no_pings = false;
+        ck_assert(run_until(FAILOVER_YIELDING, M_MS) <= FAILOVER_CHECK_PERIOD_MS);
+}
+
+TEST(missed_syn_ends_a_verdict_for_a_failback)
+{
+        start_as_standby("n1,n0,n2");
+        EXPECT_EQ(compare(), VERDICT_PASSED);
+        start_failing_check();
+        run(200);
+        EXPECT_EQ(compare(), VERDICT_NONE);
+}
+
+TEST(running_burst_of_syns_also_decides_a_failback)
+{
+        start_as_standby(FOLLOWED);
+        start_failing_check();
+        run(700);
+        EXPECT_EQ(compare(), VERDICT_NONE);
+        run(GAP_MS + 1);
+        EXPECT_EQ(compare(), VERDICT_INCONCLUSIVE);
+}
+
+TEST(check_that_has_ended_or_only_pings_does_not_decide_a_failback, .rows = 2)
+{
+        const bool has_ended = _i;
+        uint32_t token;
+
+        t.vips[0].comparable = has_ended;
+        start_as_standby(FOLLOWED);
+        t.hosts[0].no_pings = !has_ended;
+        t.no_pods[0] = true;
+        token = start_failing_check();
+        run(has_ended ? CHECK_MS : 200);
+        EXPECT_EQ(compare(), VERDICT_NONE);
+        reply(0, token + (has_ended ? 0 : PING));
+        EXPECT_EQ(scope()->verdict, VERDICT_PASSED);
+        EXPECT_EQ(compare(), VERDICT_NONE);
+}
+
+TEST(comparison_for_a_failback_does_not_lift_a_failure)
+{
+        start_as_standby("n1,n0,n2");
+        fail_check();
+        for (int ms = 0; ms < 2 * M_MS; ms += 100) {
+                run(100);
+                EXPECT_EQ(compare(), VERDICT_NO_FORWARDING);
+        }
+}
+
+TEST(early_verdict_that_repeats_the_last_one_is_acted_on_at_once)
+{
+        t.no_pods[0] = true;
+        start_failback_to_n0(FOLLOWED);
+        scope()->verdict = VERDICT_INCONCLUSIVE;
+        run(600);
+        t.hosts[0].silent = true; /* No reply makes n1 look at the VIP again. */
+        ck_assert(run_until(FAILOVER_YIELDING, M_MS) < GAP_MS);
+}
+
+static unsigned count_bursts(uint64_t ms)
+{
+        forget();
+        run(ms);
+        return (t.seen.syns[2] + REFERENCE_SYNS / 2) / REFERENCE_SYNS;
+}
+
+/* On a node that has just returned, kube-proxy or the Pods may still be starting. */
+TEST(burst_that_no_node_passes_is_repeated_often_early_in_each_failback)
+{
+        t.no_pods[0] = true;
+        start_as_standby("n0,n2,n1");
+        for (int failback = 0; failback < 2; failback++) {
+                set_lists("n1,n0,n2");
+                EXPECT_EQ(count_bursts(6 * FAILOVER_CHECK_PERIOD_MS), 6);
+                run(M_MS);
+                EXPECT_EQ(count_bursts(2 * M_MS), 2);
+                set_lists("n0,n2,n1");
+                run(3 * M_MS);
+        }
+}
+
+TEST(peers_hear_at_once_that_a_comparison_has_ended_the_failback_delay)
+{
+        t.conf.failback_ms = 30000;
+        start_as_standby("n1,n0,n2");
+        t.hosts[0].says.flags = OWNERSHIP_PASSED;
+        start_failing_check();
+        run(600);
+        EXPECT_EQ(tell(2).flags, OWNERSHIP_HELD);
+        t.hosts[0].silent = true; /* No reply makes n1 look at the VIP again. */
+        forget();
+        run(GAP_MS + 5);
+        EXPECT_EQ(t.seen.requests[2], 1);
+        EXPECT_EQ(t.seen.message[2].entries[0].flags, 0);
+
+        t.hosts[0].silent = false;
+        forget();
+        run(200);
+        ck_assert(t.seen.ticks < 50);
 }
 
 /* ---- SYNs that a peer sends through this node, and the reverse ---- */
@@ -631,6 +890,35 @@ TEST(later_burst_for_the_same_vip_reuses_its_entry)
         EXPECT_EQ(say(0, OWNERSHIP_STANDBY, 3, 0).flags, OWNERSHIP_PASSED);
 }
 
+TEST(tested_node_states_its_witnesses_only_during_the_burst, .rows = 2)
+{
+        const bool has_gateway = _i;
+
+        t.hosts[GATEWAY].no_pings = !has_gateway;
+        t.hosts[0].no_forwarding = true;
+        start_as_owner("n1,n0,n2");
+        say(0, OWNERSHIP_STANDBY, 3, OWNERSHIP_TEST_ME);
+        run(GAP_MS);
+        EXPECT_EQ(say(0, OWNERSHIP_STANDBY, 3, 0).flags,
+                OWNERSHIP_HEARS_HOST | (has_gateway ? OWNERSHIP_HEARS_GATEWAY : 0));
+        run(200);
+        EXPECT_EQ(tell(0).flags, 0);
+}
+
+TEST(tested_node_asks_its_witnesses_only_while_no_syn_passes_through_the_peer, .rows = 2)
+{
+        const bool passes = _i;
+
+        t.hosts[0].no_forwarding = !passes;
+        start_as_owner("n1,n0,n2");
+        for (int i = 0; i < REFERENCE_SYNS; i++) {
+                say(0, OWNERSHIP_STANDBY, 3, OWNERSHIP_TEST_ME);
+                run(GAP_MS);
+        }
+
+        EXPECT_EQ(t.seen.checks[FAILOVER_CHECK_WITNESSES], passes ? 1 : 4);
+}
+
 /* ---- VIPs that cannot be checked ---- */
 
 static size_t count_unchecked(void)
@@ -683,6 +971,17 @@ TEST(first_answer_or_removal_of_a_checked_vip_changes_no_report, .rows = 3)
         if (_i > 0)
                 set_lists("");
         ck_assert(!failover_status_changed(t.fo));
+}
+
+TEST(unchecked_vip_leaves_the_report_when_this_node_takes_it_over)
+{
+        t.no_pods[0] = true;
+        t.vips[0].comparable = false;
+        start_as_standby(FOLLOWED);
+        EXPECT_EQ(count_unchecked(), 1);
+        power_off(0);
+        run_until(FAILOVER_ACTIVE, 2000);
+        EXPECT_EQ(count_unchecked(), 0);
 }
 
 /* ---- Peers on another LAN ---- */

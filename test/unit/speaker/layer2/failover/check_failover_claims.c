@@ -139,6 +139,57 @@ TEST(claiming_ends_when_the_mute_owner_turns_out_to_make_statements)
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], 1);
 }
 
+TEST(best_claim_wins_whatever_the_rank_of_its_node)
+{
+        start_as_standby("n0,n1,n3,n2");
+        say(2, OWNERSHIP_OWNER, 7, 0);
+        say(3, OWNERSHIP_OWNER, 9, 0);
+        EXPECT_EQ(owner(), 3);
+}
+
+TEST(statement_that_a_claim_has_made_void_does_not_count)
+{
+        start_as_standby(FOLLOWED);
+        slot(2)->known = false;
+        slot(2)->role = OWNERSHIP_OWNER;
+        slot(2)->epoch = 9;
+        failover_evaluate(t.fo, vip(), t.now_ms);
+        EXPECT_EQ(owner(), 0);
+}
+
+TEST(loser_of_a_conflict_says_so_until_the_winner_has_confirmed_it, .rows = 2)
+{
+        const bool conflict = _i;
+
+        if (conflict)
+                start_as_owner(OWNED);
+        else
+                start_yielding_to_n0();
+        EXPECT_EQ(
+                say(0, OWNERSHIP_OWNER, 5, 0).flags, OWNERSHIP_YOURS | (conflict ? OWNERSHIP_STOOD_DOWN : 0));
+        run(10);
+        EXPECT_EQ(tell(0).flags, OWNERSHIP_YOURS);
+}
+
+TEST(winner_announces_once_when_a_loser_that_it_never_heard_says_so)
+{
+        start_as_owner(OWNED);
+        say(2, OWNERSHIP_STANDBY, 3, OWNERSHIP_STOOD_DOWN);
+        EXPECT_EQ(t.seen.announcements, 1);
+        tell(2);
+        EXPECT_EQ(t.seen.announcements, 1);
+}
+
+TEST(loser_of_a_conflict_claims_the_vip_again_when_the_winner_gives_it_up)
+{
+        start_as_owner(OWNED);
+        claim(0);
+        say(0, OWNERSHIP_OWNER, 5, 0);
+        EXPECT_EQ(owner(), 0);
+        say(0, OWNERSHIP_STANDBY, 5, 0);
+        ck_assert(run_until(FAILOVER_ACTIVE, 1000) < 1000);
+}
+
 /* ---- Claims against the owner ---- */
 
 TEST(claim_of_a_peer_is_settled_by_a_message_and_corrected_once, .rows = 2)
@@ -223,6 +274,7 @@ TEST(reply_of_another_host_does_not_confirm_a_claim)
         claim(FOREIGN);
         run(1000);
         EXPECT_EQ(state(), FAILOVER_ACTIVE);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_LOST], 0);
 }
 
 TEST(conflict_policy_decides_what_follows_a_foreign_claim, .rows = 3)
@@ -391,6 +443,66 @@ TEST(reply_on_another_nodes_behalf_is_no_claim, .rows = 3)
         EXPECT_EQ(peer(0)->urgent, _i > 0);
 }
 
+TEST(reply_on_another_nodes_behalf_makes_a_rechecking_owner_ask_nobody)
+{
+        start_as_owner(OWNED);
+        t.hosts[2].silent = true;
+        failover_on_stall(t.fo, t.now_ms);
+        run(10);
+        forget();
+        failover_on_claim(t.fo, 0, t.hosts[0].mac, t.hosts[2].mac, t.now_ms);
+        run(5);
+        EXPECT_EQ(state(), FAILOVER_RECHECKING);
+        EXPECT_EQ(t.seen.requests[0], 0);
+}
+
+/* A single frame may be an announcement of a peer that receives nothing. */
+TEST(one_reply_to_a_probe_wins_a_conflict_only_for_a_mute_peer, .rows = 2)
+{
+        const bool mute = _i;
+
+        t.hosts[0].speaker = mute ? SPEAKER_EARLIER : SPEAKER_CURRENT;
+        start_as_owner(OWNED);
+        lose(0);
+        claim(0);
+        run(mute ? FAILOVER_SKEW_MS : T_MS);
+        EXPECT_EQ(t.seen.probes, 1);
+        claim(0);
+        run(FAILOVER_REPLY_MS + 10);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_LOST], mute);
+}
+
+TEST(claim_of_a_peer_that_sends_but_does_not_receive_is_corrected_at_once, .rows = 4)
+{
+        const bool lost = _i & 1, sends = _i & 2;
+        struct ownership_message without_echo;
+
+        start_as_owner(OWNED);
+        if (lost)
+                lose(2);
+        without_echo = header_from(2, 0);
+        without_echo.flags = OWNERSHIP_REQUEST;
+        if (sends)
+                deliver(2, &without_echo, true);
+        claim(2);
+        EXPECT_EQ(t.seen.announcements, lost && sends);
+}
+
+TEST(winner_of_a_conflict_keeps_the_vip_while_it_replies_even_if_cordoned_or_without_pings, .rows = 2)
+{
+        start_as_owner("n1,n0");
+        t.set->vips[0].candidates->entries[1].draining = true;
+        lose(0);
+        t.hosts[0].claims = true;
+        claim(0);
+        run(2000);
+        EXPECT_EQ(owner(), 0);
+        t.hosts[0].no_pings = t.hosts[0].no_forwarding = _i;
+        EXPECT_EQ(run_until(FAILOVER_ACTIVE, 2 * M_MS), 2 * M_MS);
+        t.hosts[0].claims = false;
+        ck_assert(run_until(FAILOVER_ACTIVE, 2 * M_MS) <= M_MS);
+}
+
 /* ---- Claims that a standby hears ---- */
 
 TEST(standby_asks_a_peer_that_claims_the_vip, .rows = 3)
@@ -535,6 +647,53 @@ TEST(better_standby_tells_the_owner_that_it_wants_the_vip, .rows = 5)
         EXPECT_EQ(t.seen.message[0].entries[0].flags,
                 OWNERSHIP_YOURS | (_i == 0 || _i == 3 ? OWNERSHIP_WANTED : 0));
         EXPECT_EQ(tell(2).flags, 0);
+}
+
+TEST(offer_of_a_cut_off_owner_is_left_to_the_best_node)
+{
+        start_as_standby("n0,n2,n1");
+        t.hosts[0].says.fitness = FITNESS_CUT_OFF;
+        say(0, OWNERSHIP_OWNER, 3, OWNERSHIP_OFFER);
+        EXPECT_EQ(run_until(FAILOVER_ACTIVE, 1000), 1000);
+}
+
+TEST(owner_in_its_failback_delay_is_not_asked_for_the_vip)
+{
+        t.hosts[0].says.flags = OWNERSHIP_HELD;
+        start_as_standby(FOLLOWED);
+        EXPECT_EQ(tell(0).flags, OWNERSHIP_YOURS);
+}
+
+enum removal { STEADY_MEMBER, JUST_JOINED, DEAD_MEMBER, NEW_VIP, ACQUIRES_AGAIN, N_REMOVALS };
+
+TEST(standby_insists_only_if_the_api_has_removed_the_owner_since_the_vip_moved, .rows = N_REMOVALS)
+{
+        const bool by_memberlist = _i == JUST_JOINED || _i == DEAD_MEMBER;
+
+        if (_i == NEW_VIP) {
+                start("");
+                run(M_MS);
+        } else {
+                start_as_standby(FOLLOWED);
+        }
+        if (by_memberlist) {
+                set_status(0, FAILOVER_PEER_DEAD);
+                run(FAILOVER_SKEW_MS);
+        }
+        if (_i == JUST_JOINED)
+                set_status(0, FAILOVER_PEER_ALIVE);
+        if (_i == DEAD_MEMBER)
+                set_fitness(0, FITNESS_CUT_OFF);
+        set_lists("n1,n2");
+        if (_i == ACQUIRES_AGAIN)
+                say(0, OWNERSHIP_STANDBY, 3, 0);
+        say(0, OWNERSHIP_OWNER, 5, 0);
+
+        run(FAILOVER_REPLY_MS + 100);
+        EXPECT_EQ(tell(0).flags, OWNERSHIP_YOURS | OWNERSHIP_WANTED);
+        run(FAILOVER_REPLY_MS);
+        EXPECT_EQ(
+                tell(0).flags, OWNERSHIP_YOURS | OWNERSHIP_WANTED | (by_memberlist ? 0 : OWNERSHIP_REMOVED));
 }
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -613,6 +613,16 @@ TEST(only_recent_word_of_the_owner_restarts_the_count_of_checks, .rows = 4)
         EXPECT_EQ(peer(0)->node.rounds == 0, rows[_i].restarts);
 }
 
+TEST(question_about_a_speaker_that_is_known_to_be_silent_causes_no_request)
+{
+        start_as_owner(OWNED);
+        lose_for_long(0);
+        run(2 * HEARTBEAT_MS);
+        ask_about(peer(0)->id);
+        run(5);
+        EXPECT_EQ(t.seen.requests[0], 0);
+}
+
 /* ---- Statements name the owner ---- */
 
 TEST(proxy_names_the_owner_with_its_proof, .rows = 3)

@@ -21,16 +21,6 @@ static void start_and_relist(const char *lists)
         run(20);
 }
 
-static const uint8_t *request(unsigned lan, bool has_address, int sender)
-{
-        const struct failover_request r = { .lan = lan,
-                .lan_mac = t.hosts[1].mac,
-                .lan_address = has_address ? &t.vips[9].ip : NULL,
-                .sender = t.hosts[sender].mac };
-
-        return failover_on_request(t.fo, 0, &r, t.now_ms);
-}
-
 /* ---- RECHECKING ---- */
 
 static const struct {
@@ -200,6 +190,30 @@ TEST(status_changes_with_a_fault_and_with_its_end, .rows = 4)
                 set_lists("");
         run(10);
         EXPECT_EQ(failover_status_changed(t.fo), _i > 0);
+}
+
+TEST(owner_that_has_lost_all_peers_with_its_link_stops_answering_after_t, .rows = 2)
+{
+        const bool has_peer = _i;
+
+        start_as_owner(has_peer ? "n1,n0" : "n1");
+        lose(0);
+        set_link(0, FITNESS_NO_LINK);
+        EXPECT_NEAR(run_until(FAILOVER_RECHECKING, 2000), has_peer ? T_MS : 2000, 2);
+        set_lists("n1"); /* Memberlist has declared the peer dead. */
+        forget();
+        run(1000);
+        EXPECT_EQ(state(), has_peer ? FAILOVER_RECHECKING : FAILOVER_ACTIVE);
+        EXPECT_EQ(t.seen.n_events, 0);
+}
+
+TEST(missing_link_counts_at_once_just_after_boot)
+{
+        t.now_ms = 1;
+        t.links[0].fitness = FITNESS_NO_LINK;
+        start(SECOND);
+        run(10);
+        EXPECT_EQ(tell(0).fitness, FITNESS_NO_LINK);
 }
 
 /* ---- The failback delay ---- */
@@ -416,6 +430,22 @@ TEST(endless_delay_does_not_choose_the_successor_of_an_unfit_owner, .rows = 4)
                 EXPECT_EQ(successor(), _i == 0 ? 0 : 2);
 }
 
+TEST(failback_delay_does_not_choose_the_successor_of_an_owner_that_shuts_down, .rows = 2)
+{
+        t.conf.failback_ms = DELAY_MS;
+        start_as_standby(SECOND);
+        t.hosts[0].flags = _i ? OWNERSHIP_RESTARTING : 0;
+        set_fitness(0, _i ? FITNESS_FIT : FITNESS_LEAVING);
+        EXPECT_EQ(failover_get_order(t.fo, vip()).ahead, 0);
+}
+
+TEST(node_that_is_less_fit_than_the_owner_makes_no_comparison_for_a_failback)
+{
+        t.links[0].fitness = FITNESS_OFF_SUBNET;
+        start_as_standby("n1,n0");
+        ck_assert(!peer(0)->scopes[0].decides_failback);
+}
+
 /* ---- Choosing a successor ---- */
 
 TEST(failback_waits_for_a_still_better_node_that_is_in_its_delay, .rows = 7)
@@ -521,6 +551,35 @@ TEST(second_offer_waits_until_the_first_is_withdrawn_or_its_node_is_lost, .rows 
         EXPECT_EQ(successor(), 2);
         EXPECT_EQ(t.seen.message[2].entries[0].flags, OWNERSHIP_OFFER);
         EXPECT_EQ(t.seen.message[0].entries[0].flags, 0);
+}
+
+TEST(node_that_has_shown_that_it_serves_better_needs_no_second_comparison)
+{
+        t.hosts[0].no_forwarding = true;
+        t.hosts[0].says.flags = OWNERSHIP_BETTER;
+        start_and_relist(SECOND);
+        EXPECT_EQ(successor(), 0);
+}
+
+TEST(of_the_unfit_owners_only_one_that_is_cut_off_compares_its_successor, .rows = 3)
+{
+        static const struct {
+                uint16_t stated_by_n3;
+                bool n0_forwards;
+                int successor;
+        } rows[] = { { OWNERSHIP_WANTED, true, 0 }, { OWNERSHIP_WANTED, false, -1 },
+                { OWNERSHIP_FAILED, false, 0 } };
+
+        start_as_owner(OWNED);
+        t.no_api = true;
+        t.hosts[0].no_forwarding = !rows[_i].n0_forwards;
+        t.hosts[0].says.flags = OWNERSHIP_PASSED;
+        t.hosts[3].says.fitness = FITNESS_CUT_OFF;
+        say(3, OWNERSHIP_STANDBY, 3, OWNERSHIP_YOURS | rows[_i].stated_by_n3);
+        run(20);
+        EXPECT_EQ(successor(), rows[_i].successor);
+        run(2000);
+        EXPECT_EQ(successor(), rows[_i].successor);
 }
 
 /* ---- YIELDING ---- */
@@ -640,11 +699,11 @@ TEST(owner_states_whether_a_standby_could_answer_its_clients, .rows = 5)
 
         t.links[0].ambiguous = rows[_i].ambiguous;
         start_as_owner(OWNED);
-        ck_assert(request(rows[_i].lan, rows[_i].has_address, FOREIGN) == t.hosts[1].mac);
+        ck_assert(ask_for_vip(rows[_i].lan, rows[_i].has_address, FOREIGN) == t.hosts[1].mac);
         run(5);
         EXPECT_EQ(tell(0).flags, rows[_i].flags);
         /* Further requests are the common case, and must cost nothing. */
-        request(rows[_i].lan, rows[_i].has_address, FOREIGN);
+        ask_for_vip(rows[_i].lan, rows[_i].has_address, FOREIGN);
         ck_assert(failover_deadline(t.fo) > t.now_ms);
 }
 
@@ -661,10 +720,22 @@ TEST(request_from_this_node_or_for_another_is_not_from_its_client, .rows = 3)
         }
 
         if (_i == 0)
-                ck_assert(request(LAN, true, SELF) == t.hosts[SELF].mac);
+                ck_assert(ask_for_vip(LAN, true, SELF) == t.hosts[SELF].mac);
         else
-                ck_assert(request(LAN, true, FOREIGN) == (_i == 2 ? slot(0)->mac : NULL));
+                ck_assert(ask_for_vip(LAN, true, FOREIGN) == (_i == 2 ? slot(0)->mac : NULL));
         ck_assert(!vip()->tenure.seen);
+}
+
+TEST(client_on_the_vips_link_counts_after_one_on_another_interface)
+{
+        t.links[0].ambiguous = true;
+        start_as_owner(OWNED);
+        ask_for_vip(2, true, FOREIGN);
+        run(5);
+        ask_for_vip(LAN, true, FOREIGN);
+        run(5);
+        EXPECT_EQ(tell(0).flags, 0);
+        EXPECT_EQ(t.seen.n_events, 0);
 }
 
 /* ---- Cut off ---- */
@@ -726,6 +797,21 @@ TEST(api_server_is_asked_once_at_a_time_and_an_old_answer_does_not_count)
         EXPECT_EQ(t.seen.api_checks, 2);
 }
 
+TEST(node_whose_last_message_was_a_datagram_is_not_cut_off)
+{
+        t.conf.failover_ms = 3000; /* A frame then counts as recent for longer than M. */
+        start_as_owner("n1");
+        t.no_api = t.hosts[0].no_udp = true;
+        tell(0);
+        run(10);
+        t.hosts[0].no_udp = false;
+        tell(0);
+        run(M_MS + 500);
+        failover_on_links(t.fo);
+        run(10);
+        EXPECT_EQ(vip()->fitness, FITNESS_FIT);
+}
+
 /* ---- Returning nodes ---- */
 
 TEST(returning_node_waits_while_a_better_one_is_less_fit, .rows = 2)
@@ -747,6 +833,34 @@ TEST(failback_delay_does_not_choose_the_successor_of_a_removed_owner, .rows = 2)
         set_lists("n1,n2");
         run(1);
         EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i);
+}
+
+TEST(returning_node_waits_while_one_that_may_be_better_is_missing_or_has_just_joined, .rows = 4)
+{
+        static const struct {
+                const char *list;
+                bool silent, dead, rejoins, claims;
+                uint64_t wait_ms;
+        } rows[] = {
+                { "n0,n2,n1", .silent = true, .wait_ms = M_MS },
+                { "n2,n1", .dead = true, .wait_ms = M_MS },
+                { "n2,n1", .dead = true, .claims = true, .wait_ms = M_MS },
+                { "n2,n1", .dead = true, .rejoins = true, .wait_ms = FAILOVER_RETRY_MS },
+        };
+
+        start_as_owner("n1");
+        if (rows[_i].silent)
+                lose(0);
+        if (rows[_i].dead)
+                set_status(0, FAILOVER_PEER_DEAD);
+        if (rows[_i].claims)
+                say(0, OWNERSHIP_CLAIMING, 0, 0);
+        if (rows[_i].rejoins)
+                set_status(0, FAILOVER_PEER_ALIVE);
+        peer(2)->returned_ms = t.now_ms;
+        set_lists(rows[_i].list);
+        EXPECT_NEAR(run_until(FAILOVER_YIELDING, 2 * M_MS), rows[_i].wait_ms, FAILOVER_REPLY_MS + 10);
+        EXPECT_EQ(successor(), 2);
 }
 
 /* ---- An owner that is out of touch ---- */
@@ -781,6 +895,22 @@ TEST(claim_from_a_peers_other_subnet_is_no_conflict, .rows = 5)
         claim(0);
         run(2 * T_MS);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_LOST], _i != 0);
+}
+
+TEST(claim_from_the_vips_subnet_is_a_conflict_even_if_the_peer_has_another_subnet)
+{
+        static const struct ip_prefix on = { { IP_V4, { 10 } }, 8 }, off = { { IP_V4, { 172 } }, 8 };
+        struct node_meta_link links[] = { { "eth0", { 0 }, true, false, &on, 1 },
+                { "eth1", { 6 }, true, false, &off, 1 } };
+
+        memcpy(links[0].mac, t.hosts[0].mac, 6);
+        t.hosts[0].meta = (struct node_meta){ .links = links, .n_links = 2 };
+        start_as_owner("n1");
+        lose(0);
+        t.hosts[0].claims = true;
+        claim(0);
+        run(2 * T_MS);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_LOST], 1);
 }
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);

@@ -165,6 +165,16 @@ TEST(path_whose_vip_has_gone_or_moved_proves_nothing, .rows = 2)
         EXPECT_EQ(peer(0)->node.rounds, 0);
 }
 
+TEST(explored_owner_needs_no_more_rounds_of_pings)
+{
+        uint64_t pinged_ms;
+
+        start_without_forwarding_check(FIRST);
+        pinged_ms = peer(0)->pinged_ms;
+        run(M_MS);
+        EXPECT_EQ(peer(0)->pinged_ms, pinged_ms);
+}
+
 /* ---- Probes ---- */
 
 TEST(owner_is_probed_only_if_a_reply_would_show_that_its_silent_speaker_runs, .rows = 7)
@@ -229,6 +239,56 @@ TEST(owner_counts_as_impersonated_while_decoys_are_answered, .rows = 3)
         while (t.seen.decoys < 2)
                 run(1);
         EXPECT_EQ(peer(0)->decoy.score, 6);
+}
+
+/* The hosts 5 and 6 stand for two interfaces of n0 without an address, of which only the second is up. */
+TEST(owners_interface_without_an_address_is_probed_if_the_clients_may_be_there, .rows = 4)
+{
+        static const struct {
+                bool ambiguous, down, no_meta;
+                int target;
+        } rows[] = { { false, false, false, 0 }, { true, false, false, 6 }, { true, true, false, 6 },
+                { true, false, true, 0 } };
+        static const struct ip_prefix subnet = { { IP_V4, { 10 } }, 8 };
+        struct node_meta_link links[] = { { "eth0", { 0 }, true, false, &subnet, 1 }, { .name = "eth1" },
+                { .name = "eth2", .up = true } };
+
+        memcpy(links[0].mac, t.hosts[0].mac, 6);
+        memcpy(links[1].mac, t.hosts[5].mac, 6);
+        memcpy(links[2].mac, t.hosts[6].mac, 6);
+        t.hosts[0].meta = (struct node_meta){ .links = links, .n_links = ARRAY_LEN(links) };
+        t.links[0].ambiguous = rows[_i].ambiguous;
+        start_without_forwarding_check(FIRST);
+        if (rows[_i].no_meta)
+                free(TAKE(peer(0)->meta));
+        if (rows[_i].down)
+                power_off(0);
+        else
+                fall_silent(0);
+        run(T_MS - 10);
+        ck_assert(t.seen.probes_to[rows[_i].target] >= 3);
+        EXPECT_EQ(t.seen.probes_to[rows[_i].target], t.seen.probes - t.seen.decoys);
+}
+
+TEST(another_standby_is_probed_once_a_second_until_it_replies, .rows = 4)
+{
+        static const struct {
+                bool replies, proxies, lost;
+                unsigned to_n2, to_n3;
+        } rows[] = { { .to_n2 = 3 }, { .replies = true, .to_n2 = 1 }, { .proxies = true, .to_n3 = 3 },
+                { .lost = true, .to_n3 = 3 } };
+
+        start_without_forwarding_check("n0,n1,n2,n3");
+        t.hosts[0].claims = true;
+        t.hosts[2].claims = rows[_i].replies;
+        if (rows[_i].proxies)
+                say(2, OWNERSHIP_PROXY, 3, 0);
+        if (rows[_i].lost)
+                lose(2);
+        fall_silent(0);
+        run(3300);
+        EXPECT_EQ(t.seen.probes_to[2], rows[_i].to_n2);
+        EXPECT_EQ(t.seen.probes_to[3], rows[_i].to_n3);
 }
 
 /* ---- Witnesses ---- */
@@ -313,6 +373,26 @@ TEST(nothing_counts_as_recent_just_after_boot)
         reply(GATEWAY, 0);
         ck_assert(!failover_peer_has_failed(peer(2), t.now_ms));
         ck_assert(t.fo->connected_ms != t.now_ms);
+}
+
+TEST(lost_peer_is_asked_at_once_when_the_gateway_returns, .rows = 3)
+{
+        static const struct {
+                bool answered_before, answers;
+                unsigned requests;
+        } rows[] = { { false, true, 1 }, { true, true, 0 }, { false, false, 0 } };
+
+        start_without_forwarding_check(FIRST);
+        lose_for_long(2);
+        t.hosts[GATEWAY].no_pings = !rows[_i].answered_before;
+        failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
+        run(5);
+
+        forget();
+        t.hosts[GATEWAY].no_pings = !rows[_i].answers;
+        failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
+        run(5);
+        EXPECT_EQ(t.seen.requests[2], rows[_i].requests);
 }
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);

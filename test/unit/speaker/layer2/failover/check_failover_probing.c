@@ -130,6 +130,22 @@ TEST(vip_that_its_owner_has_dropped_is_taken_only_by_a_node_that_is_up_to_date, 
         EXPECT_EQ(t.seen.event.cause, FAILOVER_CAUSE_HANDOVER);
 }
 
+TEST(former_owner_that_restarts_is_waited_for_until_it_states_again)
+{
+        struct ownership_message m;
+
+        start_as_standby(BEST);
+        t.hosts[0].says.fitness = FITNESS_UNKNOWN_VIP;
+        say(0, OWNERSHIP_STANDBY, 0, 0);
+        run(FAILOVER_SKEW_MS - 100);
+        t.hosts[0].session++;
+        m = request_from(0);
+        m.n_entries = 0;
+        deliver(0, &m, true);
+        t.hosts[0].silent = true;
+        EXPECT_NEAR(run_until(FAILOVER_PROBING, 1000), T_MS / 2, 5);
+}
+
 /* ---- The probes ---- */
 
 static const struct {
@@ -370,6 +386,65 @@ TEST(unknown_host_is_foreign_if_the_mute_owner_runs)
         EXPECT_EQ(t.seen.event.type, FAILOVER_EVENT_CONFLICT);
 }
 
+TEST(running_mute_owner_is_not_pinged)
+{
+        start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+        run(M_MS);
+        EXPECT_EQ(t.seen.pings[0] + t.seen.syns[0], 0);
+        EXPECT_EQ(peer(0)->node.ping_ms, 0);
+}
+
+TEST(mute_owner_that_has_never_claimed_the_vip_is_replaced_after_t)
+{
+        uint64_t start_ms;
+
+        t.hosts[0].speaker = SPEAKER_EARLIER;
+        start("n0,n1");
+        run(M_MS);
+        start_ms = t.now_ms;
+        miss_fast_pings(0, 2 * M_MS);
+        EXPECT_NEAR(t.now_ms - start_ms, T_MS, 100);
+}
+
+TEST(mute_owner_that_memberlist_has_declared_dead_is_replaced_without_a_witness)
+{
+        t.hosts[GATEWAY].no_pings = t.hosts[NEIGHBOR].no_pings = t.hosts[0].no_pings =
+                t.hosts[0].no_forwarding = true;
+        start_behind_mute_owner(SPEAKER_EARLIER, "n0,n1");
+        t.hosts[0].claims = true;
+        set_status(0, FAILOVER_PEER_DEAD);
+        miss_fast_pings(0, 1500);
+        EXPECT_EQ(state(), FAILOVER_BLOCKED);
+        t.hosts[0].claims = false;
+        miss_fast_pings(0, 1500);
+        EXPECT_EQ(state(), FAILOVER_ACTIVE);
+        ck_assert(t.seen.checks[FAILOVER_CHECK_WITNESSES] <= 1);
+}
+
+TEST(change_in_the_api_takes_the_vip_from_a_mute_owner_without_a_witness, .rows = 2)
+{
+        t.hosts[GATEWAY].no_pings = t.hosts[NEIGHBOR].no_pings = t.hosts[0].no_pings =
+                t.hosts[0].no_forwarding = true;
+        start_behind_mute_owner(SPEAKER_EARLIER, "n0,n1");
+        miss_fast_pings(0, 200); /* It is late, but not lost. */
+        set_lists(_i ? "n1" : "n1,n0");
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 1000), QUICK_MS, 3);
+        EXPECT_EQ(t.seen.event.move, _i ? FAILOVER_MOVE_INELIGIBLE : FAILOVER_MOVE_PREFERRED);
+}
+
+TEST(mute_owner_that_is_about_to_stop_gets_no_self_test)
+{
+        const char *name;
+
+        start_behind_mute_owner(SPEAKER_EARLIER, "n0,n1");
+        ck_assert(failover_should_selftest(t.fo, 0, &name));
+        t.hosts[2].silent = true;
+        set_lists(BEST);
+        run(10);
+        EXPECT_EQ(state(), FAILOVER_BACKUP);
+        ck_assert(!failover_should_selftest(t.fo, 0, &name));
+}
+
 /* ---- Replies to the probes ---- */
 
 TEST(saved_vip_is_verified_at_once_and_never_announced_against_a_host, .rows = 2)
@@ -554,6 +629,46 @@ TEST(saved_vip_that_a_peer_owns_is_reported_once, .rows = 3)
         }
 
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], _i == 0);
+}
+
+TEST(another_host_that_answers_during_a_block_is_verified_anew, .rows = 2)
+{
+        const int other = _i ? 3 : NEIGHBOR;
+        struct failover_blocked_vip blocked;
+
+        t.hosts[3].speaker = SPEAKER_EARLIER;
+        start_blocked_by(FOREIGN, BEST);
+        set_status(3, FAILOVER_PEER_DEAD);
+        t.hosts[FOREIGN].claims = false;
+        t.hosts[other].claims = true;
+        ck_assert(run_until(FAILOVER_VERIFYING, 3000) < 3000);
+        EXPECT_EQ(failover_get_blocked(t.fo, &blocked, 1), 1);
+        EXPECT_EQ(node_number(blocked.node), _i ? 3 : -1);
+        ck_assert(!blocked.foreign && !blocked.first_use);
+}
+
+/* Without memberlist, any host that answers may be a speaker that is about to stop. */
+TEST(host_that_blocked_the_vip_earlier_is_judged_anew)
+{
+        t.conf.use_memberlist = false;
+        start_blocked_by(FOREIGN, "n1");
+        set_link(0, FITNESS_NO_LINK);
+        run(10);
+        forget();
+        set_link(LAN, FITNESS_FIT);
+        run(FAILOVER_SKEW_MS - 100);
+        EXPECT_EQ(t.seen.n_events, 0);
+}
+
+TEST(speaker_is_no_conflict_for_a_vip_that_is_only_probed)
+{
+        t.vips[0].probe_only = true;
+        t.hosts[3].speaker = SPEAKER_EARLIER;
+        t.hosts[3].claims = true;
+        start("n1");
+        run(M_MS);
+        EXPECT_EQ(t.seen.probes, FAILOVER_CONFLICT_PROBES);
+        EXPECT_EQ(t.seen.n_events, 0);
 }
 
 /* ---- Verifying ---- */

@@ -2,6 +2,7 @@
 /* Tests the bookkeeping of the failover state machine: peers, deadlines, limits and the queries. */
 #include "test/lib/speaker/failover_script.h"
 #include <errno.h>
+#include <malloc.h>
 
 #define OWNED "n1,n0,n2"
 #define FIRST "n0,n1,n2"
@@ -143,6 +144,27 @@ TEST(mute_speaker_may_run_until_shortly_after_it_has_gone, .rows = 4)
                 set_status(7, FAILOVER_PEER_DEAD); /* Nothing is known about its speaker. */
         run(_i == 2 ? FAILOVER_SKEW_MS : 1);
         EXPECT_EQ(failover_has_mute_peers(t.fo, t.now_ms), _i < 2);
+}
+
+TEST(mac_address_of_an_unknown_node_is_ignored)
+{
+        start("");
+        set_status(3, FAILOVER_PEER_DEAD);
+        failover_add_peer_macs(t.fo, "n7", &t.hosts[3].mac, 1);
+        ck_assert(failover_peer_by_mac(t.fo, t.hosts[3].mac) == peer(3));
+}
+
+/* Under ASan mallinfo2() counts nothing, and LeakSanitizer makes this check. */
+TEST(freeing_the_state_machine_returns_its_memory)
+{
+        const size_t before = mallinfo2().uordblks;
+
+        for (int i = 0; i < 20; i++) {
+                start(OWNED);
+                teardown();
+        }
+
+        ck_assert_uint_lt(mallinfo2().uordblks, before + 10 * sizeof(struct failover));
 }
 
 /* ---- Limits ---- */
@@ -323,6 +345,29 @@ TEST(verdict_that_is_reached_during_a_tick_is_acted_on_at_once)
         set_lists("n0,n1");
         run(10);
         EXPECT_NEAR(run_until(FAILOVER_YIELDING, 3000), 2 * FAILOVER_REPLY_MS + 20, 10);
+}
+
+static void get_no_link(void *ctx UNUSED, size_t v UNUSED, struct failover_link *ret)
+{
+        *ret = (struct failover_link){ .fitness = FITNESS_NO_LINK };
+}
+
+TEST(last_block_has_no_size_limit)
+{
+        const uint32_t n = BLOCKS_MAX * BLOCK_VIPS + 1;
+        struct desired *d;
+
+        t.conf.get_link = get_no_link;
+        start("");
+        d = new_set();
+        for (uint32_t i = 0; i < n; i++)
+                put_vip(d,
+                        &(struct desired_vip){
+                                .ip = { IP_V4, { 10, (uint8_t)(i >> 16), (uint8_t)(i >> 8), (uint8_t)i } } });
+        desired_seal(d);
+        desired_sets_apply(&t.set, d, t.fo, t.now_ms);
+        run(1);
+        EXPECT_EQ(vip()[n - 1].fitness, FITNESS_NO_LINK);
 }
 
 /* ---- Queries ---- */

@@ -70,6 +70,8 @@ static const struct {
         { "only ARP replies", { .ping_ms = 1, .claim_ms = NOW, .rounds = 6 }, NOW - 800, LIVENESS_DOWN },
         { "it has won a conflict", { .ping_ms = 1, .contested_ms = NOW - 799, .rounds = 6 }, 2,
                 LIVENESS_UNKNOWN },
+        { "it has not replied since it fell silent", { .ping_ms = 1, .contested_ms = NOW - 500, .rounds = 6 },
+                NOW - 400, LIVENESS_SILENT },
         { "it has not replied for T since", { .ping_ms = 1, .contested_ms = NOW - 800, .rounds = 6 }, 2,
                 LIVENESS_DOWN },
 };

@@ -2,6 +2,8 @@
 /* Tests the encoding of ownership messages. */
 #include <errno.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "speaker/layer2/failover/message.h"
 #include "test/lib/unit.h"
@@ -159,6 +161,42 @@ TEST(owners_without_room_are_left_out)
         memset(m.owners[1].node, 'n', OWNERSHIP_NAME_MAX);
         ck_assert_int_eq(ownership_decode(&m, bytes, ownership_encode(bytes, &m)), 0);
         ck_assert_int_eq(m.n_owners, 1);
+}
+
+TEST(high_flags_without_room_are_left_out)
+{
+        struct ownership_message m = { .n_entries = OWNERSHIP_ENTRIES_MAX };
+        uint8_t bytes[2 * OWNERSHIP_MESSAGE_MAX];
+
+        memset(m.node, 'n', OWNERSHIP_NAME_MAX);
+        for (size_t i = 0; i < m.n_entries; i++)
+                m.entries[i] = sample.entries[1];
+        m.entries[0].flags |= OWNERSHIP_BETTER;
+        ck_assert_int_eq(ownership_encode(bytes, &m), OWNERSHIP_MESSAGE_MAX);
+}
+
+TEST(high_flags_count_only_if_all_have_arrived, .rows = 2)
+{
+        const size_t missing = _i;
+        struct ownership_message m = sample;
+        uint8_t bytes[OWNERSHIP_MESSAGE_MAX];
+
+        m.entries[0].flags = OWNERSHIP_BETTER;
+        ck_assert_int_eq(ownership_decode(&m, bytes, ownership_encode(bytes, &m) - missing), 0);
+        ck_assert_int_eq(m.entries[0].flags, missing ? 0 : OWNERSHIP_BETTER);
+}
+
+TEST(no_byte_after_a_truncated_message_is_read)
+{
+        const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+        uint8_t *pages = mmap(NULL, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        struct ownership_message m;
+
+        ck_assert(pages != MAP_FAILED);
+        ck_assert_int_eq(mprotect(pages + page, page, PROT_NONE), 0);
+        for (size_t n = 0; n < GOLDEN_LEN; n++)
+                ck_assert_int_eq(ownership_decode(&m, memcpy(pages + page - n, golden, n), n), -EBADMSG);
+        ck_assert_int_eq(munmap(pages, 2 * page), 0);
 }
 
 UNIT_MAIN(.timeout_s = 60);
