@@ -35,7 +35,8 @@ static int run_case(char *program, char *request, FILE *replies)
         argv[1] = strtok_r(rest, " \n", &rest);
         argv[2] = strtok_r(NULL, " \n", &rest);
         (void)setenv("CASE", argv[1], 1);
-        (void)setitimer(ITIMER_PROF, &(struct itimerval){ .it_value = { ms / 1000, ms % 1000 * 1000 } }, NULL);
+        (void)setitimer(
+                ITIMER_PROF, &(struct itimerval){ .it_value = { ms / 1000, ms % 1000 * 1000 } }, NULL);
         status = __real_main(argv[2] ? 3 : 1, argv);
         for (unsigned i = 0; mutant_active == MUTANTS_MAX && i < MUTANTS_MAX; i++)
                 if (mutant_reached[i])
@@ -68,8 +69,8 @@ static int serve(char *program)
                         _exit(run_case(program, request, replies));
                 if (child < 0 || wait4(child, &status, 0, &usage) != child)
                         return 1;
-                (void)fprintf(
-                        replies, "%d %ld\n", status, microseconds(usage.ru_utime) + microseconds(usage.ru_stime));
+                (void)fprintf(replies, "%d %ld\n", status,
+                        microseconds(usage.ru_utime) + microseconds(usage.ru_stime));
                 (void)fflush(replies);
         }
         return 0;

@@ -3,9 +3,11 @@
 # before speaker.a and so replace its members.
 M       := $(BUILD)/mutation
 MUTATED := $(patsubst %.c,%.o,$(wildcard $(M)/src/speaker/layer2/failover/*.c)) $(O)/test/mutation/mutant.o
+# The gate runs the tests under UBSan. These checks of it cost little, and need no library.
+TRAPS   := -fsanitize=bounds,shift -fsanitize-undefined-trap-on-error
 
 $(M)/src/%.o: $(M)/src/%.c $(O)/flags
-	$(Q)$(CCACHE) $(CC) -iquote $(M)/src $(CCALL) -O1 -g0 -w -include test/mutation/mutant.h -MMD -MP -c -o $@ $<
+	$(Q)$(CCACHE) $(CC) -iquote $(M)/src $(CCALL) $(TRAPS) -O1 -g0 -w -include test/mutation/mutant.h -MMD -MP -c -o $@ $<
 # Without keys.o a test does not load OpenSSL, which takes longer than most cases.
 $(M)/check_%: $$(call unit_object,check_$$*) $(MUTATED) $(filter-out %/keys.o,$(HOOKS)) \
 		$(O)/test.a $(O)/speaker.a $(O)/common.a
