@@ -48,6 +48,7 @@ size_t fitness_order(const struct fitness_candidate *candidates, size_t n, size_
         size_t count = 0, first = 0;
         bool preceded = false;
 
+        assert(owner < n || owner == SIZE_MAX);
         for (size_t i = 0; i < n; i++) {
                 const struct fitness_candidate *c = &candidates[i];
                 size_t at = count;

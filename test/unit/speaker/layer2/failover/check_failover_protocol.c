@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests that old, misdirected and forged packets move nothing, that only the listed transitions are allowed,
- * and that the state machine survives allocation failures. */
+/* Tests that old, misdirected and forged packets move nothing, and that only the listed transitions are
+ * allowed. */
 #include <errno.h>
 #include <string.h>
 
