@@ -105,7 +105,10 @@ class TestEveryNetwork:
             seen = lab.observe(cut_off)
         finally:
             lab.set_forwarding(lab.owner, True)
+        # Without an address on the clients' VLAN, no standby can prove that the owner is down there. It waits as long as MetalLB does.
+        has_proof = lab.network.vlan not in ("link-local", "nothing")
+        earliest, latest, cause = (FAILOVER_S / 2, 2 * FAILOVER_S, "nodeDown") if has_proof else (4.5, 7, "speakerDown")
         for ip, replies in seen.items():
-            assert lab.kernels_reply_for(ip) or FAILOVER_S / 2 < replies.gap < 2 * FAILOVER_S
-        lab.wait("the move is reported", lambda: (lab.owner.name, "nodeDown") in lab.moves())
+            assert lab.kernels_reply_for(ip) or earliest < replies.gap < latest
+        lab.wait("the move is reported", lambda: (lab.owner.name, cause) in lab.moves())
         lab.wait_served_by(lab.owner)
