@@ -17,7 +17,7 @@ PAGES = sorted(p for pattern in ("*.md", "docs/*.md", "charts/*/*.md") for p in 
 FENCE = re.compile(r"^```.*?^```$", re.M | re.S)
 API = (ROOT / "docs/api.md").read_text()
 C_TOKEN = re.compile(r"""("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])')|/\*.*?\*/""", re.S)
-SETS_REASONS = re.compile(r'events_record\(|add_event\(|[.>]reason = "[A-Z]|#define \w*REASON\w* +"')
+SETS_REASONS = re.compile(r'events_record\(|add_event\(|condition_reason\(const|[.>]reason = "[A-Z]|#define \w*REASON\w* +"')
 # Calls whose string arguments are log fields, JSON keys or comparisons.
 OTHER_CALLS = re.compile(r'\b(?:add_log|F_STR|json_\w+|strcmp|strstr)\((?:"(?:\\.|[^"\\])*"|[^()"]|\([^()]*\))*')
 NOT_REASONS = {"True", "False", "Unknown", "Service", "Pod", "Node", "IPAddressPool", "L2Advertisement", "BGPPeer", "BGPAdvertisement",
