@@ -2,13 +2,13 @@ apiVersion: v2
 name: metallb
 description: metallb-c, an independent load balancer for bare-metal Kubernetes that is compatible with the layer 2 mode of MetalLB
 type: application
-version: 1.0.0
-appVersion: v1.0.0
+version: 1.1.0
+appVersion: v1.1.0
 kubeVersion: ">= 1.25.0-0"
 keywords: [load-balancer, bare-metal, layer2, arp, ndp, metallb]
 dependencies:
   - name: crds
-    version: 1.0.0
+    version: 1.1.0
     condition: crds.enabled
 # Keep this key last: publishing appends artifacthub.io/images, which templates/_images.tpl reads.
 annotations:
