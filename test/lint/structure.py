@@ -15,15 +15,18 @@ TOP_COMMENT = re.compile(r"/\* SPDX.*\n(#pragma once\n)?/\* ")
 
 CORE = ("common/runtime", "common/api")
 KUBE = ("common/kube", "common/kube/config")
-COMMON = (*CORE, *KUBE, "common/http", "common/ipam", "common/eligibility", "common/election", "common/diagnose")
+COMMON = (*CORE, *KUBE, "common/http", "common/ipam", "common/eligibility", "common/election", "common/bgp", "common/diagnose")
 CONTROLLER = ("controller/service", "controller/status", "controller/webhook", "controller/leader", "controller/tasks",
               "controller/deadnode")
 L2 = "speaker/layer2"
+BGP = "speaker/bgp"
 MEMBERLIST = (f"{L2}/memberlist", f"{L2}/memberlist/swim", f"{L2}/memberlist/wire")
 # What every announcer may use. None of it may include a protocol's folder.
 NEUTRAL = (*CORE, *KUBE, "common/eligibility", "speaker/view", "speaker/status")
 ANNOUNCER_API = tuple(f"speaker/control/{name}.h" for name in ("announcer", "config_errors", "pod_proof", "pod_reader"))
 DIAGNOSE_L2_API = "common/diagnose/layer2/layer2.h"
+DIAGNOSE_BGP_API = "common/diagnose/bgp/bgp.h"
+TRANSPORT_API = f"{BGP}/transport/thread.h"
 DATAPLANE_API = f"{L2}/dataplane/thread.h"
 
 # The folders and single headers that each folder may include, besides itself and common/base. A key that names a file adds to
@@ -38,13 +41,15 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "common/ipam": CORE,
     "common/eligibility": CORE,
     "common/election": (*CORE, "common/eligibility"),
-    "common/diagnose": (*CORE, "common/ipam", "common/eligibility", "common/election", DIAGNOSE_L2_API),
+    "common/bgp": (*CORE, "common/eligibility"),
+    "common/diagnose": (*CORE, "common/ipam", "common/eligibility", "common/election", "common/bgp", DIAGNOSE_L2_API, DIAGNOSE_BGP_API),
+    "common/diagnose/bgp": (*CORE, "common/ipam", "common/eligibility", "common/bgp", "common/diagnose"),
     "common/diagnose/layer2": (*CORE, "common/ipam", "common/eligibility", "common/election", "common/diagnose"),
 
     "cli": (*COMMON, "cli/commands", "cli/input", "cli/bug_report"),
     "cli/input": (*COMMON, "cli/commands", "cli/bug_report"),
     "cli/bug_report": (*COMMON, "cli/commands"),
-    "cli/commands": (*COMMON, DIAGNOSE_L2_API),
+    "cli/commands": (*COMMON, DIAGNOSE_L2_API, DIAGNOSE_BGP_API),
 
     "controller": (*COMMON, *CONTROLLER),
     "controller/main.c": ("cli/cli.h",),
@@ -55,8 +60,8 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "controller/tasks": COMMON,
     "controller/deadnode": COMMON,
 
-    "speaker": CORE,
-    "speaker/main.c": ("common/http", "speaker/control/loop.h", f"{L2}/layer2.h"),
+    "speaker": (*CORE, "common/bgp/mode.h"),
+    "speaker/main.c": ("common/http", "speaker/control/loop.h", f"{L2}/layer2.h", f"{BGP}/control/announcer.h"),
     "speaker/options.h": (f"{L2}/failover/failover.h",),
     "speaker/options.c": (f"{L2}/net/frame_limit.h",),
     "speaker/control": NEUTRAL,
@@ -76,6 +81,15 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     f"{L2}/memberlist": (*CORE, *MEMBERLIST),
     f"{L2}/memberlist/swim": (*CORE, f"{L2}/memberlist/wire"),
     f"{L2}/memberlist/wire": CORE,
+
+    f"{BGP}/control": (*NEUTRAL, *ANNOUNCER_API, "common/bgp", f"{BGP}/shared", f"{BGP}/status", TRANSPORT_API),
+    f"{BGP}/status": (*NEUTRAL, "common/bgp", f"{BGP}/shared"),
+    f"{BGP}/transport": (*CORE, f"{BGP}/shared", f"{BGP}/session", f"{BGP}/wire", f"{BGP}/bfd", f"{BGP}/net"),
+    f"{BGP}/session": (*CORE, f"{BGP}/shared", f"{BGP}/wire"),
+    f"{BGP}/wire": (*CORE, f"{BGP}/shared"),
+    f"{BGP}/bfd": (*CORE, f"{BGP}/shared", f"{BGP}/net"),
+    f"{BGP}/net": CORE,
+    f"{BGP}/shared": CORE,
 }
 
 
@@ -146,5 +160,5 @@ def check_parts() -> list[str]:
     """Each Python test file runs in a part of `make test-all`."""
     listed = (ROOT / "test/run.py").read_text()
     return [f"{rel(p)}: no part of test/run.py names it" for p in sources(".py") if p.name.startswith("test_")
-            and p.parent.name not in ("cluster", "platforms", "release") and f'"{p.stem.removeprefix("test_")}"' not in listed
+            and p.parent.name not in ("bgp", "cluster", "platforms", "release") and f'"{p.stem.removeprefix("test_")}"' not in listed
             and rel(p) not in listed]
