@@ -72,6 +72,12 @@ static const struct flag_def defs[] = {
         FLAG_INT("self-test-interval", struct speaker_options, selftest_s, "60", NULL, 0, 86400,
                 "Seconds between probes that check whether only the elected node answers for an IP. 0 "
                 "disables them."),
+        FLAG_BOOL("bgp", struct speaker_options, bgp, "true", NULL,
+                "Announce Services to BGPPeers. If false, the speaker reads no BGP resource. METALLB_BGP_TYPE "
+                "selects the MetalLB mode whose defaults apply: native, frr or frr-k8s."),
+        FLAG_BOOL("bgp-graceful-restart", struct speaker_options, bgp_graceful_restart, "true", NULL,
+                "Ask routers to keep this node's routes for 30 s while its speaker restarts. Applies to "
+                "BGPPeers that do not set enableGracefulRestart."),
         FLAG_STRING("ml-bindaddr", struct speaker_options, ml_bind_addr, "", "METALLB_ML_BIND_ADDR",
                 "IP address on which memberlist listens. With 0.0.0.0, the speaker advertises "
                 "METALLB_HOST."),

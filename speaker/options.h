@@ -20,7 +20,7 @@ struct speaker_options { /* The strings point into argv and the environment, and
         const char *tls_min_version, *tls_cipher_suites, *tls_curves;
         const char *metrics_cert_dir;
         const char *kubeconfig;
-        const char *bgp_type; /* METALLB_BGP_TYPE; read only to warn that the setting has no effect. */
+        const char *bgp_type; /* METALLB_BGP_TYPE; "" means native. */
         const char *host; /* METALLB_HOST: the node's IP address. */
         /* Options that only metallb-c has. */
         bool metrics_plain; /* --metrics-plain-http */
@@ -37,6 +37,7 @@ struct speaker_options { /* The strings point into argv and the environment, and
         /* Failback delay in seconds (see failover_conf); 0 fails back at once, as MetalLB does. */
         int failback_s;
         bool spread_groups;
+        bool bgp, bgp_graceful_restart;
         bool no_failback; /* --failback-delay=never; failback_s is then 0. */
         int failover_ms; /* --failover-time-ms */
         int restart_grace_s; /* --restart-grace; 0 hands VIPs over when the speaker stops. */

@@ -57,6 +57,7 @@ TEST(defaults_match_metallb)
         ck_assert_int_eq(o.api_grace_ms, 1000);
         ck_assert(!o.ignore_exclude_lb && !o.metrics_plain && !o.ml_wan);
         ck_assert_str_eq(o.bgp_type, "");
+        ck_assert(o.bgp && o.bgp_graceful_restart);
         ck_assert_str_eq(found.ignored, "");
 }
 
