@@ -35,6 +35,8 @@ static const struct flag_def defs[] = {
         FLAG_BOOL("speakers", struct controller_options, speakers, "true", NULL,
                 "Whether speakers announce the IPs. Set it to false if something else does, such as the CNI. The "
                 "controller then reports nothing about announcements."),
+        FLAG_BOOL("bgp", struct controller_options, bgp, "true", NULL,
+                "Whether the speakers speak BGP. If false, BGPAdvertisements do not count as announcing a pool."),
         FLAG_STRING("webhook-mode", struct controller_options, webhook_mode_text, "enabled", NULL,
                 "Whether to serve the webhooks: enabled, disabled, or onlywebhook, which serves them but assigns no IPs."),
         FLAG_BOOL("disable-cert-rotation", struct controller_options, disable_cert_rotation, NULL, NULL,

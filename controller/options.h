@@ -33,6 +33,7 @@ struct controller_options { /* Strings are borrowed from argv and the environmen
         const char *on_conflict_text;
         bool mark_dead_pods;
         bool speakers; /* If false, something else announces the IPs. */
+        bool bgp; /* If false, the speakers do not speak BGP. */
         int webhook_port;
         const char *cert_life_text;
 

@@ -10,7 +10,8 @@
 
 /* The flags of the controller and the speaker. None of them takes a secret value. */
 static const char safe_flags[] =
-        "announce-rate announced-file api-hold-ms cert-dir cert-life cert-service-name conflict-policy conflict-probe "
+        "announce-rate announced-file api-hold-ms bgp bgp-graceful-restart "
+        "cert-dir cert-life cert-service-name conflict-policy conflict-probe "
         "deployment disable-cert-rotation exclude-file failback-delay failover-time-ms forwarding-check "
         "gratuitous-arp-interval health-probe-port ignore-exclude-lb kubeconfig lb-class log-level mark-dead-pods "
         "metrics-cert-dir metrics-plain-http ml-bindaddr ml-bindport ml-key-delay ml-labels ml-secret-key-path "
@@ -21,7 +22,7 @@ static const char safe_flags[] =
 static const char safe_variables[] =
         "METALLB_BGP_TYPE METALLB_DEPLOYMENT METALLB_HOST METALLB_ML_BIND_ADDR METALLB_ML_BIND_PORT METALLB_ML_LABELS "
         "METALLB_ML_SECRET_KEY_PATH METALLB_ML_SECRET_NAME METALLB_NAMESPACE METALLB_NODE_NAME METALLB_POD_NAME "
-        "METALLB_PORT svc_enable";
+        "METALLB_PORT FRRK8S_NAMESPACE svc_enable";
 
 static bool is_listed(const char *list, const char *word, size_t len)
 {

@@ -278,6 +278,7 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
         if (r->spread != NODEREPORT_SPREAD_OFF)
                 put_text(out, "spread", r->spread == NODEREPORT_SPREAD_ON ? "on" : "waiting");
         buf_adds(out, r->spreads_over_speakers ? ",\"speakernodes\":true" : "");
+        nodereport_bgp_encode(out, &r->bgp);
         put_memberlist(out, r);
         put_list(out, "watched", r, r->n_watched, put_watched);
         put_list(out, "held", r, r->n_blocked, put_blocked);
@@ -533,6 +534,7 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         get_moves(&r, a, tree);
         get_watched(&r, a, tree);
         get_speaker_nodes(&r, a, tree);
+        nodereport_bgp_decode(&r.bgp, a, json_at(tree, "bgp"));
         *ret = r;
         return 0;
 }

@@ -4,8 +4,8 @@
  * object "speaker-<node>". The report is JSON with short keys in a fixed order. Pure: no I/O, clock or
  * logging.
  *
- *   {"v":3,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off","spread":"waiting|on",
- *    "speakernodes":true,
+ *   {"v":4,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off","spread":"waiting|on",
+ *    "speakernodes":true,"bgp":{...},
  *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"alive":N,"suspect":N,"dead":N,"left":N,
  *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B,"awaited":B}]},
  *    "watched":[{"n":NODE,"silent":B}],
@@ -24,16 +24,17 @@
  *
  * Version 2 adds "anysubnet" (--require-subnet=off), "fwdcheck" (--forwarding-check, unless it is "act"),
  * "nofailback", "awaited", "first", "unfit", "unchecked", "moves" and "spread"; struct nodereport describes them.
- * Version 3 adds "speakernodes" and "absent".
+ * Version 3 adds "speakernodes" and "absent". Version 4 adds "bgp" (nodereport_bgp.h).
  * Every reader accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
  *
  * Only a speaker with --report-dead-nodes writes "watched". */
+#include "common/api/nodereport_bgp.h"
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 #include "common/base/ip.h"
 
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
-#define NODEREPORT_FORMAT     3 /* The "v" that the encoder writes. */
+#define NODEREPORT_FORMAT     4 /* The "v" that the encoder writes. */
 #define NODEREPORT_MAX        32768 /* Maximum size of the encoded report in bytes. */
 /* With more members than this, only members that are not alive are listed. */
 #define NODEREPORT_MEMBERS_MAX 64
@@ -161,6 +162,7 @@ struct nodereport {
         /* Nodes that have just lost their speaker and its Pod, and still count as having one. */
         const char **absent;
         size_t n_absent;
+        struct nodereport_bgp bgp;
 };
 
 static inline bool nodereport_in_failback_delay(const struct nodereport *r, int64_t now_s)
@@ -182,7 +184,7 @@ const struct nodereport_watched *nodereport_find_watched(const struct nodereport
  * computes state_counts, so equal content always gives equal text. */
 void nodereport_encode(struct buf *out, struct nodereport *r);
 
-/* Decodes a report. All memory is allocated from @a, and strings are never NULL. Invalid entries and unknown
+/* Decodes a report. All memory is allocated from @a, and no string but bgp.mode is NULL. Invalid entries and unknown
  * JSON keys are skipped, so that reports of later versions can be read. Returns 0, ERR_MALFORMED if @text is
  * not a report, or ERR_TOO_BIG. */
 int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text) MUST_CHECK;

@@ -28,6 +28,9 @@ static void check_round_trip(struct nodereport *r)
                         copy.n_moves == r->n_moves));
         assert(copy.any_subnet == r->any_subnet && copy.forwarding == r->forwarding &&
                 copy.no_failback == r->no_failback);
+        assert(copy.bgp.n_sessions + copy.bgp.n_omitted == r->bgp.n_sessions);
+        if (r->bgp.mode) /* Its texts may have been shortened. */
+                return;
         if (r->truncated || r->n_members > NODEREPORT_MEMBERS_MAX)
                 return;
         nodereport_encode(&second, &copy);
