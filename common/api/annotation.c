@@ -19,6 +19,7 @@ static const struct {
         { ANNOTATION_OF_SERVICE, SPREAD_ANNOTATION },
         { ANNOTATION_OF_POOL, POOL_RESERVED_ANNOTATION },
         { ANNOTATION_OF_POOL, POOL_ROUTED_ANNOTATION },
+        { ANNOTATION_OF_BGPADV, BGPADV_BANDWIDTH_ANNOTATION },
 };
 
 /* Converts @name to lower case and removes its separators. The result is cut to TYPO_LEN_MAX characters. */

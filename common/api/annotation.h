@@ -16,8 +16,10 @@
 /* The value "true" states that clients reach the pool through a route, and turns off the warning about ranges
  * outside the nodes' subnets. It changes nothing else. */
 #define POOL_ROUTED_ANNOTATION "routed"
+/* The value "true" makes a BGPAdvertisement weight each node's routes by its ready endpoints. */
+#define BGPADV_BANDWIDTH_ANNOTATION "link-bandwidth"
 
-enum annotation_kind { ANNOTATION_OF_SERVICE, ANNOTATION_OF_POOL };
+enum annotation_kind { ANNOTATION_OF_SERVICE, ANNOTATION_OF_POOL, ANNOTATION_OF_BGPADV };
 
 #define ANNOTATION_TYPO_MAX 160
 

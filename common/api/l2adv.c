@@ -100,8 +100,5 @@ int l2adv_decode(struct object **ret, const cJSON *json)
 
 bool l2adv_selects_pool(const struct l2adv *l, const struct object *pool)
 {
-        if (l->pools.n == 0 && l->pool_selectors.n == 0)
-                return true;
-        return str_list_has(&l->pools, pool->name) ||
-                (l->pool_selectors.n > 0 && selector_list_matches(&l->pool_selectors, &pool->labels));
+        return object_is_selected(pool, &l->pools, &l->pool_selectors);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decodes Pod, ServiceL2Status, ConfigMap, BGPPeer and metadata-only objects. */
 #include "common/api/misc.h"
+#include "common/api/bgppeer.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* misc - decoders for kinds of which only a few fields are needed: Pod, ServiceL2Status, BGPPeer, ConfigMap,
+/* misc - decoders for kinds of which only a few fields are needed: Pod, ServiceL2Status, ConfigMap,
  * and metadata-only kinds such as Namespace. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
@@ -27,6 +27,7 @@ struct pod {
         const char *service_account; /* spec.serviceAccountName; "" if absent. */
         const char *image; /* Image of the first container; "" if absent. */
         struct str_list args; /* Arguments of the first container. */
+        const char *bgp_type; /* METALLB_BGP_TYPE of the first container that sets it; "" if none does. */
 };
 
 int pod_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -50,19 +51,6 @@ int l2status_decode_brief(struct object **ret, const cJSON *json) MUST_CHECK;
 static inline const struct l2status *l2status_of(const struct object *o)
 {
         return (const struct l2status *)o;
-}
-
-/* A metallb.io BGPPeer of any version. BGPPeers are decoded only to find out whether a BFDProfile is in
- * use. */
-struct bgppeer {
-        struct object meta;
-        const char *bfd_profile; /* spec.bfdProfile; "" if absent. */
-};
-
-int bgppeer_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-static inline const struct bgppeer *bgppeer_of(const struct object *o)
-{
-        return (const struct bgppeer *)o;
 }
 
 /* A ConfigMap, reduced to one flag: whether data.config contains "address-pools", the configuration format of

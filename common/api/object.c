@@ -210,3 +210,11 @@ const char *str_list_find_duplicate(const struct str_list *l, struct arena *a)
                         return sorted[i];
         return NULL;
 }
+
+bool object_is_selected(
+        const struct object *o, const struct str_list *names, const struct selector_list *selectors)
+{
+        if (str_list_has(names, o->name))
+                return true;
+        return selectors->n > 0 ? selector_list_matches(selectors, &o->labels) : names->n == 0;
+}

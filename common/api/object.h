@@ -88,3 +88,6 @@ struct str_list str_list_field(struct arena *a, const cJSON *obj, const char *fi
 bool str_list_has(const struct str_list *l, const char *text);
 /* Returns a string that occurs more than once in @l, or NULL. Allocates a sorted copy of the list from @a. */
 const char *str_list_find_duplicate(const struct str_list *l, struct arena *a);
+/* True if @o is in @names or matches one of @selectors, or if both lists are empty. */
+bool object_is_selected(
+        const struct object *o, const struct str_list *names, const struct selector_list *selectors);

@@ -26,6 +26,8 @@ const struct resource_type resource_bfd_profiles = { "BFDProfile", "bfdprofiles"
 const struct resource_type resource_bgp_advs = { "BGPAdvertisement", "bgpadvertisements", METALLB,
         "v1beta1" };
 const struct resource_type resource_bgp_peers = { "BGPPeer", "bgppeers", METALLB, "v1beta2" };
+const struct resource_type resource_bgp_statuses = { "ServiceBGPStatus", "servicebgpstatuses", METALLB,
+        "v1beta1" };
 const struct resource_type resource_communities = { "Community", "communities", METALLB, "v1beta1" };
 const struct resource_type resource_confstates = { "ConfigurationState", "configurationstates", METALLB,
         "v1beta1" };
@@ -33,3 +35,6 @@ const struct resource_type resource_l2advs = { "L2Advertisement", "l2advertiseme
 const struct resource_type resource_l2statuses = { "ServiceL2Status", "servicel2statuses", METALLB,
         "v1beta1" };
 const struct resource_type resource_pools = { "IPAddressPool", "ipaddresspools", METALLB, "v1beta1" };
+
+const struct resource_type resource_frr_configs = { "FRRConfiguration", "frrconfigurations",
+        "frrk8s." METALLB, "v1beta1" };

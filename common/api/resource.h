@@ -14,4 +14,7 @@ extern const struct resource_type resource_config_maps, resource_crds, resource_
         resource_pods, resource_secrets, resource_service_cidrs, resource_services, resource_webhook_configs;
 /* The group metallb.io. */
 extern const struct resource_type resource_bfd_profiles, resource_bgp_advs, resource_bgp_peers,
-        resource_communities, resource_confstates, resource_l2advs, resource_l2statuses, resource_pools;
+        resource_bgp_statuses, resource_communities, resource_confstates, resource_l2advs,
+        resource_l2statuses, resource_pools;
+/* The group frrk8s.metallb.io. */
+extern const struct resource_type resource_frr_configs;

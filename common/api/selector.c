@@ -77,6 +77,11 @@ static bool is_subdomain(const char *p, size_t len)
         return true;
 }
 
+bool selector_is_object_name(const char *name)
+{
+        return is_subdomain(name, strlen(name));
+}
+
 static bool is_label_key(const char *key)
 {
         const char *slash = strchr(key, '/');

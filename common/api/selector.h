@@ -28,6 +28,9 @@ struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const c
 const char *kv_get(const struct kv_list *l, const char *key); /* Returns NULL if @key is absent. */
 bool kv_list_equal(const struct kv_list *a, const struct kv_list *b);
 
+/* True if @name is a DNS subdomain (RFC 1123), as the name of most objects must be. */
+bool selector_is_object_name(const char *name);
+
 struct selector;
 
 /* Compiles one LabelSelector into @a and sorts the values of each expression. Returns 0, or -EINVAL

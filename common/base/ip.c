@@ -363,6 +363,15 @@ int ip_prefix_parse(struct ip_prefix *ret, const char *text, struct err *e)
         return 0;
 }
 
+struct ip_prefix ip_prefix_of(const struct ip *ip, unsigned len)
+{
+        struct ip_prefix p = { *ip, (uint8_t)len };
+
+        assert(len <= ip_bits(ip));
+        clear_host_bits(&p.ip, len);
+        return p;
+}
+
 bool ip_prefix_has(const struct ip_prefix *p, const struct ip *ip)
 {
         struct ip net = *ip;

@@ -53,6 +53,8 @@ bool ip_is_multicast(const struct ip *ip); /* Also true for 255.255.255.255. */
 /* Parses a prefix such as "192.0.2.0/24" and clears the host bits. Returns 0, or ERR_MALFORMED with a
  * message. */
 int ip_prefix_parse(struct ip_prefix *ret, const char *text, struct err *e) MUST_CHECK;
+/* Returns the prefix of @len bits that contains @ip. */
+struct ip_prefix ip_prefix_of(const struct ip *ip, unsigned len);
 bool ip_prefix_has(const struct ip_prefix *p, const struct ip *ip);
 struct ip_range ip_prefix_range(const struct ip_prefix *p);
 

@@ -11,6 +11,7 @@
  *
  * The other files in this folder do not use this header. server.c calls validate.h, convert.h and
  * cert_rotator.h; cert_rotator.c calls cert_objects.h and cert.h. */
+#include "common/api/bgppeer.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/pool.h"

@@ -11,6 +11,7 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
+#include "common/api/bgppeer.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/node.h"

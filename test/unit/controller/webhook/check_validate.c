@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/bgppeer.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/node.h"

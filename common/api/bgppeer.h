@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* bgppeer - decodes a metallb.io BGPPeer, v1beta1 or v1beta2, and the Secret that holds its password. As in pool.h,
+ * an invalid object still decodes and carries an error message for the user. Pure: no I/O, clock or logging. */
+#include "common/api/object.h"
+
+#define BGPPEER_PASSWORD_MAX 80 /* The longest TCP MD5 key that Linux accepts, in bytes. */
+
+enum bgppeer_dynamic_asn { BGPPEER_ASN_FIXED, BGPPEER_ASN_INTERNAL, BGPPEER_ASN_EXTERNAL };
+enum bgppeer_restart { BGPPEER_RESTART_UNSET, BGPPEER_RESTART_ON, BGPPEER_RESTART_OFF };
+
+struct bgppeer { /* An absent string is "", an absent address has the family IP_NONE, and an absent number is 0. */
+        struct object meta;
+        uint32_t my_asn, peer_asn, local_asn;
+        enum bgppeer_dynamic_asn dynamic_asn;
+        struct ip address, source; /* spec.peerAddress and spec.sourceAddress. */
+        struct ip router_id; /* Absent, or an IPv4 address other than 0.0.0.0. */
+        uint16_t port; /* 179 if absent. */
+        /* Names of devices, of any length. The VRF "default" is read as "". */
+        const char *interface, *vrf;
+        bool has_hold_time; /* spec.holdTime is set, or follows from spec.keepaliveTime. */
+        uint16_t hold_time_s; /* 0, which turns the timers off, or at least 3. */
+        uint16_t keepalive_s; /* 0 means a third of the negotiated hold time. */
+        uint16_t connect_time_s;
+        struct selector_list node_selectors; /* An empty list selects every node. */
+        bool has_password; /* spec.password or spec.passwordSecret is set. */
+        const char *password; /* Only bgppeer_decode_with_password() keeps it. */
+        const char *secret; /* spec.passwordSecret.name. It is "" or a valid name of an object. */
+        const char *bfd_profile;
+        enum bgppeer_restart graceful_restart; /* spec.enableGracefulRestart. */
+        bool multihop; /* spec.ebgpMultiHop. */
+        bool dual_stack; /* spec.dualStackAddressFamily. */
+        bool disable_mp; /* spec.disableMP, which has no effect. */
+        const char *error; /* Why the BGPPeer is invalid; NULL if it is valid. */
+        const char *warning; /* A setting that MetalLB accepts but that cannot work, or NULL. */
+};
+
+int bgppeer_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+int bgppeer_decode_with_password(struct object **ret, const cJSON *json) MUST_CHECK;
+static inline const struct bgppeer *bgppeer_of(const struct object *o)
+{
+        return (const struct bgppeer *)o;
+}
+/* True if spec.peerASN or spec.dynamicASN puts the router into the AS spec.myASN. */
+bool bgppeer_is_internal(const struct bgppeer *p);
+/* True if the session is configured to carry routes of @family. */
+bool bgppeer_has_family(const struct bgppeer *p, enum ip_family family);
+
+struct bgppeer_secret { /* A Secret of the type kubernetes.io/basic-auth. */
+        struct object meta;
+        const char *password; /* May be "", which turns TCP MD5 off. */
+        const char *error; /* Completes the sentence "Secret NAME ...". NULL if the Secret is usable. */
+};
+
+int bgppeer_secret_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+static inline const struct bgppeer_secret *bgppeer_secret_of(const struct object *o)
+{
+        return (const struct bgppeer_secret *)o;
+}

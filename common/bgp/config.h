@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* config - resolves the BGP objects of one namespace into the configuration that is in effect: it follows references
+ * to aliases, BFDProfiles and Secrets, and applies the rules that involve several objects. The speaker, the webhook
+ * and the diagnosis share it. Pure: no I/O, clock or logging.
+ *
+ * An invalid object affects only itself. If the previous configuration had a version of it in effect, that version
+ * stays, with the password, profile and communities that it had. Otherwise the object is ignored.
+ *
+ * Of two objects that conflict, one that was valid and has not changed wins, and otherwise the older one. The order of
+ * the input plays no part.
+ *
+ * A configuration never changes. Build a new one when an object, a Secret or inventory_version() has changed. It
+ * holds references to its objects, so it outlives the input and the previous configuration. */
+#include "common/api/bfdprofile.h"
+#include "common/api/bgpadv.h"
+#include "common/api/bgppeer.h"
+#include "common/api/community.h"
+#include "common/api/resource.h"
+#include "common/eligibility/inventory.h"
+
+#define BGPCONF_COMMUNITIES_MAX 63 /* In one BGPAdvertisement, as in MetalLB. */
+
+/* Each kind depends only on those before it. */
+enum bgpconf_kind { BGPCONF_COMMUNITIES, BGPCONF_PROFILES, BGPCONF_ADVS, BGPCONF_PEERS, BGPCONF_N_KINDS };
+
+const struct resource_type *bgpconf_resource(enum bgpconf_kind kind);
+
+struct bgpconf_objects { /* The decoded objects of one kind, in any order. */
+        const struct object *const *v;
+        size_t n;
+        /* The list could not be read, and references to it count as valid. A speaker never sets this, because its
+         * routes would lack their communities. */
+        bool is_unknown;
+};
+
+struct bgpconf_input {
+        struct bgpconf_objects lists[BGPCONF_N_KINDS];
+        const struct inventory_tables *inventory; /* The Nodes and pools. */
+        /* Finds the Secret peer->secret. Returns 0, ERR_MISSING, ERR_DENIED, or -EAGAIN if it has not been read yet.
+         * It may return 0 and leave *@ret NULL if the password is not needed, as for a peer of another node. Without
+         * this function, every Secret counts as valid. */
+        int (*find_secret)(void *ctx, const struct bgppeer *peer, const struct bgppeer_secret **ret);
+        void *ctx;
+};
+
+enum bgpconf_state {
+        BGPCONF_VALID,
+        BGPCONF_PENDING, /* The Secret has not been read yet. This is not an error. */
+        BGPCONF_UNRESOLVED, /* An alias, a BFDProfile or a Secret that the object names is missing or unusable. */
+        BGPCONF_INVALID, /* The object is invalid by itself, or conflicts with another. */
+};
+
+struct bgpconf_entry { /* One object of the input. */
+        const struct object *latest; /* The version in the input, which state and error describe. */
+        enum bgpconf_state state;
+        const char
+                *error; /* NULL if valid or pending. Printable ASCII that does not name the object itself. */
+        const char *warning; /* A problem that leaves the object in effect, or NULL. */
+
+        /* The version in effect: `latest`, or the last good version, or NULL. The fields below belong to it. */
+        const struct object *active;
+        struct {
+                const char *
+                        password; /* From the BGPPeer or its Secret; "" if there is none or it was not read. */
+                const struct bfdprofile *bfd; /* NULL without BFD, or if the profiles are unknown. */
+        } peer;
+        struct {
+                struct community_value *communities; /* Sorted, without duplicates. */
+                size_t n_communities;
+                struct ip_range *ranges; /* The ranges of its pools at the time when it was last valid. */
+                size_t n_ranges;
+        } adv;
+};
+
+struct bgpconf_entries {
+        struct bgpconf_entry *v; /* Sorted by name. */
+        size_t n;
+};
+
+struct bgpconf {
+        struct arena *arena;
+        struct bgpconf_entries lists[BGPCONF_N_KINDS];
+        /* For eligibility_pool_of(): whether a BGPAdvertisement in effect selects each entry of inventory->pools. */
+        bool *advertised;
+};
+
+struct bgpconf *bgpconf_new(
+        const struct bgpconf_input *in, const struct bgpconf *previous); /* @previous may be NULL. */
+struct bgpconf *bgpconf_free(struct bgpconf *conf); /* Accepts NULL. Always returns NULL. */
+DEFINE_CLEANUP(struct bgpconf, bgpconf_free);
+
+/* Returns NULL if there is no such object, or if @conf is NULL. */
+const struct bgpconf_entry *bgpconf_find(
+        const struct bgpconf *conf, enum bgpconf_kind kind, const char *name);

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* decide - which peers a node connects to, whether it announces an IP of a Service, and with which routes. There is
+ * no election: each node decides for itself. The speaker and the diagnosis share this code. Pure: no I/O, clock or
+ * logging. */
+#include "common/api/service.h"
+#include "common/bgp/config.h"
+
+#define BGPCONF_NODE_PEERS_MAX \
+        64 /* The BGPPeers that one node connects to. The cluster may have any number. */
+
+struct bgpconf_node { /* The entries that are in effect and select one node. */
+        /* The n_peers peers to connect to, sorted by name. They are followed by n_excess peers, the newest, which are
+         * ignored because of BGPCONF_NODE_PEERS_MAX. The caller reports those. */
+        const struct bgpconf_entry **peers;
+        size_t n_peers, n_excess;
+        const struct bgpconf_entry **advs; /* Sorted by name. */
+        size_t n_advs;
+        bool network_unavailable, excluded;
+};
+
+/* The result borrows from @conf, but not from @node. If the Node is unknown, @node is NULL and nothing selects it. */
+void bgpconf_node_init(
+        struct bgpconf_node *ret, const struct bgpconf *conf, const struct inventory_node *node);
+void bgpconf_node_fini(struct bgpconf_node *node); /* Idempotent; usable with CLEANUP(). */
+
+enum bgpconf_reason { /* The first reason that applies is returned, as in MetalLB. */
+        BGPCONF_ANNOUNCED,
+        BGPCONF_NO_POOL,
+        BGPCONF_NODE_NOT_SELECTED, /* No advertisement of the pool selects the node. */
+        BGPCONF_SERVICE_NOT_SELECTED, /* None of those selects the Service. */
+        BGPCONF_CONFLICTING_ADVS, /* Two of those give one route different local preferences. */
+        BGPCONF_NETWORK_UNAVAILABLE,
+        BGPCONF_NODE_EXCLUDED,
+        BGPCONF_NO_LOCAL_ENDPOINTS,
+        BGPCONF_NO_ENDPOINTS,
+        BGPCONF_N_REASONS,
+};
+const char *bgpconf_reason_name(enum bgpconf_reason r); /* As MetalLB logs it, such as "noLocalEndpoints". */
+const char *bgpconf_reason_message(enum bgpconf_reason r); /* A clause for users. */
+
+struct bgpconf_claim { /* One IP of one Service, as one node sees it. */
+        const struct service *service;
+        struct ip ip;
+        const struct pool *pool; /* From eligibility_pool_of(); NULL if there is none. */
+        bool any_endpoint,
+                local_endpoint; /* The Service has a usable endpoint: anywhere, and on this node. */
+};
+
+/* What one advertisement makes of one IP. The route is meant for each peer of the node for which
+ * bgpadv_selects_peer() holds, and is sent if bgppeer_has_family() holds too. Where routes for one prefix and peer
+ * meet, their communities are united, and the highest localPref wins. */
+struct bgpconf_route {
+        struct ip_prefix prefix;
+        const struct bgpconf_entry *adv;
+};
+
+/* Writes the routes of @claim to @routes, which must have room for node->n_advs entries. *@ret_n is 0 unless the
+ * result is BGPCONF_ANNOUNCED. Peers play no part. With BGPCONF_CONFLICTING_ADVS, routes[0].adv and routes[1].adv are
+ * the two advertisements. */
+enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
+        struct bgpconf_route *routes, size_t *ret_n) MUST_CHECK;
