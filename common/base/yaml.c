@@ -301,8 +301,10 @@ static int read_alias(struct yaml_reader *r, const yaml_event_t *ev, unsigned de
                 *ret = cJSON_Duplicate(r->anchors[i].node, true);
                 return 0;
         }
-        return err_set(r->e, ERR_MALFORMED, "line %zu: alias \"%.60s\" refers to an undefined anchor",
-                ev->start_mark.line + 1, name);
+        /* The message omits the name, which may be an unquoted password. */
+        return err_set(r->e, ERR_MALFORMED,
+                "line %zu: an alias refers to an undefined anchor; quote a value that starts with *",
+                ev->start_mark.line + 1);
 }
 
 /* ---- Sequences and mappings ---- */
