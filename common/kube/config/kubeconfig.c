@@ -4,13 +4,12 @@
 #include "common/kube/config/kubeconfig.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/base64.h"
 #include "common/base/buf.h"
 
 struct kubeconfig_entry { /* A context, cluster or user entry, and the path of the file that defines it. */
@@ -54,33 +53,6 @@ void kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
         for (size_t i = 0; i < N_STRING_FIELDS; i++)
                 *dst[i] = *src[i] ? xstrdup(*src[i]) : NULL;
         *ret = copy;
-}
-
-int kubeconfig_decode_base64(char **ret, const char *text)
-{
-        CLEANUP(freep) char *clean = NULL, *out = NULL;
-        size_t n = 0, pad = 0;
-        int len;
-
-        clean = xmalloc(strlen(text) + 1);
-        for (const char *p = text; *p; p++) {
-                if (strchr(" \t\r\n", *p))
-                        continue;
-                pad += *p == '=';
-                clean[n++] = *p;
-        }
-        if (n % 4 != 0 || n > INT_MAX || pad > 2 || (pad > 0 && clean[n - 1] != '=') ||
-                (pad == 2 && clean[n - 2] != '='))
-                return ERR_MALFORMED;
-        out = xcalloc(1, n / 4 * 3 + 1);
-        len = EVP_DecodeBlock((unsigned char *)out, (const unsigned char *)clean, (int)n);
-        /* Rejects embedded NUL bytes. EVP_DecodeBlock() decodes padding as zero bytes and includes them in
-         * len. */
-        if (len < 0 || memchr(out, '\0', (size_t)len - pad))
-                return ERR_MALFORMED;
-        out[(size_t)len - pad] = '\0';
-        *ret = TAKE(out);
-        return 0;
 }
 
 static const char *text_at(const cJSON *obj, const char *key)
@@ -135,7 +107,7 @@ static char *copy_path(const struct kubeconfig_entry *at, const char *key)
 static int copy_data(char **ret, const struct kubeconfig_entry *at, const char *key, struct err *e)
 {
         const char *text = text_at(at->node, key);
-        int r = text ? kubeconfig_decode_base64(ret, text) : 0;
+        int r = text ? base64_decode_text(ret, text) : 0;
 
         return r == ERR_MALFORMED ? err_set(e, -EINVAL, "%s: %s is not base64", at->path, key) : r;
 }

@@ -21,7 +21,3 @@ const char *kubeconfig_current_context(const struct kubeconfig_file *files, size
  * (no current context, or an unknown name) or -ENOTSUP. On failure, *ret is unchanged. */
 int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n,
         const char *context, struct err *e) MUST_CHECK;
-
-/* Decodes base64 (RFC 4648 section 4) into a NUL-terminated string, skipping whitespace and line breaks.
- * Returns 0 or ERR_MALFORMED. */
-int kubeconfig_decode_base64(char **ret, const char *text) MUST_CHECK;

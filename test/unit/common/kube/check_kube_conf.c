@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/base64.h"
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
 #include "common/kube/config/conf.h"
@@ -32,7 +33,7 @@ static const struct {
 TEST(base64_is_decoded, .rows = ARRAY_LEN(base64))
 {
         char *out = NULL;
-        int r = kubeconfig_decode_base64(&out, base64[_i].text);
+        int r = base64_decode_text(&out, base64[_i].text);
 
         ck_assert_msg(r == (base64[_i].want ? 0 : ERR_MALFORMED), "%s: %d", base64[_i].text, r);
         ck_assert_pstr_eq(out, base64[_i].want);
