@@ -15,7 +15,7 @@ struct bgpadv {
         uint32_t local_pref; /* 0 if absent. */
         bool link_bandwidth; /* BGPADV_BANDWIDTH_ANNOTATION is "true". */
         const char *error; /* Why the BGPAdvertisement is invalid; NULL if it is valid by itself. */
-        const char *warning; /* Why an annotation is ignored, or NULL. */
+        const char *warning; /* Why a field or an annotation is ignored, or NULL. */
 };
 
 int bgpadv_decode(struct object **ret, const cJSON *json) MUST_CHECK;

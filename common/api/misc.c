@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decodes Pod, ServiceL2Status, ConfigMap, BGPPeer and metadata-only objects. */
+/* Decodes Pod, ServiceL2Status, ConfigMap and metadata-only objects. */
 #include "common/api/misc.h"
-#include "common/api/bgppeer.h"
 
 #include <string.h>
 
@@ -70,6 +69,19 @@ static void fill_container(struct pod *p, const cJSON *json)
                 p->deletion_s = 0;
 }
 
+static const char *find_bgp_type(struct arena *a, const cJSON *containers)
+{
+        const cJSON *item;
+
+        cJSON_ArrayForEach (item, containers) {
+                const cJSON *variable = find_named(json_at(item, "env"), "METALLB_BGP_TYPE");
+
+                if (variable)
+                        return object_text(a, variable, "value");
+        }
+        return "";
+}
+
 static void fill_pod(struct object *o, const cJSON *json)
 {
         struct pod *p = (struct pod *)o;
@@ -85,6 +97,7 @@ static void fill_pod(struct object *o, const cJSON *json)
         }
         fill_ips(p, status);
         fill_container(p, json);
+        p->bgp_type = find_bgp_type(o->arena, json_at(json, "spec.containers"));
         if (json_arr(json_at(json, "spec"), "containers", &containers) == 0) {
                 p->image = object_text(o->arena, containers->child, "image");
                 p->args = str_list_from(o->arena, json_at(containers->child, "args"));
@@ -153,18 +166,6 @@ static void fill_config_map(struct object *o, const cJSON *json)
 int config_map_decode(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = { .size = sizeof(struct config_map), .fill = fill_config_map };
-
-        return object_build(ret, &kind, json);
-}
-
-static void fill_bgppeer(struct object *o, const cJSON *json)
-{
-        ((struct bgppeer *)o)->bfd_profile = object_text(o->arena, json_at(json, "spec"), "bfdProfile");
-}
-
-int bgppeer_decode(struct object **ret, const cJSON *json)
-{
-        static const struct object_kind kind = { .size = sizeof(struct bgppeer), .fill = fill_bgppeer };
 
         return object_build(ret, &kind, json);
 }

@@ -44,7 +44,7 @@ struct bgpconf_input {
         void *ctx;
 };
 
-enum bgpconf_state {
+enum bgpconf_state { /* From the least to the most serious. */
         BGPCONF_VALID,
         BGPCONF_PENDING, /* The Secret has not been read yet. This is not an error. */
         BGPCONF_UNRESOLVED, /* An alias, a BFDProfile or a Secret that the object names is missing or unusable. */
@@ -63,12 +63,13 @@ struct bgpconf_entry { /* One object of the input. */
         struct {
                 const char *
                         password; /* From the BGPPeer or its Secret; "" if there is none or it was not read. */
-                const struct bfdprofile *bfd; /* NULL without BFD, or if the profiles are unknown. */
+                /* NULL without BFD, or if the profiles are unknown. Of the metadata, it has only the name. */
+                const struct bfdprofile *bfd;
         } peer;
         struct {
                 struct community_value *communities; /* Sorted, without duplicates. */
                 size_t n_communities;
-                struct ip_range *ranges; /* The ranges of its pools at the time when it was last valid. */
+                struct ip_range *ranges; /* The ranges that it aggregated when it was last valid. */
                 size_t n_ranges;
         } adv;
 };

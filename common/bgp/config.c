@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements config.h: resolves the objects in their order of precedence, and keeps their last good versions. */
+#include "common/bgp/config.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/api/order.h"
+#include "common/base/alloc.h"
+#include "common/bgp/internal.h"
+
+static const struct {
+        const struct resource_type *type;
+        void (*resolve)(const struct bgpconf_resolver *r);
+} kinds[BGPCONF_N_KINDS] = {
+        [BGPCONF_COMMUNITIES] = { &resource_communities, bgpconf_resolve_community },
+        [BGPCONF_PROFILES] = { &resource_bfd_profiles, bgpconf_resolve_profile },
+        [BGPCONF_ADVS] = { &resource_bgp_advs, bgpconf_resolve_adv },
+        [BGPCONF_PEERS] = { &resource_bgp_peers, bgpconf_resolve_peer },
+};
+
+const struct resource_type *bgpconf_resource(enum bgpconf_kind kind)
+{
+        assert(kind < BGPCONF_N_KINDS);
+        return kinds[kind].type;
+}
+
+static int by_name(const void *a, const void *b)
+{
+        const struct bgpconf_entry *x = a, *y = b;
+
+        return strcmp(x->latest->name, y->latest->name);
+}
+
+const struct bgpconf_entry *bgpconf_find(const struct bgpconf *conf, enum bgpconf_kind kind, const char *name)
+{
+        const struct bgpconf_entry key = { .latest = &(struct object){ .name = name } };
+
+        return conf ? bsearch(&key, conf->lists[kind].v, conf->lists[kind].n, sizeof(key), by_name) : NULL;
+}
+
+/* ---- precedence ---- */
+
+struct bgpconf_candidate {
+        struct bgpconf_entry *entry;
+        const struct bgpconf_entry *last_good; /* The object's previous entry if that was active, or NULL. */
+        bool is_unchanged; /* The previous configuration had the same spec in effect, without a conflict. */
+};
+
+static struct bgpconf_candidate candidate_of(
+        struct bgpconf_entry *entry, const struct bgpconf_entry *previous)
+{
+        /* An object that was deleted and created again has no last good version, whether or not a configuration was
+         * built in between. */
+        const bool was_active =
+                previous && previous->active && strcmp(previous->active->uid, entry->latest->uid) == 0;
+
+        if (!was_active)
+                return (struct bgpconf_candidate){ .entry = entry };
+        return (struct bgpconf_candidate){ .entry = entry,
+                .last_good = previous,
+                .is_unchanged = previous->state != BGPCONF_INVALID &&
+                        previous->active->generation == entry->latest->generation };
+}
+
+/* A creation time has whole seconds. Within one second, the resourceVersion shows which object was written first. */
+static int compare_age(const struct object *a, const struct object *b)
+{
+        const unsigned long long x = strtoull(a->resource_version, NULL, 10),
+                                 y = strtoull(b->resource_version, NULL, 10);
+        const bool version_decides = a->created_s == b->created_s && x != y;
+
+        if (version_decides)
+                return x < y ? -1 : 1;
+        return object_compare_age(a, b);
+}
+
+static int by_precedence(const void *a, const void *b)
+{
+        const struct bgpconf_candidate *x = a, *y = b;
+
+        if (x->is_unchanged != y->is_unchanged)
+                return x->is_unchanged ? -1 : 1;
+        return compare_age(x->entry->latest, y->entry->latest);
+}
+
+/* ---- resolving ---- */
+
+static void *copy_array(struct arena *a, const void *from, size_t n, size_t size)
+{
+        return n > 0 ? memcpy(arena_calloc(a, n, size), from, n * size) : NULL;
+}
+
+/* Each peer gets a copy, because an object can have only so many references. */
+static const struct bfdprofile *copy_profile(struct arena *a, const struct bfdprofile *from)
+{
+        struct bfdprofile *copy = arena_calloc(a, 1, sizeof(*copy));
+
+        *copy = *from;
+        copy->meta = (struct object){ .name = arena_dup(a, from->meta.name) };
+        return copy;
+}
+
+/* Puts the version in @from into effect. Afterwards @to owns everything that it points to. */
+static void activate(struct bgpconf_entry *to, const struct bgpconf_entry *from, struct arena *a)
+{
+        to->active = object_ref(from->active);
+        to->peer.password = arena_dup(a, from->peer.password);
+        if (from->peer.bfd)
+                to->peer.bfd = copy_profile(a, from->peer.bfd);
+        to->adv = from->adv;
+        to->adv.communities =
+                copy_array(a, from->adv.communities, from->adv.n_communities, sizeof(*to->adv.communities));
+        to->adv.ranges = copy_array(a, from->adv.ranges, from->adv.n_ranges, sizeof(*to->adv.ranges));
+}
+
+static void resolve_candidate(struct bgpconf *conf, const struct bgpconf_input *in, enum bgpconf_kind kind,
+        const struct bgpconf_candidate *c)
+{
+        CLEANUP(arena_freep) struct arena *scratch = arena_new(1024);
+        struct bgpconf_entry result = { .latest = c->entry->latest, .active = c->entry->latest };
+
+        kinds[kind].resolve(&(struct bgpconf_resolver){ in, conf, &result, scratch });
+        c->entry->state = result.state;
+        c->entry->error = result.error;
+        c->entry->warning = result.warning;
+        if (result.state == BGPCONF_VALID)
+                activate(c->entry, &result, conf->arena);
+        else if (c->last_good)
+                activate(c->entry, c->last_good, conf->arena);
+}
+
+static void resolve_kind(struct bgpconf *conf, const struct bgpconf_input *in, const struct bgpconf *previous,
+        enum bgpconf_kind kind)
+{
+        const size_t n = in->lists[kind].n;
+        struct bgpconf_entry *entries = arena_calloc(conf->arena, n + 1, sizeof(*entries));
+        CLEANUP(freep) struct bgpconf_candidate *candidates = xcalloc(n + 1, sizeof(*candidates));
+
+        for (size_t i = 0; i < n; i++)
+                entries[i].latest = object_ref(in->lists[kind].v[i]);
+        qsort(entries, n, sizeof(*entries), by_name);
+        conf->lists[kind] = (struct bgpconf_entries){ entries, n };
+        for (size_t i = 0; i < n; i++)
+                candidates[i] =
+                        candidate_of(&entries[i], bgpconf_find(previous, kind, entries[i].latest->name));
+        qsort(candidates, n, sizeof(*candidates), by_precedence);
+        for (size_t i = 0; i < n; i++)
+                resolve_candidate(conf, in, kind, &candidates[i]);
+}
+
+static bool is_advertised(const struct bgpconf_entries *advs, const struct object *pool)
+{
+        for (size_t i = 0; i < advs->n; i++) {
+                if (!advs->v[i].active)
+                        continue;
+                if (bgpadv_selects_pool(bgpadv_of(advs->v[i].active), pool))
+                        return true;
+        }
+        return false;
+}
+
+struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf *previous)
+{
+        const size_t n_pools = in->inventory->n_pools + in->inventory->n_old_pools;
+        struct arena *a = arena_new(1024);
+        struct bgpconf *conf = arena_calloc(a, 1, sizeof(*conf));
+
+        conf->arena = a;
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
+                resolve_kind(conf, in, previous, kind);
+        conf->advertised = arena_calloc(a, n_pools + 1, sizeof(*conf->advertised));
+        for (size_t i = 0; i < n_pools; i++)
+                conf->advertised[i] =
+                        is_advertised(&conf->lists[BGPCONF_ADVS], *in->inventory->pools[i].object);
+        return conf;
+}
+
+/* The entries hold their references as const pointers, so that no reader changes an object. */
+static void release(const struct object *o)
+{
+        (void)object_free((struct object *)(uintptr_t)o);
+}
+
+struct bgpconf *bgpconf_free(struct bgpconf *conf)
+{
+        if (!conf)
+                return NULL;
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
+                for (size_t i = 0; i < conf->lists[kind].n; i++) {
+                        const struct bgpconf_entry *entry = &conf->lists[kind].v[i];
+
+                        release(entry->latest);
+                        release(entry->active);
+                }
+        (void)arena_free(conf->arena);
+        return NULL;
+}

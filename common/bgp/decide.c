@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements decide.h. */
+#include "common/bgp/decide.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/api/order.h"
+#include "common/base/alloc.h"
+#include "common/bgp/internal.h"
+#include "common/eligibility/eligibility.h"
+
+static const struct {
+        const char *name, *message;
+} reasons[BGPCONF_N_REASONS] = {
+        [BGPCONF_ANNOUNCED] = { "announced", "the node announces the IP" },
+        [BGPCONF_NO_POOL] = { "ipNotAllowed", "the IP is not in any pool" },
+        [BGPCONF_NODE_NOT_SELECTED] = { "notOwner", "no BGPAdvertisement of the pool selects the node" },
+        [BGPCONF_SERVICE_NOT_SELECTED] = { "noMatchingAdvertisement",
+                "no BGPAdvertisement of the pool selects both the node and the Service" },
+        [BGPCONF_CONFLICTING_ADVS] = { "conflictingAdvertisements",
+                "two BGPAdvertisements select the Service with a different localPref" },
+        [BGPCONF_NETWORK_UNAVAILABLE] = { "nodeNetworkUnavailable",
+                "the node's condition NetworkUnavailable is True" },
+        [BGPCONF_NODE_EXCLUDED] = { "nodeLabeledExcludeBalancers",
+                "the node has the label " NODE_EXCLUDE_LABEL },
+        [BGPCONF_NO_LOCAL_ENDPOINTS] = { "noLocalEndpoints",
+                "externalTrafficPolicy is Local and the node has no ready endpoint" },
+        [BGPCONF_NO_ENDPOINTS] = { "noEndpoints", "the Service has no ready endpoint" },
+};
+
+const char *bgpconf_reason_name(enum bgpconf_reason r)
+{
+        assert(r < BGPCONF_N_REASONS);
+        return reasons[r].name;
+}
+
+const char *bgpconf_reason_message(enum bgpconf_reason r)
+{
+        assert(r < BGPCONF_N_REASONS);
+        return reasons[r].message;
+}
+
+/* ---- the entries of a node ---- */
+
+static const struct selector_list *node_selectors_of(enum bgpconf_kind kind, const struct object *o)
+{
+        return kind == BGPCONF_PEERS ? &bgppeer_of(o)->node_selectors : &bgpadv_of(o)->node_selectors;
+}
+
+static const struct bgpconf_entry **select_entries(
+        const struct bgpconf *conf, enum bgpconf_kind kind, const struct inventory_node *node, size_t *ret_n)
+{
+        const struct bgpconf_entries *list = &conf->lists[kind];
+        const struct bgpconf_entry **selected = xcalloc(list->n + 1, sizeof(*selected));
+        size_t n = 0;
+
+        for (size_t i = 0; i < list->n; i++) {
+                if (!list->v[i].active)
+                        continue;
+                if (selector_list_matches(node_selectors_of(kind, list->v[i].active), &node->labels))
+                        selected[n++] = &list->v[i];
+        }
+        *ret_n = n;
+        return xreallocarray(selected, n + 1, sizeof(*selected));
+}
+
+static int by_age(const void *a, const void *b)
+{
+        const struct bgpconf_entry *const *x = a, *const *y = b;
+
+        return object_compare_age((*x)->active, (*y)->active);
+}
+
+static int by_name(const void *a, const void *b)
+{
+        const struct bgpconf_entry *const *x = a, *const *y = b;
+
+        return strcmp((*x)->active->name, (*y)->active->name);
+}
+
+/* The oldest peers stay, so that one more BGPPeer does not end a session. */
+static void limit_peers(struct bgpconf_node *node)
+{
+        if (node->n_peers <= BGPCONF_NODE_PEERS_MAX)
+                return;
+        qsort(node->peers, node->n_peers, sizeof(*node->peers), by_age);
+        node->n_excess = node->n_peers - BGPCONF_NODE_PEERS_MAX;
+        node->n_peers = BGPCONF_NODE_PEERS_MAX;
+        qsort(node->peers, node->n_peers, sizeof(*node->peers), by_name);
+}
+
+void bgpconf_node_init(
+        struct bgpconf_node *ret, const struct bgpconf *conf, const struct inventory_node *node)
+{
+        *ret = (struct bgpconf_node){ 0 };
+        if (!node)
+                return;
+        ret->network_unavailable = node->network_unavailable;
+        ret->excluded = node->excluded;
+        ret->advs = select_entries(conf, BGPCONF_ADVS, node, &ret->n_advs);
+        ret->peers = select_entries(conf, BGPCONF_PEERS, node, &ret->n_peers);
+        limit_peers(ret);
+}
+
+void bgpconf_node_fini(struct bgpconf_node *node)
+{
+        free(node->peers);
+        free(node->advs);
+        *node = (struct bgpconf_node){ 0 };
+}
+
+/* ---- the decision ---- */
+
+static bool is_in_fitting_range(
+        const struct bgpadv *adv, const struct ip *ip, const struct ip_range *ranges, size_t n)
+{
+        for (size_t i = 0; i < n; i++) {
+                if (!ip_range_has(&ranges[i], ip))
+                        continue;
+                if (bgpconf_aggregate_fits(adv, &ranges[i]))
+                        return true;
+        }
+        return false;
+}
+
+/* The last good version of an advertisement keeps its aggregates. It gets none for a new range that is too small,
+ * because that route would draw the traffic of addresses that no pool ever had. */
+static bool covers(const struct bgpconf_entry *entry, const struct bgpconf_claim *claim)
+{
+        const struct bgpadv *adv = bgpadv_of(entry->active);
+
+        if (!bgpadv_selects_pool(adv, &claim->pool->meta))
+                return false;
+        if (bgpadv_length(adv, claim->ip.family) == ip_bits(&claim->ip))
+                return true;
+        if (is_in_fitting_range(adv, &claim->ip, claim->pool->ranges, claim->pool->n_ranges))
+                return true;
+        return is_in_fitting_range(adv, &claim->ip, entry->adv.ranges, entry->adv.n_ranges);
+}
+
+/* Moves two conflicting routes to the front. Advertisements without serviceSelectors conflict here only if one is a
+ * last good version, and that must not withdraw a route. */
+static bool find_conflict(struct bgpconf_route *routes, size_t n, const struct pool *pool)
+{
+        for (size_t i = 0; i < n; i++)
+                for (size_t k = i + 1; k < n; k++) {
+                        const struct bgpadv *a = bgpadv_of(routes[i].adv->active),
+                                            *b = bgpadv_of(routes[k].adv->active);
+
+                        if (a->service_selectors.n + b->service_selectors.n == 0)
+                                continue;
+                        if (!bgpconf_local_prefs_conflict(a, b, pool))
+                                continue;
+                        routes[0] = routes[i];
+                        routes[1] = routes[k];
+                        return true;
+                }
+        return false;
+}
+
+static enum bgpconf_reason collect_routes(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
+        struct bgpconf_route *routes, size_t *n)
+{
+        bool is_node_selected = false;
+
+        for (size_t i = 0; i < node->n_advs; i++) {
+                const struct bgpadv *adv = bgpadv_of(node->advs[i]->active);
+
+                if (!covers(node->advs[i], claim))
+                        continue;
+                is_node_selected = true;
+                if (selector_list_matches(&adv->service_selectors, &claim->service->meta.labels))
+                        routes[(*n)++] = (struct bgpconf_route){
+                                ip_prefix_of(&claim->ip, bgpadv_length(adv, claim->ip.family)), node->advs[i]
+                        };
+        }
+        if (!is_node_selected)
+                return BGPCONF_NODE_NOT_SELECTED;
+        if (*n == 0)
+                return BGPCONF_SERVICE_NOT_SELECTED;
+        return find_conflict(routes, *n, claim->pool) ? BGPCONF_CONFLICTING_ADVS : BGPCONF_ANNOUNCED;
+}
+
+static enum bgpconf_reason check_eligibility(
+        const struct bgpconf_node *node, const struct bgpconf_claim *claim)
+{
+        const enum elect_node_status status = eligibility_of_node(node->network_unavailable, node->excluded);
+
+        if (status == ELECT_NETWORK_UNAVAILABLE)
+                return BGPCONF_NETWORK_UNAVAILABLE;
+        if (status == ELECT_EXCLUDED)
+                return BGPCONF_NODE_EXCLUDED;
+        if (claim->service->local_policy)
+                return claim->local_endpoint ? BGPCONF_ANNOUNCED : BGPCONF_NO_LOCAL_ENDPOINTS;
+        return claim->any_endpoint ? BGPCONF_ANNOUNCED : BGPCONF_NO_ENDPOINTS;
+}
+
+enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
+        struct bgpconf_route *routes, size_t *ret_n)
+{
+        size_t n = 0;
+        enum bgpconf_reason reason = claim->pool ? collect_routes(node, claim, routes, &n) : BGPCONF_NO_POOL;
+
+        if (reason == BGPCONF_ANNOUNCED)
+                reason = check_eligibility(node, claim);
+        *ret_n = reason == BGPCONF_ANNOUNCED ? n : 0;
+        return reason;
+}

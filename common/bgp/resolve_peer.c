@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* resolve_peer - the rules for BFDProfiles and BGPPeers that involve other objects. Peers never make each other
+ * invalid, because MetalLB's native mode accepts any set of them. Pure: no I/O, clock or logging. */
+#include <errno.h>
+#include <string.h>
+
+#include "common/bgp/internal.h"
+
+void bgpconf_resolve_profile(const struct bgpconf_resolver *r)
+{
+        const struct bfdprofile *profile = bfdprofile_of(r->entry->latest);
+
+        if (profile->error)
+                bgpconf_fail(r, BGPCONF_INVALID, "%s", profile->error);
+}
+
+/* ---- references ---- */
+
+static void resolve_secret(const struct bgpconf_resolver *r, const struct bgppeer *p)
+{
+        const struct bgppeer_secret *secret = NULL;
+        const int code = r->in->find_secret ? r->in->find_secret(r->in->ctx, p, &secret) : 0;
+
+        if (code == -EAGAIN)
+                r->entry->state = BGPCONF_PENDING;
+        else if (code == ERR_DENIED)
+                bgpconf_fail(r, BGPCONF_UNRESOLVED,
+                        "RBAC does not let the speaker read Secret %.60s; update its Role (Helm: speaker.bgp.passwordSecrets)",
+                        p->secret);
+        else if (code < 0)
+                bgpconf_fail(r, BGPCONF_UNRESOLVED,
+                        "Secret %.60s does not exist; create it in the namespace %.63s", p->secret,
+                        p->meta.ns);
+        if (!secret)
+                return;
+        if (secret->error)
+                bgpconf_fail(r, BGPCONF_UNRESOLVED, "Secret %.60s %s", p->secret, secret->error);
+        r->entry->peer.password = secret->password;
+}
+
+static void resolve_bfd(const struct bgpconf_resolver *r, const struct bgppeer *p)
+{
+        const struct bgpconf_entry *profile = bgpconf_find(r->conf, BGPCONF_PROFILES, p->bfd_profile);
+
+        if (r->in->lists[BGPCONF_PROFILES].is_unknown)
+                return;
+        if (!profile)
+                bgpconf_fail(r, BGPCONF_UNRESOLVED,
+                        "BFDProfile %.60s does not exist; create it, or remove spec.bfdProfile",
+                        p->bfd_profile);
+        else if (!profile->active)
+                bgpconf_fail(r, BGPCONF_UNRESOLVED, "BFDProfile %.60s is invalid: %s", p->bfd_profile,
+                        profile->error);
+        else
+                r->entry->peer.bfd = bfdprofile_of(profile->active);
+}
+
+/* ---- warnings ---- */
+
+static bool has_same_addresses(const struct bgppeer *a, const struct bgppeer *b)
+{
+        return ip_equal(&a->address, &b->address) && a->port == b->port && ip_equal(&a->source, &b->source) &&
+                strcmp(a->interface, b->interface) == 0 && strcmp(a->vrf, b->vrf) == 0;
+}
+
+static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
+{
+        const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_PEERS];
+        const struct bgpconf_selection nodes = bgpconf_select_nodes(r, &p->node_selectors);
+
+        for (size_t i = 0; i < list->n; i++) {
+                const struct bgppeer *other = bgppeer_of(list->v[i].active);
+                const bool is_duplicate = other && has_same_addresses(p, other) &&
+                        bgpconf_shares_node(&nodes, &other->node_selectors);
+
+                if (is_duplicate)
+                        object_set_error(&r->entry->warning, r->conf->arena,
+                                "BGPPeer %.60s connects the same node to the same router, which keeps only one of the sessions; "
+                                "remove one, or change nodeSelectors or sourceAddress",
+                                other->meta.name);
+        }
+}
+
+static bool selects_ipv6(const struct bgpadv *adv, const struct inventory_tables *t)
+{
+        for (size_t i = 0; i < t->n_pools; i++) {
+                const struct object *pool = *t->pools[i].object;
+
+                if (!bgpadv_selects_pool(adv, pool))
+                        continue;
+                if (bgpconf_pool_has_family(pool_of(pool), IP_V6))
+                        return true;
+        }
+        return false;
+}
+
+/* MetalLB treats this as an error. Here it is a warning, so that a new pool cannot end a working session. */
+static void warn_about_echo(const struct bgpconf_resolver *r, const struct bgppeer *p)
+{
+        const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_ADVS];
+        const bool has_echo = r->entry->peer.bfd && r->entry->peer.bfd->echo_mode;
+
+        if (!has_echo)
+                return;
+        for (size_t i = 0; i < list->n; i++) {
+                const struct bgpadv *adv = bgpadv_of(list->v[i].active);
+                const bool offers_ipv6 =
+                        adv && bgpadv_selects_peer(adv, p->meta.name) && selects_ipv6(adv, r->in->inventory);
+
+                if (offers_ipv6)
+                        object_set_error(&r->entry->warning, r->conf->arena,
+                                "BFDProfile %.60s has echoMode and BGPAdvertisement %.60s offers this peer IPv6, which upstream "
+                                "MetalLB rejects; turn echoMode off",
+                                p->bfd_profile, adv->meta.name);
+        }
+}
+
+void bgpconf_resolve_peer(const struct bgpconf_resolver *r)
+{
+        const struct bgppeer *p = bgppeer_of(r->entry->latest);
+
+        if (p->error) {
+                bgpconf_fail(r, BGPCONF_INVALID, "%s", p->error);
+                return;
+        }
+        r->entry->warning = p->warning;
+        r->entry->peer.password = p->password;
+        if (*p->secret != '\0')
+                resolve_secret(r, p);
+        if (*p->bfd_profile != '\0')
+                resolve_bfd(r, p);
+        warn_about_duplicate(r, p);
+        warn_about_echo(r, p);
+}
