@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/crc32.h"
 
 #define MAGIC      "metallb-speaker-announces "
 #define VERSION_1  "1\n"
@@ -22,21 +23,6 @@ struct state_file_span {
 };
 
 /* ---- helpers shared by the writer and the parser ---- */
-
-static uint32_t crc32_of(const char *p, size_t len)
-{
-        static const uint32_t nibble[16] = { 0x00000000, 0x1db71064, 0x3b6e20c8, 0x26d930ac, 0x76dc4190,
-                0x6b6b51f4, 0x4db26158, 0x5005713c, 0xedb88320, 0xf00f9344, 0xd6d6a3e8, 0xcb61b38c,
-                0x9b64c2b0, 0x86d3d2d4, 0xa00ae278, 0xbdbdf21c };
-        uint32_t c = 0xffffffff;
-
-        for (size_t i = 0; i < len; i++) {
-                c ^= (unsigned char)p[i];
-                c = c >> 4 ^ nibble[c & 15];
-                c = c >> 4 ^ nibble[c & 15];
-        }
-        return ~c;
-}
 
 /* True for a non-empty string without spaces or control characters. */
 static bool is_token(const char *p, size_t len)

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "common/base/crc32.h"
 #include "speaker/layer2/memberlist/wire/crypto.h"
 #include "speaker/layer2/memberlist/wire/lzw.h"
 
@@ -58,21 +59,6 @@ static void put_u32(struct buf *out, uint32_t v)
 static uint32_t get_u32(const uint8_t *p)
 {
         return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
-}
-
-/* Computes the IEEE 802.3 CRC-32, four bits at a time. */
-static uint32_t crc32_of(const uint8_t *p, size_t n)
-{
-        static const uint32_t table[16] = { 0x00000000, 0x1db71064, 0x3b6e20c8, 0x26d930ac, 0x76dc4190,
-                0x6b6b51f4, 0x4db26158, 0x5005713c, 0xedb88320, 0xf00f9344, 0xd6d6a3e8, 0xcb61b38c,
-                0x9b64c2b0, 0x86d3d2d4, 0xa00ae278, 0xbdbdf21c };
-        uint32_t crc = 0xffffffff;
-
-        for (size_t i = 0; i < n; i++) {
-                crc = crc >> 4 ^ table[(crc ^ p[i]) & 15];
-                crc = crc >> 4 ^ table[(crc ^ p[i] >> 4) & 15];
-        }
-        return ~crc;
 }
 
 static int encrypt_message(struct buf *out, const struct packet_conf *c, const struct memberlist_aad *aad,
