@@ -3,13 +3,12 @@
 /* bfd - runs BFD sessions (RFC 5880, 5881 and 5883) on a libuv loop. This is the folder's public header.
  *
  * Each BGP peer with a BFDProfile is a client (RFC 5882). Clients with the same target share one session,
- * which uses the strictest of their settings. Without a client there is no socket or timer.
+ * which uses the fastest of their settings. Without a client there is no socket or timer.
  *
  * Add a client as soon as the peer's address is known, and keep it while BGP reconnects: some routers refuse
  * BGP while BFD is down. Others start BFD only after BGP, so BGP must not wait for BFD.
  *
- * No call fails. A socket that cannot be opened is retried every second, and the status gives the cause.
- * Changes of state and problems are logged here. */
+ * No call fails or logs. A socket that cannot be opened is retried, and the status gives the cause. */
 #include <net/if.h>
 #include <uv.h>
 

@@ -11,6 +11,9 @@ struct bfd_settings {
         uint8_t minimum_ttl; /* Applies to multihop sessions only. */
         bool echo_mode; /* Applies to single-hop IPv4 sessions only. */
         bool passive_mode;
+        /* The C bit, which is no field of the profile. It tells the router that a BFD failure ends a graceful
+         * restart (RFC 5882 section 4.3), so that the routes of a dead node are not kept. */
+        bool control_plane_independent;
 };
 
 /* The values are those of RFC 5880 section 4.1. */
