@@ -1,11 +1,11 @@
 apiVersion: v2
 name: metallb
-description: metallb-c, an independent load balancer for bare-metal Kubernetes that is compatible with the layer 2 mode of MetalLB
+description: metallb-c, an independent load balancer for bare-metal Kubernetes that is compatible with MetalLB, with layer 2 and BGP
 type: application
 version: 1.1.0
 appVersion: v1.1.0
 kubeVersion: ">= 1.25.0-0"
-keywords: [load-balancer, bare-metal, layer2, arp, ndp, metallb]
+keywords: [load-balancer, bare-metal, layer2, arp, ndp, bgp, bfd, metallb]
 dependencies:
   - name: crds
     version: 1.1.0
@@ -21,6 +21,16 @@ annotations:
        description: Announces the IPs of pools with ARP and NDP.}
     - {kind: ServiceL2Status, version: v1beta1, name: servicel2statuses.metallb.io, displayName: Layer 2 status of a Service,
        description: Shows which node announces a Service.}
+    - {kind: BGPPeer, version: v1beta2, name: bgppeers.metallb.io, displayName: BGP peer,
+       description: A router to which the speakers connect.}
+    - {kind: BGPAdvertisement, version: v1beta1, name: bgpadvertisements.metallb.io, displayName: BGP advertisement,
+       description: Announces the IPs of pools with BGP.}
+    - {kind: BFDProfile, version: v1beta1, name: bfdprofiles.metallb.io, displayName: BFD profile,
+       description: Timers for fast failure detection between a node and a router.}
+    - {kind: Community, version: v1beta1, name: communities.metallb.io, displayName: BGP communities,
+       description: Names for BGP communities.}
+    - {kind: ServiceBGPStatus, version: v1beta1, name: servicebgpstatuses.metallb.io, displayName: BGP status of a Service,
+       description: Shows to which peers a node offers a Service.}
     - {kind: ConfigurationState, version: v1beta1, name: configurationstates.metallb.io, displayName: Configuration state,
        description: Shows whether the configuration is valid.}
   artifacthub.io/crdsExamples: |

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Values of MetalLB's chart 0.14 to 0.16 have the same meaning here. BGP-only and obsolete values are ignored. Values that would
-# mislead produce a note or an error. `make manifests` generates the table in README.md from the comment above each key.
+# Values of MetalLB's chart 0.14 to 0.16 have the same meaning here. Obsolete values and those of FRR's containers are ignored. Values
+# that would mislead produce a note or an error. `make manifests` generates the table in README.md from the comment above each key.
 
 # Secrets for pulling the images, as `[{name: ...}]`. `global.imagePullSecrets` is also used.
 imagePullSecrets: []
@@ -174,6 +174,26 @@ prometheus:
       enabled: true
       labels:
         severity: warning
+    # Fires when a BGP session is down.
+    bgpSessionDown:
+      enabled: true
+      labels:
+        severity: critical
+    # Fires when a BGP session goes down again and again.
+    bgpSessionFlapping:
+      enabled: true
+      labels:
+        severity: warning
+    # Fires when a speaker cannot send its routes over an established BGP session.
+    bgpRoutesPending:
+      enabled: true
+      labels:
+        severity: warning
+    # Fires when a BFD session is down.
+    bfdSessionDown:
+      enabled: true
+      labels:
+        severity: warning
     # Fires when writes to the Kubernetes API keep failing.
     apiWritesFailing:
       enabled: true
@@ -286,8 +306,8 @@ controller:
   extraContainers: []
 
 speaker:
-  # Run a speaker on each node. The speakers announce the IPs with ARP and NDP. Set it to false if something else announces them,
-  # such as the CNI plugin; there are then no warnings or alerts about announcing.
+  # Run a speaker on each node. The speakers announce the IPs with ARP, NDP and BGP. Set it to false if something else announces
+  # them, such as the CNI plugin; there are then no warnings or alerts about announcing.
   enabled: true
   # `all`, `debug`, `info`, `warn`, `error` or `none`.
   logLevel: info
@@ -319,6 +339,16 @@ speaker:
   # Run as user 0 instead of 65534, for container runtimes or registries that drop file capabilities. The only capability is
   # NET_RAW in both cases.
   runAsRoot: false
+  bgp:
+    # Connect to the routers that BGPPeers describe. With false, BGP objects have no effect, and the speakers lose the RBAC
+    # permissions for them and for Secrets.
+    enabled: true
+    # Ask the routers to keep a node's routes for 30 s while its speaker restarts. `enableGracefulRestart` in a BGPPeer takes
+    # precedence.
+    gracefulRestart: true
+    # Names of the Secrets that the speakers may read for the `passwordSecret` of a BGPPeer. `[]` allows none. Null allows all
+    # Secrets of the namespace, as in MetalLB.
+    passwordSecrets: null
   memberlist:
     # Run memberlist between the speakers, so that they detect a failed node themselves.
     enabled: true
@@ -347,7 +377,7 @@ speaker:
     pullPolicy: null
   # Number of old revisions to keep for a rollback. Null means 10.
   revisionHistoryLimit: null
-  # Update strategy of the DaemonSet.
+  # Update strategy of the DaemonSet. With BGP, `maxUnavailable` must leave at least one speaker running.
   updateStrategy:
     type: RollingUpdate
   serviceAccount:
@@ -395,13 +425,16 @@ speaker:
     failureThreshold: 3
   # Additional containers for the Pods.
   extraContainers: []
-  # Ignored, because BGP is not supported.
   frr:
-    enabled: false
+    # With true, BGP has the defaults of MetalLB's mode `frr`, which are those of `frrk8s.enabled`. FRR is never installed.
+    enabled: null
 
-# BGP is not supported. `enabled` is ignored, and `external: true` is an error.
 frrk8s:
-  enabled: false
+  # With true or null, BGP has the defaults of MetalLB's mode `frr-k8s`: LOCAL_PREF 100, and TTL 1 for eBGP without `ebgpMultiHop`.
+  # If this or `speaker.frr.enabled` is false and neither is true, it has those of `native`: LOCAL_PREF 0, and multihop always works.
+  # A release that runs in an FRR mode stays in it until the key of that mode is false.
+  enabled: null
+  # With true, the same as `enabled: true`. The speakers never use FRR-K8s.
   external: false
 
 crds:

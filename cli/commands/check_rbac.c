@@ -9,11 +9,13 @@
 #define NO_EVENTS       "it records no events"
 #define NO_METRICS      "its metrics cannot be scraped over HTTPS"
 #define NO_STATE        "its ConfigurationState is missing or stale"
-#define NO_BGP          "BGP objects are ignored without a warning"
+#define NO_BGP          "it cannot validate or diagnose the BGP configuration"
 #define NO_WEBHOOK_CERT "the webhook gets no certificate, so pools cannot be changed"
 #define NO_REPORT       "it cannot report its interfaces, members and self-test results"
 #define NO_MARKS        "--mark-dead-pods has no effect"
 #define NO_L2STATUS     "it cannot report which Services it announces"
+#define NO_ROUTES       "it announces nothing with BGP"
+#define NO_BGPSTATUS    "it cannot report which Services it announces with BGP"
 
 const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
         { "controller", "list watch", "", "services", NULL, false, NULL },
@@ -39,6 +41,8 @@ const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
         { "controller", "list watch", METALLB_GROUP, "communities", NULL, true, NO_BGP },
         { "controller", "list watch", METALLB_GROUP, "servicel2statuses", NULL, true,
                 "Services get no Announced condition" },
+        { "controller", "list watch", METALLB_GROUP, "servicebgpstatuses", NULL, true,
+                "the Announced condition does not cover BGP" },
         { "controller", "patch", METALLB_GROUP, "ipaddresspools/status", NULL, true,
                 "pools show no counters and conditions" },
         { "controller", "patch", METALLB_GROUP, "l2advertisements/status", NULL, true,
@@ -69,9 +73,29 @@ const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
         { "speaker", "patch", METALLB_GROUP, "configurationstates/status", NULL, true, NO_STATE },
         { "speaker", "get list watch", "", "pods", NULL, true,
                 "it discovers other speakers late or not at all" },
+        { "speaker", "list watch", METALLB_GROUP, "bgppeers", NULL, true, NO_ROUTES },
+        { "speaker", "list watch", METALLB_GROUP, "bgpadvertisements", NULL, true, NO_ROUTES },
+        { "speaker", "list watch", METALLB_GROUP, "bfdprofiles", NULL, true,
+                "it cannot use BGPPeers that have a bfdProfile" },
+        { "speaker", "list watch", METALLB_GROUP, "communities", NULL, true,
+                "it cannot use BGPAdvertisements that name a community" },
+        { "speaker", "list watch create patch delete", METALLB_GROUP, "servicebgpstatuses", NULL, true,
+                NO_BGPSTATUS },
+        { "speaker", "patch", METALLB_GROUP, "servicebgpstatuses/status", NULL, true, NO_BGPSTATUS },
         { "controller", "patch", "", "pods/status", NULL, false, NO_MARKS },
         { "controller", "list watch", "coordination.k8s.io", "leases", NULL, false, NO_MARKS },
 };
+
+bool check_rbac_is_bgp(const struct check_rbac_rule *r)
+{
+        static const char *const resources[] = { "bgppeers", "bgpadvertisements", "bfdprofiles",
+                "communities", "servicebgpstatuses", "servicebgpstatuses/status" };
+
+        for (size_t i = 0; i < ARRAY_LEN(resources); i++)
+                if (strcmp(r->resource, resources[i]) == 0)
+                        return true;
+        return false;
+}
 
 const char *check_rbac_verb(const struct check_rbac_rule *r, unsigned i, size_t *ret_len)
 {

@@ -15,10 +15,13 @@ struct check_rbac_rule {
         const char *impact;
 };
 
-#define CHECK_RBAC_N_RULES 41
+#define CHECK_RBAC_N_RULES 48
 /* Number of rules that always apply. The rules after them apply only with --mark-dead-pods. */
-#define CHECK_RBAC_N_DEFAULT_RULES 39
+#define CHECK_RBAC_N_DEFAULT_RULES 46
 extern const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES];
+
+/* Returns true if the permission is not needed with --bgp=false. */
+bool check_rbac_is_bgp(const struct check_rbac_rule *r);
 
 /* Returns verb number @i of the rule and stores its length in @ret_len. Returns NULL if the rule has fewer
  * verbs. */

@@ -15,6 +15,7 @@ from test.chart.chart import CHART, ROOT, VERSION, objects, render
 PLAIN = objects((ROOT / "manifests/metallb.yaml").read_text())
 CHART_OBJECTS = render()
 MODES = {"chart": CHART_OBJECTS, "manifests": PLAIN}
+BGP_MODES = {"chart": "frr-k8s", "manifests": "native"}
 
 HELM_SELECTOR = {"app.kubernetes.io/name": "metallb", "app.kubernetes.io/instance": "metallb"}
 NAMES = [  # kind, names in the chart, names in the plain manifests
@@ -83,7 +84,7 @@ def test_names(kind: str, chart: set[str], plain: set[str]) -> None:
 def test_nothing_else_is_rendered() -> None:
     kinds = {n[0] for n in NAMES} | {"CustomResourceDefinition"}
     assert {o["kind"] for o in CHART_OBJECTS + PLAIN} == kinds
-    assert not re.search(r"\bfrr|METALLB_BGP_TYPE|helm.sh/hook", str(CHART_OBJECTS + PLAIN))
+    assert not re.search(r"frrouting|frrk8s\.metallb\.io|helm.sh/hook", str(CHART_OBJECTS + PLAIN))
 
 
 # Required fields of the workloads and Pod templates. The expected value is a function of the mode where chart and manifests differ.
@@ -122,7 +123,7 @@ TABLE: list[tuple[str, Check, Any]] = [
                                                     "optional": True}},
         {"name": "state", "emptyDir": {"sizeLimit": "16Mi"}}]),
     ("environment of the controller", lambda m: env(m, "Deployment"), lambda m: {
-        "METALLB_POD_NAME": "metadata.name",
+        "METALLB_POD_NAME": "metadata.name", "METALLB_BGP_TYPE": BGP_MODES[m],
         "METALLB_ML_SECRET_NAME": "metallb-memberlist" if m == "chart" else "memberlist",
         "METALLB_DEPLOYMENT": "metallb-controller" if m == "chart" else "controller"}),
     ("environment of the speaker, in order", lambda m: list(env(m, "DaemonSet").items()), lambda m: [
@@ -131,7 +132,7 @@ TABLE: list[tuple[str, Check, Any]] = [
         ("METALLB_ML_LABELS", "app.kubernetes.io/name=metallb,app.kubernetes.io/component=speaker" if m == "chart"
          else "app=metallb,component=speaker"),
         ("METALLB_ML_BIND_PORT", "7946"), ("METALLB_ML_SECRET_KEY_PATH", "/etc/ml_secret_key"),
-        ("METALLB_POD_NAME", "metadata.name")]),
+        ("METALLB_BGP_TYPE", BGP_MODES[m]), ("METALLB_POD_NAME", "metadata.name")]),
     ("flags of the controller", lambda m: MODES[m].container("Deployment")["args"],
      ["--port=9120", "--metrics-plain-http=false", "--health-probe-port=17472", "--log-level=info", "--webhook-mode=enabled"]),
     ("flags of the speaker", lambda m: MODES[m].container("DaemonSet")["args"],
@@ -243,11 +244,14 @@ def test_every_field_has_a_description() -> None:
 
 
 def test_roles_have_no_wildcards() -> None:
+    """The speakers read the Secrets that BGPPeers name, which the chart knows only from speaker.bgp.passwordSecrets."""
     for mode in MODES.values():
         for role in mode.of("ClusterRole") + mode.of("Role"):
             for rule in role["rules"]:
                 assert "*" not in rule["verbs"] + rule["resources"] + rule["apiGroups"]
-                if "secrets" in rule["resources"] and rule["verbs"] != ["create"]:
+                if "secrets" in rule["resources"] and role["metadata"]["name"].endswith("pod-lister"):
+                    assert (role["kind"], rule["verbs"]) == ("Role", ["list", "watch"])
+                elif "secrets" in rule["resources"] and rule["verbs"] != ["create"]:
                     assert rule["resourceNames"], "Secrets only by name"
         for binding in mode.of("ClusterRoleBinding") + mode.of("RoleBinding"):
             assert binding["roleRef"]["name"] == binding["metadata"]["name"], "roleRef cannot be changed"

@@ -71,7 +71,7 @@ def test_schema_has_a_type_for_every_value() -> None:
 def test_artifact_hub_annotations_name_real_crds() -> None:
     metadata = yaml.safe_load((CHART / "Chart.yaml").read_text())
     assert list(metadata)[-1] == "annotations", "publishing appends to this key"
-    real = {(o["metadata"]["name"], o["spec"]["names"]["kind"], o["spec"]["versions"][0]["name"])
+    real = {(o["metadata"]["name"], o["spec"]["names"]["kind"], o["spec"]["versions"][-1]["name"])
             for o in render().of("CustomResourceDefinition")}
     listed = {(c["name"], c["kind"], c["version"]) for c in yaml.safe_load(metadata["annotations"]["artifacthub.io/crds"])}
     assert listed and listed <= real
@@ -189,8 +189,8 @@ RSA, ECDSA = (f"TLS_ECDHE_{key}_WITH_AES_128_GCM_SHA256" for key in ("RSA", "ECD
 DIGEST = "sha256:" + "5e" * 32
 # Values that are accepted and do not change the rendered objects.
 NO_EFFECT: list[dict[str, Any]] = [
-    {"speaker": {"frr": {"enabled": True}}}, {"speaker": {"frr": {"enabled": False}}},
-    {"frrk8s": {"enabled": True}}, {"frrk8s": {"enabled": False, "namespace": "x"}}, {"frr-k8s": {"enabled": False}},
+    {"speaker": {"frr": {"image": {"tag": "10.5.3"}}}}, {"speaker": {"bgp": None}},
+    {"frrk8s": {"enabled": True}}, {"frrk8s": {"namespace": "x"}}, {"frr-k8s": {"enabled": False}},
     {"speaker": {"bgpDebounceTimeout": 3}}, {"speaker": {"startupProbe": {"enabled": True, "periodSeconds": 5}}},
     {"controller": {"tlsMinVersion": "", "tlsCipherSuites": ""}}, {"controller": {"tlsMinVersion": None, "tlsCipherSuites": None}},
     {"prometheus": {"rbacProxy": {"repository": "r", "tag": "v0.12.0"}}}, {"prometheus": {"secureMetricsPort": 9120}},
@@ -314,9 +314,10 @@ def test_values_without_effect(values: dict[str, Any]) -> None:
 
 
 REJECTED: list[tuple[dict[str, Any], str, str]] = [  # values, the key that the error names, text in the error
-    ({"protocol": "bgp"}, "protocol", "layer 2 only"), ({"protocol": "ospf"}, "protocol", "only layer2 is supported"),
-    ({"frrk8s": {"external": True}}, "frrk8s.external", "layer 2 only"),
-    ({"frrk8s": {"enabled": True}, "speaker": {"frr": {"enabled": True}}}, "speaker.frr.enabled", "Set both to false"),
+    ({"protocol": "bgp"}, "protocol", "Create a BGPPeer"), ({"protocol": "ospf"}, "protocol", "Remove this key"),
+    ({"frrk8s": {"external": True}, "speaker": {"frr": {"enabled": True}}}, "frrk8s.external", "Set one of them to false"),
+    ({"speaker": {"bgp": {"passwordSecrets": [""]}}}, "/speaker/bgp/passwordSecrets", "pattern"),
+    ({"frrk8s": {"enabled": True}, "speaker": {"frr": {"enabled": True}}}, "speaker.frr.enabled", "Set one of them to false"),
     ({"configInline": {"address-pools": []}}, "configInline", "IPAddressPool"),
     ({"speaker": {"memberlist": {"enabled": False}, "nodeSelector": {"a": "b"}}}, "speaker.nodeSelector", "Enable memberlist"),
     ({"prometheus": {"podMonitor": {"enabled": True}}}, "prometheus.serviceAccount", "ServiceAccount"),
@@ -779,7 +780,8 @@ def test_notes_give_next_steps_and_warnings() -> None:
     for values, name_value in ((own, "ipAddressPools"), ({"existingConfigMap": "c"}, "existingConfigMap"),
                                ({"protocol": "layer2"}, "protocol"),
                                ({"speaker": {"frr": {"enabled": True}}}, "speaker.frr.enabled"),
-                               ({"frrk8s": {"enabled": True}}, "frrk8s.enabled"),
+                               ({"frrk8s": {"enabled": True}}, "frrk8s.enabled"), ({"frrk8s": {"external": True}}, "frrk8s.external"),
+                               ({"frrk8s": {"secretPassthrough": True}}, "frrk8s.secretPassthrough"),
                                ({"speaker": {"bgpDebounceTimeout": 3}}, "speaker.bgpDebounceTimeout"),
                                ({"prometheus": {"metricsPort": 7472}}, "prometheus.metricsPort"),
                                ({"prometheus": {"plainHTTP": True}}, "prometheus.plainHTTP"),
@@ -832,3 +834,47 @@ def test_webhooks_for_argo_cd_only_where_they_are_needed_and_work(policy: str, a
     hooks = render({"crds": {"validationFailurePolicy": policy}}, apis=apis).get("ValidatingWebhookConfiguration")["webhooks"]
     assert [w["rules"][0]["resources"][0] for w in hooks if w["failurePolicy"] != policy] == names
     assert len([w for w in hooks if "matchConditions" in w]) == 2 * len(names) and len(hooks) == 6 + len(names)
+
+
+def bgp_modes(found: Objects) -> list[str]:
+    return [e["value"] for kind in ("Deployment", "DaemonSet") for e in found.container(kind)["env"] if e["name"] == "METALLB_BGP_TYPE"]
+
+
+@pytest.mark.parametrize("values,mode", [
+    ([], "frr-k8s"), (["speaker.frr.enabled=false"], "native"), (["frrk8s.enabled=false"], "native"),
+    (["speaker.frr.enabled=false", "frrk8s.enabled=false"], "native"), (["speaker.frr.enabled=true", "frrk8s.enabled=false"], "frr"),
+    (["speaker.frr.enabled=false", "frrk8s.enabled=true"], "frr-k8s"), (["frrk8s.enabled=false", "frrk8s.external=true"], "frr-k8s")])
+def test_bgp_mode_follows_metallbs_values(values: list[str], mode: str) -> None:
+    assert bgp_modes(render(values)) == [mode, mode]
+
+
+def role_permissions(found: Objects) -> set[tuple[str, ...]]:
+    """Returns (role, resource, *resource names) for all rules."""
+    return {(o["metadata"]["name"], resource, *r.get("resourceNames", [])) for o in found.of("Role") + found.of("ClusterRole")
+            for r in o["rules"] for resource in r["resources"]}
+
+
+@pytest.mark.parametrize("version,mode", [("0.14.5", "frr"), ("0.16.1", "frr-k8s")])
+def test_bgp_is_on_with_reused_values(version: str, mode: str, tmp_path: Path) -> None:
+    found = render(chart=chart_with_reused_values(version, tmp_path))
+    assert bgp_modes(found) == [mode, mode] and "--bgp" not in str(args(found, "DaemonSet"))
+    assert role_permissions(found) == role_permissions(render())
+
+
+def test_disabling_bgp_removes_its_permissions() -> None:
+    found = render("speaker.bgp.enabled=false")
+    assert "--bgp=false" in args(found, "Deployment") and "--bgp=false" in args(found, "DaemonSet") and not bgp_modes(found)
+    assert role_permissions(render()) - role_permissions(found) == {("metallb-controller", "servicebgpstatuses"), *(
+        ("metallb-pod-lister", resource) for resource in (
+            "bgppeers", "bgpadvertisements", "bfdprofiles", "communities", "servicebgpstatuses", "servicebgpstatuses/status", "secrets"))}
+    assert "BGP" not in render_notes(["speaker.bgp.enabled=false", "frrk8s.enabled=true"])
+
+
+@pytest.mark.parametrize("names,rules", [(None, [()]), ([], []), (["a", "1"], [("a", "1")])])
+def test_password_secrets_narrow_the_role(names: list[str] | None, rules: list[tuple[str, ...]]) -> None:
+    granted = role_permissions(render({"speaker": {"bgp": {"passwordSecrets": names}}}))
+    assert [p[2:] for p in granted if p[:2] == ("metallb-pod-lister", "secrets")] == rules
+
+
+def test_bgp_graceful_restart_can_be_turned_off() -> None:
+    assert "--bgp-graceful-restart=false" in args(render("speaker.bgp.gracefulRestart=false"), "DaemonSet")

@@ -240,6 +240,30 @@ prometheus.prometheusRule.speakerWithoutPeers.labels: {}
 prometheus.prometheusRule.speakerWithoutPeers.excludePools: {}
 prometheus.prometheusRule.speakerWithoutPeers.excludeReasons: {}
 prometheus.prometheusRule.speakerWithoutPeers.spans: {"min": 1, "max": 12, "optional": false}
+prometheus.prometheusRule.bgpSessionDown: {}
+prometheus.prometheusRule.bgpSessionDown.enabled: {}
+prometheus.prometheusRule.bgpSessionDown.labels: {}
+prometheus.prometheusRule.bgpSessionDown.excludePools: {}
+prometheus.prometheusRule.bgpSessionDown.excludeReasons: {}
+prometheus.prometheusRule.bgpSessionDown.spans: {"min": 1, "max": 12, "optional": false}
+prometheus.prometheusRule.bgpSessionFlapping: {}
+prometheus.prometheusRule.bgpSessionFlapping.enabled: {}
+prometheus.prometheusRule.bgpSessionFlapping.labels: {}
+prometheus.prometheusRule.bgpSessionFlapping.excludePools: {}
+prometheus.prometheusRule.bgpSessionFlapping.excludeReasons: {}
+prometheus.prometheusRule.bgpSessionFlapping.spans: {"min": 1, "max": 12, "optional": false}
+prometheus.prometheusRule.bgpRoutesPending: {}
+prometheus.prometheusRule.bgpRoutesPending.enabled: {}
+prometheus.prometheusRule.bgpRoutesPending.labels: {}
+prometheus.prometheusRule.bgpRoutesPending.excludePools: {}
+prometheus.prometheusRule.bgpRoutesPending.excludeReasons: {}
+prometheus.prometheusRule.bgpRoutesPending.spans: {"min": 1, "max": 12, "optional": false}
+prometheus.prometheusRule.bfdSessionDown: {}
+prometheus.prometheusRule.bfdSessionDown.enabled: {}
+prometheus.prometheusRule.bfdSessionDown.labels: {}
+prometheus.prometheusRule.bfdSessionDown.excludePools: {}
+prometheus.prometheusRule.bfdSessionDown.excludeReasons: {}
+prometheus.prometheusRule.bfdSessionDown.spans: {"min": 1, "max": 12, "optional": false}
 prometheus.prometheusRule.apiWritesFailing: {}
 prometheus.prometheusRule.apiWritesFailing.enabled: {}
 prometheus.prometheusRule.apiWritesFailing.labels: {}
@@ -398,6 +422,10 @@ speaker.updateStrategy.rollingUpdate: {}
 speaker.updateStrategy.rollingUpdate.maxSurge: {"min": 0, "max": 2147483647, "optional": true, "words": "^[0-9]+%$"}
 speaker.updateStrategy.rollingUpdate.maxUnavailable: {"min": 0, "max": 2147483647, "optional": true, "words": "^[0-9]+%$"}
 speaker.revisionHistoryLimit: {"min": 0, "max": 2147483647, "optional": true}
+speaker.bgp: {}
+speaker.bgp.enabled: {}
+speaker.bgp.gracefulRestart: {}
+speaker.bgp.passwordSecrets: {}
 speaker.frr: {}
 speaker.frr.enabled: {}
 speaker.bgpDebounceTimeout: {"min": 1, "max": 1000000000000, "optional": true, "unit": "ms"}

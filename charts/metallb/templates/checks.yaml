@@ -9,20 +9,18 @@
 {{- end }}
 {{- with .Values.protocol }}
 {{- if eq (lower (toString .)) "bgp" }}
-{{- fail "protocol: bgp is not supported, because metallb-c is layer 2 only. Remove this key, or use MetalLB for BGP." }}
+{{- fail "protocol: this key does not configure BGP. Create a BGPPeer and a BGPAdvertisement, and remove this key." }}
 {{- else if not (has (lower (toString .)) (list "layer2" "l2")) }}
-{{- fail (printf "protocol: %v is invalid; only layer2 is supported. Remove this key." .) }}
+{{- fail (printf "protocol: %v is invalid. Remove this key; L2Advertisements and BGPAdvertisements select the protocol." .) }}
 {{- end }}
 {{- end }}
 {{- if not (has (toString .Values.namespaceOverride) (list "" "<nil>" .Release.Namespace)) }}
 {{- fail (printf "namespaceOverride: the chart always installs into the namespace of the release (%s). Remove this key, and pass -n %v to install there." .Release.Namespace .Values.namespaceOverride) }}
 {{- end }}
-{{- $frrk8s := dig "frrk8s" dict .Values.AsMap }}
-{{- if $frrk8s.external }}
-{{- fail "frrk8s.external: BGP is not supported, because metallb-c is layer 2 only. Set it to false, or use MetalLB for BGP." }}
+{{- range $key, $on := pick (default dict .Values.frrk8s) "enabled" "external" }}
+{{- if and $on ($.Values.speaker.frr).enabled }}
+{{- fail (printf "speaker.frr.enabled and frrk8s.%s are both true, but they select different BGP modes. Set one of them to false." $key) }}
 {{- end }}
-{{- if and (dig "frr" "enabled" false .Values.speaker) $frrk8s.enabled }}
-{{- fail "speaker.frr.enabled and frrk8s.enabled are both true, and metallb-c does not support BGP. Set both to false." }}
 {{- end }}
 {{- if and .Values.speaker.enabled (not .Values.speaker.memberlist.enabled) .Values.speaker.nodeSelector }}
 {{- fail "speaker.memberlist.enabled is false and speaker.nodeSelector is set, so a node without a speaker could be elected to announce an IP. Enable memberlist, or remove the selector." }}

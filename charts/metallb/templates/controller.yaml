@@ -118,6 +118,9 @@ spec:
             {{- if not .Values.speaker.enabled }}
             - --speakers=false
             {{- end }}
+            {{- if include "metallb.isFalse" (.Values.speaker.bgp).enabled }}
+            - --bgp=false
+            {{- end }}
             {{- with include "metallb.tlsArgs" (list . "controller") | trim }}
             {{- . | nindent 12 }}
             {{- end }}
@@ -134,6 +137,10 @@ spec:
               value: {{ include "metallb.secretName" . | quote }}
             - name: METALLB_DEPLOYMENT
               value: {{ $full }}-controller
+            {{- end }}
+            {{- if include "metallb.bgp" . }}
+            - name: METALLB_BGP_TYPE
+              value: {{ include "metallb.bgpMode" . }}
             {{- end }}
           {{- if or $port $webhooks }}
           ports:

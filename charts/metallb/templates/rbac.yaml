@@ -69,7 +69,7 @@ rules:
     resources: [ipaddresspools, l2advertisements, bgppeers, bgpadvertisements, bfdprofiles, communities]
     verbs: [list, watch]
   - apiGroups: [metallb.io]
-    resources: [servicel2statuses]
+    resources: [servicel2statuses{{ if include "metallb.bgp" . }}, servicebgpstatuses{{ end }}]
     verbs: [list, watch]
   - apiGroups: [metallb.io]
     resources: [ipaddresspools/status, l2advertisements/status]
@@ -195,6 +195,27 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
+  {{- if include "metallb.bgp" . }}
+  - apiGroups: [metallb.io]
+    resources: [bgppeers, bgpadvertisements, bfdprofiles, communities]
+    verbs: [list, watch]
+  - apiGroups: [metallb.io]
+    resources: [servicebgpstatuses]
+    verbs: [list, watch, create, patch, delete]
+  - apiGroups: [metallb.io]
+    resources: [servicebgpstatuses/status]
+    verbs: [patch]
+  {{- $secrets := (.Values.speaker.bgp).passwordSecrets }}
+  {{- if or $secrets (kindIs "invalid" $secrets) }}
+  # To read the passwordSecret of a BGPPeer.
+  - apiGroups: [""]
+    resources: [secrets]
+    {{- with $secrets }}
+    resourceNames: {{ toJson . }}
+    {{- end }}
+    verbs: [list, watch]
+  {{- end }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

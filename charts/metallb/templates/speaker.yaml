@@ -37,7 +37,7 @@ spec:
       {{- end }}
     spec:
       serviceAccountName: {{ include "metallb.speaker.serviceAccountName" . | quote }}
-      # Time to hand the IPs over to other nodes.
+      # Time to hand the IPs over to other nodes, and to end the BGP sessions.
       terminationGracePeriodSeconds: 10
       hostNetwork: true
       {{- with .Values.speaker.runtimeClassName }}
@@ -129,6 +129,11 @@ spec:
             {{- if eq (dig "spreadGroups" true .Values.speaker | toString) "false" }}
             - --spread-groups=false
             {{- end }}
+            {{- if include "metallb.isFalse" (.Values.speaker.bgp).enabled }}
+            - --bgp=false
+            {{- else if include "metallb.isFalse" (.Values.speaker.bgp).gracefulRestart }}
+            - --bgp-graceful-restart=false
+            {{- end }}
             {{- with include "metallb.tlsArgs" (list . "speaker") | trim }}
             {{- . | nindent 12 }}
             {{- end }}
@@ -159,6 +164,10 @@ spec:
               value: {{ .Values.speaker.memberlist.mlBindPort | int | quote }}
             - name: METALLB_ML_SECRET_KEY_PATH
               value: {{ $keyPath | quote }}
+            {{- end }}
+            {{- if include "metallb.bgp" . }}
+            - name: METALLB_BGP_TYPE
+              value: {{ include "metallb.bgpMode" . }}
             {{- end }}
             - name: METALLB_POD_NAME
               valueFrom:

@@ -349,7 +349,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: Timers for BFD sessions. Ignored, because metallb-c does not support BGP.
+          description: Settings for BFD, which detects a failure between a node and a router. A BGPPeer names its profile.
           properties:
             apiVersion: {type: string, description: Version of this schema.}
             kind: {type: string, description: Kind of this object.}
@@ -360,37 +360,37 @@ spec:
               properties:
                 detectMultiplier:
                   type: integer
-                  description: Missed packets before a session is down.
+                  description: Number of missed packets after which the router declares the session down. The default is 3.
                   format: int32
                   minimum: 2
                   maximum: 255
                 echoInterval:
                   type: integer
-                  description: Milliseconds between echo packets.
+                  description: Minimum milliseconds between echo packets. The default is 50.
                   format: int32
                   minimum: 10
                   maximum: 60000
                 echoMode:
                   type: boolean
-                  description: Whether echo packets are sent.
+                  description: If true, the node sends echo packets. Only for single-hop IPv4 sessions.
                 minimumTtl:
                   type: integer
-                  description: Smallest TTL that is accepted.
+                  description: Smallest TTL that a multihop session accepts. The default is 254.
                   format: int32
                   minimum: 1
                   maximum: 254
                 passiveMode:
                   type: boolean
-                  description: Wait for the peer to start the session.
+                  description: If true, the node sends nothing until it has received a packet from the router.
                 receiveInterval:
                   type: integer
-                  description: Milliseconds between packets that can be received.
+                  description: Minimum milliseconds between the packets that the router sends. The default is 300.
                   format: int32
                   minimum: 10
                   maximum: 60000
                 transmitInterval:
                   type: integer
-                  description: Milliseconds between packets that are sent.
+                  description: Minimum milliseconds between the packets that the node sends. The default is 300.
                   format: int32
                   minimum: 10
                   maximum: 60000
@@ -425,41 +425,41 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: Announces the addresses of pools by BGP. Ignored, because metallb-c does not support BGP.
+          description: Announces the IPs of pools with BGP.
           properties:
             apiVersion: {type: string, description: Version of this schema.}
             kind: {type: string, description: Kind of this object.}
             metadata: {type: object}
             spec:
               type: object
-              description: The routes to announce, and the peers to announce them to.
+              description: The routes to announce, and the peers to announce them to. An empty spec selects all.
               x-kubernetes-validations:
                 - rule: "!has(self.serviceSelectors) || self.serviceSelectors.size() == 0 || ((!has(self.aggregationLength) || self.aggregationLength == 32) && (!has(self.aggregationLengthV6) || self.aggregationLengthV6 == 128))"
                   message: serviceSelectors require aggregationLength 32 and aggregationLengthV6 128
               properties:
                 aggregationLength:
                   type: integer
-                  description: Prefix length of IPv4 routes.
+                  description: Prefix length of IPv4 routes, at most 32. It must not be shorter than the prefixes of the pools.
                   format: int32
                   minimum: 1
                   default: 32
                 aggregationLengthV6:
                   type: integer
-                  description: Prefix length of IPv6 routes.
+                  description: Prefix length of IPv6 routes, at most 128. It must not be shorter than the prefixes of the pools.
                   format: int32
                   default: 128
                 asPathPrepend:
                   type: integer
-                  description: How many times the local AS number is prepended to the AS path.
+                  description: Has no effect. The AS path contains the local AS number once.
                   minimum: 1
                   maximum: 10
                 communities:
                   type: array
-                  description: Communities by value or by the name of an alias.
+                  description: Communities of the routes, each as 64512:1234, as large:64512:1:2, or as a name from a Community object.
                   items: {type: string}
                 ipAddressPoolSelectors:
                   type: array
-                  description: Pools by label.
+                  description: Selects pools by label, in addition to ipAddressPools. If both are empty, all pools are selected.
                   items:
                     type: object
                     description: One selector.
@@ -470,11 +470,13 @@ spec:
                   items: {type: string}
                 localPref:
                   type: integer
-                  description: Local preference of the routes.
-                  format: int32
+                  description: LOCAL_PREF of the routes, which only iBGP peers receive. 0 or absent means 100, or 0 in the native mode.
+                  format: int64
+                  minimum: 0
+                  maximum: 4294967295
                 nodeSelectors:
                   type: array
-                  description: Nodes that announce.
+                  description: Nodes that announce; empty means every node.
                   items:
                     type: object
                     description: One selector.
@@ -485,7 +487,7 @@ spec:
                   items: {type: string}
                 serviceSelectors:
                   type: array
-                  description: Services by label.
+                  description: Announce only Services that match at least one selector. Empty means every Service.
                   items:
                     type: object
                     description: One selector.
@@ -533,7 +535,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A BGP router. Ignored, because metallb-c does not support BGP.
+          description: A router to which the speakers connect with BGP.
           properties:
             apiVersion: {type: string, description: Version of this schema.}
             kind: {type: string, description: Kind of this object.}
@@ -545,48 +547,48 @@ spec:
               properties:
                 myASN:
                   type: integer
-                  description: Local AS number.
+                  description: AS number of the nodes, from 1.
                   minimum: 0
                   maximum: 4294967295
                   format: int64
                 peerASN:
                   type: integer
-                  description: AS number of the peer.
+                  description: AS number of the router. If it equals myASN, the session is iBGP.
                   minimum: 0
                   maximum: 4294967295
                   format: int64
                 peerAddress:
                   type: string
-                  description: Address of the peer.
+                  description: IPv4 or IPv6 address of the router.
                 sourceAddress:
                   type: string
-                  description: Address to connect from.
+                  description: IP address to connect from, which each selected node must have. If absent, the kernel chooses.
                 peerPort:
                   type: integer
-                  description: Port of the peer.
+                  description: TCP port of the router.
                   minimum: 0
                   maximum: 16384
                 holdTime:
                   type: string
-                  description: Hold time, a duration such as 90s.
+                  description: Hold time to offer, at least 3s. 0s turns the timers off. If absent, it is three times keepaliveTime, or else 9s, or more if the router refuses that.
                 keepaliveTime:
                   type: string
-                  description: Keepalive time, a duration.
+                  description: Time between keepalives, such as 3s, and at most holdTime. The default is a third of the hold time.
                 routerID:
                   type: string
-                  description: BGP router ID.
+                  description: BGP identifier of the nodes, as an IPv4 address. If absent, each node chooses its own.
                 password:
                   type: string
-                  description: TCP MD5 password.
+                  description: TCP MD5 password, at most 80 bytes.
                 bfdProfile:
                   type: string
-                  description: BFDProfile to use.
+                  description: Name of a BFDProfile. If absent, BFD is off.
                 ebgpMultiHop:
                   type: boolean
-                  description: The peer is more than one hop away.
+                  description: Set to true if an eBGP router is more than one hop away.
                 nodeSelectors:
                   type: array
-                  description: Nodes that connect to the peer.
+                  description: Nodes that connect to the router; empty means every node.
                   items:
                     type: object
                     description: One selector.
@@ -607,7 +609,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A BGP router. Ignored, because metallb-c does not support BGP.
+          description: A router to which the speakers connect with BGP.
           properties:
             apiVersion: {type: string, description: Version of this schema.}
             kind: {type: string, description: Kind of this object.}
@@ -619,59 +621,59 @@ spec:
               properties:
                 localASN:
                   type: integer
-                  description: Another AS number to show to this peer.
+                  description: AS number that this router sees instead of myASN.
                   minimum: 1
                   maximum: 4294967295
                   format: int64
                 myASN:
                   type: integer
-                  description: Local AS number.
+                  description: AS number of the nodes, from 1.
                   minimum: 0
                   maximum: 4294967295
                   format: int64
                 peerASN:
                   type: integer
-                  description: AS number of the peer.
+                  description: AS number of the router. If it equals myASN, the session is iBGP.
                   minimum: 0
                   maximum: 4294967295
                   format: int64
                 peerAddress:
                   type: string
-                  description: Address of the peer.
+                  description: IPv4 or IPv6 address of the router.
                 sourceAddress:
                   type: string
-                  description: Address to connect from.
+                  description: IP address to connect from, which each selected node must have. If absent, the kernel chooses.
                 peerPort:
                   type: integer
-                  description: Port of the peer.
+                  description: TCP port of the router.
                   minimum: 1
                   maximum: 16384
                   default: 179
                 holdTime:
                   type: string
-                  description: Hold time, a duration such as 90s.
+                  description: Hold time to offer, at least 3s. 0s turns the timers off. If absent, it is three times keepaliveTime, or else 9s, or more if the router refuses that.
                 keepaliveTime:
                   type: string
-                  description: Keepalive time, a duration.
+                  description: Time between keepalives, such as 3s, and at most holdTime. The default is a third of the hold time.
                 routerID:
                   type: string
-                  description: BGP router ID.
+                  description: BGP identifier of the nodes, as an IPv4 address. If absent, each node chooses its own.
                 password:
                   type: string
-                  description: TCP MD5 password.
+                  description: TCP MD5 password, at most 80 bytes.
                 bfdProfile:
                   type: string
-                  description: BFDProfile to use.
+                  description: Name of a BFDProfile. If absent, BFD is off.
                 dynamicASN:
                   type: string
-                  description: Detect the peer's AS number instead of setting peerASN.
+                  description: Replaces peerASN. With internal, the router must have myASN; with external, any other AS number.
                   enum: [internal, external]
                 interface:
                   type: string
-                  description: Interface for an unnumbered session.
+                  description: Replaces peerAddress. The node finds the router on this interface, and announces IPv4 and IPv6 (BGP unnumbered).
                 connectTime:
                   type: string
-                  description: Pause between attempts to connect, a duration.
+                  description: Pause between attempts to connect, such as 10s. If absent, the node retries within seconds.
                   x-kubernetes-validations:
                     - rule: duration(self).getSeconds() >= 1 && duration(self).getSeconds() <= 65535
                       message: connectTime must be from 1 to 65535 seconds
@@ -679,37 +681,38 @@ spec:
                       message: connectTime must be whole seconds
                 nodeSelectors:
                   type: array
-                  description: Nodes that connect to the peer.
+                  description: Nodes that connect to the router; empty means every node.
                   items:
                     type: object
                     description: One selector.
                     {{- include "crds.selector" . | nindent 20 }}
                 passwordSecret:
                   type: object
-                  description: Secret with the password.
+                  description: Replaces password. A Secret of type kubernetes.io/basic-auth with the key password.
                   x-kubernetes-map-type: atomic
                   properties:
                     name: {type: string, description: Name of the Secret.}
-                    namespace: {type: string, description: Namespace of the Secret.}
+                    namespace: {type: string, description: Ignored. The Secret must be in the namespace of the BGPPeer.}
+                # No default, because an absent field differs from false.
                 enableGracefulRestart:
                   type: boolean
-                  description: BGP graceful restart.
+                  description: With true, the router keeps the routes for 120 s after any exit of the speaker, and with false never. If absent, it keeps them for 30 s after a crash or while the Pod is replaced, unless the speakers run with --bgp-graceful-restart=false. Cannot be changed.
                   x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: enableGracefulRestart cannot be changed
                 ebgpMultiHop:
                   type: boolean
-                  description: The peer is more than one hop away.
+                  description: Set to true if an eBGP router is more than one hop away.
                 vrf:
                   type: string
-                  description: VRF of the session.
+                  description: VRF device of the node in which to connect.
                 disableMP:
                   type: boolean
-                  description: Do not use multi-protocol BGP (deprecated).
+                  description: Deprecated, and has no effect. See dualStackAddressFamily.
                   default: false
                 dualStackAddressFamily:
                   type: boolean
-                  description: Announce both families over the one session.
+                  description: If true, the session carries IPv4 and IPv6 routes. Otherwise it carries only the family of peerAddress.
                   default: false
             status:
               type: object
@@ -737,7 +740,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: Names for BGP communities. Ignored, because metallb-c does not support BGP.
+          description: Names for BGP communities, which BGPAdvertisements can use.
           properties:
             apiVersion: {type: string, description: Version of this schema.}
             kind: {type: string, description: Kind of this object.}
@@ -755,7 +758,7 @@ spec:
                     properties:
                       name:
                         type: string
-                        description: The alias.
+                        description: The alias. It must be unique among all Community objects.
                       value:
                         type: string
                         description: The community, as 64512:1234 or large:64512:1:2.
@@ -789,7 +792,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: Shows which node announces a Service to which BGP peers. metallb-c never writes it.
+          description: Shows to which BGP peers a node offers a Service. Written by the speakers.
           properties:
             apiVersion: {type: string, description: Version of this schema.}
             kind: {type: string, description: Kind of this object.}
@@ -818,5 +821,5 @@ spec:
                     - {rule: self == oldSelf, message: Value is immutable}
                 peers:
                   type: array
-                  description: Peers it is announced to.
+                  description: Names of the BGPPeers, including those whose session is down. `kubectl metallb bgp` shows the sessions.
                   items: {type: string}
