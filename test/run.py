@@ -10,12 +10,14 @@ time out, all of them fail. No other failure is retried."""
 import argparse
 import json
 import os
+import subprocess
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from test import lint, stages
 from test.background import Part, run_beside, run_chains
+from test.lab.sandbox import ROOT
 from test.stages import FAIL, LATE, PASS, SKIP, Result
 
 MAX_RETRIED = 2
@@ -23,6 +25,18 @@ MAX_RETRIED = 2
 
 def e2e(folder: str, *names: str) -> Part:
     return lambda: stages.files_stage(*(f"test/e2e/{folder}/test_{name}.py" for name in names))
+
+
+def after_setup(option: str, part: Part) -> Iterator[Result]:
+    """Runs `test/deps` with an option, and then the part that needs it."""
+    if subprocess.run([ROOT / "test/deps", option]).returncode != 0:
+        yield Result(f"test/deps {option}", FAIL, "the setup failed; the lines above give the reason")
+        return
+    yield from part()
+
+
+def whole_folder(folder: str) -> Part:
+    return e2e(folder, *sorted(path.stem.removeprefix("test_") for path in (ROOT / "test/e2e" / folder).glob("test_*.py")))
 
 
 GATE: dict[str, Part] = {
@@ -49,16 +63,18 @@ LONG: dict[str, Part] = {
                    "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start"),
     "failover": e2e("failover", "failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts",
                     "restarts", "pods", "links"),
+    "bgp": lambda: after_setup("--bgp", whole_folder("bgp")),
     "kernel": lambda: stages.kernel_stage("test/kernel/test_networks.py", "test/kernel/test_failover.py"),
     "faults": e2e("access", "api_faults", "api_access", "etcd_restore"),
     "migration": e2e("migration", "migrate_speakers", "migrate_helm", "third_party", "gitops"),
     "upgrade": e2e("migration", "previous_release"),
     "docs": e2e("docs", "lab_sandbox", "demo", "cli", "metrics", "docs", "docs_live", "docs_static"),
+    "site": lambda: after_setup("--site", lambda: stages.files_stage("test/site/test_site.py", variants=())),
     "chart": lambda: stages.files_stage("test/chart/test_install.py", "test/chart/test_users.py", "test/chart/test_first_steps.py",
-                                        "test/chart/test_programs.py"),
+                                        "test/chart/test_programs.py", "test/chart/test_bgp_upgrade.py"),
     "helm4": lambda: stages.files_stage(*(f"test/chart/test_{n}.py" for n in ("values", "invariants", "install", "first_steps")),
                                         "test/chart/test_value_forms.py", "test/e2e/migration/test_migrate_helm.py",
-                                        env=(("TEST_HELM", "helm4"),)),
+                                        "test/chart/test_bgp_upgrade.py", env=(("TEST_HELM", "helm4"),)),
     "versions": lambda: stages.files_stage("test/versions/test_kubernetes.py", variants=("release",)),
     "makefile": lambda: stages.files_stage("test/make/test_makefile.py", "test/make/test_workflows.py", "test/make/test_runner.py",
                                            "test/make/test_deps.py", variants=("release",)),
@@ -90,7 +106,7 @@ LONG_AT_ONCE = 2
 WITH_IMAGES = ("images", "cluster", "soak", "release-pipeline", "platforms")
 # The other parts run in the order of LONG, except for these. The timing-sensitive ones run before the images are cross-compiled, and the
 # CPU-bound ones run after the labs.
-TIMING_SENSITIVE = ("failover", "controller", "speaker", "kernel")
+TIMING_SENSITIVE = ("failover", "bgp", "controller", "speaker", "kernel")
 CPU_BOUND = ("tsan", "release", "clang", "compilers", "sim", "mutation", "model")
 
 

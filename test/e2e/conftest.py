@@ -45,6 +45,8 @@ def clean_up(lab: Lab, revive: bool) -> None:
         lab.apiserver.start()
     lab.apiserver.resume()
     lab.wait_api()
+    while lab.after_test:
+        lab.after_test.pop(0)()
     for namespace in {s["metadata"]["namespace"] for s in lab.api.items("/api/v1/services")} - {NAMESPACE}:
         lab.api.delete(f"/api/v1/namespaces/{namespace}/services?fieldSelector=metadata.name!%3Dkubernetes")
         lab.api.delete(f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices")

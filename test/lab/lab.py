@@ -13,6 +13,7 @@ import os
 import shutil
 import subprocess
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -143,6 +144,8 @@ class Lab:
         self.faults: FaultProxy | None = None
         self.web: list[Pod] = []  # for tests: one pod on each node
         self.blocks = itertools.count()  # for tests: counts the address blocks used
+        self.after_test: list[Callable[[], Any]] = []  # for tests: run once by the cleanup, when the API server is up
+        self.router_numbers = itertools.count(1)
         self.sandbox = Sandbox()
         try:
             self.dir, self.run_id = self.sandbox.dir, self.sandbox.run_id
