@@ -186,3 +186,8 @@ int lan_udp6(bool remote)
         ck_assert_int_ge(fd, 0);
         return fd;
 }
+
+void lan_enter(bool remote)
+{
+        enter(remote ? remote_ns : local_ns);
+}

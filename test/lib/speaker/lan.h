@@ -29,3 +29,5 @@ size_t lan_receive(int fd, uint8_t frame[static 2048]);
  * exist. */
 void lan_sysctl(bool remote, const char *path, const char *value);
 int lan_udp6(bool remote); /* Opens a non-blocking IPv6 UDP socket. */
+/* Switches the namespace in which the calling thread opens sockets. */
+void lan_enter(bool remote);
