@@ -1,19 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The dataplane thread's side of thread.h: runs its loop, passes it the control loop's commands, and queues
  * its events. thread_internal.h describes how the two threads communicate. */
-#include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "common/base/array.h"
+#include "common/runtime/worker.h"
 #include "speaker/layer2/dataplane/thread_internal.h"
-
-#define TIMESLICE_NS 100000 /* The shortest time slice that Linux accepts. */
 
 /* ---- events for the control loop ---- */
 
@@ -185,29 +180,6 @@ static void on_wake(uv_async_t *a)
 
 /* ---- the thread ---- */
 
-/* The first version of struct sched_attr from sched_setattr(2), which glibc does not declare. */
-struct sched_attr_v0 {
-        uint32_t size, policy;
-        uint64_t flags;
-        int32_t nice;
-        uint32_t priority;
-        uint64_t runtime, deadline, period;
-};
-
-/* Reduces reply latency on a busy node, where the thread must wait for a CPU. Since Linux 6.12, a thread that
- * requests short time slices is scheduled sooner (sched(7)); older kernels ignore the request. The thread's
- * CPU share stays the same, and no capability is needed. */
-static void request_short_timeslice(void)
-{
-        struct sched_attr_v0 attr = { .size = sizeof(attr) };
-
-        if (syscall(SYS_sched_getattr, 0, &attr, sizeof(attr), 0) != 0)
-                return;
-        attr.runtime = TIMESLICE_NS;
-        /* A seccomp profile may deny the call, which leaves the default time slice. */
-        (void)syscall(SYS_sched_setattr, 0, &attr, 0);
-}
-
 static void thread_main(void *arg)
 {
         struct dataplane *dp = arg;
@@ -215,8 +187,7 @@ static void thread_main(void *arg)
 
         uv_mutex_lock(&dp->lock); /* Wait until start() in thread.c has finished the setup. */
         uv_mutex_unlock(&dp->lock);
-        (void)pthread_setname_np(pthread_self(), "wire"); /* The name is only for display to operators. */
-        request_short_timeslice();
+        worker_enter("wire");
         dataplane_loop_adopt(dp->loop);
         (void)uv_run(&dp->uv, UV_RUN_DEFAULT); /* Returns when the last handle is closed. */
         assert(!dp->loop); /* Its handles keep the libuv loop running. */
@@ -258,12 +229,5 @@ int dataplane_thread_prepare(struct dataplane *dp, struct exclude **x, struct er
 
 int dataplane_thread_new(struct dataplane *dp)
 {
-        sigset_t all, before;
-        int r;
-
-        (void)sigfillset(&all);
-        (void)pthread_sigmask(SIG_SETMASK, &all, &before); /* Fails only if the first argument is invalid. */
-        r = uv_thread_create(&dp->thread, thread_main, dp);
-        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-        return r;
+        return worker_start(&dp->thread, thread_main, dp);
 }
