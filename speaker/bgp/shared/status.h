@@ -68,7 +68,7 @@ struct bgp_session_status {
         struct ip local;
         uint32_t remote_asn;
         uint16_t hold_time_s; /* As negotiated. */
-        bool graceful_restart; /* Both sides offered it. */
+        uint16_t restart_time_s; /* 0 unless both sides offered graceful restart. */
         unsigned families; /* The bgp_afi bits of the families that are negotiated and have a next hop. */
         struct bgp_failure unsent; /* Why there are routes of a configured family that is not in @families. */
         uint32_t prefixes_sent;
@@ -82,3 +82,13 @@ struct bgp_session_status {
 };
 
 const char *bgp_fsm_state_name(enum bgp_fsm_state state); /* As in RFC 4271, such as "OpenSent". */
+
+enum bgp_status_change {
+        BGP_STATUS_SAME,
+        BGP_STATUS_COUNTED /* Only the counters differ. */,
+        BGP_STATUS_CHANGED
+};
+
+/* Compares two consecutive statuses of one session. */
+enum bgp_status_change bgp_status_compare(
+        const struct bgp_session_status *a, const struct bgp_session_status *b);

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Ends a session's connection, records why, and schedules the next attempt. Pure: no I/O, clock or logging. */
+#include "speaker/bgp/session/internal.h"
+
+/* A session that ends sooner keeps its backoff, so that a router that rejects an UPDATE is not flooded. */
+#define STABLE_MS 10000
+/* Routers refuse connections for a moment after a reset, and an attempt in that time would cost a whole connectTime. */
+#define ROUTER_RESET_MS 3000u
+
+void bgp_session_enter_idle(struct bgp_session *s, const struct bgp_error *notification, uint64_t retry_at)
+{
+        bool can_notify = notification && s->state >= BGP_FSM_OPEN_SENT;
+
+        if (can_notify)
+                s->notification = *notification;
+        if (s->state == BGP_FSM_ESTABLISHED)
+                bgp_rib_reset(&s->rib);
+        s->state = BGP_FSM_IDLE;
+        s->suspects_other_daemon = false;
+        s->connect_retry_timer = retry_at;
+        s->hold_timer = BGP_SESSION_NEVER;
+        s->keepalive_timer = BGP_SESSION_NEVER;
+        s->send_hold_timer = BGP_SESSION_NEVER;
+}
+
+static uint64_t pause_ms(struct bgp_session *s, bool is_first_attempt)
+{
+        uint32_t connect_time_ms = 1000u * s->settings.connect_time_s;
+
+        if (is_first_attempt)
+                backoff_reset(&s->backoff);
+        if (connect_time_ms == 0)
+                return backoff_next(&s->backoff, &s->rng);
+        if (is_first_attempt)
+                return MIN(connect_time_ms, ROUTER_RESET_MS);
+        return connect_time_ms;
+}
+
+void bgp_session_restart(struct bgp_session *s, const struct bgp_error *notification, uint64_t now)
+{
+        bgp_session_enter_idle(s, notification, now + pause_ms(s, true));
+}
+
+static void record(struct bgp_session *s, const struct bgp_failure *failure, uint64_t now)
+{
+        bool is_explained = s->failures > 0 &&
+                bgp_failure_follows_from(failure->kind, s->last_failure.kind, now - s->last_failure_at);
+
+        s->failures++;
+        if (is_explained)
+                return;
+        s->last_failure = *failure;
+        s->last_failure_at = now;
+}
+
+void bgp_session_fail(
+        struct bgp_session *s, const struct bgp_error *notification, struct bgp_failure failure, uint64_t now)
+{
+        bool was_stable = s->state == BGP_FSM_ESTABLISHED && now - s->conn.established_at >= STABLE_MS;
+
+        record(s, &failure, now);
+        bgp_session_enter_idle(s, notification, now + pause_ms(s, was_stable));
+}
+
+void bgp_session_rejected(struct bgp_session *s, struct bgp_failure failure, uint64_t now)
+{
+        if (now < s->other_daemon_until)
+                failure = bgp_failure_other_daemon(&s->conn.link.local);
+        bgp_session_fail(s, NULL, failure, now);
+        s->suspects_other_daemon = true;
+}

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What follows from a peer's settings. Pure: no I/O, clock or logging. */
+#include "speaker/bgp/session/policy.h"
+
+#include <string.h>
+
+#define FRR_LOCAL_PREF 100
+/* Only the router's timer has to be short. Some routers accept 9 s and still send KEEPALIVEs at their old pace. */
+#define OWN_HOLD_TIME_S 90u
+
+/* The offers without a holdTime. After a refusal come the defaults of MetalLB's two modes, with no steps between,
+ * because BIRD refuses connections for a minute or more after each error. */
+static const uint16_t hold_times_s[] = { 9, 90, 180 };
+static const uint16_t restart_times_s[] = { [BGP_RESTART_DEFAULT] = 30, [BGP_RESTART_ALWAYS] = 120 };
+
+bool bgp_policy_is_unnumbered(const struct bgp_settings *s)
+{
+        return s->interface[0] != '\0';
+}
+
+const char *bgp_policy_device(const struct bgp_settings *s)
+{
+        return bgp_policy_is_unnumbered(s) ? s->interface : s->vrf;
+}
+
+uint32_t bgp_policy_asn(const struct bgp_settings *s)
+{
+        return s->local_asn != 0 ? s->local_asn : s->my_asn;
+}
+
+unsigned bgp_policy_families(const struct bgp_settings *s)
+{
+        bool has_both = s->dual_stack || bgp_policy_is_unnumbered(s);
+
+        return has_both ? BGP_AFI_IPV4 | BGP_AFI_IPV6 : bgp_afi_of(&s->address);
+}
+
+static bool expects_internal(const struct bgp_settings *s)
+{
+        if (s->remote_as == BGP_REMOTE_AS_FIXED)
+                return s->peer_asn == s->my_asn || s->peer_asn == s->local_asn;
+        return s->remote_as == BGP_REMOTE_AS_INTERNAL;
+}
+
+int bgp_policy_ttl(const struct bgp_settings *s)
+{
+        if (!s->frr_defaults)
+                return -1;
+        return s->ebgp_multihop || expects_internal(s) ? 255 : 1;
+}
+
+bool bgp_policy_is_bfd_multihop(const struct bgp_settings *s, bool is_connected)
+{
+        if (bgp_policy_is_unnumbered(s))
+                return false;
+        if (bgp_policy_ttl(s) == 1)
+                return false;
+        if (!is_connected)
+                return true;
+        return s->ebgp_multihop && !expects_internal(s);
+}
+
+/* Without the C bit, a router that checks it keeps a dead node's routes under graceful restart. A user who has not
+ * asked for graceful restart must not pay that price. */
+struct bfd_settings bgp_policy_bfd(const struct bgp_settings *s)
+{
+        struct bfd_settings bfd = s->bfd;
+
+        bfd.control_plane_independent = s->restart == BGP_RESTART_DEFAULT;
+        return bfd;
+}
+
+bool bgp_policy_accepts_asn(const struct bgp_settings *s, uint32_t remote_asn)
+{
+        switch (s->remote_as) {
+        case BGP_REMOTE_AS_INTERNAL: return remote_asn == s->my_asn;
+        case BGP_REMOTE_AS_EXTERNAL: return remote_asn != s->my_asn;
+        default: return remote_asn == s->peer_asn;
+        }
+}
+
+static bool same_connection(const struct bgp_settings *a, const struct bgp_settings *b)
+{
+        bool same_router = ip_equal(&a->address, &b->address) && a->port == b->port;
+        bool same_devices = strcmp(a->interface, b->interface) == 0 && strcmp(a->vrf, b->vrf) == 0;
+        bool same_password =
+                a->password_len == b->password_len && memcmp(a->password, b->password, a->password_len) == 0;
+
+        return same_router && same_devices && same_password && ip_equal(&a->source, &b->source) &&
+                bgp_policy_ttl(a) == bgp_policy_ttl(b);
+}
+
+static bool same_open(const struct bgp_settings *a, const struct bgp_settings *b)
+{
+        bool same_identity = bgp_policy_asn(a) == bgp_policy_asn(b) && ip_equal(&a->router_id, &b->router_id);
+        bool same_hold_time = a->has_hold_time == b->has_hold_time && a->hold_time_s == b->hold_time_s;
+        bool same_capabilities = bgp_policy_families(a) == bgp_policy_families(b) && a->restart == b->restart;
+
+        return same_identity && same_hold_time && same_capabilities;
+}
+
+bool bgp_policy_needs_reset(const struct bgp_settings *a, const struct bgp_settings *b)
+{
+        return !same_connection(a, b) || !same_open(a, b);
+}
+
+bool bgp_policy_keeps_routes(const struct bgp_settings *s, enum bgp_stop why)
+{
+        switch (why) {
+        case BGP_STOP_REMOVED: return false;
+        case BGP_STOP_SHUTDOWN: return s->restart == BGP_RESTART_ALWAYS;
+        default: return s->restart != BGP_RESTART_OFF;
+        }
+}
+
+/* ---- the OPEN ---- */
+
+bool bgp_policy_has_longer_hold_time(const struct bgp_settings *s, const struct bgp_history *history)
+{
+        return !s->has_hold_time && history->hold_time_refusals + 1 < ARRAY_LEN(hold_times_s);
+}
+
+static uint32_t router_id(const struct bgp_settings *s, const struct bgp_link *link)
+{
+        uint32_t configured = s->router_id.family == IP_V4 ? (uint32_t)ip_to_u128(&s->router_id).lo : 0;
+
+        return configured != 0 ? configured : link->default_router_id;
+}
+
+static struct ip address_of(const struct bgp_link *link, enum bgp_afi afi)
+{
+        return bgp_afi_of(&link->local) == afi ? link->local : link->other_family;
+}
+
+static bool needs_extended_next_hop(const struct bgp_settings *s, const struct bgp_link *link)
+{
+        if (bgp_policy_is_unnumbered(s))
+                return true;
+        return s->dual_stack && address_of(link, BGP_AFI_IPV4).family == IP_NONE;
+}
+
+struct bgp_open bgp_policy_open(
+        const struct bgp_settings *s, const struct bgp_link *link, const struct bgp_history *history)
+{
+        struct bgp_open open = {
+                .asn = bgp_policy_asn(s),
+                .hold_time_s = s->has_hold_time ? s->hold_time_s : hold_times_s[history->hold_time_refusals],
+                .identifier = router_id(s, link),
+        };
+        /* RFC 5492 section 3. A session without capabilities carries only IPv4. */
+        bool omits_capabilities = history->capabilities_refused && s->address.family == IP_V4;
+
+        if (omits_capabilities)
+                return open;
+        open.capabilities = (struct bgp_capabilities){
+                .multiprotocol = true,
+                .families = bgp_policy_families(s),
+                .route_refresh = true,
+                .extended_next_hop = needs_extended_next_hop(s, link),
+                .four_octet_as = true,
+                .graceful_restart = s->restart != BGP_RESTART_OFF,
+                .restart_state = !history->was_established,
+                .restart_time_s = restart_times_s[s->restart],
+        };
+        return open;
+}
+
+static unsigned offered_families(const struct bgp_capabilities *c)
+{
+        return c->multiprotocol ? c->families : BGP_AFI_IPV4;
+}
+
+struct bgp_negotiated bgp_policy_negotiate(const struct bgp_open *sent, const struct bgp_open *received)
+{
+        const struct bgp_capabilities *local = &sent->capabilities, *remote = &received->capabilities;
+
+        return (struct bgp_negotiated){
+                .remote_asn = received->asn,
+                .is_internal = received->asn == sent->asn,
+                .hold_time_s = MIN(sent->hold_time_s, received->hold_time_s),
+                .families = offered_families(local) & offered_families(remote),
+                .four_octet_as = local->four_octet_as && remote->four_octet_as,
+                .extended_next_hop = local->extended_next_hop && remote->extended_next_hop,
+                .graceful_restart = local->graceful_restart && remote->graceful_restart,
+        };
+}
+
+/* ---- timers ---- */
+
+uint32_t bgp_policy_hold_ms(const struct bgp_settings *s, const struct bgp_negotiated *n)
+{
+        if (n->hold_time_s == 0)
+                return 0;
+        if (s->has_hold_time)
+                return 1000u * n->hold_time_s;
+        return 1000u * MAX(n->hold_time_s, OWN_HOLD_TIME_S);
+}
+
+uint32_t bgp_policy_send_hold_ms(const struct bgp_settings *s, const struct bgp_negotiated *n)
+{
+        return 2 * bgp_policy_hold_ms(s, n);
+}
+
+uint32_t bgp_policy_keepalive_ms(const struct bgp_settings *s, const struct bgp_negotiated *n)
+{
+        uint32_t third = 1000u * n->hold_time_s / 3;
+
+        if (s->keepalive_time_s == 0)
+                return third;
+        return MIN(third, 1000u * s->keepalive_time_s);
+}
+
+/* ---- path attributes ---- */
+
+struct bgp_next_hop bgp_policy_next_hop(
+        const struct bgp_link *link, const struct bgp_negotiated *n, enum bgp_afi afi)
+{
+        bool uses_ipv4 = afi == BGP_AFI_IPV4 && !n->extended_next_hop;
+        struct ip ipv6 = address_of(link, BGP_AFI_IPV6);
+
+        if (uses_ipv4)
+                return (struct bgp_next_hop){ .address = address_of(link, BGP_AFI_IPV4) };
+        /* Without a global address, the link-local one fills both fields, as in FRR. */
+        if (ipv6.family == IP_NONE)
+                ipv6 = link->link_local;
+        return (struct bgp_next_hop){ ipv6, link->link_local };
+}
+
+struct bgp_path bgp_policy_path(
+        const struct bgp_settings *s, const struct bgp_negotiated *n, const struct bgp_next_hop *next_hop)
+{
+        return (struct bgp_path){
+                .asn = bgp_policy_asn(s),
+                .is_internal = n->is_internal,
+                .four_octet_as = n->four_octet_as,
+                .has_med = s->frr_defaults,
+                .default_local_pref = s->frr_defaults ? FRR_LOCAL_PREF : 0,
+                .next_hop = *next_hop,
+        };
+}
