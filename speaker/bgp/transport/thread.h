@@ -8,7 +8,7 @@
  *
  * Changes to peers and routes take effect together at bgp_thread_commit(). Only the last change to a peer or a prefix
  * counts, and only the last status of a peer is delivered, so a slow side costs bounded memory. The caller limits
- * the numbers of peers and prefixes. Each prefix of each peer takes 80 bytes.
+ * the numbers of peers and prefixes. Each prefix of each peer takes about 100 bytes.
  *
  * Logs, metrics and events about the sessions are left to the caller. */
 #include <uv.h>
@@ -32,7 +32,7 @@ struct bgp_thread_conf {
 /* Starts the thread. Returns 0, or a negative error code with a message. */
 int bgp_thread_new(struct bgp_thread **ret, uv_loop_t *control, const struct bgp_thread_conf *conf,
         struct err *e) MUST_CHECK;
-/* Commits, and ends the thread within a second. Removed peers still get their Cease. The other connections close
+/* Commits, and ends the thread within two seconds. Removed peers still get their Cease. The other connections close
  * as in a crash, and their handles become invalid. No callback but @closed runs afterwards. */
 void bgp_thread_close(struct bgp_thread *t, void (*closed)(void *ctx), void *ctx);
 bool bgp_thread_is_alive(const struct bgp_thread *t); /* False if the thread has not responded for 30 s. */

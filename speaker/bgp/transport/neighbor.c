@@ -1,0 +1,413 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Passes each event to the peer's session, and then makes the connection and the timer match it in follow_session(). */
+#include "speaker/bgp/transport/neighbor.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/base/alloc.h"
+#include "common/runtime/timer.h"
+#include "speaker/bgp/net/address_dump.h"
+#include "speaker/bgp/net/router_discovery.h"
+#include "speaker/bgp/session/session.h"
+#include "speaker/bgp/transport/connection.h"
+#include "speaker/bgp/transport/other_daemon.h"
+#include "speaker/bgp/transport/tcp.h"
+
+#define COUNTERS_INTERVAL_MS 1000
+#define LINK_INTERVAL_MS     5000
+#define SEARCH_INTERVAL_MS   10000
+
+struct bgp_daemon_search {
+        uv_work_t work;
+        struct bgp_endpoints endpoints; /* The thread pool uses this and @found. */
+        bool found;
+        bool is_running;
+        bool is_spoiled; /* The peer has connected meanwhile, and the search may have found that connection. */
+        uint64_t not_before;
+};
+
+struct bgp_neighbor {
+        struct bgp_context *context;
+        struct bgp_session *session;
+        const struct bgp_settings *settings; /* The session's. */
+        struct ip local, remote; /* Of the latest attempt. */
+
+        /* Each of these may be NULL. */
+        struct bgp_connection *connection;
+        struct router_discovery *discovery;
+        struct bfd_client *bfd;
+
+        struct bgp_daemon_search search;
+        uint64_t link_read_at;
+
+        bgp_neighbor_status_fn *on_status;
+        void *ctx;
+        struct bgp_session_status reported;
+
+        uv_timer_t session_timer, periodic_timer;
+        struct closer closer;
+};
+
+static void follow_session(struct bgp_neighbor *n);
+
+static uint64_t now_of(const struct bgp_neighbor *n)
+{
+        return uv_now(n->context->loop);
+}
+
+static void report(struct bgp_neighbor *n, enum bgp_status_change at_least)
+{
+        struct bgp_session_status status;
+        bool went_up_or_down;
+
+        bgp_session_get_status(n->session, &status);
+        status.remote = n->remote;
+        status.has_bfd = n->bfd != NULL;
+        if (n->bfd)
+                bfd_client_status(n->bfd, &status.bfd);
+        if (bgp_status_compare(&n->reported, &status) < at_least)
+                return;
+        went_up_or_down = (status.state == BGP_FSM_ESTABLISHED) != (n->reported.state == BGP_FSM_ESTABLISHED);
+        status.since = went_up_or_down ? time(NULL) : n->reported.since;
+        n->reported = status;
+        n->on_status(n->ctx, &status);
+}
+
+/* ---- BFD ---- */
+
+static void on_bfd_change(void *ctx, bool path_failed)
+{
+        struct bgp_neighbor *n = ctx;
+        struct bfd_status status;
+
+        bfd_client_status(n->bfd, &status);
+        if (path_failed)
+                bgp_session_bfd_down(n->session, now_of(n));
+        else if (status.state == BFD_UP) /* Some routers refuse BGP until now. */
+                bgp_session_retry_now(n->session);
+        follow_session(n);
+}
+
+static bool is_on_connected_subnet(const struct ip *ip)
+{
+        CLEANUP(host_addresses_fini) struct host_addresses addresses = { 0 };
+
+        if (host_addresses_read(&addresses) < 0)
+                return true; /* The usual case. The next attempt to connect reads them again. */
+        return host_addresses_is_connected(&addresses, 0, ip);
+}
+
+static void configure_bfd(struct bgp_neighbor *n)
+{
+        struct bfd_target target = { .peer = n->remote, .source = n->settings->source };
+        struct bfd_settings settings = bgp_policy_bfd(n->settings);
+        bool is_wanted = n->settings->has_bfd && n->remote.family != IP_NONE;
+
+        if (!is_wanted) {
+                n->bfd = bfd_client_free(n->bfd);
+                return;
+        }
+        (void)snprintf(target.device, sizeof(target.device), "%s", bgp_policy_device(n->settings));
+        target.multihop = bgp_policy_is_bfd_multihop(n->settings, is_on_connected_subnet(&n->remote));
+        if (n->bfd)
+                bfd_client_update(n->bfd, &target, &settings);
+        else
+                n->bfd = bfd_client_new(n->context->bfd, &target, &settings, on_bfd_change, n);
+}
+
+/* BFD must not say AdminDown while the router keeps the routes, or the router drops them. */
+static void detach_bfd(struct bgp_neighbor *n, enum bgp_stop why)
+{
+        if (!n->bfd)
+                return;
+        if (why == BGP_STOP_REPLACED)
+                bfd_client_hand_over(n->bfd);
+}
+
+/* ---- router discovery ---- */
+
+static void on_router_change(void *ctx)
+{
+        struct bgp_neighbor *n = ctx;
+
+        bgp_session_retry_now(n->session);
+        follow_session(n);
+}
+
+static void stop_discovery(struct bgp_neighbor *n)
+{
+        if (n->discovery)
+                router_discovery_close(TAKE(n->discovery), closer_unref, closer_ref(&n->closer));
+}
+
+/* Sets @n->remote, or else ends the session's attempt and returns false. */
+static bool find_router(struct bgp_neighbor *n)
+{
+        struct err e = { "" };
+        int r;
+
+        if (!bgp_policy_is_unnumbered(n->settings))
+                return true;
+        if (!n->discovery)
+                n->discovery =
+                        router_discovery_new(n->context->loop, n->settings->interface, on_router_change, n);
+        router_discovery_refresh(n->discovery);
+        r = router_discovery_get(n->discovery, &n->remote, &e);
+        if (r == -EINPROGRESS)
+                bgp_session_postpone(n->session, now_of(n));
+        else if (r < 0)
+                bgp_session_connect_failed(
+                        n->session, bgp_failure_of(BGP_FAILURE_NO_ROUTER, "%s", e.text), now_of(n));
+        return r >= 0;
+}
+
+/* ---- the search for another BGP daemon ---- */
+
+static void run_search(uv_work_t *work)
+{
+        struct bgp_daemon_search *search = container_of(work, struct bgp_daemon_search, work);
+
+        search->found = bgp_other_daemon_exists(&search->endpoints);
+}
+
+static void on_search_done(uv_work_t *work, int status UNUSED)
+{
+        struct bgp_neighbor *n = container_of(work, struct bgp_neighbor, search.work);
+        bool is_ambiguous = n->search.found && n->search.is_spoiled;
+
+        if (!closer_finish_job(&n->closer))
+                return;
+        n->search.is_running = false;
+        if (is_ambiguous)
+                return;
+        n->search.not_before = now_of(n) + SEARCH_INTERVAL_MS;
+        bgp_session_set_other_daemon(n->session, n->search.found, now_of(n));
+}
+
+static void start_search(struct bgp_neighbor *n)
+{
+        if (n->search.is_running)
+                return;
+        if (now_of(n) < n->search.not_before)
+                return;
+        n->search = (struct bgp_daemon_search){ .endpoints = { n->local, n->remote, n->settings->port },
+                .is_running = true };
+        (void)closer_ref(&n->closer);
+        (void)uv_queue_work(n->context->loop, &n->search.work, run_search, on_search_done);
+}
+
+/* ---- the connection ---- */
+
+static int read_link(struct bgp_neighbor *n, struct bgp_link *ret)
+{
+        n->link_read_at = now_of(n);
+        return bgp_tcp_read_link(
+                ret, bgp_connection_fd(n->connection), n->settings, &n->remote, n->context->node);
+}
+
+static void fail_attempt(struct bgp_neighbor *n, enum bgp_connect_step step, int error)
+{
+        bgp_session_connect_failed(n->session, bgp_failure_connecting(n->settings, step, error), now_of(n));
+}
+
+static void on_connected(void *ctx)
+{
+        struct bgp_neighbor *n = ctx;
+        struct bgp_link link;
+        int r = read_link(n, &link);
+
+        if (r < 0) {
+                fail_attempt(n, BGP_STEP_SOCKET, r);
+        } else {
+                n->local = link.local;
+                bgp_session_connected(n->session, &link, now_of(n));
+        }
+        follow_session(n);
+}
+
+static void on_received(void *ctx, const uint8_t *data, size_t len)
+{
+        struct bgp_neighbor *n = ctx;
+
+        bgp_session_receive(n->session, data, len, now_of(n));
+        follow_session(n);
+}
+
+static void on_drained(void *ctx)
+{
+        follow_session(ctx);
+}
+
+static void on_failed(void *ctx, int error)
+{
+        struct bgp_neighbor *n = ctx;
+
+        bgp_session_disconnected(n->session, error, now_of(n));
+        follow_session(n);
+}
+
+static void open_connection(struct bgp_neighbor *n)
+{
+        static const struct bgp_connection_ops ops = { on_connected, on_received, on_drained, on_failed };
+        enum bgp_connect_step step;
+        int fd, r;
+
+        if (!find_router(n))
+                return;
+        configure_bfd(n);
+        n->search.is_spoiled = true;
+        fd = bgp_tcp_connect(n->settings, &n->remote, &step);
+        if (fd < 0) {
+                fail_attempt(n, step, fd);
+                return;
+        }
+        r = bgp_connection_new(&n->connection, n->context, fd, &ops, n);
+        if (r < 0)
+                fail_attempt(n, BGP_STEP_SOCKET, r);
+}
+
+static void send_output(struct bgp_neighbor *n)
+{
+        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+
+        if (!n->connection)
+                return;
+        bgp_session_output(n->session, &out, now_of(n));
+        bgp_connection_send(n->connection, &out);
+}
+
+static void close_connection(struct bgp_neighbor *n)
+{
+        CLEANUP(buf_fini) struct buf notification = BUF_INIT;
+
+        if (!n->connection)
+                return;
+        bgp_session_output(n->session, &notification, now_of(n));
+        bgp_connection_close(TAKE(n->connection), &notification);
+        if (bgp_session_suspects_other_daemon(n->session))
+                start_search(n);
+}
+
+/* ---- timers ---- */
+
+static void on_session_timer(uv_timer_t *timer)
+{
+        struct bgp_neighbor *n = container_of(timer, struct bgp_neighbor, session_timer);
+
+        bgp_session_tick(n->session, now_of(n));
+        follow_session(n);
+}
+
+static void follow_session(struct bgp_neighbor *n)
+{
+        if (bgp_session_state(n->session) == BGP_FSM_IDLE)
+                close_connection(n);
+        else if (!n->connection)
+                open_connection(n);
+        else if (bgp_connection_is_drained(n->connection))
+                send_output(n);
+        timer_at(&n->session_timer, on_session_timer, bgp_session_deadline(n->session));
+        report(n, BGP_STATUS_CHANGED);
+}
+
+/* The next hop of the second family can come, go or change without breaking the connection. */
+static void refresh_link(struct bgp_neighbor *n)
+{
+        struct bgp_link link;
+
+        if (!n->settings->dual_stack)
+                return;
+        if (bgp_session_state(n->session) != BGP_FSM_ESTABLISHED)
+                return;
+        if (now_of(n) - n->link_read_at < LINK_INTERVAL_MS)
+                return;
+        if (read_link(n, &link) < 0)
+                return;
+        bgp_session_set_link(n->session, &link);
+        follow_session(n);
+}
+
+static void on_periodic_timer(uv_timer_t *timer)
+{
+        struct bgp_neighbor *n = container_of(timer, struct bgp_neighbor, periodic_timer);
+
+        refresh_link(n);
+        report(n, BGP_STATUS_COUNTED);
+}
+
+/* ---- commands ---- */
+
+static void destroy(void *object)
+{
+        struct bgp_neighbor *n = object;
+
+        (void)bgp_session_free(n->session);
+        free(n);
+}
+
+struct bgp_neighbor *bgp_neighbor_new(struct bgp_context *context, const struct bgp_settings *settings,
+        bgp_neighbor_status_fn *on_status, void *ctx)
+{
+        struct bgp_neighbor *n = xcalloc(1, sizeof(*n));
+
+        n->context = context;
+        n->session = bgp_session_new(settings, rng_next(&context->rng));
+        n->settings = bgp_session_settings(n->session);
+        n->remote = settings->address;
+        n->on_status = on_status;
+        n->ctx = ctx;
+        n->reported.since = time(NULL);
+        closer_init(&n->closer, destroy, n);
+        (void)uv_timer_init(context->loop, &n->session_timer);
+        (void)uv_timer_init(context->loop, &n->periodic_timer);
+        (void)uv_timer_start(
+                &n->periodic_timer, on_periodic_timer, COUNTERS_INTERVAL_MS, COUNTERS_INTERVAL_MS);
+        timer_soon(&n->session_timer, on_session_timer);
+        report(n, BGP_STATUS_SAME);
+        return n;
+}
+
+void bgp_neighbor_configure(struct bgp_neighbor *n, const struct bgp_settings *settings)
+{
+        if (strcmp(n->settings->interface, settings->interface) != 0)
+                stop_discovery(n);
+        if (!n->discovery)
+                n->remote = settings->address;
+        bgp_session_configure(n->session, settings, now_of(n));
+        configure_bfd(n);
+        follow_session(n);
+}
+
+void bgp_neighbor_change_routes(struct bgp_neighbor *n, const struct bgp_table *changes, bool is_complete)
+{
+        TREE_FOREACH (node, &changes->entries) {
+                const struct bgp_table_entry *change = bgp_table_entry_of(node);
+
+                bgp_session_set_route(n->session, &change->prefix, change->attributes);
+        }
+        if (is_complete)
+                bgp_session_set_complete(n->session);
+        follow_session(n);
+}
+
+void bgp_neighbor_close(struct bgp_neighbor *n, enum bgp_stop why)
+{
+        if (!closer_begin(&n->closer, closer_unref, closer_ref(&n->context->closer)))
+                return;
+        if (bgp_session_keeps_routes(n->session, why)) {
+                send_output(n); /* The router should keep the latest routes. */
+                detach_bfd(n, why);
+        }
+        bgp_session_stop(n->session, why);
+        close_connection(n);
+        n->bfd = bfd_client_free(n->bfd);
+        stop_discovery(n);
+        if (n->search.is_running)
+                (void)uv_cancel((uv_req_t *)&n->search.work);
+        closer_close_handle(&n->closer, &n->periodic_timer);
+        closer_close_last(&n->closer, &n->session_timer);
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Searches /proc/net/tcp and tcp6, whose lines begin: "NUMBER: LOCAL:PORT REMOTE:PORT STATE". */
+#include "speaker/bgp/transport/other_daemon.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BGP_PORT    179
+#define ESTABLISHED "01"
+#define WORD_DIGITS 8
+
+/* The kernel prints each 32 bits of an address as a hexadecimal number in host byte order. */
+static bool is_address(const char *text, const struct ip *ip)
+{
+        char expected[4 * WORD_DIGITS + 1] = "";
+        uint32_t words[4];
+
+        memcpy(words, ip->b, sizeof(words));
+        (void)snprintf(
+                expected, sizeof(expected), "%08X%08X%08X%08X", words[0], words[1], words[2], words[3]);
+        if (ip->family == IP_V4)
+                expected[WORD_DIGITS] = '\0';
+        return strcmp(text, expected) == 0;
+}
+
+bool bgp_other_daemon_matches(const struct bgp_endpoints *e, const char *line)
+{
+        char local[33], local_port[5], remote[33], remote_port[5], state[3];
+        bool is_bgp;
+
+        if (sscanf(line, "%*s %32[^:]:%4s %32[^:]:%4s %2s", local, local_port, remote, remote_port, state) !=
+                5)
+                return false;
+        if (strcmp(state, ESTABLISHED) != 0)
+                return false;
+        is_bgp = strtoul(remote_port, NULL, 16) == e->port || strtoul(local_port, NULL, 16) == BGP_PORT;
+        return is_bgp && is_address(local, &e->local) && is_address(remote, &e->remote);
+}
+
+bool bgp_other_daemon_exists(const struct bgp_endpoints *e)
+{
+        FILE *table = fopen(e->remote.family == IP_V4 ? "/proc/net/tcp" : "/proc/net/tcp6", "re");
+        bool found = false;
+        char line[256];
+
+        if (!table)
+                return false;
+        while (!found && fgets(line, sizeof(line), table))
+                found = bgp_other_daemon_matches(e, line);
+        (void)fclose(table);
+        return found;
+}
