@@ -96,22 +96,24 @@ PY      = $(shell test/deps --python)
 
 # `make install` copies the plugin to $(DESTDIR)$(PREFIX)/bin.
 PREFIX  ?= /usr/local
+MAN1    = $(DESTDIR)$(PREFIX)/share/man/man1
 
 .PHONY: all plugin install uninstall deploy demo images images-multiarch boards chart dist publish github-release test test-all unit e2e \
-	replay fuzzers labtools sim fuzz bench lint format manifests docs picture deps deps-all list-parts check-deps check-prefix \
+	replay fuzzers labtools sim fuzz bench lint format manifests docs site picture deps deps-all list-parts check-deps check-prefix \
 	check-tag help clean FORCE
 .SECONDARY:
 all: $(BINS) $(COMPILE_COMMANDS) ## build the controller, the speaker and the kubectl plugin in build/
 
 ##@ Build and install
-plugin: $(BIN)/kubectl-metallb ## build only the kubectl plugin, which needs fewer libraries
-install: check-prefix plugin ## install the kubectl plugin and its shell completion; PREFIX=/usr/local, DESTDIR=
-	$(Q)mkdir -p '$(DESTDIR)$(PREFIX)/bin'
+plugin: $(BIN)/kubectl-metallb $(BUILD)/kubectl-metallb.1 ## build only the kubectl plugin, which needs fewer libraries
+install: check-prefix plugin ## install the kubectl plugin, its man page and its shell completion; PREFIX=/usr/local, DESTDIR=
+	$(Q)mkdir -p '$(DESTDIR)$(PREFIX)/bin' '$(MAN1)'
+	$(Q)install -m 644 $(BUILD)/kubectl-metallb.1 '$(MAN1)/kubectl-metallb.1'
 	$(Q)install -m 755 $(BIN)/kubectl-metallb '$(DESTDIR)$(PREFIX)/bin/kubectl-metallb'
 	$(Q)ln -sf kubectl-metallb '$(DESTDIR)$(PREFIX)/bin/kubectl_complete-metallb'
 	@echo 'Installed $(DESTDIR)$(PREFIX)/bin/kubectl-metallb. Run it as: kubectl metallb status'
 uninstall: check-prefix ## remove the files of make install
-	$(Q)rm -f '$(DESTDIR)$(PREFIX)/bin/kubectl-metallb' '$(DESTDIR)$(PREFIX)/bin/kubectl_complete-metallb'
+	$(Q)rm -f '$(DESTDIR)$(PREFIX)/bin/kubectl-metallb' '$(DESTDIR)$(PREFIX)/bin/kubectl_complete-metallb' '$(MAN1)/kubectl-metallb.1'
 # make exports the variables of its command line, such as REGISTRY, to the scripts in packaging/.
 deploy: ## build and push the images, and install the chart in the current kubectl context; REGISTRY=registry.example/me
 	$(Q)VERSION=$(VERSION) packaging/deploy
@@ -168,6 +170,8 @@ manifests: deps ## generate manifests/metallb.yaml and the table of values in th
 	$(Q)$(PY) manifests/generate
 docs: all ## generate docs/flags.md from the output of --help
 	$(Q)python3 docs/generate-flags $(BIN)
+site: ## build the manual as a static site in build/site; needs python3 and npm
+	$(Q)packaging/site/build $(BUILD)
 picture: deps-all ## draw docs/dashboard.svg from the metrics of a test cluster
 	$(Q)$(MAKE) -s all labtools
 	$(Q)$(PY) -m test.lab.picture
@@ -268,6 +272,9 @@ $(BUILD)/compile_commands.json: $(O)/flags FORCE
 			printf '%s\n{"directory": "%s", "file": "%s", "command": "%s -Wno-error -Wno-unknown-warning-option -c %s"}' \
 				"$$separator" "$$dir" $$f "$$command" $$f; separator=,; \
 		done; printf '\n]\n'; } >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
+
+$(BUILD)/kubectl-metallb.1: packaging/man-page.awk docs/flags.md $(O)/flags # the flags contain the version
+	$(Q)awk -v version=$(VERSION) -f $< docs/flags.md >$@.partial && mv $@.partial $@
 
 $(O)/lean: FORCE
 	@mkdir -p $(@D); echo '$(LEANLIBS)' | cmp -s - $@ || echo '$(LEANLIBS)' >$@

@@ -148,13 +148,24 @@ def test_install_and_uninstall(tmp_path: Path) -> None:
     for _ in range(2):
         r = make("install", *where)
         assert r.returncode == 0, r.stderr
-    assert sorted(p for p in tmp_path.rglob("*") if p.is_file()) == [directory / "kubectl-metallb", directory / "kubectl_complete-metallb"]
+    assert sorted(p for p in tmp_path.rglob("*") if p.is_file()) == [
+        directory / "kubectl-metallb", directory / "kubectl_complete-metallb", directory.parent / "share/man/man1/kubectl-metallb.1"]
     assert not (directory / "kubectl_complete-metallb").readlink().is_absolute()
     assert VERSION in output(directory / "kubectl-metallb", "version")
     assert "status" in output(directory / "kubectl_complete-metallb", "sta")
     (directory / "other").touch()
     assert make("uninstall", *where).returncode == 0
-    assert [p.name for p in directory.iterdir()] == ["other"]
+    assert [p.name for p in tmp_path.rglob("*") if not p.is_dir()] == ["other"]
+
+
+def test_the_man_page_has_every_line_of_the_help(tmp_path: Path) -> None:
+    assert make("install", f"PREFIX={tmp_path}").returncode == 0
+    r = subprocess.run(["groff", "-man", "-ww", "-Tascii", "-P-cbou", "-rLL=300n", tmp_path / "share/man/man1/kubectl-metallb.1"],
+                       capture_output=True, text=True, check=True)
+    assert r.stderr == "" and f"metallb-c {VERSION}" in r.stdout
+    page = " ".join(r.stdout.split())
+    for line in output(tmp_path / "bin/kubectl-metallb", "--help").replace("`", '"').replace("Exit code:", "EXIT STATUS").splitlines():
+        assert (line[:-1].upper() if line.endswith(":") else " ".join(line.split())) in page
 
 
 def test_install_rejects_a_relative_prefix(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from test import run
 from test.lab.lab import tool
 from test.lab.sandbox import ROOT
 
-WORKFLOWS = [ROOT / f".github/workflows/{name}.yml" for name in ("test", "nightly", "release")]
+WORKFLOWS = [ROOT / f".github/workflows/{name}.yml" for name in ("test", "nightly", "release", "site")]
 MAKE_CALL = re.compile(r'(?:sudo )?make (?P<target>[a-z-]+)(?: [A-Z_]+=[\w"$./]+)*(?: >>"\$GITHUB_OUTPUT")?')
 
 
@@ -38,3 +38,10 @@ def test_the_nightly_matrix_has_every_long_part() -> None:
     out = subprocess.run(["make", "-s", "list-parts"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
     name, _, value = out.partition("=")
     assert name == "parts" and json.loads(value) == list(run.LONG)
+
+
+def test_the_bug_template_requires_a_bug_report() -> None:
+    forms = {p.stem: yaml.safe_load(p.read_text()) for p in (ROOT / ".github/ISSUE_TEMPLATE").iterdir()}
+    assert all(form.keys() >= {"name", "description", "body"} for form in forms.values())
+    required = [field["attributes"] for field in forms["bug"]["body"] if field.get("validations", {}).get("required")]
+    assert any("`kubectl metallb bug-report`" in field.get("description", "") for field in required)

@@ -39,7 +39,7 @@ esac
 
 
 def copy_checkout(checkout: Path) -> None:
-    for name in ("packaging", "charts", "manifests", "test/tools"):
+    for name in ("packaging", "charts", "manifests", "docs", "test/tools"):
         shutil.copytree(ROOT / name, checkout / name)
     for name in ("Makefile", "VERSION", "LICENSE", ".dockerignore", "test/deps", "test/requirements.txt"):
         shutil.copy(ROOT / name, checkout / name)

@@ -45,6 +45,7 @@ def test_krew_manifest_leads_to_a_plugin_that_runs(dist: Path, platform: Platfor
     assert packages["kubectl-metallb"]["checksums"][0]["checksumValue"] == hashlib.sha256(elf).hexdigest()
     assert {"curl", "openssl", "glibc"} <= packages.keys() and not {"libpcap", "msgpack-c"} & packages.keys()
     assert (tmp_path / "LICENSE").exists() and (tmp_path / "licenses/glibc/copyright").exists()
+    assert f"metallb-c {VERSION}" in (tmp_path / "kubectl-metallb.1").read_text()
 
 
 def test_a_directory_with_other_files_is_not_replaced(tmp_path: Path) -> None:

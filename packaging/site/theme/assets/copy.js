@@ -1,0 +1,6 @@
+// SPDX-License-Identifier: Apache-2.0
+// Makes the copy button of a console block copy only the commands, without prompts and output.
+for (const code of document.querySelectorAll(".language-console code")) {
+  const commands = code.textContent.split("\n").filter((line) => line.startsWith("$ "));
+  code.dataset.copy = commands.map((line) => line.slice(2)).join("\n");
+}
