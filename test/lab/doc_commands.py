@@ -33,7 +33,7 @@ class Command(NamedTuple):
 
     @property
     def is_install(self) -> bool:
-        return self.file == "install.md" and self.kind != ""
+        return self.file in ("install.md", "upgrade.md") and self.kind != ""
 
     @property
     def is_quick_start(self) -> bool:

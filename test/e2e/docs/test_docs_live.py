@@ -164,7 +164,7 @@ def flapping(lab: Lab) -> Iterator[None]:
 
 
 FAULTS: dict[str, Callable] = {
-    "The pool is full": pool_full, "No L2Advertisement selects the pool": no_l2advertisement, "The Service has no endpoints": no_endpoint,
+    "The pool is full": pool_full, "No advertisement selects the pool": no_l2advertisement, "The Service has no endpoints": no_endpoint,
     "Every node is excluded": all_nodes_excluded, "An interface is down or missing": link_down, "IP address conflict": ip_conflict,
     "No ARP reply: Wi-Fi, virtual machines and clouds": broadcasts_dropped,
     "Every node replies: kube-proxy in IPVS mode": ipvs_without_strict_arp, "The IP moves too often": flapping}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the manual without a cluster: links resolve, the flag reference is current, and the API reference agrees with the code."""
+"""Checks the manual without a cluster: links resolve, the flag reference is current, and the references agree with the code."""
 from __future__ import annotations
 
 import re
@@ -44,6 +44,32 @@ def test_links_resolve() -> None:
 def test_readme_lists_every_page() -> None:
     linked = set(re.findall(r"\]\(docs/([\w-]+\.md)", (ROOT / "README.md").read_text()))
     assert linked == {p.name for p in ROOT.glob("docs/*.md")}
+
+
+def test_site_navigation_lists_every_page() -> None:
+    listed = re.findall(r"[\w/-]+\.md$", (ROOT / "packaging/site/mkdocs.yml").read_text(), re.M)
+    assert sorted(ROOT / name for name in listed) == PAGES
+
+
+def protocol_section(heading: str) -> str:
+    return (ROOT / "docs/failover-protocol.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+
+
+def test_failover_protocol_has_the_transition_table() -> None:
+    table = re.findall(r' \[FAILOVER_(\w+)\] = \{ "(\w+)",([^}]*)\}', (ROOT / "speaker/layer2/failover/transition.c").read_text())
+    transitions = {(state, target) for state, _, targets in table for target in re.findall(r"TO\((\w+)\)", targets)}
+    text = protocol_section("States")
+    assert transitions and set(re.findall(r"(\w+) --> (\w+)", text)) == transitions
+    assert dict(re.findall(r"^- (\w+) \(`(\w+)`\)", text, re.M)) == {state: logged for state, logged, _ in table}
+
+
+def test_failover_pages_list_every_cause(sources: list[str]) -> None:
+    def names(length: str) -> set[str]:
+        (array,) = re.findall(rf"names\[{length}\] = \{{([^}}]*)\}}", "".join(sources))
+        return set(re.findall(r'"(\w+)"', array)) - {"none"}
+    moves = names("FAILOVER_N_MOVES")
+    assert set(re.findall(r"`(\w+)`", protocol_section("Causes"))) == moves | names("FAILOVER_N_CAUSES")
+    assert set(re.findall(r"\| `(\w+)` \|$", (ROOT / "docs/failover.md").read_text(), re.M)) == moves
 
 
 def test_flag_reference_is_current() -> None:
