@@ -7,13 +7,12 @@ import os
 import re
 import shutil
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from http.client import HTTPConnection
 from typing import Any
 
-from test.lab.process import Late
+from test.lab.process import wait_until
 
 TIMEOUT_S = 60
 ARGUMENTS = ["--headless", "--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-first-run", "--no-proxy-server",
@@ -50,12 +49,7 @@ class Browser:
                          args=[])
 
     def wait_for(self, expression: str) -> Any:
-        deadline = time.monotonic() + TIMEOUT_S
-        while not (value := self.evaluate(expression)):
-            if time.monotonic() > deadline:
-                raise Late(f"{expression} is still false; the browser's errors: {self.errors()}")
-            time.sleep(0.2)
-        return value
+        return wait_until(lambda: self.evaluate(expression), expression, TIMEOUT_S, 0.2, lambda: "\n".join(self.errors()))
 
     def element(self, selector: str, text: str = "") -> str:
         """Waits for a visible element that contains the text, and returns its path in the API."""
