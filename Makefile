@@ -128,7 +128,7 @@ clean: ## delete build/
 	rm -rf $(BUILD)
 
 ##@ Try and test (Debian or Ubuntu)
-demo: ## show IP assignment and failover on a local three-node cluster; KEEP=1 leaves the cluster running
+demo: ## show IP assignment, failover and BGP on a local three-node cluster; KEEP=1 leaves the cluster running
 	$(Q)test/deps --demo
 	@echo 'Building the programs (about 1 min the first time). The demo then takes about 1 min.'
 	$(Q)$(MAKE) -s $(if $(findstring -j,$(MAKEFLAGS)),,-j$$(nproc)) all $(BIN)/lab/probe >/dev/null

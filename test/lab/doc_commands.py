@@ -4,7 +4,7 @@
 Every command is assigned to a test automatically. test/chart/test_install.py and test/cluster/test_install.py run the install commands,
 test/e2e/docs/test_docs_live.py runs the quick start and the queries that need only the API server, and
 test/cluster/test_docs.py runs the rest.
-test/release runs the commands of docs/releasing.md."""
+test/release runs the commands of docs/releasing.md, and test/e2e/bgp those of docs/bgp.md."""
 from __future__ import annotations
 
 import os
@@ -52,7 +52,7 @@ def commands() -> list[Command]:
     """Returns the helm and kubectl commands in document order. Skips mentions without an argument, such as `kubectl drain` or `helm install
     --wait`, in running text."""
     found = []
-    for path in (p for p in DOCS if p.name != "releasing.md"):
+    for path in (p for p in DOCS if p.name not in ("bgp.md", "releasing.md")):
         heading = ""
         for part in MARKDOWN_PART.finditer(path.read_text()):
             heading = part["heading"] or heading

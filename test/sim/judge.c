@@ -7,7 +7,7 @@
  *   true events       There are no more ipMoved events than moves that the client saw.
  *   promised time, promised stay   See promises.c.
  *
- * Only the departures that docs/failover.md states are exempt. */
+ * Only the departures that docs/failover-protocol.md states are exempt. */
 #include <inttypes.h>
 
 #include "test/sim/schedule.h"
