@@ -38,6 +38,8 @@ jobs:
           key: tools-${{ hashFiles('test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
           restore-keys: tools-
       # Kubelets and containerd need root.
-      - run: sudo make test-all PART="$PART" CI=true XDG_CACHE_HOME="$HOME/.cache"
+      - run: sudo make test-all PART="$PART" CI=true DEBIAN_MIRROR="$DEBIAN_MIRROR" XDG_CACHE_HOME="$HOME/.cache"
         env:
           PART: ${{ matrix.part }}
+          # Set this repository variable to the URL of a Debian mirror, from which the part bgp takes its newer routers.
+          DEBIAN_MIRROR: ${{ vars.DEBIAN_MIRROR }}

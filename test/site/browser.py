@@ -73,7 +73,7 @@ class Browser:
 
 @contextmanager
 def chromium(width: int, height: int) -> Iterator[Browser]:
-    assert shutil.which("chromedriver"), "chromedriver is missing; install it with make deps-all"
+    assert shutil.which("chromedriver"), "chromedriver is missing; install it with test/deps --site"
     with subprocess.Popen(["chromedriver", "--port=0"], stdout=subprocess.PIPE, text=True) as driver:
         try:
             port = next(int(m[1]) for line in driver.stdout if (m := re.search(r"started successfully on port (\d+)", line)))
