@@ -183,6 +183,11 @@ void bfd_client_hand_over(struct bfd_client *c)
         bfd_neighbor_hand_over(c->group->neighbor);
 }
 
+void bfd_client_abandon(struct bfd_client *c)
+{
+        bfd_neighbor_abandon(c->group->neighbor);
+}
+
 void bfd_client_status(const struct bfd_client *c, struct bfd_status *ret)
 {
         *ret = *bfd_neighbor_status(c->group->neighbor);

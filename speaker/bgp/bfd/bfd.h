@@ -34,7 +34,7 @@ typedef void bfd_change_fn(void *ctx, bool path_failed);
 
 /* @seed is random, for discriminators and jitter. */
 struct bfd *bfd_new(uv_loop_t *loop, uint64_t seed) MUST_CHECK;
-/* Sends AdminDown on each session that was not handed over. Remove all clients first, and let their BGP
+/* Sends AdminDown on each session that was not handed over or abandoned. Remove all clients first, and let their BGP
  * connections close: BIRD refuses a node for a minute if AdminDown overtakes the Cease. */
 void bfd_close(struct bfd *bfd, void (*closed)(void *ctx), void *ctx);
 
@@ -52,4 +52,6 @@ void bfd_client_update(
 /* Asks the router to wait at least 76 s for the next speaker. Call this before an exit that keeps the peer's
  * routes. The packets have been sent when the call returns. */
 void bfd_client_hand_over(struct bfd_client *c);
+/* Makes the session end without AdminDown, so that the router reacts as to a crash. */
+void bfd_client_abandon(struct bfd_client *c);
 void bfd_client_status(const struct bfd_client *c, struct bfd_status *ret);

@@ -28,6 +28,7 @@ struct bfd_neighbor {
         struct bfd_observations observed;
         struct bfd_status status;
         uint64_t reported_failures;
+        bool ends_silently;
         bfd_change_fn *on_change;
         void *ctx;
         struct closer closer;
@@ -210,7 +211,7 @@ void bfd_neighbor_close(struct bfd_neighbor *n, void (*closed)(void *ctx), void 
 {
         if (!closer_begin(&n->closer, closed, ctx))
                 return;
-        if (!n->session.is_handed_over) {
+        if (!n->ends_silently) {
                 bfd_session_admin_down(&n->session);
                 send_packets(n, fresh_now(n), LAST_PACKET_COPIES);
         }
@@ -232,8 +233,14 @@ void bfd_neighbor_configure(struct bfd_neighbor *n, const struct bfd_settings *s
 
 void bfd_neighbor_hand_over(struct bfd_neighbor *n)
 {
+        n->ends_silently = true;
         bfd_session_hand_over(&n->session);
         send_packets(n, fresh_now(n), LAST_PACKET_COPIES);
+}
+
+void bfd_neighbor_abandon(struct bfd_neighbor *n)
+{
+        n->ends_silently = true;
 }
 
 const struct bfd_status *bfd_neighbor_status(const struct bfd_neighbor *n)

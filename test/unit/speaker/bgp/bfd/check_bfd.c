@@ -217,6 +217,16 @@ TEST(the_next_speaker_resumes_the_session)
         ck_assert_int_eq(router.session.remote.state, BFD_ADMIN_DOWN);
 }
 
+TEST(an_abandoned_session_times_out)
+{
+        start_speaker();
+        expect_up();
+        bfd_client_abandon(client);
+        stop_speaker();
+        run(1500);
+        ck_assert_int_eq(router.session.local_diag, BFD_DIAG_DETECTION_TIME_EXPIRED);
+}
+
 TEST(clients_share_a_session)
 {
         start_speaker();
