@@ -64,7 +64,7 @@ LONG: dict[str, Part] = {
     "failover": e2e("failover", "failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts",
                     "restarts", "pods", "links"),
     "bgp": lambda: after_setup("--bgp", whole_folder("bgp")),
-    "kernel": lambda: stages.kernel_stage("test/kernel/test_networks.py", "test/kernel/test_failover.py"),
+    "kernel": lambda: stages.kernel_stage("test/kernel/test_networks.py", "test/kernel/test_failover.py", "test/kernel/test_bgp_vrf.py"),
     "faults": e2e("access", "api_faults", "api_access", "etcd_restore"),
     "migration": e2e("migration", "migrate_speakers", "migrate_helm", "third_party", "gitops"),
     "upgrade": e2e("migration", "previous_release"),

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 
 from test.bench import (
     arp,
+    bgp_failover,
     cli,
     cluster,
     controller,
@@ -64,6 +65,7 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "dead-pods": dead_pods.bench,
     "placement": placement.bench,
     "migrate": migrate.bench,
+    "bfd-load": bgp_failover.under_load,
     "soak": soak.bench,
 }
 OLD_NAMES = {"boards": "platforms"}

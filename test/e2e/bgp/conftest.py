@@ -5,9 +5,12 @@ The module variable ROUTERS lists the kinds of routers that a file uses. The def
 its configure() to the end of the test. The BGP objects are deleted after each test."""
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import pytest
 
 from test.lab import bgp
+from test.lab.bgp_scenario import BgpScenario
 from test.lab.lab import Lab
 from test.lab.routers import FRR_AND_BIRD, Router, new_router
 
@@ -43,3 +46,9 @@ def bgp_pool(lab: Lab) -> list[str]:
     if lab.controller and lab.controller.alive:
         lab.wait_for("the controller counts the pool", lambda: lab.pool_status("pool").get("availableIPv4"), 60)
     return ranges
+
+
+@pytest.fixture
+def s(lab: Lab, routers: list[Router], bgp_pool: list[str]) -> Iterator[BgpScenario]:
+    with BgpScenario(lab, routers) as scenario:
+        yield scenario

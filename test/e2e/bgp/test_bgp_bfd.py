@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests BFD against real routers: each field of a BFDProfile, the time to detect a dead node, and the handover between two speakers."""
+from __future__ import annotations
+
+import socket
+import time
+from typing import Any
+
+import pytest
+
+from test.lab import bgp
+from test.lab.bgp_scenario import AT_ONCE_S, BFD_GOAL_S, PROFILE, BgpScenario, reported_session, wait_reported
+from test.lab.routers import NODE_ASN, Bird, Frr, Router
+
+SPEAKER_ARGS = ["--metrics-plain-http", "--port=9120"]
+BIRD_ERROR_WAIT_S = 45  # BIRD's shortest refusal of a neighbor after an error
+
+
+def metric(s: BgpScenario, router: Router, name: str) -> float:
+    series = s.lab.metrics(s.speaker).items()
+    return sum(value for key, value in series if key.startswith(f"metallb_bfd_{name}{{") and f'peer="{router.ip}"' in key)
+
+
+def keep_only_frr(s: BgpScenario) -> None:
+    s.routers = [router for router in s.routers if isinstance(router, Frr)]
+
+
+def seen_by_frr(s: BgpScenario, router: Router, what: str = "bfd peers") -> dict[str, Any]:
+    return next(peer for peer in router.show(what, "bfdd") if peer["peer"] == s.node.ip)
+
+
+def assert_power_loss_is_detected(s: BgpScenario) -> None:
+    times = s.withdrawal_times(s.power_off)
+    assert max(times.values()) < BFD_GOAL_S, times
+
+
+@pytest.mark.parametrize("over", [4, 6])
+def test_a_rolling_update_changes_no_route_and_detection_resumes(s: BgpScenario, over: int) -> None:
+    s.serve(bfd={}, over=over)
+    assert s.disruption(s.rolling_update) == {}
+    assert_power_loss_is_detected(s)
+
+
+def test_a_router_that_checks_the_c_bit_drops_a_dead_node(s: BgpScenario) -> None:
+    keep_only_frr(s)
+    s.serve(bfd={}, options="bfd check-control-plane-failure")
+    assert_power_loss_is_detected(s)
+
+
+def test_a_node_that_leaves_on_purpose_can_return_at_once(s: BgpScenario) -> None:
+    s.serve(bfd={})
+    for fault in (s.shut_down, s.deselect_in_peers):
+        times = s.withdrawal_times(fault)
+        assert max(times.values()) < AT_ONCE_S, times
+        time.sleep(2)
+        started = time.monotonic()
+        s.recover()
+        assert time.monotonic() - started < BIRD_ERROR_WAIT_S / 2
+
+
+def test_a_change_of_the_profile_resets_nothing(s: BgpScenario) -> None:
+    def change(receive: int, transmit: int, multiplier: int) -> None:
+        bgp.patch(s.lab, "BFDProfile", PROFILE, receiveInterval=receive, transmitInterval=transmit, detectMultiplier=multiplier)
+        wanted = {"remote-receive-interval": receive, "remote-transmit-interval": transmit, "remote-detect-multiplier": multiplier}
+        s.routers[0].wait(f"it has {wanted}", lambda: wanted.items() <= seen_by_frr(s, s.routers[0]).items())
+        time.sleep(2.5)
+
+    s.serve(bfd={})
+    resets = [router.resets() for router in s.routers]
+    assert s.disruption(lambda: [change(1500, 2000, 2), change(100, 150, 5)]) == {}
+    assert [router.resets() for router in s.routers] == resets
+
+
+def test_the_speaker_detects_a_router_that_hangs(s: BgpScenario) -> None:
+    router, = s.routers = s.routers[1:2]
+    s.serve(bfd={})
+    router.wait("the metric shows the session", lambda: metric(s, router, "session_up") == 1)
+    router.pause()
+    wait_reported(s.lab, s.node, router.name, s="Down", bfd="Down", warn="packets have stopped")
+    assert (metric(s, router, "session_up"), metric(s, router, "session_down_events")) == (0, 1)
+    router.resume()
+    s.wait_healthy()
+    for name in ("control_packet_input", "control_packet_output", "session_up_events", "zebra_notifications"):
+        assert metric(s, router, name) >= 2, name
+
+
+def test_a_passive_speaker_waits_for_the_router(s: BgpScenario) -> None:
+    s.create(bfd={"passiveMode": True}, bfd_options={Frr: "passive-mode"})
+    time.sleep(5)
+    for router in s.routers:
+        if isinstance(router, Bird):
+            router.wait_bfd()
+        else:
+            assert metric(s, router, "control_packet_output") == 0
+    bgp.patch(s.lab, "BFDProfile", PROFILE, passiveMode=False)
+    s.wait_healthy()
+
+
+@pytest.mark.parametrize("arguments", [{"peer": {"ebgpMultiHop": True}}, {"router_asn": NODE_ASN, "over": 6}], ids=["ebgp", "ibgp"])
+def test_multihop_obeys_the_minimum_ttl(s: BgpScenario, arguments: dict[str, Any]) -> None:
+    s.create(bfd={}, multihop=True, **arguments)
+    for router in s.routers:
+        if isinstance(router, Frr):
+            router.wait_bfd()
+        else:
+            wait_reported(s.lab, s.node, router.name, bfd="Down", warn="TTL 63")  # BIRD sends with the system's TTL.
+    bgp.patch(s.lab, "BFDProfile", PROFILE, minimumTtl=63)
+    s.wait_healthy()
+    s.power_off()
+    for router in s.routers:
+        router.wait_paths(s.ips[0], s.others, timeout=3)
+
+
+def test_echo_works_in_both_directions_and_across_a_restart(s: BgpScenario) -> None:
+    keep_only_frr(s)  # BIRD has no Echo function.
+    s.lab.remove("ipaddresspools", "pool")
+    s.lab.pool("ipv4", "10.33.0.0/24", avoidBuggyIPs=True)  # MetalLB rejects echo mode with a pool that has IPv6.
+    s.serve(bfd={"echoMode": True, "echoInterval": 200}, bfd_options={Frr: "echo-mode"})
+    assert s.disruption(lambda: s.restart_after(s.speaker.begin_replacement)) == {}
+    for router in s.routers:
+        router.wait("the node's packets return", lambda: metric(s, router, "echo_packet_input") > 3)
+        router.wait("its own packets return", lambda: seen_by_frr(s, router, "bfd peers counters")["echo-packet-input"] > 3)
+        assert seen_by_frr(s, router)["remote-echo-receive-interval"] == 200
+        s.undo.callback(router.exec, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/conf/eth0/forwarding")
+        router.exec("sh", "-c", "echo 0 >/proc/sys/net/ipv4/conf/eth0/forwarding")
+        router.wait("the node detects the failure", lambda: metric(s, router, "session_down_events") > 0)
+
+
+def test_a_port_in_use_is_reported_and_retried(s: BgpScenario) -> None:
+    with s.lab.sandbox.in_netns(s.node.name):
+        other_daemon = s.undo.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+    s.lab.wait_for("the port is free without a BGPPeer", lambda: ":3784" not in s.node.exec("ss", "-uan"))
+    other_daemon.bind(("", 3784))
+    s.create(bfd={})
+    peer = s.routers[0].name
+    wait_reported(s.lab, s.node, peer, bfd="Down", warn="UDP port 3784 is in use")
+    s.lab.wait_for("the BGPPeer has a Warning",
+                   lambda: "3784 is in use" in s.lab.kubectl("describe", "-n", s.lab.namespace, "bgppeer", peer))
+    other_daemon.close()
+    s.wait_healthy()
+    wait_reported(s.lab, s.node, peer, s="Established", bfd="Up")
+    assert not reported_session(s.lab, s.node, peer).get("warn")
+
+
+def test_a_profile_for_a_router_without_bfd_costs_no_route(s: BgpScenario) -> None:
+    def add_and_remove_profile() -> None:
+        s.patch_peers(bfdProfile=PROFILE)
+        wait_reported(s.lab, s.node, s.routers[0].name, s="Established", bfd="Down", warn="sends no BFD packets")
+        s.patch_peers(bfdProfile=None)
+
+    bgp.create(s.lab, "BFDProfile", PROFILE)
+    s.serve()
+    assert s.disruption(add_and_remove_profile) == {}

@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests which routes the routers keep when a speaker restarts, and how soon they drop those of a node that leaves."""
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from test.lab.bgp_scenario import AT_ONCE_S, HOLD_TIMER_GOAL_S, BgpScenario
+
+RESTART_TIME_S = 30
+
+
+def assert_withdrawn_at_once(s: BgpScenario, fault: Callable[[], None]) -> None:
+    times = s.withdrawal_times(fault)
+    assert max(times.values()) < AT_ONCE_S, (fault.__name__, times)
+
+
+def test_a_rolling_update_and_a_crash_change_no_route(s: BgpScenario) -> None:
+    s.serve(peer={"dualStackAddressFamily": True})
+    assert s.disruption(s.rolling_update) == {}
+    assert s.disruption(s.crash_and_restart) == {}
+
+
+def test_the_new_speaker_removes_a_route_that_has_become_stale(s: BgpScenario) -> None:
+    s.serve()
+    s.speaker.begin_replacement()
+    s.deselect_in_advertisement()
+    times = s.withdrawal_times(s.speaker.start)
+    assert max(times.values()) < RESTART_TIME_S / 3, times
+
+
+def test_the_routes_of_a_speaker_that_never_returns_expire(s: BgpScenario) -> None:
+    s.serve()
+    times = s.withdrawal_times(s.speaker.crash)
+    assert times == pytest.approx(dict.fromkeys(times, RESTART_TIME_S), abs=2)
+
+
+def test_a_node_loses_power(s: BgpScenario) -> None:
+    s.serve()
+    times = s.withdrawal_times(s.power_off)
+    assert max(times.values()) < HOLD_TIMER_GOAL_S, times
+    for router in s.routers:
+        router.wait_next_hops(s.ips[0], s.others)
+        router.wait_reachable(s.ips[0])
+
+
+def test_a_node_that_shuts_down_withdraws_at_once(s: BgpScenario) -> None:
+    s.serve()
+    for fault in (s.shut_down, s.shut_down_after_drain, s.shut_down_gracefully):
+        assert_withdrawn_at_once(s, fault)
+        for router in s.routers:
+            router.wait_reachable(s.ips[0])
+        s.recover()
+
+
+@pytest.mark.parametrize("enabled", [None, True])
+def test_a_node_that_is_no_longer_selected_withdraws_at_once(s: BgpScenario, enabled: bool | None) -> None:
+    s.serve(peer={"enableGracefulRestart": enabled})
+    for fault in (s.deselect_in_advertisement, s.deselect_in_peers):
+        assert_withdrawn_at_once(s, fault)
+        s.recover()
+    assert_withdrawn_at_once(s, s.delete_peers)
+
+
+def test_enabled_graceful_restart_keeps_the_routes_at_any_exit(s: BgpScenario) -> None:
+    s.serve(peer={"enableGracefulRestart": True})
+    offer = s.routers[0].neighbor_details()[s.node.name]["gracefulRestartInfo"]
+    assert (offer["timers"]["receivedRestartTimer"], offer["ipv4Unicast"]["fBit"], offer["nBit"]) == (120, True, False)
+    assert s.disruption(lambda: s.restart_after(s.speaker.stop)) == {}
+
+
+def test_disabled_graceful_restart_keeps_no_route(s: BgpScenario) -> None:
+    s.serve(peer={"enableGracefulRestart": False})
+    seen = s.disruption(lambda: s.restart_after(s.speaker.begin_replacement))
+    assert [disruption.route_changes for disruption in seen.values()] == [2] * len(s.routers)
+    assert any(disruption.broken_connections for disruption in seen.values())
+    assert_withdrawn_at_once(s, s.speaker.crash)
+
+
+def test_the_flag_turns_the_default_off(s: BgpScenario) -> None:
+    s.speaker.restart(args=["--bgp-graceful-restart=false"])
+    s.serve()
+    assert_withdrawn_at_once(s, s.speaker.crash)

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests peers that are given by an interface, on links that have only link-local addresses."""
+from __future__ import annotations
+
+from test.lab.bgp_scenario import BFD_GOAL_S, BgpScenario, wait_reported
+from test.lab.routers import wiring
+
+
+def test_both_families_use_the_link_local_next_hop(s: BgpScenario) -> None:
+    s.serve(unnumbered=True, password="secret", peer={"password": "secret", "dynamicASN": "external"})
+    assert len(s.ips) == 2
+    for router in s.routers:
+        for ip in s.ips:
+            assert {name: path.next_hop for name, path in router.paths(ip).items()} == {n.name: n.address for n in router.neighbors}
+            router.wait_reachable(ip)
+
+
+def test_a_rolling_update_with_bfd_changes_no_route(s: BgpScenario) -> None:
+    s.serve(unnumbered=True, bfd={})
+    assert s.disruption(s.rolling_update) == {}
+    times = s.withdrawal_times(s.speaker.pause)
+    assert max(times.values()) < BFD_GOAL_S, times
+
+
+def test_a_router_that_restarts_hears_the_node_again(s: BgpScenario) -> None:
+    s.serve(unnumbered=True)
+    for router in s.routers:
+        router.kill()
+        router.start()
+    for router in s.routers:
+        router.wait_next_hops(s.ips[0], timeout=20)
+
+
+def test_the_interface_may_vanish_and_return_with_another_router_address(s: BgpScenario) -> None:
+    s.serve(unnumbered=True)
+    for router in s.routers:
+        s.node.remove_link(router.name)
+    try:
+        for router in s.routers:
+            wait_reported(s.lab, s.node, router.name, s="Down", err=f"no interface {router.name}")
+            router.wait_next_hops(s.ips[0], s.others)
+    finally:
+        for router in s.routers:
+            s.lab.sandbox.run(["sh", "-es"], input=wiring.direct_link(router.host, s.node.host))  # The router's MAC address is random.
+    s.wait_healthy()
