@@ -451,6 +451,7 @@ static int open_webhook(struct controller *c)
                 .ns = c->opt.ns,
                 .lb_class = c->opt.lb_class,
                 .speakers_disabled = !c->opt.speakers,
+                .bgp_disabled = !c->opt.bgp,
                 .port = c->opt.webhook_port,
                 .tls = &c->tls,
                 .rotate = !c->opt.disable_cert_rotation,

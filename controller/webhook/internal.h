@@ -5,13 +5,17 @@
  *
  * Each file calls only files that are listed below it:
  * - validate.c: parses a review, selects the validator and writes the response.
- * - validate_l2.c, validate_bgp.c: the validators of each kind.
+ * - validate_l2.c: the validators of pools and L2Advertisements.
+ * - validate_bgp.c: the validators of the BGP kinds.
  * - pool_impact.c: finds the Services that a pool change would take an address from.
  * - review.c: records denials and warnings, and sorts the objects of a webhook_snapshot (validate.h).
  *
  * The other files in this folder do not use this header. server.c calls validate.h, convert.h and
  * cert_rotator.h; cert_rotator.c calls cert_objects.h and cert.h. */
+#include "common/api/bfdprofile.h"
+#include "common/api/bgpadv.h"
 #include "common/api/bgppeer.h"
+#include "common/api/community.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/pool.h"
@@ -33,7 +37,7 @@ struct webhook_review {
         bool subresource, dry_run;
         /* request.object and request.oldObject; NULL if absent or not a JSON object. */
         const cJSON *json, *old_json;
-        /* The decoded objects, if the validator has a decoder; NULL if absent. */
+        /* The decoded objects; NULL if absent. */
         struct object *object, *old;
         bool spec_unchanged; /* The request is an UPDATE that does not change the spec. */
         bool responded;
@@ -45,8 +49,8 @@ struct webhook_review {
 
 struct webhook_validator {
         const char *path, *kind;
-        object_decode_fn decode; /* NULL if the validator reads the JSON directly. */
-        /* Returns the mask of kinds that validate() needs. NULL if it needs none. */
+        object_decode_fn decode;
+        /* Returns the mask of kinds that validate() needs. */
         unsigned (*required_kinds)(const struct webhook_review *review);
         /* Called only for CREATE, UPDATE and DELETE. */
         void (*validate)(struct webhook_review *review, const struct webhook_snapshot *snapshot);
@@ -77,8 +81,13 @@ unsigned webhook_l2adv_required_kinds(const struct webhook_review *review);
 void webhook_validate_l2adv(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 
 /* ---- validate_bgp.c ---- */
+unsigned webhook_bgp_peer_required_kinds(const struct webhook_review *review);
 void webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+unsigned webhook_bgp_adv_required_kinds(const struct webhook_review *review);
 void webhook_validate_bgp_adv(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+unsigned webhook_community_required_kinds(const struct webhook_review *review);
 void webhook_validate_community(struct webhook_review *review, const struct webhook_snapshot *snapshot);
 unsigned webhook_bfd_required_kinds(const struct webhook_review *review);
 void webhook_validate_bfd(struct webhook_review *review, const struct webhook_snapshot *snapshot);
+/* Warns about each BGPAdvertisement that the pool in @review would make invalid. */
+void webhook_warn_bgp_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot);

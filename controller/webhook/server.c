@@ -11,7 +11,10 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
+#include "common/api/bfdprofile.h"
+#include "common/api/bgpadv.h"
 #include "common/api/bgppeer.h"
+#include "common/api/community.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/node.h"
@@ -39,6 +42,8 @@
 #define OPTIONAL_RETRY_MS 60000 /* Longest retry interval for a kind that RBAC may deny. */
 #define LOG_INTERVAL_MS   60000
 #define JSON              "application/json"
+/* The kinds without which the server is not ready. */
+#define ESSENTIAL_KINDS (WEBHOOK_BIT(WEBHOOK_POOLS) | WEBHOOK_BIT(WEBHOOK_L2ADVS))
 
 /* One admission request, from its arrival until its response. */
 struct webhook_request {
@@ -64,7 +69,7 @@ struct webhook_server {
         uv_timer_t timer; /* Fires for the next attempt to listen and for requests that wait for the cache. */
         struct http_server *http;
         struct cert_rotator *rotator;
-        struct informer *pools, *l2advs, *confstates;
+        struct informer *informers[WEBHOOK_N_KINDS]; /* NULL for a kind that the server does not watch. */
         bool use_files; /* The certificate is read from cert_dir, until the rotator delivers one. */
         char *crt, *key; /* PEM from the rotator; NULL until it delivers a certificate. */
         char crt_file[256], key_file[256];
@@ -90,6 +95,9 @@ static const struct {
         [WEBHOOK_NAMESPACES] = { &resource_namespaces, false, metadata_decode },
         [WEBHOOK_BGP_PEERS] = { &resource_bgp_peers, true, bgppeer_decode },
         [WEBHOOK_CONFSTATES] = { &resource_confstates, true, metadata_decode },
+        [WEBHOOK_BGP_ADVS] = { &resource_bgp_advs, true, bgpadv_decode },
+        [WEBHOOK_COMMUNITIES] = { &resource_communities, true, community_decode },
+        [WEBHOOK_BFD_PROFILES] = { &resource_bfd_profiles, true, bfdprofile_decode },
 };
 
 static void on_timer(uv_timer_t *t);
@@ -106,19 +114,9 @@ static void arm_timer(struct webhook_server *w, uint64_t at_ms)
 
 /* ---- reading the caches ---- */
 
-static const struct informer *own_informer(const struct webhook_server *w, enum webhook_kind kind)
-{
-        switch (kind) {
-        case WEBHOOK_POOLS: return w->pools;
-        case WEBHOOK_L2ADVS: return w->l2advs;
-        case WEBHOOK_CONFSTATES: return w->confstates;
-        default: return NULL;
-        }
-}
-
 static const struct informer *synced_informer(const struct webhook_server *w, enum webhook_kind kind)
 {
-        const struct informer *own = own_informer(w, kind);
+        const struct informer *own = w->informers[kind];
 
         if (own)
                 return informer_is_synced(own) ? own : NULL;
@@ -206,15 +204,16 @@ static void respond(struct webhook_request *req)
 {
         const struct object **owned[WEBHOOK_N_KINDS] = { NULL };
         struct webhook_server *w = req->w;
-        struct webhook_snapshot snapshot = {
-                .ns = w->conf.ns, .lb_class = w->conf.lb_class, .speakers_disabled = w->conf.speakers_disabled
-        };
+        struct webhook_snapshot snapshot = { .ns = w->conf.ns,
+                .lb_class = w->conf.lb_class,
+                .speakers_disabled = w->conf.speakers_disabled,
+                .bgp_disabled = w->conf.bgp_disabled };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        unsigned required = webhook_review_required_kinds(req->review);
+        unsigned wanted = webhook_review_required_kinds(req->review) | WEBHOOK_OPTIONAL_KINDS;
 
         for (unsigned k = 0; k < WEBHOOK_N_KINDS; k++) {
                 const struct informer *inf =
-                        required & 1u << k ? informer_for_request(req, (enum webhook_kind)k) : NULL;
+                        wanted & WEBHOOK_BIT(k) ? informer_for_request(req, (enum webhook_kind)k) : NULL;
 
                 if (!inf)
                         continue;
@@ -249,6 +248,13 @@ static void on_listed(void *ctx, bool ok)
         respond(req);
 }
 
+/* A denial never rests on the cache of an optional kind, which may lack what the same kubectl command has just
+ * written. */
+static bool must_list(const struct webhook_server *w, enum webhook_kind kind)
+{
+        return (WEBHOOK_OPTIONAL_KINDS & WEBHOOK_BIT(kind)) || !synced_informer(w, kind);
+}
+
 /* Starts listing the required kinds that are not cached. Returns true if the request now waits for that
  * list. */
 static bool start_list(struct webhook_request *req)
@@ -256,12 +262,14 @@ static bool start_list(struct webhook_request *req)
         struct webhook_server *w = req->w;
         struct list_once_spec targets[LIST_ONCE_MAX];
         /* The node reports only add a warning, so no request waits for them. */
-        unsigned required = webhook_review_required_kinds(req->review) & ~(1u << WEBHOOK_CONFSTATES);
+        unsigned required = webhook_review_required_kinds(req->review) & ~WEBHOOK_BIT(WEBHOOK_CONFSTATES);
         size_t n = 0;
 
         assert(!req->list);
         for (unsigned k = 0; k < WEBHOOK_N_KINDS && n < LIST_ONCE_MAX; k++) {
-                if (!(required & 1u << k) || synced_informer(w, (enum webhook_kind)k))
+                if (!(required & WEBHOOK_BIT(k)))
+                        continue;
+                if (!must_list(w, (enum webhook_kind)k))
                         continue;
                 targets[n] = (struct list_once_spec){ .type = kinds[k].type,
                         .ns = kinds[k].own_namespace ? w->conf.ns : NULL,
@@ -313,7 +321,7 @@ static void dispatch(struct webhook_request *req, bool may_wait)
 
         drop_expired_expectations(w);
         if (may_wait && w->n_expectations > 0 &&
-                (webhook_review_required_kinds(req->review) & 1u << WEBHOOK_POOLS) &&
+                (webhook_review_required_kinds(req->review) & WEBHOOK_BIT(WEBHOOK_POOLS)) &&
                 w->n_waiting < WAITING_MAX) {
                 TAILQ_INSERT_TAIL(&w->waiting_for_cache, req, next);
                 w->n_waiting++;
@@ -516,16 +524,31 @@ static void on_pool_change(void *ctx, const struct object *old, const struct obj
                 arm_timer(w, uv_now(w->loop));
 }
 
-static int open_informer(struct webhook_server *w, struct informer **ret, enum webhook_kind kind)
+static int open_informer(struct webhook_server *w, enum webhook_kind kind)
 {
         const struct informer_conf conf = { .type = kinds[kind].type,
                 .ns = w->conf.ns,
                 .decode = kinds[kind].decode,
                 .on_change = kind == WEBHOOK_POOLS ? on_pool_change : NULL,
-                .retry_cap_ms = kind == WEBHOOK_CONFSTATES ? OPTIONAL_RETRY_MS : 0,
+                .retry_cap_ms = ESSENTIAL_KINDS & WEBHOOK_BIT(kind) ? 0 : OPTIONAL_RETRY_MS,
                 .ctx = w };
 
-        return informer_new(ret, w->conf.kube, &conf);
+        return informer_new(&w->informers[kind], w->conf.kube, &conf);
+}
+
+static int open_informers(struct webhook_server *w)
+{
+        unsigned watched = ESSENTIAL_KINDS | WEBHOOK_BIT(WEBHOOK_CONFSTATES);
+
+        if (!w->conf.bgp_disabled)
+                watched |= WEBHOOK_OPTIONAL_KINDS;
+        for (enum webhook_kind kind = 0; kind < WEBHOOK_N_KINDS; kind++) {
+                int r = watched & WEBHOOK_BIT(kind) ? open_informer(w, kind) : 0;
+
+                if (r < 0)
+                        return r;
+        }
+        return 0;
 }
 
 /* ---- lifecycle ---- */
@@ -549,12 +572,9 @@ void webhook_server_close(struct webhook_server *w, void (*closed)(void *ctx), v
         if (w->http)
                 /* on_request_aborted() frees the waiting requests later, as their connections close. */
                 http_server_close(TAKE(w->http), closer_unref, closer_ref(&w->closer));
-        if (w->pools)
-                informer_close(TAKE(w->pools), closer_unref, closer_ref(&w->closer));
-        if (w->l2advs)
-                informer_close(TAKE(w->l2advs), closer_unref, closer_ref(&w->closer));
-        if (w->confstates)
-                informer_close(TAKE(w->confstates), closer_unref, closer_ref(&w->closer));
+        for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
+                if (w->informers[k])
+                        informer_close(TAKE(w->informers[k]), closer_unref, closer_ref(&w->closer));
         closer_close_last(&w->closer, &w->timer);
 }
 
@@ -604,11 +624,7 @@ int webhook_server_new(struct webhook_server **ret, const struct webhook_server_
         (void)uv_timer_init(w->loop, &w->timer); /* Cannot fail. */
         closer_init(&w->closer, destroy, w);
         register_metrics(w, kube_metrics(conf->kube));
-        r = open_informer(w, &w->pools, WEBHOOK_POOLS);
-        if (r == 0)
-                r = open_informer(w, &w->l2advs, WEBHOOK_L2ADVS);
-        if (r == 0)
-                r = open_informer(w, &w->confstates, WEBHOOK_CONFSTATES);
+        r = open_informers(w);
         if (r == 0 && conf->rotate)
                 r = start_rotator(w);
         if (r < 0) {
@@ -643,7 +659,8 @@ bool webhook_server_is_ready(const struct webhook_server *w, struct buf *reason)
         case HTTP_SERVER_CERT_STALE: buf_reset(reason); break;
         case HTTP_SERVER_CERT_GOOD: break;
         }
-        if (!informer_is_synced(w->pools) || !informer_is_synced(w->l2advs)) {
+        if (!informer_is_synced(w->informers[WEBHOOK_POOLS]) ||
+                !informer_is_synced(w->informers[WEBHOOK_L2ADVS])) {
                 buf_adds(reason, "webhooks: pools and advertisements are not listed yet");
                 return false;
         }

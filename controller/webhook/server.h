@@ -5,7 +5,8 @@
  *
  * The server runs on every replica, leader or not. It has its own informers for pools, L2Advertisements and
  * ConfigurationStates; the last are optional. Other kinds are read from the leader's caches if this replica
- * is the leader, and are otherwise listed when a request needs them.
+ * is the leader, and are otherwise listed when a request needs them. The optional informers for BGPPeers and
+ * BGPAdvertisements serve only warnings, so a request for a pool never waits for a BGP kind.
  *
  * After a pool change has been admitted, the next request that depends on pools waits briefly for the watch
  * to deliver that change, so that the request is validated against it.
@@ -22,6 +23,7 @@ struct webhook_server_conf {
         struct kube *kube;
         const char *ns, *lb_class;
         bool speakers_disabled; /* --speakers=false */
+        bool bgp_disabled; /* --bgp=false */
         int port; /* TCP port; 0 picks a free port, see webhook_server_port(). */
         const struct tlsopt *tls;
         /* If true, the server generates and rotates its certificates. Otherwise it reads them from files. */

@@ -19,12 +19,14 @@ static const struct webhook_validator validators[] = {
                 webhook_pool_required_kinds, webhook_validate_pool },
         { "/validate-metallb-io-v1beta1-l2advertisement", "L2Advertisement", l2adv_decode,
                 webhook_l2adv_required_kinds, webhook_validate_l2adv },
-        { "/validate-metallb-io-v1beta1-bgpadvertisement", "BGPAdvertisement", NULL, NULL,
-                webhook_validate_bgp_adv },
-        { "/validate-metallb-io-v1beta1-community", "Community", NULL, NULL, webhook_validate_community },
-        { "/validate-metallb-io-v1beta1-bfdprofile", "BFDProfile", NULL, webhook_bfd_required_kinds,
-                webhook_validate_bfd },
-        { "/validate-metallb-io-v1beta2-bgppeer", "BGPPeer", NULL, NULL, webhook_validate_bgp_peer },
+        { "/validate-metallb-io-v1beta1-bgpadvertisement", "BGPAdvertisement", bgpadv_decode,
+                webhook_bgp_adv_required_kinds, webhook_validate_bgp_adv },
+        { "/validate-metallb-io-v1beta1-community", "Community", community_decode,
+                webhook_community_required_kinds, webhook_validate_community },
+        { "/validate-metallb-io-v1beta1-bfdprofile", "BFDProfile", bfdprofile_decode,
+                webhook_bfd_required_kinds, webhook_validate_bfd },
+        { "/validate-metallb-io-v1beta2-bgppeer", "BGPPeer", bgppeer_decode, webhook_bgp_peer_required_kinds,
+                webhook_validate_bgp_peer },
 };
 
 /* ---- parsing ---- */
@@ -115,7 +117,7 @@ static void decode_objects(struct webhook_review *review)
 
         review->spec_unchanged = review->json && review->old_json &&
                 json_text_equal(json_at(review->json, "spec"), json_at(review->old_json, "spec"));
-        if (!review->validator->decode || review->code)
+        if (review->code)
                 return;
         if (review->json)
                 r = decode(&review->object, review, review->json);
@@ -169,9 +171,7 @@ static bool needs_validation(const struct webhook_review *review)
 
 unsigned webhook_review_required_kinds(const struct webhook_review *review)
 {
-        return needs_validation(review) && review->validator->required_kinds
-                ? review->validator->required_kinds(review)
-                : 0;
+        return needs_validation(review) ? review->validator->required_kinds(review) : 0;
 }
 
 static void validate_review(struct webhook_review *review, const struct webhook_snapshot *snapshot)

@@ -7,6 +7,7 @@
  * - Objects that the allocator or a speaker could not use. The check uses the same decoders (pool.error,
  *   l2adv.error) and the same allocator as those components.
  * - Pools that would overlap.
+ * - BGP objects that conflict with a pool or with each other (common/bgp/config.h).
  * - Objects created outside the installation's namespace.
  * - Deleting a BFDProfile that a BGPPeer uses.
  *
@@ -14,11 +15,11 @@
  * - Changes that would take addresses away from Services.
  * - Ranges outside the nodes' subnets, and CIDRs with host bits set (common/api/pool_lint.h).
  * - Pools with a misspelled annotation.
- * - Updates of pools that no L2Advertisement selects. Creating one causes no warning, because its
- *   L2Advertisement usually follows in the same `kubectl apply`. If none follows, the pool's Advertised
+ * - Updates of pools that no advertisement selects. Creating one causes no warning, because its
+ *   advertisement usually follows in the same `kubectl apply`. If none follows, the pool's Advertised
  *   condition and an event on each of its Services report that.
  * - L2Advertisements that match nothing.
- * - Objects of the BGP kinds, which this implementation ignores.
+ * - BGP objects that name a missing alias or BFDProfile, and changes that make a BGPAdvertisement invalid.
  *
  * A problem in an already stored object never causes a request for a different object to be denied. The
  * labels and finalizers of an invalid object must remain editable. Therefore an update is allowed if the
@@ -39,10 +40,18 @@ enum webhook_kind {
         WEBHOOK_NODES, /* Nodes (common/api/node.h). */
         WEBHOOK_SERVICES, /* Services in all namespaces (common/api/service.h). */
         WEBHOOK_NAMESPACES, /* Namespaces, metadata only. */
-        WEBHOOK_BGP_PEERS, /* BGPPeers in the installation's namespace (common/api/misc.h). */
+        WEBHOOK_BGP_PEERS, /* BGPPeers in the installation's namespace (common/api/bgppeer.h). */
         WEBHOOK_CONFSTATES, /* ConfigurationStates, metadata only; they carry the node reports. */
+        /* The other BGP kinds in the installation's namespace. */
+        WEBHOOK_BGP_ADVS,
+        WEBHOOK_COMMUNITIES,
+        WEBHOOK_BFD_PROFILES,
         WEBHOOK_N_KINDS,
 };
+
+#define WEBHOOK_BIT(kind) (1u << (kind))
+/* The kinds that improve the warnings of any review. Put them into the snapshot if they are at hand. */
+#define WEBHOOK_OPTIONAL_KINDS (WEBHOOK_BIT(WEBHOOK_BGP_PEERS) | WEBHOOK_BIT(WEBHOOK_BGP_ADVS))
 
 struct webhook_object_list { /* The objects of one kind, borrowed and in any order. */
         const struct object *const *v;
@@ -55,6 +64,7 @@ struct webhook_snapshot {
         const char *ns; /* The installation's namespace. */
         const char *lb_class;
         bool speakers_disabled; /* --speakers=false */
+        bool bgp_disabled; /* --bgp=false */
         struct webhook_object_list lists[WEBHOOK_N_KINDS];
 };
 
@@ -68,7 +78,7 @@ int webhook_review_new(struct webhook_review **ret, const char *path, const char
 struct webhook_review *webhook_review_free(struct webhook_review *review);
 DEFINE_CLEANUP(struct webhook_review, webhook_review_free);
 
-/* Returns a mask with the bit (1u << kind) set for each kind that the response depends on. */
+/* Returns a mask with WEBHOOK_BIT() set for each kind that the response depends on. */
 unsigned webhook_review_required_kinds(const struct webhook_review *review);
 
 /* Validates the request and appends the AdmissionReview response to @out. */

@@ -1,302 +1,193 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* validate_bgp - validates the BGP kinds. Creates and updates are checked on their own, without other
- * objects, and get a warning that this implementation ignores them. Pure: no I/O, clock or logging. */
-#include <stdlib.h>
+/* validate_bgp - validates the BGP kinds with the speakers' own rules: it resolves the configuration
+ * (common/bgp/config.h) without and with the change, and compares the two. A reference to a missing object only causes
+ * a warning, so objects can be created in any order. Secrets are never read. Pure: no I/O, clock or logging. */
 #include <string.h>
 
+#include "common/base/alloc.h"
+#include "common/bgp/config.h"
 #include "controller/webhook/internal.h"
 
-#define COMMUNITY_PARTS 3
+static const enum webhook_kind snapshot_kinds[BGPCONF_N_KINDS] = {
+        [BGPCONF_COMMUNITIES] = WEBHOOK_COMMUNITIES,
+        [BGPCONF_PROFILES] = WEBHOOK_BFD_PROFILES,
+        [BGPCONF_ADVS] = WEBHOOK_BGP_ADVS,
+        [BGPCONF_PEERS] = WEBHOOK_BGP_PEERS,
+};
 
-static void warn_unsupported(struct webhook_review *review)
+/* ---- the configuration before and after a change ---- */
+
+static struct bgpconf *resolve(const struct webhook_snapshot *snapshot, const struct bgpconf *previous)
 {
-        if (review->op != WEBHOOK_OP_DELETE)
+        const struct webhook_object_list *pools = &snapshot->lists[WEBHOOK_POOLS],
+                                         *nodes = &snapshot->lists[WEBHOOK_NODES];
+        struct inventory *inventory = inventory_new("", false, 0);
+        struct bgpconf_input in = { .inventory = inventory_tables(inventory) };
+        struct bgpconf *conf;
+
+        for (size_t i = 0; i < pools->n; i++)
+                inventory_update_pool(inventory, NULL, pools->v[i], 0);
+        for (size_t i = 0; i < nodes->n; i++)
+                inventory_update_node(inventory, NULL, nodes->v[i], 0);
+        inventory_build(inventory);
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++) {
+                const struct webhook_object_list *list = &snapshot->lists[snapshot_kinds[kind]];
+
+                in.lists[kind] = (struct bgpconf_objects){ list->v, list->n, !list->known };
+        }
+        conf = bgpconf_new(&in, previous);
+        (void)inventory_free(inventory);
+        return conf;
+}
+
+/* Like resolve(), with @o added to the objects of @kind, or in place of the one that has its name. */
+static struct bgpconf *resolve_with(const struct webhook_snapshot *snapshot, const struct bgpconf *previous,
+        enum webhook_kind kind, const struct object *o)
+{
+        const struct webhook_object_list *stored = &snapshot->lists[kind];
+        CLEANUP(freep) const struct object **v = xcalloc(stored->n + 1, sizeof(*v));
+        struct webhook_snapshot changed = *snapshot;
+        size_t n = 0;
+
+        for (size_t i = 0; i < stored->n; i++)
+                if (strcmp(stored->v[i]->name, o->name) != 0)
+                        v[n++] = stored->v[i];
+        v[n++] = o;
+        changed.lists[kind] = (struct webhook_object_list){ v, n, stored->known };
+        return resolve(&changed, previous);
+}
+
+static void warn_about_invalidated_advs(
+        struct webhook_review *review, const struct bgpconf *before, const struct bgpconf *after)
+{
+        for (size_t i = 0; i < after->lists[BGPCONF_ADVS].n; i++) {
+                const struct bgpconf_entry *now = &after->lists[BGPCONF_ADVS].v[i];
+                const struct bgpconf_entry *was = bgpconf_find(before, BGPCONF_ADVS, now->latest->name);
+                const bool was_valid = was && was->latest == now->latest && !was->error;
+
+                if (!was_valid)
+                        continue;
+                if (now->error)
+                        webhook_warn(review, "this change makes BGPAdvertisement %.60s invalid: %s",
+                                now->latest->name, now->error);
+        }
+}
+
+void webhook_warn_bgp_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot)
+{
+        CLEANUP(bgpconf_freep) struct bgpconf *before = NULL, *after = NULL;
+
+        if (snapshot->lists[WEBHOOK_BGP_ADVS].n == 0)
+                return;
+        before = resolve(snapshot, NULL);
+        after = resolve_with(snapshot, before, WEBHOOK_POOLS, review->object);
+        warn_about_invalidated_advs(review, before, after);
+}
+
+/* ---- what all four kinds share ---- */
+
+/* An unchanged spec is never denied, so that the labels and finalizers of an invalid object remain editable. */
+static void report(struct webhook_review *review, const struct bgpconf_entry *entry)
+{
+        const char *kind = webhook_review_kind(review), *name = entry->latest->name;
+
+        if (entry->warning)
+                webhook_warn(review, "%s %.60s: %s", kind, name, entry->warning);
+        if (entry->state == BGPCONF_VALID)
+                return;
+        if (entry->state == BGPCONF_UNRESOLVED)
+                webhook_warn(review, "%s %.60s does not take effect yet: %s", kind, name, entry->error);
+        else if (review->spec_unchanged)
+                webhook_warn(review, "the %s is still invalid: %s", kind, entry->error);
+        else
+                webhook_deny(review, "%s", entry->error);
+}
+
+static void validate(
+        struct webhook_review *review, const struct webhook_snapshot *snapshot, enum bgpconf_kind kind)
+{
+        CLEANUP(bgpconf_freep) struct bgpconf *before = NULL, *after = NULL;
+
+        if (review->op == WEBHOOK_OP_DELETE)
+                return;
+        if (snapshot->bgp_disabled)
                 webhook_warn(review,
-                        "metallb-c supports only layer 2 mode, so %s objects are ignored. Use an L2Advertisement, or upstream MetalLB for BGP",
+                        "BGP is turned off, so %s objects are ignored. Set the Helm value speaker.bgp.enabled=true",
                         webhook_review_kind(review));
+        before = resolve(snapshot, NULL);
+        after = resolve_with(snapshot, before, snapshot_kinds[kind], review->object);
+        report(review, bgpconf_find(after, kind, review->object->name));
+        if (!review->code)
+                warn_about_invalidated_advs(review, before, after);
 }
 
-/* ---- field checks ---- */
-
-/* True if the request is already denied, is a DELETE, or leaves the spec unchanged. An unchanged spec is not
- * checked, so that the labels of an object accepted under older rules remain editable. */
-static bool skip_spec_checks(const struct webhook_review *review)
+static bool stores_object(const struct webhook_review *review)
 {
-        return review->code != 0 || review->op == WEBHOOK_OP_DELETE || review->spec_unchanged;
+        return review->op != WEBHOOK_OP_DELETE && review->object;
 }
 
-static void check_selectors(struct webhook_review *review, const cJSON *spec, const char *field)
+/* ---- each kind ---- */
+
+unsigned webhook_community_required_kinds(const struct webhook_review *review)
 {
-        CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
-        const cJSON *list = cJSON_GetObjectItemCaseSensitive(spec, field);
-        struct selector_list parsed;
-        struct err e = { "" };
-
-        if (selector_list_parse(&parsed, arena, list, field, false, &e) < 0)
-                webhook_deny(review, "%s", e.text);
+        return stores_object(review) ? WEBHOOK_BIT(WEBHOOK_COMMUNITIES) : 0;
 }
 
-/* Denies the request unless @field is a list of strings without duplicates. */
-static void check_names(struct webhook_review *review, const cJSON *spec, const char *field)
+void webhook_validate_community(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
-        const char *error = NULL, *duplicate;
-        struct str_list names;
-
-        names = str_list_field(arena, spec, field, &error);
-        duplicate = str_list_find_duplicate(&names, arena);
-        if (error)
-                webhook_deny(review, "%s", error);
-        if (duplicate)
-                webhook_deny(review, "duplicate definition of %s \"%.80s\"", field, duplicate);
+        validate(review, snapshot, BGPCONF_COMMUNITIES);
 }
 
-static void check_ip(struct webhook_review *review, const cJSON *spec, const char *field)
+unsigned webhook_bgp_adv_required_kinds(const struct webhook_review *review)
 {
-        const char *text = json_str_at(spec, field, "");
-        struct ip ip;
+        unsigned required =
+                WEBHOOK_BIT(WEBHOOK_BGP_ADVS) | WEBHOOK_BIT(WEBHOOK_POOLS) | WEBHOOK_BIT(WEBHOOK_NODES);
 
-        if (*text != '\0' && ip_parse(&ip, text) < 0)
-                webhook_deny(
-                        review, "invalid BGPPeer address: %s \"%.60s\" is not an IP address", field, text);
+        if (!stores_object(review))
+                return 0;
+        if (bgpadv_of(review->object)->communities.n > 0)
+                required |= WEBHOOK_BIT(WEBHOOK_COMMUNITIES);
+        return required;
 }
 
-/* Parses a duration in the syntax of Go's time.ParseDuration(), such as "90s", "1m30s", "1.5h" or "0". */
-static bool parse_duration(double *ret_s, const char *p)
+void webhook_validate_bgp_adv(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        static const struct {
-                const char *name;
-                double s;
-        } units[] = { { "ns", 1e-9 }, { "us", 1e-6 }, { "\xc2\xb5s", 1e-6 }, { "\xce\xbcs", 1e-6 },
-                { "ms", 1e-3 }, { "s", 1 }, { "m", 60 }, { "h", 3600 } };
-        double sign = *p == '-' ? -1 : 1, sum = 0;
-
-        p += *p == '-' || *p == '+';
-        *ret_s = 0;
-        if (strcmp(p, "0") == 0)
-                return true;
-        do {
-                size_t int_digits = strspn(p, "0123456789"), frac_digits = 0, unit_len = 0;
-                double n = 0, unit_s = 0, scale = 1;
-
-                for (size_t i = 0; i < int_digits; i++)
-                        n = n * 10 + (*p++ - '0');
-                if (*p == '.') {
-                        frac_digits = strspn(++p, "0123456789");
-                        for (size_t i = 0; i < frac_digits; i++)
-                                n += (*p++ - '0') * (scale /= 10);
-                }
-                for (size_t i = 0; i < ARRAY_LEN(units); i++)
-                        if (strncmp(p, units[i].name, strlen(units[i].name)) == 0 &&
-                                strlen(units[i].name) > unit_len) {
-                                unit_len = strlen(units[i].name);
-                                unit_s = units[i].s;
-                        }
-                if (int_digits + frac_digits == 0 || unit_len == 0)
-                        return false;
-                p += unit_len;
-                sum += n * unit_s;
-        } while (*p != '\0');
-        *ret_s = sign * sum;
-        return true;
+        validate(review, snapshot, BGPCONF_ADVS);
 }
 
-/* Reads a duration field and denies the request if the value is invalid. Returns false if the field is
- * absent. */
-static bool read_duration(struct webhook_review *review, const cJSON *spec, const char *field, double *ret_s)
+unsigned webhook_bgp_peer_required_kinds(const struct webhook_review *review)
 {
-        const char *text = json_str_at(spec, field, NULL);
+        unsigned required = WEBHOOK_BIT(WEBHOOK_NODES);
 
-        *ret_s = 0;
-        if (text && !parse_duration(ret_s, text))
-                webhook_deny(review, "%s \"%.60s\" is not a duration; use a value such as 90s", field, text);
-        return text;
+        if (!stores_object(review))
+                return 0;
+        if (*bgppeer_of(review->object)->bfd_profile != '\0')
+                required |= WEBHOOK_BIT(WEBHOOK_BFD_PROFILES) | WEBHOOK_BIT(WEBHOOK_POOLS);
+        return required;
 }
 
-/* Checks the BGP timers. The hold time must be zero or at least three seconds, and it is transmitted in whole
- * seconds (RFC 4271, section 4.2). */
-static void check_timers(struct webhook_review *review, const cJSON *spec)
+void webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        double hold_time, keepalive, connect;
-        bool has_hold_time = read_duration(review, spec, "holdTime", &hold_time),
-             has_keepalive = read_duration(review, spec, "keepaliveTime", &keepalive);
+        const bool has_disable_mp = stores_object(review) && bgppeer_of(review->object)->disable_mp;
 
-        (void)read_duration(review, spec, "connectTime", &connect);
-        if (!has_hold_time && has_keepalive)
-                hold_time = 3 * keepalive;
-        if (hold_time <= -1 || (hold_time >= 1 && hold_time < 3))
-                webhook_deny(review, "invalid BGPPeer timers: holdTime%s must be 0 or at least 3s",
-                        has_hold_time ? "" : ", three times keepaliveTime,");
-        if (has_hold_time && has_keepalive && keepalive > hold_time)
-                webhook_deny(
-                        review, "invalid BGPPeer timers: keepaliveTime must not be longer than holdTime");
+        if (has_disable_mp)
+                webhook_warn(review, "disableMP is deprecated and has no effect; see dualStackAddressFamily");
+        validate(review, snapshot, BGPCONF_PEERS);
 }
-
-/* ---- Community (RFC 1997: two 16-bit parts; RFC 8092: "large:" and three 32-bit parts) ---- */
-
-static bool is_community(const char *text)
-{
-        static const char large[] = "large:";
-        bool is_large = strncmp(text, large, sizeof(large) - 1) == 0;
-        uint64_t max = is_large ? UINT32_MAX : UINT16_MAX;
-        int parts = 0, expected_parts = is_large ? COMMUNITY_PARTS : COMMUNITY_PARTS - 1;
-
-        text += is_large ? sizeof(large) - 1 : 0;
-        for (;;) {
-                size_t n = strspn(text, "0123456789");
-
-                if (n == 0 || n > 10 || strtoull(text, NULL, 10) > max)
-                        return false;
-                parts++;
-                text += n;
-                if (*text == '\0')
-                        return parts == expected_parts;
-                if (*text++ != ':')
-                        return false;
-        }
-}
-
-void webhook_validate_community(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
-{
-        const cJSON *list = NULL, *item;
-
-        warn_unsupported(review);
-        if (skip_spec_checks(review))
-                return;
-        (void)json_arr(json_at(review->json, "spec"), "communities", &list);
-        cJSON_ArrayForEach (item, list) {
-                const char *name = json_str_at(item, "name", ""), *value = json_str_at(item, "value", "");
-
-                if (!is_community(value))
-                        webhook_deny(review,
-                                "parsing community \"%.60s\": invalid community value: \"%.60s\" is neither 1234:5678 nor large:1:2:3",
-                                name, value);
-        }
-        cJSON_ArrayForEach (item, list) {
-                const cJSON *other = item->next;
-                const char *name = json_str_at(item, "name", "");
-
-                /* Compare with the next 1000 entries only, so that a huge list cannot take quadratic time. */
-                for (size_t i = 0; other && i < 1000; i++, other = other->next)
-                        if (strcmp(json_str_at(other, "name", ""), name) == 0)
-                                webhook_deny(review, "duplicate definition of community \"%.60s\"", name);
-        }
-}
-
-/* ---- BGPAdvertisement ---- */
-
-static void check_prefix_length(
-        struct webhook_review *review, const cJSON *spec, const char *field, int64_t max)
-{
-        int64_t length = json_int_clamped(spec, field, 1);
-
-        if (length < 0 || length > max)
-                webhook_deny(review, "%s must be from 0 to %d", field, (int)max);
-}
-
-static void check_communities(struct webhook_review *review, const cJSON *spec)
-{
-        const cJSON *list = NULL, *item;
-
-        (void)json_arr(spec, "communities", &list);
-        cJSON_ArrayForEach (item, list) {
-                /* A value without a colon is the name of an alias in a Community object, which may be defined
-                 * later. */
-                if (cJSON_IsString(item) && strchr(item->valuestring, ':') &&
-                        !is_community(item->valuestring))
-                        webhook_deny(review,
-                                "invalid community value: \"%.60s\" is neither 1234:5678 nor large:1:2:3",
-                                item->valuestring);
-        }
-}
-
-void webhook_validate_bgp_adv(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
-{
-        static const char *const selectors[] = { "ipAddressPoolSelectors", "nodeSelectors",
-                "serviceSelectors" };
-        static const char *const names[] = { "ipAddressPools", "peers", "communities" };
-        const cJSON *spec = json_at(review->json, "spec");
-
-        warn_unsupported(review);
-        if (skip_spec_checks(review))
-                return;
-        for (size_t i = 0; i < ARRAY_LEN(names); i++)
-                check_names(review, spec, names[i]);
-        for (size_t i = 0; i < ARRAY_LEN(selectors); i++)
-                check_selectors(review, spec, selectors[i]);
-        check_prefix_length(review, spec, "aggregationLength", 32);
-        check_prefix_length(review, spec, "aggregationLengthV6", 128);
-        if (cJSON_GetArraySize(json_at(spec, "serviceSelectors")) > 0 &&
-                (json_int_clamped(spec, "aggregationLength", 32) != 32 ||
-                        json_int_clamped(spec, "aggregationLengthV6", 128) != 128))
-                webhook_deny(
-                        review, "serviceSelectors and a shorter aggregationLength are mutually exclusive");
-        check_communities(review, spec);
-}
-
-/* ---- BGPPeer ---- */
-
-static bool has_text(const cJSON *spec, const char *field)
-{
-        return *json_str_at(spec, field, "") != '\0';
-}
-
-/* Checks the fields that say who the two sides of the session are. */
-static void check_identity(struct webhook_review *review, const cJSON *spec)
-{
-        int64_t my_asn = json_int_clamped(spec, "myASN", 0);
-        bool has_address = has_text(spec, "peerAddress"), has_interface = has_text(spec, "interface");
-        bool multi_hop = false;
-
-        if (my_asn == 0)
-                webhook_deny(review, "the peer has no myASN");
-        if (has_address && has_interface)
-                webhook_deny(review, "peerAddress and interface are mutually exclusive");
-        if (!has_address && !has_interface)
-                webhook_deny(review, "the peer has neither peerAddress nor interface");
-        if (json_int_clamped(spec, "peerASN", 0) != 0 && has_text(spec, "dynamicASN"))
-                webhook_deny(review, "peerASN and dynamicASN are mutually exclusive");
-        if (json_int_clamped(spec, "peerASN", 0) == 0 && !has_text(spec, "dynamicASN"))
-                webhook_deny(review, "the peer has neither peerASN nor dynamicASN");
-        (void)json_bool(spec, "ebgpMultiHop", &multi_hop);
-        if (multi_hop && json_int_clamped(spec, "peerASN", 0) == my_asn)
-                webhook_deny(review, "ebgpMultiHop cannot be set if peerASN equals myASN");
-}
-
-void webhook_validate_bgp_peer(struct webhook_review *review, const struct webhook_snapshot *snapshot UNUSED)
-{
-        const cJSON *spec = json_at(review->json, "spec");
-        bool disable_mp = false;
-
-        warn_unsupported(review);
-        if (skip_spec_checks(review))
-                return;
-        (void)json_bool(spec, "disableMP", &disable_mp);
-        if (disable_mp)
-                webhook_warn(review, "disableMP is deprecated");
-        check_ip(review, spec, "sourceAddress");
-        check_ip(review, spec, "routerID");
-        check_ip(review, spec, "peerAddress");
-        check_timers(review, spec);
-        check_identity(review, spec);
-        if (has_text(spec, "password") && *json_str_at(spec, "passwordSecret.name", "") != '\0')
-                webhook_deny(review, "password and passwordSecret are mutually exclusive");
-        check_selectors(review, spec, "nodeSelectors");
-}
-
-/* ---- BFDProfile ---- */
 
 unsigned webhook_bfd_required_kinds(const struct webhook_review *review)
 {
-        return review->op == WEBHOOK_OP_DELETE ? 1u << WEBHOOK_BGP_PEERS : 0;
+        return review->op == WEBHOOK_OP_DELETE ? WEBHOOK_BIT(WEBHOOK_BGP_PEERS) : 0;
 }
 
 void webhook_validate_bfd(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
         const struct webhook_object_list *peers = &snapshot->lists[WEBHOOK_BGP_PEERS];
 
-        warn_unsupported(review);
-        for (size_t i = 0; review->op == WEBHOOK_OP_DELETE && i < peers->n; i++)
+        validate(review, snapshot, BGPCONF_PROFILES);
+        if (review->op != WEBHOOK_OP_DELETE)
+                return;
+        for (size_t i = 0; i < peers->n; i++)
                 if (strcmp(bgppeer_of(peers->v[i])->bfd_profile, review->name) == 0)
                         webhook_deny(review,
                                 "BGPPeer \"%.80s\" uses this BFDProfile; remove its spec.bfdProfile first",

@@ -12,7 +12,6 @@
 #include "common/ipam/overlap.h"
 #include "controller/webhook/internal.h"
 
-#define BIT(kind)         (1u << (kind))
 #define LINT_WARNINGS_MAX 3 /* Maximum number of warnings about the entries of one pool. */
 
 /* ---- overlapping pools ---- */
@@ -44,6 +43,35 @@ static void validate_overlap(
 
 /* ---- IPAddressPool ---- */
 
+static bool has_bgp_adv(const struct pool *p, const struct webhook_snapshot *snapshot)
+{
+        const struct webhook_object_list *advs = &snapshot->lists[WEBHOOK_BGP_ADVS];
+
+        for (size_t i = 0; i < advs->n; i++) {
+                if (bgpadv_of(advs->v[i])->error)
+                        continue;
+                if (bgpadv_selects_pool(bgpadv_of(advs->v[i]), &p->meta))
+                        return true;
+        }
+        return false;
+}
+
+/* A pool for BGP is usually outside the nodes' subnets. A new pool has no advertisement yet, so a BGPPeer also
+ * counts as a sign of that use. */
+static bool needs_node_subnet(const struct pool *p, const struct webhook_snapshot *snapshot)
+{
+        const struct webhook_object_list *l2advs = &snapshot->lists[WEBHOOK_L2ADVS];
+
+        if (snapshot->speakers_disabled)
+                return false;
+        if (has_bgp_adv(p, snapshot))
+                return false;
+        for (size_t i = 0; i < l2advs->n; i++)
+                if (l2adv_selects_pool(l2adv_of(l2advs->v[i]), &p->meta))
+                        return true;
+        return snapshot->lists[WEBHOOK_BGP_PEERS].n == 0;
+}
+
 static void warn_if_not_advertised(
         struct webhook_review *review, const struct pool *p, const struct webhook_snapshot *snapshot)
 {
@@ -51,6 +79,8 @@ static void warn_if_not_advertised(
         struct diagnose_l2adv_result result;
 
         if (!snapshot->lists[WEBHOOK_L2ADVS].known)
+                return;
+        if (has_bgp_adv(p, snapshot))
                 return;
         l2advs = webhook_sort_by_name(&snapshot->lists[WEBHOOK_L2ADVS]);
         diagnose_l2adv_pool(&result,
@@ -85,7 +115,7 @@ static void warn_about_entries(
         size_t n = 0;
 
         assert(p->addresses.n == p->n_ranges); /* The pool is valid. */
-        if (!snapshot->speakers_disabled)
+        if (needs_node_subnet(p, snapshot))
                 collect_subnets(&subnets, &snapshot->lists[WEBHOOK_CONFSTATES]);
         for (size_t i = 0; i < p->n_ranges; i++) {
                 if (pool_lint_host_bits(text, p->addresses.v[i]) && n++ < LINT_WARNINGS_MAX)
@@ -109,15 +139,16 @@ static void warn_about_annotations(struct webhook_review *review, const struct p
 
 unsigned webhook_pool_required_kinds(const struct webhook_review *review)
 {
-        unsigned required = BIT(WEBHOOK_POOLS) | BIT(WEBHOOK_L2ADVS) | BIT(WEBHOOK_CONFSTATES);
+        unsigned required =
+                WEBHOOK_BIT(WEBHOOK_POOLS) | WEBHOOK_BIT(WEBHOOK_L2ADVS) | WEBHOOK_BIT(WEBHOOK_CONFSTATES);
         const struct pool *updated = review->object ? pool_of(review->object) : NULL,
                           *old = review->old ? pool_of(review->old) : NULL;
 
         if (!old || review->spec_unchanged || review->op == WEBHOOK_OP_CREATE || (updated && updated->error))
                 return required;
-        required |= BIT(WEBHOOK_SERVICES);
+        required |= WEBHOOK_BIT(WEBHOOK_SERVICES);
         if ((updated && updated->ns_selectors.n > 0) || old->ns_selectors.n > 0)
-                required |= BIT(WEBHOOK_NAMESPACES);
+                required |= WEBHOOK_BIT(WEBHOOK_NAMESPACES);
         return required;
 }
 
@@ -163,6 +194,7 @@ void webhook_validate_pool(struct webhook_review *review, const struct webhook_s
                 return;
         warn_about_entries(review, p, snapshot);
         warn_about_annotations(review, p);
+        webhook_warn_bgp_impact(review, snapshot);
         if (review->op != WEBHOOK_OP_CREATE)
                 warn_if_not_advertised(review, p, snapshot);
 }
@@ -171,12 +203,12 @@ void webhook_validate_pool(struct webhook_review *review, const struct webhook_s
 
 unsigned webhook_l2adv_required_kinds(const struct webhook_review *review)
 {
-        unsigned required = BIT(WEBHOOK_POOLS);
+        unsigned required = WEBHOOK_BIT(WEBHOOK_POOLS);
 
         if (review->op == WEBHOOK_OP_DELETE)
                 return 0;
         if (review->object && l2adv_of(review->object)->node_selectors.n > 0)
-                required |= BIT(WEBHOOK_NODES);
+                required |= WEBHOOK_BIT(WEBHOOK_NODES);
         return required;
 }
 

@@ -231,9 +231,9 @@ def test_ca_bundle_injection_changes_no_other_field(lab: Lab) -> None:
     lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
 
 
-def test_bgp_objects_are_accepted_and_reported_as_unsupported(lab: Lab) -> None:
+def test_bgp_objects_are_validated(lab: Lab) -> None:
     output = apply(lab, obj("BFDProfile", "fast", {"receiveInterval": 50}))
-    assert "are ignored" in output and "created" in output
+    assert "Warning" not in output and "created" in output
     apply(lab, obj("BGPPeer", "router", {"myASN": 64512, "peerASN": 64513, "peerAddress": "10.0.0.1",
                                          "bfdProfile": "fast"}, "v1beta2"))
     output = lab.kubectl("-n", NAMESPACE, "delete", "bfdprofile", "fast", check=False)
@@ -242,18 +242,29 @@ def test_bgp_objects_are_accepted_and_reported_as_unsupported(lab: Lab) -> None:
                                                        "v1beta2"), version="v1beta2")
     assert "neither" in denied(lab, "communities", obj("Community", "x", {"communities": [
         {"name": "a", "value": "1:2:3"}]}))
-    assert lab.controller
-    lab.controller.restart()  # otherwise the next periodic check is ten minutes away
-    lab.wait_for("each BGP object has one NotSupported event",
-                 lambda: not_supported_events(lab) == {("BFDProfile", "fast"): 1, ("BGPPeer", "router"): 1}, 30)
-    lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller))
     lab.kubectl("-n", NAMESPACE, "delete", "bgppeer", "router")
     lab.kubectl("-n", NAMESPACE, "delete", "bfdprofile", "fast")
 
 
-def not_supported_events(lab: Lab) -> dict[tuple[str, str], int]:
-    events = lab.api.items(f"/api/v1/namespaces/{NAMESPACE}/events", fields="reason=NotSupported,type=Warning")
-    return {(e["involvedObject"]["kind"], e["involvedObject"]["name"]): e["count"] for e in events}
+def test_bgp_objects_are_checked_against_each_other(lab: Lab) -> None:
+    def advertisement(name: str, **spec: object) -> Any:
+        return obj("BGPAdvertisement", name, {"ipAddressPools": ["routed"], **spec})
+
+    aliases = {"communities": [{"name": "local", "value": "65535:65281"}]}
+    output = apply(lab, advertisement("first", localPref=5, aggregationLength=24, communities=["local"]))
+    assert "does not take effect yet" in output and "created" in output
+    lab.api.create(f"{METALLB_NS}/communities", obj("Community", "names", aliases))
+    assert "Community names defines too" in denied(lab, "communities", obj("Community", "again", aliases))
+    assert "Warning" not in apply(lab, obj("IPAddressPool", "routed", {"addresses": ["10.77.0.0/24"]}))
+    assert "invalid aggregation length 23" in denied(lab, "bgpadvertisements", advertisement("wide", aggregationLength=23))
+    assert "first sets 5" in denied(lab, "bgpadvertisements", advertisement("second", aggregationLength=24))
+    lab.api.create(f"{METALLB_NS}/bgpadvertisements", advertisement("hosts"))
+    edited = lab.api.get(f"{METALLB_NS}/bgpadvertisements/first")
+    edited["spec"]["aggregationLength"] = 32
+    status, response = lab.api.exchange("PUT", f"{METALLB_NS}/bgpadvertisements/first", edited)
+    assert status == 403 and "hosts sets 0" in response["message"]
+    assert "makes BGPAdvertisement first invalid" in apply(lab, obj("IPAddressPool", "routed", {"addresses": ["10.77.0.0/25"]}))
+    lab.kubectl("-n", NAMESPACE, "delete", "bgpadvertisements,communities", "--all")
 
 
 def test_bgp_peer_converts_between_api_versions(lab: Lab) -> None:
@@ -274,6 +285,7 @@ def test_bgp_peer_converts_between_api_versions(lab: Lab) -> None:
     assert [o["metadata"]["name"] for o in lab.api.items(path["v1beta1"])] == ["p"]
     lab.api.create(path["v1beta1"], obj("BGPPeer", "q", {"myASN": 1, "peerASN": 2, "peerAddress": "10.0.0.1", "peerPort": 0}))
     assert lab.api.get(path["v1beta2"] + "/q")["spec"]["peerPort"] == 179
+    assert not {"holdTime", "keepaliveTime"} & lab.api.get(path["v1beta2"] + "/q")["spec"].keys(), "0s would turn the timers off"
     for name in ("p", "q"):
         lab.api.delete(path["v1beta2"] + "/" + name)
 

@@ -7,7 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/bfdprofile.h"
+#include "common/api/bgpadv.h"
 #include "common/api/bgppeer.h"
+#include "common/api/community.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/node.h"
@@ -23,7 +26,6 @@
 #define COMMUNITIES "/validate-metallb-io-v1beta1-community"
 #define BFD         "/validate-metallb-io-v1beta1-bfdprofile"
 #define PEERS       "/validate-metallb-io-v1beta2-bgppeer"
-#define UNSUPPORTED "are ignored"
 #define OBJECTS_MAX 16
 
 /* ---- cluster fixture ---- */
@@ -35,7 +37,8 @@ struct fixture {
 };
 
 static const object_decode_fn decoders[WEBHOOK_N_KINDS] = { pool_decode, l2adv_decode, node_decode,
-        service_decode, metadata_decode, bgppeer_decode, metadata_decode };
+        service_decode, metadata_decode, bgppeer_decode, metadata_decode, bgpadv_decode, community_decode,
+        bfdprofile_decode };
 
 static void add(struct fixture *w, enum webhook_kind kind, const struct object_text *t)
 {
@@ -59,7 +62,7 @@ static void fill_snapshot(struct fixture *w)
 }
 
 /* Creates the pools "gold" (10.0.0.0/28), "silver" (10.0.1.0/28, younger) and "broken" (invalid, includes
- * 10.0.2.0/28). Also creates an L2Advertisement for "gold", a Node, a namespace and a BGPPeer. */
+ * 10.0.2.0/28). Also creates an L2Advertisement for "gold", a Node and a namespace. */
 static void fixture_init(struct fixture *w)
 {
         *w = (struct fixture){ .n = { 0 } };
@@ -75,7 +78,6 @@ static void fixture_init(struct fixture *w)
         add(w, WEBHOOK_NODES, &(struct object_text){ NULL, "n1", 1, "'labels':{'rack':'a'}", NULL, NULL });
         add(w, WEBHOOK_NAMESPACES,
                 &(struct object_text){ NULL, "default", 1, "'labels':{'team':'x'}", NULL, NULL });
-        add(w, WEBHOOK_BGP_PEERS, &(struct object_text){ NS, "peer", 1, NULL, "'bfdProfile':'used'", NULL });
         fill_snapshot(w);
 }
 
@@ -334,95 +336,90 @@ static const struct row l2adv_rows[] = {
 
 static const struct row bgp_rows[] = {
         { "peer", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'holdTime':'90s','keepaliveTime':'1m30s','connectTime':'1.5s'", NULL, NULL,
-                UNSUPPORTED, 0 },
+                PEER ",'holdTime':'90s','keepaliveTime':'1m30s','connectTime':'1.5s'", NULL, NULL, NULL, 0 },
         { "peer elsewhere", PEERS, "BGPPeer", "CREATE", "default", PEER, NULL, "resource must be created in ",
                 NULL, 0 },
         { "peer address", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerASN':2,'peerAddress':'x'", NULL,
-                "invalid BGPPeer address: peerAddress \"x\"", UNSUPPORTED, 0 },
-        { "router id", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'1.2.3'", NULL, "routerID",
-                UNSUPPORTED, 0 },
+                "invalid BGPPeer address: peerAddress \"x\"", NULL, 0 },
+        { "router id", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'1.2.3'", NULL, "routerID", NULL,
+                0 },
         { "router id, IPv6", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'routerID':'fc00::1'", NULL, NULL,
-                UNSUPPORTED, 0 },
+                "routerID is ignored", 0 },
         { "no own ASN", PEERS, "BGPPeer", "CREATE", NULL, "'peerASN':2,'peerAddress':'192.0.2.1'", NULL,
-                "no myASN", UNSUPPORTED, 0 },
+                "no myASN", NULL, 0 },
         { "multi hop to its own ASN", PEERS, "BGPPeer", "CREATE", NULL,
                 "'myASN':2,'peerASN':2,'peerAddress':'192.0.2.1','ebgpMultiHop':true", NULL, "ebgpMultiHop",
-                UNSUPPORTED, 0 },
-        { "multi hop", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'ebgpMultiHop':true", NULL, NULL, UNSUPPORTED,
-                0 },
+                NULL, 0 },
+        { "multi hop", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'ebgpMultiHop':true", NULL, NULL, NULL, 0 },
         { "source", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'sourceAddress':'1.2.3'", NULL, "sourceAddress",
-                UNSUPPORTED, 0 },
+                NULL, 0 },
         { "hold time", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'90'", NULL, "holdTime \"90\"",
-                UNSUPPORTED, 0 },
-        { "hold time 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'0'", NULL, NULL, UNSUPPORTED,
-                0 },
-        { "hold time 3s", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'3s'", NULL, NULL, UNSUPPORTED,
-                0 },
+                NULL, 0 },
+        { "hold time 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'0'", NULL, NULL, NULL, 0 },
+        { "hold time 3s", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'3s'", NULL, NULL, NULL, 0 },
         { "hold time that is 0 on the wire", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'999ms'",
-                NULL, NULL, UNSUPPORTED, 0 },
+                NULL, NULL, NULL, 0 },
         { "hold time too short", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'2.9s'", NULL,
-                "holdTime must be 0 or at least 3s", UNSUPPORTED, 0 },
+                "holdTime must be 0 or at least 3s", NULL, 0 },
         { "hold time below 0", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'holdTime':'-1m'", NULL,
-                "holdTime must be", UNSUPPORTED, 0 },
+                "holdTime must be", NULL, 0 },
         { "hold time from a keepalive time", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'keepaliveTime':'0.9s'",
-                NULL, "three times keepaliveTime", UNSUPPORTED, 0 },
+                NULL, "three times keepaliveTime", NULL, 0 },
         { "keepalive time longer", PEERS, "BGPPeer", "CREATE", NULL,
                 PEER ",'holdTime':'1m','keepaliveTime':'0h1m0.5s'", NULL, "keepaliveTime must not be longer",
-                UNSUPPORTED, 0 },
+                NULL, 0 },
         { "keepalive time alone", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'keepaliveTime':'1s'", NULL, NULL,
-                UNSUPPORTED, 0 },
+                NULL, 0 },
         { "no address", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerASN':2", NULL,
-                "neither peerAddress", UNSUPPORTED, 0 },
+                "neither peerAddress", NULL, 0 },
         { "address and interface", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'interface':'eth0'", NULL,
-                "are mutually exclusive", UNSUPPORTED, 0 },
+                "are mutually exclusive", NULL, 0 },
         { "no ASN", PEERS, "BGPPeer", "CREATE", NULL, "'myASN':1,'peerAddress':'192.0.2.1'", NULL,
-                "neither peerASN", UNSUPPORTED, 0 },
+                "neither peerASN", NULL, 0 },
         { "two ASNs", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'dynamicASN':'external'", NULL,
-                "are mutually exclusive", UNSUPPORTED, 0 },
+                "are mutually exclusive", NULL, 0 },
         { "two passwords", PEERS, "BGPPeer", "CREATE", NULL,
-                PEER ",'password':'a','passwordSecret':{'name':'b'}", NULL, "are mutually exclusive",
-                UNSUPPORTED, 0 },
+                PEER ",'password':'a','passwordSecret':{'name':'b'}", NULL, "are mutually exclusive", NULL,
+                0 },
         { "node selectors", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'nodeSelectors':[{},{}]", NULL,
-                "duplicate definition of nodeSelectors", UNSUPPORTED, 0 },
+                "duplicate definition of nodeSelectors", NULL, 0 },
         { "disableMP", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'disableMP':true", NULL, NULL,
                 "disableMP is deprecated", 0 },
         { "labels of a bad peer", PEERS, "BGPPeer", "UPDATE", NULL, "'myASN':1", "'myASN':1", NULL,
-                UNSUPPORTED, 0 },
+                "the BGPPeer is still invalid", 0 },
         { "advertisement", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':24,'communities':['alias','65535:65535','large:1:2:4294967295']", NULL,
-                NULL, UNSUPPORTED, 0 },
+                "'aggregationLength':28,'communities':['alias','65535:65535','large:1:2:4294967295']", NULL,
+                NULL, "does not take effect yet", 0 },
         { "aggregation", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLength':33", NULL,
-                "aggregationLength", UNSUPPORTED, 0 },
+                "aggregationLength", NULL, 0 },
         { "aggregation, IPv6", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLengthV6':129",
-                NULL, "aggregationLengthV6", UNSUPPORTED, 0 },
+                NULL, "aggregationLengthV6", NULL, 0 },
         { "aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
                 "'aggregationLength':24,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL,
-                "are mutually exclusive", UNSUPPORTED, 0 },
+                "are mutually exclusive", NULL, 0 },
         { "no aggregation and service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':32,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL,
-                UNSUPPORTED, 0 },
-        { "community value", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'communities':['1:65536']", NULL,
-                "1:65536", UNSUPPORTED, 0 },
-        { "pools twice", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'ipAddressPools':['a','a']", NULL,
-                "duplicate", UNSUPPORTED, 0 },
-        { "peers of a wrong type", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'peers':'a'", NULL,
-                "must be a list", UNSUPPORTED, 0 },
-        { "service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'serviceSelectors':[{'matchLabels':{'!':'x'}}]", NULL, "serviceSelectors[0]", UNSUPPORTED,
+                "'aggregationLength':32,'serviceSelectors':[{'matchLabels':{'a':'b'}}]", NULL, NULL, NULL,
                 0 },
+        { "community value", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'communities':['1:65536']", NULL,
+                "1:65536", NULL, 0 },
+        { "pools twice", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'ipAddressPools':['a','a']", NULL,
+                "duplicate", NULL, 0 },
+        { "peers of a wrong type", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'peers':'a'", NULL,
+                "must be a list", NULL, 0 },
+        { "service selectors", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
+                "'serviceSelectors':[{'matchLabels':{'!':'x'}}]", NULL, "serviceSelectors[0]", NULL, 0 },
         { "communities", COMMUNITIES, "Community", "CREATE", NULL,
                 "'communities':[{'name':'a','value':'1:2'},{'name':'b','value':'large:1:2:3'}]", NULL, NULL,
-                UNSUPPORTED, 0 },
+                NULL, 0 },
         { "community", COMMUNITIES, "Community", "CREATE", NULL,
-                "'communities':[{'name':'a','value':'1:2:3'}]", NULL, "invalid community value: \"",
-                UNSUPPORTED, 0 },
+                "'communities':[{'name':'a','value':'1:2:3'}]", NULL, "invalid community value: \"", NULL,
+                0 },
         { "community, too many digits", COMMUNITIES, "Community", "CREATE", NULL,
-                "'communities':[{'name':'a','value':'00000000001:1'}]", NULL, "neither", UNSUPPORTED, 0 },
+                "'communities':[{'name':'a','value':'00000000001:1'}]", NULL, "neither", NULL, 0 },
         { "community twice", COMMUNITIES, "Community", "UPDATE", NULL,
                 "'communities':[{'name':'a','value':'1:2'},{'name':'a','value':'1:3'}]", "", "duplicate",
-                UNSUPPORTED, 0 },
-        { "profile", BFD, "BFDProfile", "CREATE", NULL, "", NULL, NULL, UNSUPPORTED, 0 },
+                NULL, 0 },
+        { "profile", BFD, "BFDProfile", "CREATE", NULL, "", NULL, NULL, NULL, 0 },
         { "profile elsewhere", BFD, "BFDProfile", "CREATE", "x", "", NULL, "resource must be created in ",
                 NULL, 0 },
         { "profile deleted", BFD, "BFDProfile", "DELETE", NULL, NULL, "", NULL, NULL, 0 },
@@ -444,6 +441,81 @@ TEST(validates_l2advs, .rows = ARRAY_LEN(l2adv_rows))
         fixture_init(&w);
         check_row(&l2adv_rows[_i], &w.snapshot);
         fixture_fini(&w);
+}
+
+static void bgp_fixture_init(struct fixture *w)
+{
+        fixture_init(w);
+        add(w, WEBHOOK_BGP_PEERS,
+                &(struct object_text){ NS, "peer", 1, NULL, PEER ",'bfdProfile':'used'", NULL });
+        add(w, WEBHOOK_BFD_PROFILES, &(struct object_text){ NS, "used", 1, NULL, NULL, NULL });
+        add(w, WEBHOOK_COMMUNITIES,
+                &(struct object_text){
+                        NS, "names", 900, NULL, "'communities':[{'name':'a','value':'1:2'}]", NULL });
+        add(w, WEBHOOK_BGP_ADVS,
+                &(struct object_text){ NS, "stored", 900, NULL,
+                        "'ipAddressPools':['silver','new'],'aggregationLength':28,'localPref':5,'communities':['a']",
+                        NULL });
+        fill_snapshot(w);
+}
+
+#define NAMED(name, spec) "{'metadata':{'name':'" name "','generation':2},'spec':{" spec "}}"
+
+static const struct row bgp_cross_rows[] = {
+        { "aggregate larger than a pool", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
+                "'aggregationLength':27", NULL, "10.0.0.0/28 of IPAddressPool gold", NULL, 0 },
+        { "another localPref", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLength':28", NULL,
+                "BGPAdvertisement stored sets 5", NULL, 0 },
+        { "another localPref on a node", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
+                "'aggregationLength':28,'nodeSelectors':[{'matchLabels':{'rack':'a'}}]", NULL,
+                "stored sets 5", NULL, 0 },
+        { "no conflict with itself", BGP_ADVS, "BGPAdvertisement", "UPDATE", NULL,
+                NAMED("stored", "'aggregationLength':28"), "", NULL, NULL, 0 },
+        { "known alias", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'communities':['a']", NULL, NULL,
+                NULL, 0 },
+        { "alias of another Community", COMMUNITIES, "Community", "CREATE", NULL,
+                "'communities':[{'name':'a','value':'1:3'}]", NULL, "Community names defines too", NULL, 0 },
+        { "alias in use removed", COMMUNITIES, "Community", "UPDATE", NULL,
+                NAMED("names", "'communities':[]"), "", NULL, "makes BGPAdvertisement stored invalid", 0 },
+        { "second peer for one router", PEERS, "BGPPeer", "CREATE", NULL, PEER, NULL, NULL,
+                "BGPPeer peer connects the same node", 0 },
+        { "missing profile", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'bfdProfile':'x'", NULL, NULL,
+                "BFDProfile x does not exist", 0 },
+        { "any Secret", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'peerPort':1,'passwordSecret':{'name':'x'}",
+                NULL, NULL, NULL, 0 },
+        { "invalid profile", BFD, "BFDProfile", "CREATE", NULL, "'detectMultiplier':1", NULL,
+                "detectMultiplier", NULL, 0 },
+        { "pool smaller than an aggregate", POOLS, "IPAddressPool", "CREATE", NULL, ADDR("10.9.0.0/29"), NULL,
+                NULL, "makes BGPAdvertisement stored invalid", 0 },
+        { "pool that only BGP advertises", POOLS, "IPAddressPool", "UPDATE", NULL, ADDR("10.9.0.0/27"),
+                ADDR("10.9.0.0/28"), NULL, NULL, 0 },
+};
+
+TEST(checks_bgp_objects_against_others, .rows = ARRAY_LEN(bgp_cross_rows))
+{
+        struct fixture w;
+
+        bgp_fixture_init(&w);
+        check_row(&bgp_cross_rows[_i], &w.snapshot);
+        fixture_fini(&w);
+}
+
+TEST(accepts_references_to_kinds_that_cannot_be_listed)
+{
+        const struct webhook_snapshot unknown = { .ns = NS };
+
+        check_row(&(struct row){ "alias", BGP_ADVS, "BGPAdvertisement", "CREATE",
+                          .object = "'communities':['a']" },
+                &unknown);
+        check_row(&(struct row){ "profile", PEERS, "BGPPeer", "CREATE", .object = PEER ",'bfdProfile':'x'" },
+                &unknown);
+}
+
+TEST(warns_if_bgp_is_off)
+{
+        check_row(&(struct row){ "", PEERS, "BGPPeer", "CREATE", .object = PEER,
+                          .warning = "speaker.bgp.enabled=true" },
+                &(struct webhook_snapshot){ .ns = NS, .bgp_disabled = true });
 }
 
 TEST(validates_bgp_kinds, .rows = ARRAY_LEN(bgp_rows))
@@ -511,7 +583,7 @@ TEST(denies_deleting_used_bfd_profile)
         struct fixture w;
         struct err e;
 
-        fixture_init(&w);
+        bgp_fixture_init(&w);
         at = strstr(text, "\"name\":\"new\"");
         memcpy(at, "\"name\":\"\"   ",
                 12); /* With an empty request.name, the name is taken from the object. */

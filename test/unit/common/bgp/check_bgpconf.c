@@ -1,0 +1,505 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the resolved BGP configuration, the decision for one IP, and the modes. The cluster has the nodes a and b, with
+ * their name in the label "is", and the pool "main". */
+#include <errno.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/bgp/decide.h"
+#include "common/bgp/internal.h"
+#include "common/bgp/mode.h"
+#include "test/lib/kube/objects.h"
+#include "test/lib/unit.h"
+
+#define PEER                 "'myASN':1,'peerASN':2,'peerAddress':'192.0.2.1'"
+#define SELECT(field, value) "'" field "Selectors':[{'matchLabels':{'is':'" value "'}}]"
+#define ALIAS(name, value)   "'communities':[{'name':'" name "','value':'" value "'}]"
+#define OBJECTS_MAX          80
+
+static struct {
+        struct object *objects[BGPCONF_N_KINDS][OBJECTS_MAX], *pool, *secret;
+        struct bgpconf_input in;
+        struct inventory *inventory;
+        struct bgpconf *conf;
+        int clock, secret_code;
+        struct buf text;
+} f;
+
+static int find_secret(void *ctx UNUSED, const struct bgppeer *peer UNUSED, const struct bgppeer_secret **ret)
+{
+        if (f.secret_code == 0)
+                *ret = bgppeer_secret_of(f.secret);
+        return f.secret_code;
+}
+
+static void rebuild(void)
+{
+        struct bgpconf *previous = f.conf;
+
+        inventory_build(f.inventory);
+        f.conf = bgpconf_new(&f.in, previous);
+        bgpconf_free(previous);
+}
+
+static void restart(void)
+{
+        f.conf = bgpconf_free(f.conf);
+        rebuild();
+}
+
+/* Removes an object without a rebuild. Returns its creation time, or the current time if there is none. */
+static int64_t drop(enum bgpconf_kind kind, const char *name)
+{
+        for (size_t i = 0; i < f.in.lists[kind].n; i++) {
+                int64_t created_s = f.objects[kind][i]->created_s;
+
+                if (strcmp(f.objects[kind][i]->name, name) != 0)
+                        continue;
+                object_free(f.objects[kind][i]);
+                f.objects[kind][i] = f.objects[kind][--f.in.lists[kind].n];
+                return created_s;
+        }
+        return f.clock;
+}
+
+static struct object *put(enum bgpconf_kind kind, const char *name, const char *spec)
+{
+        static const object_decode_fn decoders[] = { community_decode, bfdprofile_decode, bgpadv_decode,
+                bgppeer_decode_with_password };
+        const int64_t created_s = drop(kind, name);
+        struct object *o;
+        char meta[128];
+
+        f.clock++;
+        (void)snprintf(meta, sizeof(meta), "'uid':'%d','generation':%d,'resourceVersion':'%d'",
+                (int)created_s, f.clock, f.clock);
+        o = object_make(decoders[kind], &(struct object_text){ "lb", name, created_s, meta, spec, NULL });
+        f.objects[kind][f.in.lists[kind].n++] = o;
+        rebuild();
+        return o;
+}
+
+static void set_pool(const char *addresses)
+{
+        CLEANUP(object_freep) struct object *old = f.pool;
+
+        f.pool = object_from(pool_decode,
+                "{'metadata':{'name':'main','labels':{'is':'main'}},'spec':{'addresses':[%s]}}", addresses);
+        inventory_update_pool(f.inventory, old, f.pool, 0);
+        rebuild();
+}
+
+static void set_node(const char *name)
+{
+        CLEANUP(object_freep)
+        struct object *o =
+                object_from(node_decode, "{'metadata':{'name':'%s','labels':{'is':'%s'}}}", name, name);
+
+        inventory_update_node(f.inventory, NULL, o, 0);
+}
+
+static void set_secret(const char *data)
+{
+        object_free(f.secret);
+        f.secret = object_from(bgppeer_secret_decode,
+                "{'metadata':{'name':'s'},'type':'kubernetes.io/basic-auth','data':{%s}}", data);
+        f.secret_code = 0;
+        rebuild();
+}
+
+static void setup(void)
+{
+        memset(&f, 0, sizeof(f));
+        f.inventory = inventory_new("a", false, 0);
+        f.in = (struct bgpconf_input){ .inventory = inventory_tables(f.inventory),
+                .find_secret = find_secret };
+        for (size_t k = 0; k < BGPCONF_N_KINDS; k++)
+                f.in.lists[k].v = (const struct object *const *)f.objects[k];
+        set_node("a");
+        set_node("b");
+        set_pool("'10.0.0.0/24'");
+}
+
+static void teardown(void)
+{
+        for (size_t k = 0; k < BGPCONF_N_KINDS; k++)
+                for (size_t i = 0; i < f.in.lists[k].n; i++)
+                        object_free(f.objects[k][i]);
+        bgpconf_free(f.conf);
+        inventory_free(f.inventory);
+        object_free(f.pool);
+        object_free(f.secret);
+        buf_fini(&f.text);
+}
+
+static const struct bgpconf_entry *expect(
+        enum bgpconf_kind kind, const char *name, enum bgpconf_state state, const char *error)
+{
+        const struct bgpconf_entry *e = bgpconf_find(f.conf, kind, name);
+
+        ck_assert_ptr_nonnull(e);
+        ck_assert_msg(error ? e->error && strstr(e->error, error) : !e->error, "%s: %s", name,
+                e->error ? e->error : "valid");
+        ck_assert_int_eq(e->state, state);
+        return e;
+}
+
+static const struct bgpconf_entry *valid(enum bgpconf_kind kind, const char *name)
+{
+        return expect(kind, name, BGPCONF_VALID, NULL);
+}
+
+enum { LOCAL = 1, NONE_HERE = 2, NONE_ANYWHERE = 4, UNAVAILABLE = 8, EXCLUDED = 16, NO_POOL = 32 };
+
+/* Returns the routes of node a for the Service "web" as "advertisement=prefix;", or the reason why there are none. */
+static const char *decide(const char *ip, unsigned flags)
+{
+        const struct service service = { .meta.labels = { &(struct kv){ "is", "web" }, 1 },
+                .local_policy = flags & LOCAL };
+        struct bgpconf_claim claim = { .service = &service,
+                .pool = flags & NO_POOL ? NULL : pool_of(f.pool),
+                .any_endpoint = !(flags & NONE_ANYWHERE),
+                .local_endpoint = !(flags & NONE_HERE) };
+        struct inventory_node a = *f.in.inventory->nodes[0];
+        CLEANUP(bgpconf_node_fini) struct bgpconf_node node = { 0 };
+        struct bgpconf_route routes[OBJECTS_MAX];
+        enum bgpconf_reason reason;
+        char text[IP_TEXT_MAX];
+        size_t n;
+
+        a.network_unavailable = flags & UNAVAILABLE;
+        a.excluded = flags & EXCLUDED;
+        bgpconf_node_init(&node, f.conf, &a);
+        ck_assert_int_eq(ip_parse(&claim.ip, ip), 0);
+        reason = bgpconf_decide(&node, &claim, routes, &n);
+        buf_reset(&f.text);
+        for (size_t i = 0; i < n; i++)
+                buf_addf(&f.text, "%s=%s/%u;", routes[i].adv->active->name,
+                        ip_format(&routes[i].prefix.ip, text), routes[i].prefix.len);
+        return n > 0 ? buf_str(&f.text) : bgpconf_reason_name(reason);
+}
+
+/* ---- the decision ---- */
+
+#define HOST "x=10.0.0.77/32;"
+
+static const struct {
+        const char *spec;
+        unsigned flags;
+        const char *want;
+} decisions[] = {
+        { "", NONE_HERE, HOST },
+        { "", LOCAL, HOST },
+        { "'aggregationLength':26", 0, "x=10.0.0.64/26;" },
+        { "'ipAddressPools':['main']," SELECT("ipAddressPool", "other"), 0, HOST },
+        { "'ipAddressPools':['other']," SELECT("ipAddressPool", "main"), 0, HOST },
+        { SELECT("node", "a") "," SELECT("service", "web"), 0, HOST },
+        { "", NO_POOL, "ipNotAllowed" },
+        { "'ipAddressPools':['other']", 0, "notOwner" },
+        { "'localPref':-1", 0, "notOwner" },
+        { SELECT("node", "b") "," SELECT("service", "db"), 0, "notOwner" },
+        { SELECT("service", "db"), UNAVAILABLE, "noMatchingAdvertisement" },
+        { "", UNAVAILABLE | EXCLUDED, "nodeNetworkUnavailable" },
+        { "", EXCLUDED | NONE_ANYWHERE, "nodeLabeledExcludeBalancers" },
+        { "", LOCAL | NONE_HERE | NONE_ANYWHERE, "noLocalEndpoints" },
+        { "", NONE_HERE | NONE_ANYWHERE, "noEndpoints" },
+};
+
+TEST(first_reason_decides, .rows = ARRAY_LEN(decisions))
+{
+        put(BGPCONF_ADVS, "x", decisions[_i].spec);
+        ck_assert_str_eq(decide("10.0.0.77", decisions[_i].flags), decisions[_i].want);
+}
+
+TEST(only_an_advertisement_in_effect_marks_its_pools)
+{
+        put(BGPCONF_ADVS, "x", "'aggregationLength':8");
+        put(BGPCONF_ADVS, "y", "'ipAddressPools':['other']");
+        ck_assert(!f.conf->advertised[0]);
+        put(BGPCONF_ADVS, "z", "");
+        ck_assert(f.conf->advertised[0]);
+}
+
+/* ---- aggregation ---- */
+
+TEST(aggregate_fits_if_the_range_has_a_whole_prefix)
+{
+        const struct bgpadv adv = { .length4 = 30 };
+
+        for (uint8_t first = 0; first < 16; first++)
+                for (uint8_t last = first; last < 16; last++) {
+                        const struct ip_range range = { { IP_V4, { 10, 0, 0, first } },
+                                { IP_V4, { 10, 0, 0, last } } };
+
+                        ck_assert_int_eq(
+                                bgpconf_aggregate_fits(&adv, &range), (first + 3) / 4 * 4 + 3 <= last);
+                }
+}
+
+TEST(each_family_has_its_own_length)
+{
+        set_pool("'10.0.0.0/24','fc00::/64'");
+        put(BGPCONF_ADVS, "x", "'aggregationLengthV6':64");
+        put(BGPCONF_ADVS, "y", "'aggregationLength':24");
+        put(BGPCONF_ADVS, "z", "'aggregationLengthV6':63");
+        expect(BGPCONF_ADVS, "z", BGPCONF_INVALID, "increase aggregationLengthV6");
+        ck_assert_str_eq(decide("fc00::5", 0), "x=fc00::/64;y=fc00::5/128;");
+}
+
+TEST(last_good_version_keeps_its_aggregate_but_gets_no_oversized_one)
+{
+        put(BGPCONF_ADVS, "x", "'aggregationLength':24");
+        set_pool("'10.0.0.0/28','10.0.1.0/28','10.0.2.0/24'");
+        rebuild();
+        expect(BGPCONF_ADVS, "x", BGPCONF_INVALID, "10.0.0.0/28 of IPAddressPool main");
+        ck_assert_str_eq(decide("10.0.0.1", 0), "x=10.0.0.0/24;");
+        ck_assert_str_eq(decide("10.0.1.1", 0), "notOwner");
+        ck_assert_str_eq(decide("10.0.2.1", 0), "x=10.0.2.0/24;");
+}
+
+TEST(invalid_pool_invalidates_no_advertisement)
+{
+        set_pool("'typo','10.0.0.0/28'");
+        put(BGPCONF_ADVS, "x", "'aggregationLength':24");
+        put(BGPCONF_ADVS, "y", "");
+        valid(BGPCONF_ADVS, "x");
+        ck_assert_str_eq(decide("10.0.5.1", 0), "y=10.0.5.1/32;");
+}
+
+/* ---- local preferences ---- */
+
+#define PREF "'localPref':5,"
+
+static const struct {
+        const char *older, *newer;
+        bool conflict;
+} pairs[] = {
+        { "'localPref':5", "", true },
+        { "'localPref':5", "'localPref':5", false },
+        { PREF "'aggregationLength':24", "", false },
+        { PREF "'aggregationLengthV6':64", "", true },
+        { PREF "'ipAddressPools':['other']", "", false },
+        { "", PREF "'ipAddressPools':['other']", false },
+        { PREF "'peers':['p']", "'peers':['q']", false },
+        { PREF "'peers':['p']", "'peers':['q','p']", true },
+        { PREF "'peers':['p']", "", true },
+        { "", PREF "'peers':['p']", true },
+        { PREF SELECT("node", "a"), SELECT("node", "b"), false },
+        { PREF SELECT("node", "b"), "", true },
+        { PREF SELECT("node", "c"), "", false },
+        { PREF SELECT("service", "web"), "", false },
+        { "", PREF SELECT("service", "web"), false },
+};
+
+TEST(newer_advertisement_loses_a_conflict, .rows = ARRAY_LEN(pairs))
+{
+        put(BGPCONF_ADVS, "older", pairs[_i].older);
+        put(BGPCONF_ADVS, "newer", pairs[_i].newer);
+        for (int i = 0; i < 2; i++, restart()) {
+                valid(BGPCONF_ADVS, "older");
+                if (pairs[_i].conflict)
+                        ck_assert(!expect(BGPCONF_ADVS, "newer", BGPCONF_INVALID, "older sets")->active);
+                else
+                        valid(BGPCONF_ADVS, "newer");
+        }
+}
+
+TEST(order_of_writes_decides_within_one_second)
+{
+        put(BGPCONF_ADVS, "z", "")->created_s = 9;
+        put(BGPCONF_ADVS, "a", "'localPref':5")->created_s = 9;
+        restart();
+        valid(BGPCONF_ADVS, "z");
+}
+
+TEST(edit_that_causes_a_conflict_waits_for_the_other_object)
+{
+        put(BGPCONF_ADVS, "x", "");
+        put(BGPCONF_ADVS, "y", "");
+        put(BGPCONF_ADVS, "x", "'localPref':5");
+        rebuild();
+        valid(BGPCONF_ADVS, "y");
+        ck_assert_uint_eq(
+                bgpadv_of(expect(BGPCONF_ADVS, "x", BGPCONF_INVALID, "y sets 0")->active)->local_pref, 0);
+        put(BGPCONF_ADVS, "y", "'localPref':5");
+        valid(BGPCONF_ADVS, "x");
+        valid(BGPCONF_ADVS, "y");
+}
+
+TEST(conflict_through_a_pool_withdraws_nothing)
+{
+        put(BGPCONF_ADVS, "x", "");
+        put(BGPCONF_ADVS, "y", PREF "'aggregationLength':24");
+        set_pool("'10.0.0.0/24','fc00::/64'");
+        expect(BGPCONF_ADVS, "y", BGPCONF_INVALID, "x sets 0");
+        ck_assert_str_eq(decide("10.0.0.77", 0), HOST "y=10.0.0.0/24;");
+}
+
+TEST(conflict_through_a_service_withdraws_it)
+{
+        put(BGPCONF_ADVS, "x", "");
+        put(BGPCONF_ADVS, "y", SELECT("service", "web"));
+        ck_assert_str_eq(decide("10.0.0.77", 0), HOST "y=10.0.0.77/32;");
+        put(BGPCONF_ADVS, "y", PREF SELECT("service", "web"));
+        ck_assert_str_eq(decide("10.0.0.77", UNAVAILABLE), "conflictingAdvertisements");
+}
+
+/* ---- communities ---- */
+
+TEST(communities_are_resolved_and_sorted)
+{
+        const struct bgpconf_entry *e;
+
+        put(BGPCONF_COMMUNITIES, "c", ALIAS("9:9", "1:2"));
+        put(BGPCONF_ADVS, "x", "'communities':['large:0:2:4','large:0:2:3','65535:65281','9:9','1:2']");
+        e = valid(BGPCONF_ADVS, "x");
+        ck_assert_uint_eq(e->adv.n_communities, 4);
+        ck_assert_uint_eq(e->adv.communities[0].parts[0], 0x10002);
+        ck_assert_uint_eq(e->adv.communities[1].parts[0], 0xffffff01);
+        ck_assert(e->adv.communities[2].is_large && e->adv.communities[2].parts[2] == 3);
+}
+
+TEST(communities_are_limited, .first_row = 63, .rows = 65)
+{
+        buf_adds(&f.text, "'communities':['0:0'");
+        for (int i = 1; i < _i; i++)
+                buf_addf(&f.text, ",'0:%d'", i);
+        buf_addc(&f.text, ']');
+        put(BGPCONF_ADVS, "x", buf_str(&f.text));
+        expect(BGPCONF_ADVS, "x", _i == 63 ? BGPCONF_VALID : BGPCONF_INVALID,
+                _i == 63 ? NULL : "the limit is 63");
+}
+
+TEST(advertisement_outlives_its_alias)
+{
+        put(BGPCONF_ADVS, "x", "'communities':['local']");
+        ck_assert(!expect(BGPCONF_ADVS, "x", BGPCONF_UNRESOLVED, "\"local\"")->active);
+        put(BGPCONF_COMMUNITIES, "c", ALIAS("local", "0:1"));
+        put(BGPCONF_COMMUNITIES, "c", ALIAS("local", "typo"));
+        put(BGPCONF_COMMUNITIES, "b", ALIAS("local", "0:2"));
+        expect(BGPCONF_COMMUNITIES, "b", BGPCONF_INVALID, "Community c defines too");
+        ck_assert_uint_eq(valid(BGPCONF_ADVS, "x")->adv.communities[0].parts[0], 1);
+        drop(BGPCONF_COMMUNITIES, "b");
+        drop(BGPCONF_COMMUNITIES, "c");
+        rebuild();
+        rebuild();
+        ck_assert_uint_eq(
+                expect(BGPCONF_ADVS, "x", BGPCONF_UNRESOLVED, "alias")->adv.communities[0].parts[0], 1);
+}
+
+TEST(missing_alias_hides_no_other_error)
+{
+        put(BGPCONF_ADVS, "x", "'communities':['a','1:x','b']");
+        expect(BGPCONF_ADVS, "x", BGPCONF_INVALID, "1:x");
+}
+
+/* ---- peers ---- */
+
+TEST(peer_follows_and_outlives_its_secret)
+{
+        f.secret_code = -EAGAIN;
+        put(BGPCONF_PEERS, "p", PEER ",'passwordSecret':{'name':'s'}");
+        ck_assert(!expect(BGPCONF_PEERS, "p", BGPCONF_PENDING, NULL)->active);
+        set_secret("'password':'b25l'");
+        ck_assert_str_eq(valid(BGPCONF_PEERS, "p")->peer.password, "one");
+        set_secret("'password':'dHdv'");
+        set_secret("");
+        expect(BGPCONF_PEERS, "p", BGPCONF_UNRESOLVED, "Secret s has no key");
+        f.secret_code = ERR_DENIED;
+        rebuild();
+        expect(BGPCONF_PEERS, "p", BGPCONF_UNRESOLVED, "RBAC");
+        f.secret_code = ERR_MISSING;
+        rebuild();
+        ck_assert_str_eq(
+                expect(BGPCONF_PEERS, "p", BGPCONF_UNRESOLVED, "does not exist")->peer.password, "two");
+}
+
+TEST(peer_outlives_its_profile)
+{
+        put(BGPCONF_PROFILES, "b", "'receiveInterval':9");
+        put(BGPCONF_PEERS, "p", PEER ",'bfdProfile':'b'");
+        ck_assert(!expect(BGPCONF_PEERS, "p", BGPCONF_UNRESOLVED, "b is invalid")->active);
+        put(BGPCONF_PROFILES, "b", "'receiveInterval':10");
+        drop(BGPCONF_PROFILES, "b");
+        rebuild();
+        ck_assert_uint_eq(
+                expect(BGPCONF_PEERS, "p", BGPCONF_UNRESOLVED, "does not exist")->peer.bfd->receive_ms, 10);
+}
+
+TEST(recreated_object_has_no_last_good_version)
+{
+        put(BGPCONF_PEERS, "p", PEER ",'password':'one'");
+        put(BGPCONF_PEERS, "p", "");
+        ck_assert_str_eq(expect(BGPCONF_PEERS, "p", BGPCONF_INVALID, "neither")->peer.password, "one");
+        drop(BGPCONF_PEERS, "p");
+        put(BGPCONF_PEERS, "p", "");
+        ck_assert(!expect(BGPCONF_PEERS, "p", BGPCONF_INVALID, "neither")->active);
+}
+
+static const char *const second_peers[] = { PEER, PEER ",'vrf':'red'", PEER ",'peerPort':1",
+        PEER ",'sourceAddress':'192.0.2.9'", PEER "," SELECT("node", "b"),
+        "'myASN':7,'peerASN':2,'peerAddress':'192.0.2.2','routerID':'1.1.1.1'" };
+
+TEST(only_a_duplicate_session_gets_a_warning, .rows = ARRAY_LEN(second_peers))
+{
+        put(BGPCONF_PEERS, "p", PEER "," SELECT("node", "a"));
+        put(BGPCONF_PEERS, "q", second_peers[_i]);
+        ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != NULL, _i == 0);
+}
+
+TEST(echo_with_ipv6_gets_a_warning, .rows = 5)
+{
+        set_pool(_i == 1 ? "'10.0.0.0/24'" : "'fc00::/64'");
+        put(BGPCONF_PROFILES, "b", _i == 2 ? "" : "'echoMode':true");
+        put(BGPCONF_PEERS, "p", PEER ",'bfdProfile':'b'");
+        put(BGPCONF_ADVS, "x", _i == 3 ? "'peers':['q']" : "");
+        if (_i == 4)
+                put(BGPCONF_ADVS, "x", "'ipAddressPools':['other']");
+        ck_assert_int_eq(valid(BGPCONF_PEERS, "p")->warning != NULL, _i == 0);
+}
+
+TEST(node_keeps_its_oldest_peers)
+{
+        CLEANUP(bgpconf_node_fini) struct bgpconf_node node = { 0 };
+        char name[16];
+
+        put(BGPCONF_PEERS, "elsewhere", PEER "," SELECT("node", "b"));
+        for (int i = BGPCONF_NODE_PEERS_MAX; i >= 0; i--) {
+                (void)snprintf(name, sizeof(name), "p%02d", i);
+                put(BGPCONF_PEERS, name, PEER);
+        }
+        bgpconf_node_init(&node, f.conf, NULL);
+        ck_assert_uint_eq(node.n_peers, 0);
+        bgpconf_node_init(&node, f.conf, f.in.inventory->nodes[0]);
+        ck_assert(node.n_peers == BGPCONF_NODE_PEERS_MAX && node.n_excess == 1);
+        ck_assert_str_eq(node.peers[0]->active->name, "p01");
+        ck_assert_str_eq(node.peers[node.n_peers]->active->name, "p00");
+}
+
+/* ---- modes ---- */
+
+static const struct {
+        const char *text, *name;
+        unsigned local_pref, external_ttl, internal_ttl;
+} modes[] = {
+        { NULL, "native", 0, 0, 0 },
+        { "", "native", 0, 0, 0 },
+        { "frr", "frr", 100, 1, 255 },
+        { "frr-k8s", "frr-k8s", 100, 1, 255 },
+};
+
+TEST(mode_has_its_defaults, .rows = ARRAY_LEN(modes))
+{
+        enum bgp_mode mode;
+
+        ck_assert_int_eq(bgp_mode_parse(&mode, "bird"), ERR_MALFORMED);
+        ck_assert_int_eq(bgp_mode_parse(&mode, modes[_i].text), 0);
+        ck_assert_str_eq(bgp_mode_name(mode), modes[_i].name);
+        ck_assert_uint_eq(bgp_mode_local_pref(mode, 0), modes[_i].local_pref);
+        ck_assert_uint_eq(bgp_mode_local_pref(mode, 7), 7);
+        ck_assert_uint_eq(bgp_mode_ttl(mode, false, false), modes[_i].external_ttl);
+        ck_assert_uint_eq(bgp_mode_ttl(mode, true, false), modes[_i].internal_ttl);
+        ck_assert_uint_eq(bgp_mode_ttl(mode, false, true), 255);
+}
+
+UNIT_MAIN(.setup = setup, .teardown = teardown);
