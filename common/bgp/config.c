@@ -43,7 +43,7 @@ const struct bgpconf_entry *bgpconf_find(const struct bgpconf *conf, enum bgpcon
 
 struct bgpconf_candidate {
         struct bgpconf_entry *entry;
-        const struct bgpconf_entry *last_good; /* The object's previous entry if that was active, or NULL. */
+        const struct bgpconf_entry *last_good; /* The object's previous entry if that can be kept, or NULL. */
         bool is_unchanged; /* The previous configuration had the same spec in effect, without a conflict. */
 };
 
@@ -58,7 +58,7 @@ static struct bgpconf_candidate candidate_of(
         if (!was_active)
                 return (struct bgpconf_candidate){ .entry = entry };
         return (struct bgpconf_candidate){ .entry = entry,
-                .last_good = previous,
+                .last_good = previous->peer.is_secret_unread ? NULL : previous,
                 .is_unchanged = previous->state != BGPCONF_INVALID &&
                         previous->active->generation == entry->latest->generation };
 }
@@ -105,6 +105,7 @@ static const struct bfdprofile *copy_profile(struct arena *a, const struct bfdpr
 static void activate(struct bgpconf_entry *to, const struct bgpconf_entry *from, struct arena *a)
 {
         to->active = object_ref(from->active);
+        to->peer = from->peer;
         to->peer.password = arena_dup(a, from->peer.password);
         if (from->peer.bfd)
                 to->peer.bfd = copy_profile(a, from->peer.bfd);

@@ -65,6 +65,7 @@ struct bgpconf_entry { /* One object of the input. */
                         password; /* From the BGPPeer or its Secret; "" if there is none or it was not read. */
                 /* NULL without BFD, or if the profiles are unknown. Of the metadata, it has only the name. */
                 const struct bfdprofile *bfd;
+                bool is_secret_unread; /* Such a version is never kept as the last good one. */
         } peer;
         struct {
                 struct community_value *communities; /* Sorted, without duplicates. */

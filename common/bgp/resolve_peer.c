@@ -31,6 +31,7 @@ static void resolve_secret(const struct bgpconf_resolver *r, const struct bgppee
                 bgpconf_fail(r, BGPCONF_UNRESOLVED,
                         "Secret %.60s does not exist; create it in the namespace %.63s", p->secret,
                         p->meta.ns);
+        r->entry->peer.is_secret_unread = !secret;
         if (!secret)
                 return;
         if (secret->error)

@@ -414,6 +414,15 @@ TEST(peer_follows_and_outlives_its_secret)
                 expect(BGPCONF_PEERS, "p", BGPCONF_UNRESOLVED, "does not exist")->peer.password, "two");
 }
 
+TEST(newly_selected_node_does_not_connect_without_the_password)
+{
+        put(BGPCONF_PEERS, "p", PEER ",'passwordSecret':{'name':'s'}");
+        valid(BGPCONF_PEERS, "p");
+        f.secret_code = -EAGAIN;
+        rebuild();
+        ck_assert(!expect(BGPCONF_PEERS, "p", BGPCONF_PENDING, NULL)->active);
+}
+
 TEST(peer_outlives_its_profile)
 {
         put(BGPCONF_PROFILES, "b", "'receiveInterval':9");

@@ -786,6 +786,34 @@ TEST(warns_about_pools_outside_the_node_subnets)
         fixture_fini(&w);
 }
 
+TEST(pool_for_bgp_may_be_outside_the_node_subnets)
+{
+        static const struct {
+                enum webhook_kind kind;
+                const char *spec, *warning;
+        } steps[] = {
+                { WEBHOOK_BGP_PEERS, PEER, NULL },
+                { WEBHOOK_L2ADVS, "", "outside every node's subnet" },
+                { WEBHOOK_BGP_ADVS, "'ipAddressPools':['gold']", "outside every node's subnet" },
+                { WEBHOOK_BGP_ADVS, "'localPref':-1", "outside every node's subnet" },
+                { WEBHOOK_BGP_ADVS, "", NULL },
+        };
+        struct fixture w;
+
+        fixture_init(&w);
+        add_node_report(&w);
+        for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+                const char name[] = { (char)('a' + i), '\0' };
+
+                add(&w, steps[i].kind, &(struct object_text){ NS, name, 1, NULL, steps[i].spec, NULL });
+                fill_snapshot(&w);
+                check_row(&(struct row){ name, POOLS, "IPAddressPool", "CREATE",
+                                  .object = ADDR("10.9.0.0/24"), .warning = steps[i].warning },
+                        &w.snapshot);
+        }
+        fixture_fini(&w);
+}
+
 TEST(reports_required_kinds)
 {
         static const struct {
