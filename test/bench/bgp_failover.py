@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures what restarts and failures of a node cost with BGP, and whether load makes BFD fail. Four routers run at once."""
+"""Measures what restarts and failures of a node cost with BGP, and whether load makes BFD fail. FRR and BIRD run at once."""
 from __future__ import annotations
 
 import os
@@ -12,8 +12,9 @@ from test.bench.row import Row
 from test.lab import bgp
 from test.lab.bgp_scenario import BFD_GOAL_S, CONNECTIONS, HOLD_TIMER_GOAL_S, BgpScenario
 from test.lab.lab import Lab
-from test.lab.routers import FRR_AND_BIRD, new_router
+from test.lab.routers import new_router
 
+ROUTERS = ("frr", "bird")
 AT_ONCE_GOAL_S = 1
 
 
@@ -23,7 +24,7 @@ def scenario() -> Iterator[BgpScenario]:
         lab.pool("pool", "10.32.0.0/16", avoidBuggyIPs=True)
         lab.start_programs(speaker_args=["--metrics-plain-http", "--port=9120"])
         lab.web = [lab.pod(f"web{n}", n) for n in (1, 2, 3)]
-        with BgpScenario(lab, [new_router(lab, kind) for kind in FRR_AND_BIRD]) as s:
+        with BgpScenario(lab, [new_router(lab, kind) for kind in ROUTERS]) as s:
             yield s
 
 
@@ -68,7 +69,7 @@ def bench() -> Iterator[Row]:
 def bfd_failures(lab: Lab) -> float:
     counters = [value for speaker in lab.speakers.values() for key, value in lab.metrics(speaker).items()
                 if key.startswith("metallb_bfd_session_down_events{")]
-    assert len(counters) == len(lab.speakers) * len(FRR_AND_BIRD)
+    assert len(counters) == len(lab.speakers) * len(ROUTERS)
     return sum(counters)
 
 
