@@ -26,3 +26,10 @@ static inline const struct node *node_of(const struct object *o)
 {
         return (const struct node *)o;
 }
+
+/* True if the node is cordoned or not Ready, so that a speaker that stops there is not expected back. The kubelet
+ * reports a node that is shutting down as not Ready. */
+static inline bool node_is_draining(const struct node *n)
+{
+        return n->unschedulable || n->unready;
+}

@@ -126,7 +126,7 @@ void l2view_update_node(struct l2view *v, const struct object *now)
         if (!now)
                 return;
         /* The election does not read these fields, so a change of them must not rebuild the cluster tables. */
-        draining = node_of(now)->unschedulable || node_of(now)->unready;
+        draining = node_is_draining(node_of(now));
         if (strcmp(now->name, v->node) == 0) {
                 v->own_node_changed |= draining != v->own_node_draining;
                 v->own_node_draining = draining;
