@@ -12,19 +12,19 @@
 
 struct endpointslice_endpoint { /* One endpoint. The node name is borrowed from the JSON tree. */
         const char *node;
-        bool usable;
+        bool usable, ready;
 };
 
-/* An endpoint is usable if it is ready (an absent condition counts as ready), or if it is still serving while
+static bool is_ready(const cJSON *endpoint) /* An absent condition counts as ready. */
+{
+        return !cJSON_IsFalse(json_at(endpoint, "conditions.ready"));
+}
+
+/* An endpoint is usable if it is ready, or if it is still serving while
  * it terminates. See EndpointConditions in the Kubernetes API. */
 static bool is_usable(const cJSON *endpoint)
 {
-        const cJSON *conditions = json_at(endpoint, "conditions");
-        bool ready = true, serving = false;
-
-        (void)json_bool(conditions, "ready", &ready);
-        (void)json_bool(conditions, "serving", &serving);
-        return ready || serving;
+        return is_ready(endpoint) || cJSON_IsTrue(json_at(endpoint, "conditions.serving"));
 }
 
 static int compare_by_node(const void *a, const void *b)
@@ -82,7 +82,7 @@ static uint64_t hash_ports(const cJSON *json)
 static uint16_t hash_endpoint(const cJSON *endpoint, uint64_t ports)
 {
         const char *address = cJSON_GetStringValue(cJSON_GetArrayItem(json_at(endpoint, "addresses"), 0));
-        uint64_t h = fnv_byte(FNV_BASIS, cJSON_IsFalse(json_at(endpoint, "conditions.ready")) != 0);
+        uint64_t h = fnv_byte(FNV_BASIS, !is_ready(endpoint));
 
         h = fnv_text(h, address ? address : "");
         h = fnv_text(h, json_str_at(endpoint, "nodeName", ""));
@@ -103,6 +103,15 @@ static void fill_digest(struct endpointslice *s, const cJSON *json, const cJSON 
         }
 }
 
+static void count_endpoint(struct endpointslice_node *node, const struct endpointslice_endpoint *endpoint)
+{
+        node->usable += endpoint->usable;
+        if (node->ready < UINT16_MAX)
+                node->ready += endpoint->ready;
+        if (node->not_usable < UINT16_MAX)
+                node->not_usable += !endpoint->usable;
+}
+
 static void fill_endpointslice(struct object *o, const cJSON *json)
 {
         struct endpointslice *s = (struct endpointslice *)o;
@@ -120,7 +129,7 @@ static void fill_endpointslice(struct object *o, const cJSON *json)
                 if (!cJSON_IsObject(item))
                         continue;
                 endpoints[n++] = (struct endpointslice_endpoint){ .node = json_str_at(item, "nodeName", ""),
-                        .usable = is_usable(item) };
+                        .usable = is_usable(item), .ready = is_ready(item) };
         }
         qsort(endpoints, n, sizeof(*endpoints), compare_by_node);
         for (size_t i = 0; i < n; i++)
@@ -129,10 +138,7 @@ static void fill_endpointslice(struct object *o, const cJSON *json)
         for (size_t i = 0; i < n; i++) {
                 if (is_first_of_node(endpoints, i))
                         s->nodes[s->n_nodes++].node = arena_dup(o->arena, endpoints[i].node);
-                if (endpoints[i].usable)
-                        s->nodes[s->n_nodes - 1].usable++;
-                else
-                        s->nodes[s->n_nodes - 1].not_usable++;
+                count_endpoint(&s->nodes[s->n_nodes - 1], &endpoints[i]);
         }
 }
 

@@ -11,7 +11,8 @@ struct endpointslice_node {
         const char *node; /* endpoints[].nodeName; "" if absent. */
         /* Number of endpoints that are ready or serving. An absent ready condition counts as true. */
         uint32_t usable;
-        uint32_t not_usable;
+        /* These counts saturate. The API server allows 1,000 endpoints in an EndpointSlice. */
+        uint16_t ready, not_usable;
 };
 
 /* The usable endpoints of the EndpointSlice default/kubernetes, in which the API servers publish their own

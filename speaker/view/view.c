@@ -265,6 +265,17 @@ size_t view_count_endpoints(const struct view_service *s, const char *node)
         return n;
 }
 
+size_t view_count_ready_endpoints(const struct view_service *s, const char *node)
+{
+        size_t n = 0;
+
+        for (const struct view_endpointslice_ref *ref = s->endpointslices; ref; ref = ref->next)
+                for (size_t i = 0; i < ref->o->n_nodes; i++)
+                        if (strcmp(ref->o->nodes[i].node, node) == 0)
+                                n += ref->o->nodes[i].ready;
+        return n;
+}
+
 static void start_grace_period(struct view *v, struct view_service *s, uint64_t now_ms)
 {
         s->grace = xmalloc(sizeof(*s->grace));

@@ -27,9 +27,16 @@ struct view_endpointslice_ref { /* One EndpointSlice of a Service. */
         const struct endpointslice *o;
 };
 
+enum view_routing { /* Whether routers are told of a claim, which then needs no announcement on the LAN. */
+        VIEW_NOT_ROUTED,
+        VIEW_ROUTED_ELSEWHERE, /* An advertisement applies, but this node has no route to offer. */
+        VIEW_ROUTED_HERE,
+};
+
 struct view_claim { /* One IP address in the status of one Service. */
         struct view_claim *next;
         struct ip ip;
+        enum view_routing routing : 8; /* A routing protocol sets this while the claim is presented. */
 };
 
 /* A Service. An entry also exists for a Service that is absent but that EndpointSlices refer to. Only the view
@@ -82,6 +89,8 @@ struct view_service *view_find_service(
 const char *view_service_name(const struct view_service *s);
 /* Counts the usable endpoints on @node, or anywhere if @node is NULL. No grace period applies. */
 size_t view_count_endpoints(const struct view_service *s, const char *node);
+/* Counts the ready endpoints on @node, which leaves out those that are terminating. */
+size_t view_count_ready_endpoints(const struct view_service *s, const char *node);
 size_t view_count_services(const struct view *v);
 
 /* ---- a protocol's own state ----
@@ -105,6 +114,11 @@ static inline void *view_service_slot(struct view_slots slots, struct view_servi
 static inline void *view_claim_slot(struct view_slots slots, struct view_claim *c)
 {
         return (char *)c - slots.claim;
+}
+
+static inline const struct view_claim *view_claim_of_slot(struct view_slots slots, const void *slot)
+{
+        return (const void *)((const char *)slot + slots.claim);
 }
 
 /* An entry without a claim may be freed after it has been presented. A hold keeps it until view_release(). */

@@ -16,7 +16,7 @@ static struct l2view_claim initial_state(struct l2view_service *service, const s
                         return lost->claim;
                 }
         }
-        return (struct l2view_claim){ .counted = L2VIEW_UNCOUNTED };
+        return (struct l2view_claim){ .reported_reason = L2VIEW_UNCOUNTED, .counted = L2VIEW_UNCOUNTED };
 }
 
 static void attach(struct l2view *v, struct view_service *s, struct view_claim *claim)
@@ -49,7 +49,7 @@ static void lose(struct l2view *v, struct view_claim *claim, enum elect_reason w
 
         detach(v, c);
         l2view_count_reason(v, c->counted, L2VIEW_UNCOUNTED);
-        c->counted = L2VIEW_UNCOUNTED;
+        c->reported_reason = c->counted = L2VIEW_UNCOUNTED;
         c->reason = why;
         *lost = (struct l2view_lost_claim){ .next = service->lost, .claim = *c, .ip = claim->ip };
         service->lost = lost;

@@ -59,6 +59,17 @@ static enum elect_reason claim_outcome(const struct l2view *v, const struct elec
         return res->chosen == SIZE_MAX ? ELECT_NO_CANDIDATE : ELECT_NOT_OWNER;
 }
 
+static bool is_only_routed(const struct l2view *v, const struct l2view_vip *vip)
+{
+        for (const struct l2view_claim *c = vip->claims; c; c = c->next_in_vip) {
+                if (c->reason != ELECT_NO_ADVERTISEMENT)
+                        return false;
+                if (view_claim_of_slot(v->slots, c)->routing == VIEW_NOT_ROUTED)
+                        return false;
+        }
+        return true;
+}
+
 static void store_result(
         struct l2view *v, struct l2view_vip *vip, const struct elect_result *res, struct ifset *interfaces)
 {
@@ -75,7 +86,7 @@ static void store_result(
         }
         vip->chosen = res->chosen;
         vip->elected = elected;
-        l2view_count_candidates(v, vip, res->n_candidates);
+        l2view_count_candidates(v, vip, is_only_routed(v, vip) ? SIZE_MAX : res->n_candidates);
         for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)
                 l2view_mark_report(v, c->s);
 }

@@ -39,8 +39,8 @@ struct l2view_claim { /* The slot of a view_claim. */
         struct ifset *reported_interfaces;
         enum l2view_state state : 8; /* The state last reported to on_change. */
         enum elect_reason reason : 8; /* The result of the election, or why the claim was lost. */
-        /* The reason last reported to on_change, under which l2view_counts.reasons counts this claim. */
-        enum elect_reason counted : 8;
+        enum elect_reason reported_reason : 8; /* The reason last reported to on_change. */
+        enum elect_reason counted : 8; /* The reason under which l2view_counts.reasons counts this claim. */
         /* The value of l2view_address.local_reason last reported to on_change. */
         enum elect_node_status local_reason : 8;
 };

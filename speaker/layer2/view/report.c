@@ -32,7 +32,7 @@ static void apply_link_state(
                 a->now = L2VIEW_ANNOUNCED;
         } else { /* The link state is not known yet, so keep the state that was last reported. */
                 a->now = c->state;
-                a->reason = c->counted;
+                a->reason = c->reported_reason;
                 a->local_reason = c->local_reason;
         }
 }
@@ -86,7 +86,7 @@ static struct l2view_address address_of(const struct l2view *v, const struct l2v
                 a.reason = ELECT_ANNOUNCED;
         if (a.reason == ELECT_ANNOUNCED)
                 apply_owner(v, c, &a);
-        a.reason_changed = c->counted != a.reason || c->local_reason != a.local_reason;
+        a.reason_changed = c->reported_reason != a.reason || c->local_reason != a.local_reason;
         return a;
 }
 
@@ -104,17 +104,29 @@ static bool is_different(const struct l2view_claim *c, const struct l2view_addre
                 (a->now != L2VIEW_NOT_ANNOUNCED && c->reported_interfaces != c->vip->interfaces);
 }
 
+/* An IP that is routed needs no L2Advertisement, so the lack of one is not counted as a failure. */
+static enum elect_reason reason_to_count(enum elect_reason reason, enum view_routing routing)
+{
+        if (reason != ELECT_NO_ADVERTISEMENT)
+                return reason;
+        if (routing == VIEW_NOT_ROUTED)
+                return reason;
+        return routing == VIEW_ROUTED_HERE ? ELECT_ANNOUNCED : ELECT_NOT_OWNER;
+}
+
 static void record_reported(struct l2view *v, struct l2view_claim *c, const struct l2view_address *a)
 {
         struct ifset *interfaces = a->now != L2VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
+        const enum elect_reason counted = reason_to_count(a->reason, view_claim_of_slot(v->slots, c)->routing);
 
         ifset_ref(interfaces);
         ifset_unref(&v->interfaces, c->reported_interfaces);
         c->reported_interfaces = interfaces;
         l2view_set_claim_state(v, c, a->now);
         c->local_reason = a->local_reason;
-        l2view_count_reason(v, c->counted, a->reason);
-        c->counted = a->reason;
+        l2view_count_reason(v, c->counted, counted);
+        c->counted = counted;
+        c->reported_reason = a->reason;
 }
 
 static size_t count_addresses(const struct view_service *s, const struct l2view_service *service)
