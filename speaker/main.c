@@ -20,6 +20,7 @@
 #include "common/runtime/log.h"
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
+#include "speaker/bgp/control/announcer.h"
 #include "speaker/control/loop.h"
 #include "speaker/layer2/layer2.h"
 #include "speaker/options.h"
@@ -36,6 +37,7 @@ struct speaker {
         struct kube_conf kube_conf;
         struct tlsopt tls;
         struct layer2 *layer2;
+        struct bgp_announcer *bgp; /* Stays idle with --bgp=false. */
         uv_timer_t leave_timer;
         struct memtrim trim;
         bool leaving; /* The first signal has arrived. */
@@ -140,7 +142,9 @@ static void on_stop(void *ctx, int number)
 
 static bool is_alive(void *ctx, struct buf *why)
 {
-        return layer2_is_alive(((const struct speaker *)ctx)->layer2, why);
+        const struct speaker *s = ctx;
+
+        return layer2_is_alive(s->layer2, why) && bgp_announcer_is_alive(s->bgp, why);
 }
 
 static bool is_ready(void *ctx, struct buf *why)
@@ -176,19 +180,22 @@ static int open_telemetry(struct speaker *s, struct err *e)
 
 static int open_control(struct speaker *s)
 {
-        const struct control_announcer announcers[] = { layer2_announcer(s->layer2) };
-        const struct control_conf conf = { .kube = s->kube,
+        struct control_announcer announcers[CONTROL_ANNOUNCERS_MAX];
+        struct control_conf conf = { .kube = s->kube,
                 .reg = s->metrics,
                 .ns = s->opt.ns,
                 .node = s->opt.node_name,
                 .pod = s->opt.pod_name,
                 .lb_class = s->opt.lb_class,
                 .ignore_exclude = s->opt.ignore_exclude_lb,
-                .pod_labels = speaker_options_use_memberlist(&s->opt) ? s->opt.ml_labels : "",
+                .pod_labels = s->opt.ml_labels,
                 .grace_ms = (uint32_t)s->opt.api_grace_ms,
-                .announcers = announcers,
-                .n_announcers = ARRAY_LEN(announcers) };
+                .announcers = announcers };
 
+        /* BGP comes first, so that its UPDATEs do not wait for the elections of the same batch. */
+        if (s->opt.bgp)
+                announcers[conf.n_announcers++] = bgp_announcer_interface(s->bgp);
+        announcers[conf.n_announcers++] = layer2_announcer(s->layer2);
         return control_new(&s->control, &conf);
 }
 
@@ -275,9 +282,20 @@ static void log_ignored_settings(const struct speaker *s, const struct flags_res
         if (s->tls.skipped)
                 log_warn("ignoring TLS settings that this OpenSSL version does not support",
                         F_STR("skipped", s->tls.skipped));
-        if (found->ignored[0] != '\0' || s->opt.bgp_type[0] != '\0')
-                log_warn("ignoring settings that have no effect in metallb-c", F_STR("flags", found->ignored),
-                        F_STR("METALLB_BGP_TYPE", s->opt.bgp_type));
+        if (found->ignored[0] != '\0')
+                log_warn(
+                        "ignoring settings that have no effect in metallb-c", F_STR("flags", found->ignored));
+}
+
+/* An unknown mode is no reason to stop layer 2. */
+static enum bgp_mode configured_bgp_mode(const struct speaker_options *opt)
+{
+        enum bgp_mode mode = BGP_MODE_NATIVE;
+
+        if (bgp_mode_parse(&mode, opt->bgp_type) < 0)
+                log_warn("METALLB_BGP_TYPE must be native, frr or frr-k8s; using native",
+                        F_STR("METALLB_BGP_TYPE", opt->bgp_type));
+        return mode;
 }
 
 /* Raises the limit on open files. Each interface needs two packet sockets with two descriptors each, so the
@@ -324,7 +342,9 @@ int main(int argc, char **argv)
         if (configure(&s) < 0)
                 return 1;
         log_ignored_settings(&s, &found);
+        s.bgp = bgp_announcer_new(configured_bgp_mode(&s.opt), s.opt.bgp_graceful_restart);
         status = run(&s);
+        (void)bgp_announcer_free(s.bgp);
         (void)metrics_free(s.metrics);
         (void)layer2_free(s.layer2);
         tlsopt_fini(&s.tls);

@@ -129,7 +129,8 @@ static void fill_endpointslice(struct object *o, const cJSON *json)
                 if (!cJSON_IsObject(item))
                         continue;
                 endpoints[n++] = (struct endpointslice_endpoint){ .node = json_str_at(item, "nodeName", ""),
-                        .usable = is_usable(item), .ready = is_ready(item) };
+                        .usable = is_usable(item),
+                        .ready = is_ready(item) };
         }
         qsort(endpoints, n, sizeof(*endpoints), compare_by_node);
         for (size_t i = 0; i < n; i++)

@@ -424,6 +424,20 @@ size_t inventory_node_index(const struct inventory *inv, const char *name)
         return n ? n->index : SIZE_MAX;
 }
 
+const struct inventory_node *inventory_own_node(const struct inventory *inv)
+{
+        const struct inventory_tables *t = inventory_tables(inv);
+
+        return t->self_index == SIZE_MAX ? NULL : t->nodes[t->self_index];
+}
+
+bool inventory_selects_own_node(const struct inventory *inv, const struct selector_list *selectors)
+{
+        const struct inventory_node *node = inventory_own_node(inv);
+
+        return node && selector_list_matches(selectors, &node->labels);
+}
+
 bool inventory_is_node_ip(const struct inventory *inv, const struct ip *ip)
 {
         return inv->n_node_ips > 0 && bsearch(ip, inv->node_ips, inv->n_node_ips, sizeof(*ip), compare_ips);

@@ -59,6 +59,10 @@ void inventory_build(struct inventory *inv);
 const struct inventory_tables *inventory_tables(const struct inventory *inv);
 /* Returns the index of the node, or SIZE_MAX if the node is unknown. */
 size_t inventory_node_index(const struct inventory *inv, const char *name);
+const struct inventory_node *inventory_own_node(
+        const struct inventory *inv); /* NULL if its Node is unknown. */
+/* True if the local node is known, and @selectors are empty or match it. */
+bool inventory_selects_own_node(const struct inventory *inv, const struct selector_list *selectors);
 bool inventory_is_node_ip(const struct inventory *inv, const struct ip *ip);
 /* Returns the index of the pool that contains @ip, or SIZE_MAX. Of several pools the oldest wins, with ties broken
  * by name. If two current pools have an identical range, as they do while a pool is being renamed, an advertised

@@ -78,7 +78,7 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
 
 /* Starts the first list. Returns 0, -ECANCELED if @k is closing, or the error of uv_random(). */
 int informer_new(struct informer **ret, struct kube *k, const struct informer_conf *conf) MUST_CHECK;
-/* Closes asynchronously: @closed, which must not be NULL, is called once after @inf has been freed. The
+/* Closes asynchronously: @closed, which may be NULL, is called once after @inf has been freed. The
  * cached objects are freed without calls to on_change(), so the owner must drop all pointers to them,
  * including pointers from a list that never completed. */
 void informer_close(struct informer *inf, void (*closed)(void *ctx), void *ctx);

@@ -4,7 +4,7 @@
  * which knows how. Announcers know nothing of each other, and none waits for another. Everything here runs on the
  * control loop's thread.
  *
- * A batch presents the changed Services through update() and withdraw(), and then calls run(). */
+ * A batch calls prepare(), presents the changed Services through update() and withdraw(), and then calls run(). */
 #include "speaker/control/informer_set.h"
 #include "speaker/status/announcements.h"
 #include "speaker/status/node_report.h"
@@ -27,7 +27,7 @@ struct control_host { /* What the control loop lends to an announcer. Valid unti
         struct node_reporter *node_reporter;
 };
 
-struct control_readiness { /* An announcer's part of the readiness message. The strings are static, or NULL. */
+struct control_readiness { /* An announcer's part of the readiness message. The strings are borrowed, or NULL. */
         bool is_ready;
         const char *awaited; /* Completes "waiting for the first list of". */
         const char *activity; /* What the announcer does until it is ready. */
@@ -35,19 +35,22 @@ struct control_readiness { /* An announcer's part of the readiness message. The 
         const char *only_message; /* Replaces the whole message. */
 };
 
-struct control_announcer_ops { /* Every function is required. @self is control_announcer.self. */
+struct control_announcer_ops { /* @self is control_announcer.self. */
         /* Returns 0 or a negative error code. close() follows in either case. */
         int (*open)(void *self, const struct control_host *host);
         /* Holds references to @owner until everything is closed. No other function is called afterwards. */
         void (*close)(void *self, struct closer *owner);
 
-        /* Tells of a changed Service or Node at once, while @old is still valid. */
+        /* Optional. Tells of a changed Service or Node at once, while @old is still valid. */
         void (*on_object)(void *self, const struct resource_type *type, const struct object *old,
                 const struct object *now);
         void (*on_synced)(void *self); /* The caches are complete. The first batch presents every Service. */
         /* Tells the UID of this speaker's Pod. An earlier call may pass NULL, which means: do not wait for it. */
         void (*on_pod_uid)(void *self, const char *uid);
 
+        /* Optional. Begins a batch, with an up-to-date inventory. A call of view_present_all() or
+         * control_config_changed() takes effect in this batch. */
+        void (*prepare)(void *self);
         void (*update)(
                 void *self, const struct view_change *change); /* The Service claims at least one IP. */
         void (*withdraw)(void *self, const struct view_change *change); /* The Service claims none. */

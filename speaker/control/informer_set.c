@@ -31,14 +31,19 @@ static void on_synced(void *ctx)
                 s->conf.on_synced(s->conf.ctx);
 }
 
+void informer_set_report_bad_object(struct informer_set *s, const struct resource_type *type, const char *ns,
+        const char *name, const char *message)
+{
+        series_add(s->update_errors, 1);
+        log_warn("cannot decode an object; using its previous version", F_STR("resource", type->plural),
+                F_STR("namespace", ns), F_STR("name", name), F_STR("error", message));
+}
+
 static void on_decode_error(void *ctx, const char *ns, const char *name, const char *message)
 {
         const struct informer_set_entry *inf = ctx;
 
-        series_add(inf->set->update_errors, 1);
-        log_warn("cannot decode an object; using its previous version",
-                F_STR("resource", inf->resource->type->plural), F_STR("namespace", ns), F_STR("name", name),
-                F_STR("error", message));
+        informer_set_report_bad_object(inf->set, inf->resource->type, ns, name, message);
 }
 
 static void log_ongoing_outage(uv_timer_t *t)

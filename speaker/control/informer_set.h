@@ -51,6 +51,10 @@ int informer_set_add(struct informer_set *s, const struct informer_set_resource 
 /* Holds references to @owner until everything is closed. */
 void informer_set_close(struct informer_set *s, struct closer *owner);
 
+/* Logs and counts an object that cannot be decoded. Its informer need not belong to the set. */
+void informer_set_report_bad_object(struct informer_set *s, const struct resource_type *type, const char *ns,
+        const char *name, const char *message);
+
 /* Appends the resources whose first list is incomplete to the comma-separated @list. */
 void informer_set_list_unsynced(const struct informer_set *s, struct buf *list);
 /* During an outage, appends a clause about it to the readiness @message. */

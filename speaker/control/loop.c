@@ -72,7 +72,7 @@ static void validate_config(struct control *c)
 
 static void check_own_node(struct control *c)
 {
-        const bool is_missing = inventory_tables(view_inventory(c->host.view))->self_index == SIZE_MAX;
+        const bool is_missing = !inventory_own_node(view_inventory(c->host.view));
 
         if (is_missing && !c->config.missing_node_logged)
                 log_error("no Node has this speaker's node name, so the speaker announces nothing",
@@ -98,6 +98,10 @@ static void run_batch(uv_timer_t *t)
         struct control *c = container_of(t, struct control, timer);
 
         assert(c->synced && !c->closer.closing); /* The view points into the stores of the informers. */
+        view_refresh_inventory(c->host.view, uv_now(t->loop));
+        for (struct control_entry *a = c->announcers; a < c->announcers + c->n_announcers; a++)
+                if (a->ops->prepare)
+                        a->ops->prepare(a->self);
         if (c->config.is_dirty)
                 validate_config(c);
         view_run(c->host.view, uv_now(t->loop), present, c);
@@ -144,7 +148,8 @@ static void pass_on(struct control *c, const struct resource_type *type, const s
         const struct object *now)
 {
         for (struct control_entry *a = c->announcers; a < c->announcers + c->n_announcers; a++)
-                a->ops->on_object(a->self, type, old, now);
+                if (a->ops->on_object)
+                        a->ops->on_object(a->self, type, old, now);
         control_schedule(c);
 }
 
@@ -350,7 +355,7 @@ static int open_writers(struct control *c)
                         "1 if the configuration has been loaded at least once.",
                         .series = &c->config.loaded },
                 { METRIC_GAUGE, "metallb_k8s_client_config_stale_bool",
-                        "1 while an IPAddressPool or L2Advertisement is invalid and does not fully apply.",
+                        "1 while a configuration object is invalid and does not fully apply.",
                         .series = &c->config.stale },
         };
         struct control_host *h = &c->host;

@@ -99,6 +99,7 @@ struct service_status_writer {
         unsigned in_flight;
         bool started, paused, synced;
         void (*on_new_announcement)(void *ctx, const char *ns, const char *name);
+        void (*on_result)(void *ctx, int code);
         void *ctx;
         bool needs_full_sweep; /* The next sweep covers all Services, not only the newly announced ones. */
         /* The entries that have needs_sweep set, so that a small sweep need not search the tree. If n_unswept is
@@ -332,10 +333,18 @@ static bool is_permanent_error(int code)
         return code == ERR_DENIED || code == ERR_MISSING || code == ERR_REJECTED;
 }
 
-static void log_permanent_error(struct service_status_writer *w, int code, const char *message)
+static void report_result(const struct service_status_writer *w, int code)
 {
-        if (is_permanent_error(code) &&
-                log_limit_ok(&w->log_limit, uv_now(w->timer.loop), LOG_INTERVAL_MS, NULL))
+        if (w->on_result)
+                w->on_result(w->ctx, code);
+}
+
+static void report_permanent_error(struct service_status_writer *w, int code, const char *message)
+{
+        if (!is_permanent_error(code))
+                return;
+        report_result(w, code);
+        if (log_limit_ok(&w->log_limit, uv_now(w->timer.loop), LOG_INTERVAL_MS, NULL))
                 w->warn(message, code);
 }
 
@@ -409,9 +418,10 @@ static void finish_write(
         if (!w->closer.closing) {
                 if (code == 0) {
                         backoff_reset(&w->backoff);
+                        report_result(w, 0);
                         expect_write(e, expected);
                 } else {
-                        log_permanent_error(w, code, res->error);
+                        report_permanent_error(w, code, res->error);
                         e->rejected = code == ERR_REJECTED;
                         if (!e->rejected)
                                 pause_writing(w, res->retry_after_s);
@@ -521,7 +531,7 @@ static void on_stale_deleted(void *ctx, const struct kube_response *res)
         if (w->closer.closing || code == 0 || code == ERR_MISSING || code == ERR_REJECTED) {
                 free(s);
         } else {
-                log_permanent_error(w, code, res->error);
+                report_permanent_error(w, code, res->error);
                 pause_writing(w, res->retry_after_s);
                 TAILQ_INSERT_TAIL(&w->stale, s, link);
         }
@@ -790,9 +800,11 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
 {
         struct service_status_writer *w = ctx;
 
-        if (ok || w->closer.closing)
+        if (w->closer.closing)
                 return;
-        log_permanent_error(w, code, message);
+        if (ok)
+                report_result(w, 0);
+        report_permanent_error(w, code, message);
         if (is_permanent_error(code))
                 mark_synced(w);
 }
@@ -837,6 +849,7 @@ int service_status_new(struct service_status_writer **ret, const struct service_
         w->is_exclusive = conf->is_exclusive;
         w->warn = conf->warn;
         w->on_new_announcement = conf->on_new_announcement;
+        w->on_result = conf->on_result;
         w->ctx = conf->ctx;
         w->sweep_delay_ms = conf->sweep_delay_ms ? conf->sweep_delay_ms : 2000;
         w->retain_ms = conf->retain_ms;
@@ -849,7 +862,7 @@ int service_status_new(struct service_status_writer **ret, const struct service_
         r = informer_new(&w->informer, conf->kube,
                 &(struct informer_conf){ .type = w->kind->type,
                         .ns = conf->ns,
-                        .query = INFORMER_BY_LABELS "metallb.io%2Fnode%3D",
+                        .query = SERVICE_STATUS_BY_NODE,
                         .query_value = label_value(label, conf->node),
                         .decode = w->kind->decode,
                         .on_change = on_change,

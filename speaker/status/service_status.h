@@ -13,8 +13,11 @@
  * to ten minutes. If the CRD is not installed or RBAC denies access, a warning is logged.
  *
  * Required permissions: list, watch, create, patch and delete on the resource, and patch on its status. */
-#include "common/kube/kube.h"
+#include "common/kube/informer.h"
 #include "speaker/status/status_object.h"
+
+/* For informer_conf.query: selects the objects of the node whose label_value() follows. */
+#define SERVICE_STATUS_BY_NODE INFORMER_BY_LABELS "metallb.io%2Fnode%3D"
 
 struct service_status_writer;
 
@@ -35,6 +38,8 @@ struct service_status_conf { /* The struct and its strings are copied. */
         /* Called when the initial list completes or fails permanently, once for each announced Service that
          * has no status object from this node yet. May be NULL. */
         void (*on_new_announcement)(void *ctx, const char *ns, const char *name);
+        /* Receives the code of each permanent failure, and 0 when a request has succeeded. May be NULL. */
+        void (*on_result)(void *ctx, int code);
         void *ctx;
 };
 

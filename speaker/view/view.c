@@ -350,11 +350,16 @@ static bool is_inventory_changed(const struct view *v)
         return v->inventory_version != inventory_version(v->inventory);
 }
 
-void view_run(
-        struct view *v, uint64_t now_ms, void (*present)(void *ctx, const struct view_change *c), void *ctx)
+void view_refresh_inventory(struct view *v, uint64_t now_ms)
 {
         inventory_expire(v->inventory, now_ms);
         inventory_build(v->inventory);
+}
+
+void view_run(
+        struct view *v, uint64_t now_ms, void (*present)(void *ctx, const struct view_change *c), void *ctx)
+{
+        view_refresh_inventory(v, now_ms);
         expire_grace_periods(v, now_ms);
         if (v->presents_all || is_inventory_changed(v))
                 TREE_FOREACH (node, &v->services)

@@ -31,6 +31,7 @@ enum view_routing { /* Whether routers are told of a claim, which then needs no 
         VIEW_NOT_ROUTED,
         VIEW_ROUTED_ELSEWHERE, /* An advertisement applies, but this node has no route to offer. */
         VIEW_ROUTED_HERE,
+        VIEW_ROUTING_FAILED, /* This node should have a route, but a conflict or a limit prevents it. */
 };
 
 struct view_claim { /* One IP address in the status of one Service. */
@@ -77,7 +78,9 @@ struct inventory *view_inventory(const struct view *v); /* Takes the updates of 
 /* Makes the next view_run() present every Service. */
 void view_present_all(struct view *v);
 
-/* Builds the inventory's tables, and calls @present for each Service whose object or endpoints have changed. After a
+/* Removes the expired objects from the inventory, and builds its tables. */
+void view_refresh_inventory(struct view *v, uint64_t now_ms);
+/* Refreshes the inventory, and calls @present for each Service whose object or endpoints have changed. After a
  * change of the inventory it presents every Service that has a claim. @present must not update the view. */
 void view_run(
         struct view *v, uint64_t now_ms, void (*present)(void *ctx, const struct view_change *c), void *ctx);

@@ -117,7 +117,8 @@ static enum elect_reason reason_to_count(enum elect_reason reason, enum view_rou
 static void record_reported(struct l2view *v, struct l2view_claim *c, const struct l2view_address *a)
 {
         struct ifset *interfaces = a->now != L2VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
-        const enum elect_reason counted = reason_to_count(a->reason, view_claim_of_slot(v->slots, c)->routing);
+        const enum elect_reason counted =
+                reason_to_count(a->reason, view_claim_of_slot(v->slots, c)->routing);
 
         ifset_ref(interfaces);
         ifset_unref(&v->interfaces, c->reported_interfaces);

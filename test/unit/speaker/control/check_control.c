@@ -130,7 +130,8 @@ static void expect_calls(const char *want)
 static void setup(void)
 {
         static const struct control_announcer_ops ops = { stub_open, stub_close, on_object, on_synced,
-                on_pod_uid, update, withdraw, ignore, deadline, check_config, ready, leave, on_own_pod };
+                on_pod_uid, ignore, update, withdraw, ignore, deadline, check_config, ready, leave,
+                on_own_pod };
         struct control_announcer announcers[2] = { [1] = { &ops, &f } };
 
         f = (struct fixture){ .calls = BUF_INIT };

@@ -1,0 +1,398 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements announcer.h. A new configuration takes effect within one batch: prepare() resolves it and empties the
+ * table, the view presents every Service, and run() sends the differences. */
+#include "speaker/bgp/control/announcer.h"
+
+#include <stdlib.h>
+
+#include "common/base/alloc.h"
+#include "common/runtime/log.h"
+#include "speaker/bgp/control/peers.h"
+#include "speaker/bgp/control/routes.h"
+#include "speaker/bgp/control/sources.h"
+#include "speaker/bgp/status/config_problems.h"
+#include "speaker/bgp/status/report_pace.h"
+#include "speaker/bgp/status/services.h"
+
+#define THREAD_RETRY_MS 5000
+
+struct bgp_announcer_report {
+        bool is_stale; /* The next batch must offer the report. */
+        struct bgp_report_pace pace;
+        struct arena *arena; /* Holds what the node reporter has borrowed. */
+        struct buf unreadable; /* See bgp_sources_report_problem(). */
+        bool is_over_limit;
+};
+
+struct bgp_announcer {
+        struct bgp_peer_defaults defaults;
+        const struct control_host *host;
+        struct bgp_sources sources;
+        enum bgp_sources_state state; /* As of the last batch. */
+        struct bgpconf *conf; /* NULL until a BGPPeer has been seen and the lists have been answered. */
+        uint64_t inventory_version; /* That of `conf`. */
+        uint64_t retry_ms; /* When to try again to start the thread, or UINT64_MAX. */
+        struct bgp_routes routes;
+        struct bgp_peers peers;
+        struct bgp_services services;
+        struct bgp_announcer_report report;
+        uint64_t synced_ms;
+        /* Never cleared. A router's failure would otherwise make all speakers unready, and Kubernetes replaces unready
+         * Pods of a DaemonSet all at once. */
+        bool is_ready;
+        bool is_leaving; /* The routes and the reports stay as they are. */
+};
+
+/* ---- the node report ---- */
+
+static void on_status_changed(void *self)
+{
+        struct bgp_announcer *b = self;
+
+        b->report.is_stale = true;
+        control_schedule(b->host->control);
+}
+
+static void add_problems(const struct bgp_announcer *b, struct nodereport_bgp *r, struct arena *a)
+{
+        r->problems = arena_calloc(a, NODEREPORT_PROBLEMS_MAX, sizeof(*r->problems));
+        if (b->report.unreadable.len > 0)
+                r->problems[r->n_problems++] = arena_dup(a, buf_str(&b->report.unreadable));
+        if (b->services.write_error < 0)
+                r->problems[r->n_problems++] =
+                        arena_printf(a, "the speaker cannot write %s, which does not affect its routes; %s",
+                                resource_bgp_statuses.plural, kube_error_hint(b->services.write_error));
+        if (b->report.is_over_limit)
+                r->problems[r->n_problems++] =
+                        "some Services are not announced, because of the limit on prefixes or "
+                        "on communities; see their announceFailed events";
+}
+
+static void offer_report(struct bgp_announcer *b)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(512);
+        struct nodereport_bgp r = { .mode = bgp_mode_name(b->defaults.mode),
+                .is_starting = b->state == BGP_SOURCES_LISTING };
+
+        b->report.is_stale = false;
+        b->report.is_over_limit = b->routes.table.n_refused > 0;
+        add_problems(b, &r, a);
+        bgp_peers_report(&b->peers, &r, a);
+        if (!bgp_report_pace_offer(&b->report.pace, &r, uv_now(b->host->loop)))
+                return;
+        (void)arena_free(b->report.arena);
+        b->report.arena = TAKE(a);
+        node_reporter_report(b->host->node_reporter)->bgp = r;
+        node_reporter_schedule(b->host->node_reporter);
+}
+
+static uint64_t report_deadline(const struct bgp_announcer *b)
+{
+        if (b->report.is_stale)
+                return 0;
+        if (b->report.is_over_limit != (b->routes.table.n_refused > 0))
+                return 0;
+        return bgp_report_pace_deadline(&b->report.pace);
+}
+
+/* ---- readiness ---- */
+
+static void on_synced(void *self)
+{
+        struct bgp_announcer *b = self;
+
+        b->synced_ms = uv_now(b->host->loop);
+}
+
+static struct bgp_readiness readiness_of(const struct bgp_announcer *b)
+{
+        struct bgp_readiness r = { .is_refused = bgp_sources_is_refused(&b->sources),
+                .knows_peers = b->state != BGP_SOURCES_LISTING };
+
+        bgp_peers_count(&b->peers, &r);
+        return r;
+}
+
+static uint64_t readiness_deadline(const struct bgp_announcer *b)
+{
+        struct bgp_readiness r;
+
+        if (b->is_ready)
+                return UINT64_MAX;
+        r = readiness_of(b);
+        return b->synced_ms + bgp_readiness_wait_ms(&r);
+}
+
+static void become_ready(struct bgp_announcer *b)
+{
+        const struct bgp_readiness r = readiness_of(b);
+
+        b->is_ready = true;
+        if (r.n_served < r.n_peers)
+                log_warn("readiness no longer waits for the BGPPeers that lack this node's routes",
+                        F_UINT("peers", r.n_peers - r.n_served),
+                        F_STR("mend", "kubectl metallb bgp shows the cause"));
+}
+
+static struct control_readiness ready(const void *self)
+{
+        const struct bgp_announcer *b = self;
+        const struct bgp_readiness facts = readiness_of(b);
+        struct control_readiness r = { .is_ready = b->is_ready };
+
+        if (!facts.knows_peers)
+                r.awaited = "BGP objects";
+        if (facts.n_served < facts.n_peers)
+                r.activity = "waiting for BGP sessions";
+        if (b->report.unreadable.len > 0)
+                r.problem = buf_str(&b->report.unreadable);
+        return r;
+}
+
+/* ---- batches ---- */
+
+static void configure(struct bgp_announcer *b)
+{
+        CLEANUP(bgpconf_freep) struct bgpconf *previous = b->conf;
+
+        b->conf = bgp_sources_resolve(&b->sources, previous);
+        b->inventory_version = inventory_version(b->routes.inventory);
+        bgp_config_problems_log(b->conf, previous);
+        bgp_routes_configure(&b->routes, b->conf);
+        b->retry_ms = UINT64_MAX;
+        if (!bgp_peers_configure(&b->peers, b->conf, &b->routes.node))
+                b->retry_ms = uv_now(b->host->loop) + THREAD_RETRY_MS;
+        view_present_all(b->host->view);
+        control_config_changed(b->host->control);
+}
+
+static bool is_outdated(const struct bgp_announcer *b)
+{
+        if (b->sources.has_changed)
+                return true;
+        if (!b->conf)
+                return false;
+        if (b->retry_ms <= uv_now(b->host->loop))
+                return true;
+        return b->inventory_version != inventory_version(b->routes.inventory);
+}
+
+static void prepare(void *self)
+{
+        struct bgp_announcer *b = self;
+        bool can_resolve;
+
+        if (b->is_leaving)
+                return;
+        if (!is_outdated(b))
+                return;
+        b->sources.has_changed = false;
+        b->state = bgp_sources_state(&b->sources);
+        b->report.is_stale = true;
+        buf_reset(&b->report.unreadable);
+        bgp_sources_report_problem(&b->sources, &b->report.unreadable);
+        can_resolve = b->conf || b->state >= BGP_SOURCES_PARTIAL;
+        if (can_resolve)
+                configure(b);
+}
+
+static void check_config(void *self, struct buf *errors)
+{
+        const struct bgp_announcer *b = self;
+
+        if (b->conf)
+                bgp_config_problems_format(errors, b->conf);
+        bgp_peers_format_errors(&b->peers, errors);
+}
+
+static void remove_lost_claims(struct bgp_announcer *b, const struct view_change *change)
+{
+        const struct bgp_outcome lost = { VIEW_NOT_ROUTED, .reason = elect_reason_metallb(change->reason),
+                .message = elect_reason_message(change->reason) };
+
+        for (const struct view_claim *claim = change->lost; claim; claim = claim->next) {
+                bgp_prefixes_remove(&b->routes.table, claim);
+                (void)bgp_services_report_claim(&b->services, change->service, claim, &lost);
+        }
+}
+
+static void update_service(void *self, const struct view_change *change)
+{
+        struct bgp_announcer *b = self;
+        bool has_new_ip = false;
+        uint64_t peers = 0;
+
+        if (!b->conf)
+                return;
+        if (b->is_leaving)
+                return;
+        remove_lost_claims(b, change);
+        for (struct view_claim *claim = change->service->claims; claim; claim = claim->next) {
+                const struct bgp_outcome outcome = bgp_routes_update(&b->routes, change->service, claim);
+
+                has_new_ip |= bgp_services_report_claim(&b->services, change->service, claim, &outcome);
+                claim->routing = outcome.routing;
+                peers |= outcome.peers;
+        }
+        bgp_services_report_peers(&b->services, change->service, &b->routes.node, peers, has_new_ip);
+}
+
+/* True if a status object that no Service has asked for is certain to be stale. */
+static bool knows_all_announcements(const struct bgp_announcer *b)
+{
+        if (b->state == BGP_SOURCES_UNUSED)
+                return !bgp_sources_is_refused(&b->sources);
+        return b->state == BGP_SOURCES_COMPLETE && !bgp_peers_awaits_secret(&b->peers);
+}
+
+static void run(void *self)
+{
+        struct bgp_announcer *b = self;
+        const uint64_t now = uv_now(b->host->loop);
+        bool has_room_for_refused;
+
+        if (b->is_leaving)
+                return;
+        has_room_for_refused = bgp_peers_send(&b->peers, &b->routes.table, b->state == BGP_SOURCES_COMPLETE);
+        if (has_room_for_refused)
+                view_present_all(b->host->view);
+        if (knows_all_announcements(b))
+                bgp_services_set_complete(&b->services);
+        if (readiness_deadline(b) <= now)
+                become_ready(b);
+        if (report_deadline(b) <= now)
+                offer_report(b);
+}
+
+static uint64_t deadline(const void *self)
+{
+        const struct bgp_announcer *b = self;
+        const uint64_t table_ms = bgp_prefixes_deadline(&b->routes.table),
+                       readiness_ms = readiness_deadline(b), report_ms = report_deadline(b);
+
+        if (b->is_leaving)
+                return UINT64_MAX;
+        if (b->sources.has_changed)
+                return 0;
+        return MIN(MIN(table_ms, b->retry_ms), MIN(readiness_ms, report_ms));
+}
+
+/* ---- shutdown ---- */
+
+static void on_left(void *self)
+{
+        const struct bgp_announcer *b = self;
+
+        control_left(b->host->control, b);
+}
+
+/* Another speaker is expected only if Kubernetes is deleting this Pod on a node that stays in service. */
+static void on_own_pod(void *self, bool deleted)
+{
+        struct bgp_announcer *b = self;
+        const struct node *node = node_of(informer_get(b->host->nodes, "", b->host->node));
+        const bool being_replaced = deleted && node && !node_is_draining(node);
+
+        log_info("closing the BGP sessions", F_STR("op", "shutdown"), F_BOOL("podDeleted", deleted),
+                F_BOOL("restartExpected", being_replaced));
+        bgp_peers_leave(&b->peers, being_replaced);
+}
+
+static void leave(void *self)
+{
+        struct bgp_announcer *b = self;
+
+        b->is_leaving = true;
+        if (bgp_peers_has_sessions(&b->peers))
+                control_read_own_pod(b->host->control, b);
+        else
+                on_left(b);
+}
+
+/* The parts call nothing back once they are closing, and their handles keep the loop running. */
+static void close_announcer(void *self, struct closer *owner UNUSED)
+{
+        struct bgp_announcer *b = self;
+
+        bgp_peers_close(&b->peers);
+        bgp_services_close(&b->services);
+        bgp_sources_close(&b->sources);
+        bgp_routes_fini(&b->routes);
+        b->conf = bgpconf_free(b->conf);
+}
+
+/* ---- setup ---- */
+
+static void on_pod_uid(void *self, const char *uid)
+{
+        bgp_services_set_pod_uid(&((struct bgp_announcer *)self)->services, uid);
+}
+
+static int open_announcer(void *self, const struct control_host *h)
+{
+        struct bgp_announcer *b = self;
+
+        b->host = h;
+        b->peers.conf = (struct bgp_peers_conf){ .host = h,
+                .defaults = b->defaults,
+                .on_status = on_status_changed,
+                .on_left = on_left,
+                .ctx = b };
+        b->services.conf = (struct bgp_services_conf){ .kube = h->kube,
+                .ns = h->ns,
+                .pod = h->pod,
+                .services = h->services,
+                .announcements = h->announcements,
+                .on_write_error = on_status_changed,
+                .ctx = b };
+        bgp_routes_init(&b->routes, view_inventory(h->view), h->node);
+        bgp_sources_open(&b->sources, h);
+        offer_report(b);
+        return 0;
+}
+
+struct control_announcer bgp_announcer_interface(struct bgp_announcer *b)
+{
+        static const struct control_announcer_ops ops = { .open = open_announcer,
+                .close = close_announcer,
+                .on_synced = on_synced,
+                .on_pod_uid = on_pod_uid,
+                .prepare = prepare,
+                .update = update_service,
+                .withdraw = update_service,
+                .run = run,
+                .deadline = deadline,
+                .check_config = check_config,
+                .ready = ready,
+                .leave = leave,
+                .on_own_pod = on_own_pod };
+
+        return (struct control_announcer){ &ops, b };
+}
+
+bool bgp_announcer_is_alive(const struct bgp_announcer *b, struct buf *why)
+{
+        if (bgp_peers_is_alive(&b->peers))
+                return true;
+        buf_adds(why, "the thread that runs the BGP sessions has stalled");
+        return false;
+}
+
+struct bgp_announcer *bgp_announcer_new(enum bgp_mode mode, bool graceful_restart)
+{
+        struct bgp_announcer *b = xcalloc(1, sizeof(*b));
+
+        b->defaults = (struct bgp_peer_defaults){ .mode = mode, .graceful_restart = graceful_restart };
+        b->retry_ms = UINT64_MAX;
+        return b;
+}
+
+struct bgp_announcer *bgp_announcer_free(struct bgp_announcer *b)
+{
+        if (!b)
+                return NULL;
+        (void)arena_free(b->report.arena);
+        buf_fini(&b->report.unreadable);
+        free(b);
+        return NULL;
+}

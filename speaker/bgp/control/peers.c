@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements peers.h. */
+#include "speaker/bgp/control/peers.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/alloc.h"
+#include "common/runtime/log.h"
+#include "speaker/bgp/status/config_problems.h"
+#include "speaker/bgp/status/peer_events.h"
+#include "speaker/bgp/status/peer_metrics.h"
+#include "speaker/bgp/transport/thread.h"
+
+struct bgp_peer {
+        struct tree_node node;
+        struct bgp_thread_peer
+                *session; /* NULL if the peer is ignored, or its Secret has not been read yet. */
+        struct bgp_peer_state state;
+        struct bgp_peer_events events;
+        struct bgp_peer_metrics metrics;
+        bool is_selected; /* By the configuration that is being applied. */
+};
+
+static struct bgp_peer *peer_at(struct tree_node *node)
+{
+        return container_of(node, struct bgp_peer, node);
+}
+
+static const char *name_of(const struct bgp_peer *p)
+{
+        return p->state.entry->latest->name;
+}
+
+static int compare_name(const void *name, struct tree_node *node)
+{
+        return strcmp(name, name_of(peer_at(node)));
+}
+
+static int compare_peers(struct tree_node *a, struct tree_node *b)
+{
+        return compare_name(name_of(peer_at(a)), b);
+}
+
+static void report(const struct bgp_peers *ps, struct bgp_peer *p)
+{
+        bgp_peer_metrics_update(&p->metrics, &p->state.session);
+        bgp_peer_events_report(&p->events, &p->state, ps->conf.host->announcements);
+}
+
+/* ---- the thread ---- */
+
+static void on_status(void *ctx, void *peer_ctx, const struct bgp_session_status *status)
+{
+        const struct bgp_peers *ps = ctx;
+        struct bgp_peer *p = peer_ctx;
+
+        if (ps->has_left)
+                return;
+        p->state.session = *status;
+        report(ps, p);
+        ps->conf.on_status(ps->conf.ctx);
+}
+
+static void on_left(void *ctx)
+{
+        const struct bgp_peers *ps = ctx;
+
+        ps->conf.on_left(ps->conf.ctx);
+}
+
+static int start_thread(struct bgp_peers *ps, struct err *e)
+{
+        const struct bgp_thread_conf conf = {
+                .node = ps->conf.host->node, .on_status = on_status, .on_left = on_left, .ctx = ps
+        };
+
+        return ps->thread ? 0 : bgp_thread_new(&ps->thread, ps->conf.host->loop, &conf, e);
+}
+
+static void stop_thread(struct bgp_peers *ps)
+{
+        if (ps->thread)
+                bgp_thread_close(TAKE(ps->thread), NULL, NULL);
+}
+
+/* ---- configuration ---- */
+
+static void end_session(struct bgp_peer *p)
+{
+        if (!p->session)
+                return;
+        log_info("peer deconfigured, closing BGP session", F_STR("event", "peerRemoved"),
+                F_STR("name", name_of(p)));
+        bgp_thread_remove_peer(TAKE(p->session));
+        p->state.session = (struct bgp_session_status){ .state = BGP_FSM_IDLE };
+}
+
+/* Returns false if the thread could not be started. */
+static bool configure_session(struct bgp_peers *ps, struct bgp_peer *p)
+{
+        struct bgp_settings settings;
+
+        if (bgp_peer_settings(&settings, p->state.entry, &ps->conf.defaults, &p->state.refusal) < 0) {
+                end_session(p);
+                return true;
+        }
+        if (p->session) {
+                bgp_thread_update_peer(p->session, &settings);
+                return true;
+        }
+        if (start_thread(ps, &p->state.refusal) < 0)
+                return false;
+        log_info("peer configured, starting BGP session", F_STR("event", "peerAdded"),
+                F_STR("name", name_of(p)));
+        p->session = bgp_thread_add_peer(ps->thread, &settings, p);
+        return true;
+}
+
+/* Finds or creates the peer for @entry. Active peers come first, so that they get the plain metric labels. */
+static struct bgp_peer *select_peer(struct bgp_peers *ps, const struct bgpconf_entry *entry)
+{
+        struct tree_node *node = tree_find(&ps->all, entry->latest->name, compare_name);
+        struct bgp_peer *p = node ? peer_at(node) : xcalloc(1, sizeof(*p));
+
+        p->is_selected = true;
+        p->state.entry = entry;
+        p->state.refusal.text[0] = '\0';
+        if (!node)
+                (void)tree_insert(&ps->all, &p->node, compare_peers); /* The name is not in the tree. */
+        bgp_peer_metrics_init(&p->metrics, ps->conf.host->reg, ps->conf.defaults.mode, &p->state);
+        for (size_t i = 0; i < ps->n_active; i++)
+                bgp_peer_metrics_distinguish(&p->metrics, &ps->active[i]->metrics, name_of(p));
+        return p;
+}
+
+static void select_ignored_peers(
+        struct bgp_peers *ps, const struct bgpconf *conf, const struct bgpconf_node *node)
+{
+        const struct inventory *inventory = view_inventory(ps->conf.host->view);
+        const struct bgpconf_entries *entries = &conf->lists[BGPCONF_PEERS];
+
+        for (size_t i = 0; i < node->n_excess; i++) {
+                struct bgp_peer *p = select_peer(ps, node->peers[node->n_peers + i]);
+
+                (void)err_set(&p->state.refusal, ERR_FULL,
+                        "the node has reached its limit of %d BGPPeers; narrow their nodeSelectors",
+                        BGPCONF_NODE_PEERS_MAX);
+                end_session(p);
+        }
+        for (size_t i = 0; i < entries->n; i++) {
+                if (entries->v[i].active)
+                        continue;
+                if (inventory_selects_own_node(inventory, &bgppeer_of(entries->v[i].latest)->node_selectors))
+                        end_session(select_peer(ps, &entries->v[i]));
+        }
+}
+
+static void remove_unselected_peers(struct bgp_peers *ps)
+{
+        for (struct tree_node *node = tree_first(&ps->all), *next; node; node = next) {
+                struct bgp_peer *p = peer_at(node);
+
+                next = tree_next(node);
+                if (p->is_selected)
+                        continue;
+                end_session(p);
+                tree_remove(&ps->all, node);
+                free(p);
+        }
+}
+
+bool bgp_peers_configure(struct bgp_peers *ps, const struct bgpconf *conf, const struct bgpconf_node *node)
+{
+        bool ok = true;
+
+        TREE_FOREACH (at, &ps->all) {
+                peer_at(at)->is_selected = false;
+                bgp_peer_metrics_fini(&peer_at(at)->metrics); /* Its labels may pass to another peer. */
+        }
+        for (ps->n_active = 0; ps->n_active < node->n_peers; ps->n_active++)
+                ps->active[ps->n_active] = select_peer(ps, node->peers[ps->n_active]);
+        select_ignored_peers(ps, conf, node);
+        remove_unselected_peers(ps);
+        for (size_t i = 0; i < ps->n_active; i++)
+                ok &= configure_session(ps, ps->active[i]);
+        TREE_FOREACH (at, &ps->all)
+                report(ps, peer_at(at));
+        if (!bgp_peers_has_sessions(ps))
+                stop_thread(ps);
+        return ok;
+}
+
+/* ---- routes ---- */
+
+static void send_route(
+        void *ctx, size_t peer, const struct ip_prefix *prefix, const struct bgp_attributes *attributes)
+{
+        const struct bgp_peers *ps = ctx;
+
+        if (ps->active[peer]->session)
+                bgp_thread_set_route(ps->active[peer]->session, prefix, attributes);
+}
+
+static void set_complete(const struct bgp_peers *ps)
+{
+        for (size_t i = 0; i < ps->n_active; i++)
+                if (ps->active[i]->session)
+                        bgp_thread_set_complete(ps->active[i]->session);
+}
+
+bool bgp_peers_send(struct bgp_peers *ps, struct bgp_prefixes *table, bool is_complete)
+{
+        const bool has_room = bgp_prefixes_flush(table, uv_now(ps->conf.host->loop), send_route, ps);
+
+        if (is_complete)
+                set_complete(ps);
+        if (ps->thread)
+                bgp_thread_commit(ps->thread);
+        return has_room;
+}
+
+/* ---- queries ---- */
+
+bool bgp_peers_has_sessions(const struct bgp_peers *ps)
+{
+        for (size_t i = 0; i < ps->n_active; i++)
+                if (ps->active[i]->session)
+                        return true;
+        return false;
+}
+
+bool bgp_peers_awaits_secret(const struct bgp_peers *ps)
+{
+        TREE_FOREACH (node, &ps->all)
+                if (peer_at(node)->state.entry->state == BGPCONF_PENDING)
+                        return true;
+        return false;
+}
+
+bool bgp_peers_is_alive(const struct bgp_peers *ps)
+{
+        return !ps->thread || bgp_thread_is_alive(ps->thread);
+}
+
+void bgp_peers_count(const struct bgp_peers *ps, struct bgp_readiness *readiness)
+{
+        readiness->n_peers = ps->all.n;
+        readiness->n_served = 0;
+        for (size_t i = 0; i < ps->n_active; i++)
+                readiness->n_served += ps->active[i]->state.session.end_of_rib_sent;
+}
+
+void bgp_peers_format_errors(const struct bgp_peers *ps, struct buf *errors)
+{
+        TREE_FOREACH (node, &ps->all) {
+                const struct bgp_peer *p = peer_at(node);
+
+                if (p->state.refusal.text[0] != '\0')
+                        bgp_config_problems_add(errors, BGPCONF_PEERS, name_of(p), p->state.refusal.text);
+        }
+}
+
+void bgp_peers_report(const struct bgp_peers *ps, struct nodereport_bgp *report, struct arena *a)
+{
+        report->sessions = arena_calloc(a, ps->all.n, sizeof(*report->sessions));
+        report->n_sessions = 0;
+        TREE_FOREACH (node, &ps->all)
+                report->sessions[report->n_sessions++] = bgp_peer_state_report(&peer_at(node)->state, a);
+}
+
+/* ---- shutdown ---- */
+
+void bgp_peers_leave(struct bgp_peers *ps, bool being_replaced)
+{
+        ps->has_left = true;
+        bgp_thread_leave(ps->thread, being_replaced);
+}
+
+void bgp_peers_close(struct bgp_peers *ps)
+{
+        stop_thread(ps);
+        ps->n_active = 0;
+        for (struct tree_node *node; (node = tree_pop_any(&ps->all)) != NULL;) {
+                bgp_peer_metrics_fini(&peer_at(node)->metrics);
+                free(peer_at(node));
+        }
+}

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements config_problems.h. */
+#include "speaker/bgp/status/config_problems.h"
+
+#include <string.h>
+
+#include "common/runtime/log.h"
+
+static bool is_new(const char *now, const char *before)
+{
+        return now && (!before || strcmp(now, before) != 0);
+}
+
+static void log_entry(const char *kind, const struct bgpconf_entry *now, const struct bgpconf_entry *before)
+{
+        const char *name = now->latest->name;
+        const bool is_fixed = before->error && !now->error;
+
+        if (is_new(now->error, before->error))
+                log_warn("a BGP object is invalid", F_STR("kind", kind), F_STR("name", name),
+                        F_STR("error", now->error),
+                        F_STR("effect", now->active ? "its last valid version applies" : "it is ignored"));
+        if (is_fixed)
+                log_info("a configuration error has been fixed", F_STR("kind", kind), F_STR("name", name));
+        if (is_new(now->warning, before->warning))
+                log_warn("a BGP object may not work as intended", F_STR("kind", kind), F_STR("name", name),
+                        F_STR("reason", now->warning));
+}
+
+void bgp_config_problems_log(const struct bgpconf *conf, const struct bgpconf *previous)
+{
+        static const struct bgpconf_entry absent;
+
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++) {
+                for (size_t i = 0; i < conf->lists[kind].n; i++) {
+                        const struct bgpconf_entry *now = &conf->lists[kind].v[i];
+                        const struct bgpconf_entry *before = bgpconf_find(previous, kind, now->latest->name);
+
+                        log_entry(bgpconf_resource(kind)->kind, now, before ? before : &absent);
+                }
+        }
+}
+
+void bgp_config_problems_add(struct buf *out, enum bgpconf_kind kind, const char *name, const char *error)
+{
+        buf_addf(out, "%s%s \"%s\": %s", out->len > 0 ? "\n" : "", bgpconf_resource(kind)->kind, name, error);
+}
+
+void bgp_config_problems_format(struct buf *out, const struct bgpconf *conf)
+{
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++) {
+                for (size_t i = 0; i < conf->lists[kind].n; i++) {
+                        const struct bgpconf_entry *e = &conf->lists[kind].v[i];
+
+                        if (!e->error)
+                                continue;
+                        bgp_config_problems_add(out, kind, e->latest->name, e->error);
+                        if (e->active)
+                                buf_adds(out, " (its last valid version applies)");
+                }
+        }
+}

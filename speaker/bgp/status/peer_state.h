@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* peer_state - what is known about one BGPPeer that selects this node. Pure: no I/O, clock or logging. */
+#include "common/api/nodereport_bgp.h"
+#include "common/bgp/config.h"
+#include "speaker/bgp/shared/status.h"
+
+struct bgp_peer_state {
+        const struct bgpconf_entry *entry;
+        struct err refusal; /* Why this node cannot use a peer that is in effect, or "". */
+        struct bgp_session_status session; /* Zeros while the peer has no session. */
+};
+
+/* Returns the version in effect, or else the latest. */
+const struct bgppeer *bgp_peer_state_spec(const struct bgp_peer_state *p);
+/* Returns the router's address, or the interface of an unnumbered peer. An invalid peer may have neither. */
+const char *bgp_peer_state_address(const struct bgp_peer_state *p, char text[static IP_TEXT_MAX]);
+/* Returns why the speaker does not try to connect, or NULL. */
+const char *bgp_peer_state_why_ignored(const struct bgp_peer_state *p);
+/* Returns the peer's part of the node report, with its texts in @a. */
+struct nodereport_session bgp_peer_state_report(const struct bgp_peer_state *p, struct arena *a);
