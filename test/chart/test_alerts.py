@@ -25,8 +25,17 @@ DAY = 86400
 Series = dict[str, str]
 
 
-def announced(target: str, ip: str = "10.0.0.1", values: str = "1x60") -> Series:
-    return {f'metallb_speaker_announced{{{target},ip="{ip}",node="n",protocol="layer2",service="default/web"}}': values}
+def announced(target: str, ip: str = "10.0.0.1", values: str = "1x60", protocol: str = "layer2") -> Series:
+    return {f'metallb_speaker_announced{{{target},ip="{ip}",node="n",protocol="{protocol}",service="default/web"}}': values}
+
+
+def session(protocol: str = "bgp", **values: str) -> Series:
+    return {f'metallb_{protocol}_{name}{{{A},peer="10.0.0.254:179"}}': samples for name, samples in values.items()}
+
+
+def prefixes(up: int, sent: str) -> Series:
+    """Returns a session that should carry three prefixes."""
+    return session(session_up=f"{up}x20", pending_prefixes_total="3x20", announced_prefixes_total=sent)
 
 
 def known(target: str, reason: str, n: int) -> Series:
@@ -113,6 +122,16 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "alone": ({**members(A, 1), **members(B, 2), **members(C, 2)}, 3, {"MetalLBSpeakerWithoutPeers"}),
     "the only one": (members(A, 1), 3, set()),
     "all together": ({**members(A, 2), **members(B, 2)}, 3, set()),
+    "BGP from every node, beside layer 2": (
+        {**known(A, "announced", 1), **announced(A), **announced(A, protocol="bgp"), **announced(B, protocol="bgp")}, 3, set()),
+    "a BGP session is down": (prefixes(0, "0x20"), 10, {"MetalLBBGPSessionDown"}),
+    "a BGP session is down for a moment": (session(session_up="1 1 0 1"), 2, set()),
+    "a BGP session flaps": (session(session_down_events="0x30 1 2 3 4x30"), 40, {"MetalLBBGPSessionFlapping"}),
+    "three resets": (session(session_down_events="0x30 1 2 3x30"), 40, set()),
+    "a route is not sent": (prefixes(1, "2x20"), 10, {"MetalLBBGPRoutesPending"}),
+    "routes are sent late": (prefixes(1, "0 1 2 3x20"), 6, set()),
+    "BFD is down": (session("bfd", session_up="0x5"), 3, {"MetalLBBFDSessionDown"}),
+    "BFD comes up": (session("bfd", session_up="0 0 1x5"), 3, set()),
     "writes fail": (writes("403", "patch", "0+1x60"), 20, {"MetalLBAPIWritesFailing"}),
     "no answer to writes": (writes("error", "update", "0+1x60"), 20, {"MetalLBAPIWritesFailing"}),
     "one write failed": (writes("500", "patch", "0 0 1x60"), 13, set()),
@@ -265,3 +284,11 @@ def test_no_alert_about_announcing_without_speakers() -> None:
     assert not [r["alert"] for r in rules if re.search("metallb_(speaker|layer2|memberlist)_", r["expr"])]
     assert {r["alert"] for r in rules} == {*FULL, "MetalLBAddressPoolExhaustionPredicted", "MetalLBStaleConfig", "MetalLBConfigNotLoaded",
                                            "MetalLBAPIWritesFailing", "MetalLBCertificateExpires"}
+
+
+@pytest.mark.parametrize("values", [
+    {**RULE, "speaker": {"bgp": {"enabled": False}}},
+    {"prometheus": {"prometheusRule": {"enabled": True} | {
+        key: {"enabled": False} for key in ("bgpSessionDown", "bgpSessionFlapping", "bgpRoutesPending", "bfdSessionDown")}}}])
+def test_bgp_alerts_can_be_turned_off(values: dict[str, Any]) -> None:
+    assert not [r["alert"] for r in group(values)[0]["rules"] if re.search("metallb_(bgp|bfd)_", r["expr"])]

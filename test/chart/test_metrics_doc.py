@@ -6,6 +6,8 @@ from __future__ import annotations
 import json
 import re
 
+import yaml
+
 from test.chart.chart import CHART, ROOT, render
 from test.lab.dashboard_svg import heading, visible_panels
 
@@ -15,8 +17,8 @@ NAME = re.compile(r'"((?:metallb|process|certwatcher|controller_runtime|workqueu
 
 def documented() -> dict[str, tuple[str, list[str]]]:
     """Returns the type and labels of each documented metric, by name."""
-    rows = re.findall(r"^\| `(\w+)` \| (counter|gauge|histogram) \|(.*?)\| (?:C S|C|S) \|", DOC.read_text(), re.M)
-    return {name: (kind, re.findall(r"`(\w+)`", labels)) for name, kind, labels in rows}
+    rows = re.findall(r"^\| (`.*?`) \| (counter|gauge|histogram) \|", DOC.read_text(), re.M)
+    return {name: (kind, re.findall(r"\w+", labels)) for cell, kind in rows for name, labels in re.findall(r"`(\w+)(\{.*?\})?`", cell)}
 
 
 def test_every_metric_is_documented() -> None:
@@ -30,6 +32,17 @@ def test_every_alert_is_documented() -> None:
     rules = render({"prometheus": {"prometheusRule": {"enabled": True}}}).get("PrometheusRule")["spec"]["groups"][0]["rules"]
     rows = re.findall(r"^\| `(MetalLB\w+)` \| `\w+` \| (\w+) \| (\w*)", DOC.read_text(), re.M)
     assert {a: (s, w) for a, s, w in rows} == {r["alert"]: (r["labels"]["severity"], r.get("for", "")) for r in rules}
+
+
+def test_every_bgp_alert_has_a_runbook_entry() -> None:
+    text = DOC.read_text()
+    assert re.findall(r"^### (MetalLB\w+)", text, re.M) == re.findall(r"^\| `(MetalLB(?:BGP|BFD)\w+)`", text, re.M) != []
+
+
+def test_values_for_kube_prometheus_stack_label_what_it_selects() -> None:
+    found = render(yaml.safe_load(re.findall(r"```yaml\n(.*?)```", DOC.read_text(), re.S)[0]))
+    selected = found.of("ServiceMonitor") + found.of("PrometheusRule")
+    assert [o["metadata"]["labels"]["release"] for o in selected] == ["kube-prometheus-stack"] * 3
 
 
 def test_picture_matches_the_dashboard() -> None:

@@ -457,6 +457,8 @@ def test_alerts() -> None:
         "MetalLBAddressNotAnnounced": "warning", "MetalLBAddressTwoMACs": "critical", "MetalLBAddressConflict": "critical",
         "MetalLBAddressAnsweredWrong": "critical",
         "MetalLBTakeoversFrequent": "warning", "MetalLBSpeakerWithoutPeers": "warning",
+        "MetalLBBGPSessionDown": "critical", "MetalLBBGPSessionFlapping": "warning", "MetalLBBGPRoutesPending": "warning",
+        "MetalLBBFDSessionDown": "warning",
         "MetalLBAPIWritesFailing": "warning", "MetalLBCertificateExpires": "warning", "Mine": None}
     assert 'pool!~"lab-.*"' in rules["MetalLBAddressPoolExhausted"]["expr"]
     assert "{{ $labels.pool }}" in rules["MetalLBAddressPoolExhausted"]["annotations"]["summary"]

@@ -7,6 +7,7 @@
 {{- /* A job is named after the Service, or after the label app.kubernetes.io/name. */}}
 {{- $job := printf "job=~%q" (printf "%s.*|%s" $full (include "metallb.name" .)) }}
 {{- $speakers := .Values.speaker.enabled }}
+{{- $bgp := and $speakers (include "metallb.bgp" .) }}
 {{- $total := "max by (pool) (metallb_allocator_addresses_total)" }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -27,7 +28,7 @@ spec:
         - alert: MetalLBStaleConfig
           annotations:
             summary: {{ `'{{ $labels.container }} of {{ $labels.pod }} does not use the stored configuration'` }}
-            description: {{ `'A pool or advertisement is invalid. Run kubectl get configurationstates -A to see the error. ({{ $labels.job }})'` }}
+            description: {{ `'A pool, advertisement or BGP object is invalid. Run kubectl get configurationstates -A to see the error. ({{ $labels.job }})'` }}
           expr: metallb_k8s_client_config_stale_bool{ {{- $job -}} } == 1
           for: 1m
           {{- with $rule.staleConfig.labels }}
@@ -78,6 +79,16 @@ spec:
         {{- end }}
         {{- end }}
         {{- end }}
+        {{- if and $bgp (dig "bgpSessionDown" "enabled" true $rule) }}
+        - alert: MetalLBBGPSessionDown
+          annotations:
+            summary: {{ `'The BGP session of {{ $labels.pod }} with {{ $labels.peer }} is down'` }}
+            description: {{ `'This node cannot announce routes to the router. Run kubectl metallb bgp to see the last error.'` }}
+          expr: metallb_bgp_session_up{ {{- $job -}} } == 0
+          for: 1m
+          labels:
+            {{- dig "bgpSessionDown" "labels" (dict "severity" "critical") $rule | toYaml | nindent 12 }}
+        {{- end }}
         {{- /* MetalLB does not have the alerts below. Reused values lack their keys, so they are read with dig. */}}
         {{- $rising := printf "max by (pool) (metallb_allocator_addresses_in_use_total{pool!~%q})" (dig "addressPoolExhaustionPredicted" "excludePools" "" $rule | toString) }}
         {{- if dig "addressPoolExhaustionPredicted" "enabled" true $rule }}
@@ -114,7 +125,7 @@ spec:
           annotations:
             summary: {{ `'More than one node announces {{ $labels.ip }}'` }}
             description: {{ `'{{ $value }} speakers announce {{ $labels.ip }} of {{ $labels.service }}. Check that the nodes can reach each other on the LAN and on port 7946 (TCP and UDP).'` }}
-          expr: count by (service, ip) (metallb_speaker_announced{ {{- $job -}} }) > 1
+          expr: count by (service, ip) (metallb_speaker_announced{ {{- $job }},protocol="layer2"}) > 1
           for: 1m
           labels:
             {{- dig "addressTwoMACs" "labels" (dict "severity" "critical") $rule | toYaml | nindent 12 }}
@@ -163,6 +174,37 @@ spec:
           for: 2m
           labels:
             {{- dig "speakerWithoutPeers" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
+        {{- end }}
+        {{- if and $bgp (dig "bgpSessionFlapping" "enabled" true $rule) }}
+        - alert: MetalLBBGPSessionFlapping
+          annotations:
+            summary: {{ `'The BGP session of {{ $labels.pod }} with {{ $labels.peer }} keeps going down'` }}
+            description: {{ `'Each reset can break connections. Run kubectl metallb bgp to see the last error. If a timer expires, increase holdTime or the intervals of the BFDProfile.'` }}
+          expr: increase(metallb_bgp_session_down_events{ {{- $job -}} }[30m]) >= 4
+          labels:
+            {{- dig "bgpSessionFlapping" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
+        {{- end }}
+        {{- if and $bgp (dig "bgpRoutesPending" "enabled" true $rule) }}
+        - alert: MetalLBBGPRoutesPending
+          annotations:
+            summary: {{ `'The BGP session of {{ $labels.pod }} with {{ $labels.peer }} lacks {{ $value }} routes'` }}
+            description: {{ `'The session is established, but the speaker cannot send these routes. Run kubectl metallb bgp, and check that the router accepts their IP family.'` }}
+          expr: >-
+            metallb_bgp_pending_prefixes_total{ {{- $job -}} } - metallb_bgp_announced_prefixes_total > 0
+            and metallb_bgp_session_up == 1
+          for: 5m
+          labels:
+            {{- dig "bgpRoutesPending" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
+        {{- end }}
+        {{- if and $bgp (dig "bfdSessionDown" "enabled" true $rule) }}
+        - alert: MetalLBBFDSessionDown
+          annotations:
+            summary: {{ `'The BFD session of {{ $labels.pod }} with {{ $labels.peer }} is down'` }}
+            description: {{ `'The router notices a failure of this node only after the BGP hold time. Enable BFD on the router, and open UDP port 3784 (4784 for multihop).'` }}
+          expr: metallb_bfd_session_up{ {{- $job -}} } == 0
+          for: 2m
+          labels:
+            {{- dig "bfdSessionDown" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
         {{- end }}
         {{- if dig "apiWritesFailing" "enabled" true $rule }}
         - alert: MetalLBAPIWritesFailing

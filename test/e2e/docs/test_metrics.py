@@ -18,12 +18,13 @@ import pytest
 from test.chart.chart import CHART, Objects, render
 from test.chart.test_metrics_doc import documented
 from test.chart.test_users import cluster
-from test.lab import network
+from test.lab import bgp, network
 from test.lab.frames import RawSocket, arp
 from test.lab.lab import Lab, tool
 from test.lab.process import NotYet
 from test.lab.programs import Program
 from test.lab.prometheus import Prometheus, curl, endpoints, scrape_config, token
+from test.lab.routers import Router, new_router
 
 NAMESPACE = "metallb-system"
 PROMETHEUS_ACCOUNT = {"serviceAccount": "prometheus", "namespace": "monitoring"}
@@ -41,6 +42,7 @@ CONTROLLER = {**SHARED_METRICS, **{f"metallb_allocator_{n}_total": (GAUGE, ["poo
     "ipv6_addresses_in_use", "services_allocated")}}
 SPEAKER = {**SHARED_METRICS, "metallb_speaker_announced": (GAUGE, ["ip", "node", "protocol", "service"]),
            **{f"metallb_layer2_{n}": (COUNTER, ["ip"]) for n in ("requests_received", "responses_sent", "gratuitous_sent")}}
+BGP_METRIC = re.compile(r"(metallb|frrk8s)_(bgp|bfd)_")  # these follow the names of upstream's FRR exporter
 PROCESS = {"process_cpu_seconds_total", "process_open_fds", "process_max_fds", "process_resident_memory_bytes",
            "process_virtual_memory_bytes", "process_start_time_seconds"}
 
@@ -143,15 +145,35 @@ def web(monitored: MonitoredLab) -> Iterator[str]:
     monitored.lab.remove("ipaddresspools", "pool")
 
 
+@pytest.fixture(scope="module")
+def shared_router(monitored: MonitoredLab) -> Router:
+    return new_router(monitored.lab, "bird")
+
+
+@pytest.fixture
+def router(monitored: MonitoredLab, shared_router: Router) -> Iterator[Router]:
+    """A router with BGP and BFD sessions to both nodes, and no routes."""
+    shared_router.configure(bfd=True)
+    bgp.create(monitored.lab, "BFDProfile", "default")
+    bgp.peer(monitored.lab, shared_router, bfdProfile="default")
+    monitored.prometheus.wait_value("sum(metallb_bgp_session_up) + sum(metallb_bfd_session_up)", 4)
+    yield shared_router
+    bgp.delete_all(monitored.lab)
+    shared_router.kill()
+    monitored.prometheus.wait_value("count(metallb_bgp_session_up) or vector(0)", 0)
+
+
 def labels_of(page: str, name: str) -> list[list[str]]:
     """Returns the label names of each sample of a metric, without the `le` of histograms."""
     return [[label for label in re.findall(r'[{,](\w+)="', line) if label != "le"] for line in page.split("\n")
             if re.match(name + r"(_bucket|_sum|_count)?[{ ]", line)]
 
 
+@pytest.mark.usefixtures("router")
 def test_names_types_and_labels(monitored: MonitoredLab, web: str) -> None:
     monitored.lab.client.wait_owner(web)
     known = documented()
+    known |= {name.replace("metallb", "frrk8s"): definition for name, definition in known.items() if BGP_METRIC.match(name)}
     pages = {p.name: monitored.page(p) for p in monitored.lab.programs()}
     for name, page in pages.items():
         upstream_metrics = CONTROLLER if "controller" in name else SPEAKER
@@ -163,7 +185,7 @@ def test_names_types_and_labels(monitored: MonitoredLab, web: str) -> None:
             assert known[metric][0] == kind and all(found == known[metric][1] for found in labels_of(page, metric)), metric
         assert all(known[metric] == definition for metric, definition in upstream_metrics.items())
         r = subprocess.run([tool("promtool"), "check", "metrics"], input=page, capture_output=True, text=True)
-        complaints = [line for line in (r.stdout + r.stderr).split("\n") if line]
+        complaints = [line for line in (r.stdout + r.stderr).split("\n") if line and not BGP_METRIC.match(line)]
         assert all(line.split()[0] in {**CONTROLLER, **SPEAKER} for line in complaints), complaints
     together = "\n".join(pages.values())
     for metric, (kind, labels) in {**CONTROLLER, **SPEAKER}.items():
@@ -220,6 +242,27 @@ def test_alerts_fire_and_resolve(monitored: MonitoredLab) -> None:
     lab.wait_for("the alerts end", lambda: (f := p.firing()) <= {"MetalLBAddressConflict"} or NotYet(f), 30)
 
 
+def test_bgp_alerts_fire_and_resolve(monitored: MonitoredLab, router: Router) -> None:
+    p, lab = monitored.prometheus, monitored.lab
+    lab.pool("routed", "10.33.1.0/24", "fd00:10:33::/120")
+    bgp.advertisement(lab)
+    bgp.dual_stack_service(lab, "routed", lab.web)
+    bgp.patch(lab, "BGPPeer", router.name, dualStackAddressFamily=True)
+    p.wait_value("sum(metallb_bgp_announced_prefixes_total)", 4)
+    router.kill()
+    p.wait_firing("MetalLBBGPSessionDown")
+    p.wait_firing("MetalLBBFDSessionDown")
+    router.configure(bfd=True, families=(4,))
+    p.wait_firing("MetalLBBGPRoutesPending")
+    for _ in range(3):
+        router.configure(bfd=True)
+        router.wait_established()
+    lab.wait_for("only the resets are left",
+                 lambda: (f := p.firing() - {"MetalLBAddressConflict"}) == {"MetalLBBGPSessionFlapping"} or NotYet(f), 30)
+    lab.delete_service("routed")
+    lab.remove("ipaddresspools", "routed")
+
+
 def test_alert_fires_when_speakers_cannot_reach_each_other(monitored: MonitoredLab) -> None:
     monitored.prometheus.wait_value('sum(metallb_memberlist_members{state="alive"})', 4)
     node = monitored.lab.nodes[0]
@@ -232,6 +275,7 @@ def test_alert_fires_when_speakers_cannot_reach_each_other(monitored: MonitoredL
     monitored.lab.wait_for("the speakers reconnect", lambda: "MetalLBSpeakerWithoutPeers" not in monitored.prometheus.firing(), 40)
 
 
+@pytest.mark.usefixtures("router")
 def test_every_query_of_the_dashboard_finds_data(monitored: MonitoredLab, web: str) -> None:
     monitored.lab.client.wait_owner(web)
     monitored.prometheus.wait_value("count(metallb_speaker_announced)", 1)
@@ -382,6 +426,7 @@ def test_metrics_server_survives_idle_and_slow_clients(monitored: MonitoredLab, 
     assert "metallb_http_dropped_total{reason=\"evicted\"}" in monitored.page(program)
 
 
+@pytest.mark.usefixtures("router")
 def test_every_documented_metric_is_exported(monitored: MonitoredLab, web: str) -> None:
     """Triggers the metrics that appear only after an event: a pending Service, a withdrawn IP, a self-test, and a start without the API
     server."""
