@@ -126,6 +126,8 @@ static void detach_bfd(struct bgp_neighbor *n, enum bgp_stop why)
                 return;
         if (why == BGP_STOP_REPLACED)
                 bfd_client_hand_over(n->bfd);
+        else
+                bfd_client_abandon(n->bfd);
 }
 
 /* ---- router discovery ---- */
