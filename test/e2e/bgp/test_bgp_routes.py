@@ -100,11 +100,11 @@ def test_pools_by_name_and_label(lab: Lab, peers: list[Router]) -> None:
 
 
 def test_selectors_follow_labels(lab: Lab, peers: list[Router]) -> None:
-    lab.after_test.append(lambda: label(lab, lab.nodes[2].path, {"tier": None}))
+    lab.after_test.append(lambda: label(lab, lab.nodes[2].path(), {"tier": None}))
     public, private = service(lab, "public", labels=PUBLIC), service(lab, "private")
     bgp.advertisement(lab, serviceSelectors=[{"matchLabels": PUBLIC}], nodeSelectors=[*bgp.on_nodes("node1"), {"matchLabels": PUBLIC}])
     wait_nodes(peers, public, 1)
-    label(lab, lab.nodes[2].path, PUBLIC)
+    label(lab, lab.nodes[2].path(), PUBLIC)
     wait_nodes(peers, public, 1, 3)
     assert not any(r.paths(private) for r in peers)
     label(lab, "/api/v1/namespaces/default/services/private", PUBLIC)
@@ -166,9 +166,9 @@ def test_united_communities_may_exceed_255_bytes(lab: Lab, peers: list[Router]) 
 
 def test_node_state_withdraws_routes(lab: Lab, peers: list[Router]) -> None:
     def set_state(on: bool) -> None:
-        lab.api.patch(lab.nodes[2].path, {"spec": {"unschedulable": on}})
-        label(lab, lab.nodes[0].path, {EXCLUDE: "" if on else None})
-        lab.api.patch(lab.nodes[1].path + "/status", {"status": {"conditions": [{"type": "NetworkUnavailable", "status": str(on)}]}},
+        lab.api.patch(lab.nodes[2].path(), {"spec": {"unschedulable": on}})
+        label(lab, lab.nodes[0].path(), {EXCLUDE: "" if on else None})
+        lab.api.patch(lab.nodes[1].path() + "/status", {"status": {"conditions": [{"type": "NetworkUnavailable", "status": str(on)}]}},
                       "application/strategic-merge-patch+json")
 
     lab.after_test.append(lambda: set_state(False))
