@@ -6,8 +6,6 @@
 
 #include "common/base/err.h"
 
-#define FRR_LOCAL_PREF 100
-
 static const char *const names[] = {
         [BGP_MODE_NATIVE] = "native", [BGP_MODE_FRR] = "frr", [BGP_MODE_FRR_K8S] = "frr-k8s"
 };
@@ -28,20 +26,4 @@ const char *bgp_mode_name(enum bgp_mode mode)
 {
         assert(mode < ARRAY_LEN(names));
         return names[mode];
-}
-
-uint32_t bgp_mode_local_pref(enum bgp_mode mode, uint32_t configured)
-{
-        if (mode == BGP_MODE_NATIVE)
-                return configured;
-        return configured != 0 ? configured : FRR_LOCAL_PREF;
-}
-
-uint8_t bgp_mode_ttl(enum bgp_mode mode, bool is_internal, bool multihop)
-{
-        if (multihop)
-                return UINT8_MAX;
-        if (mode == BGP_MODE_NATIVE)
-                return 0;
-        return is_internal ? UINT8_MAX : 1;
 }

@@ -489,26 +489,20 @@ TEST(node_keeps_its_oldest_peers)
 
 static const struct {
         const char *text, *name;
-        unsigned local_pref, external_ttl, internal_ttl;
 } modes[] = {
-        { NULL, "native", 0, 0, 0 },
-        { "", "native", 0, 0, 0 },
-        { "frr", "frr", 100, 1, 255 },
-        { "frr-k8s", "frr-k8s", 100, 1, 255 },
+        { NULL, "native" },
+        { "", "native" },
+        { "frr", "frr" },
+        { "frr-k8s", "frr-k8s" },
 };
 
-TEST(mode_has_its_defaults, .rows = ARRAY_LEN(modes))
+TEST(mode_is_parsed, .rows = ARRAY_LEN(modes))
 {
         enum bgp_mode mode;
 
         ck_assert_int_eq(bgp_mode_parse(&mode, "bird"), ERR_MALFORMED);
         ck_assert_int_eq(bgp_mode_parse(&mode, modes[_i].text), 0);
         ck_assert_str_eq(bgp_mode_name(mode), modes[_i].name);
-        ck_assert_uint_eq(bgp_mode_local_pref(mode, 0), modes[_i].local_pref);
-        ck_assert_uint_eq(bgp_mode_local_pref(mode, 7), 7);
-        ck_assert_uint_eq(bgp_mode_ttl(mode, false, false), modes[_i].external_ttl);
-        ck_assert_uint_eq(bgp_mode_ttl(mode, true, false), modes[_i].internal_ttl);
-        ck_assert_uint_eq(bgp_mode_ttl(mode, false, true), 255);
 }
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);
