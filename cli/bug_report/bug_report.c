@@ -207,7 +207,7 @@ static bool is_component(const struct pod *p)
 static bool is_wanted_event(const struct snapshot *s, const struct event *e)
 {
         static const enum snapshot_kind kinds[] = { SNAP_SERVICE, SNAP_POD, SNAP_WORKLOAD, SNAP_POOL,
-                SNAP_L2ADV };
+                SNAP_L2ADV, SNAP_BGPPEER, SNAP_BGPADV, SNAP_COMMUNITY, SNAP_BFDPROFILE };
 
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
                 if (strcmp(e->involved_kind, snapshot_types[kinds[i]].api->kind) == 0)
@@ -337,11 +337,14 @@ static int request_list(
 
 static void note_failed_list(struct bug_report *b, enum snapshot_kind kind, const char *part, int code)
 {
+        /* Older API servers have no ServiceCIDRs, and layer 2 needs none of the BGP kinds. */
+        bool is_optional = kind == SNAP_CIDR || snapshot_kind_is_bgp(kind);
+
         if (code == ERR_TOO_BIG)
                 add_note(b, &b->missing, part, "the list was cut at its size limit", false);
         else if (code != ERR_MISSING)
                 add_note(b, &b->missing, part, b->error.text, code == ERR_DENIED);
-        else if (kind != SNAP_CIDR) /* Older API servers have no ServiceCIDRs. */
+        else if (!is_optional)
                 add_note(b, &b->missing, part, "the API server does not serve this resource", false);
 }
 
@@ -363,6 +366,25 @@ static void collect_list(struct bug_report *b, const struct bug_report_list *l)
         /* Sealing frees duplicates, so the Pods, which b->pods points to, are sealed only after the logs. */
         if (l->kind != SNAP_POD)
                 snapshot_seal(&b->kept);
+}
+
+static void collect_bgp_objects(struct bug_report *b)
+{
+        const struct bug_report_list details[] = {
+                { SNAP_COMMUNITY, .ns = b->kept.ns },
+                { SNAP_BFDPROFILE, .ns = b->kept.ns },
+                { SNAP_BGPSTATUS, .ns = b->kept.ns },
+                { .kind = SNAP_FRRCONFIG },
+                { SNAP_BGP_EXTRAS, .ns = b->kept.ns, .selector = "metadata.name=" SNAPSHOT_BGP_EXTRAS,
+                        .file = "configmap-" SNAPSHOT_BGP_EXTRAS },
+        };
+
+        collect_list(b, &(struct bug_report_list){ SNAP_BGPPEER, .ns = b->kept.ns });
+        collect_list(b, &(struct bug_report_list){ SNAP_BGPADV, .ns = b->kept.ns });
+        if (!snapshot_uses_bgp(&b->kept))
+                return;
+        for (size_t i = 0; i < ARRAY_LEN(details); i++)
+                collect_list(b, &details[i]);
 }
 
 static void collect_objects(struct bug_report *b)
@@ -389,6 +411,7 @@ static void collect_objects(struct bug_report *b)
         for (size_t i = 0; i < ARRAY_LEN(own); i++)
                 collect_list(b, &own[i]);
         namespace_set(&b->kept, b->conf->install_ns ? b->conf->install_ns : namespace_detect(&b->kept));
+        collect_bgp_objects(b);
         for (size_t i = 0; i < ARRAY_LEN(others); i++)
                 collect_list(b, &others[i]);
 }

@@ -8,7 +8,7 @@
  *   node-reports/NODE.json      the report of each speaker
  *   logs/POD[.previous].log     the end of the log of the controller or speaker container
  *
- * Secrets and BGPPeers, which can contain a password, are never requested. */
+ * Secrets are never requested, and redact.h removes the passwords of other objects. */
 #include "cli/commands/commands.h"
 #include "common/kube/config/conf.h"
 

@@ -198,6 +198,17 @@ static void redact_configmap(cJSON *json)
         }
 }
 
+/* Keeps only whether the member @key is set, because that affects the diagnosis. */
+static void redact_member(cJSON *object, const char *key)
+{
+        const char *text = json_str_at(object, key, "");
+
+        if (text[strspn(text, " \t\r\n")] == '\0')
+                cJSON_DeleteItemFromObjectCaseSensitive(object, key);
+        else
+                redact_string(member(object, key), 0);
+}
+
 void redact_object(cJSON *json, enum snapshot_kind kind)
 {
         cJSON *template = member(member(json, "spec"), "template"), *hook;
@@ -217,6 +228,17 @@ void redact_object(cJSON *json, enum snapshot_kind kind)
         case SNAP_WEBHOOK: /* A URL can contain a token. */
                 cJSON_ArrayForEach (hook, member(json, "webhooks"))
                         keep_only(member(hook, "clientConfig"), "service caBundle");
+                break;
+        case SNAP_BGPPEER:
+                keep_only(member(member(json, "metadata"), "annotations"), "");
+                redact_member(member(json, "spec"), "password");
+                break;
+        /* Raw FRR configuration can contain a password anywhere. */
+        case SNAP_FRRCONFIG: keep_only(json, "apiVersion kind metadata"); break;
+        case SNAP_BGP_EXTRAS:
+                keep_only(json, "apiVersion kind metadata data");
+                keep_only(member(json, "data"), "extras");
+                redact_member(member(json, "data"), "extras");
                 break;
         default: break;
         }

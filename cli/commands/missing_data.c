@@ -13,6 +13,16 @@ static bool any_service_has_ip(const struct snapshot *s)
         return false;
 }
 
+/* Users of layer 2 alone need no permissions for the BGP kinds. */
+static bool matters(const struct snapshot *s, enum snapshot_kind kind)
+{
+        bool lacks_layer2 = snapshot_knows(s, SNAP_L2ADV) && s->lists[SNAP_L2ADV].n == 0;
+
+        if (snapshot_kind_is_bgp(kind))
+                return snapshot_uses_bgp(s) || lacks_layer2;
+        return kind != SNAP_L2STATUS || !snapshot_uses_only_bgp(s);
+}
+
 static const char *note_about_list(
         struct arena *a, const struct snapshot *s, unsigned kinds, enum snapshot_kind kind)
 {
@@ -36,7 +46,7 @@ const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, uns
 {
         assert(i < CLI_N_MISSING_DATA_NOTES);
         if (i < SNAP_KINDS)
-                return note_about_list(a, s, kinds, i);
+                return matters(s, i) ? note_about_list(a, s, kinds, i) : NULL;
         if (i == SNAP_KINDS && s->n_undecodable > 0)
                 return bounded_printf(
                         a, "%zu objects could not be decoded and are ignored", s->n_undecodable);

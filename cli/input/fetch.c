@@ -2,9 +2,10 @@
 /* Reads one snapshot from the API server. The requests are sent in rounds, and the requests of one round run
  * concurrently over one connection. The target Service is the one given to `why`. The rounds fetch:
  * - the target Service in fetch_conf.service_preferred_ns, if that is set;
- * - the lists of all requested kinds except Pods;
+ * - the lists of all requested kinds except LATE_KINDS;
  * - all other Services, if the target allows sharing or lacks an IP that it requested;
  * - Pods, once the install namespace is known, and all EndpointSlices if the target shares an IP;
+ * - ServiceBGPStatuses and the ConfigMap bgpextras;
  * - the field manager (metadata.managedFields) that wrote the status of the target, or of the Services with
  *   the IP given to `who`, if they have an IP but are not announced;
  * - for `check`, the probes: SubjectAccessReviews, and a dry run that tests the admission webhook.
@@ -31,6 +32,11 @@
 /* Maximum number of Services on one shared IP whose field manager is fetched. */
 #define STATUS_MANAGERS_MAX 8
 #define OBJECT_MAX          (2u << 20) /* Maximum size of one object's JSON, in bytes. */
+/* The kinds whose requests depend on the other lists. */
+#define LATE_KINDS (1u << SNAP_POD | 1u << SNAP_BGPSTATUS | 1u << SNAP_BGP_EXTRAS)
+/* There is a ServiceBGPStatus for each Service and node. If there may be more than this, listing them would take
+ * longer than everything else, and the diagnosis relies on the configuration and the sessions alone. */
+#define BGP_STATUSES_MAX 20000
 
 struct fetch_state;
 
@@ -200,7 +206,7 @@ static void add_query(struct buf *b, const char *text, const char *value)
 }
 
 /* Starts listing @kind in @ns, or in all namespaces if @ns is NULL. The configuration and Services are read
- * consistently. The large derived lists (EndpointSlices, ServiceL2Statuses, Events) come from the API
+ * consistently. The large derived lists (EndpointSlices, status objects, Events) come from the API
  * server's cache (resourceVersion=0) and may be slightly stale, because a consistent read of ten thousand
  * custom resources takes the server seconds. */
 static int request_list(struct fetch_state *f, enum snapshot_kind kind, const char *ns, bool narrowed)
@@ -208,13 +214,14 @@ static int request_list(struct fetch_state *f, enum snapshot_kind kind, const ch
         const struct resource_type *t = snapshot_types[kind].api;
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct fetch_list *list = &f->lists[kind];
+        bool is_status = kind == SNAP_L2STATUS || kind == SNAP_BGPSTATUS;
 
         assert(!list->stream); /* At most one request per kind is in flight. */
         *list = (struct fetch_list){ .fetch = f, .kind = kind, .narrowed = narrowed };
         kube_resource_path(&b, t, ns, NULL, NULL);
         if (kind == SNAP_SERVICE && ns && f->conf->service_name)
                 add_query(&b, "fieldSelector=metadata.name%3D", f->conf->service_name);
-        if (kind == SNAP_ENDPOINTSLICE || kind == SNAP_L2STATUS || kind == SNAP_EVENT)
+        if (kind == SNAP_ENDPOINTSLICE || is_status || kind == SNAP_EVENT)
                 add_query(&b, "resourceVersion=0", "");
         if (kind == SNAP_EVENT && !f->conf->service_name)
                 add_query(&b, "fieldSelector=involvedObject.kind%3DService", "");
@@ -223,7 +230,7 @@ static int request_list(struct fetch_state *f, enum snapshot_kind kind, const ch
                         f->conf->service_name);
         if (kind == SNAP_ENDPOINTSLICE && ns)
                 add_query(&b, "labelSelector=kubernetes.io%2Fservice-name%3D", f->conf->service_name);
-        if (kind == SNAP_L2STATUS && f->conf->service_name) {
+        if (is_status && f->conf->service_name) {
                 add_query(&b, "labelSelector=metallb.io%2Fservice-name%3D", f->conf->service_name);
                 buf_adds(&b, ",metallb.io%2Fservice-namespace%3D");
                 buf_add_url(&b, f->service_ns);
@@ -506,7 +513,7 @@ static int round_lists(struct fetch_state *f)
         if (f->conf->service_preferred_ns && f->snap->lists[SNAP_SERVICE].n > 0)
                 f->service_ns = f->conf->service_preferred_ns;
         for (size_t k = 0; k < SNAP_KINDS && r == 0; k++)
-                if ((f->conf->kinds & (1u << k)) && k != SNAP_POD)
+                if (f->conf->kinds & ~LATE_KINDS & (1u << k))
                         r = request_list(f, k, list_namespace(f, k), false);
         if (r == 0 && (f->conf->kinds & (1u << SNAP_WORKLOAD)))
                 r = request_deployments(f);
@@ -530,6 +537,39 @@ static int round_pods_and_endpoints(struct fetch_state *f)
         if (r == 0 && (f->conf->kinds & (1u << SNAP_POD)))
                 r = request_list(f, SNAP_POD, f->snap->ns, false);
         return r;
+}
+
+static bool needs_bgp_statuses(const struct fetch_state *f)
+{
+        uint64_t n_services = 0;
+
+        if (!(f->conf->kinds & (1u << SNAP_BGPSTATUS)))
+                return false;
+        if (!snapshot_uses_bgp(f->snap))
+                return false;
+        if (f->conf->service_name)
+                return true;
+        SNAPSHOT_FOREACH(o, f->snap, SNAP_SERVICE)
+        n_services += service_of(o)->n_ingress > 0;
+        return n_services * f->snap->lists[SNAP_NODE].n <= BGP_STATUSES_MAX;
+}
+
+static int round_bgp_statuses(struct fetch_state *f)
+{
+        return needs_bgp_statuses(f) ? request_list(f, SNAP_BGPSTATUS, f->snap->ns, false) : 0;
+}
+
+static int round_bgp_extras(struct fetch_state *f)
+{
+        struct fetch_list *list = &f->lists[SNAP_BGP_EXTRAS];
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+
+        if (!(f->conf->kinds & (1u << SNAP_BGP_EXTRAS)))
+                return 0;
+        *list = (struct fetch_list){ .fetch = f, .kind = SNAP_BGP_EXTRAS };
+        kube_resource_path(&b, &resource_config_maps, f->snap->ns, NULL, NULL);
+        add_query(&b, "fieldSelector=metadata.name%3D", SNAPSHOT_BGP_EXTRAS);
+        return send_list_request(f, list, buf_str(&b));
 }
 
 /* Sends the probes of `check`. This round is last because it needs the ServiceAccounts from the Pod and
@@ -560,7 +600,8 @@ static int round_probes(struct fetch_state *f)
 static void advance(struct fetch_state *f)
 {
         static int (*const rounds[])(struct fetch_state * f) = { round_preferred_namespace, round_lists,
-                round_other_services, round_pods_and_endpoints, round_status_managers, round_probes };
+                round_other_services, round_pods_and_endpoints, round_bgp_statuses, round_bgp_extras,
+                round_status_managers, round_probes };
         int r = 0;
 
         while (r == 0 && f->n_in_flight == 0 && f->next_round < ARRAY_LEN(rounds) && !f->closing)

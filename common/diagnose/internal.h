@@ -29,6 +29,7 @@ void model_mark_spread_nodes(struct model *m);
 /* ---- snapshot_summary.c ---- */
 
 /* Each of these decodes one object into a struct snapshot_summary. */
+int snapshot_decode_bgp_extras(struct object **ret, const cJSON *json) MUST_CHECK;
 int snapshot_decode_cidr(struct object **ret, const cJSON *json) MUST_CHECK;
 int snapshot_decode_webhook(struct object **ret, const cJSON *json) MUST_CHECK;
 int snapshot_decode_configmap(struct object **ret, const cJSON *json) MUST_CHECK;

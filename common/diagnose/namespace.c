@@ -75,7 +75,10 @@ void namespace_set(struct snapshot *s, const char *ns)
 
 static bool should_keep(const struct snapshot *s, enum snapshot_kind kind, const struct object *o)
 {
-        return (!snapshot_types[kind].is_metallb && kind != SNAP_POD) || strcmp(o->ns, s->ns) == 0;
+        bool is_of_installation =
+                snapshot_types[kind].is_metallb || kind == SNAP_POD || kind == SNAP_BGP_EXTRAS;
+
+        return !is_of_installation || strcmp(o->ns, s->ns) == 0;
 }
 
 void namespace_filter(struct snapshot *s)

@@ -5,6 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/bfdprofile.h"
+#include "common/api/bgpadv.h"
+#include "common/api/bgppeer.h"
+#include "common/api/bgpstatus.h"
+#include "common/api/community.h"
 #include "common/api/endpointslice.h"
 #include "common/api/event.h"
 #include "common/api/l2adv.h"
@@ -48,6 +53,13 @@ const struct snapshot_type snapshot_types[SNAP_KINDS] = {
         [SNAP_CONFIGMAP] = { &resource_config_maps, snapshot_decode_configmap, false },
         [SNAP_WORKLOAD] = { &resource_daemon_sets, snapshot_decode_workload, false },
         [SNAP_CIDR] = { &resource_service_cidrs, snapshot_decode_cidr, false },
+        [SNAP_COMMUNITY] = { &resource_communities, community_decode, true },
+        [SNAP_BFDPROFILE] = { &resource_bfd_profiles, bfdprofile_decode, true },
+        [SNAP_BGPADV] = { &resource_bgp_advs, bgpadv_decode, true },
+        [SNAP_BGPPEER] = { &resource_bgp_peers, bgppeer_decode_with_password, true },
+        [SNAP_BGPSTATUS] = { &resource_bgp_statuses, bgpstatus_decode_brief, true },
+        [SNAP_FRRCONFIG] = { &resource_frr_configs, metadata_decode, false },
+        [SNAP_BGP_EXTRAS] = { &resource_config_maps, snapshot_decode_bgp_extras, false },
         /* Decoded from the same objects as SNAP_SERVICE. */
         [SNAP_STATUS_MANAGER] = { &resource_services, snapshot_decode_status_manager, false },
 };
@@ -136,6 +148,15 @@ static enum snapshot_kind kind_of(const cJSON *json, const char *suffix)
         return SNAP_KINDS;
 }
 
+static enum snapshot_kind kind_of_object(const cJSON *json)
+{
+        enum snapshot_kind kind = kind_of(json, "");
+        bool is_bgp_extras = kind == SNAP_CONFIGMAP &&
+                strcmp(json_str_at(json, "metadata.name", ""), SNAPSHOT_BGP_EXTRAS) == 0;
+
+        return is_bgp_extras ? SNAP_BGP_EXTRAS : kind;
+}
+
 /* Marks the kind of a typed List as known. An empty "ServiceList", for example, means that there are no
  * Services. */
 static void mark_list_known(struct snapshot *s, const cJSON *json)
@@ -164,7 +185,7 @@ int snapshot_add_json(struct snapshot *s, const cJSON *json, struct err *e)
                 }
                 return 0;
         }
-        kind = kind_of(json, "");
+        kind = kind_of_object(json);
         if (kind == SNAP_KINDS) {
                 s->n_other_kinds++;
                 return 0;

@@ -23,9 +23,23 @@ enum snapshot_kind {
         SNAP_CONFIGMAP, /* ConfigMaps in kube-system, as struct snapshot_summary. */
         SNAP_WORKLOAD, /* Deployments and DaemonSets, as struct snapshot_summary. */
         SNAP_CIDR, /* ServiceCIDRs (newer API servers only), as struct snapshot_summary. */
+        SNAP_COMMUNITY,
+        SNAP_BFDPROFILE,
+        SNAP_BGPADV,
+        SNAP_BGPPEER, /* With spec.password, which only `plan` compares. */
+        SNAP_BGPSTATUS,
+        SNAP_FRRCONFIG, /* The metadata of the FRRConfigurations in all namespaces. */
+        SNAP_BGP_EXTRAS, /* The ConfigMap SNAPSHOT_BGP_EXTRAS in the install namespace, as struct snapshot_summary. */
         SNAP_STATUS_MANAGER, /* The field manager of each Service's status, as struct snapshot_summary. */
         SNAP_KINDS
 };
+
+#define SNAPSHOT_BGP_EXTRAS "bgpextras" /* Holds raw FRR configuration for MetalLB's mode "frr". */
+
+static inline bool snapshot_kind_is_bgp(enum snapshot_kind kind)
+{
+        return kind >= SNAP_COMMUNITY && kind <= SNAP_BGP_EXTRAS;
+}
 
 struct snapshot_type { /* The API names and the decoder of one kind. */
         const struct resource_type *api;
@@ -108,6 +122,18 @@ static inline bool snapshot_knows(const struct snapshot *s, enum snapshot_kind k
         return s->lists[kind].state == SNAP_KNOWN;
 }
 
+/* Returns true if there is a BGPPeer or a BGPAdvertisement. */
+static inline bool snapshot_uses_bgp(const struct snapshot *s)
+{
+        return s->lists[SNAP_BGPPEER].n + s->lists[SNAP_BGPADV].n > 0;
+}
+
+/* Returns true if there are BGPAdvertisements and no L2Advertisement, so that the needs of layer 2 do not matter. */
+static inline bool snapshot_uses_only_bgp(const struct snapshot *s)
+{
+        return s->lists[SNAP_BGPADV].n > 0 && s->lists[SNAP_L2ADV].n == 0;
+}
+
 #define SNAPSHOT_FOREACH(pos, s, kind) \
         for (const struct object *const *pos##_at = (s)->lists[kind].v, *pos; \
                 pos##_at && pos##_at < (s)->lists[kind].v + (s)->lists[kind].n && ((pos = *pos##_at), true); \
@@ -125,10 +151,13 @@ struct snapshot_summary {
          * - SNAP_STATUS_MANAGER: the field manager that wrote the IPs. */
         const char *text;
         /* SNAP_WEBHOOK: every webhook has a CA bundle or failurePolicy Ignore. SNAP_WORKLOAD: the Pods do not
-         * use host port 7946. */
+         * use host port 7946. SNAP_BGP_EXTRAS: it has no FRR configuration. */
         bool is_ok;
         int64_t desired, ready; /* SNAP_WORKLOAD: number of desired and of ready Pods. */
         const char *service_account; /* SNAP_WORKLOAD: the ServiceAccount of the Pods. */
+        /* SNAP_WORKLOAD: the variables METALLB_BGP_TYPE and FRRK8S_NAMESPACE, and the type and maxUnavailable of
+         * spec.updateStrategy. Each is "" if it is not set. */
+        const char *bgp_type, *frrk8s_ns, *update_strategy, *max_unavailable;
 };
 static inline const struct snapshot_summary *snapshot_summary_of(const struct object *o)
 {

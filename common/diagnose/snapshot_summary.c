@@ -79,6 +79,26 @@ static bool uses_host_port(const cJSON *pod, int64_t port)
         return false;
 }
 
+static const char *copy_variable(struct arena *a, const cJSON *workload, const char *name)
+{
+        const cJSON *container, *variable;
+
+        cJSON_ArrayForEach (container, json_at(workload, "spec.template.spec.containers")) {
+                cJSON_ArrayForEach (variable, json_at(container, "env"))
+                        if (strcmp(json_str_at(variable, "name", ""), name) == 0)
+                                return object_text(a, variable, "value");
+        }
+        return "";
+}
+
+static const char *copy_int_or_string(struct arena *a, const cJSON *json, const char *key)
+{
+        int64_t n;
+
+        return json_int(json, key, &n) == 0 ? arena_printf(a, "%lld", (long long)n)
+                                            : object_text(a, json, key);
+}
+
 static void fill_workload(struct object *o, const cJSON *json)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -90,6 +110,11 @@ static void fill_workload(struct object *o, const cJSON *json)
         summary->ready =
                 json_int_clamped(status, "numberReady", json_int_clamped(status, "readyReplicas", 0));
         summary->is_ok = !uses_host_port(json_at(json, "spec.template.spec"), 7946);
+        summary->bgp_type = copy_variable(o->arena, json, "METALLB_BGP_TYPE");
+        summary->frrk8s_ns = copy_variable(o->arena, json, "FRRK8S_NAMESPACE");
+        summary->update_strategy = object_text(o->arena, json_at(json, "spec.updateStrategy"), "type");
+        summary->max_unavailable = copy_int_or_string(
+                o->arena, json_at(json, "spec.updateStrategy.rollingUpdate"), "maxUnavailable");
         summary->service_account =
                 object_text(o->arena, json_at(json, "spec.template.spec"), "serviceAccountName");
         if (summary->service_account[0] == '\0')
@@ -116,6 +141,24 @@ static void fill_status_manager(struct object *o, const cJSON *json)
         const char *name = service_ingress_manager(json);
 
         ((struct snapshot_summary *)o)->text = name ? arena_dup(o->arena, name) : "";
+}
+
+/* The text is not kept, because it may contain passwords. */
+static void fill_bgp_extras(struct object *o, const cJSON *json)
+{
+        struct snapshot_summary *summary = (struct snapshot_summary *)o;
+        const char *text = json_str_at(json, "data.extras", "");
+
+        summary->text = "";
+        summary->is_ok = text[strspn(text, " \t\r\n")] == '\0';
+}
+
+int snapshot_decode_bgp_extras(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary),
+                .fill = fill_bgp_extras };
+
+        return object_build(ret, &kind, json);
 }
 
 int snapshot_decode_cidr(struct object **ret, const cJSON *json)
