@@ -31,6 +31,13 @@ const struct nodereport_session *nodereport_find_session(const struct nodereport
         return NULL;
 }
 
+bool nodereport_session_carries(const struct nodereport_session *s, enum ip_family family)
+{
+        bool is_established = s && s->state == NODEREPORT_SESSION_ESTABLISHED;
+
+        return is_established && (family == IP_V4 ? s->has_ipv4 : s->has_ipv6);
+}
+
 /* ---- Encoding ---- */
 
 /* Appends at most @max bytes of @text as a JSON string, and "..." if it is longer. Control characters and invalid

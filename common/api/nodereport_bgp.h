@@ -12,6 +12,7 @@
  * ones last. */
 #include "common/base/arena.h"
 #include "common/base/buf.h"
+#include "common/base/ip.h"
 #include "common/base/json.h"
 
 #define NODEREPORT_BGP_MAX      16384
@@ -68,6 +69,8 @@ const char *nodereport_session_state_name(enum nodereport_session_state state);
 const char *nodereport_bfd_name(enum nodereport_bfd state); /* Returns "" for NODEREPORT_BFD_OFF. */
 /* Returns NULL if the report lists no session with the BGPPeer @peer. */
 const struct nodereport_session *nodereport_find_session(const struct nodereport_bgp *bgp, const char *peer);
+/* Returns true if @s, which may be NULL, is established and sends routes of @family. */
+bool nodereport_session_carries(const struct nodereport_session *s, enum ip_family family);
 
 /* The two halves that nodereport_encode() and nodereport_decode() call. The encoder sorts the sessions. */
 void nodereport_bgp_encode(struct buf *out, struct nodereport_bgp *bgp);

@@ -4,11 +4,19 @@
 
 #include <string.h>
 
+#include "common/api/bgpstatus.h"
 #include "common/api/misc.h"
 
 static struct announcement_status read_l2status(const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
+
+        return (struct announcement_status){ s->node, s->service_ns, s->service_name };
+}
+
+static struct announcement_status read_bgpstatus(const struct object *o)
+{
+        const struct bgpstatus *s = bgpstatus_of(o);
 
         return (struct announcement_status){ s->node, s->service_ns, s->service_name };
 }
@@ -20,6 +28,7 @@ static const struct {
 } protocols[ANNOUNCEMENT_N_PROTOCOLS] = {
         /* One node announces an IP. The others are those of a handover, a split brain or a stale status. */
         [ANNOUNCEMENT_LAYER2] = { SNAP_L2STATUS, read_l2status, 4 },
+        [ANNOUNCEMENT_BGP] = { SNAP_BGPSTATUS, read_bgpstatus, SIZE_MAX },
 };
 
 enum snapshot_kind announcement_status_kind(enum announcement_protocol protocol)

@@ -6,7 +6,7 @@
  * are independent of each other, so every list of nodes belongs to one protocol. */
 #include "common/diagnose/snapshot.h"
 
-enum announcement_protocol { ANNOUNCEMENT_LAYER2, ANNOUNCEMENT_N_PROTOCOLS };
+enum announcement_protocol { ANNOUNCEMENT_LAYER2, ANNOUNCEMENT_BGP, ANNOUNCEMENT_N_PROTOCOLS };
 
 #define ANNOUNCEMENT_FOREACH_PROTOCOL(p) \
         for (enum announcement_protocol p = 0; p < ANNOUNCEMENT_N_PROTOCOLS; p++)

@@ -8,7 +8,7 @@
 /* The command that saves a cluster for offline use. The user appends "> FILE". */
 #define COMPLETENESS_SAVE_COMMAND \
         "kubectl get -A -o yaml svc,endpointslices,nodes,ns,ipaddresspools,l2advertisements,servicel2statuses," \
-        "configurationstates"
+        "configurationstates,bgppeers,bgpadvertisements"
 
 /* Returns false if a List in @tree was truncated. kubectl writes keys in alphabetical order, so "kind"
  * follows "items", and a List that has "items" but no "kind" was cut off. */

@@ -40,6 +40,9 @@ int announced_new(struct announced_context **ret, const struct announced_lists *
         borrow_list(a, SNAP_L2ADV, &l->l2advs);
         borrow_list(a, SNAP_CONFSTATE, &l->states);
         borrow_list(a, SNAP_POD, &l->pods);
+        borrow_list(a, SNAP_BGPSTATUS, &l->bgp_statuses);
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
+                borrow_list(a, model_bgp_kind(kind), &l->bgp[kind]);
         /* Marking the Service list as partial keeps diagnose_service() from simulating the IP allocation. */
         a->snap.lists[SNAP_SERVICE].partial = true;
         /* The ServiceL2Status list is marked as known and left empty, because only Services that no node
@@ -100,6 +103,31 @@ void announced_format_nodes(struct announced_result *ret, const char *const *nod
         }
 }
 
+static const struct diagnose_finding *deciding_finding(const struct diagnose_result *diagnosis)
+{
+        for (size_t i = 0; i < diagnosis->n_findings; i++)
+                if (!diagnosis->findings[i].is_announced)
+                        return &diagnosis->findings[i];
+        return &diagnosis->findings[0];
+}
+
+static void summarize(struct announced_result *ret, struct model *m, const struct diagnose_result *diagnosis)
+{
+        const struct diagnose_finding *f = deciding_finding(diagnosis);
+
+        *ret = (struct announced_result){ .reason = f->reason,
+                .is_transient = f->level <= DIAGNOSE_WARNING,
+                .is_unknown = f->level < DIAGNOSE_WARNING,
+                .is_announced = diagnosis->n_addresses > 0 && snapshot_knows(m->snap, SNAP_BGPSTATUS) };
+        announced_append_message(ret, "%s", ret->is_unknown ? diagnose_summary(m, diagnosis) : f->text);
+        for (size_t i = 0; i < diagnosis->n_addresses; i++) {
+                const struct diagnose_address_result *a = &diagnosis->addresses[i];
+
+                ret->may_recover |= a->claim == f->claim && a->bgp.may_recover;
+                ret->is_announced &= a->announcers.by[ANNOUNCEMENT_BGP].n > 0;
+        }
+}
+
 int announced_diagnose(struct announced_context *a, const struct service *s, struct announced_result *ret)
 {
         struct model_service *o = model_find_service(&a->model, s->meta.ns, s->meta.name);
@@ -114,12 +142,8 @@ int announced_diagnose(struct announced_context *a, const struct service *s, str
          * a time. */
         a->model.arena = scratch;
         r = diagnose_service(&diagnosis, &a->model, o);
-        if (r == 0) {
-                *ret = (struct announced_result){ .reason = diagnosis.findings[0].reason,
-                        .is_transient = diagnosis.level <= DIAGNOSE_WARNING,
-                        .is_unknown = diagnosis.level < DIAGNOSE_WARNING };
-                announced_append_message(ret, "%s", diagnose_summary(&a->model, &diagnosis));
-        }
+        if (r == 0)
+                summarize(ret, &a->model, &diagnosis);
         a->model.arena = saved_arena;
         return r;
 }

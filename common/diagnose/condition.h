@@ -6,8 +6,10 @@
  *
  * The message agrees with the first line of `kubectl metallb why`, because both use
  * common/diagnose/service.h. */
+#include "common/api/bgpstatus.h"
 #include "common/api/nodereport.h"
 #include "common/api/service.h"
+#include "common/bgp/config.h"
 #include "common/ipam/conflict.h"
 
 #define ANNOUNCED_CONDITION "metallb.io/Announced"
@@ -19,6 +21,11 @@
 /* The start of a message that lists the announcing nodes in quotes. A condition has no other field for them, so
  * this is a stored format: the plugin reads it if it may not list ServiceL2Statuses. */
 #define ANNOUNCED_NODES_PREFIX "announced by "
+/* The message names neither the nodes nor the peers of BGP. Every node announces most Services, so the restart of one
+ * speaker would rewrite all of them. */
+#define ANNOUNCED_BY_BGP "by BGP"
+
+#define ANNOUNCED_FAMILY(family) (1u << (family)) /* The bit of an enum ip_family in a set of families. */
 
 struct announced_list {
         const struct object **v; /* Each object appears once. announced_new() sorts the array in place. */
@@ -36,6 +43,9 @@ struct announced_lists { /* The input objects. They are borrowed until announced
         struct announced_list nodes, pools, l2advs;
         struct announced_list states; /* ConfigurationStates, as decoded by metadata_decode(). */
         struct announced_list pods; /* Speaker Pods. */
+        struct announced_list bgp[BGPCONF_N_KINDS];
+        struct announced_list bgp_statuses; /* The ServiceBGPStatuses of the Services. */
+        unsigned bgp_families; /* For announced_check_partial(): the families in which BGP announces the Service. */
         const char *ns; /* The install namespace. */
         const char *lb_class; /* Value of --lb-class; "" if not set. */
         int64_t now_s; /* Wall-clock time in seconds. */
@@ -48,6 +58,9 @@ struct announced_result {
         bool is_transient; /* A node is elected and may simply not have started to announce yet. */
         /* A node is elected and may be announcing, but its speaker is restarting or never reports what it announces. */
         bool is_unknown;
+        /* A BGP speaker may only be restarting, while the router keeps its routes. */
+        bool may_recover;
+        bool is_announced; /* BGP announces every IP after all. */
         char message[ANNOUNCED_TEXT_MAX]; /* One line of printable ASCII. */
 };
 
@@ -67,15 +80,15 @@ int announced_diagnose(
 void announced_append_message(struct announced_result *result, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Sets @ret to the reason "Announced" and a message that names @nodes, which must be sorted and not empty. */
 void announced_format_nodes(struct announced_result *ret, const char *const *nodes, size_t n);
-/* Checks whether one of the Service's IPs has no L2Advertisement, or none that selects a node. If so, changes
+/* Checks whether one of the Service's IPs has neither a BGP route nor an L2Advertisement with a node. If so, changes
  * the reason, appends the cause to the message from announced_format_nodes() and returns true. Reads only the
- * nodes, pools and L2Advertisements in @l. */
+ * nodes, pools, advertisements and BGPPeers in @l. */
 bool announced_check_partial(
         struct announced_result *ret, const struct service *s, const struct announced_lists *l);
 
-/* Returns true, and sets @ret, if no L2Advertisement covers the pool of any of the Service's IPs. Nothing
- * else is needed to know that no node announces the Service. Reads only the pools and L2Advertisements in
- * @l. */
+/* Returns true, and sets @ret, if no advertisement covers the pool of any of the Service's IPs. Nothing
+ * else is needed to know that no node announces the Service. Reads only the pools, advertisements and
+ * BGPPeers in @l. */
 bool announced_check_uncovered(
         struct announced_result *ret, const struct service *s, const struct announced_lists *l);
 
@@ -98,6 +111,7 @@ struct announced_node {
         struct str_list ifaces; /* Interfaces on which the node can announce. */
         struct ip_prefix *subnets; /* Subnets of those interfaces. */
         size_t n_subnets;
+        struct nodereport_bgp bgp; /* Only the established sessions of a live speaker, with their peers and families. */
 };
 
 /* A summary of the speakers' reports about each other, their own nodes and the network. */
@@ -113,6 +127,7 @@ struct announced_speakers {
          * model.reachable. */
         uint64_t **reachable;
         uint64_t ifaces_hash; /* Hash of the interface names of all nodes. */
+        uint64_t bgp_hash; /* Hash of announced_node.bgp of all nodes; 0 without established sessions. */
         /* Sorted by IP. For each IP, replies from the wrong host come first and missing replies last. */
         struct announced_selftest_failure *failures;
         size_t n_failures;
@@ -135,6 +150,11 @@ bool announced_speaker_is_alive(const struct announced_speakers *s, const char *
  * because they cannot reach each other (split brain). */
 bool announced_check_network(struct announced_result *ret, const struct service *s,
         const struct announced_speakers *speakers, const char *const *nodes, size_t n);
+
+/* Returns the families in which a session of a live speaker carries the routes that @status stands for. */
+unsigned announced_bgp_families(const struct announced_speakers *speakers, const struct bgpstatus *status);
+/* Returns true if a BGPAdvertisement in @l selects @pool, or is invalid and may have selected it before. */
+bool announced_bgp_may_cover(const struct announced_lists *l, const struct object *pool);
 
 /* Returns the name of the node that the ConfigurationState @o describes, or NULL if @o does not belong to a
  * speaker. */

@@ -8,6 +8,12 @@
 /* The format takes the install namespace. */
 #define DIAGNOSE_CHECK_PODS "See `kubectl get pods -n %s -o wide`"
 
+/* Names what a pool needs in order to be announced. Users of layer 2 alone are not told about BGP. */
+static inline const char *diagnose_advertisement_kinds(bool uses_bgp)
+{
+        return uses_bgp ? "L2Advertisement or BGPAdvertisement" : "L2Advertisement";
+}
+
 struct diagnose_name_list {
         struct model *model;
         const char *text;

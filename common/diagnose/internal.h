@@ -5,13 +5,17 @@
  * The layers, from the top. A file calls only files that are listed after it.
  *   1. condition.c, l2adv.c, speaker_summary.c: the conditions of Services, pools and L2Advertisements.
  *   2. service.c: the diagnosis of one Service.
- *   3. layer2/, allocation.c, foreign_lb.c, spare_pool.c: the parts of that diagnosis.
+ *   3. layer2/, bgp/, allocation.c, foreign_lb.c, spare_pool.c: the parts of that diagnosis.
  *   4. result.c, describe.c: findings and shared parts of messages.
  *   5. model_elect.c, link_rank.c, model_ipam.c: the election and the allocator, run on the model.
- *   6. model.c, model_speakers.c, model_spread.c: the model, which indexes a snapshot.
+ *   6. model.c, model_bgp.c, model_speakers.c, model_spread.c: the model, which indexes a snapshot.
  *   7. announcement.c, completeness.c, namespace.c, pods.c: queries, checks and filters on a snapshot.
  *   8. snapshot.c, snapshot_summary.c, bounded.c: the decoded objects, and the limit on memory. */
 #include "common/diagnose/model.h"
+
+/* ---- model_bgp.c ---- */
+
+void model_fini_bgp(struct model *m); /* Idempotent. */
 
 /* ---- model_speakers.c ---- */
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/diagnose/describe.h"
 #include "common/diagnose/spare_pool.h"
 
 /* Maximum number of names in one list. The list must be limited because a Kubernetes name can have 253
@@ -26,6 +27,7 @@ struct diagnose_l2adv_input diagnose_l2adv_input_of(
                 .n_pools = l[SNAP_POOL].n,
                 .l2advs = l[SNAP_L2ADV].v,
                 .n_l2advs = l[SNAP_L2ADV].n,
+.bgpadvs = l[SNAP_BGPADV].v, .n_bgpadvs = l[SNAP_BGPADV].n, .has_bgp_peers = l[SNAP_BGPPEER].n > 0,
                 .nodes = l[SNAP_NODE].v,
                 .n_nodes = l[SNAP_NODE].n,
                 .nodes_known = snapshot_knows(s, SNAP_NODE),
@@ -87,10 +89,10 @@ static void begin_problem(struct diagnose_l2adv_result *result, const char *reas
 
 /* ---- Evaluating an L2Advertisement ---- */
 
-static bool selects_some_node(const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
+static bool selects_some_node(const struct diagnose_l2adv_input *in, const struct selector_list *selectors)
 {
         for (size_t i = 0; i < in->n_nodes; i++)
-                if (selector_list_matches(&l2adv->node_selectors, &in->nodes[i]->labels))
+                if (selector_list_matches(selectors, &in->nodes[i]->labels))
                         return true;
         return !in->nodes_known;
 }
@@ -209,7 +211,7 @@ static void evaluate_l2adv(
                 begin_problem(ret, "NoPools");
                 append_message(ret, "no IPAddressPool is selected");
         }
-        if (!selects_some_node(in, l2adv)) {
+        if (!selects_some_node(in, &l2adv->node_selectors)) {
                 begin_problem(ret, "NoNodes");
                 append_message(ret, "no node is selected");
         }
@@ -272,41 +274,76 @@ static enum l2adv_usability classify_l2adv(const struct diagnose_l2adv_input *in
 {
         if (l2adv->error || selector_list_all_invalid(&l2adv->service_selectors))
                 return INVALID;
-        if (!selects_some_node(in, l2adv))
+        if (!selects_some_node(in, &l2adv->node_selectors))
                 return NO_NODE;
         return has_some_interface(in, l2adv) ? USABLE : NO_INTERFACE;
+}
+
+static enum l2adv_usability classify_bgpadv(const struct diagnose_l2adv_input *in, const struct bgpadv *adv)
+{
+        if (adv->error)
+                return INVALID;
+        return selects_some_node(in, &adv->node_selectors) ? USABLE : NO_NODE;
+}
+
+/* These two add the names of the pool's advertisements that have @usability. */
+static void add_l2advs(struct l2adv_name_list *l, const char *prefix, const struct diagnose_l2adv_input *in, const struct pool *pool, enum l2adv_usability usability)
+{
+        for (size_t i = 0; i < in->n_l2advs; i++) {
+                const struct l2adv *l2adv = l2adv_of(in->l2advs[i]);
+                bool matches = l2adv_selects_pool(l2adv, &pool->meta) && classify_l2adv(in, l2adv) == usability;
+
+                if (matches)
+                        add_name(l, prefix, l2adv->meta.name);
+        }
+}
+
+static void add_bgpadvs(struct l2adv_name_list *l, const char *prefix, const struct diagnose_l2adv_input *in, const struct pool *pool, enum l2adv_usability usability)
+{
+        for (size_t i = 0; i < in->n_bgpadvs; i++) {
+                const struct bgpadv *adv = bgpadv_of(in->bgpadvs[i]);
+                bool matches = bgpadv_selects_pool(adv, &pool->meta) && classify_bgpadv(in, adv) == usability;
+
+                if (matches)
+                        add_name(l, prefix, adv->meta.name);
+        }
+}
+
+/* Returns false if the pool has no usable advertisement. */
+static bool list_usable(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool)
+{
+        struct l2adv_name_list l2 = { .result = ret }, bgp = { .result = ret };
+
+        add_l2advs(&l2, "by L2Advertisements ", in, pool, USABLE);
+        end_names(&l2);
+        add_bgpadvs(&bgp, l2.n > 0 ? "; by BGPAdvertisements " : "by BGPAdvertisements ", in, pool, USABLE);
+        end_names(&bgp);
+        return l2.n + bgp.n > 0;
 }
 
 void diagnose_l2adv_pool(
         struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool)
 {
-        static const char *const prefix[N_USABILITIES] = { "by L2Advertisements ",
-                "; invalid: ", "; selecting no node: ", "; naming no existing interface: " };
+        static const char *const prefix[N_USABILITIES] = { [INVALID] = "; invalid: ", [NO_NODE] = "; selecting no node: ", [NO_INTERFACE] = "; naming no existing interface: " };
+        const char *kinds = diagnose_advertisement_kinds(in->n_bgpadvs > 0 || in->has_bgp_peers);
 
         if (in->speakers_disabled) {
                 *ret = not_checked;
                 return;
         }
         *ret = (struct diagnose_l2adv_result){ .ok = true, .reason = "Advertised" };
-        for (enum l2adv_usability usability = USABLE; usability < N_USABILITIES; usability++) {
+        if (list_usable(ret, in, pool))
+                return;
+        begin_problem(ret, "NotAdvertised");
+        append_message(ret, "no valid %s selects this pool, so its IPs are not announced", kinds);
+        for (enum l2adv_usability usability = INVALID; usability < N_USABILITIES; usability++) {
                 struct l2adv_name_list l = { .result = ret };
 
-                for (size_t i = 0; i < in->n_l2advs; i++) {
-                        const struct l2adv *l2adv = l2adv_of(in->l2advs[i]);
-
-                        if (l2adv_selects_pool(l2adv, &pool->meta) && classify_l2adv(in, l2adv) == usability)
-                                add_name(&l, prefix[usability], l2adv->meta.name);
-                }
+                add_l2advs(&l, prefix[usability], in, pool, usability);
+                add_bgpadvs(&l, prefix[usability], in, pool, usability);
                 end_names(&l);
-                if (usability != USABLE)
-                        continue;
-                if (l.n > 0)
-                        return;
-                begin_problem(ret, "NotAdvertised");
-                append_message(
-                        ret, "no valid L2Advertisement selects this pool, so its IPs are not announced");
         }
-        append_message(ret, ". Create or correct an L2Advertisement in the pool's namespace");
+        append_message(ret, ". Create or correct an %s in the pool's namespace", kinds);
         if (spare_pool_is_likely(
                     pool, &(struct spare_pool_config){ in->pools, in->n_pools, in->l2advs, in->n_l2advs }))
                 append_message(ret, ", or set autoAssign: false if Services should use another pool");

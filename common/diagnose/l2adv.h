@@ -5,13 +5,14 @@
  *
  * l2adv_selects_pool() decides which pools are selected. A node is selected if it matches any node
  * selector, or if there are no node selectors. */
+#include "common/api/bgpadv.h"
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/diagnose/condition.h"
 #include "common/diagnose/pods.h"
 
-/* The objects to evaluate against. All lists are borrowed; pools and l2advs are sorted by name. */
+/* The objects to evaluate against. All lists are borrowed; pools and advertisements are sorted by name. */
 struct diagnose_l2adv_input {
         const struct object **pools;
         size_t n_pools;
@@ -25,6 +26,9 @@ struct diagnose_l2adv_input {
         /* The controller runs with --speakers=false. Every pool and every valid L2Advertisement is then ok, with
          * the reason PODS_SPEAKERS_DISABLED_REASON. */
         bool speakers_disabled;
+        const struct object **bgpadvs; /* These affect only diagnose_l2adv_pool(). */
+        size_t n_bgpadvs;
+        bool has_bgp_peers; /* Affects only the advice. */
 };
 
 /* Returns the input for the objects in @s. @speakers may be NULL. */
@@ -59,7 +63,7 @@ struct diagnose_l2adv_unmatched { /* Parts of a spec that match nothing yet. The
 void diagnose_l2adv_add_unmatched(
         struct diagnose_l2adv_result *result, const struct diagnose_l2adv_unmatched *unmatched);
 
-/* Checks whether any node would announce the IPs of @pool. The reason is "Advertised" or "NotAdvertised".
+/* Checks whether any node would announce the IPs of @pool, by layer 2 or by BGP. The reason is "Advertised" or "NotAdvertised".
  * in->pools may be empty; it affects only the advice. */
 void diagnose_l2adv_pool(
         struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool);

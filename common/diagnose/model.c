@@ -93,6 +93,14 @@ const struct cluster_pool *model_find_pool(const struct model *m, const struct m
         return claim_find_pool(m->cluster, &address->ip, next_service, &at);
 }
 
+const struct pool *model_find_bgp_pool(const struct model *m, const struct model_address *address)
+{
+        const struct model_claim *at = address->claims;
+        size_t i = eligibility_pool_of(m->inventory, m->bgp.conf->advertised, &address->ip, next_service, &at);
+
+        return i == SIZE_MAX ? NULL : pool_of(*m->tables->pools[i].object);
+}
+
 bool model_has_endpoints(const struct model *m, const struct model_service *s)
 {
         return s->any_endpoint || !snapshot_knows(m->snap, SNAP_ENDPOINTSLICE);
@@ -109,6 +117,22 @@ static void read_announcers(struct model *m, enum announcement_protocol protocol
 
                 if (s && status.node[0] != '\0')
                         (void)announcement_add_node(&s->announcers, m->arena, protocol, status.node);
+        }
+}
+
+static void index_bgp_statuses(struct model *m)
+{
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_BGPSTATUS)
+        {
+                const struct bgpstatus *status = bgpstatus_of(o);
+                struct model_service *s = model_find_service(m, status->service_ns, status->service_name);
+                struct model_bgp_status *link;
+
+                if (!s)
+                        continue;
+                link = arena_calloc(m->arena, 1, sizeof(*link));
+                *link = (struct model_bgp_status){ status, s->bgp_statuses };
+                s->bgp_statuses = link;
         }
 }
 
@@ -236,6 +260,7 @@ static int add_services(struct model *m)
         {
                 read_announcers(m, p);
         }
+        index_bgp_statuses(m);
         if (!snapshot_knows(m->snap, SNAP_L2STATUS))
                 infer_l2_announcers(m);
         return bounded_check(m->arena);
@@ -265,6 +290,8 @@ static int build(struct model *m)
         m->speakers = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->speakers));
         m->reachable = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->reachable));
         r = model_read_speakers(m);
+        if (r == 0)
+                r = model_resolve_bgp(m, NULL);
         if (r < 0)
                 return r;
         m->groups = &m->own_groups;
@@ -286,6 +313,7 @@ int model_init(struct model *ret, const struct snapshot *s)
 
 void model_fini(struct model *m)
 {
+        model_fini_bgp(m);
         HASH_CLEAR(hh, m->services);
         HASH_CLEAR(hh, m->addresses);
         pool_lint_subnets_fini(&m->subnets);

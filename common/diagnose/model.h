@@ -6,11 +6,13 @@
  *
  * The model runs the same election and fitness code (common/election) as the speaker, and the same allocation
  * code (common/ipam) as the controller. ERR_TOO_BIG means that the model's arena is full (bounded.h). */
+#include "common/api/bgpstatus.h"
 #include "common/api/misc.h"
 #include "common/api/nodereport.h"
 #include "common/api/pool_lint.h"
 #include "common/api/service.h"
 #include "common/base/table.h"
+#include "common/bgp/decide.h"
 #include "common/diagnose/announcement.h"
 #include "common/diagnose/bounded.h"
 #include "common/diagnose/pods.h"
@@ -30,6 +32,11 @@ struct model_endpoints {
         struct model_endpoints *next;
 };
 
+struct model_bgp_status {
+        const struct bgpstatus *status;
+        struct model_bgp_status *next;
+};
+
 struct model_service {
         UT_hash_handle hh; /* Keyed by the "key" field. */
         const char *key; /* "namespace/name". */
@@ -44,6 +51,7 @@ struct model_service {
          * ServiceL2Statuses cannot be read, the nodes named by its Announced condition or by its latest
          * nodeAssigned event. */
         struct announcement_nodes announcers;
+        struct model_bgp_status *bgp_statuses;
         const struct event *assigned_event; /* The latest nodeAssigned event, or NULL. */
         bool reported_unannounced; /* The Announced condition says that no node announces the Service. */
         /* The message of the Announced condition if it says that an IP is announced but has a problem on the
@@ -80,6 +88,15 @@ struct model_speaker { /* What is known about the speaker on one node. */
         bool is_legacy; /* The speaker is MetalLB's Go speaker. */
 };
 
+struct model_bgp {
+        struct bgpconf *conf;
+        struct bgpconf_node *nodes; /* Parallel to model.speakers. */
+        /* The first BGPAdvertisement and the first BGPPeer that have an error, or NULL. */
+        const struct bgpconf_entry *first_invalid[BGPCONF_N_KINDS];
+        bool is_used; /* There is a BGPPeer or a BGPAdvertisement, or a speaker reports a session. */
+        bool advs_known, peers_known;
+};
+
 struct model {
         const struct snapshot *snap;
         struct arena *arena; /* Owns the model's memory and the strings of all diagnoses. */
@@ -106,6 +123,7 @@ struct model {
         const struct spread_groups *groups;
         const char
                 *spread_off; /* Why the speakers ignore spread groups, with advice; NULL if they use them. */
+        struct model_bgp bgp;
         struct ipam *ipam; /* Set by model_load_ipam(). */
         bool is_simulated; /* model_simulate_allocation() has completed. */
         /* If not NULL, allocation is simulated for this Service only. */
@@ -115,12 +133,18 @@ struct model {
 /* Builds the model. @s is borrowed and must have been sorted by snapshot_seal(). Returns 0 or ERR_TOO_BIG. */
 int model_init(struct model *ret, const struct snapshot *s) MUST_CHECK;
 void model_fini(struct model *m); /* Idempotent. */
+/* Builds m->bgp anew, as running speakers that had the configuration @previous would. model_init() passes NULL.
+ * Returns 0 or ERR_TOO_BIG. */
+int model_resolve_bgp(struct model *m, const struct bgpconf *previous) MUST_CHECK;
+enum snapshot_kind model_bgp_kind(enum bgpconf_kind kind);
 
 struct model_service *model_find_service(const struct model *m, const char *ns, const char *name);
 struct model_address *model_find_address(const struct model *m, const struct ip *ip);
 
 /* Returns the pool that the IP belongs to, or NULL if speakers may not announce the IP. */
 const struct cluster_pool *model_find_pool(const struct model *m, const struct model_address *address);
+/* The same for BGP. The results differ only while two pools have an identical range. */
+const struct pool *model_find_bgp_pool(const struct model *m, const struct model_address *address);
 /* Returns true if the Service has a usable endpoint, or if EndpointSlices are unknown. */
 bool model_has_endpoints(const struct model *m, const struct model_service *s);
 

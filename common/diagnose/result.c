@@ -14,7 +14,7 @@ void diagnose_add_finding(struct diagnose_context *ctx, enum diagnose_level leve
                 text = bounded_printf(ctx->model->arena, "%s. %s", text, fix);
         for (; at > 0 && result->findings[at - 1].level < level; at--)
                 result->findings[at] = result->findings[at - 1];
-        result->findings[at] = (struct diagnose_finding){ level, ctx->reason, text, ctx->claim };
+        result->findings[at] = (struct diagnose_finding){ level, ctx->reason, text, ctx->claim, ctx->is_announced };
         result->n_findings++;
         result->level = MAX(result->level, level);
 }
@@ -22,8 +22,11 @@ void diagnose_add_finding(struct diagnose_context *ctx, enum diagnose_level leve
 void diagnose_add_not_announced(
         struct diagnose_context *ctx, const struct diagnose_address_result *a, const char *cause)
 {
-        diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                bounded_printf(ctx->model->arena, "%s is not announced: %s", a->text, cause));
+        struct arena *arena = ctx->model->arena;
+        const char *by = ctx->protocol ? bounded_printf(arena, " by %s", ctx->protocol) : "";
+
+        diagnose_add_finding(ctx, ctx->is_announced ? DIAGNOSE_WARNING : DIAGNOSE_ERROR,
+                bounded_printf(arena, "%s is not announced%s: %s", a->text, by, cause));
 }
 
 static bool applies_to_claim(const struct diagnose_finding *f, const struct model_claim *c)

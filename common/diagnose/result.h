@@ -12,6 +12,7 @@ struct diagnose_finding {
         const char *text; /* The problem and, after a full stop, the advice if there is any. */
         /* The Service's IP (its "claim") that the finding is about; NULL if it is not specific to one IP. */
         const struct model_claim *claim;
+        bool is_announced; /* The IP is announced in spite of this finding, which thus does not decide the condition. */
 };
 
 struct diagnose_l2_result { /* What layer 2 does with one IP. */
@@ -21,12 +22,49 @@ struct diagnose_l2_result { /* What layer 2 does with one IP. */
         const char *announcer; /* Name of the node that reports announcing the IP, or "". */
 };
 
+/* How far the route of an IP gets from one node to one peer. A later value is further. */
+enum diagnose_bgp_state {
+        DIAGNOSE_BGP_NOT_ELIGIBLE, /* The node yields no route; see diagnose_bgp_node.reason. */
+        DIAGNOSE_BGP_NO_PEER,
+        DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED,
+        DIAGNOSE_BGP_NO_SPEAKER,
+        DIAGNOSE_BGP_OFF, /* The speaker is version 1.0.0, or runs with --bgp=false. */
+        DIAGNOSE_BGP_RESTARTING, /* The speaker is expected back, and the router may keep its routes meanwhile. */
+        DIAGNOSE_BGP_CONNECTING,
+        DIAGNOSE_BGP_SESSION_DOWN,
+        DIAGNOSE_BGP_FAMILY_NOT_CARRIED,
+        DIAGNOSE_BGP_NO_STATUS, /* Only the ServiceBGPStatus is missing. */
+        DIAGNOSE_BGP_UNREPORTED, /* The route may be sent. MetalLB's speakers, for one, report no sessions. */
+        DIAGNOSE_BGP_SENT,
+};
+
+struct diagnose_bgp_node {
+        const char *peer; /* The first BGPPeer that has `state`; NULL up to DIAGNOSE_BGP_NO_PEER. */
+        enum diagnose_bgp_state state : 8; /* The furthest state of the node's peers. */
+        enum bgpconf_reason reason : 8;
+        unsigned n_sent; /* The peers that get the route. */
+};
+
+struct diagnose_bgp_result { /* What BGP does with one IP. */
+        bool covers_pool; /* A BGPAdvertisement selects the pool, or may do so. If false, all fields are zero. */
+        bool covers_service; /* Such an advertisement also selects the Service. */
+        const struct bgpconf_entry *invalid_adv; /* An invalid advertisement of the pool, or NULL. */
+        struct diagnose_bgp_node *nodes; /* One for each node; NULL if the configuration cannot be read. */
+        size_t best; /* The first node on which the route gets furthest. */
+        enum diagnose_bgp_state state; /* The state of that node. */
+        size_t n_sessions_down;
+        bool may_recover; /* A restart may be all that keeps some node from reporting the route. */
+        bool is_last_valid; /* The route comes from the last valid version of an object. */
+};
+
 struct diagnose_address_result {
         const struct model_claim *claim;
         const char *text; /* The IP as text. */
         const struct cluster_pool *pool; /* NULL if the IP is in no pool. */
         struct announcement_nodes announcers; /* The nodes that announce the IP, as far as is known. */
         struct diagnose_l2_result l2;
+        struct diagnose_bgp_result bgp;
+        bool uses_l2, uses_bgp; /* The protocols that are diagnosed. Layer 2 is if no advertisement applies. */
 };
 
 #define DIAGNOSE_FINDINGS_MAX 16
@@ -58,11 +96,13 @@ struct diagnose_context {
         const char *reason; /* Condition reason given to the findings that are added next. */
         const struct model_claim *claim; /* The Service's IP that the findings added next are about. */
         const char *fix; /* Advice that is appended to the next finding; may be NULL. */
+        const char *protocol; /* The protocol that diagnose_add_not_announced() names; may be NULL. */
+        bool is_announced; /* Copied to the findings that are added next. */
         bool is_final; /* The diagnosis is complete; further findings are dropped. */
 };
 
 /* Adds a finding after those of the same or a higher level. Does nothing if @text is NULL. */
 void diagnose_add_finding(struct diagnose_context *ctx, enum diagnose_level level, const char *text);
-/* Adds the error "IP is not announced: @cause". */
+/* Adds the error "IP is not announced: @cause". It is only a warning if ctx->is_announced is set. */
 void diagnose_add_not_announced(
         struct diagnose_context *ctx, const struct diagnose_address_result *a, const char *cause);

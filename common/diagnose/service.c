@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/diagnose/allocation.h"
+#include "common/diagnose/bgp/bgp.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/describe.h"
 #include "common/diagnose/foreign_lb.h"
@@ -55,7 +56,42 @@ static const char *condition_reason(const struct model *m, const struct diagnose
         return diagnose_l2_condition_reason(m, a);
 }
 
-/* Checks what every protocol requires of an IP, and then hands it to layer 2. */
+static bool l2_covers_service(const struct diagnose_address_result *a)
+{
+        for (size_t i = 0; a->pool && i < a->pool->n_l2advs; i++) {
+                const struct l2adv *l2adv = l2adv_of(*a->pool->l2advs[i]->object);
+
+                if (selector_list_matches(&l2adv->service_selectors, &a->claim->service->object->meta.labels))
+                        return true;
+        }
+        return false;
+}
+
+static void choose_protocols(struct diagnose_address_result *a)
+{
+        bool has_l2adv = l2_covers_service(a);
+
+        a->uses_bgp = has_l2adv ? a->bgp.covers_service : a->bgp.covers_pool;
+        a->uses_l2 = has_l2adv || !a->uses_bgp;
+}
+
+/* One protocol is enough to reach an IP, so the failure of the other is only a warning. */
+static void diagnose_protocols(struct diagnose_context *ctx, struct diagnose_address_result *a)
+{
+        bool bgp_may_work = a->uses_bgp && a->bgp.state >= DIAGNOSE_BGP_UNREPORTED;
+
+        ctx->protocol = a->uses_bgp ? "layer 2" : NULL;
+        ctx->is_announced = bgp_may_work;
+        if (a->uses_l2)
+                diagnose_l2_address(ctx, a);
+        ctx->is_announced = !bgp_may_work && a->l2.reason == ELECT_ANNOUNCED;
+        if (a->uses_bgp)
+                diagnose_bgp_address(ctx, a);
+        ctx->protocol = NULL;
+        ctx->is_announced = false;
+}
+
+/* Checks what every protocol requires of an IP, and then hands it to the protocols. */
 static int diagnose_address(
         struct diagnose_context *ctx, struct diagnose_address_result *a, const struct model_claim *c)
 {
@@ -69,6 +105,8 @@ static int diagnose_address(
         r = diagnose_l2_elect(m, a);
         if (r < 0)
                 return r;
+        diagnose_bgp_evaluate(m, a);
+        choose_protocols(a);
         ctx->reason = condition_reason(m, a);
         ctx->claim = c;
         if (m->speakers_disabled)
@@ -78,7 +116,7 @@ static int diagnose_address(
         else if (!model_has_endpoints(m, c->service))
                 diagnose_add_not_announced(ctx, a, describe_no_endpoints(ctx));
         else
-                diagnose_l2_address(ctx, a);
+                diagnose_protocols(ctx, a);
         ctx->claim = NULL;
         return 0;
 }

@@ -56,6 +56,23 @@ static void copy_ifaces(struct announced_speakers *to, struct announced_node *n,
         }
 }
 
+static void copy_sessions(struct announced_speakers *to, struct announced_node *n, const struct nodereport_bgp *bgp)
+{
+        if (!n->alive)
+                return;
+        n->bgp.sessions = arena_calloc(to->arena, bgp->n_sessions, sizeof(*n->bgp.sessions));
+        for (size_t i = 0; i < bgp->n_sessions; i++) {
+                const struct nodereport_session *s = &bgp->sessions[i];
+
+                if (s->state != NODEREPORT_SESSION_ESTABLISHED)
+                        continue;
+                n->bgp.sessions[n->bgp.n_sessions++] = (struct nodereport_session){ .peer = bounded_dup(to->arena, s->peer),
+                        .state = s->state, .has_ipv4 = s->has_ipv4, .has_ipv6 = s->has_ipv6 };
+                to->bgp_hash = fnv_text(fnv_text(to->bgp_hash, n->name), s->peer);
+                to->bgp_hash = fnv_byte(fnv_byte(to->bgp_hash, s->has_ipv4), s->has_ipv6);
+        }
+}
+
 static uint64_t *copy_reachable(struct arena *a, const uint64_t *reachable, size_t n_nodes)
 {
         size_t size = ELECT_BITMAP_WORDS(n_nodes) * sizeof(*reachable);
@@ -79,8 +96,10 @@ static void collect_nodes(struct announced_speakers *to, const struct model *m)
                         .is_restarting = s->is_restarting };
                 n->ifaces_incomplete = s->report ? !nodereport_has_all_links(s->report) : has_speaker;
                 to->ifaces_hash = fnv_byte(fnv_text(to->ifaces_hash, s->node), n->ifaces_incomplete);
-                if (s->report)
-                        copy_ifaces(to, n, s->report);
+                if (s->report) {
+copy_ifaces(to, n, s->report);
+copy_sessions(to, n, &s->report->bgp);
+}
                 to->reachable[to->n_nodes] =
                         copy_reachable(to->arena, m->reachable[to->n_nodes], m->tables->n_nodes);
         }

@@ -87,9 +87,10 @@ static bool is_off_subnet(const struct model *m, const struct ip *ip)
 static void add_notes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         struct model *m = ctx->model;
+        bool is_routed = a->uses_bgp || pool_of(*a->pool->object)->is_routed;
 
         note_unserved_sharers(ctx, a);
-        if (!pool_of(*a->pool->object)->is_routed && is_off_subnet(m, &a->claim->ip))
+        if (!is_routed && is_off_subnet(m, &a->claim->ip))
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         bounded_printf(m->arena,
                                 "%s is outside every node's subnet, so clients need a route to it", a->text));

@@ -27,8 +27,10 @@ const char *l2_describe_no_l2adv(struct diagnose_context *ctx, const struct clus
         const struct spare_pool_config config = { lists[SNAP_POOL].v, lists[SNAP_POOL].n, lists[SNAP_L2ADV].v,
                 lists[SNAP_L2ADV].n };
         const char *name = (*pool->object)->name;
+        const char *kinds = diagnose_advertisement_kinds(snapshot_uses_bgp(ctx->model->snap));
+        bool is_unsaved = completeness_files_lack(ctx->model->snap, SNAP_L2ADV) && !snapshot_uses_bgp(ctx->model->snap);
 
-        if (completeness_files_lack(ctx->model->snap, SNAP_L2ADV))
+        if (is_unsaved)
                 return "the files contain no L2Advertisement";
         for (size_t i = 0; i < pool->n_l2advs; i++)
                 diagnose_add_name(&other, (*pool->l2advs[i]->object)->name);
@@ -36,13 +38,13 @@ const char *l2_describe_no_l2adv(struct diagnose_context *ctx, const struct clus
                 ctx->fix = "Label the Service to match, or change the serviceSelectors";
         else if (!namespace_only_misplaced(ctx->model->snap, SNAP_L2ADV))
                 ctx->fix =
-                        bounded_printf(ctx->model->arena, DIAGNOSE_CREATE_L2ADV_FORMAT, ctx->model->snap->ns,
+                        bounded_printf(ctx->model->arena, DIAGNOSE_CREATE_L2ADV_FORMAT, kinds, ctx->model->snap->ns,
                                 spare_pool_advice(ctx->service, pool_of(*pool->object), &config));
         if (other.n > 0)
                 return bounded_printf(ctx->model->arena,
                         "no L2Advertisement for pool \"%s\" selects this Service: serviceSelectors of %s do not match%s",
                         name, diagnose_names_text(&other), l2_describe_invalid_l2adv(ctx->model, pool));
-        return bounded_printf(ctx->model->arena, "no L2Advertisement covers pool \"%s\"%s%s", name,
+        return bounded_printf(ctx->model->arena, "no %s covers pool \"%s\"%s%s", kinds, name,
                 diagnose_describe_misplaced(ctx->model, SNAP_L2ADV),
                 l2_describe_invalid_l2adv(ctx->model, pool));
 }

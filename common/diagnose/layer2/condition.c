@@ -7,6 +7,7 @@
 
 #include "common/api/l2adv.h"
 #include "common/api/pool.h"
+#include "common/diagnose/describe.h"
 #include "common/diagnose/layer2/layer2.h"
 #include "common/diagnose/spare_pool.h"
 
@@ -71,6 +72,11 @@ static const char *advise_about_spare_pool(
         return spare_pool_advice(s, pool_of(pool), &config);
 }
 
+static const char *advertisement_kinds(const struct announced_lists *l)
+{
+        return diagnose_advertisement_kinds(l->bgp[BGPCONF_PEERS].n + l->bgp[BGPCONF_ADVS].n > 0);
+}
+
 bool announced_check_partial(
         struct announced_result *ret, const struct service *s, const struct announced_lists *l)
 {
@@ -84,6 +90,13 @@ bool announced_check_partial(
                 pool = find_unadvertised_pool(s, &ip, l);
                 if (!pool)
                         continue;
+                if (announced_bgp_may_cover(l, pool)) {
+                        if (l->bgp_families & ANNOUNCED_FAMILY(ip.family))
+                                continue;
+                        ret->reason = "NoSession";
+                        announced_append_message(ret, ", but not %s: no BGP session is known to carry its route. `kubectl metallb why` shows the cause", s->ingress[i].ip);
+                        return true;
+                }
                 has_l2adv = is_advertised(s, pool, &l->l2advs, NULL);
                 ret->reason = has_l2adv ? "NoNode" : "NoAdvertisement";
                 announced_append_message(ret,
@@ -93,14 +106,14 @@ bool announced_check_partial(
                 if (has_l2adv)
                         announced_append_message(ret, ". Correct its nodeSelectors");
                 else
-                        announced_append_message(ret, ". " DIAGNOSE_CREATE_L2ADV_FORMAT, pool->ns,
+                        announced_append_message(ret, ". " DIAGNOSE_CREATE_L2ADV_FORMAT, advertisement_kinds(l), pool->ns,
                                 advise_about_spare_pool(s, pool, l));
                 return true;
         }
         return false;
 }
 
-/* Returns the pool of @address if no L2Advertisement may cover that pool, otherwise NULL. An invalid
+/* Returns the pool of @address if no advertisement may cover that pool, otherwise NULL. An invalid
  * L2Advertisement may cover any pool, because running speakers keep its last valid version. */
 static const struct object *find_uncovered_pool(const char *address, const struct announced_lists *l)
 {
@@ -120,7 +133,7 @@ static const struct object *find_uncovered_pool(const char *address, const struc
                 if (l2adv_config_error(l2adv_of(l->l2advs.v[i])) ||
                         l2adv_selects_pool(l2adv_of(l->l2advs.v[i]), found))
                         return NULL;
-        return found;
+        return found && announced_bgp_may_cover(l, found) ? NULL : found;
 }
 
 bool announced_check_uncovered(
@@ -137,8 +150,8 @@ bool announced_check_uncovered(
         }
         *ret = (struct announced_result){ .reason = "NoAdvertisement" };
         announced_append_message(ret,
-                "%s is not announced: no L2Advertisement covers pool \"%s\". " DIAGNOSE_CREATE_L2ADV_FORMAT,
-                s->ingress[0].ip, pool->name, pool->ns, advise_about_spare_pool(s, pool, l));
+                "%s is not announced: no %s covers pool \"%s\". " DIAGNOSE_CREATE_L2ADV_FORMAT,
+                s->ingress[0].ip, advertisement_kinds(l), pool->name, advertisement_kinds(l), pool->ns, advise_about_spare_pool(s, pool, l));
         return true;
 }
 

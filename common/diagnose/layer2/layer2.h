@@ -57,6 +57,6 @@ const char *diagnose_isolation(struct model *m, const struct model_speaker *s, c
 #define DIAGNOSE_SPLIT_BRAIN_FORMAT \
         "%s is announced by %s and %s at once (split brain), because their speakers cannot reach each other. " DIAGNOSE_OPEN_PORT
 #define DIAGNOSE_OPEN_PORT "Open TCP and UDP port 7946 between the nodes"
-/* Advice for a pool without an L2Advertisement. Its arguments are the install namespace and the result of
- * spare_pool_advice(). */
-#define DIAGNOSE_CREATE_L2ADV_FORMAT "Create an L2Advertisement for the pool in namespace %s%s"
+/* Advice for a pool without an advertisement. Its arguments are diagnose_advertisement_kinds(), the install namespace
+ * and the result of spare_pool_advice(). */
+#define DIAGNOSE_CREATE_L2ADV_FORMAT "Create an %s for the pool in namespace %s%s"

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the BGP objects that are invalid, or valid but without effect. Pure: no I/O, clock or logging. */
+
+#include "common/diagnose/bgp/internal.h"
+
+static void warn(struct diagnose_bgp_problems *l, enum bgpconf_kind kind, const struct object *o, const char *text)
+{
+        diagnose_bgp_add_problem(l, DIAGNOSE_WARNING, bgpconf_resource(kind)->kind, o->name, text);
+}
+
+static void check_node_selectors(struct diagnose_bgp_problems *l, enum bgpconf_kind kind, const struct object *o, const struct selector_list *selectors)
+{
+        SNAPSHOT_FOREACH(node, l->model->snap, SNAP_NODE)
+        {
+                if (selector_list_matches(selectors, &node->labels))
+                        return;
+        }
+        warn(l, kind, o, "no node is selected. Label a node to match, or correct nodeSelectors");
+}
+
+static void check_peer(struct diagnose_bgp_problems *l, const struct bgppeer *peer)
+{
+        check_node_selectors(l, BGPCONF_PEERS, &peer->meta, &peer->node_selectors);
+        if (!l->model->bgp.advs_known)
+                return;
+        SNAPSHOT_FOREACH(o, l->model->snap, SNAP_BGPADV)
+        {
+                if (bgpadv_selects_peer(bgpadv_of(o), peer->meta.name))
+                        return;
+        }
+        warn(l, BGPCONF_PEERS, &peer->meta, "no BGPAdvertisement selects this peer, so it gets no routes. Create one, or add the peer to its peers");
+}
+
+/* Warns about the entries of @field that name no object of @kind. Returns true if there are any. */
+static bool check_names(struct diagnose_bgp_problems *l, const struct bgpadv *adv, enum snapshot_kind kind, const struct str_list *names, const char *field)
+{
+        struct model *m = l->model;
+        struct diagnose_name_list missing = { .model = m };
+
+        for (size_t i = 0; i < names->n; i++)
+                if (!snapshot_find(m->snap, kind, m->snap->ns, names->v[i]))
+                        diagnose_add_name(&missing, names->v[i]);
+        if (missing.n > 0)
+                warn(l, BGPCONF_ADVS, &adv->meta, bounded_printf(m->arena, "%s not found: %s. Create it, or correct %s",
+                        snapshot_types[kind].api->kind, diagnose_names_text(&missing), field));
+        return missing.n > 0;
+}
+
+static void check_pools(struct diagnose_bgp_problems *l, const struct bgpconf_entry *entry)
+{
+        const struct bgpadv *adv = bgpadv_of(entry->latest);
+
+        if (check_names(l, adv, SNAP_POOL, &adv->pools, "ipAddressPools"))
+                return;
+        if (entry->adv.n_ranges == 0)
+                warn(l, BGPCONF_ADVS, &adv->meta, "no IPAddressPool is selected. Create the pool, or correct ipAddressPoolSelectors");
+}
+
+static void check_family(struct diagnose_bgp_problems *l, const struct bgpconf_entry *entry, enum ip_family family)
+{
+        bool is_needed = false;
+
+        for (size_t i = 0; i < entry->adv.n_ranges; i++)
+                is_needed |= entry->adv.ranges[i].first.family == family;
+        if (!is_needed)
+                return;
+        SNAPSHOT_FOREACH(o, l->model->snap, SNAP_BGPPEER)
+        {
+                bool may_carry = bgppeer_of(o)->error || bgppeer_has_family(bgppeer_of(o), family);
+                bool gets_routes = may_carry && bgpadv_selects_peer(bgpadv_of(entry->latest), o->name);
+
+                if (gets_routes)
+                        return;
+        }
+        warn(l, BGPCONF_ADVS, entry->latest, bounded_printf(l->model->arena,
+                "none of its peers gets the IPv%d addresses of its pools. Set dualStackAddressFamily: true on a BGPPeer, or add one of that family", (int)family));
+}
+
+static void check_advertisement(struct diagnose_bgp_problems *l, const struct bgpconf_entry *entry)
+{
+        const struct bgpadv *adv = bgpadv_of(entry->latest);
+
+        check_pools(l, entry);
+        check_node_selectors(l, BGPCONF_ADVS, &adv->meta, &adv->node_selectors);
+        if (!l->model->bgp.peers_known)
+                return;
+        if (check_names(l, adv, SNAP_BGPPEER, &adv->peers, "peers"))
+                return;
+        if (l->model->snap->lists[SNAP_BGPPEER].n == 0) {
+                warn(l, BGPCONF_ADVS, &adv->meta, "there is no BGPPeer, so no router gets its routes. Create one for each router");
+                return;
+        }
+        check_family(l, entry, IP_V4);
+        check_family(l, entry, IP_V6);
+}
+
+static void check_entry(struct diagnose_bgp_problems *l, enum bgpconf_kind kind, const struct bgpconf_entry *entry)
+{
+        if (entry->error) {
+                diagnose_bgp_add_problem(l, DIAGNOSE_ERROR, bgpconf_resource(kind)->kind, entry->latest->name, entry->error);
+                return;
+        }
+        if (entry->warning)
+                warn(l, kind, entry->latest, entry->warning);
+        if (kind == BGPCONF_PEERS)
+                check_peer(l, bgppeer_of(entry->latest));
+        else if (kind == BGPCONF_ADVS)
+                check_advertisement(l, entry);
+}
+
+void diagnose_bgp_config_problems(struct diagnose_bgp_problems *l)
+{
+        const struct bgpconf *conf = l->model->bgp.conf;
+
+        if (l->model->speakers_disabled)
+                return;
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
+                for (size_t i = 0; i < conf->lists[kind].n; i++)
+                        check_entry(l, kind, &conf->lists[kind].v[i]);
+}

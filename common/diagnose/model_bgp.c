@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The part of model.h that resolves the BGP configuration as the speakers do, but without Secrets. Pure: no I/O, clock
+ * or logging. */
+#include "common/diagnose/internal.h"
+
+enum snapshot_kind model_bgp_kind(enum bgpconf_kind kind)
+{
+        static const enum snapshot_kind kinds[BGPCONF_N_KINDS] = { [BGPCONF_COMMUNITIES] = SNAP_COMMUNITY,
+                [BGPCONF_PROFILES] = SNAP_BFDPROFILE, [BGPCONF_ADVS] = SNAP_BGPADV, [BGPCONF_PEERS] = SNAP_BGPPEER };
+
+        return kinds[kind];
+}
+
+/* Files do not show that a list is empty. If they have BGPPeers or BGPAdvertisements, both kinds were saved. */
+static bool is_readable(const struct snapshot *s, enum snapshot_kind kind)
+{
+        enum snapshot_list_state state = s->lists[kind].state;
+
+        if (state == SNAP_UNKNOWN)
+                return snapshot_uses_bgp(s);
+        return state == SNAP_KNOWN || state == SNAP_NOT_SERVED;
+}
+
+static bool any_session_is_reported(const struct model *m)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = m->speakers[i].report;
+
+                if (r && r->bgp.n_sessions > 0)
+                        return true;
+        }
+        return false;
+}
+
+static void find_first_error(struct model_bgp *bgp)
+{
+        for (enum bgpconf_kind kind = BGPCONF_ADVS; kind <= BGPCONF_PEERS; kind++) {
+                const struct bgpconf_entries *l = &bgp->conf->lists[kind];
+
+                for (size_t i = 0; i < l->n && !bgp->first_invalid[kind]; i++)
+                        if (l->v[i].error)
+                                bgp->first_invalid[kind] = &l->v[i];
+        }
+}
+
+int model_resolve_bgp(struct model *m, const struct bgpconf *previous)
+{
+        struct bgpconf_input in = { .inventory = inventory_tables(m->inventory) };
+        uint64_t n_objects = (uint64_t)m->snap->lists[SNAP_BGPPEER].n + m->snap->lists[SNAP_BGPADV].n;
+
+        model_fini_bgp(m);
+        if (n_objects * in.inventory->n_nodes * sizeof(void *) > BOUNDED_ARENA_MAX)
+                return ERR_TOO_BIG;
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++) {
+                const struct snapshot_list *l = &m->snap->lists[model_bgp_kind(kind)];
+
+                in.lists[kind] = (struct bgpconf_objects){ l->v, l->n, l->state != SNAP_KNOWN };
+        }
+        m->bgp.conf = bgpconf_new(&in, previous);
+        m->bgp.is_used = snapshot_uses_bgp(m->snap) || any_session_is_reported(m);
+        m->bgp.advs_known = is_readable(m->snap, SNAP_BGPADV);
+        m->bgp.peers_known = is_readable(m->snap, SNAP_BGPPEER);
+        find_first_error(&m->bgp);
+        m->bgp.nodes = arena_calloc(m->arena, in.inventory->n_nodes, sizeof(*m->bgp.nodes));
+        for (size_t i = 0; i < in.inventory->n_nodes && n_objects > 0; i++) {
+                bgpconf_node_init(&m->bgp.nodes[i], m->bgp.conf, in.inventory->nodes[i]);
+                m->bgp.nodes[i].excluded &= !m->ignore_exclude;
+        }
+        return 0;
+}
+
+void model_fini_bgp(struct model *m)
+{
+        for (size_t i = 0; m->bgp.nodes && i < m->tables->n_nodes; i++)
+                bgpconf_node_fini(&m->bgp.nodes[i]);
+        (void)bgpconf_free(m->bgp.conf);
+        m->bgp = (struct model_bgp){ .conf = NULL };
+}
