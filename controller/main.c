@@ -26,7 +26,6 @@
 #include "controller/leader/elector.h"
 #include "controller/manager.h"
 #include "controller/options.h"
-#include "controller/tasks/bgp_unsupported.h"
 #include "controller/tasks/memberlist_secret.h"
 #include "controller/tasks/other_controllers.h"
 #include "controller/webhook/server.h"
@@ -35,8 +34,7 @@
 #define LEASE_RELEASE_MS 1600 /* Shutdown: time allowed for releasing the Lease, after the writes. */
 #define EVENT_FLUSH_MS   5000 /* Shutdown: time allowed for flushing events, counted from the first signal. */
 #define DRAIN_POLL_MS    10
-/* Delay before checking for unsupported BGP objects and other controllers, so that the manager starts
- * first. */
+/* Delay before checking for other controllers, so that the manager starts first. */
 #define BACKGROUND_CHECK_DELAY_MS 5000
 #define SERVICE_ACCOUNT_DIR       "/var/run/secrets/kubernetes.io/serviceaccount"
 
@@ -59,7 +57,6 @@ struct controller {
         struct elector *elector;
         struct confstate *confstate;
         struct manager *manager;
-        struct bgp_unsupported *bgp_unsupported;
         struct other_controllers *other_controllers;
         struct dead_marker *dead_marker;
         struct series *pods_marked;
@@ -95,7 +92,6 @@ static void term_end(struct controller *c)
 {
         c->n_term_closing += c->manager ? 1 : 0;
         c->n_term_closing += c->confstate ? 1 : 0;
-        c->n_term_closing += c->bgp_unsupported ? 1 : 0;
         c->n_term_closing += c->other_controllers ? 1 : 0;
         c->n_term_closing += c->dead_marker ? 1 : 0;
         if (c->dead_marker)
@@ -104,8 +100,6 @@ static void term_end(struct controller *c)
                 manager_close(TAKE(c->manager), on_term_closed, c);
         if (c->confstate)
                 confstate_close(TAKE(c->confstate), on_term_closed, c);
-        if (c->bgp_unsupported)
-                bgp_unsupported_close(TAKE(c->bgp_unsupported), on_term_closed, c);
         if (c->other_controllers)
                 other_controllers_close(TAKE(c->other_controllers), on_term_closed, c);
 }
@@ -180,6 +174,7 @@ static void term_begin(struct controller *c)
                 .lb_class = c->opt.lb_class,
                 .reuse_delay_ms = c->opt.reuse_delay_ms,
                 .skip_conflicts = !c->opt.keep_on_conflict,
+.bgp_disabled = !c->opt.bgp,
                 .speakers_disabled = !c->opt.speakers,
                 .may_write = may_write,
                 .on_restore = on_restore,
@@ -194,11 +189,8 @@ static void term_begin(struct controller *c)
         conf.confstate = c->confstate;
         if (r == 0)
                 r = manager_new(&c->manager, &conf);
-        if (r == 0) {
-                c->bgp_unsupported =
-                        bgp_unsupported_new(c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
-                other_controllers_begin(c);
-        }
+if (r == 0)
+other_controllers_begin(c);
         if (r == 0 && c->opt.mark_dead_pods)
                 r = dead_marker_begin(c);
         if (r == 0)
@@ -595,9 +587,8 @@ int main(int argc, char **argv)
         (void)mallopt(M_ARENA_MAX, 1);
         if (configure(&c) < 0)
                 return 1;
-        if (found.ignored[0] != '\0' || getenv("METALLB_BGP_TYPE"))
-                log_warn("ignoring settings that have no effect in metallb-c", F_STR("flags", found.ignored),
-                        F_STR("METALLB_BGP_TYPE", getenv("METALLB_BGP_TYPE")));
+        if (found.ignored[0] != '\0')
+                log_warn("ignoring settings that have no effect in metallb-c", F_STR("flags", found.ignored));
         status = run(&c);
         (void)metrics_free(c.metrics);
         tlsopt_fini(&c.tls);

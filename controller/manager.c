@@ -58,6 +58,7 @@ struct manager {
         struct pool_status *pool_status;
         struct l2adv_status *l2adv_status;
         struct announced_status *announced_status;
+        struct bgp_cache *bgp_cache;
         uv_timer_t timer;
         bool pools_dirty, nodes_dirty;
         /* When pools and L2Advertisements recheck their Service and namespace selectors; UINT64_MAX if no
@@ -579,6 +580,34 @@ static void on_links_changed(void *ctx)
                 pool_status_enqueue_all(mgr->pool_status);
 }
 
+static void on_bgp_config_changed(void *ctx)
+{
+        struct manager *mgr = ctx;
+        bool is_running = !mgr->closer.closing && reconciler_is_started(mgr->reconciler);
+
+        if (!is_running)
+                return;
+        pool_status_enqueue_all(mgr->pool_status);
+        announced_status_mark_dirty(mgr->announced_status, true);
+}
+
+static void on_bgp_lists_changed(void *ctx)
+{
+        struct manager *mgr = ctx;
+
+        if (!mgr->closer.closing)
+                announced_status_bgp_lists_changed(mgr->announced_status);
+        on_bgp_config_changed(mgr);
+}
+
+static void on_bgp_status_changed(void *ctx, const char *ns, const char *name)
+{
+        struct manager *mgr = ctx;
+
+        if (!mgr->closer.closing)
+                announced_status_bgp_status_changed(mgr->announced_status, ns, name);
+}
+
 static const struct announced_speakers *get_speaker_reports(void *ctx)
 {
         return announced_status_speakers(((struct manager *)ctx)->announced_status);
@@ -654,6 +683,8 @@ static void close_informers(struct manager *mgr)
         }
         if (mgr->announced_status)
                 announced_status_close(TAKE(mgr->announced_status), closer_unref, closer_ref(&mgr->closer));
+        if (mgr->bgp_cache)
+bgp_cache_close(TAKE(mgr->bgp_cache), closer_unref, closer_ref(&mgr->closer));
         closer_close_last(&mgr->closer, &mgr->timer);
 }
 
@@ -710,6 +741,19 @@ void manager_close(struct manager *mgr, void (*closed)(void *ctx), void *ctx)
         if (mgr->announced_status)
                 announced_status_stop(mgr->announced_status);
         writer_close(mgr->writer, on_writer_closed, mgr);
+}
+
+static struct bgp_cache *create_bgp_cache(struct manager *mgr)
+{
+        const struct bgp_cache_conf conf = { .kube = mgr->conf.kube,
+                .ns = mgr->conf.ns,
+                .is_disabled = mgr->conf.bgp_disabled || mgr->conf.speakers_disabled,
+                .on_config_changed = on_bgp_config_changed,
+                .on_lists_changed = on_bgp_lists_changed,
+                .on_status_changed = on_bgp_status_changed,
+                .ctx = mgr };
+
+        return bgp_cache_new(&conf);
 }
 
 static int create_components(struct manager *mgr)
@@ -770,6 +814,7 @@ static int create_components(struct manager *mgr)
         pools_conf.pools = l2adv_conf.pools = announced_conf.pools = mgr->resources[POOLS].inf;
         announced_conf.services = l2adv_conf.services = mgr->resources[SERVICES].inf;
         pools_conf.namespaces = mgr->resources[NAMESPACES].inf;
+        announced_conf.bgp = l2adv_conf.bgp = mgr->bgp_cache = create_bgp_cache(mgr);
         code = announced_status_new(&mgr->announced_status, &announced_conf);
         if (code < 0)
                 return code;

@@ -29,6 +29,7 @@ struct manager_conf {
         uint64_t reuse_delay_ms;
         bool skip_conflicts; /* Replace a new IP that another host uses; see common/ipam/conflict.h. */
         bool speakers_disabled; /* --speakers=false */
+        bool bgp_disabled; /* --bgp=false */
         /* Returns whether writes are allowed for the next @for_ms. If NULL, writes are always allowed. */
         bool (*may_write)(void *ctx, unsigned for_ms);
         /* Optional. Called when etcd was restored. The allocator then no longer matches the cluster, so the

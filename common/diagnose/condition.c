@@ -76,6 +76,26 @@ int announced_collect_speakers(struct announced_speakers *ret, const struct anno
         return r < 0 ? r : announced_collect_speakers_from_model(ret, &a->model);
 }
 
+bool announced_pool_has(const struct pool *p, const struct ip *ip)
+{
+        size_t i = 0;
+
+        while (i < p->n_ranges && !ip_range_has(&p->ranges[i], ip))
+                i++;
+        return i < p->n_ranges;
+}
+
+unsigned announced_service_families(const struct service *s)
+{
+        unsigned families = 0;
+        struct ip ip;
+
+        for (size_t i = 0; i < s->n_ingress; i++)
+                if (ip_parse(&ip, s->ingress[i].ip) == 0)
+                        families |= ANNOUNCED_FAMILY(ip.family);
+        return families;
+}
+
 /* ---- Condition messages ---- */
 
 void announced_append_message(struct announced_result *result, const char *fmt, ...)

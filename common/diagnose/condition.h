@@ -155,6 +155,10 @@ bool announced_check_network(struct announced_result *ret, const struct service 
 unsigned announced_bgp_families(const struct announced_speakers *speakers, const struct bgpstatus *status);
 /* Returns true if a BGPAdvertisement in @l selects @pool, or is invalid and may have selected it before. */
 bool announced_bgp_may_cover(const struct announced_lists *l, const struct object *pool);
+/* Returns the families of those IPs of @s for whose pool announced_bgp_may_cover() holds. */
+unsigned announced_bgp_covered_families(const struct announced_lists *l, const struct service *s);
+unsigned announced_service_families(const struct service *s); /* Returns the families of all its IPs. */
+bool announced_pool_has(const struct pool *p, const struct ip *ip);
 
 /* Returns the name of the node that the ConfigurationState @o describes, or NULL if @o does not belong to a
  * speaker. */

@@ -19,7 +19,6 @@
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
-#include "common/diagnose/announcement.h"
 #include "common/kube/denied.h"
 #include "common/kube/list_once.h"
 #include "common/runtime/closer.h"
@@ -33,10 +32,13 @@
 #define UNANNOUNCED_GRACE_MS 1500
 /* Replaces UNANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
 #define ELECTED_GRACE_MS 2000
-/* More ServiceL2Status objects are expected for this long after one has arrived. A node that takes over
+/* Replaces UNANNOUNCED_GRACE_MS if a BGP speaker may only be restarting. Routers keep its routes for this long with
+ * the default graceful restart. */
+#define RESTART_GRACE_MS 30000
+/* More status objects are expected for this long after one has arrived. A node that takes over
  * thousands of Services needs a while to write them all. */
 #define BURST_GAP_MS 1000
-/* Upper limit of the grace period while ServiceL2Status objects keep arriving. */
+/* Upper limit of the grace period while status objects keep arriving. */
 #define BURST_GRACE_MAX_MS (2 * 60 * 1000)
 /* Time allowed for a speaker DaemonSet that was installed together with this controller to create its
  * Pods. */
@@ -56,7 +58,7 @@
 #define BATCH_CPU_MS 50
 #define NODES_MAX    16 /* Maximum number of nodes named in a condition. */
 
-struct announced_ref { /* A reference to one status object of a Service; see announcement.h. */
+struct announced_ref { /* A reference to one ServiceL2Status of a Service. */
         struct announced_ref *next;
         const struct object *o; /* Owned by the informer's store. */
         bool is_dead; /* Last result of speaker_is_dead() for the object's node. */
@@ -66,10 +68,14 @@ struct announced_ref { /* A reference to one status object of a Service; see ann
 struct announced_entry {
         struct tree_node node;
         TAILQ_ENTRY(announced_entry) unannounced_link, handover_link;
-        struct announced_ref *refs[ANNOUNCEMENT_N_PROTOCOLS];
+        struct announced_ref *refs;
+        /* Sets of ANNOUNCED_FAMILY(): the families of the Service's IPs, those of them that BGP may announce, and those
+         * that it does announce. */
+        uint8_t families, bgp_allowed, bgp_families;
+        bool may_recover; /* From the last diagnosis; see struct announced_result. */
         bool has_multiple_ips; /* The Service has more than one address. */
         bool has_address;
-        bool is_unannounced; /* The Service has an address, but no status object from an alive speaker. */
+        bool is_unannounced; /* The Service has an address, but neither layer 2 nor BGP announces it. */
         /* A second ServiceL2Status appeared, or one of several disappeared, less than HANDOVER_GRACE_MS ago.
          * The condition keeps naming the previous nodes meanwhile. */
         bool in_handover;
@@ -105,6 +111,8 @@ struct announced_status {
         struct speaker_health *speakers; /* Tracks the speakers' health; NULL until first needed. */
         bool speakers_needed; /* A caller has requested a result that depends on the speakers' health. */
         uint64_t ifaces_hash; /* Hash of the nodes' interface names in the previous speaker summary. */
+        uint64_t bgp_hash; /* Likewise, of the established BGP sessions. */
+        bool waited_for_bgp; /* A condition was left as it is because the BGP objects were still loading. */
         bool liveness_known; /* The first speaker summary has arrived. No condition is set before that. */
         /* is_unavailable: RBAC denies listing ServiceL2Status objects, their CRD is not installed, or the
          * speakers are disabled. */
@@ -113,7 +121,7 @@ struct announced_status {
         struct permission_state l2status_permission, eps_permission;
         uint64_t reopen_ms; /* While @inf is NULL: when to open the informer again. */
         uint64_t synced_ms;
-        uint64_t last_l2status_ms; /* When the most recent ServiceL2Status was added. */
+        uint64_t last_status_ms; /* When the most recent status object arrived. */
         /* Earliest grace deadline of the entries whose diagnosis is missing or stale; UINT64_MAX if there are
          * none. */
         uint64_t stale_due_ms;
@@ -204,8 +212,8 @@ static const struct announced_speakers *speaker_summary(const struct announced_s
 /* Returns the time at which the Service has been unannounced for long enough to report it. */
 static uint64_t grace_deadline(const struct announced_status *a, const struct announced_entry *entry)
 {
-        uint64_t elected_due_ms;
-
+        bool is_transient = entry->is_transient || entry->may_recover;
+        uint64_t transient_due_ms;
         const struct announced_speakers *summary = speaker_summary(a);
         bool is_startup = !entry->diagnosis && summary && !summary->any_reported && a->inf &&
                 informer_count(a->inf) == 0;
@@ -213,9 +221,9 @@ static uint64_t grace_deadline(const struct announced_status *a, const struct an
 
         if (is_startup && !summary->no_pods)
                 return since_ms + SPEAKER_START_GRACE_MS;
-        elected_due_ms = MAX(since_ms + ELECTED_GRACE_MS,
-                MIN(a->last_l2status_ms + BURST_GAP_MS, since_ms + BURST_GRACE_MAX_MS));
-        return MAX(entry->is_transient ? elected_due_ms : since_ms + UNANNOUNCED_GRACE_MS,
+        transient_due_ms = MAX(since_ms + (entry->may_recover ? RESTART_GRACE_MS : ELECTED_GRACE_MS),
+                MIN(a->last_status_ms + BURST_GAP_MS, since_ms + BURST_GRACE_MAX_MS));
+        return MAX(is_transient ? transient_due_ms : since_ms + UNANNOUNCED_GRACE_MS,
                 is_startup ? a->synced_ms + POD_CREATION_GRACE_MS : 0);
 }
 
@@ -240,7 +248,7 @@ static void set_unannounced(struct announced_status *a, struct announced_entry *
         if (entry->is_unannounced == is_unannounced)
                 return;
         entry->is_unannounced = is_unannounced;
-        entry->is_transient = false;
+        entry->is_transient = entry->may_recover = false;
         if (is_unannounced) {
                 assert(!entry->diagnosis); /* Only unannounced entries have a diagnosis. */
                 entry->unannounced_since_ms = now(a);
@@ -273,11 +281,8 @@ static void entry_free(struct announced_status *a, struct announced_entry *entry
         set_unannounced(a, entry, false);
         set_handover(a, entry, false);
         announced_event_reset(&a->events, &entry->event);
-        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
-        {
-                for (struct announced_ref *ref; (ref = entry->refs[p]); free(ref))
-                        entry->refs[p] = ref->next;
-        }
+for (struct announced_ref *ref; (ref = entry->refs); free(ref))
+entry->refs = ref->next;
         free(entry);
 }
 
@@ -295,37 +300,37 @@ static bool update_liveness(const struct announced_status *a, struct announced_e
 {
         bool changed = false;
 
-        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
-        {
-                for (struct announced_ref *ref = entry->refs[p]; ref; ref = ref->next) {
-                        bool is_dead = speaker_is_dead(a, announcement_read(p, ref->o).node);
+        for (struct announced_ref *ref = entry->refs; ref; ref = ref->next) {
+                bool is_dead = speaker_is_dead(a, l2status_of(ref->o)->node);
 
-                        changed |= ref->is_dead != is_dead;
-                        ref->is_dead = is_dead;
-                }
+                changed |= ref->is_dead != is_dead;
+                ref->is_dead = is_dead;
         }
         return changed;
 }
 
-static bool has_refs(const struct announced_entry *entry)
+static bool is_announced_by_l2(const struct announced_entry *entry)
 {
-        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
-        {
-                if (entry->refs[p])
+        for (const struct announced_ref *ref = entry->refs; ref; ref = ref->next)
+                if (!ref->is_dead)
                         return true;
-        }
         return false;
 }
 
-static bool has_alive_announcer(const struct announced_entry *entry)
+static bool is_announced_by_bgp(const struct announced_entry *entry)
 {
-        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
-        {
-                for (const struct announced_ref *ref = entry->refs[p]; ref; ref = ref->next)
-                        if (!ref->is_dead)
-                                return true;
-        }
-        return false;
+        return entry->families != 0 && entry->bgp_families == entry->families;
+}
+
+/* Updates entry->bgp_families. Returns true if they have changed. */
+static bool update_bgp(const struct announced_status *a, struct announced_entry *entry)
+{
+        const struct announced_speakers *summary = speaker_summary(a);
+        uint8_t before = entry->bgp_families;
+
+        if (summary)
+                entry->bgp_families = (uint8_t)bgp_cache_families(a->conf.bgp, summary, entry->ns, entry->name, entry->bgp_allowed);
+        return entry->bgp_families != before;
 }
 
 /* Recomputes whether the Service is unannounced. Frees the entry if the Service has neither an address nor a
@@ -333,8 +338,8 @@ static bool has_alive_announcer(const struct announced_entry *entry)
 static void entry_refresh(struct announced_status *a, struct announced_entry *entry)
 {
         (void)update_liveness(a, entry);
-        set_unannounced(a, entry, entry->has_address && !has_alive_announcer(entry));
-        if (entry->has_address || has_refs(entry))
+        set_unannounced(a, entry, entry->has_address && !is_announced_by_l2(entry) && !is_announced_by_bgp(entry));
+        if (entry->has_address || entry->refs)
                 return;
         tree_remove(&a->entries, &entry->node);
         entry_free(a, entry);
@@ -390,16 +395,16 @@ static void schedule_resync(struct announced_status *a, unsigned in_ms)
         arm_timer(a);
 }
 
-/* Stores the sorted, distinct names of the alive nodes that announce the Service by @protocol in @nodes.
+/* Stores the sorted, distinct names of the alive nodes that announce the Service by layer 2 in @nodes.
  * Returns their number. */
 static size_t collect_announcing_nodes(const struct announced_entry *entry,
-        enum announcement_protocol protocol, const char *nodes[static NODES_MAX])
+const char *nodes[static NODES_MAX])
 {
         size_t n = 0, kept = 0;
 
-        for (const struct announced_ref *ref = entry->refs[protocol]; ref && n < NODES_MAX; ref = ref->next)
+        for (const struct announced_ref *ref = entry->refs; ref && n < NODES_MAX; ref = ref->next)
                 if (!ref->is_dead)
-                        nodes[n++] = announcement_read(protocol, ref->o).node;
+                        nodes[n++] = l2status_of(ref->o)->node;
         qsort(nodes, n, sizeof(*nodes), compare_strings);
         for (size_t i = 0; i < n; i++)
                 if (i == 0 || strcmp(nodes[i], nodes[kept - 1]) != 0)
@@ -410,14 +415,14 @@ static size_t collect_announcing_nodes(const struct announced_entry *entry,
 static bool detect_lan_mismatch(struct announced_status *a, const struct announced_speakers *summary,
         const struct announced_entry *entry)
 {
-        const struct announced_ref *refs = entry->refs[ANNOUNCEMENT_LAYER2];
+        const struct announced_ref *refs = entry->refs;
         bool may_mismatch = entry->has_address && refs && (summary->n_failures > 0 || refs->next);
         const struct object *o = may_mismatch ? informer_get(a->conf.services, entry->ns, entry->name) : NULL;
         const char *nodes[NODES_MAX];
 
         return o &&
                 announced_check_network(&a->last_condition, service_of(o), summary, nodes,
-                        collect_announcing_nodes(entry, ANNOUNCEMENT_LAYER2, nodes));
+                        collect_announcing_nodes(entry, nodes));
 }
 
 static bool has_conflict(const struct announced_status *a, const struct announced_speakers *summary,
@@ -436,6 +441,15 @@ static bool has_conflict(const struct announced_status *a, const struct announce
         return false;
 }
 
+static void refresh_bgp(struct announced_status *a, struct announced_entry *entry)
+{
+        if (!update_bgp(a, entry))
+                return;
+        assert(entry->has_address); /* So the entry is not freed. */
+        entry_refresh(a, entry);
+        notify_changed(a, entry);
+}
+
 /* Called when the speaker summary may have changed: a speaker died or recovered, a self-test has a new
  * result, or an interface was added or removed. */
 static void on_speakers_changed(void *ctx)
@@ -449,12 +463,15 @@ static void on_speakers_changed(void *ctx)
                 struct announced_entry *entry = container_of(n, struct announced_entry, node);
                 bool liveness_changed = update_liveness(a, entry);
 
+                if (a->bgp_hash != summary->bgp_hash)
+refresh_bgp(a, entry);
                 if (liveness_changed) /* The entry has refs, so it is not freed. */
                         entry_refresh(a, entry);
                 if (liveness_changed || !a->liveness_known || entry->has_lan_mismatch ||
                         detect_lan_mismatch(a, summary, entry) || has_conflict(a, summary, entry))
                         notify_changed(a, entry);
         }
+        a->bgp_hash = summary->bgp_hash;
         a->liveness_known = true;
         update_stale_deadline(a);
         schedule_resync(a, RESYNC_MIN_MS);
@@ -492,20 +509,24 @@ static void collect_unannounced(
         }
 }
 
-/* Fills the pools and the L2Advertisements of @l from the caches. */
+/* Fills the pools, the L2Advertisements and the BGP configuration of @l from the caches. */
 static void collect_config(const struct announced_status *a, struct announced_lists *l, struct arena *arena)
 {
         speaker_health_collect_informer(&l->pools, arena, a->conf.pools);
         speaker_health_collect_informer(&l->l2advs, arena, a->conf.l2advs(a->conf.ctx));
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
+                speaker_health_collect_informer(&l->bgp[kind], arena, bgp_cache_informer(a->conf.bgp, kind));
 }
 
-/* True if no L2Advertisement covers the Service's pools; sets @ret in that case. */
+/* True if no advertisement covers the Service's pools; sets @ret in that case. */
 static bool is_uncovered(
         const struct announced_status *a, const struct service *s, struct announced_result *ret)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         struct announced_lists l;
 
+        if (bgp_cache_is_loading(a->conf.bgp))
+return false;
         collect_config(a, &l, arena);
         return announced_check_uncovered(ret, s, &l);
 }
@@ -515,6 +536,14 @@ static void warn_too_big(struct announced_status *a)
         if (log_limit_ok(&a->too_big_log, now(a), RESYNC_MAX_MS, NULL))
                 log_warn(
                         "the cluster's objects are too large to diagnose, so the Announced condition may not say why a Service is not announced");
+}
+
+/* True if a diagnosis must not be published, because the speaker summary or the BGP objects are about to change it. */
+static bool is_premature(const struct announced_status *a, const struct announced_result *diagnosis)
+{
+        bool depends_on_bgp = diagnosis->may_recover || strcmp(diagnosis->reason, "NoAdvertisement") == 0;
+
+        return diagnosis->is_announced || (depends_on_bgp && bgp_cache_is_loading(a->conf.bgp));
 }
 
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
@@ -533,6 +562,7 @@ static bool diagnose_entry(
                 entry->service_hash = 0;
                 return false;
         }
+        entry->may_recover = false; /* Each round checks whether that grace period still applies. */
         /* The Service is not cached, became unannounced after the list started, or is still in its grace
          * period. The next round tries again. */
         if (!o || entry->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, entry))
@@ -546,9 +576,12 @@ static bool diagnose_entry(
         if (strcmp(diagnosis.reason, "NoEndpoints") == 0)
                 (void)is_uncovered(a, service_of(o), &diagnosis);
         entry->is_transient = diagnosis.is_transient;
+        entry->may_recover = diagnosis.may_recover;
         if (now(a) < grace_deadline(a, entry))
                 return false;
         entry->is_stale = false;
+        if (is_premature(a, &diagnosis))
+return false;
         if (entry->diagnosis && strcmp(entry->diagnosis->reason, diagnosis.reason) == 0 &&
                 strcmp(entry->diagnosis->message, diagnosis.message) == 0)
                 return false;
@@ -606,6 +639,7 @@ static int diagnose_from_caches(struct announced_status *a)
         assert(a->speakers && a->eps_list);
         collect_unannounced(a, &l.services, arena);
         collect_config(a, &l, arena);
+        bgp_cache_collect_statuses(a->conf.bgp, &l, arena);
         speaker_health_collect(a->speakers, &l, arena);
         speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
         r = announced_new(&model, &l);
@@ -721,7 +755,7 @@ static void drop_ref(struct announced_status *a, const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
         struct announced_entry *entry = entry_find(a, s->service_ns, s->service_name);
-        struct announced_ref **at = entry ? &entry->refs[ANNOUNCEMENT_LAYER2] : NULL, *ref;
+        struct announced_ref **at = entry ? &entry->refs : NULL, *ref;
 
         while (at && *at && (*at)->o != o)
                 at = &(*at)->next;
@@ -730,7 +764,7 @@ static void drop_ref(struct announced_status *a, const struct object *o)
         ref = *at;
         *at = ref->next;
         free(ref);
-        if (entry->refs[ANNOUNCEMENT_LAYER2])
+        if (entry->refs || is_announced_by_bgp(entry))
                 set_handover(a, entry, true);
         entry_refresh(a, entry);
 }
@@ -746,9 +780,9 @@ static void add_ref(struct announced_status *a, const struct object *o)
         entry = entry_get_or_create(a, s->service_ns, s->service_name);
         ref = xcalloc(1, sizeof(*ref));
         ref->o = o;
-        ref->next = entry->refs[ANNOUNCEMENT_LAYER2];
-        entry->refs[ANNOUNCEMENT_LAYER2] = ref;
-        a->last_l2status_ms = now(a);
+        ref->next = entry->refs;
+        entry->refs = ref;
+        a->last_status_ms = now(a);
         if (ref->next)
                 set_handover(a, entry, true);
         entry_refresh(a, entry);
@@ -766,7 +800,7 @@ static bool replace_ref(struct announced_status *a, const struct object *old, co
         if (!entry || strcmp(x->node, y->node) != 0 || strcmp(x->service_ns, y->service_ns) != 0 ||
                 strcmp(x->service_name, y->service_name) != 0)
                 return false;
-        for (struct announced_ref *ref = entry->refs[ANNOUNCEMENT_LAYER2]; ref; ref = ref->next) {
+        for (struct announced_ref *ref = entry->refs; ref; ref = ref->next) {
                 if (ref->o != old)
                         continue;
                 ref->o = o;
@@ -891,28 +925,44 @@ static const struct informer *nodes_of(void *ctx)
 
 /* True if the configuration prevents announcing one of the Service's addresses. A ServiceL2Status lists no
  * addresses, so it also exists when only one of two addresses is announced. */
-static bool is_partly_announced(struct announced_status *a, const struct service *s)
+static bool is_partly_announced(struct announced_status *a, const struct announced_entry *entry, const struct service *s)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
-        struct announced_lists l;
+        struct announced_lists l = { .bgp_families = entry->bgp_families };
 
         collect_config(a, &l, arena);
         speaker_health_collect_informer(&l.nodes, arena, nodes_of(a));
         return announced_check_partial(&a->last_condition, s, &l);
 }
 
+/* A ServiceBGPStatus lists no addresses either. With a single address, the status shows that BGP may announce it. */
+static void update_families(const struct announced_status *a, struct announced_entry *entry, const struct service *s)
+{
+        entry->families = entry->bgp_allowed = s ? (uint8_t)announced_service_families(s) : 0;
+        if (entry->has_multiple_ips) {
+                CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
+                struct announced_lists l;
+
+                collect_config(a, &l, arena);
+                entry->bgp_allowed = (uint8_t)announced_bgp_covered_families(&l, s);
+        }
+        (void)update_bgp(a, entry);
+}
+
 static struct patch_announced condition_from_l2_refs(
         struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
         const char *nodes[NODES_MAX];
-        size_t n = collect_announcing_nodes(entry, ANNOUNCEMENT_LAYER2, nodes);
+        size_t n = collect_announcing_nodes(entry, nodes);
         bool is_true;
 
         assert(n > 0);
         announced_format_nodes(&a->last_condition, nodes, n);
+        if (entry->bgp_families != 0)
+announced_append_message(&a->last_condition, " and " ANNOUNCED_BY_BGP);
         entry->has_lan_mismatch =
                 announced_check_network(&a->last_condition, s, speaker_summary(a), nodes, n);
-        is_true = !entry->has_lan_mismatch && !(entry->has_multiple_ips && is_partly_announced(a, s));
+        is_true = !entry->has_lan_mismatch && !(entry->has_multiple_ips && is_partly_announced(a, entry, s));
         return (struct patch_announced){ PATCH_SET, is_true, a->last_condition.reason,
                 a->last_condition.message };
 }
@@ -933,19 +983,44 @@ static void start_speaker_health(struct announced_status *a)
                 (void)!speaker_health_new(&a->speakers, &conf);
 }
 
+/* A controller that has just started must not replace what its predecessor wrote about BGP. */
+static bool must_wait_for_bgp(const struct announced_status *a, const struct service *s)
+{
+        const struct condition *c = condition_get(&s->conditions, ANNOUNCED_CONDITION);
+
+        return c && bgp_cache_is_loading(a->conf.bgp) && strstr(c->message, ANNOUNCED_BY_BGP);
+}
+
+static struct patch_announced desired_condition(struct announced_status *a, struct announced_entry *entry, const struct service *s)
+{
+        const struct patch_announced keep = { .action = PATCH_KEEP };
+        bool is_unknown = (a->is_unavailable && !a->synced) || (entry->diagnosis && entry->diagnosis->is_unknown);
+
+        if (is_unknown)
+                return (struct patch_announced){ .action = PATCH_REMOVE };
+        if (!a->liveness_known)
+                return keep;
+        if (entry->diagnosis)
+                return (struct patch_announced){ PATCH_SET, false, entry->diagnosis->reason, entry->diagnosis->message };
+        if (entry->in_handover)
+                return keep;
+        if (must_wait_for_bgp(a, s)) {
+                a->waited_for_bgp = true;
+                return keep;
+        }
+        if (is_announced_by_l2(entry))
+                return condition_from_l2_refs(a, entry, s);
+        if (is_announced_by_bgp(entry))
+                return (struct patch_announced){ PATCH_SET, true, "Announced", "announced " ANNOUNCED_BY_BGP };
+        return keep;
+}
+
 /* Returns the desired condition of the Service @s, which has an IP, and schedules or cancels its event. */
 static struct patch_announced evaluate(
         struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
-        struct patch_announced desired = { .action = PATCH_KEEP };
+        struct patch_announced desired = desired_condition(a, entry, s);
 
-        if ((a->is_unavailable && !a->synced) || (entry->diagnosis && entry->diagnosis->is_unknown))
-                desired.action = PATCH_REMOVE;
-        else if (a->liveness_known && has_alive_announcer(entry) && !entry->in_handover)
-                desired = condition_from_l2_refs(a, entry, s);
-        else if (a->liveness_known && !has_alive_announcer(entry) && entry->diagnosis)
-                desired = (struct patch_announced){ PATCH_SET, false, entry->diagnosis->reason,
-                        entry->diagnosis->message };
         announced_event_update(&a->events, &entry->event, s, &desired, now(a), (int64_t)time(NULL));
         return desired;
 }
@@ -996,6 +1071,7 @@ struct patch_announced announced_status_desired(
                 return desired;
         entry->has_address = s != NULL;
         entry->has_multiple_ips = s && s->n_ingress > 1;
+        update_families(a, entry, s);
         if (entry->is_unannounced && entry->service_hash != hash)
                 mark_stale(a, entry);
         entry->service_hash = hash;
@@ -1036,14 +1112,14 @@ bool announced_status_evidence(
                 return false;
         *ret = (struct conflict_evidence){ .reports = summary->conflicts,
                 .n_reports = summary->n_conflicts,
-                .is_announced = entry && entry->refs[ANNOUNCEMENT_LAYER2],
+                .is_announced = entry && entry->refs,
                 .was_announced = c &&
                         (strcmp(c->status, "True") == 0 ||
                                 strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
                                 strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0) };
-        for (const struct announced_ref *ref = entry ? entry->refs[ANNOUNCEMENT_LAYER2] : NULL; ref;
+        for (const struct announced_ref *ref = entry ? entry->refs : NULL; ref;
                 ref = ref->next)
-                if (ref == entry->refs[ANNOUNCEMENT_LAYER2] || ref->o->created_s < ret->announced_s)
+                if (ref == entry->refs || ref->o->created_s < ret->announced_s)
                         ret->announced_s = ref->o->created_s;
         return true;
 }
@@ -1059,6 +1135,34 @@ void announced_status_mark_dirty(struct announced_status *a, bool config_changed
         if (a->speakers)
                 speaker_health_mark_dirty(a->speakers);
         schedule_resync(a, config_changed ? UNANNOUNCED_GRACE_MS : RESYNC_MIN_MS);
+}
+
+void announced_status_bgp_status_changed(struct announced_status *a, const char *ns, const char *name)
+{
+        struct announced_entry *entry = entry_find(a, ns, name);
+
+        a->last_status_ms = now(a);
+        if (!entry)
+                return;
+        refresh_bgp(a, entry);
+        if (entry->is_unannounced) /* The cause may have changed, for example from missing endpoints to a session. */
+                schedule_resync(a, RESYNC_MIN_MS);
+        arm_timer(a);
+}
+
+void announced_status_bgp_lists_changed(struct announced_status *a)
+{
+        bool has_waited = a->waited_for_bgp;
+
+        a->waited_for_bgp = false;
+        TREE_FOREACH (n, &a->entries) {
+                struct announced_entry *entry = container_of(n, struct announced_entry, node);
+
+                refresh_bgp(a, entry);
+                if (has_waited)
+                        notify_changed(a, entry);
+        }
+        arm_timer(a);
 }
 
 /* ---- lifecycle ---- */

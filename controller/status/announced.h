@@ -6,6 +6,10 @@
  * speakers write. It also shows whether the speakers' self-tests on the LAN (speaker/layer2/failover/selftest.h)
  * confirm this. The ServiceL2Status objects of a speaker that is not alive (speaker_health.h) are ignored.
  *
+ * BGP announces an IP if a ServiceBGPStatus (bgp_cache.h) names a peer with which the node's live speaker reports an
+ * established session in the IP's family. One protocol for each IP makes the condition True. If the last such speaker
+ * may only be restarting, the condition stays as it is for 30 s.
+ *
  * When no node has announced a Service for 1.5 s, this module lists EndpointSlices to diagnose the cause, so
  * that the condition has a reason within 2 s. If a node is elected and has no known problem, that node gets
  * 2 s to start announcing, and longer while new ServiceL2Status objects keep arriving.
@@ -23,6 +27,7 @@
  * group annotation that has no effect; see announced_spread.h. */
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
+#include "controller/status/bgp_cache.h"
 #include "controller/status/patch.h"
 
 struct announced_status;
@@ -34,6 +39,7 @@ struct announced_status_conf {
         const char *ns, *lb_class;
         bool speakers_disabled; /* --speakers=false */
         const struct informer *pools, *services;
+        const struct bgp_cache *bgp;
         /* Return the L2Advertisement and Node informers, or NULL while those objects are not available. */
         const struct informer *(*l2advs)(void *ctx), *(*nodes)(void *ctx);
         /* Called when announced_status_desired() may return a different condition for this Service. */
@@ -69,7 +75,10 @@ bool announced_status_evidence(
 /* True if the speaker summary is not available yet but is expected. on_ifaces_changed() is called when the
  * wait ends. */
 bool announced_status_speakers_pending(const struct announced_status *a);
-/* Call when Nodes, pools or L2Advertisements have changed, because the diagnoses may then be out of date.
- * @config_changed is true if a pool or an L2Advertisement changed in more than its status; the next diagnosis
+/* Call when Nodes, pools or advertisements have changed, because the diagnoses may then be out of date.
+ * @config_changed is true if the configuration changed in more than its status; the next diagnosis
  * then runs sooner. */
 void announced_status_mark_dirty(struct announced_status *a, bool config_changed);
+/* Call these from the callbacks of struct bgp_cache_conf. */
+void announced_status_bgp_status_changed(struct announced_status *a, const char *ns, const char *name);
+void announced_status_bgp_lists_changed(struct announced_status *a);

@@ -14,7 +14,7 @@ static const unsigned delay_s[] = { [CONFIG_DELAY] = 10, [STARTUP_DELAY] = 30 };
 
 static enum announced_event_delay delay_of(const char *reason)
 {
-        static const char *const config[] = { "NoAdvertisement", "NoNode" };
+        static const char *const config[] = { "NoAdvertisement", "NoNode", "NoPeer" };
 
         for (size_t i = 0; i < ARRAY_LEN(config); i++)
                 if (strcmp(reason, config[i]) == 0)

@@ -41,6 +41,7 @@ void l2adv_status_end_batch(struct l2adv_status *s)
 {
         free(s->snapshot.pools);
         free(s->snapshot.l2advs);
+        free(s->snapshot.bgpadvs);
         free(s->snapshot.nodes);
         s->snapshot = (struct diagnose_l2adv_input){ .pools = NULL };
 }
@@ -49,6 +50,7 @@ void l2adv_status_end_batch(struct l2adv_status *s)
 static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
 {
         const struct informer *nodes = s->conf.nodes(s->conf.ctx);
+        const struct informer *peers = bgp_cache_informer(s->conf.bgp, BGPCONF_PEERS);
         struct diagnose_l2adv_input *snapshot = &s->snapshot;
 
         if (snapshot->pools)
@@ -59,6 +61,8 @@ static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
         s->speakers_pending = !snapshot->speakers && s->conf.speakers_pending(s->conf.ctx);
         snapshot->pools = informer_list_by_name(s->conf.pools, &snapshot->n_pools);
         snapshot->l2advs = informer_list_by_name(s->conf.l2advs(s->conf.ctx), &snapshot->n_l2advs);
+        snapshot->bgpadvs = informer_list_by_name(bgp_cache_informer(s->conf.bgp, BGPCONF_ADVS), &snapshot->n_bgpadvs);
+        snapshot->has_bgp_peers = peers && informer_count(peers) > 0;
         snapshot->nodes = informer_list_by_name(nodes, &snapshot->n_nodes);
         return snapshot;
 }
@@ -166,6 +170,17 @@ static bool pool_depends_on_ifaces(const struct diagnose_l2adv_input *snapshot, 
         return false;
 }
 
+/* True if BGPAdvertisements that have not been listed yet are likely to change @result. */
+static bool must_wait_for_bgp(const struct l2adv_status *s, const struct pool *pool, const struct diagnose_l2adv_result *result)
+{
+        const struct condition *c = condition_get(&pool->conditions, PATCH_CONDITION_ADVERTISED);
+        bool is_expected = bgp_cache_is_loading(s->conf.bgp) && !bgp_cache_informer(s->conf.bgp, BGPCONF_ADVS);
+
+        if (!is_expected)
+                return false;
+        return !result->ok || (c && strstr(c->message, resource_bgp_advs.kind));
+}
+
 bool l2adv_status_evaluate_pool(
         struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret)
 {
@@ -174,6 +189,8 @@ bool l2adv_status_evaluate_pool(
         if (!snapshot || (s->speakers_pending && pool_depends_on_ifaces(snapshot, pool)))
                 return false;
         diagnose_l2adv_pool(ret, snapshot, pool);
+        if (must_wait_for_bgp(s, pool, ret))
+return false;
         if (is_new_problem(s, "pool", pool->meta.name, ret))
                 log_warn("the IPs of a pool are not announced", F_STR("pool", pool->meta.name),
                         F_STR("error", ret->message));

@@ -8,6 +8,7 @@
 #include "common/diagnose/l2adv.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
+#include "controller/status/bgp_cache.h"
 #include "controller/status/writer.h"
 
 struct l2adv_status;
@@ -28,6 +29,7 @@ struct l2adv_status_conf {
         bool (*speakers_pending)(void *ctx);
         bool speakers_disabled; /* --speakers=false */
         const struct informer *pools, *services;
+        const struct bgp_cache *bgp;
         void *ctx;
 };
 
@@ -53,7 +55,7 @@ void l2adv_status_enqueue_all(struct l2adv_status *s);
 bool l2adv_status_any_service_matches(const struct l2adv_status *s, const struct selector_list *selectors);
 
 /* Evaluates whether any node will announce the addresses of @pool, and logs a negative result once. Returns
- * false, without setting @ret, if the result cannot be determined yet. */
+ * false if the result cannot be determined yet. */
 bool l2adv_status_evaluate_pool(
         struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret);
 /* Frees the snapshot that l2adv_status_evaluate_pool() builds. Call after one or more evaluations, before

@@ -32,3 +32,22 @@ bool announced_bgp_may_cover(const struct announced_lists *l, const struct objec
         }
         return false;
 }
+
+unsigned announced_bgp_covered_families(const struct announced_lists *l, const struct service *s)
+{
+        unsigned families = 0;
+        struct ip ip;
+
+        for (size_t i = 0; i < s->n_ingress; i++) {
+                if (ip_parse(&ip, s->ingress[i].ip) < 0)
+                        continue;
+                for (size_t k = 0; k < l->pools.n; k++) {
+                        const struct object *pool = l->pools.v[k];
+                        bool is_covered = announced_pool_has(pool_of(pool), &ip) && announced_bgp_may_cover(l, pool);
+
+                        if (is_covered)
+                                families |= ANNOUNCED_FAMILY(ip.family);
+                }
+        }
+        return families;
+}

@@ -38,15 +38,6 @@ static bool is_advertised(const struct service *s, const struct object *pool,
         return false;
 }
 
-static bool pool_has(const struct pool *p, const struct ip *ip)
-{
-        size_t i = 0;
-
-        while (i < p->n_ranges && !ip_range_has(&p->ranges[i], ip))
-                i++;
-        return i < p->n_ranges;
-}
-
 /* Returns the pool of @ip if no L2Advertisement announces the IP. Returns NULL if the IP is advertised, or if
  * it is no longer in any pool, which the controller must fix. */
 static const struct object *find_unadvertised_pool(
@@ -55,7 +46,7 @@ static const struct object *find_unadvertised_pool(
         const struct object *found = NULL;
 
         for (size_t i = 0; i < l->pools.n; i++) {
-                if (!pool_has(pool_of(l->pools.v[i]), ip))
+                if (!announced_pool_has(pool_of(l->pools.v[i]), ip))
                         continue;
                 found = l->pools.v[i];
                 if (is_advertised(s, found, &l->l2advs, &l->nodes))
@@ -123,7 +114,7 @@ static const struct object *find_uncovered_pool(const char *address, const struc
         if (ip_parse(&ip, address) < 0)
                 return NULL;
         for (size_t i = 0; i < l->pools.n; i++) {
-                if (!pool_has(pool_of(l->pools.v[i]), &ip))
+                if (!announced_pool_has(pool_of(l->pools.v[i]), &ip))
                         continue;
                 if (found || pool_of(l->pools.v[i])->error)
                         return NULL; /* Overlapping and invalid pools need the full diagnosis. */

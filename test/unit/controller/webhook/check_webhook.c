@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for the webhook server, including its certificates, caches and admission requests, with a fake
- * cluster and real TLS clients. Also tests the bgp_unsupported task. */
+ * cluster and real TLS clients. */
 #include "controller/webhook/server.h"
 
 #include <errno.h>
@@ -18,7 +18,6 @@
 
 #include "common/kube/event.h"
 #include "common/runtime/log.h"
-#include "controller/tasks/bgp_unsupported.h"
 #include "controller/webhook/cert_objects.h"
 #include "test/lib/files.h"
 #include "test/lib/keys.h"
