@@ -41,6 +41,7 @@ static const unsigned command_kinds[CLI_N_COMMANDS] = {
         [CLI_CMD_WHO] = CLUSTER_KINDS | KIND(BGPSTATUS),
         [CLI_CMD_POOLS] = CONFIG_KINDS | BGP_KINDS | KIND(SERVICE) | KIND(NAMESPACE),
         [CLI_CMD_SPEAKERS] = CONFIG_KINDS,
+        [CLI_CMD_BGP] = CONFIG_KINDS | BGP_KINDS,
         [CLI_CMD_PLAN] = CLUSTER_KINDS,
         [CLI_CMD_CHECK] = CLUSTER_KINDS | KIND(WEBHOOK) | KIND(CONFIGMAP) | KIND(WORKLOAD) | KIND(CIDR) |
                 KIND(FRRCONFIG) | KIND(BGP_EXTRAS),
@@ -260,6 +261,7 @@ static int dispatch_command(
         case CLI_CMD_WHO: r = cli_cmd_who(out, &m, cli->opts.arg, e); break;
         case CLI_CMD_POOLS: r = cli_cmd_pools(out, &m, e); break;
         case CLI_CMD_SPEAKERS: r = cli_cmd_speakers(out, &m, e); break;
+        case CLI_CMD_BGP: r = cli_cmd_bgp(out, &m); break;
         default: r = cli_cmd_check(out, &m, probes, e); break;
         }
         if (r >= 0 && cli->opts.format <= CLI_FORMAT_WIDE)

@@ -12,7 +12,7 @@
 #define FOR_ALL 0xffffffffu
 #define FOR_SNAPSHOT_COMMANDS \
         (FOR(CLI_CMD_STATUS) | FOR(CLI_CMD_WHY) | FOR(CLI_CMD_WHO) | FOR(CLI_CMD_POOLS) | \
-                FOR(CLI_CMD_SPEAKERS) | FOR(CLI_CMD_PLAN) | FOR(CLI_CMD_CHECK))
+                FOR(CLI_CMD_SPEAKERS) | FOR(CLI_CMD_BGP) | FOR(CLI_CMD_PLAN) | FOR(CLI_CMD_CHECK))
 #define FOR_CLUSTER_COMMANDS (FOR_SNAPSHOT_COMMANDS | FOR(CLI_CMD_BUG_REPORT))
 
 static const struct {
@@ -27,11 +27,12 @@ static const struct {
                 "%p why web -n shop\n%p why svc/web -A\n%p why 192.168.1.240\n%p why shop/web --from cluster.yaml\n" },
         { CLI_CMD_WHO, "who", "IP", "Show which Service has an IP and which node announces it",
                 "%p who 192.168.1.240\n%p who fd00::240\n" },
-        { CLI_CMD_POOLS, "pools", NULL, "Show the usage and the L2Advertisements of each pool",
-                "%p pools\n" },
+        { CLI_CMD_POOLS, "pools", NULL, "Show the usage and the advertisements of each pool", "%p pools\n" },
         { CLI_CMD_SPEAKERS, "speakers", NULL,
                 "Show the version, interfaces and memberlist members of each speaker", "%p speakers\n" },
-        { CLI_CMD_PLAN, "plan", NULL, "Show what applying pools and L2Advertisements would change",
+        { CLI_CMD_BGP, "bgp", NULL, "Show the state, uptime, prefixes and last error of each BGP session",
+                "%p bgp\n%p bgp -o json\n" },
+        { CLI_CMD_PLAN, "plan", NULL, "Show what applying pools, advertisements and BGP peers would change",
                 "%p plan -f pools.yaml\n%p plan -f pools.yaml -f ads.yaml -o json\n"
                 "%p plan -f all.yaml --prune              # as if all other objects were deleted\n" COMPLETENESS_SAVE_COMMAND
                 " > now.yaml\n"
@@ -84,7 +85,7 @@ static const struct {
         { F_FILE, 'f', "filename", "FILE", FOR_SNAPSHOT_COMMANDS,
                 "plan: YAML or JSON file or directory to apply; \"-\" is stdin. Other commands: same as --from" },
         { F_PRUNE, 0, "prune", NULL, FOR(CLI_CMD_PLAN),
-                "plan: treat pools and L2Advertisements that are not in the files as deleted" },
+                "plan: treat pools, advertisements and BGP objects that are not in the files as deleted" },
         { F_OUTPUT, 'o', "output", "FORMAT", FOR_CLUSTER_COMMANDS | FOR(CLI_CMD_VERSION),
                 "Output format: json, yaml, or wide for more rows and columns in status" },
         { F_WATCH, 'w', "watch", NULL, FOR(CLI_CMD_STATUS),
@@ -444,7 +445,7 @@ void cli_options_help(struct buf *out, enum cli_command c, const char *program)
                 add_flags(out, FOR(c));
                 if (c == CLI_CMD_PLAN)
                         buf_adds(out,
-                                "\nExit code: 0 if no Service would change, 2 if one would, 1 on error.\n");
+                                "\nExit code: 0 if no Service or BGP session would change, 2 if one would, 1 on error.\n");
                 else if (c == CLI_CMD_CHECK)
                         buf_adds(out, "\nExit code: 0 if no check fails, 2 if one fails, 1 on error.\n");
                 else if (c < CLI_CMD_COMPLETION)
@@ -463,7 +464,7 @@ void cli_options_help(struct buf *out, enum cli_command c, const char *program)
                 program, program);
         add_flags(out, FOR_CLUSTER_COMMANDS);
         buf_adds(out,
-                "\nExit code: 0 on success, 1 on error, 2 if a Service would change (plan) or a check fails (check).\n");
+                "\nExit code: 0 on success, 1 on error, 2 if something would change (plan) or a check fails (check).\n");
 }
 
 /* ---- Shell completion ---- */

@@ -14,6 +14,7 @@ enum cli_command {
         CLI_CMD_WHO,
         CLI_CMD_POOLS,
         CLI_CMD_SPEAKERS,
+        CLI_CMD_BGP,
         CLI_CMD_PLAN,
         CLI_CMD_CHECK,
         CLI_CMD_BUG_REPORT,

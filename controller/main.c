@@ -174,7 +174,7 @@ static void term_begin(struct controller *c)
                 .lb_class = c->opt.lb_class,
                 .reuse_delay_ms = c->opt.reuse_delay_ms,
                 .skip_conflicts = !c->opt.keep_on_conflict,
-.bgp_disabled = !c->opt.bgp,
+                .bgp_disabled = !c->opt.bgp,
                 .speakers_disabled = !c->opt.speakers,
                 .may_write = may_write,
                 .on_restore = on_restore,
@@ -189,8 +189,8 @@ static void term_begin(struct controller *c)
         conf.confstate = c->confstate;
         if (r == 0)
                 r = manager_new(&c->manager, &conf);
-if (r == 0)
-other_controllers_begin(c);
+        if (r == 0)
+                other_controllers_begin(c);
         if (r == 0 && c->opt.mark_dead_pods)
                 r = dead_marker_begin(c);
         if (r == 0)

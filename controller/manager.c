@@ -684,7 +684,7 @@ static void close_informers(struct manager *mgr)
         if (mgr->announced_status)
                 announced_status_close(TAKE(mgr->announced_status), closer_unref, closer_ref(&mgr->closer));
         if (mgr->bgp_cache)
-bgp_cache_close(TAKE(mgr->bgp_cache), closer_unref, closer_ref(&mgr->closer));
+                bgp_cache_close(TAKE(mgr->bgp_cache), closer_unref, closer_ref(&mgr->closer));
         closer_close_last(&mgr->closer, &mgr->timer);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The `check` command, which looks for anything in the cluster that would prevent layer 2 mode from working
+/* The `check` command, which looks for anything in the cluster that would prevent MetalLB from working
  * and prints one row per result. The pool ranges are checked in check_ranges.c, and the fitness of the nodes in check_fitness.c. Pure: no I/O, clock or
  * logging.
  *
@@ -47,6 +47,13 @@ static const char *missing_verbs(struct check_report *c, const struct cli_check_
         return text;
 }
 
+static bool is_needed(const struct check_report *c, const struct check_rbac_rule *rule)
+{
+        bool needs_bgp = c->model->bgp.is_used && !pods_bgp_disabled(c->model->snap);
+
+        return needs_bgp || !check_rbac_is_bgp(rule);
+}
+
 struct check_rbac_counts {
         size_t n_known, n_denied; /* Numbers of rules. */
 };
@@ -62,6 +69,8 @@ static struct check_rbac_counts check_component_permissions(
                 const char *verbs = missing_verbs(c, probes, i), *impact = check_rbac_rules[i].impact;
 
                 if (strcmp(check_rbac_rules[i].component, component) != 0)
+                        continue;
+                if (!is_needed(c, &check_rbac_rules[i]))
                         continue;
                 counts.n_known += probes->permissions[i].known != 0;
                 if (verbs[0] == '\0')
@@ -346,9 +355,9 @@ static void check_ip_conflicts(struct check_report *c)
                                    : "no speaker has published a report");
 }
 
-/* ---- L2Advertisements ---- */
+/* ---- Advertisements ---- */
 
-/* A pool without a valid L2Advertisement is a failure if a Service has one of its IPs or if no pool is
+/* A pool without a valid advertisement is a failure if a Service has one of its IPs or if no pool is
  * advertised. Otherwise it may be a spare pool, and is a warning. Returns 0 or ERR_TOO_BIG. */
 static int check_advertisements(struct check_report *c)
 {
@@ -357,14 +366,15 @@ static int check_advertisements(struct check_report *c)
         CLEANUP(announced_speakers_fini) struct announced_speakers speakers = { .arena = NULL };
         const struct diagnose_l2adv_input input = diagnose_l2adv_input_of(m->snap, &speakers);
         struct diagnose_l2adv_result result;
+        const char *kinds = diagnose_advertisement_kinds(m->bgp.is_used);
         size_t n_advertised = 0;
 
         if (l[SNAP_POOL].n == 0)
                 return 0;
-        if (l[SNAP_L2ADV].n == 0) {
+        if (l[SNAP_L2ADV].n + l[SNAP_BGPADV].n == 0) {
                 check_add_row(c, CHECK_FAIL, "advertisements",
-                        "no IP is announced, because namespace %s has no L2Advertisement%s. Create one there",
-                        m->snap->ns, diagnose_describe_misplaced(m, SNAP_L2ADV));
+                        "no IP is announced, because namespace %s has no %s%s. Create one there", m->snap->ns,
+                        kinds, diagnose_describe_misplaced(m, SNAP_L2ADV));
                 return 0;
         }
         if (announced_collect_speakers_from_model(&speakers, m) < 0)
@@ -386,7 +396,7 @@ static int check_advertisements(struct check_report *c)
                                 "advertisements", "pool %s: %s", o->name, result.message);
         }
         if (n_advertised == l[SNAP_POOL].n)
-                check_add_row(c, CHECK_OK, "advertisements", "every pool has a valid L2Advertisement");
+                check_add_row(c, CHECK_OK, "advertisements", "every pool has a valid %s", kinds);
         return 0;
 }
 
@@ -529,9 +539,12 @@ static void check_dead_nodes(struct check_report *c)
 /* Checks what the speakers need from the nodes and from each other. */
 static void check_nodes(struct check_report *c)
 {
-        check_kube_proxy(c);
+        bool may_use_l2 = !snapshot_uses_only_bgp(c->model->snap), runs_l2 = may_use_l2 && !c->not_installed;
+
+        if (may_use_l2)
+                check_kube_proxy(c);
         check_memberlist_port(c);
-        if (!c->not_installed) {
+        if (runs_l2) {
                 check_memberlist_connectivity(c);
                 check_fitness(c);
         }
@@ -543,11 +556,14 @@ static void check_nodes(struct check_report *c)
 /* Returns 0 or ERR_TOO_BIG. */
 static int check_announcements(struct check_report *c)
 {
+        bool runs_l2 = !c->not_installed && !snapshot_uses_only_bgp(c->model->snap);
+
         if (c->model->speakers_disabled)
                 return 0;
-        if (!c->not_installed)
+        if (runs_l2)
                 check_ip_conflicts(c);
-        return check_advertisements(c);
+        check_bgp(c);
+        return model_lacks_bgp_advertisements(c->model) ? 0 : check_advertisements(c);
 }
 
 int cli_cmd_check(

@@ -227,11 +227,13 @@ static size_t add_warnings(struct check_report *c, const char *topic,
 
 static void check_subnets(struct check_report *c)
 {
+        if (snapshot_uses_only_bgp(c->model->snap))
+                return;
         if (!pool_lint_subnets_known(&c->model->subnets))
                 check_add_row(c, CHECK_UNKNOWN, "subnets", "not all speakers have reported their interfaces");
         else if (add_warnings(c, "subnets", cli_warn_off_subnet) == 0)
-                check_add_row(
-                        c, CHECK_OK, "subnets", "every pool is in a node's subnet or is marked as routed");
+                check_add_row(c, CHECK_OK, "subnets", "every pool is in a node's subnet or is %s",
+                        c->model->bgp.is_used ? "routed" : "marked as routed");
 }
 
 /* Reports that there is no pool yet, and lists the networks that a new pool must avoid. */

@@ -9,6 +9,7 @@
 #include "cli/commands/check_rbac.h"
 #include "cli/commands/table.h"
 #include "common/base/err.h"
+#include "common/diagnose/bgp/bgp.h"
 #include "common/diagnose/describe.h"
 #include "common/diagnose/layer2/layer2.h"
 #include "common/diagnose/service.h"
@@ -23,7 +24,7 @@ enum cli_exit_code { /* Process exit codes. */
  * pairs. */
 #define CLI_UNREACHABLE_PAIRS_MAX 5
 
-/* `why`, `who`, `pools`, `speakers` and `check` write in the format out->format.
+/* `why`, `who`, `pools`, `speakers`, `bgp` and `check` write in the format out->format.
  *
  * cli_cmd_why() explains the Services in @ns that have the name or IP @name. If @ns is NULL, it searches all
  * namespaces. */
@@ -33,7 +34,8 @@ int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, st
 int cli_cmd_status(struct cli_output *out, struct model *m, enum cli_format f, struct err *e) MUST_CHECK;
 int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e) MUST_CHECK;
 int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e) MUST_CHECK;
-/* Shows what would happen if the pools and L2Advertisements in @change were applied to @current. @change must
+int cli_cmd_bgp(struct cli_output *out, struct model *m) MUST_CHECK;
+/* Shows what would happen if the configuration objects in @change were applied to @current. @change must
  * not have been sorted by snapshot_seal(), because the order of the files matters. */
 int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change,
         bool prune, enum cli_format f, struct err *e) MUST_CHECK;
@@ -50,7 +52,7 @@ struct cli_check_probes {
         int dry_run_status;
         char dry_run_message[512]; /* Error message from the response to the dry run. */
 };
-/* Runs the `check` command, which looks for anything that would prevent layer 2 mode from working. @probes is
+/* Runs the `check` command, which looks for anything that would prevent MetalLB from working. @probes is
  * NULL if the snapshot was loaded from files. */
 int cli_cmd_check(struct cli_output *out, struct model *m, const struct cli_check_probes *probes,
         struct err *e) MUST_CHECK;

@@ -22,6 +22,8 @@ void cli_print_candidates(struct cli_output *out, struct model *m, const struct 
         size_t n = m->tables->n_nodes;
         struct cli_table table = CLI_TABLE_INIT(out);
 
+        if (!a->uses_l2)
+                return;
         if (!node_results || n == 0)
                 return;
         cli_table_add_row(&table);
@@ -112,6 +114,30 @@ static void encode_moves(struct encode_doc *d, const struct model *m, const stru
         encode_close(d, ']');
 }
 
+static void encode_bgp_nodes(struct encode_doc *d, const struct diagnose_address_result *a)
+{
+        const struct str_list *nodes = &a->announcers.by[ANNOUNCEMENT_BGP];
+
+        if (!a->uses_bgp)
+                return;
+        encode_open(d, "bgpNodes", '[');
+        for (size_t i = 0; i < nodes->n; i++)
+                encode_string(d, NULL, nodes->v[i]);
+        encode_close(d, ']');
+}
+
+/* As for layer 2, the reason says whether some node may announce the IP. */
+static enum elect_reason reason_of(const struct model *m, const struct diagnose_address_result *a)
+{
+        if (a->uses_l2)
+                return a->l2.reason;
+        if (!model_has_endpoints(m, a->claim->service))
+                return ELECT_NO_ENDPOINTS;
+        if (a->bgp.state >= DIAGNOSE_BGP_UNREPORTED)
+                return ELECT_ANNOUNCED;
+        return a->bgp.covers_service ? ELECT_NO_CANDIDATE : ELECT_NO_ADVERTISEMENT;
+}
+
 void cli_encode_service(struct encode_doc *d, struct model *m, const struct diagnose_result *result)
 {
         static const char *const levels[] = { "good", "note", "warning", "bad" };
@@ -130,7 +156,8 @@ void cli_encode_service(struct encode_doc *d, struct model *m, const struct diag
                 encode_string(d, "pool", a->pool ? (*a->pool->object)->name : NULL);
                 encode_string(d, "elected", a->l2.elected[0] ? a->l2.elected : NULL);
                 encode_string(d, "announcedBy", announcement_first_node(&a->announcers));
-                encode_string(d, "reason", elect_reason_name(a->l2.reason));
+                encode_string(d, "reason", elect_reason_name(reason_of(m, a)));
+                encode_bgp_nodes(d, a);
                 if (!m->spread_off && a->pool && spread_groups_find(m->groups, &a->l2.election.key, &group))
                         encode_string(d, "spreadGroup", group.name);
                 encode_candidates(d, m, a);
@@ -148,10 +175,22 @@ static void add_warning(struct cli_pool_warnings *w, struct model *m, const char
                 w->v[w->n++] = bounded_dup(m->arena, text);
 }
 
+static bool may_be_routed_by_bgp(const struct model *m, const struct pool *p)
+{
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_BGPADV)
+        {
+                if (bgpadv_selects_pool(bgpadv_of(o), &p->meta))
+                        return true;
+        }
+        return model_lacks_bgp_advertisements(m);
+}
+
 void cli_warn_off_subnet(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
 {
         char text[POOL_LINT_TEXT_MAX];
 
+        if (may_be_routed_by_bgp(m, p))
+                return;
         for (size_t i = 0; i < p->n_ranges; i++)
                 if (pool_lint_off_subnet(text, p, i, &m->subnets))
                         add_warning(w, m, text);

@@ -49,6 +49,17 @@ void encode_int(struct encode_doc *d, const char *key, int64_t n)
         buf_addf(&d->text, "%" PRId64, n);
 }
 
+void encode_problem(
+        struct encode_doc *d, enum diagnose_level level, const char *kind, const char *name, const char *text)
+{
+        encode_open(d, NULL, '{');
+        encode_string(d, "level", level == DIAGNOSE_ERROR ? "bad" : "warning");
+        encode_string(d, "kind", kind);
+        encode_string(d, "name", name);
+        encode_string(d, "text", text);
+        encode_close(d, '}');
+}
+
 void encode_bool(struct encode_doc *d, const char *key, bool b)
 {
         begin_member(d, key);

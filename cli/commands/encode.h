@@ -19,6 +19,9 @@ void encode_close(struct encode_doc *d, char bracket); /* Closes an object ('}')
 void encode_string(struct encode_doc *d, const char *key, const char *text);
 void encode_int(struct encode_doc *d, const char *key, int64_t n);
 void encode_bool(struct encode_doc *d, const char *key, bool b);
+/* Adds one element of the array "problems". */
+void encode_problem(struct encode_doc *d, enum diagnose_level level, const char *kind, const char *name,
+        const char *text);
 
 /* Pretty-prints the document to @out in format @f and empties @d. */
 void encode_finish(struct encode_doc *d, struct buf *out, enum cli_format f);

@@ -5,9 +5,8 @@
  * The layers, from the top. A file calls only files that are listed after it.
  *   1. main.c, cli.c: the entry point, which loads a snapshot and runs one command on it.
  *   2. options.c, fetch.c, bug_report.c, load.c, bug_report_read.c: the command line, the API server and files.
- *   3. status.c, why.c, who.c, plan.c, check.c, pools.c, speakers.c: one file per command (commands.h).
- *   4. plan_apply.c, check_ranges.c, check_fitness.c, diagnosis.c, missing_data.c, check_report.c: parts of
- *      the commands.
+ *   3. status.c, why.c, who.c, plan.c, check.c, pools.c, speakers.c, bgp.c: one file per command (commands.h).
+ *   4. plan_bgp.c, plan_apply.c, check_*.c, diagnosis.c, missing_data.c: parts of the commands.
  *   5. table.c, encode.c, schema.c, yaml_errors.c, check_rbac.c, tar.c, redact.c: formats and static knowledge. */
 #include "cli/commands/encode.h"
 
@@ -41,6 +40,18 @@ void check_print(struct cli_output *out, const struct check_report *c);
 void cli_encode_pools(struct encode_doc *d, struct model *m);
 void cli_encode_speakers(struct encode_doc *d, struct model *m);
 
+/* ---- bgp.c ---- */
+
+/* Prints the table of sessions, or why there are none. Returns the number of established sessions. */
+size_t cli_print_bgp_sessions(struct cli_output *out, struct model *m, size_t rows_max);
+void cli_encode_bgp_sessions(struct encode_doc *d, struct model *m, const char *key);
+/* Prints what each node does with one IP. Prints nothing if no BGPAdvertisement selects its pool. */
+void cli_print_bgp_nodes(struct cli_output *out, struct model *m, const struct diagnose_address_result *a);
+
+/* ---- check_bgp.c ---- */
+
+void check_bgp(struct check_report *c); /* Adds no row if BGP is not in use. */
+
 /* ---- missing_data.c ---- */
 
 /* Adds the member "notes" with the lists that could not be read, closes the top-level object and writes the
@@ -61,7 +72,7 @@ void check_fitness(struct check_report *c);
 
 enum cli_color cli_level_color(enum diagnose_level l);
 /* Prints all nodes with their status in the election for one IP, candidates first and in rank order. Prints
- * nothing if the IP is in no pool. */
+ * nothing if the IP is in no pool, or if only BGP announces it. */
 void cli_print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a);
 
 #define CLI_CANDIDATES_MAX 3 /* Number of nodes shown from the failover order of an IP. */

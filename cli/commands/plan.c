@@ -4,16 +4,26 @@
  *
  * To predict IPs, an IP allocator (struct ipam) is loaded with the current allocations and given the proposed
  * pools, and every Service is reconciled again, as in the controller. To predict announcements, the election
- * for each IP is run on models (common/diagnose/model.h) of both the current and the proposed cluster. */
+ * for each IP is run on models (common/diagnose/model.h) of both the current and the proposed cluster. So is the
+ * decision of each node about its BGP routes (plan_bgp.h). */
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/commands/internal.h"
-#include "cli/commands/plan_apply.h"
+#include "cli/commands/plan_bgp.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/link_rank.h"
 
-enum cli_change_kind { RENUMBERED, RELEASED, ASSIGNED, WITHDRAWN, ANNOUNCED, MOVED, N_CHANGE_KINDS };
+enum cli_change_kind {
+        RENUMBERED,
+        RELEASED,
+        ASSIGNED,
+        WITHDRAWN,
+        ANNOUNCED,
+        MOVED,
+        REROUTED,
+        N_CHANGE_KINDS
+};
 
 static const struct {
         const char *label, *json_name;
@@ -24,6 +34,7 @@ static const struct {
         [WITHDRAWN] = { "no longer announced", "noLongerAnnounced" },
         [ANNOUNCED] = { "announced", "announced" },
         [MOVED] = { "moved", "moved" },
+        [REROUTED] = { "BGP routes changed", "bgpRoutesChanged" },
 };
 
 struct cli_plan_change {
@@ -52,6 +63,7 @@ struct cli_plan {
         struct cli_plan_change *changes;
         /* Length and capacity of the changes array, and the number of changes of each kind. */
         size_t n, cap, count[N_CHANGE_KINDS];
+        const struct plan_bgp_session_change *sessions;
         struct plan_apply files;
 };
 
@@ -305,8 +317,16 @@ static int add_withdrawal(struct cli_plan *c, const struct model_service *old_sv
 {
         enum diagnose_level level;
         struct diagnose_result result;
-        int r = diagnose_service(&result, &c->new_model, new_svc);
+        char ip[IP_TEXT_MAX];
+        int r;
 
+        if (plan_bgp_hash_routes(&c->new_model, new_claim) != 0) {
+                add_change(c, old_svc, WITHDRAWN, before, NULL,
+                        bounded_printf(
+                                c->arena, "%s by layer 2; BGP announces it", ip_format(&new_claim->ip, ip)));
+                return 0;
+        }
+        r = diagnose_service(&result, &c->new_model, new_svc);
         if (r == 0)
                 add_change(c, old_svc, WITHDRAWN, before, NULL,
                         bounded_dup(
@@ -364,10 +384,39 @@ static int compare_new_ip(struct cli_plan *c, const struct model_service *old_sv
 
         if (old_svc->n_claims == 0 || find_claim(old_svc, &new_claim->ip))
                 return 0;
+        if (plan_bgp_hash_routes(&c->new_model, new_claim) != 0)
+                return 0;
         r = first_usable_candidate(&c->new_model, new_claim, &new_node);
-        if (r == 0 && !new_node)
-                r = first_usable_candidate(&c->old_model, old_svc->claims, &old_node);
-        return r == 0 && !new_node && old_node ? add_withdrawal(c, old_svc, new_svc, new_claim, old_node) : r;
+        if (r < 0 || new_node)
+                return r;
+        if (plan_bgp_hash_routes(&c->old_model, old_svc->claims) != 0)
+                return add_withdrawal(c, old_svc, new_svc, new_claim,
+                        plan_bgp_describe_routes(&c->old_model, old_svc->claims));
+        r = first_usable_candidate(&c->old_model, old_svc->claims, &old_node);
+        return r == 0 && old_node ? add_withdrawal(c, old_svc, new_svc, new_claim, old_node) : r;
+}
+
+/* Compares the BGP routes of an IP that the Service keeps. */
+static void compare_routes(
+        struct cli_plan *c, const struct model_service *new_svc, const struct model_claim *old_claim)
+{
+        const struct model_claim *new_claim = find_claim(new_svc, &old_claim->ip);
+        const char *before, *after;
+
+        if (!new_claim)
+                return;
+        if (plan_bgp_hash_routes(&c->old_model, old_claim) == plan_bgp_hash_routes(&c->new_model, new_claim))
+                return;
+        before = plan_bgp_describe_routes(&c->old_model, old_claim);
+        after = plan_bgp_describe_routes(&c->new_model, new_claim);
+        if (before[0] == '\0')
+                add_change(c, new_svc, ANNOUNCED, NULL, after, bounded_printf(c->arena, "by BGP: %s", after));
+        else if (after[0] == '\0')
+                add_change(
+                        c, new_svc, WITHDRAWN, before, NULL, bounded_printf(c->arena, "by BGP: %s", before));
+        else
+                add_change(c, new_svc, REROUTED, before, after,
+                        bounded_printf(c->arena, "%s -> %s", before, after));
 }
 
 /* Adds the warnings about the pools in the files. */
@@ -381,7 +430,7 @@ static void warn_about_pools(struct cli_plan *c)
                         continue;
                 cli_warn_annotation(&w, &c->old_model, pool_of(o));
                 cli_warn_entries(&w, &c->old_model, pool_of(o));
-                cli_warn_off_subnet(&w, &c->old_model, pool_of(o));
+                cli_warn_off_subnet(&w, &c->new_model, pool_of(o));
                 for (size_t i = 0; i < w.n; i++)
                         plan_apply_add_warning(&c->files, "warning: IPAddressPool %s: %s", o->name, w.v[i]);
         }
@@ -412,13 +461,15 @@ static int compare_all(struct cli_plan *c)
         const struct snapshot_list *l = &c->current->lists[SNAP_SERVICE];
         int r = 0;
 
-        c->cap = 3 * l->n;
+        c->cap = 5 * l->n; /* One change of the addresses, and one for each of two IPs and two protocols. */
         c->changes = arena_calloc(c->arena, c->cap + 1, sizeof(*c->changes));
         for (size_t i = 0; i < l->n && r == 0; i++) {
                 struct model_service *old_svc = model_find_service(&c->old_model, l->v[i]->ns, l->v[i]->name);
                 struct model_service *new_svc = model_find_service(&c->new_model, l->v[i]->ns, l->v[i]->name);
 
                 compare_addresses(c, old_svc, i);
+                for (size_t k = 0; k < old_svc->n_claims; k++)
+                        compare_routes(c, new_svc, &old_svc->claims[k]);
                 for (size_t k = 0; k < old_svc->n_claims && r == 0; k++)
                         r = compare_announcer(c, old_svc, new_svc, &old_svc->claims[k]);
                 for (size_t k = 0; k < new_svc->n_claims && r == 0; k++)
@@ -438,7 +489,40 @@ static int by_kind_and_key(const void *a, const void *b)
         return strcmp(x->key, y->key);
 }
 
-static void print_text(const struct cli_plan *c)
+static bool has_changes(const struct cli_plan *c)
+{
+        return c->n > 0 || c->sessions;
+}
+
+static void print_sessions(struct cli_plan *c)
+{
+        for (const struct plan_bgp_session_change *s = c->sessions; s; s = s->next) {
+                struct diagnose_name_list nodes = { .model = &c->new_model };
+
+                for (size_t i = 0; i < s->nodes.n; i++)
+                        diagnose_add_name(&nodes, s->nodes.v[i]);
+                cli_print_line(c->out, CLI_COLOR_WARN, "the BGP session with %s would be %s on %s", s->peer,
+                        s->change, diagnose_names_text(&nodes));
+        }
+}
+
+static void encode_sessions(struct encode_doc *d, const struct cli_plan *c)
+{
+        encode_open(d, "bgpSessions", '[');
+        for (const struct plan_bgp_session_change *s = c->sessions; s; s = s->next) {
+                encode_open(d, NULL, '{');
+                encode_string(d, "peer", s->peer);
+                encode_string(d, "change", s->change);
+                encode_open(d, "nodes", '[');
+                for (size_t i = 0; i < s->nodes.n; i++)
+                        encode_string(d, NULL, s->nodes.v[i]);
+                encode_close(d, ']');
+                encode_close(d, '}');
+        }
+        encode_close(d, ']');
+}
+
+static void print_text(struct cli_plan *c)
 {
         struct cli_output *out = c->out;
         struct cli_table table = CLI_TABLE_INIT(out);
@@ -449,6 +533,7 @@ static void print_text(const struct cli_plan *c)
                         if (n->is_warning == warnings)
                                 cli_print_line(
                                         out, warnings ? CLI_COLOR_WARN : CLI_COLOR_NONE, "%s", n->text);
+        print_sessions(c);
         if (c->n == 0) {
                 cli_print_line(out, CLI_COLOR_GOOD, "no Service would change");
                 return;
@@ -473,7 +558,7 @@ static void print_text(const struct cli_plan *c)
         buf_addc(out->buf, '\n');
 }
 
-/* Fails if the loadBalancerClass or the required Namespace labels are unknown. Without them the plan could
+/* Fails if the loadBalancerClass, the BGPAdvertisements or the required Namespace labels are unknown. Without them the plan could
  * wrongly report "no Service would change". */
 static int check_known(const struct cli_plan *c, struct err *e)
 {
@@ -482,6 +567,9 @@ static int check_known(const struct cli_plan *c, struct err *e)
         if (c->current->class_unknown)
                 return err_set(e, ERR_MISSING,
                         "the loadBalancerClass of this installation is unknown. Pass it with --lb-class, or --lb-class \"\" if it has none");
+        if (model_lacks_bgp_advertisements(&c->old_model))
+                return err_set(e, ERR_MISSING,
+                        "BGP is in use, but the BGPAdvertisements were not read. Save them with the cluster, or ask for permission to list them");
         r = completeness_check_namespace_labels(c->current, e);
         return r < 0 ? r : completeness_check_namespace_labels(&c->proposed, e);
 }
@@ -489,11 +577,13 @@ static int check_known(const struct cli_plan *c, struct err *e)
 static void print_document(const struct cli_plan *c, enum cli_format f)
 {
         struct encode_doc d = { .first = true };
+        bool uses_bgp = c->old_model.bgp.is_used || c->new_model.bgp.is_used;
+        size_t n_kinds = uses_bgp ? N_CHANGE_KINDS : REROUTED;
 
         encode_open(&d, NULL, '{');
-        encode_bool(&d, "changes", c->n > 0);
+        encode_bool(&d, "changes", has_changes(c));
         encode_open(&d, "summary", '{');
-        for (size_t i = 0; i < N_CHANGE_KINDS; i++)
+        for (size_t i = 0; i < n_kinds; i++)
                 encode_int(&d, change_names[i].json_name, (int64_t)c->count[i]);
         encode_close(&d, '}');
         encode_open(&d, "services", '[');
@@ -510,6 +600,8 @@ static void print_document(const struct cli_plan *c, enum cli_format f)
                 encode_close(&d, '}');
         }
         encode_close(&d, ']');
+        if (uses_bgp)
+                encode_sessions(&d, c);
         encode_open(&d, "notes", '[');
         for (const struct plan_apply_note *n = c->files.notes; n; n = n->next)
                 encode_string(&d, NULL, n->text);
@@ -532,29 +624,41 @@ static int add_webhook_warnings(struct cli_plan *c)
         return 0;
 }
 
+static int build_new_model(struct cli_plan *c, struct err *e)
+{
+        int r;
+
+        /* No speaker has reported an announcement for the proposed state. */
+        c->proposed.lists[SNAP_L2STATUS] = (struct snapshot_list){ .state = SNAP_KNOWN };
+        c->proposed.lists[SNAP_BGPSTATUS] = (struct snapshot_list){ .state = SNAP_UNKNOWN };
+        /* An object that is missing from the proposed state is really absent, not merely missing from a
+         * file. */
+        c->proposed.from_files = false;
+        r = model_init(&c->new_model, &c->proposed);
+        if (r == 0)
+                r = model_resolve_bgp(&c->new_model, c->old_model.bgp.conf);
+        return r < 0 ? r : plan_bgp_validate(&c->files, &c->old_model, &c->new_model, e);
+}
+
 static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
 {
         int r = plan_apply_files(&c->files, &c->proposed, e);
 
         if (r == 0)
-                r = check_known(c, e);
-        if (r == 0)
                 r = model_init(&c->old_model, c->current);
+        if (r == 0)
+                r = check_known(c, e);
         if (r == 0)
                 r = add_webhook_warnings(c);
         if (r == 0)
                 r = simulate_allocation(c);
-        /* No speaker has reported an announcement for the proposed state. */
-        c->proposed.lists[SNAP_L2STATUS] = (struct snapshot_list){ .state = SNAP_KNOWN };
-        /* An object that is missing from the proposed state is really absent, not merely missing from a
-         * file. */
-        c->proposed.from_files = false;
         if (r == 0)
-                r = model_init(&c->new_model, &c->proposed);
+                r = build_new_model(c, e);
         if (r == 0)
                 r = compare_all(c);
         if (r < 0)
                 return r;
+        c->sessions = plan_bgp_compare_sessions(&c->old_model, &c->new_model);
         warn_about_pools(c);
         warn_about_spread_groups(c);
         qsort(c->changes, c->n, sizeof(*c->changes), by_kind_and_key);
@@ -567,7 +671,7 @@ static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
         if (bounded_is_full(c->arena) || bounded_is_full(c->old_model.arena) ||
                 bounded_is_full(c->new_model.arena))
                 return ERR_TOO_BIG;
-        return c->n > 0 ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
+        return has_changes(c) ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
 }
 
 int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change,

@@ -19,6 +19,9 @@
 
 #define NOTE_MAX 1280
 
+static const enum snapshot_kind applied_kinds[] = { SNAP_POOL, SNAP_L2ADV, SNAP_COMMUNITY, SNAP_BFDPROFILE,
+        SNAP_BGPADV, SNAP_BGPPEER };
+
 static void PRINTF_LIKE(3, 0) add_note(struct plan_apply *apply, bool is_warning, const char *fmt, va_list ap)
 {
         struct plan_apply_note *n;
@@ -79,7 +82,7 @@ static int compare_names(const void *a, const void *b)
 static struct plan_apply_name *find_name(
         const struct plan_apply *apply, enum snapshot_kind kind, const char *name)
 {
-        const struct plan_apply_index *index = kind == SNAP_POOL ? &apply->pools : &apply->l2advs;
+        const struct plan_apply_index *index = &apply->indexes[kind];
         const struct plan_apply_name key = { .name = name };
 
         return index->n > 0 ? bsearch(&key, index->v, index->n, sizeof(key), compare_names) : NULL;
@@ -89,7 +92,7 @@ static void build_index(struct plan_apply *apply, enum snapshot_kind kind)
 {
         const struct snapshot_list *current = &apply->current->lists[kind],
                                    *files = &apply->files->lists[kind];
-        struct plan_apply_index *index = kind == SNAP_POOL ? &apply->pools : &apply->l2advs;
+        struct plan_apply_index *index = &apply->indexes[kind];
         size_t total = current->n + files->n, n = 0;
         struct plan_apply_name *v = arena_calloc(apply->arena, total + 1, sizeof(*v));
 
@@ -259,7 +262,7 @@ static void note_blocked_pools(struct plan_apply *apply, const struct snapshot_l
 
 /* ---- Applying the objects in order ---- */
 
-/* Sets the namespace and creation time as the API server would. A new object gets a later creation time than
+/* Sets the metadata as the API server would. A new object gets a later creation time than
  * the existing objects and those that precede it in the files. */
 static void set_server_metadata(
         const struct plan_apply *apply, const struct object *o, const struct object *old, size_t n_left)
@@ -269,11 +272,14 @@ static void set_server_metadata(
 
         writable->ns = apply->current->ns;
         writable->created_s = old ? old->created_s : INT64_MAX - (int64_t)n_left;
+        writable->uid = old ? old->uid : "";
+        writable->generation = old ? old->generation + 1 : 1;
 }
 
 static const char *error_of(const struct object *o, enum snapshot_kind kind)
 {
-        assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
+        if (snapshot_kind_is_bgp(kind)) /* plan_bgp_validate() checks these. */
+                return NULL;
         return kind == SNAP_POOL ? pool_config_error(pool_of(o)) : l2adv_config_error(l2adv_of(o));
 }
 
@@ -325,22 +331,35 @@ static void prune_list(struct plan_apply *apply, struct snapshot_list *l, enum s
         l->n = n;
 }
 
+/* The Communities and BFDProfiles of a cluster may not have been saved. A reference to one is then no error. */
+static enum snapshot_list_state proposed_state(const struct snapshot_list *current, enum snapshot_kind kind)
+{
+        return snapshot_kind_is_bgp(kind) ? current->state : SNAP_KNOWN;
+}
+
 static int apply_kind(
         struct plan_apply *apply, struct snapshot_list *l, enum snapshot_kind kind, struct err *e)
 {
         const struct snapshot_list *current = &apply->current->lists[kind],
                                    *files = &apply->files->lists[kind];
         size_t max = kind == SNAP_POOL ? PLAN_APPLY_POOLS_MAX : PLAN_APPLY_L2ADVS_MAX;
+        bool is_unreadable =
+                snapshot_kind_is_bgp(kind) && current->state != SNAP_KNOWN && current->state != SNAP_UNKNOWN;
         int r = 0;
 
         if (files->n > max)
                 return err_set(e, -EINVAL,
                         "the files contain %zu %s objects, but plan accepts at most %zu: plan fewer files at a time",
                         files->n, snapshot_types[kind].api->kind, max);
+        if (is_unreadable)
+                return files->n == 0
+                        ? 0
+                        : err_set(e, -EINVAL, "cannot compare the files with the cluster's %s: %s",
+                                  snapshot_types[kind].api->plural, current->error);
         build_index(apply, kind);
         if (kind == SNAP_POOL)
                 group_pools(apply);
-        *l = (struct snapshot_list){ .state = SNAP_KNOWN };
+        *l = (struct snapshot_list){ .state = proposed_state(current, kind) };
         l->v = arena_calloc(apply->arena, current->n + files->n + 1, sizeof(const struct object *));
         for (size_t i = 0; i < current->n; i++)
                 l->v[l->n++] = current->v[i];
@@ -465,24 +484,26 @@ void plan_apply_warn(
 int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct err *e)
 {
         const struct snapshot_list *l = apply->files->lists;
-        size_t n_other = apply->files->n_other_kinds;
-        int r, n_spread;
+        size_t n_other = apply->files->n_other_kinds, n_applied = 0;
+        int r = 0, n_spread;
 
         apply->next_note = &apply->notes;
         for (size_t k = 0; k < SNAP_KINDS; k++)
-                n_other += k == SNAP_POOL || k == SNAP_L2ADV ? 0 : l[k].n;
+                n_other += l[k].n;
+        for (size_t i = 0; i < ARRAY_LEN(applied_kinds); i++)
+                n_applied += l[applied_kinds[i]].n;
         if (apply->files->n_undecodable > 0)
                 return err_set(e, -EINVAL, "%zu objects in the files have no name. Set metadata.name",
                         apply->files->n_undecodable);
         n_spread = apply_spread_groups(apply, &proposed->lists[SNAP_SERVICE]);
         if (n_spread < 0)
                 return n_spread;
-        n_other -= (size_t)n_spread;
-        if (l[SNAP_POOL].n + l[SNAP_L2ADV].n == 0 && n_spread == 0)
-                return err_set(e, -EINVAL, "no IPAddressPool and no L2Advertisement in the files");
-        r = apply_kind(apply, &proposed->lists[SNAP_POOL], SNAP_POOL, e);
-        if (r == 0)
-                r = apply_kind(apply, &proposed->lists[SNAP_L2ADV], SNAP_L2ADV, e);
+        n_other -= n_applied + (size_t)n_spread;
+        if (n_applied == 0 && n_spread == 0)
+                return err_set(e, -EINVAL,
+                        "no IPAddressPool and no L2Advertisement in the files, and no BGP object");
+        for (size_t i = 0; i < ARRAY_LEN(applied_kinds) && r == 0; i++)
+                r = apply_kind(apply, &proposed->lists[applied_kinds[i]], applied_kinds[i], e);
         if (r == 0 && n_other > 0)
                 plan_apply_add_note(apply, "%zu object%s of other kinds in the files: ignored", n_other,
                         n_other == 1 ? "" : "s");

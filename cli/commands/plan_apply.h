@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* plan_apply - computes the pools and L2Advertisements that a cluster would have after a set of files is
+/* plan_apply - computes the configuration objects that a cluster would have after a set of files is
  * applied, or the reason why the files would be rejected. Pure: no I/O, clock or logging.
  *
  * Objects are applied one at a time, as kubectl sends them and the webhooks validate them. Pools must
@@ -8,9 +8,9 @@
 #include "common/diagnose/condition.h"
 #include "common/diagnose/snapshot.h"
 
-/* Limits for the files. Matching L2Advertisements to pools takes time and memory for every pair of them. */
+/* Limits for the files. Matching advertisements to pools takes time and memory for every pair of them. */
 #define PLAN_APPLY_POOLS_MAX  10000
-#define PLAN_APPLY_L2ADVS_MAX 1000
+#define PLAN_APPLY_L2ADVS_MAX 1000 /* Also for each BGP kind. */
 
 struct plan_apply_note {
         const char *text;
@@ -33,10 +33,10 @@ struct plan_apply {
         bool prune; /* Objects that are not in the files are deleted at the end. */
         /* Notes for the user, in order, and the tail of that list. */
         const struct plan_apply_note *notes, **next_note;
-        struct plan_apply_index pools, l2advs; /* Set by plan_apply_files(). */
+        struct plan_apply_index indexes[SNAP_KINDS]; /* Set by plan_apply_files(). */
 };
 
-/* Fills the pool, L2Advertisement and Service lists of @proposed. Of a Service in the files, only the spread
+/* Fills the configuration and Service lists of @proposed. Of a Service in the files, only the spread
  * group applies. The lists are allocated in apply->arena and borrow
  * their objects from apply->current and apply->files. Sets the namespace and creation time of the objects in
  * the files. Returns 0, -EINVAL with a message, or ERR_TOO_BIG if the arena is full. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The `pools` command, which prints the usage and the L2Advertisements of each pool. Pure: no I/O, clock or
+/* The `pools` command, which prints the usage and the advertisements of each pool. Pure: no I/O, clock or
  * logging. */
 #include <inttypes.h>
 
@@ -20,8 +20,9 @@ static const char *format_family_counts(
         return bounded_printf(m->arena, "%" PRId64, v[c->capacity[0] == 0 && c->capacity[1] > 0]);
 }
 
-static const char *format_l2advs(struct model *m, const struct object *pool)
+static const char *format_advertisements(struct model *m, const struct object *pool)
 {
+        const struct bgpconf_entries *bgp = &m->bgp.conf->lists[BGPCONF_ADVS];
         CLEANUP(buf_fini) struct buf names = BUF_INIT;
 
         SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
@@ -30,7 +31,25 @@ static const char *format_l2advs(struct model *m, const struct object *pool)
                         buf_addf(&names, "%s%s%s", names.len > 0 ? "," : "", o->name,
                                 l2adv_of(o)->error ? "(invalid)" : "");
         }
+        for (size_t i = 0; i < bgp->n; i++)
+                if (bgpadv_selects_pool(bgpadv_of(bgp->v[i].latest), pool))
+                        buf_addf(&names, "%s%s(BGP%s)", names.len > 0 ? "," : "", bgp->v[i].latest->name,
+                                bgp->v[i].error ? ",invalid" : "");
         return names.len > 0 ? bounded_dup(m->arena, buf_str(&names)) : "-";
+}
+
+static void encode_bgp_advertisements(struct encode_doc *d, const struct model *m, const struct object *pool)
+{
+        const struct bgpconf_entries *l = &m->bgp.conf->lists[BGPCONF_ADVS];
+
+        encode_open(d, "bgpAdvertisedBy", '[');
+        for (size_t i = 0; i < l->n; i++) {
+                bool advertises = !l->v[i].error && bgpadv_selects_pool(bgpadv_of(l->v[i].latest), pool);
+
+                if (advertises)
+                        encode_string(d, NULL, l->v[i].latest->name);
+        }
+        encode_close(d, ']');
 }
 
 static void encode_pool_spec(struct encode_doc *d, const struct model *m, const struct object *pool)
@@ -44,6 +63,8 @@ static void encode_pool_spec(struct encode_doc *d, const struct model *m, const 
         if (!l2adv_of(o)->error && l2adv_selects_pool(l2adv_of(o), pool))
                 encode_string(d, NULL, o->name);
         encode_close(d, ']');
+        if (m->bgp.is_used)
+                encode_bgp_advertisements(d, m, pool);
 }
 
 /* Lists the addresses of @pool that are set aside because another host uses them: in the document @d, or as
@@ -173,7 +194,7 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                         format_family_counts(m, &info.counts, info.counts.reserved));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.auto_assign ? "yes" : "no");
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%zu", info.n_services);
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_l2advs(m, o) : "-");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_advertisements(m, o) : "-");
         }
         cli_table_print(&table, 0);
         print_notes(out, m);

@@ -156,6 +156,7 @@ void cli_encode_speakers(struct encode_doc *d, struct model *m)
                         encode_bool(d, "alive", x->alive);
                 encode_string(d, "pod", x->pod ? x->pod->meta.name : NULL);
                 encode_string(d, "version", version_of(x));
+                encode_string(d, "bgpMode", x->report ? x->report->bgp.mode : NULL);
                 encode_members(d, x->report);
                 encode_open(d, "links", '[');
                 for (size_t k = 0; x->report && k < x->report->n_links; k++) {

@@ -11,6 +11,7 @@
 
 #define SERVICES_MAX 25 /* Maximum number of Services shown without -o wide. */
 #define PROBLEMS_MAX 25
+#define SESSIONS_MAX 25
 
 struct cli_status_problem {
         enum diagnose_level level;
@@ -100,6 +101,7 @@ static void diagnose_pools(struct cli_status *s)
                 struct diagnose_l2adv_result result;
                 struct ipam_pool_info info;
                 const struct object *o;
+                bool is_unadvertised;
 
                 if (!ipam_pool_at(m->ipam, i, &info))
                         continue;
@@ -113,7 +115,8 @@ static void diagnose_pools(struct cli_status *s)
                         add_pool_warnings(s, pool_of(o));
                         diagnose_l2adv_pool(&result, &s->l2adv_input, pool_of(o));
                 }
-                if (o && !result.ok)
+                is_unadvertised = o && !result.ok && !model_lacks_bgp_advertisements(m);
+                if (is_unadvertised)
                         add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name,
                                 bounded_dup(m->arena, result.message));
                 if (info.counts.available[0] + info.counts.available[1] == 0)
@@ -161,7 +164,8 @@ static void diagnose_speakers(struct cli_status *s)
                 add_problem(s, DIAGNOSE_ERROR, "Pod", "speaker", diagnose_no_speaker(m));
         for (size_t i = 0; m->speakers_known && i < m->tables->n_nodes; i++) {
                 const struct model_speaker *x = &m->speakers[i];
-                const char *isolation = x->alive ? diagnose_isolation(m, x, "the speaker") : NULL;
+                bool needs_memberlist = x->alive && !snapshot_uses_only_bgp(m->snap);
+                const char *isolation = needs_memberlist ? diagnose_isolation(m, x, "the speaker") : NULL;
 
                 if (isolation)
                         add_problem(s, DIAGNOSE_ERROR, "Speaker", x->node, isolation);
@@ -210,9 +214,13 @@ static int diagnose_all(struct cli_status *s)
 {
         const struct snapshot_list *l = s->model->snap->lists;
         size_t n = HASH_COUNT(s->model->services);
+        struct diagnose_bgp_problems bgp = { .model = s->model };
         int r;
 
-        s->problems_cap = n + (2 + CLI_POOL_WARNINGS_MAX) * l[SNAP_POOL].n + l[SNAP_L2ADV].n +
+        diagnose_bgp_config_problems(&bgp);
+        diagnose_bgp_session_problems(&bgp);
+        diagnose_bgp_speaker_problems(&bgp);
+        s->problems_cap = n + bgp.n + (2 + CLI_POOL_WARNINGS_MAX) * l[SNAP_POOL].n + l[SNAP_L2ADV].n +
                 l[SNAP_CONFSTATE].n + s->model->tables->n_nodes + 2;
         s->results = arena_calloc(s->model->arena, n + 1, sizeof(*s->results));
         s->problems = arena_calloc(s->model->arena, s->problems_cap, sizeof(*s->problems));
@@ -225,6 +233,8 @@ static int diagnose_all(struct cli_status *s)
         /* These come first, because their problems cause those of the Services. */
         diagnose_controller(s);
         diagnose_speakers(s);
+        for (const struct diagnose_bgp_problem *p = bgp.first; p; p = p->next)
+                add_problem(s, p->level, p->kind, p->name, p->text);
         diagnose_config_states(s);
         r = diagnose_services(s);
         if (r < 0)
@@ -269,15 +279,24 @@ static const char *format_addresses(struct model *m, const struct diagnose_resul
         return t[0] ? t : "<pending>";
 }
 
-static const char *announcer_of(const struct diagnose_result *result)
+/* Returns the node that announces by layer 2, and the nodes that do so by BGP. */
+static const char *format_announcers(struct model *m, const struct diagnose_result *result)
 {
-        for (size_t i = result->n_addresses; i-- > 0;) {
-                const char *node = announcement_first_node(&result->addresses[i].announcers);
+        const char *l2 = "", *bgp = "";
 
-                if (node)
-                        return node;
+        for (size_t i = 0; i < result->n_addresses; i++) {
+                const struct str_list *by = result->addresses[i].announcers.by;
+
+                if (by[ANNOUNCEMENT_LAYER2].n > 0)
+                        l2 = by[ANNOUNCEMENT_LAYER2].v[0];
+                if (by[ANNOUNCEMENT_BGP].n == 1)
+                        bgp = by[ANNOUNCEMENT_BGP].v[0];
+                else if (by[ANNOUNCEMENT_BGP].n > 1)
+                        bgp = bounded_printf(m->arena, "%zu nodes", by[ANNOUNCEMENT_BGP].n);
         }
-        return "-";
+        if (bgp[0] == '\0')
+                return l2[0] ? l2 : "-";
+        return bounded_printf(m->arena, "%s%sBGP: %s", l2, l2[0] ? ", " : "", bgp);
 }
 
 static const char *format_candidates(struct model *m, const struct diagnose_result *result)
@@ -350,7 +369,7 @@ static void print_services(struct cli_output *out, const struct cli_status *s)
                         "%s", result->service->key);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_addresses(s->model, result));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", pool_name_of(result));
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", announcer_of(result));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_announcers(s->model, result));
                 if (out->format == CLI_FORMAT_WIDE)
                         cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_candidates(s->model, result));
         }
@@ -362,7 +381,7 @@ static void print_services(struct cli_output *out, const struct cli_status *s)
 static bool is_empty(const struct cli_status *s)
 {
         return s->model->snap->lists[SNAP_POOL].n == 0 && s->model->snap->lists[SNAP_L2ADV].n == 0 &&
-                s->n == 0;
+                s->n == 0 && !s->model->bgp.is_used;
 }
 
 static int print_all(struct cli_output *out, struct cli_status *s, struct err *e)
@@ -384,6 +403,12 @@ static int print_all(struct cli_output *out, struct cli_status *s, struct err *e
         if (r < 0)
                 return r;
         buf_addc(out->buf, '\n');
+        if (s->model->bgp.is_used) {
+                cli_print_line(out, CLI_COLOR_BOLD, "BGP SESSIONS");
+                (void)cli_print_bgp_sessions(
+                        out, s->model, out->format == CLI_FORMAT_WIDE ? SIZE_MAX : SESSIONS_MAX);
+                buf_addc(out->buf, '\n');
+        }
         cli_print_line(out, CLI_COLOR_BOLD, "SPEAKERS");
         return cli_cmd_speakers(out, s->model, e);
 }
@@ -418,12 +443,7 @@ static void print_document(struct cli_output *out, const struct cli_status *s, e
         for (size_t i = 0; i < s->n_problems; i++) {
                 const struct cli_status_problem *x = &s->problems[i];
 
-                encode_open(&d, NULL, '{');
-                encode_string(&d, "level", x->level == DIAGNOSE_ERROR ? "bad" : "warning");
-                encode_string(&d, "kind", x->kind);
-                encode_string(&d, "name", x->name);
-                encode_string(&d, "text", x->text);
-                encode_close(&d, '}');
+                encode_problem(&d, x->level, x->kind, x->name, x->text);
         }
         encode_close(&d, ']');
         encode_controller(&d, s);
@@ -436,6 +456,8 @@ static void print_document(struct cli_output *out, const struct cli_status *s, e
         encode_close(&d, ']');
         cli_encode_pools(&d, s->model);
         cli_encode_speakers(&d, s->model);
+        if (s->model->bgp.is_used)
+                cli_encode_bgp_sessions(&d, s->model, "bgpSessions");
         encode_close(&d, '}');
         encode_finish(&d, out->buf, f);
 }

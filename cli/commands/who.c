@@ -149,8 +149,10 @@ int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, st
                         return r;
                 print_claim_summary(out, m, &result, c);
                 for (size_t i = 0; i < result.n_addresses && !c->next; i++)
-                        if (result.addresses[i].claim == c)
+                        if (result.addresses[i].claim == c) {
                                 cli_print_candidates(out, m, &result.addresses[i]);
+                                cli_print_bgp_nodes(out, m, &result.addresses[i]);
+                        }
         }
         return 0;
 }

@@ -358,8 +358,10 @@ static void print_diagnosis(struct cli_output *out, struct model *m, const struc
         print_spread_group(out, m, result);
         if (q.error == REQUEST_OK)
                 print_pools(out, m, result, &q);
-        for (size_t i = 0; i < result->n_addresses; i++)
+        for (size_t i = 0; i < result->n_addresses; i++) {
                 cli_print_candidates(out, m, &result->addresses[i]);
+                cli_print_bgp_nodes(out, m, &result->addresses[i]);
+        }
         print_moves(out, m, result);
         print_events(out, m, result->service->object);
 }

@@ -88,8 +88,75 @@ static const struct schema_field l2adv_spec[] = {
         { .name = "preferredNodeSelectors", .type = OBJECT, .is_list = true, .children = preference },
         END,
 };
+/* The decoders check the ranges of the numbers in the BGP kinds. */
+static const struct schema_field secret_reference[] = {
+        { .name = "name" },
+        { .name = "namespace" },
+        END,
+};
+/* The fields of v1beta2, which include those of v1beta1. */
+static const struct schema_field bgppeer_spec[] = {
+        { .name = "myASN", .type = INT, .required = true },
+        { .name = "peerASN", .type = INT },
+        { .name = "dynamicASN" },
+        { .name = "localASN", .type = INT },
+        { .name = "peerAddress" },
+        { .name = "interface" },
+        { .name = "sourceAddress" },
+        { .name = "peerPort", .type = INT },
+        { .name = "holdTime" },
+        { .name = "keepaliveTime" },
+        { .name = "connectTime" },
+        { .name = "routerID" },
+        { .name = "nodeSelectors", .type = OBJECT, .is_list = true, .children = selector },
+        { .name = "password" },
+        { .name = "passwordSecret", .type = OBJECT, .children = secret_reference },
+        { .name = "bfdProfile" },
+        { .name = "enableGracefulRestart", .type = BOOL },
+        { .name = "ebgpMultiHop", .type = BOOL },
+        { .name = "vrf" },
+        { .name = "dualStackAddressFamily", .type = BOOL },
+        { .name = "disableMP", .type = BOOL },
+        END,
+};
+static const struct schema_field bgpadv_spec[] = {
+        { .name = "ipAddressPools", .is_list = true },
+        { .name = "ipAddressPoolSelectors", .type = OBJECT, .is_list = true, .children = selector },
+        { .name = "nodeSelectors", .type = OBJECT, .is_list = true, .children = selector },
+        { .name = "serviceSelectors", .type = OBJECT, .is_list = true, .children = selector },
+        { .name = "peers", .is_list = true },
+        { .name = "aggregationLength", .type = INT },
+        { .name = "aggregationLengthV6", .type = INT },
+        { .name = "localPref", .type = INT },
+        { .name = "communities", .is_list = true },
+        { .name = "asPathPrepend", .type = INT },
+        END,
+};
+static const struct schema_field bfdprofile_spec[] = {
+        { .name = "receiveInterval", .type = INT },
+        { .name = "transmitInterval", .type = INT },
+        { .name = "detectMultiplier", .type = INT },
+        { .name = "echoMode", .type = BOOL },
+        { .name = "echoInterval", .type = INT },
+        { .name = "passiveMode", .type = BOOL },
+        { .name = "minimumTtl", .type = INT },
+        END,
+};
+static const struct schema_field alias[] = {
+        { .name = "name" },
+        { .name = "value" },
+        END,
+};
+static const struct schema_field community_spec[] = {
+        { .name = "communities", .type = OBJECT, .is_list = true, .children = alias },
+        END,
+};
 static const struct schema_field pool[] = { TOP_LEVEL_FIELDS(.required = true, .children = pool_spec) };
 static const struct schema_field l2adv[] = { TOP_LEVEL_FIELDS(.children = l2adv_spec) };
+static const struct schema_field bgppeer[] = { TOP_LEVEL_FIELDS(.children = bgppeer_spec) };
+static const struct schema_field bgpadv[] = { TOP_LEVEL_FIELDS(.children = bgpadv_spec) };
+static const struct schema_field bfdprofile[] = { TOP_LEVEL_FIELDS(.children = bfdprofile_spec) };
+static const struct schema_field community[] = { TOP_LEVEL_FIELDS(.children = community_spec) };
 
 static const struct {
         const char *name, *versions; /* versions is space-separated, newest first. */
@@ -97,10 +164,10 @@ static const struct {
 } kinds[] = {
         { "IPAddressPool", "v1beta1", pool },
         { "L2Advertisement", "v1beta1", l2adv },
-        { "BFDProfile", "v1beta1", NULL },
-        { "BGPAdvertisement", "v1beta1", NULL },
-        { "BGPPeer", "v1beta2 v1beta1", NULL },
-        { "Community", "v1beta1", NULL },
+        { "BFDProfile", "v1beta1", bfdprofile },
+        { "BGPAdvertisement", "v1beta1", bgpadv },
+        { "BGPPeer", "v1beta2 v1beta1", bgppeer },
+        { "Community", "v1beta1", community },
         { "ConfigurationState", "v1beta1", NULL },
         { "ServiceBGPStatus", "v1beta1", NULL },
         { "ServiceL2Status", "v1beta1", NULL },

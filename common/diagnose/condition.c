@@ -137,8 +137,8 @@ static void summarize(struct announced_result *ret, struct model *m, const struc
 
         *ret = (struct announced_result){ .reason = f->reason,
                 .is_transient = f->level <= DIAGNOSE_WARNING,
-                .is_unknown = f->level < DIAGNOSE_WARNING,
-                .is_announced = diagnosis->n_addresses > 0 && snapshot_knows(m->snap, SNAP_BGPSTATUS) };
+                .is_unknown = f->level<DIAGNOSE_WARNING, .is_announced = diagnosis->n_addresses> 0 &&
+                        snapshot_knows(m->snap, SNAP_BGPSTATUS) };
         announced_append_message(ret, "%s", ret->is_unknown ? diagnose_summary(m, diagnosis) : f->text);
         for (size_t i = 0; i < diagnosis->n_addresses; i++) {
                 const struct diagnose_address_result *a = &diagnosis->addresses[i];

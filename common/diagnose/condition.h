@@ -45,7 +45,8 @@ struct announced_lists { /* The input objects. They are borrowed until announced
         struct announced_list pods; /* Speaker Pods. */
         struct announced_list bgp[BGPCONF_N_KINDS];
         struct announced_list bgp_statuses; /* The ServiceBGPStatuses of the Services. */
-        unsigned bgp_families; /* For announced_check_partial(): the families in which BGP announces the Service. */
+        unsigned
+                bgp_families; /* For announced_check_partial(): the families in which BGP announces the Service. */
         const char *ns; /* The install namespace. */
         const char *lb_class; /* Value of --lb-class; "" if not set. */
         int64_t now_s; /* Wall-clock time in seconds. */
@@ -111,7 +112,8 @@ struct announced_node {
         struct str_list ifaces; /* Interfaces on which the node can announce. */
         struct ip_prefix *subnets; /* Subnets of those interfaces. */
         size_t n_subnets;
-        struct nodereport_bgp bgp; /* Only the established sessions of a live speaker, with their peers and families. */
+        struct nodereport_bgp
+                bgp; /* Only the established sessions of a live speaker, with their peers and families. */
 };
 
 /* A summary of the speakers' reports about each other, their own nodes and the network. */

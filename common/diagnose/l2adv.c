@@ -27,7 +27,9 @@ struct diagnose_l2adv_input diagnose_l2adv_input_of(
                 .n_pools = l[SNAP_POOL].n,
                 .l2advs = l[SNAP_L2ADV].v,
                 .n_l2advs = l[SNAP_L2ADV].n,
-.bgpadvs = l[SNAP_BGPADV].v, .n_bgpadvs = l[SNAP_BGPADV].n, .has_bgp_peers = l[SNAP_BGPPEER].n > 0,
+                .bgpadvs = l[SNAP_BGPADV].v,
+                .n_bgpadvs = l[SNAP_BGPADV].n,
+                .has_bgp_peers = l[SNAP_BGPPEER].n > 0,
                 .nodes = l[SNAP_NODE].v,
                 .n_nodes = l[SNAP_NODE].n,
                 .nodes_known = snapshot_knows(s, SNAP_NODE),
@@ -287,18 +289,21 @@ static enum l2adv_usability classify_bgpadv(const struct diagnose_l2adv_input *i
 }
 
 /* These two add the names of the pool's advertisements that have @usability. */
-static void add_l2advs(struct l2adv_name_list *l, const char *prefix, const struct diagnose_l2adv_input *in, const struct pool *pool, enum l2adv_usability usability)
+static void add_l2advs(struct l2adv_name_list *l, const char *prefix, const struct diagnose_l2adv_input *in,
+        const struct pool *pool, enum l2adv_usability usability)
 {
         for (size_t i = 0; i < in->n_l2advs; i++) {
                 const struct l2adv *l2adv = l2adv_of(in->l2advs[i]);
-                bool matches = l2adv_selects_pool(l2adv, &pool->meta) && classify_l2adv(in, l2adv) == usability;
+                bool matches =
+                        l2adv_selects_pool(l2adv, &pool->meta) && classify_l2adv(in, l2adv) == usability;
 
                 if (matches)
                         add_name(l, prefix, l2adv->meta.name);
         }
 }
 
-static void add_bgpadvs(struct l2adv_name_list *l, const char *prefix, const struct diagnose_l2adv_input *in, const struct pool *pool, enum l2adv_usability usability)
+static void add_bgpadvs(struct l2adv_name_list *l, const char *prefix, const struct diagnose_l2adv_input *in,
+        const struct pool *pool, enum l2adv_usability usability)
 {
         for (size_t i = 0; i < in->n_bgpadvs; i++) {
                 const struct bgpadv *adv = bgpadv_of(in->bgpadvs[i]);
@@ -310,7 +315,8 @@ static void add_bgpadvs(struct l2adv_name_list *l, const char *prefix, const str
 }
 
 /* Returns false if the pool has no usable advertisement. */
-static bool list_usable(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool)
+static bool list_usable(
+        struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool)
 {
         struct l2adv_name_list l2 = { .result = ret }, bgp = { .result = ret };
 
@@ -324,7 +330,9 @@ static bool list_usable(struct diagnose_l2adv_result *ret, const struct diagnose
 void diagnose_l2adv_pool(
         struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool)
 {
-        static const char *const prefix[N_USABILITIES] = { [INVALID] = "; invalid: ", [NO_NODE] = "; selecting no node: ", [NO_INTERFACE] = "; naming no existing interface: " };
+        static const char *const prefix[N_USABILITIES] = { [INVALID] = "; invalid: ",
+                [NO_NODE] = "; selecting no node: ",
+                [NO_INTERFACE] = "; naming no existing interface: " };
         const char *kinds = diagnose_advertisement_kinds(in->n_bgpadvs > 0 || in->has_bgp_peers);
 
         if (in->speakers_disabled) {

@@ -96,7 +96,8 @@ const struct cluster_pool *model_find_pool(const struct model *m, const struct m
 const struct pool *model_find_bgp_pool(const struct model *m, const struct model_address *address)
 {
         const struct model_claim *at = address->claims;
-        size_t i = eligibility_pool_of(m->inventory, m->bgp.conf->advertised, &address->ip, next_service, &at);
+        size_t i =
+                eligibility_pool_of(m->inventory, m->bgp.conf->advertised, &address->ip, next_service, &at);
 
         return i == SIZE_MAX ? NULL : pool_of(*m->tables->pools[i].object);
 }

@@ -137,6 +137,11 @@ void model_fini(struct model *m); /* Idempotent. */
  * Returns 0 or ERR_TOO_BIG. */
 int model_resolve_bgp(struct model *m, const struct bgpconf *previous) MUST_CHECK;
 enum snapshot_kind model_bgp_kind(enum bgpconf_kind kind);
+/* Returns true if BGP is in use but the BGPAdvertisements were not read, so that any pool may have one. */
+static inline bool model_lacks_bgp_advertisements(const struct model *m)
+{
+        return m->bgp.is_used && !m->bgp.advs_known;
+}
 
 struct model_service *model_find_service(const struct model *m, const char *ns, const char *name);
 struct model_address *model_find_address(const struct model *m, const struct ip *ip);

@@ -6,7 +6,9 @@
 enum snapshot_kind model_bgp_kind(enum bgpconf_kind kind)
 {
         static const enum snapshot_kind kinds[BGPCONF_N_KINDS] = { [BGPCONF_COMMUNITIES] = SNAP_COMMUNITY,
-                [BGPCONF_PROFILES] = SNAP_BFDPROFILE, [BGPCONF_ADVS] = SNAP_BGPADV, [BGPCONF_PEERS] = SNAP_BGPPEER };
+                [BGPCONF_PROFILES] = SNAP_BFDPROFILE,
+                [BGPCONF_ADVS] = SNAP_BGPADV,
+                [BGPCONF_PEERS] = SNAP_BGPPEER };
 
         return kinds[kind];
 }

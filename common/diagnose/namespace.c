@@ -118,6 +118,8 @@ bool namespace_is_misplaced(const struct snapshot *s, enum snapshot_kind kind, c
 {
         const struct snapshot_list *l = &s->misplaced[kind == SNAP_L2ADV];
 
+        if (snapshot_kind_is_bgp(kind)) /* Those are not kept. */
+                return false;
         assert(kind == SNAP_POOL || kind == SNAP_L2ADV);
         for (size_t i = 0; i < l->n; i++)
                 if (strcmp(l->v[i]->ns, o->ns) == 0 && strcmp(l->v[i]->name, o->name) == 0)

@@ -87,9 +87,9 @@ bool pods_ignores_exclude_label(const struct pod *p)
         return flag && flags_parse_bool(&value, flag) && value;
 }
 
-static bool disables_speakers(const struct pod *p)
+static bool is_controller_without(const struct pod *p, const char *name)
 {
-        const char *flag = flag_value(p, "speakers", true);
+        const char *flag = flag_value(p, name, true);
         bool value;
 
         return pods_is_controller(p) && flag && flags_parse_bool(&value, flag) && !value;
@@ -110,11 +110,21 @@ bool pods_speakers_disabled(const struct snapshot *s)
         {
                 if (pods_is_speaker(pod_of(o)))
                         return false;
-                is_disabled |= disables_speakers(pod_of(o));
+                is_disabled |= is_controller_without(pod_of(o), "speakers");
         }
         SNAPSHOT_FOREACH(o, s, SNAP_POOL)
         is_disabled |= shows_disabled_speakers(pool_of(o));
         return is_disabled;
+}
+
+bool pods_bgp_disabled(const struct snapshot *s)
+{
+        SNAPSHOT_FOREACH(o, s, SNAP_POD)
+        {
+                if (is_controller_without(pod_of(o), "bgp"))
+                        return true;
+        }
+        return false;
 }
 
 /* Returns the --lb-class of a controller or speaker Pod, "" if none of them has the flag, or NULL if there

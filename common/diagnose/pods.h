@@ -30,3 +30,5 @@ void pods_detect_lb_class(struct snapshot *s, const char *user_class);
 /* Returns true if the controller runs with --speakers=false and there is no speaker Pod. The flag is read from
  * the controller's Pod or, because the user may not be allowed to list Pods, from the conditions of the pools. */
 bool pods_speakers_disabled(const struct snapshot *s);
+/* Returns true if a controller Pod runs with --bgp=false. */
+bool pods_bgp_disabled(const struct snapshot *s);

@@ -14,7 +14,8 @@ void diagnose_add_finding(struct diagnose_context *ctx, enum diagnose_level leve
                 text = bounded_printf(ctx->model->arena, "%s. %s", text, fix);
         for (; at > 0 && result->findings[at - 1].level < level; at--)
                 result->findings[at] = result->findings[at - 1];
-        result->findings[at] = (struct diagnose_finding){ level, ctx->reason, text, ctx->claim, ctx->is_announced };
+        result->findings[at] =
+                (struct diagnose_finding){ level, ctx->reason, text, ctx->claim, ctx->is_announced };
         result->n_findings++;
         result->level = MAX(result->level, level);
 }

@@ -64,7 +64,8 @@ struct diagnose_address_result {
         struct announcement_nodes announcers; /* The nodes that announce the IP, as far as is known. */
         struct diagnose_l2_result l2;
         struct diagnose_bgp_result bgp;
-        bool uses_l2, uses_bgp; /* The protocols that are diagnosed. Layer 2 is if no advertisement applies. */
+        bool uses_l2,
+                uses_bgp; /* The protocols that are diagnosed. Layer 2 is if no advertisement applies. */
 };
 
 #define DIAGNOSE_FINDINGS_MAX 16

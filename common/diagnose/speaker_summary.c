@@ -56,7 +56,8 @@ static void copy_ifaces(struct announced_speakers *to, struct announced_node *n,
         }
 }
 
-static void copy_sessions(struct announced_speakers *to, struct announced_node *n, const struct nodereport_bgp *bgp)
+static void copy_sessions(
+        struct announced_speakers *to, struct announced_node *n, const struct nodereport_bgp *bgp)
 {
         if (!n->alive)
                 return;
@@ -66,8 +67,11 @@ static void copy_sessions(struct announced_speakers *to, struct announced_node *
 
                 if (s->state != NODEREPORT_SESSION_ESTABLISHED)
                         continue;
-                n->bgp.sessions[n->bgp.n_sessions++] = (struct nodereport_session){ .peer = bounded_dup(to->arena, s->peer),
-                        .state = s->state, .has_ipv4 = s->has_ipv4, .has_ipv6 = s->has_ipv6 };
+                n->bgp.sessions[n->bgp.n_sessions++] =
+                        (struct nodereport_session){ .peer = bounded_dup(to->arena, s->peer),
+                                .state = s->state,
+                                .has_ipv4 = s->has_ipv4,
+                                .has_ipv6 = s->has_ipv6 };
                 to->bgp_hash = fnv_text(fnv_text(to->bgp_hash, n->name), s->peer);
                 to->bgp_hash = fnv_byte(fnv_byte(to->bgp_hash, s->has_ipv4), s->has_ipv6);
         }
@@ -97,9 +101,9 @@ static void collect_nodes(struct announced_speakers *to, const struct model *m)
                 n->ifaces_incomplete = s->report ? !nodereport_has_all_links(s->report) : has_speaker;
                 to->ifaces_hash = fnv_byte(fnv_text(to->ifaces_hash, s->node), n->ifaces_incomplete);
                 if (s->report) {
-copy_ifaces(to, n, s->report);
-copy_sessions(to, n, &s->report->bgp);
-}
+                        copy_ifaces(to, n, s->report);
+                        copy_sessions(to, n, &s->report->bgp);
+                }
                 to->reachable[to->n_nodes] =
                         copy_reachable(to->arena, m->reachable[to->n_nodes], m->tables->n_nodes);
         }

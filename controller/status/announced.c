@@ -281,8 +281,8 @@ static void entry_free(struct announced_status *a, struct announced_entry *entry
         set_unannounced(a, entry, false);
         set_handover(a, entry, false);
         announced_event_reset(&a->events, &entry->event);
-for (struct announced_ref *ref; (ref = entry->refs); free(ref))
-entry->refs = ref->next;
+        for (struct announced_ref *ref; (ref = entry->refs); free(ref))
+                entry->refs = ref->next;
         free(entry);
 }
 
@@ -329,7 +329,8 @@ static bool update_bgp(const struct announced_status *a, struct announced_entry 
         uint8_t before = entry->bgp_families;
 
         if (summary)
-                entry->bgp_families = (uint8_t)bgp_cache_families(a->conf.bgp, summary, entry->ns, entry->name, entry->bgp_allowed);
+                entry->bgp_families = (uint8_t)bgp_cache_families(
+                        a->conf.bgp, summary, entry->ns, entry->name, entry->bgp_allowed);
         return entry->bgp_families != before;
 }
 
@@ -338,7 +339,8 @@ static bool update_bgp(const struct announced_status *a, struct announced_entry 
 static void entry_refresh(struct announced_status *a, struct announced_entry *entry)
 {
         (void)update_liveness(a, entry);
-        set_unannounced(a, entry, entry->has_address && !is_announced_by_l2(entry) && !is_announced_by_bgp(entry));
+        set_unannounced(
+                a, entry, entry->has_address && !is_announced_by_l2(entry) && !is_announced_by_bgp(entry));
         if (entry->has_address || entry->refs)
                 return;
         tree_remove(&a->entries, &entry->node);
@@ -397,8 +399,8 @@ static void schedule_resync(struct announced_status *a, unsigned in_ms)
 
 /* Stores the sorted, distinct names of the alive nodes that announce the Service by layer 2 in @nodes.
  * Returns their number. */
-static size_t collect_announcing_nodes(const struct announced_entry *entry,
-const char *nodes[static NODES_MAX])
+static size_t collect_announcing_nodes(
+        const struct announced_entry *entry, const char *nodes[static NODES_MAX])
 {
         size_t n = 0, kept = 0;
 
@@ -464,7 +466,7 @@ static void on_speakers_changed(void *ctx)
                 bool liveness_changed = update_liveness(a, entry);
 
                 if (a->bgp_hash != summary->bgp_hash)
-refresh_bgp(a, entry);
+                        refresh_bgp(a, entry);
                 if (liveness_changed) /* The entry has refs, so it is not freed. */
                         entry_refresh(a, entry);
                 if (liveness_changed || !a->liveness_known || entry->has_lan_mismatch ||
@@ -526,7 +528,7 @@ static bool is_uncovered(
         struct announced_lists l;
 
         if (bgp_cache_is_loading(a->conf.bgp))
-return false;
+                return false;
         collect_config(a, &l, arena);
         return announced_check_uncovered(ret, s, &l);
 }
@@ -581,7 +583,7 @@ static bool diagnose_entry(
                 return false;
         entry->is_stale = false;
         if (is_premature(a, &diagnosis))
-return false;
+                return false;
         if (entry->diagnosis && strcmp(entry->diagnosis->reason, diagnosis.reason) == 0 &&
                 strcmp(entry->diagnosis->message, diagnosis.message) == 0)
                 return false;
@@ -925,7 +927,8 @@ static const struct informer *nodes_of(void *ctx)
 
 /* True if the configuration prevents announcing one of the Service's addresses. A ServiceL2Status lists no
  * addresses, so it also exists when only one of two addresses is announced. */
-static bool is_partly_announced(struct announced_status *a, const struct announced_entry *entry, const struct service *s)
+static bool is_partly_announced(
+        struct announced_status *a, const struct announced_entry *entry, const struct service *s)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         struct announced_lists l = { .bgp_families = entry->bgp_families };
@@ -936,7 +939,8 @@ static bool is_partly_announced(struct announced_status *a, const struct announc
 }
 
 /* A ServiceBGPStatus lists no addresses either. With a single address, the status shows that BGP may announce it. */
-static void update_families(const struct announced_status *a, struct announced_entry *entry, const struct service *s)
+static void update_families(
+        const struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
         entry->families = entry->bgp_allowed = s ? (uint8_t)announced_service_families(s) : 0;
         if (entry->has_multiple_ips) {
@@ -959,7 +963,7 @@ static struct patch_announced condition_from_l2_refs(
         assert(n > 0);
         announced_format_nodes(&a->last_condition, nodes, n);
         if (entry->bgp_families != 0)
-announced_append_message(&a->last_condition, " and " ANNOUNCED_BY_BGP);
+                announced_append_message(&a->last_condition, " and " ANNOUNCED_BY_BGP);
         entry->has_lan_mismatch =
                 announced_check_network(&a->last_condition, s, speaker_summary(a), nodes, n);
         is_true = !entry->has_lan_mismatch && !(entry->has_multiple_ips && is_partly_announced(a, entry, s));
@@ -991,17 +995,20 @@ static bool must_wait_for_bgp(const struct announced_status *a, const struct ser
         return c && bgp_cache_is_loading(a->conf.bgp) && strstr(c->message, ANNOUNCED_BY_BGP);
 }
 
-static struct patch_announced desired_condition(struct announced_status *a, struct announced_entry *entry, const struct service *s)
+static struct patch_announced desired_condition(
+        struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
         const struct patch_announced keep = { .action = PATCH_KEEP };
-        bool is_unknown = (a->is_unavailable && !a->synced) || (entry->diagnosis && entry->diagnosis->is_unknown);
+        bool is_unknown =
+                (a->is_unavailable && !a->synced) || (entry->diagnosis && entry->diagnosis->is_unknown);
 
         if (is_unknown)
                 return (struct patch_announced){ .action = PATCH_REMOVE };
         if (!a->liveness_known)
                 return keep;
         if (entry->diagnosis)
-                return (struct patch_announced){ PATCH_SET, false, entry->diagnosis->reason, entry->diagnosis->message };
+                return (struct patch_announced){ PATCH_SET, false, entry->diagnosis->reason,
+                        entry->diagnosis->message };
         if (entry->in_handover)
                 return keep;
         if (must_wait_for_bgp(a, s)) {
@@ -1011,7 +1018,8 @@ static struct patch_announced desired_condition(struct announced_status *a, stru
         if (is_announced_by_l2(entry))
                 return condition_from_l2_refs(a, entry, s);
         if (is_announced_by_bgp(entry))
-                return (struct patch_announced){ PATCH_SET, true, "Announced", "announced " ANNOUNCED_BY_BGP };
+                return (struct patch_announced){ PATCH_SET, true, "Announced",
+                        "announced " ANNOUNCED_BY_BGP };
         return keep;
 }
 
@@ -1117,8 +1125,7 @@ bool announced_status_evidence(
                         (strcmp(c->status, "True") == 0 ||
                                 strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
                                 strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0) };
-        for (const struct announced_ref *ref = entry ? entry->refs : NULL; ref;
-                ref = ref->next)
+        for (const struct announced_ref *ref = entry ? entry->refs : NULL; ref; ref = ref->next)
                 if (ref == entry->refs || ref->o->created_s < ret->announced_s)
                         ret->announced_s = ref->o->created_s;
         return true;

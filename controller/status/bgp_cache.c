@@ -11,7 +11,7 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
-#define STATUSES BGPCONF_N_KINDS /* The index of the ServiceBGPStatuses in bgp_cache.resources. */
+#define STATUSES     BGPCONF_N_KINDS /* The index of the ServiceBGPStatuses in bgp_cache.resources. */
 #define RETRY_CAP_MS 60000
 
 struct bgp_cache_resource {
@@ -52,7 +52,8 @@ bool bgp_cache_is_loading(const struct bgp_cache *c)
 {
         for (size_t i = 0; i < ARRAY_LEN(c->resources); i++) {
                 const struct bgp_cache_resource *resource = &c->resources[i];
-                bool is_loading = resource->inf && !informer_is_synced(resource->inf) && !resource->is_unavailable;
+                bool is_loading =
+                        resource->inf && !informer_is_synced(resource->inf) && !resource->is_unavailable;
 
                 if (is_loading)
                         return true;
@@ -117,9 +118,11 @@ static void remove_status(struct bgp_cache *c, const struct bgpstatus *status)
         free_service(s);
 }
 
-unsigned bgp_cache_families(const struct bgp_cache *c, const struct announced_speakers *speakers, const char *ns, const char *name, unsigned wanted)
+unsigned bgp_cache_families(const struct bgp_cache *c, const struct announced_speakers *speakers,
+        const char *ns, const char *name, unsigned wanted)
 {
-        const struct bgp_cache_service *s = usable_informer(&c->resources[STATUSES]) ? find_service(c, ns, name) : NULL;
+        const struct bgp_cache_service *s =
+                usable_informer(&c->resources[STATUSES]) ? find_service(c, ns, name) : NULL;
         unsigned families = 0;
 
         for (size_t i = 0; s && i < s->n && families != wanted; i++)
@@ -137,7 +140,8 @@ void bgp_cache_collect_statuses(const struct bgp_cache *c, struct announced_list
                 return;
         to->v = arena_calloc(arena, informer_count(inf) + 1, sizeof(const struct object *));
         for (size_t i = 0; i < l->services.n; i++) {
-                const struct bgp_cache_service *s = find_service(c, l->services.v[i]->ns, l->services.v[i]->name);
+                const struct bgp_cache_service *s =
+                        find_service(c, l->services.v[i]->ns, l->services.v[i]->name);
 
                 for (size_t k = 0; s && k < s->n; k++)
                         to->v[to->n++] = &s->v[k]->meta;
@@ -204,18 +208,24 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
                 return;
         resource->is_unavailable = is_unavailable;
         if (is_unavailable)
-                log_warn("cannot list a BGP resource, so the conditions of Services and pools may not show BGP",
-                        F_STR("resource", resource->type->plural), F_STR("error", message), F_STR("mend", kube_error_hint(code)));
+                log_warn(
+                        "cannot list a BGP resource, so the conditions of Services and pools may not show BGP",
+                        F_STR("resource", resource->type->plural), F_STR("error", message),
+                        F_STR("mend", kube_error_hint(code)));
         on_synced(resource);
 }
 
 /* Does nothing if the informer is open. */
 static void open_informer(struct bgp_cache *c, size_t index)
 {
-        static const object_decode_fn decoders[] = { [BGPCONF_COMMUNITIES] = community_decode, [BGPCONF_PROFILES] = bfdprofile_decode,
-                [BGPCONF_ADVS] = bgpadv_decode, [BGPCONF_PEERS] = bgppeer_decode, [STATUSES] = bgpstatus_decode_brief };
+        static const object_decode_fn decoders[] = { [BGPCONF_COMMUNITIES] = community_decode,
+                [BGPCONF_PROFILES] = bfdprofile_decode,
+                [BGPCONF_ADVS] = bgpadv_decode,
+                [BGPCONF_PEERS] = bgppeer_decode,
+                [STATUSES] = bgpstatus_decode_brief };
         struct bgp_cache_resource *resource = &c->resources[index];
-        const struct informer_conf conf = { .type = index == STATUSES ? &resource_bgp_statuses : bgpconf_resource(index),
+        const struct informer_conf conf = { .type = index == STATUSES ? &resource_bgp_statuses
+                                                                      : bgpconf_resource(index),
                 .ns = c->conf.ns,
                 .decode = decoders[index],
                 .retry_cap_ms = RETRY_CAP_MS,

@@ -16,7 +16,8 @@ struct bgp_cache_conf {
         const char *ns;
         bool is_disabled; /* Nothing is watched, and every list is unknown. */
         void (*on_config_changed)(void *ctx); /* An object was created or deleted, or its spec has changed. */
-        void (*on_lists_changed)(void *ctx); /* A list has become known, or has turned out to be unavailable. */
+        void (*on_lists_changed)(
+                void *ctx); /* A list has become known, or has turned out to be unavailable. */
         /* A ServiceBGPStatus of the Service has changed. Not called during the first list. */
         void (*on_status_changed)(void *ctx, const char *ns, const char *name);
         void *ctx;
@@ -33,4 +34,5 @@ const struct informer *bgp_cache_informer(const struct bgp_cache *c, enum bgpcon
 /* Fills l->bgp_statuses with the statuses of l->services. They are valid until the caller returns to the event loop. */
 void bgp_cache_collect_statuses(const struct bgp_cache *c, struct announced_lists *l, struct arena *arena);
 /* Returns those of the families @wanted in which some node announces the Service. */
-unsigned bgp_cache_families(const struct bgp_cache *c, const struct announced_speakers *speakers, const char *ns, const char *name, unsigned wanted);
+unsigned bgp_cache_families(const struct bgp_cache *c, const struct announced_speakers *speakers,
+        const char *ns, const char *name, unsigned wanted);

@@ -61,7 +61,8 @@ static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
         s->speakers_pending = !snapshot->speakers && s->conf.speakers_pending(s->conf.ctx);
         snapshot->pools = informer_list_by_name(s->conf.pools, &snapshot->n_pools);
         snapshot->l2advs = informer_list_by_name(s->conf.l2advs(s->conf.ctx), &snapshot->n_l2advs);
-        snapshot->bgpadvs = informer_list_by_name(bgp_cache_informer(s->conf.bgp, BGPCONF_ADVS), &snapshot->n_bgpadvs);
+        snapshot->bgpadvs =
+                informer_list_by_name(bgp_cache_informer(s->conf.bgp, BGPCONF_ADVS), &snapshot->n_bgpadvs);
         snapshot->has_bgp_peers = peers && informer_count(peers) > 0;
         snapshot->nodes = informer_list_by_name(nodes, &snapshot->n_nodes);
         return snapshot;
@@ -171,10 +172,12 @@ static bool pool_depends_on_ifaces(const struct diagnose_l2adv_input *snapshot, 
 }
 
 /* True if BGPAdvertisements that have not been listed yet are likely to change @result. */
-static bool must_wait_for_bgp(const struct l2adv_status *s, const struct pool *pool, const struct diagnose_l2adv_result *result)
+static bool must_wait_for_bgp(
+        const struct l2adv_status *s, const struct pool *pool, const struct diagnose_l2adv_result *result)
 {
         const struct condition *c = condition_get(&pool->conditions, PATCH_CONDITION_ADVERTISED);
-        bool is_expected = bgp_cache_is_loading(s->conf.bgp) && !bgp_cache_informer(s->conf.bgp, BGPCONF_ADVS);
+        bool is_expected =
+                bgp_cache_is_loading(s->conf.bgp) && !bgp_cache_informer(s->conf.bgp, BGPCONF_ADVS);
 
         if (!is_expected)
                 return false;
@@ -190,7 +193,7 @@ bool l2adv_status_evaluate_pool(
                 return false;
         diagnose_l2adv_pool(ret, snapshot, pool);
         if (must_wait_for_bgp(s, pool, ret))
-return false;
+                return false;
         if (is_new_problem(s, "pool", pool->meta.name, ret))
                 log_warn("the IPs of a pool are not announced", F_STR("pool", pool->meta.name),
                         F_STR("error", ret->message));

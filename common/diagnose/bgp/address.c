@@ -30,16 +30,19 @@ const char *diagnose_bgp_describe_node(struct model *m, const struct diagnose_ad
         switch (n->state) {
         case DIAGNOSE_BGP_NOT_ELIGIBLE: return bgpconf_reason_message(n->reason);
         case DIAGNOSE_BGP_NO_PEER:
-                return m->bgp.nodes[node].n_peers == 0 ? "no valid BGPPeer selects the node"
+                return m->bgp.nodes[node].n_peers == 0
+                        ? "no valid BGPPeer selects the node"
                         : "the BGPAdvertisements name none of the node's BGPPeers";
         case DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED:
-                return bounded_printf(m->arena, "BGPPeer %s is not configured for IPv%d routes", n->peer, family);
+                return bounded_printf(
+                        m->arena, "BGPPeer %s is not configured for IPv%d routes", n->peer, family);
         case DIAGNOSE_BGP_CONNECTING:
         case DIAGNOSE_BGP_SESSION_DOWN:
                 return bounded_printf(m->arena, "the BGP session with %s is not established: %s", n->peer,
                         diagnose_bgp_describe_session(m, node, n->peer));
         case DIAGNOSE_BGP_FAMILY_NOT_CARRIED:
-                return bounded_printf(m->arena, "the BGP session with %s does not carry IPv%d routes", n->peer, family);
+                return bounded_printf(
+                        m->arena, "the BGP session with %s does not carry IPv%d routes", n->peer, family);
         case DIAGNOSE_BGP_NO_STATUS: return describe_missing_status(m, node);
         case DIAGNOSE_BGP_SENT: return describe_sent(m, n);
         default: return diagnose_bgp_describe_session(m, node, n->peer);
@@ -66,16 +69,21 @@ static const char *advise(struct model *m, const struct diagnose_bgp_node *n)
         static const char *const for_reason[BGPCONF_N_REASONS] = {
                 [BGPCONF_NODE_NOT_SELECTED] = "Label a node to match, or correct the nodeSelectors",
                 [BGPCONF_SERVICE_NOT_SELECTED] = "Label the Service to match, or change the serviceSelectors",
-                [BGPCONF_CONFLICTING_ADVS] = "Give them the same localPref, or different Services, nodes or peers",
+                [BGPCONF_CONFLICTING_ADVS] =
+                        "Give them the same localPref, or different Services, nodes or peers",
                 [BGPCONF_NETWORK_UNAVAILABLE] = "Check the CNI",
-                [BGPCONF_NODE_EXCLUDED] = "Remove the label, or set the chart value speaker.ignoreExcludeLB=true",
-                [BGPCONF_NO_LOCAL_ENDPOINTS] = "Run a Pod on a node that may announce, or use externalTrafficPolicy: Cluster",
+                [BGPCONF_NODE_EXCLUDED] =
+                        "Remove the label, or set the chart value speaker.ignoreExcludeLB=true",
+                [BGPCONF_NO_LOCAL_ENDPOINTS] =
+                        "Run a Pod on a node that may announce, or use externalTrafficPolicy: Cluster",
         };
 
         switch (n->state) {
         case DIAGNOSE_BGP_NOT_ELIGIBLE: return for_reason[n->reason];
         case DIAGNOSE_BGP_NO_PEER:
-                return bounded_printf(m->arena, "Create a BGPPeer in namespace %s, or correct its nodeSelectors or the peers of the BGPAdvertisement", m->snap->ns);
+                return bounded_printf(m->arena,
+                        "Create a BGPPeer in namespace %s, or correct its nodeSelectors or the peers of the BGPAdvertisement",
+                        m->snap->ns);
         case DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED:
                 return "Set dualStackAddressFamily: true, or add a BGPPeer with an address of that family";
         case DIAGNOSE_BGP_NO_SPEAKER:
@@ -88,18 +96,21 @@ static const char *advise(struct model *m, const struct diagnose_bgp_node *n)
 }
 
 /* Returns NULL if @entry is NULL. */
-static const char *describe_invalid(struct model *m, enum bgpconf_kind kind, const struct bgpconf_entry *entry)
+static const char *describe_invalid(
+        struct model *m, enum bgpconf_kind kind, const struct bgpconf_entry *entry)
 {
         if (!entry)
                 return NULL;
-        return bounded_printf(m->arena, "%s %s is invalid: %s", bgpconf_resource(kind)->kind, entry->latest->name, entry->error);
+        return bounded_printf(m->arena, "%s %s is invalid: %s", bgpconf_resource(kind)->kind,
+                entry->latest->name, entry->error);
 }
 
 /* Names an invalid object that would probably have yielded the route, or returns NULL. */
 static const char *blame_invalid_object(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         const struct diagnose_bgp_node *best = &a->bgp.nodes[a->bgp.best];
-        bool is_unselected = best->reason == BGPCONF_NODE_NOT_SELECTED || best->reason == BGPCONF_SERVICE_NOT_SELECTED;
+        bool is_unselected =
+                best->reason == BGPCONF_NODE_NOT_SELECTED || best->reason == BGPCONF_SERVICE_NOT_SELECTED;
         bool is_due_to_adv = is_unselected && a->bgp.invalid_adv;
         struct model *m = ctx->model;
 
@@ -138,24 +149,31 @@ static const char *describe_announced(struct model *m, struct diagnose_address_r
                         continue;
                 diagnose_add_name(&nodes, m->speakers[i].node);
                 if (a->bgp.state == DIAGNOSE_BGP_SENT)
-                        (void)announcement_add_node(&a->announcers, m->arena, ANNOUNCEMENT_BGP, m->speakers[i].node);
+                        (void)announcement_add_node(
+                                &a->announcers, m->arena, ANNOUNCEMENT_BGP, m->speakers[i].node);
         }
         if (a->bgp.state == DIAGNOSE_BGP_SENT)
-                return bounded_printf(m->arena, "%s is announced by BGP from %s", a->text, diagnose_names_text(&nodes));
-        return bounded_printf(m->arena, "%s is configured for BGP on %s, but the state of the sessions is not reported", a->text, diagnose_names_text(&nodes));
+                return bounded_printf(
+                        m->arena, "%s is announced by BGP from %s", a->text, diagnose_names_text(&nodes));
+        return bounded_printf(m->arena,
+                "%s is configured for BGP on %s, but the state of the sessions is not reported", a->text,
+                diagnose_names_text(&nodes));
 }
 
 static void diagnose_announced(struct diagnose_context *ctx, struct diagnose_address_result *a)
 {
         struct model *m = ctx->model;
         enum bgpconf_kind kind = m->bgp.first_invalid[BGPCONF_ADVS] ? BGPCONF_ADVS : BGPCONF_PEERS;
-        const struct bgpconf_entry *invalid = a->bgp.invalid_adv ? a->bgp.invalid_adv : m->bgp.first_invalid[kind];
+        const struct bgpconf_entry *invalid =
+                a->bgp.invalid_adv ? a->bgp.invalid_adv : m->bgp.first_invalid[kind];
 
-        diagnose_add_finding(ctx, a->bgp.state == DIAGNOSE_BGP_SENT ? DIAGNOSE_OK : DIAGNOSE_NOTE, describe_announced(m, a));
+        diagnose_add_finding(ctx, a->bgp.state == DIAGNOSE_BGP_SENT ? DIAGNOSE_OK : DIAGNOSE_NOTE,
+                describe_announced(m, a));
         ctx->is_announced = true;
         if (a->bgp.is_last_valid)
                 diagnose_add_finding(ctx, DIAGNOSE_WARNING,
-                        bounded_printf(m->arena, "%s keeps its BGP route only until the speakers restart: %s", a->text, describe_invalid(m, kind, invalid)));
+                        bounded_printf(m->arena, "%s keeps its BGP route only until the speakers restart: %s",
+                                a->text, describe_invalid(m, kind, invalid)));
         if (a->bgp.n_sessions_down > 0)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         bounded_printf(m->arena, "%zu of the sessions for %s %s down, and " SEE_SESSIONS,
@@ -168,7 +186,8 @@ void diagnose_bgp_address(struct diagnose_context *ctx, struct diagnose_address_
         if (!a->bgp.nodes)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         bounded_printf(ctx->model->arena,
-                                "whether BGP announces %s is unknown, because the BGPPeers, BGPAdvertisements or Nodes were not read", a->text));
+                                "whether BGP announces %s is unknown, because the BGPPeers, BGPAdvertisements or Nodes were not read",
+                                a->text));
         else if (a->bgp.state >= DIAGNOSE_BGP_UNREPORTED)
                 diagnose_announced(ctx, a);
         else

@@ -11,7 +11,8 @@ unsigned announced_bgp_families(const struct announced_speakers *speakers, const
         unsigned families = 0;
 
         for (size_t i = 0; node && i < status->peers.n; i++) {
-                const struct nodereport_session *session = nodereport_find_session(&node->bgp, status->peers.v[i]);
+                const struct nodereport_session *session =
+                        nodereport_find_session(&node->bgp, status->peers.v[i]);
 
                 if (nodereport_session_carries(session, IP_V4))
                         families |= ANNOUNCED_FAMILY(IP_V4);
@@ -43,7 +44,8 @@ unsigned announced_bgp_covered_families(const struct announced_lists *l, const s
                         continue;
                 for (size_t k = 0; k < l->pools.n; k++) {
                         const struct object *pool = l->pools.v[k];
-                        bool is_covered = announced_pool_has(pool_of(pool), &ip) && announced_bgp_may_cover(l, pool);
+                        bool is_covered =
+                                announced_pool_has(pool_of(pool), &ip) && announced_bgp_may_cover(l, pool);
 
                         if (is_covered)
                                 families |= ANNOUNCED_FAMILY(ip.family);

@@ -3,12 +3,14 @@
 
 #include "common/diagnose/bgp/internal.h"
 
-static void warn(struct diagnose_bgp_problems *l, enum bgpconf_kind kind, const struct object *o, const char *text)
+static void warn(
+        struct diagnose_bgp_problems *l, enum bgpconf_kind kind, const struct object *o, const char *text)
 {
         diagnose_bgp_add_problem(l, DIAGNOSE_WARNING, bgpconf_resource(kind)->kind, o->name, text);
 }
 
-static void check_node_selectors(struct diagnose_bgp_problems *l, enum bgpconf_kind kind, const struct object *o, const struct selector_list *selectors)
+static void check_node_selectors(struct diagnose_bgp_problems *l, enum bgpconf_kind kind,
+        const struct object *o, const struct selector_list *selectors)
 {
         SNAPSHOT_FOREACH(node, l->model->snap, SNAP_NODE)
         {
@@ -28,11 +30,13 @@ static void check_peer(struct diagnose_bgp_problems *l, const struct bgppeer *pe
                 if (bgpadv_selects_peer(bgpadv_of(o), peer->meta.name))
                         return;
         }
-        warn(l, BGPCONF_PEERS, &peer->meta, "no BGPAdvertisement selects this peer, so it gets no routes. Create one, or add the peer to its peers");
+        warn(l, BGPCONF_PEERS, &peer->meta,
+                "no BGPAdvertisement selects this peer, so it gets no routes. Create one, or add the peer to its peers");
 }
 
 /* Warns about the entries of @field that name no object of @kind. Returns true if there are any. */
-static bool check_names(struct diagnose_bgp_problems *l, const struct bgpadv *adv, enum snapshot_kind kind, const struct str_list *names, const char *field)
+static bool check_names(struct diagnose_bgp_problems *l, const struct bgpadv *adv, enum snapshot_kind kind,
+        const struct str_list *names, const char *field)
 {
         struct model *m = l->model;
         struct diagnose_name_list missing = { .model = m };
@@ -41,8 +45,9 @@ static bool check_names(struct diagnose_bgp_problems *l, const struct bgpadv *ad
                 if (!snapshot_find(m->snap, kind, m->snap->ns, names->v[i]))
                         diagnose_add_name(&missing, names->v[i]);
         if (missing.n > 0)
-                warn(l, BGPCONF_ADVS, &adv->meta, bounded_printf(m->arena, "%s not found: %s. Create it, or correct %s",
-                        snapshot_types[kind].api->kind, diagnose_names_text(&missing), field));
+                warn(l, BGPCONF_ADVS, &adv->meta,
+                        bounded_printf(m->arena, "%s not found: %s. Create it, or correct %s",
+                                snapshot_types[kind].api->kind, diagnose_names_text(&missing), field));
         return missing.n > 0;
 }
 
@@ -53,10 +58,12 @@ static void check_pools(struct diagnose_bgp_problems *l, const struct bgpconf_en
         if (check_names(l, adv, SNAP_POOL, &adv->pools, "ipAddressPools"))
                 return;
         if (entry->adv.n_ranges == 0)
-                warn(l, BGPCONF_ADVS, &adv->meta, "no IPAddressPool is selected. Create the pool, or correct ipAddressPoolSelectors");
+                warn(l, BGPCONF_ADVS, &adv->meta,
+                        "no IPAddressPool is selected. Create the pool, or correct ipAddressPoolSelectors");
 }
 
-static void check_family(struct diagnose_bgp_problems *l, const struct bgpconf_entry *entry, enum ip_family family)
+static void check_family(
+        struct diagnose_bgp_problems *l, const struct bgpconf_entry *entry, enum ip_family family)
 {
         bool is_needed = false;
 
@@ -72,8 +79,10 @@ static void check_family(struct diagnose_bgp_problems *l, const struct bgpconf_e
                 if (gets_routes)
                         return;
         }
-        warn(l, BGPCONF_ADVS, entry->latest, bounded_printf(l->model->arena,
-                "none of its peers gets the IPv%d addresses of its pools. Set dualStackAddressFamily: true on a BGPPeer, or add one of that family", (int)family));
+        warn(l, BGPCONF_ADVS, entry->latest,
+                bounded_printf(l->model->arena,
+                        "none of its peers gets the IPv%d addresses of its pools. Set dualStackAddressFamily: true on a BGPPeer, or add one of that family",
+                        (int)family));
 }
 
 static void check_advertisement(struct diagnose_bgp_problems *l, const struct bgpconf_entry *entry)
@@ -87,17 +96,20 @@ static void check_advertisement(struct diagnose_bgp_problems *l, const struct bg
         if (check_names(l, adv, SNAP_BGPPEER, &adv->peers, "peers"))
                 return;
         if (l->model->snap->lists[SNAP_BGPPEER].n == 0) {
-                warn(l, BGPCONF_ADVS, &adv->meta, "there is no BGPPeer, so no router gets its routes. Create one for each router");
+                warn(l, BGPCONF_ADVS, &adv->meta,
+                        "there is no BGPPeer, so no router gets its routes. Create one for each router");
                 return;
         }
         check_family(l, entry, IP_V4);
         check_family(l, entry, IP_V6);
 }
 
-static void check_entry(struct diagnose_bgp_problems *l, enum bgpconf_kind kind, const struct bgpconf_entry *entry)
+static void check_entry(
+        struct diagnose_bgp_problems *l, enum bgpconf_kind kind, const struct bgpconf_entry *entry)
 {
         if (entry->error) {
-                diagnose_bgp_add_problem(l, DIAGNOSE_ERROR, bgpconf_resource(kind)->kind, entry->latest->name, entry->error);
+                diagnose_bgp_add_problem(
+                        l, DIAGNOSE_ERROR, bgpconf_resource(kind)->kind, entry->latest->name, entry->error);
                 return;
         }
         if (entry->warning)

@@ -5,7 +5,8 @@
 
 #include "common/diagnose/bgp/internal.h"
 
-void diagnose_bgp_add_problem(struct diagnose_bgp_problems *l, enum diagnose_level level, const char *kind, const char *name, const char *text)
+void diagnose_bgp_add_problem(struct diagnose_bgp_problems *l, enum diagnose_level level, const char *kind,
+        const char *name, const char *text)
 {
         struct diagnose_bgp_problem *p;
 
@@ -31,7 +32,8 @@ struct diagnose_bgp_groups {
         struct diagnose_bgp_group *table;
 };
 
-static void add_to_group(struct diagnose_bgp_groups *groups, enum diagnose_level level, const char *node, const char *peer, const char *text)
+static void add_to_group(struct diagnose_bgp_groups *groups, enum diagnose_level level, const char *node,
+        const char *peer, const char *text)
 {
         struct model *m = groups->model;
         const char *key = bounded_printf(m->arena, "%d/%s/%s", (int)level, peer, text);
@@ -40,17 +42,21 @@ static void add_to_group(struct diagnose_bgp_groups *groups, enum diagnose_level
         HASH_FIND_STR(groups->table, key, g);
         if (!g) {
                 g = arena_calloc(m->arena, 1, sizeof(*g));
-                *g = (struct diagnose_bgp_group){ .level = level, .peer = peer, .text = text, .nodes.model = m };
+                *g = (struct diagnose_bgp_group){
+                        .level = level, .peer = peer, .text = text, .nodes.model = m
+                };
                 HASH_ADD_KEYPTR(hh, groups->table, key, strlen(key), g);
         }
         diagnose_add_name(&g->nodes, node);
 }
 
 /* Moves the groups to @l. Each text starts with @prefix and the nodes. */
-static void flush_groups(struct diagnose_bgp_problems *l, struct diagnose_bgp_groups *groups, const char *prefix)
+static void flush_groups(
+        struct diagnose_bgp_problems *l, struct diagnose_bgp_groups *groups, const char *prefix)
 {
         for (const struct diagnose_bgp_group *g = groups->table; g; g = g->hh.next) {
-                const char *text = bounded_printf(l->model->arena, "%s %s%s%s", prefix, diagnose_names_text(&g->nodes), g->text[0] ? ": " : "", g->text);
+                const char *text = bounded_printf(l->model->arena, "%s %s%s%s", prefix,
+                        diagnose_names_text(&g->nodes), g->text[0] ? ": " : "", g->text);
 
                 if (g->peer[0] != '\0')
                         diagnose_bgp_add_problem(l, g->level, "BGPPeer", g->peer, text);

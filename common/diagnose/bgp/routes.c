@@ -18,7 +18,9 @@ static struct diagnose_bgp_decision decision_for(const struct model *m, const st
 {
         return (struct diagnose_bgp_decision){ .model = m,
                 .service = c->service,
-                .claim = { .service = c->service->object, .ip = c->ip, .pool = model_find_bgp_pool(m, c->address),
+                .claim = { .service = c->service->object,
+                        .ip = c->ip,
+                        .pool = model_find_bgp_pool(m, c->address),
                         .any_endpoint = model_has_endpoints(m, c->service) },
                 .routes = xcalloc(m->bgp.conf->lists[BGPCONF_ADVS].n + 1, sizeof(struct bgpconf_route)) };
 }
@@ -39,7 +41,8 @@ static bool has_local_endpoint(const struct model *m, const struct model_service
 
 static enum bgpconf_reason decide(struct diagnose_bgp_decision *d, size_t node)
 {
-        d->claim.local_endpoint = d->claim.service->local_policy && has_local_endpoint(d->model, d->service, node);
+        d->claim.local_endpoint =
+                d->claim.service->local_policy && has_local_endpoint(d->model, d->service, node);
         return bgpconf_decide(&d->model->bgp.nodes[node], &d->claim, d->routes, &d->n_routes);
 }
 
@@ -70,7 +73,8 @@ void diagnose_bgp_each_route(const struct model *m, const struct model_claim *c,
 
 /* ---- The state of each node ---- */
 
-static enum diagnose_bgp_state state_in_family(const struct diagnose_bgp_decision *d, size_t node, const char *peer)
+static enum diagnose_bgp_state state_in_family(
+        const struct diagnose_bgp_decision *d, size_t node, const char *peer)
 {
         enum diagnose_bgp_state state = diagnose_bgp_session_state(d->model, node, peer);
 
@@ -82,7 +86,8 @@ static enum diagnose_bgp_state state_in_family(const struct diagnose_bgp_decisio
 }
 
 /* Returns the state that the configuration and the node report give. The ServiceBGPStatuses confirm it later. */
-static enum diagnose_bgp_state state_of_peer(const struct diagnose_bgp_decision *d, size_t node, const struct bgppeer *peer)
+static enum diagnose_bgp_state state_of_peer(
+        const struct diagnose_bgp_decision *d, size_t node, const struct bgppeer *peer)
 {
         enum diagnose_bgp_state state;
         bool has_route = false, needs_status;
@@ -101,11 +106,13 @@ static enum diagnose_bgp_state state_of_peer(const struct diagnose_bgp_decision 
         return needs_status ? DIAGNOSE_BGP_NO_STATUS : state;
 }
 
-static void record(struct diagnose_bgp_result *result, size_t node, const char *peer, enum diagnose_bgp_state state)
+static void record(
+        struct diagnose_bgp_result *result, size_t node, const char *peer, enum diagnose_bgp_state state)
 {
         struct diagnose_bgp_node *n = &result->nodes[node];
 
-        result->may_recover |= state == DIAGNOSE_BGP_RESTARTING || state == DIAGNOSE_BGP_CONNECTING || state >= DIAGNOSE_BGP_NO_STATUS;
+        result->may_recover |= state == DIAGNOSE_BGP_RESTARTING || state == DIAGNOSE_BGP_CONNECTING ||
+                state >= DIAGNOSE_BGP_NO_STATUS;
         result->n_sessions_down += state == DIAGNOSE_BGP_SESSION_DOWN;
         n->n_sent += state == DIAGNOSE_BGP_SENT;
         if (state <= n->state)
@@ -131,7 +138,8 @@ static void evaluate_node(struct diagnose_bgp_result *result, struct diagnose_bg
 
 /* A status for which the configuration has no route is out of date, unless an object is invalid: running speakers
  * then keep its last valid version. */
-static void apply_status(struct diagnose_bgp_result *result, const struct diagnose_bgp_decision *d, const struct bgpstatus *status)
+static void apply_status(struct diagnose_bgp_result *result, const struct diagnose_bgp_decision *d,
+        const struct bgpstatus *status)
 {
         const struct model *m = d->model;
         size_t node = inventory_node_index(m->inventory, status->node);
@@ -181,7 +189,8 @@ static void evaluate_nodes(struct model *m, struct diagnose_address_result *a)
 }
 
 /* Invalid advertisements count, because they show that the user intends BGP. */
-static void find_advertisements(const struct model *m, struct diagnose_address_result *a, const struct pool *pool)
+static void find_advertisements(
+        const struct model *m, struct diagnose_address_result *a, const struct pool *pool)
 {
         const struct bgpconf_entries *l = &m->bgp.conf->lists[BGPCONF_ADVS];
 
@@ -191,7 +200,8 @@ static void find_advertisements(const struct model *m, struct diagnose_address_r
                 if (!bgpadv_selects_pool(adv, &pool->meta))
                         continue;
                 a->bgp.covers_pool = true;
-                a->bgp.covers_service |= selector_list_matches(&adv->service_selectors, &a->claim->service->object->meta.labels);
+                a->bgp.covers_service |= selector_list_matches(
+                        &adv->service_selectors, &a->claim->service->object->meta.labels);
                 if (l->v[i].error)
                         a->bgp.invalid_adv = &l->v[i];
         }

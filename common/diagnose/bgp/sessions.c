@@ -15,7 +15,8 @@ bool diagnose_bgp_has_speaker(const struct model *m, size_t node)
         return s->pod || s->state || m->tables->nodes[node].has_speaker;
 }
 
-const struct nodereport_session *diagnose_bgp_find_session(const struct model *m, size_t node, const char *peer)
+const struct nodereport_session *diagnose_bgp_find_session(
+        const struct model *m, size_t node, const char *peer)
 {
         const struct nodereport *r = m->speakers[node].report;
 
@@ -51,7 +52,8 @@ static bool router_may_keep_routes(const struct nodereport_session *last)
         return last->state == NODEREPORT_SESSION_CONNECTING;
 }
 
-static enum diagnose_bgp_state state_in_report(const struct nodereport_bgp *bgp, const struct nodereport_session *session)
+static enum diagnose_bgp_state state_in_report(
+        const struct nodereport_bgp *bgp, const struct nodereport_session *session)
 {
         if (!bgp->mode)
                 return DIAGNOSE_BGP_OFF;
@@ -98,7 +100,8 @@ const char *diagnose_bgp_describe_session(const struct model *m, size_t node, co
         }
         if (session)
                 return "the speaker is connecting";
-        return r && r->bgp.n_problems > 0 ? r->bgp.problems[0] : "the speaker has not reported the session yet";
+        return r && r->bgp.n_problems > 0 ? r->bgp.problems[0]
+                                          : "the speaker has not reported the session yet";
 }
 
 /* ---- The list of all sessions ---- */
@@ -128,7 +131,8 @@ static enum diagnose_level level_of(enum diagnose_bgp_state state)
 
 static struct diagnose_bgp_session *new_session(struct model *m, size_t node, const char *peer)
 {
-        const struct nodereport_session *report = m->speakers[node].alive ? diagnose_bgp_find_session(m, node, peer) : NULL;
+        const struct nodereport_session *report =
+                m->speakers[node].alive ? diagnose_bgp_find_session(m, node, peer) : NULL;
         struct diagnose_bgp_session *s = arena_calloc(m->arena, 1, sizeof(*s));
 
         *s = (struct diagnose_bgp_session){ .node = m->speakers[node].node,

@@ -28,7 +28,8 @@ const char *l2_describe_no_l2adv(struct diagnose_context *ctx, const struct clus
                 lists[SNAP_L2ADV].n };
         const char *name = (*pool->object)->name;
         const char *kinds = diagnose_advertisement_kinds(snapshot_uses_bgp(ctx->model->snap));
-        bool is_unsaved = completeness_files_lack(ctx->model->snap, SNAP_L2ADV) && !snapshot_uses_bgp(ctx->model->snap);
+        bool is_unsaved =
+                completeness_files_lack(ctx->model->snap, SNAP_L2ADV) && !snapshot_uses_bgp(ctx->model->snap);
 
         if (is_unsaved)
                 return "the files contain no L2Advertisement";
@@ -37,9 +38,9 @@ const char *l2_describe_no_l2adv(struct diagnose_context *ctx, const struct clus
         if (other.n > 0)
                 ctx->fix = "Label the Service to match, or change the serviceSelectors";
         else if (!namespace_only_misplaced(ctx->model->snap, SNAP_L2ADV))
-                ctx->fix =
-                        bounded_printf(ctx->model->arena, DIAGNOSE_CREATE_L2ADV_FORMAT, kinds, ctx->model->snap->ns,
-                                spare_pool_advice(ctx->service, pool_of(*pool->object), &config));
+                ctx->fix = bounded_printf(ctx->model->arena, DIAGNOSE_CREATE_L2ADV_FORMAT, kinds,
+                        ctx->model->snap->ns,
+                        spare_pool_advice(ctx->service, pool_of(*pool->object), &config));
         if (other.n > 0)
                 return bounded_printf(ctx->model->arena,
                         "no L2Advertisement for pool \"%s\" selects this Service: serviceSelectors of %s do not match%s",

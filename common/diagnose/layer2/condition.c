@@ -85,7 +85,9 @@ bool announced_check_partial(
                         if (l->bgp_families & ANNOUNCED_FAMILY(ip.family))
                                 continue;
                         ret->reason = "NoSession";
-                        announced_append_message(ret, ", but not %s: no BGP session is known to carry its route. `kubectl metallb why` shows the cause", s->ingress[i].ip);
+                        announced_append_message(ret,
+                                ", but not %s: no BGP session is known to carry its route. `kubectl metallb why` shows the cause",
+                                s->ingress[i].ip);
                         return true;
                 }
                 has_l2adv = is_advertised(s, pool, &l->l2advs, NULL);
@@ -97,8 +99,8 @@ bool announced_check_partial(
                 if (has_l2adv)
                         announced_append_message(ret, ". Correct its nodeSelectors");
                 else
-                        announced_append_message(ret, ". " DIAGNOSE_CREATE_L2ADV_FORMAT, advertisement_kinds(l), pool->ns,
-                                advise_about_spare_pool(s, pool, l));
+                        announced_append_message(ret, ". " DIAGNOSE_CREATE_L2ADV_FORMAT,
+                                advertisement_kinds(l), pool->ns, advise_about_spare_pool(s, pool, l));
                 return true;
         }
         return false;
@@ -142,7 +144,8 @@ bool announced_check_uncovered(
         *ret = (struct announced_result){ .reason = "NoAdvertisement" };
         announced_append_message(ret,
                 "%s is not announced: no %s covers pool \"%s\". " DIAGNOSE_CREATE_L2ADV_FORMAT,
-                s->ingress[0].ip, advertisement_kinds(l), pool->name, advertisement_kinds(l), pool->ns, advise_about_spare_pool(s, pool, l));
+                s->ingress[0].ip, advertisement_kinds(l), pool->name, advertisement_kinds(l), pool->ns,
+                advise_about_spare_pool(s, pool, l));
         return true;
 }
 

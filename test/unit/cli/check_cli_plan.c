@@ -152,7 +152,7 @@ static const struct {
                 "IPAddressPool lab assigns no IPs while it overlaps lan. Remove the overlap from one of them\n"
                 "no Service would change\n" },
         { "no MetalLB objects", "", NODE(META("n7")), false, -EINVAL,
-                "no IPAddressPool and no L2Advertisement in the files" },
+                "no IPAddressPool and no L2Advertisement in the files, and no BGP object" },
 };
 
 static int run_plan_as(struct buf *out, const struct snapshot *current, const char *files, bool prune,

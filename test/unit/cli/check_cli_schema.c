@@ -25,7 +25,7 @@ static const struct {
         { L2ADV(""), NULL },
         { OBJECT_HEADER("L2Advertisement"), NULL },
         { "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: Secret, data: 5}\n", NULL },
-        { "apiVersion: metallb.io/v1beta2\nkind: BGPPeer\nspec: 5\n", NULL },
+        { "apiVersion: metallb.io/v1beta1\nkind: ServiceBGPStatus\nspec: 5\n", NULL },
         { POOL(", autoAssign: null"), NULL },
         { L2ADV("ipAddressPool: [x]"), "unknown field spec.ipAddressPool (ipAddressPools?)" },
         { POOL(", autoasign: false"), "unknown field spec.autoasign (autoAssign?)" },
