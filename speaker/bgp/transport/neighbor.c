@@ -19,16 +19,6 @@
 
 #define COUNTERS_INTERVAL_MS 1000
 #define LINK_INTERVAL_MS     5000
-#define SEARCH_INTERVAL_MS   10000
-
-struct bgp_daemon_search {
-        uv_work_t work;
-        struct bgp_endpoints endpoints; /* The thread pool uses this and @found. */
-        bool found;
-        bool is_running;
-        bool is_spoiled; /* The peer has connected meanwhile, and the search may have found that connection. */
-        uint64_t not_before;
-};
 
 struct bgp_neighbor {
         struct bgp_context *context;
@@ -167,41 +157,6 @@ static bool find_router(struct bgp_neighbor *n)
         return r >= 0;
 }
 
-/* ---- the search for another BGP daemon ---- */
-
-static void run_search(uv_work_t *work)
-{
-        struct bgp_daemon_search *search = container_of(work, struct bgp_daemon_search, work);
-
-        search->found = bgp_other_daemon_exists(&search->endpoints);
-}
-
-static void on_search_done(uv_work_t *work, int status UNUSED)
-{
-        struct bgp_neighbor *n = container_of(work, struct bgp_neighbor, search.work);
-        bool is_ambiguous = n->search.found && n->search.is_spoiled;
-
-        if (!closer_finish_job(&n->closer))
-                return;
-        n->search.is_running = false;
-        if (is_ambiguous)
-                return;
-        n->search.not_before = now_of(n) + SEARCH_INTERVAL_MS;
-        bgp_session_set_other_daemon(n->session, n->search.found, now_of(n));
-}
-
-static void start_search(struct bgp_neighbor *n)
-{
-        if (n->search.is_running)
-                return;
-        if (now_of(n) < n->search.not_before)
-                return;
-        n->search = (struct bgp_daemon_search){ .endpoints = { n->local, n->remote, n->settings->port },
-                .is_running = true };
-        (void)closer_ref(&n->closer);
-        (void)uv_queue_work(n->context->loop, &n->search.work, run_search, on_search_done);
-}
-
 /* ---- the connection ---- */
 
 static int read_link(struct bgp_neighbor *n, struct bgp_link *ret)
@@ -261,7 +216,7 @@ static void open_connection(struct bgp_neighbor *n)
         if (!find_router(n))
                 return;
         configure_bfd(n);
-        n->search.is_spoiled = true;
+        bgp_daemon_search_on_connect(&n->search);
         fd = bgp_tcp_connect(n->settings, &n->remote, &step);
         if (fd < 0) {
                 fail_attempt(n, step, fd);
@@ -282,16 +237,24 @@ static void send_output(struct bgp_neighbor *n)
         bgp_connection_send(n->connection, &out);
 }
 
+static void on_search_result(struct bgp_daemon_search *search, bool found)
+{
+        struct bgp_neighbor *n = container_of(search, struct bgp_neighbor, search);
+
+        bgp_session_set_other_daemon(n->session, found, now_of(n));
+}
+
 static void close_connection(struct bgp_neighbor *n)
 {
         CLEANUP(buf_fini) struct buf notification = BUF_INIT;
+        const struct bgp_endpoints endpoints = { n->local, n->remote, n->settings->port };
 
         if (!n->connection)
                 return;
         bgp_session_output(n->session, &notification, now_of(n));
         bgp_connection_close(TAKE(n->connection), &notification);
         if (bgp_session_suspects_other_daemon(n->session))
-                start_search(n);
+                bgp_daemon_search_start(&n->search, &endpoints);
 }
 
 /* ---- timers ---- */
@@ -360,6 +323,9 @@ struct bgp_neighbor *bgp_neighbor_new(struct bgp_context *context, const struct 
         n->session = bgp_session_new(settings, rng_next(&context->rng));
         n->settings = bgp_session_settings(n->session);
         n->remote = settings->address;
+        n->search = (struct bgp_daemon_search){
+                .loop = context->loop, .owner = &n->closer, .on_result = on_search_result
+        };
         n->on_status = on_status;
         n->ctx = ctx;
         n->reported.since = time(NULL);
@@ -408,8 +374,7 @@ void bgp_neighbor_close(struct bgp_neighbor *n, enum bgp_stop why)
         close_connection(n);
         n->bfd = bfd_client_free(n->bfd);
         stop_discovery(n);
-        if (n->search.is_running)
-                (void)uv_cancel((uv_req_t *)&n->search.work);
+        bgp_daemon_search_cancel(&n->search);
         closer_close_handle(&n->closer, &n->periodic_timer);
         closer_close_last(&n->closer, &n->session_timer);
 }

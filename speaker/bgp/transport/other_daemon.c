@@ -9,6 +9,7 @@
 #define BGP_PORT    179
 #define ESTABLISHED "01"
 #define WORD_DIGITS 8
+#define INTERVAL_MS 10000
 
 /* The kernel prints each 32 bits of an address as a hexadecimal number in host byte order. */
 static bool is_address(const char *text, const struct ip *ip)
@@ -38,7 +39,7 @@ bool bgp_other_daemon_matches(const struct bgp_endpoints *e, const char *line)
         return is_bgp && is_address(local, &e->local) && is_address(remote, &e->remote);
 }
 
-bool bgp_other_daemon_exists(const struct bgp_endpoints *e)
+static bool has_session(const struct bgp_endpoints *e)
 {
         FILE *table = fopen(e->remote.family == IP_V4 ? "/proc/net/tcp" : "/proc/net/tcp6", "re");
         bool found = false;
@@ -50,4 +51,49 @@ bool bgp_other_daemon_exists(const struct bgp_endpoints *e)
                 found = bgp_other_daemon_matches(e, line);
         (void)fclose(table);
         return found;
+}
+
+static void run(uv_work_t *work)
+{
+        struct bgp_daemon_search *s = container_of(work, struct bgp_daemon_search, work);
+
+        s->found = has_session(&s->endpoints);
+}
+
+static void on_done(uv_work_t *work, int status UNUSED)
+{
+        struct bgp_daemon_search *s = container_of(work, struct bgp_daemon_search, work);
+        bool is_ambiguous = s->found && s->owner_has_connected;
+
+        if (!closer_finish_job(s->owner))
+                return;
+        s->is_running = false;
+        if (is_ambiguous)
+                return;
+        s->not_before = uv_now(s->loop) + INTERVAL_MS;
+        s->on_result(s, s->found);
+}
+
+void bgp_daemon_search_start(struct bgp_daemon_search *s, const struct bgp_endpoints *e)
+{
+        if (s->is_running)
+                return;
+        if (uv_now(s->loop) < s->not_before)
+                return;
+        s->endpoints = *e;
+        s->is_running = true;
+        s->owner_has_connected = false;
+        (void)closer_ref(s->owner);
+        (void)uv_queue_work(s->loop, &s->work, run, on_done);
+}
+
+void bgp_daemon_search_on_connect(struct bgp_daemon_search *s)
+{
+        s->owner_has_connected = true;
+}
+
+void bgp_daemon_search_cancel(struct bgp_daemon_search *s)
+{
+        if (s->is_running)
+                (void)uv_cancel((uv_req_t *)&s->work);
 }
