@@ -250,6 +250,21 @@ void bgp_session_disconnected(struct bgp_session *s, int error, uint64_t now)
                 bgp_session_rejected(s, bgp_failure_closed_at_once(&s->settings, &s->conn.link.local), now);
 }
 
+void bgp_session_path_outage(struct bgp_session *s, uint32_t outage_ms, uint64_t now)
+{
+        unsigned hold_time_s = s->conn.negotiated.hold_time_s;
+        bool router_has_given_up = hold_time_s > 0 && outage_ms > 1000 * hold_time_s;
+        struct bgp_failure failure;
+
+        assert(s->state == BGP_FSM_ESTABLISHED);
+        if (!router_has_given_up)
+                return;
+        failure = bgp_failure_of(BGP_FAILURE_CONNECTION_LOST,
+                "the router acknowledged no packet for the hold time of %u s; check the router and the network",
+                hold_time_s);
+        bgp_session_fail(s, NULL, failure, now);
+}
+
 void bgp_session_bfd_down(struct bgp_session *s, uint64_t now)
 {
         static const struct bgp_error cease = { .code = BGP_CEASE_BFD_DOWN };

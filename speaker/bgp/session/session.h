@@ -49,6 +49,9 @@ void bgp_session_postpone(struct bgp_session *s, uint64_t now);
 void bgp_session_receive(struct bgp_session *s, const uint8_t *data, size_t len, uint64_t now);
 /* TcpConnectionFails. @error is -errno, or 0 for the end of the stream. */
 void bgp_session_disconnected(struct bgp_session *s, int error, uint64_t now);
+/* In Established, tells for how long TCP has been unable to reach the router. Past the negotiated hold time the router
+ * has ended the session, and a new connection brings the routes back sooner than TCP's next retransmission. */
+void bgp_session_path_outage(struct bgp_session *s, uint32_t outage_ms, uint64_t now);
 void bgp_session_bfd_down(struct bgp_session *s, uint64_t now);
 /* In Established, sends the routes again whose next hop has changed. */
 void bgp_session_set_link(struct bgp_session *s, const struct bgp_link *link);

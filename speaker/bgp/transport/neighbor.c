@@ -17,8 +17,8 @@
 #include "speaker/bgp/transport/other_daemon.h"
 #include "speaker/bgp/transport/tcp.h"
 
-#define COUNTERS_INTERVAL_MS 1000
-#define LINK_INTERVAL_MS     5000
+#define PERIOD_MS        1000
+#define LINK_INTERVAL_MS 5000
 
 struct bgp_neighbor {
         struct bgp_context *context;
@@ -286,21 +286,23 @@ static void refresh_link(struct bgp_neighbor *n)
 
         if (!n->settings->dual_stack)
                 return;
-        if (bgp_session_state(n->session) != BGP_FSM_ESTABLISHED)
-                return;
         if (now_of(n) - n->link_read_at < LINK_INTERVAL_MS)
                 return;
         if (read_link(n, &link) < 0)
                 return;
         bgp_session_set_link(n->session, &link);
-        follow_session(n);
 }
 
 static void on_periodic_timer(uv_timer_t *timer)
 {
         struct bgp_neighbor *n = container_of(timer, struct bgp_neighbor, periodic_timer);
 
-        refresh_link(n);
+        if (bgp_session_state(n->session) == BGP_FSM_ESTABLISHED) {
+                refresh_link(n);
+                bgp_session_path_outage(
+                        n->session, bgp_tcp_outage_ms(bgp_connection_fd(n->connection)), now_of(n));
+                follow_session(n);
+        }
         report(n, BGP_STATUS_COUNTED);
 }
 
@@ -332,8 +334,7 @@ struct bgp_neighbor *bgp_neighbor_new(struct bgp_context *context, const struct 
         closer_init(&n->closer, destroy, n);
         (void)uv_timer_init(context->loop, &n->session_timer);
         (void)uv_timer_init(context->loop, &n->periodic_timer);
-        (void)uv_timer_start(
-                &n->periodic_timer, on_periodic_timer, COUNTERS_INTERVAL_MS, COUNTERS_INTERVAL_MS);
+        (void)uv_timer_start(&n->periodic_timer, on_periodic_timer, PERIOD_MS, PERIOD_MS);
         timer_soon(&n->session_timer, on_session_timer);
         report(n, BGP_STATUS_SAME);
         return n;

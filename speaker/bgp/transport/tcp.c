@@ -126,6 +126,19 @@ int bgp_tcp_connect_result(int fd)
         return was_accepted ? 0 : -error;
 }
 
+uint32_t bgp_tcp_outage_ms(int fd)
+{
+        struct tcp_info info = { 0 };
+        socklen_t len = sizeof(info);
+        bool is_unanswered;
+
+        if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0)
+                return 0;
+        /* A node without a route counts probes instead. One probe may be on its way to a router with a full window. */
+        is_unanswered = info.tcpi_retransmits > 0 || info.tcpi_probes > 1;
+        return is_unanswered ? info.tcpi_last_ack_recv : 0;
+}
+
 int bgp_tcp_read_link(
         struct bgp_link *ret, int fd, const struct bgp_settings *s, const struct ip *remote, const char *node)
 {

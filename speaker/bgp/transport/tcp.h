@@ -9,6 +9,8 @@ int bgp_tcp_connect(
         const struct bgp_settings *s, const struct ip *remote, enum bgp_connect_step *ret_step) MUST_CHECK;
 int bgp_tcp_connect_result(
         int fd) MUST_CHECK; /* Returns 0 if the router accepted the connection, or -errno. */
+/* Returns the time since the last acknowledgment if TCP is retransmitting in vain, and otherwise 0. */
+uint32_t bgp_tcp_outage_ms(int fd);
 /* Lets the socket take as much output as its buffer holds. */
 void bgp_tcp_allow_backlog(int fd);
 

@@ -385,7 +385,17 @@ TEST(has_no_timer_with_a_hold_time_of_zero)
 {
         router.hold_time_s = 0;
         reach(BGP_FSM_ESTABLISHED);
+        bgp_session_path_outage(s, 1000000, now);
         ck_assert(bgp_session_deadline(s) == BGP_SESSION_NEVER);
+}
+
+TEST(reconnects_after_an_outage_longer_than_the_negotiated_hold_time)
+{
+        reach(BGP_FSM_ESTABLISHED);
+        bgp_session_path_outage(s, 9000, now);
+        ck_assert_int_eq(status()->state, BGP_FSM_ESTABLISHED);
+        bgp_session_path_outage(s, 9001, now);
+        expect_failure("", BGP_FAILURE_CONNECTION_LOST, "hold time of 9 s");
 }
 
 TEST(gives_up_a_stalled_handshake)
