@@ -8,42 +8,33 @@
 #include "common/base/alloc.h"
 #include "common/runtime/log.h"
 #include "speaker/bgp/control/peers.h"
+#include "speaker/bgp/control/report.h"
 #include "speaker/bgp/control/routes.h"
 #include "speaker/bgp/control/sources.h"
 #include "speaker/bgp/status/config_problems.h"
-#include "speaker/bgp/status/report_pace.h"
 #include "speaker/bgp/status/services.h"
 
 #define THREAD_RETRY_MS 5000
-
-struct bgp_announcer_report {
-        bool is_stale; /* The next batch must offer the report. */
-        struct bgp_report_pace pace;
-        struct arena *arena; /* Holds what the node reporter has borrowed. */
-        struct buf unreadable; /* See bgp_sources_report_problem(). */
-        bool is_over_limit;
-};
 
 struct bgp_announcer {
         struct bgp_peer_defaults defaults;
         const struct control_host *host;
         struct bgp_sources sources;
         enum bgp_sources_state state; /* As of the last batch. */
+        struct buf unreadable; /* See bgp_sources_report_problem(). */
         struct bgpconf *conf; /* NULL until a BGPPeer has been seen and the lists have been answered. */
         uint64_t inventory_version; /* That of `conf`. */
         uint64_t retry_ms; /* When to try again to start the thread, or UINT64_MAX. */
         struct bgp_routes routes;
         struct bgp_peers peers;
         struct bgp_services services;
-        struct bgp_announcer_report report;
+        struct bgp_report report;
         uint64_t synced_ms;
         /* Never cleared. A router's failure would otherwise make all speakers unready, and Kubernetes replaces unready
          * Pods of a DaemonSet all at once. */
         bool is_ready;
         bool is_leaving; /* The routes and the reports stay as they are. */
 };
-
-/* ---- the node report ---- */
 
 static void on_status_changed(void *self)
 {
@@ -53,46 +44,16 @@ static void on_status_changed(void *self)
         control_schedule(b->host->control);
 }
 
-static void add_problems(const struct bgp_announcer *b, struct nodereport_bgp *r, struct arena *a)
+static void update_report(struct bgp_announcer *b)
 {
-        r->problems = arena_calloc(a, NODEREPORT_PROBLEMS_MAX, sizeof(*r->problems));
-        if (b->report.unreadable.len > 0)
-                r->problems[r->n_problems++] = arena_dup(a, buf_str(&b->report.unreadable));
-        if (b->services.write_error < 0)
-                r->problems[r->n_problems++] =
-                        arena_printf(a, "the speaker cannot write %s, which does not affect its routes; %s",
-                                resource_bgp_statuses.plural, kube_error_hint(b->services.write_error));
-        if (b->report.is_over_limit)
-                r->problems[r->n_problems++] =
-                        "some Services are not announced, because of the limit on prefixes or "
-                        "on communities; see their announceFailed events";
-}
+        const struct bgp_report_input in = { .mode = b->defaults.mode,
+                .is_starting = b->state == BGP_SOURCES_LISTING,
+                .peers = &b->peers,
+                .unreadable = buf_str(&b->unreadable),
+                .write_error = b->services.write_error,
+                .is_over_limit = b->routes.table.n_refused > 0 };
 
-static void offer_report(struct bgp_announcer *b)
-{
-        CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        struct nodereport_bgp r = { .mode = bgp_mode_name(b->defaults.mode),
-                .is_starting = b->state == BGP_SOURCES_LISTING };
-
-        b->report.is_stale = false;
-        b->report.is_over_limit = b->routes.table.n_refused > 0;
-        add_problems(b, &r, a);
-        bgp_peers_report(&b->peers, &r, a);
-        if (!bgp_report_pace_offer(&b->report.pace, &r, uv_now(b->host->loop)))
-                return;
-        (void)arena_free(b->report.arena);
-        b->report.arena = TAKE(a);
-        node_reporter_report(b->host->node_reporter)->bgp = r;
-        node_reporter_schedule(b->host->node_reporter);
-}
-
-static uint64_t report_deadline(const struct bgp_announcer *b)
-{
-        if (b->report.is_stale)
-                return 0;
-        if (b->report.is_over_limit != (b->routes.table.n_refused > 0))
-                return 0;
-        return bgp_report_pace_deadline(&b->report.pace);
+        bgp_report_update(&b->report, &in, b->host);
 }
 
 /* ---- readiness ---- */
@@ -144,12 +105,20 @@ static struct control_readiness ready(const void *self)
                 r.awaited = "BGP objects";
         if (facts.n_served < facts.n_peers)
                 r.activity = "waiting for BGP sessions";
-        if (b->report.unreadable.len > 0)
-                r.problem = buf_str(&b->report.unreadable);
+        if (b->unreadable.len > 0)
+                r.problem = buf_str(&b->unreadable);
         return r;
 }
 
 /* ---- batches ---- */
+
+/* Batching delays a watch event, and so its UPDATE, by up to 40 ms. */
+static void update_read_batching(const struct bgp_announcer *b)
+{
+        const bool may_announce = b->state == BGP_SOURCES_LISTING || bgp_peers_has_sessions(&b->peers);
+
+        kube_set_read_batching(b->host->kube, !may_announce);
+}
 
 static void configure(struct bgp_announcer *b)
 {
@@ -189,11 +158,12 @@ static void prepare(void *self)
         b->sources.has_changed = false;
         b->state = bgp_sources_state(&b->sources);
         b->report.is_stale = true;
-        buf_reset(&b->report.unreadable);
-        bgp_sources_report_problem(&b->sources, &b->report.unreadable);
+        buf_reset(&b->unreadable);
+        bgp_sources_report_problem(&b->sources, &b->unreadable);
         can_resolve = b->conf || b->state >= BGP_SOURCES_PARTIAL;
         if (can_resolve)
                 configure(b);
+        update_read_batching(b);
 }
 
 static void check_config(void *self, struct buf *errors)
@@ -219,6 +189,7 @@ static void remove_lost_claims(struct bgp_announcer *b, const struct view_change
 static void update_service(void *self, const struct view_change *change)
 {
         struct bgp_announcer *b = self;
+        const size_t n_refused = b->routes.table.n_refused;
         bool has_new_ip = false;
         uint64_t peers = 0;
 
@@ -235,6 +206,7 @@ static void update_service(void *self, const struct view_change *change)
                 peers |= outcome.peers;
         }
         bgp_services_report_peers(&b->services, change->service, &b->routes.node, peers, has_new_ip);
+        b->report.is_stale |= n_refused != b->routes.table.n_refused;
 }
 
 /* True if a status object that no Service has asked for is certain to be stale. */
@@ -260,15 +232,15 @@ static void run(void *self)
                 bgp_services_set_complete(&b->services);
         if (readiness_deadline(b) <= now)
                 become_ready(b);
-        if (report_deadline(b) <= now)
-                offer_report(b);
+        if (bgp_report_deadline(&b->report) <= now)
+                update_report(b);
 }
 
 static uint64_t deadline(const void *self)
 {
         const struct bgp_announcer *b = self;
         const uint64_t table_ms = bgp_prefixes_deadline(&b->routes.table),
-                       readiness_ms = readiness_deadline(b), report_ms = report_deadline(b);
+                       readiness_ms = readiness_deadline(b), report_ms = bgp_report_deadline(&b->report);
 
         if (b->is_leaving)
                 return UINT64_MAX;
@@ -347,7 +319,8 @@ static int open_announcer(void *self, const struct control_host *h)
                 .ctx = b };
         bgp_routes_init(&b->routes, view_inventory(h->view), h->node);
         bgp_sources_open(&b->sources, h);
-        offer_report(b);
+        update_read_batching(b);
+        update_report(b);
         return 0;
 }
 
@@ -391,8 +364,8 @@ struct bgp_announcer *bgp_announcer_free(struct bgp_announcer *b)
 {
         if (!b)
                 return NULL;
-        (void)arena_free(b->report.arena);
-        buf_fini(&b->report.unreadable);
+        bgp_report_fini(&b->report);
+        buf_fini(&b->unreadable);
         free(b);
         return NULL;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/bgp/decide.h"
 #include "common/runtime/log.h"
 
 struct bgp_secret_watch {
@@ -30,6 +31,27 @@ static const struct {
 
 static void open_list(struct bgp_sources *s, enum bgpconf_kind kind);
 
+static bool is_listed(const struct bgp_watch *w)
+{
+        return w->informer && informer_is_synced(w->informer);
+}
+
+static bool is_refused_for_good(const struct bgp_watch *w)
+{
+        return w->error == ERR_DENIED || w->error == ERR_MISSING;
+}
+
+static bool is_refused(const struct bgp_watch *w)
+{
+        return is_refused_for_good(w) || w->error == -EAGAIN;
+}
+
+/* Once a list is cached, an outage of the API server is the control loop's to report. */
+static bool has_problem(const struct bgp_watch *w)
+{
+        return is_listed(w) ? is_refused_for_good(w) : w->error < 0;
+}
+
 static void notify(void *ctx)
 {
         struct bgp_sources *s = ((struct bgp_watch *)ctx)->sources;
@@ -45,17 +67,17 @@ static void on_change(void *ctx, const struct object *old UNUSED, const struct o
         /* The first object of all is a BGPPeer, which makes the other lists necessary. */
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
                 open_list(w->sources, kind);
-        /* Batching delays a watch event, and so its UPDATE, by up to 40 ms. */
-        kube_set_read_batching(w->sources->host->kube, false);
         notify(w);
 }
 
 static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UNUSED)
 {
         struct bgp_watch *w = ctx;
+        const bool had_problem = has_problem(w);
 
         w->error = code;
-        notify(w);
+        if (had_problem || has_problem(w))
+                notify(w);
 }
 
 static void on_bad_object(void *ctx, const char *ns, const char *name, const char *message)
@@ -90,21 +112,6 @@ static void close_watch(struct bgp_watch *w)
                 informer_close(TAKE(w->informer), NULL, NULL);
 }
 
-static bool is_listed(const struct bgp_watch *w)
-{
-        return w->informer && informer_is_synced(w->informer);
-}
-
-static bool is_refused_for_good(const struct bgp_watch *w)
-{
-        return w->error == ERR_DENIED || w->error == ERR_MISSING;
-}
-
-static bool is_refused(const struct bgp_watch *w)
-{
-        return is_refused_for_good(w) || w->error == -EAGAIN;
-}
-
 /* ---- Secrets ---- */
 
 static struct bgp_secret_watch *secret_at(struct tree_node *node)
@@ -122,15 +129,11 @@ static int compare_secrets(struct tree_node *a, struct tree_node *b)
         return compare_name(secret_at(a)->name, b);
 }
 
-static struct bgp_secret_watch *get_secret(struct bgp_sources *s, const char *name)
+static struct bgp_secret_watch *open_secret(struct bgp_sources *s, const char *name)
 {
-        struct tree_node *node = tree_find(&s->secrets, name, compare_name);
         const size_t size = strlen(name) + 1;
-        struct bgp_secret_watch *secret;
+        struct bgp_secret_watch *secret = xcalloc(1, sizeof(*secret) + size);
 
-        if (node)
-                return secret_at(node);
-        secret = xcalloc(1, sizeof(*secret) + size);
         memcpy(secret->name, name, size);
         (void)tree_insert(&s->secrets, &secret->node, compare_secrets); /* The name is not in the tree. */
         secret->watch = (struct bgp_watch){ .sources = s, .type = &resource_secrets };
@@ -138,16 +141,40 @@ static struct bgp_secret_watch *get_secret(struct bgp_sources *s, const char *na
         return secret;
 }
 
+/* Finds or starts the watch of a Secret. Returns NULL if that would exceed one for each possible peer. */
+static struct bgp_secret_watch *use_secret(struct bgp_sources *s, const char *name)
+{
+        struct tree_node *node = tree_find(&s->secrets, name, compare_name);
+        const bool is_used = node && secret_at(node)->is_used;
+        struct bgp_secret_watch *secret;
+
+        if (is_used)
+                return secret_at(node);
+        if (s->n_used_secrets == BGPCONF_NODE_PEERS_MAX)
+                return NULL;
+        s->n_used_secrets++;
+        secret = node ? secret_at(node) : open_secret(s, name);
+        secret->is_used = true;
+        return secret;
+}
+
 static int find_secret(void *ctx, const struct bgppeer *peer, const struct bgppeer_secret **ret)
 {
+        static const struct bgppeer_secret over_limit = {
+                .password = "",
+                .error = "is not read, because too many BGPPeers select this node; narrow their nodeSelectors"
+        };
         struct bgp_sources *s = ctx;
         struct bgp_secret_watch *secret;
 
         *ret = NULL;
         if (!inventory_selects_own_node(view_inventory(s->host->view), &peer->node_selectors))
                 return 0;
-        secret = get_secret(s, peer->secret);
-        secret->is_used = true;
+        secret = use_secret(s, peer->secret);
+        if (!secret) {
+                *ret = &over_limit;
+                return 0;
+        }
         if (!is_listed(&secret->watch))
                 return is_refused(&secret->watch) ? ERR_DENIED : -EAGAIN;
         *ret = bgppeer_secret_of(informer_get(secret->watch.informer, s->host->ns, peer->secret));
@@ -157,6 +184,7 @@ static int find_secret(void *ctx, const struct bgppeer *peer, const struct bgppe
 /* Stops watching the Secrets that find_secret() has not been asked for since the last call. */
 static void close_unused_secrets(struct bgp_sources *s)
 {
+        s->n_used_secrets = 0;
         for (struct tree_node *node = tree_first(&s->secrets), *next; node; node = next) {
                 struct bgp_secret_watch *secret = secret_at(node);
 
@@ -225,12 +253,6 @@ bool bgp_sources_is_refused(const struct bgp_sources *s)
                 if (is_refused(&s->lists[i]))
                         return true;
         return false;
-}
-
-/* Once a list is cached, an outage of the API server is the control loop's to report. */
-static bool has_problem(const struct bgp_watch *w)
-{
-        return is_listed(w) ? is_refused_for_good(w) : w->error < 0;
 }
 
 static void report_list(struct bgp_watch *w, const char *effect, struct buf *problem)

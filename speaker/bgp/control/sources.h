@@ -20,6 +20,7 @@ struct bgp_sources { /* The fields are private, except for `has_changed`. */
         const struct control_host *host;
         struct bgp_watch lists[BGPCONF_N_KINDS];
         struct tree secrets;
+        size_t n_used_secrets; /* By the configuration that is being resolved. */
         bool has_changed; /* Set with each change, which also schedules a batch. The owner clears it. */
 };
 

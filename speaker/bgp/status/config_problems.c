@@ -6,6 +6,8 @@
 
 #include "common/runtime/log.h"
 
+#define LISTED_MAX 64
+
 static bool is_new(const char *now, const char *before)
 {
         return now && (!before || strcmp(now, before) != 0);
@@ -46,17 +48,27 @@ void bgp_config_problems_add(struct buf *out, enum bgpconf_kind kind, const char
         buf_addf(out, "%s%s \"%s\": %s", out->len > 0 ? "\n" : "", bgpconf_resource(kind)->kind, name, error);
 }
 
+static void format_kind(struct buf *out, enum bgpconf_kind kind, const struct bgpconf_entries *entries)
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < entries->n; i++) {
+                const struct bgpconf_entry *e = &entries->v[i];
+
+                if (!e->error)
+                        continue;
+                if (++n > LISTED_MAX)
+                        continue;
+                bgp_config_problems_add(out, kind, e->latest->name, e->error);
+                if (e->active)
+                        buf_adds(out, " (its last valid version applies)");
+        }
+        if (n > LISTED_MAX)
+                buf_addf(out, "\nand %zu more of kind %s", n - LISTED_MAX, bgpconf_resource(kind)->kind);
+}
+
 void bgp_config_problems_format(struct buf *out, const struct bgpconf *conf)
 {
-        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++) {
-                for (size_t i = 0; i < conf->lists[kind].n; i++) {
-                        const struct bgpconf_entry *e = &conf->lists[kind].v[i];
-
-                        if (!e->error)
-                                continue;
-                        bgp_config_problems_add(out, kind, e->latest->name, e->error);
-                        if (e->active)
-                                buf_adds(out, " (its last valid version applies)");
-                }
-        }
+        for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
+                format_kind(out, kind, &conf->lists[kind]);
 }

@@ -6,7 +6,7 @@
 
 /* Logs each problem that @conf introduces, changes or fixes. @previous may be NULL. */
 void bgp_config_problems_log(const struct bgpconf *conf, const struct bgpconf *previous);
-/* Appends one line for each invalid object, for the ConfigurationState. */
+/* Appends one line for each invalid object, for the ConfigurationState. Past 64 of a kind, the rest is counted. */
 void bgp_config_problems_format(struct buf *out, const struct bgpconf *conf);
 /* Appends such a line for an error that @conf does not know. */
 void bgp_config_problems_add(struct buf *out, enum bgpconf_kind kind, const char *name, const char *error);
