@@ -63,7 +63,25 @@ def test_bgp_flags_log_one_warning_each(lab: Lab) -> None:
     for flag in ("bgp-debounce-timeout", "frrk8s-namespace"):
         warnings = [x for x in p.lines(level="warn") if flag in str(x)]
         assert len(warnings) == 1, p.lines(level="warn")
+    assert "METALLB_BGP_TYPE" not in p.log()
     p.stop()
+
+
+def test_unknown_bgp_mode_is_only_a_warning(lab: Lab) -> None:
+    p = prepared(lab, "speaker")
+    p.start(env={"METALLB_BGP_TYPE": "bird"})
+    lab.wait_for("the program is ready", lambda: lab.program_ready(p))
+    assert p.lines(level="warn", METALLB_BGP_TYPE="bird")
+    assert p.stop() == 0
+
+
+@pytest.mark.parametrize("enabled", [True, False])
+def test_speaker_reads_bgp_peers_unless_bgp_is_off(lab: Lab, enabled: bool) -> None:
+    p = prepared(lab, "speaker")
+    p.start(args=[f"--bgp={str(enabled).lower()}", "--metrics-plain-http", "--port=9120"])
+    lab.wait_for("the program is ready", lambda: lab.program_ready(p))
+    assert ("bgppeers" in str(lab.metrics(p))) == enabled
+    assert p.stop() == 0
 
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
