@@ -54,10 +54,10 @@ struct kube {
         uint64_t connections_reported;
 
         /* Each request is in the list for its state. Requests that max_in_flight does not limit (streams and
-         * the liveness probe) wait in waiting_streams. */
+         * urgent ones) wait in waiting_streams. */
         struct kube_request_list waiting, waiting_streams, running, awaiting_token, ended;
         unsigned n_waiting; /* Length of the list `waiting`. */
-        unsigned n_in_flight; /* Number of running requests, not counting streams and the liveness probe. */
+        unsigned n_in_flight; /* Number of running requests, not counting streams and urgent ones. */
         uint64_t token_gen; /* Incremented whenever a credential file has new content. */
 
         uv_timer_t dispatch_timer, timeout_timer;
@@ -191,7 +191,7 @@ static void metrics_init(struct kube *k)
 
 static bool is_concurrency_limited(const struct kube_request *r)
 {
-        return !r->call.stream && !r->is_probe;
+        return !r->call.stream && !r->call.urgent;
 }
 
 static struct kube_request_list *list_for_state(
@@ -378,7 +378,7 @@ static void probe_start(struct kube *k)
 
         assert(!k->probe);
         k->probe_sent_ms = uv_now(k->loop);
-        r->is_probe = true;
+        r->call.urgent = true;
         k->probe = r;
         enter_state(r, KUBE_REQUEST_WAITING);
         start_request(r);

@@ -83,7 +83,6 @@ struct kube_request {
         struct kube_call call; /* The copied strings are stored directly after this struct. */
         enum kube_request_state state;
         bool cancelled;
-        bool is_probe; /* The client's own liveness probe, which bypasses the queue and max_in_flight. */
         bool token_retried; /* Already resent once with a new token. */
         bool fallback_retried; /* Already resent once to a fallback address. */
         bool used_fallback; /* The last attempt was sent to kube_transport.fallback_addr. */

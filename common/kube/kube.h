@@ -127,6 +127,7 @@ struct kube_call { /* Describes a request. kube_send() copies the contents. */
         /* Streams the response body to on_data. A stream has no overall timeout and does not count towards
          * max_in_flight. */
         bool stream;
+        bool urgent; /* The request does not count towards max_in_flight, so it waits for no other. */
         /* For streams only: receives the body of a 2xx response as the bytes arrive. A first call with @len 0
          * signals that the 2xx response has begun. The body of any other response is buffered and passed to
          * on_done instead. A non-zero return value ends the request with that code. The callback runs inside

@@ -119,6 +119,7 @@ static bool start_read(struct pod_reader *r, const char *node, struct buf *path,
         CLEANUP(freep) struct pod_read *read = xcalloc(1, sizeof(*read) + size);
         const struct kube_call call = { .method = "GET",
                 .path = buf_str(path),
+                .urgent = node[0] == '\0', /* Status writes must not use up the short time limit. */
                 .on_done = on_done,
                 .ctx = read,
                 .verb = "list",

@@ -98,6 +98,28 @@ static const struct {
         { 0, "", false },
 };
 
+static void ignore_response(void *ctx UNUSED, const struct kube_response *res UNUSED)
+{
+}
+
+TEST(own_pod_is_read_while_slow_writes_fill_the_queue)
+{
+        const struct kube_call write = { .method = "DELETE", .path = "/x", .on_done = ignore_response };
+        struct fixture f;
+
+        fixture_init(&f, "s1", "");
+        f.status = 0;
+        for (unsigned i = 0; i < 70; i++)
+                ck_assert_int_eq(kube_send(f.kube, NULL, &write), 0);
+        fake_run_for(&f.loop, 1000);
+        f.status = 200;
+        pod_reader_set_own_uid(f.reader, "first");
+        pod_reader_read_own(f.reader);
+        fake_run_for(&f.loop, 1000);
+        ck_assert(f.deleted);
+        fixture_fini(&f);
+}
+
 TEST(own_pod_is_deleted_only_if_a_list_shows_it, .rows = ARRAY_LEN(responses))
 {
         struct fixture f;
