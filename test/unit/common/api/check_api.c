@@ -409,8 +409,8 @@ TEST(annotation_precedence, .rows = ARRAY_LEN(annotations))
 TEST(decodes_endpointslice)
 {
         CLEANUP(object_freep) struct object *o = decode_json(endpointslice_decode, endpointslice_json);
-        static const struct endpointslice_node want[] = { { "", 1, 1 }, { "n1", 1, 0 }, { "n2", 2, 1 },
-                { "n3", 0, 1 } };
+        static const struct endpointslice_node want[] = { { "", 1, 1, 1 }, { "n1", 1, 0, 0 },
+                { "n2", 2, 2, 1 }, { "n3", 0, 0, 1 } };
         const struct endpointslice *s = endpointslice_of(o);
 
         ck_assert_str_eq(s->service, "web");
@@ -422,6 +422,7 @@ TEST(decodes_endpointslice)
         for (size_t i = 0; i < ARRAY_LEN(want); i++) {
                 ck_assert_str_eq(s->nodes[i].node, want[i].node);
                 ck_assert_uint_eq(s->nodes[i].usable, want[i].usable);
+                ck_assert_uint_eq(s->nodes[i].ready, want[i].ready);
                 ck_assert_uint_eq(s->nodes[i].not_usable, want[i].not_usable);
         }
 }
