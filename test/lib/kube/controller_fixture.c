@@ -32,6 +32,7 @@ void controller_fixture_start(struct controller_fixture *s)
                 .reuse_delay_ms = s->reuse_delay_ms,
                 .skip_conflicts = s->skip_conflicts,
                 .speakers_disabled = s->speakers_disabled,
+                .bgp_disabled = s->bgp_disabled,
                 .seed = 7 };
 
         ck_assert_int_eq(manager_new(&s->r, &conf), 0);

@@ -17,7 +17,7 @@ struct controller_fixture {
         struct manager *r;
         uint64_t reuse_delay_ms; /* Set this before controller_fixture_start(). */
         bool skip_conflicts; /* Likewise. */
-        bool speakers_disabled; /* Likewise. */
+        bool speakers_disabled, bgp_disabled; /* Likewise. */
         bool closed;
         int fault, faults_left;
         /* Select the requests that fail; NULL matches any request. */
