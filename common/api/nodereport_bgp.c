@@ -144,6 +144,7 @@ void nodereport_bgp_encode(struct buf *out, struct nodereport_bgp *bgp)
         buf_adds(out, ",\"bgp\":{\"mode\":");
         put_shortened(out, bgp->mode, NODEREPORT_TEXT_MAX);
         buf_adds(out, bgp->is_starting ? ",\"starting\":true" : "");
+        buf_adds(out, bgp->lacks_statuses ? ",\"nostatus\":true" : "");
         for (size_t i = 0; i < n_problems; i++) {
                 buf_adds(out, i == 0 ? ",\"problems\":[" : ",");
                 put_shortened(out, bgp->problems[i], NODEREPORT_TEXT_MAX);
@@ -206,6 +207,7 @@ void nodereport_bgp_decode(struct nodereport_bgp *ret, struct arena *a, const cJ
         ret->problems = problems.v;
         ret->n_problems = problems.n;
         ret->is_starting = cJSON_IsTrue(json_at(json, "starting"));
+        ret->lacks_statuses = cJSON_IsTrue(json_at(json, "nostatus"));
         ret->n_omitted = (size_t)get_number(json, "omitted", UINT32_MAX);
         if (json_arr(json, "sessions", &list) < 0)
                 return;

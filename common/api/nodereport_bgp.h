@@ -2,7 +2,7 @@
 #pragma once
 /* nodereport_bgp - the member "bgp" of a node report (nodereport.h). Pure: no I/O, clock or logging.
  *
- *   {"mode":MODE,"starting":B,"problems":[TEXT],
+ *   {"mode":MODE,"starting":B,"nostatus":B,"problems":[TEXT],
  *    "sessions":[{"n":PEER,"s":"Established|Connecting|Down|Ignored","addr":ADDRESS,"since":TIME,"v4":B,"v6":B,
  *                 "sent":N,"restart":SECONDS,"bfd":"Down|Up","err":TEXT,"warn":TEXT}],
  *    "omitted":N}
@@ -57,6 +57,7 @@ struct nodereport_bgp {
          * --bgp=false or because it writes a format before 4. The report then has no member "bgp". */
         const char *mode;
         bool is_starting; /* The speaker still waits for its first lists, so sessions may be missing. */
+        bool lacks_statuses; /* The speaker cannot write ServiceBGPStatuses, so their absence means nothing. */
         /* What the speaker cannot do, each with its fix: a denied list or write, or a limit that was reached. */
         const char **problems;
         size_t n_problems;

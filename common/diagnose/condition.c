@@ -15,6 +15,7 @@
 struct announced_context {
         struct snapshot snap; /* The object arrays are borrowed from the caller. */
         struct model model;
+        struct announced_lists lists;
 };
 
 static void borrow_list(struct announced_context *a, enum snapshot_kind kind, const struct announced_list *l)
@@ -40,7 +41,8 @@ int announced_new(struct announced_context **ret, const struct announced_lists *
         borrow_list(a, SNAP_L2ADV, &l->l2advs);
         borrow_list(a, SNAP_CONFSTATE, &l->states);
         borrow_list(a, SNAP_POD, &l->pods);
-        borrow_list(a, SNAP_BGPSTATUS, &l->bgp_statuses);
+        a->lists = *l;
+        a->snap.lists[SNAP_BGPSTATUS].state = l->find_bgp_statuses ? SNAP_KNOWN : SNAP_DENIED;
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
                 borrow_list(a, model_bgp_kind(kind), &l->bgp[kind]);
         /* Marking the Service list as partial keeps diagnose_service() from simulating the IP allocation. */
@@ -137,15 +139,26 @@ static void summarize(struct announced_result *ret, struct model *m, const struc
 
         *ret = (struct announced_result){ .reason = f->reason,
                 .is_transient = f->level <= DIAGNOSE_WARNING,
-                .is_unknown = f->level<DIAGNOSE_WARNING, .is_announced = diagnosis->n_addresses> 0 &&
-                        snapshot_knows(m->snap, SNAP_BGPSTATUS) };
+                .is_unknown = f->level<DIAGNOSE_WARNING, .is_announced = diagnosis->n_addresses> 0 };
         announced_append_message(ret, "%s", ret->is_unknown ? diagnose_summary(m, diagnosis) : f->text);
         for (size_t i = 0; i < diagnosis->n_addresses; i++) {
                 const struct diagnose_address_result *a = &diagnosis->addresses[i];
 
                 ret->may_recover |= a->claim == f->claim && a->bgp.may_recover;
-                ret->is_announced &= a->announcers.by[ANNOUNCEMENT_BGP].n > 0;
+                ret->is_announced &= a->bgp.has_status;
         }
+}
+
+static void attach_bgp_statuses(struct announced_context *a, struct model_service *s)
+{
+        const struct bgpstatus *const *v;
+        size_t n;
+
+        if (!a->lists.find_bgp_statuses)
+                return;
+        v = a->lists.find_bgp_statuses(a->lists.bgp_status_index, &s->object->meta, &n);
+        for (size_t i = 0; i < n; i++)
+                model_add_bgp_status(&a->model, s, v[i]);
 }
 
 int announced_diagnose(struct announced_context *a, const struct service *s, struct announced_result *ret)
@@ -161,9 +174,11 @@ int announced_diagnose(struct announced_context *a, const struct service *s, str
         /* Use a scratch arena, so that diagnosing ten thousand Services keeps only one diagnosis in memory at
          * a time. */
         a->model.arena = scratch;
+        attach_bgp_statuses(a, o);
         r = diagnose_service(&diagnosis, &a->model, o);
         if (r == 0)
                 summarize(ret, &a->model, &diagnosis);
+        o->bgp_statuses = NULL;
         a->model.arena = saved_arena;
         return r;
 }

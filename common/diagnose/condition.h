@@ -44,7 +44,11 @@ struct announced_lists { /* The input objects. They are borrowed until announced
         struct announced_list states; /* ConfigurationStates, as decoded by metadata_decode(). */
         struct announced_list pods; /* Speaker Pods. */
         struct announced_list bgp[BGPCONF_N_KINDS];
-        struct announced_list bgp_statuses; /* The ServiceBGPStatuses of the Services. */
+        /* Returns the ServiceBGPStatuses of one Service. They are not a list, because there can be one for each pair of
+         * a Service and a node. NULL if they are unknown. */
+        const struct bgpstatus *const *(*find_bgp_statuses)(
+                const void *index, const struct object *service, size_t *ret_n);
+        const void *bgp_status_index;
         unsigned
                 bgp_families; /* For announced_check_partial(): the families in which BGP announces the Service. */
         const char *ns; /* The install namespace. */

@@ -127,13 +127,9 @@ static void index_bgp_statuses(struct model *m)
         {
                 const struct bgpstatus *status = bgpstatus_of(o);
                 struct model_service *s = model_find_service(m, status->service_ns, status->service_name);
-                struct model_bgp_status *link;
 
-                if (!s)
-                        continue;
-                link = arena_calloc(m->arena, 1, sizeof(*link));
-                *link = (struct model_bgp_status){ status, s->bgp_statuses };
-                s->bgp_statuses = link;
+                if (s)
+                        model_add_bgp_status(m, s, status);
         }
 }
 

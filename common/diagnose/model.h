@@ -111,6 +111,7 @@ struct model {
         uint64_t **reachable;
         /* If false, it is unknown where speakers run, and every Node is assumed to have one. */
         bool speakers_known;
+        bool all_nodes_unready; /* The speakers then count as alive, but their reports may be out of date. */
         bool speakers_disabled; /* See pods_speakers_disabled(). No node then has a speaker. */
         size_t n_alive_speakers, n_speaker_pods; /* Number of live speakers, and of speaker Pods. */
         bool ignore_exclude; /* The speakers ignore the exclude-from-external-load-balancers label. */
@@ -136,7 +137,16 @@ void model_fini(struct model *m); /* Idempotent. */
 /* Builds m->bgp anew, as running speakers that had the configuration @previous would. model_init() passes NULL.
  * Returns 0 or ERR_TOO_BIG. */
 int model_resolve_bgp(struct model *m, const struct bgpconf *previous) MUST_CHECK;
+void model_add_bgp_status(struct model *m, struct model_service *s, const struct bgpstatus *status);
 enum snapshot_kind model_bgp_kind(enum bgpconf_kind kind);
+/* Returns the BGP part of the speaker's report, or NULL if there is none or it may be out of date. */
+static inline const struct nodereport_bgp *model_bgp_report(
+        const struct model *m, const struct model_speaker *s)
+{
+        bool is_current = s->report && s->alive && !m->all_nodes_unready;
+
+        return is_current ? &s->report->bgp : NULL;
+}
 /* Returns true if BGP is in use but the BGPAdvertisements were not read, so that any pool may have one. */
 static inline bool model_lacks_bgp_advertisements(const struct model *m)
 {

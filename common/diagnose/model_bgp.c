@@ -71,6 +71,14 @@ int model_resolve_bgp(struct model *m, const struct bgpconf *previous)
         return 0;
 }
 
+void model_add_bgp_status(struct model *m, struct model_service *s, const struct bgpstatus *status)
+{
+        struct model_bgp_status *link = arena_calloc(m->arena, 1, sizeof(*link));
+
+        *link = (struct model_bgp_status){ status, s->bgp_statuses };
+        s->bgp_statuses = link;
+}
+
 void model_fini_bgp(struct model *m)
 {
         for (size_t i = 0; m->bgp.nodes && i < m->tables->n_nodes; i++)

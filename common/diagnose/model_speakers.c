@@ -146,11 +146,12 @@ static void mark_running_speakers(struct model *m, bool pods_known)
 
         SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
         n_unready += node_of(o)->unready;
+        m->all_nodes_unready = n_unready == m->tables->n_nodes;
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 struct model_speaker *s = &m->speakers[i];
                 const struct object *o = snapshot_find(m->snap, SNAP_NODE, "", s->node);
 
-                if (n_unready == m->tables->n_nodes)
+                if (m->all_nodes_unready)
                         s->is_running = s->pod || s->state;
                 else
                         s->is_running = (pods_known ? s->pod && s->pod->ready : s->state != NULL) &&

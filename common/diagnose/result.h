@@ -54,6 +54,7 @@ struct diagnose_bgp_result { /* What BGP does with one IP. */
         enum diagnose_bgp_state state; /* The state of that node. */
         size_t n_sessions_down;
         bool may_recover; /* A restart may be all that keeps some node from reporting the route. */
+        bool has_status; /* A ServiceBGPStatus confirms the state DIAGNOSE_BGP_SENT. */
         bool is_last_valid; /* The route comes from the last valid version of an object. */
 };
 

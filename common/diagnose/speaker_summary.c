@@ -59,7 +59,7 @@ static void copy_ifaces(struct announced_speakers *to, struct announced_node *n,
 static void copy_sessions(
         struct announced_speakers *to, struct announced_node *n, const struct nodereport_bgp *bgp)
 {
-        if (!n->alive)
+        if (!bgp)
                 return;
         n->bgp.sessions = arena_calloc(to->arena, bgp->n_sessions, sizeof(*n->bgp.sessions));
         for (size_t i = 0; i < bgp->n_sessions; i++) {
@@ -100,10 +100,9 @@ static void collect_nodes(struct announced_speakers *to, const struct model *m)
                         .is_restarting = s->is_restarting };
                 n->ifaces_incomplete = s->report ? !nodereport_has_all_links(s->report) : has_speaker;
                 to->ifaces_hash = fnv_byte(fnv_text(to->ifaces_hash, s->node), n->ifaces_incomplete);
-                if (s->report) {
+                if (s->report)
                         copy_ifaces(to, n, s->report);
-                        copy_sessions(to, n, &s->report->bgp);
-                }
+                copy_sessions(to, n, model_bgp_report(m, s));
                 to->reachable[to->n_nodes] =
                         copy_reachable(to->arena, m->reachable[to->n_nodes], m->tables->n_nodes);
         }

@@ -112,6 +112,7 @@ struct announced_status {
         bool speakers_needed; /* A caller has requested a result that depends on the speakers' health. */
         uint64_t ifaces_hash; /* Hash of the nodes' interface names in the previous speaker summary. */
         uint64_t bgp_hash; /* Likewise, of the established BGP sessions. */
+        bool had_bgp_session; /* Some summary has had one, so the speakers are past their first start. */
         bool waited_for_bgp; /* A condition was left as it is because the BGP objects were still loading. */
         bool liveness_known; /* The first speaker summary has arrived. No condition is set before that. */
         /* is_unavailable: RBAC denies listing ServiceL2Status objects, their CRD is not installed, or the
@@ -216,7 +217,7 @@ static uint64_t grace_deadline(const struct announced_status *a, const struct an
         uint64_t transient_due_ms;
         const struct announced_speakers *summary = speaker_summary(a);
         bool is_startup = !entry->diagnosis && summary && !summary->any_reported && a->inf &&
-                informer_count(a->inf) == 0;
+                informer_count(a->inf) == 0 && !a->had_bgp_session;
         uint64_t since_ms = MAX(entry->unannounced_since_ms, a->synced_ms);
 
         if (is_startup && !summary->no_pods)
@@ -474,6 +475,7 @@ static void on_speakers_changed(void *ctx)
                         notify_changed(a, entry);
         }
         a->bgp_hash = summary->bgp_hash;
+        a->had_bgp_session |= summary->bgp_hash != 0;
         a->liveness_known = true;
         update_stale_deadline(a);
         schedule_resync(a, RESYNC_MIN_MS);
@@ -641,7 +643,7 @@ static int diagnose_from_caches(struct announced_status *a)
         assert(a->speakers && a->eps_list);
         collect_unannounced(a, &l.services, arena);
         collect_config(a, &l, arena);
-        bgp_cache_collect_statuses(a->conf.bgp, &l, arena);
+        bgp_cache_provide_statuses(a->conf.bgp, &l);
         speaker_health_collect(a->speakers, &l, arena);
         speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
         r = announced_new(&model, &l);

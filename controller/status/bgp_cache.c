@@ -130,22 +130,19 @@ unsigned bgp_cache_families(const struct bgp_cache *c, const struct announced_sp
         return families;
 }
 
-void bgp_cache_collect_statuses(const struct bgp_cache *c, struct announced_lists *l, struct arena *arena)
+static const struct bgpstatus *const *find_statuses(
+        const void *cache, const struct object *service, size_t *ret_n)
 {
-        const struct informer *inf = usable_informer(&c->resources[STATUSES]);
-        struct announced_list *to = &l->bgp_statuses;
+        const struct bgp_cache_service *s = find_service(cache, service->ns, service->name);
 
-        *to = (struct announced_list){ .known = inf != NULL };
-        if (!inf)
-                return;
-        to->v = arena_calloc(arena, informer_count(inf) + 1, sizeof(const struct object *));
-        for (size_t i = 0; i < l->services.n; i++) {
-                const struct bgp_cache_service *s =
-                        find_service(c, l->services.v[i]->ns, l->services.v[i]->name);
+        *ret_n = s ? s->n : 0;
+        return s ? s->v : NULL;
+}
 
-                for (size_t k = 0; s && k < s->n; k++)
-                        to->v[to->n++] = &s->v[k]->meta;
-        }
+void bgp_cache_provide_statuses(const struct bgp_cache *c, struct announced_lists *l)
+{
+        l->find_bgp_statuses = usable_informer(&c->resources[STATUSES]) ? find_statuses : NULL;
+        l->bgp_status_index = c;
 }
 
 /* ---- Informers ---- */

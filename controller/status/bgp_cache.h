@@ -31,8 +31,8 @@ void bgp_cache_close(struct bgp_cache *c, void (*closed)(void *ctx), void *ctx);
 bool bgp_cache_is_loading(const struct bgp_cache *c);
 /* Returns NULL if the objects are unknown. */
 const struct informer *bgp_cache_informer(const struct bgp_cache *c, enum bgpconf_kind kind);
-/* Fills l->bgp_statuses with the statuses of l->services. They are valid until the caller returns to the event loop. */
-void bgp_cache_collect_statuses(const struct bgp_cache *c, struct announced_lists *l, struct arena *arena);
+/* Sets l->find_bgp_statuses. */
+void bgp_cache_provide_statuses(const struct bgp_cache *c, struct announced_lists *l);
 /* Returns those of the families @wanted in which some node announces the Service. */
 unsigned bgp_cache_families(const struct bgp_cache *c, const struct announced_speakers *speakers,
         const char *ns, const char *name, unsigned wanted);

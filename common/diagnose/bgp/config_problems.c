@@ -51,45 +51,52 @@ static bool check_names(struct diagnose_bgp_problems *l, const struct bgpadv *ad
         return missing.n > 0;
 }
 
-static void check_pools(struct diagnose_bgp_problems *l, const struct bgpconf_entry *entry)
+static bool selects_range_of(const struct snapshot *s, const struct bgpadv *adv, enum ip_family family)
 {
-        const struct bgpadv *adv = bgpadv_of(entry->latest);
+        SNAPSHOT_FOREACH(o, s, SNAP_POOL)
+        {
+                if (!bgpadv_selects_pool(adv, o))
+                        continue;
+                for (size_t i = 0; i < pool_of(o)->n_ranges; i++)
+                        if (pool_of(o)->ranges[i].first.family == family)
+                                return true;
+        }
+        return false;
+}
+
+static void check_pools(struct diagnose_bgp_problems *l, const struct bgpadv *adv)
+{
+        const struct snapshot *s = l->model->snap;
+        bool has_pool = selects_range_of(s, adv, IP_V4) || selects_range_of(s, adv, IP_V6);
 
         if (check_names(l, adv, SNAP_POOL, &adv->pools, "ipAddressPools"))
                 return;
-        if (entry->adv.n_ranges == 0)
+        if (!has_pool)
                 warn(l, BGPCONF_ADVS, &adv->meta,
                         "no IPAddressPool is selected. Create the pool, or correct ipAddressPoolSelectors");
 }
 
-static void check_family(
-        struct diagnose_bgp_problems *l, const struct bgpconf_entry *entry, enum ip_family family)
+static void check_family(struct diagnose_bgp_problems *l, const struct bgpadv *adv, enum ip_family family)
 {
-        bool is_needed = false;
-
-        for (size_t i = 0; i < entry->adv.n_ranges; i++)
-                is_needed |= entry->adv.ranges[i].first.family == family;
-        if (!is_needed)
+        if (!selects_range_of(l->model->snap, adv, family))
                 return;
         SNAPSHOT_FOREACH(o, l->model->snap, SNAP_BGPPEER)
         {
                 bool may_carry = bgppeer_of(o)->error || bgppeer_has_family(bgppeer_of(o), family);
-                bool gets_routes = may_carry && bgpadv_selects_peer(bgpadv_of(entry->latest), o->name);
+                bool gets_routes = may_carry && bgpadv_selects_peer(adv, o->name);
 
                 if (gets_routes)
                         return;
         }
-        warn(l, BGPCONF_ADVS, entry->latest,
+        warn(l, BGPCONF_ADVS, &adv->meta,
                 bounded_printf(l->model->arena,
                         "none of its peers gets the IPv%d addresses of its pools. Set dualStackAddressFamily: true on a BGPPeer, or add one of that family",
                         (int)family));
 }
 
-static void check_advertisement(struct diagnose_bgp_problems *l, const struct bgpconf_entry *entry)
+static void check_advertisement(struct diagnose_bgp_problems *l, const struct bgpadv *adv)
 {
-        const struct bgpadv *adv = bgpadv_of(entry->latest);
-
-        check_pools(l, entry);
+        check_pools(l, adv);
         check_node_selectors(l, BGPCONF_ADVS, &adv->meta, &adv->node_selectors);
         if (!l->model->bgp.peers_known)
                 return;
@@ -100,8 +107,8 @@ static void check_advertisement(struct diagnose_bgp_problems *l, const struct bg
                         "there is no BGPPeer, so no router gets its routes. Create one for each router");
                 return;
         }
-        check_family(l, entry, IP_V4);
-        check_family(l, entry, IP_V6);
+        check_family(l, adv, IP_V4);
+        check_family(l, adv, IP_V6);
 }
 
 static void check_entry(
@@ -117,7 +124,7 @@ static void check_entry(
         if (kind == BGPCONF_PEERS)
                 check_peer(l, bgppeer_of(entry->latest));
         else if (kind == BGPCONF_ADVS)
-                check_advertisement(l, entry);
+                check_advertisement(l, bgpadv_of(entry->latest));
 }
 
 void diagnose_bgp_config_problems(struct diagnose_bgp_problems *l)

@@ -90,10 +90,10 @@ void diagnose_bgp_speaker_problems(struct diagnose_bgp_problems *l)
                 return;
         for (size_t i = 0; i < l->model->tables->n_nodes; i++) {
                 const struct model_speaker *s = &l->model->speakers[i];
-                bool is_current = s->alive && s->report;
+                const struct nodereport_bgp *bgp = model_bgp_report(l->model, s);
 
-                if (is_current)
-                        add_report(&groups, s->node, &s->report->bgp);
+                if (bgp)
+                        add_report(&groups, s->node, bgp);
         }
         flush_groups(l, &groups, "on");
 }

@@ -102,7 +102,8 @@ static enum diagnose_bgp_state state_of_peer(
                 return state;
         if (!bgppeer_has_family(peer, d->claim.ip.family))
                 return DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED;
-        needs_status = state == DIAGNOSE_BGP_SENT && snapshot_knows(d->model->snap, SNAP_BGPSTATUS);
+        needs_status = state == DIAGNOSE_BGP_SENT && snapshot_knows(d->model->snap, SNAP_BGPSTATUS) &&
+                !d->model->speakers[node].report->bgp.lacks_statuses;
         return needs_status ? DIAGNOSE_BGP_NO_STATUS : state;
 }
 
@@ -148,12 +149,13 @@ static void apply_status(struct diagnose_bgp_result *result, const struct diagno
 
         if (node == SIZE_MAX)
                 return;
-        if (result->nodes[node].state == DIAGNOSE_BGP_SENT) /* The status is a duplicate. */
+        if (result->nodes[node].state == DIAGNOSE_BGP_SENT) /* The status is a duplicate, or is not needed. */
                 return;
         is_credible = result->nodes[node].state == DIAGNOSE_BGP_NO_STATUS || has_invalid_object;
         for (size_t i = 0; is_credible && i < status->peers.n; i++) {
                 enum diagnose_bgp_state state = state_in_family(d, node, status->peers.v[i]);
 
+                result->has_status |= state == DIAGNOSE_BGP_SENT;
                 if (state >= DIAGNOSE_BGP_UNREPORTED)
                         record(result, node, status->peers.v[i], state);
         }

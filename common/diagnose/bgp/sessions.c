@@ -78,6 +78,8 @@ enum diagnose_bgp_state diagnose_bgp_session_state(const struct model *m, size_t
 
                 return keeps_routes ? DIAGNOSE_BGP_RESTARTING : DIAGNOSE_BGP_NO_SPEAKER;
         }
+        if (m->all_nodes_unready)
+                return DIAGNOSE_BGP_UNREPORTED;
         if (!s->report)
                 return has_just_started(m, s) ? DIAGNOSE_BGP_CONNECTING : DIAGNOSE_BGP_UNREPORTED;
         return state_in_report(&s->report->bgp, session);
@@ -93,7 +95,9 @@ const char *diagnose_bgp_describe_session(const struct model *m, size_t node, co
         case DIAGNOSE_BGP_RESTARTING: return "the speaker is restarting or not ready";
         case DIAGNOSE_BGP_OFF:
                 return "the speaker does not speak BGP. Run version 1.1.0 or later, with the chart value speaker.bgp.enabled=true";
-        case DIAGNOSE_BGP_UNREPORTED: return "the speaker does not report the state of the session";
+        case DIAGNOSE_BGP_UNREPORTED:
+                return m->all_nodes_unready ? "no Node is Ready, so the speaker's report may be out of date"
+                                            : "the speaker does not report the state of the session";
         case DIAGNOSE_BGP_SESSION_DOWN:
                 return session->error[0] != '\0' ? session->error : "the speaker's log has the cause";
         default: break;
@@ -119,11 +123,11 @@ static const char *configured_address(struct model *m, const char *name)
         return bounded_dup(m->arena, ip_format(&peer->address, text));
 }
 
-static enum diagnose_level level_of(enum diagnose_bgp_state state)
+static enum diagnose_level level_of(const struct model *m, enum diagnose_bgp_state state)
 {
         switch (state) {
         case DIAGNOSE_BGP_SENT: return DIAGNOSE_OK;
-        case DIAGNOSE_BGP_UNREPORTED: return DIAGNOSE_NOTE;
+        case DIAGNOSE_BGP_UNREPORTED: return m->all_nodes_unready ? DIAGNOSE_WARNING : DIAGNOSE_NOTE;
         case DIAGNOSE_BGP_SESSION_DOWN: return DIAGNOSE_ERROR;
         default: return DIAGNOSE_WARNING;
         }
@@ -131,15 +135,15 @@ static enum diagnose_level level_of(enum diagnose_bgp_state state)
 
 static struct diagnose_bgp_session *new_session(struct model *m, size_t node, const char *peer)
 {
-        const struct nodereport_session *report =
-                m->speakers[node].alive ? diagnose_bgp_find_session(m, node, peer) : NULL;
+        const struct nodereport_bgp *bgp = model_bgp_report(m, &m->speakers[node]);
+        const struct nodereport_session *report = bgp ? nodereport_find_session(bgp, peer) : NULL;
         struct diagnose_bgp_session *s = arena_calloc(m->arena, 1, sizeof(*s));
 
         *s = (struct diagnose_bgp_session){ .node = m->speakers[node].node,
                 .peer = peer,
                 .address = report ? report->address : configured_address(m, peer),
                 .report = report,
-                .level = level_of(diagnose_bgp_session_state(m, node, peer)),
+                .level = level_of(m, diagnose_bgp_session_state(m, node, peer)),
                 .error = report ? report->error : diagnose_bgp_describe_session(m, node, peer) };
         return s;
 }
@@ -148,14 +152,14 @@ static struct diagnose_bgp_session *new_session(struct model *m, size_t node, co
 static struct str_list peer_names(const struct model *m, size_t node, struct arena *a)
 {
         const struct bgpconf_node *configured = &m->bgp.nodes[node];
-        const struct model_speaker *s = &m->speakers[node];
-        size_t n_reported = s->alive && s->report ? s->report->bgp.n_sessions : 0, n = 0;
+        const struct nodereport_bgp *bgp = model_bgp_report(m, &m->speakers[node]);
+        size_t n_reported = bgp ? bgp->n_sessions : 0, n = 0;
         const char **names = arena_calloc(a, configured->n_peers + n_reported + 1, sizeof(*names));
 
         for (size_t i = 0; i < configured->n_peers; i++)
                 names[n++] = configured->peers[i]->latest->name;
         for (size_t i = 0; i < n_reported; i++)
-                names[n++] = s->report->bgp.sessions[i].peer;
+                names[n++] = bgp->sessions[i].peer;
         return (struct str_list){ arena_sort(a, names, n), n };
 }
 

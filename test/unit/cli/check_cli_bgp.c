@@ -9,6 +9,7 @@
 #define NOT_ANNOUNCED  "10.9.0.1 is not announced by BGP: "
 #define LOCAL          SERVICE("web", INGRESS_IP("10.9.0.1"), ", externalTrafficPolicy: Local")
 #define N1_NOT_READY   ALL_PODS("True", "") COMPONENT_POD("s1", "speaker", "n1", "False", "")
+#define UNREADY(node)  NODE(META(node) "status: {conditions: [{type: Ready, status: Unknown}]}\n")
 #define OTHER_SERVICES "serviceSelectors: [{matchLabels: {a: b}}]"
 
 static const struct {
@@ -34,6 +35,10 @@ static const struct {
         { NO_STATUSES, "NotTaken", DIAGNOSE_ERROR,
                 NOT_ANNOUNCED "on n1, the speaker has not reported the route" },
         /* Speakers */
+        { NO_STATUSES BOTH(BGP_REPORT(
+                  "\"nostatus\":true,\"sessions\":[{\"n\":\"r\",\"s\":\"Established\",\"v4\":true}]")),
+                "Announced", DIAGNOSE_OK, ANNOUNCED },
+        { UNREADY("n1"), "Announced", DIAGNOSE_OK, ANNOUNCED "n2" },
         { BOTH("{\"v\":3}"), "NoSpeaker", DIAGNOSE_ERROR,
                 NOT_ANNOUNCED "on n1, the speaker does not speak BGP" },
         { SPEAKER("n1", DOWN) SPEAKER("n2", ""), "Announced", DIAGNOSE_NOTE,
@@ -145,6 +150,7 @@ static const struct {
         { BGP, SPEAKER("n2", DOWN),
                 .has = "n1 r 10.0.0.1 Established 10s IPv4 1 - - n2 r 10.0.0.1 Down - - - - refused if a session" },
         { BGP, BOTH(SESSION("Down", ",\"err\":\"a\\u001b[2J\"")), "a?[2J", .lacks = "import policy" },
+        { STATUS, UNREADY("n1") UNREADY("n2"), "on n1, n2: no Node is Ready", .lacks = "Established" },
         { BGP, N1_NOT_READY, .has = "n1 r 10.0.0.1 Unknown - - - - the speaker is not running" },
         { BGP, NODE(META("n3")), "n2 r", .lacks = "n3" },
         { BGP, PEER("holdTime: 1s"), .has = "n2 r 10.0.0.1 Established" },

@@ -257,14 +257,18 @@ TEST(unavailable_list_does_not_delay_layer2, .rows = 2 * ARRAY_LEN(resources))
         controller_fixture_fini(&s);
 }
 
-/* MetalLB's speaker reports no sessions, and older roles do not allow listing ServiceBGPStatuses. */
-TEST(unknown_state_gives_no_condition, .rows = 2)
+/* MetalLB's speaker reports no sessions, and older roles do not allow listing or writing ServiceBGPStatuses. */
+TEST(unknown_state_gives_no_condition, .rows = 3)
 {
         struct controller_fixture s;
 
         setup(&s);
+        fake_cluster_delete(s.api, "servicebgpstatuses", "lb", "bgp-a");
         if (_i == 0)
                 put_report(&s, "");
+        else if (_i == 1)
+                put_report(&s,
+                        "{\"v\":4,\"bgp\":{\"mode\":\"native\",\"nostatus\":true,\"sessions\":[{\"n\":\"r\",\"s\":\"Established\",\"v4\":true}]}}");
         else
                 inject(&s, "servicebgpstatuses", 403);
         controller_fixture_start(&s);
