@@ -114,7 +114,7 @@ struct bgp_failure bgp_failure_connecting(const struct bgp_settings *s, enum bgp
 struct bgp_failure bgp_failure_lost(int error)
 {
         return bgp_failure_of(BGP_FAILURE_CONNECTION_LOST,
-                "the connection ended without a NOTIFICATION (%s); check the router's log",
+                "the connection ended without a NOTIFICATION (%s); check the network and the router's log",
                 error < 0 ? err_name(error) : "closed by the router");
 }
 

@@ -293,16 +293,24 @@ static void refresh_link(struct bgp_neighbor *n)
         bgp_session_set_link(n->session, &link);
 }
 
+static void check_connection(struct bgp_neighbor *n)
+{
+        int fd = bgp_connection_fd(n->connection);
+
+        refresh_link(n);
+        if (bgp_tcp_has_lost_device(fd))
+                bgp_session_disconnected(n->session, -ENODEV, now_of(n));
+        else
+                bgp_session_path_outage(n->session, bgp_tcp_outage_ms(fd), now_of(n));
+        follow_session(n);
+}
+
 static void on_periodic_timer(uv_timer_t *timer)
 {
         struct bgp_neighbor *n = container_of(timer, struct bgp_neighbor, periodic_timer);
 
-        if (bgp_session_state(n->session) == BGP_FSM_ESTABLISHED) {
-                refresh_link(n);
-                bgp_session_path_outage(
-                        n->session, bgp_tcp_outage_ms(bgp_connection_fd(n->connection)), now_of(n));
-                follow_session(n);
-        }
+        if (bgp_session_state(n->session) == BGP_FSM_ESTABLISHED)
+                check_connection(n);
         report(n, BGP_STATUS_COUNTED);
 }
 

@@ -139,6 +139,14 @@ uint32_t bgp_tcp_outage_ms(int fd)
         return is_unanswered ? info.tcpi_last_ack_recv : 0;
 }
 
+bool bgp_tcp_has_lost_device(int fd)
+{
+        char name[IF_NAMESIZE];
+        socklen_t len = sizeof(name);
+
+        return getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) < 0 && errno == ENODEV;
+}
+
 int bgp_tcp_read_link(
         struct bgp_link *ret, int fd, const struct bgp_settings *s, const struct ip *remote, const char *node)
 {

@@ -11,6 +11,7 @@ int bgp_tcp_connect_result(
         int fd) MUST_CHECK; /* Returns 0 if the router accepted the connection, or -errno. */
 /* Returns the time since the last acknowledgment if TCP is retransmitting in vain, and otherwise 0. */
 uint32_t bgp_tcp_outage_ms(int fd);
+bool bgp_tcp_has_lost_device(int fd); /* TCP reports no error when the socket's device is deleted. */
 /* Lets the socket take as much output as its buffer holds. */
 void bgp_tcp_allow_backlog(int fd);
 
