@@ -5,7 +5,9 @@
 /* A session that ends sooner keeps its backoff, so that a router that rejects an UPDATE is not flooded. */
 #define STABLE_MS 10000
 /* Routers refuse connections for a moment after a reset, and an attempt in that time would cost a whole connectTime. */
-#define ROUTER_RESET_MS 3000u
+#define ROUTER_RESET_MS          3000u
+#define OTHER_DAEMON_PAUSE_MS    30000
+#define OTHER_DAEMON_EVIDENCE_MS 30000
 
 void bgp_session_enter_idle(struct bgp_session *s, const struct bgp_error *notification, uint64_t retry_at)
 {
@@ -17,6 +19,7 @@ void bgp_session_enter_idle(struct bgp_session *s, const struct bgp_error *notif
                 bgp_rib_reset(&s->rib);
         s->state = BGP_FSM_IDLE;
         s->suspects_other_daemon = false;
+        s->waits_for_other_daemon = false;
         s->connect_retry_timer = retry_at;
         s->hold_timer = BGP_SESSION_NEVER;
         s->keepalive_timer = BGP_SESSION_NEVER;
@@ -41,6 +44,14 @@ void bgp_session_restart(struct bgp_session *s, const struct bgp_error *notifica
         bgp_session_enter_idle(s, notification, now + pause_ms(s, true));
 }
 
+void bgp_session_retry_now(struct bgp_session *s)
+{
+        if (s->state != BGP_FSM_IDLE)
+                return;
+        backoff_reset(&s->backoff);
+        s->connect_retry_timer = 0;
+}
+
 static void record(struct bgp_session *s, const struct bgp_failure *failure, uint64_t now)
 {
         bool is_explained = s->failures > 0 &&
@@ -62,10 +73,37 @@ void bgp_session_fail(
         bgp_session_enter_idle(s, notification, now + pause_ms(s, was_stable));
 }
 
+/* ---- another BGP daemon on the node ---- */
+
+static void wait_for_other_daemon(struct bgp_session *s, uint64_t now)
+{
+        if (s->waits_for_other_daemon)
+                return;
+        s->waits_for_other_daemon = true;
+        s->last_failure = bgp_failure_other_daemon(&s->conn.link.local);
+        s->connect_retry_timer = MAX(s->connect_retry_timer, now + OTHER_DAEMON_PAUSE_MS);
+}
+
 void bgp_session_rejected(struct bgp_session *s, struct bgp_failure failure, uint64_t now)
 {
-        if (now < s->other_daemon_until)
-                failure = bgp_failure_other_daemon(&s->conn.link.local);
         bgp_session_fail(s, NULL, failure, now);
         s->suspects_other_daemon = true;
+        if (now < s->other_daemon_until)
+                wait_for_other_daemon(s, now);
+}
+
+bool bgp_session_suspects_other_daemon(const struct bgp_session *s)
+{
+        return s->state == BGP_FSM_IDLE && s->suspects_other_daemon;
+}
+
+void bgp_session_set_other_daemon(struct bgp_session *s, bool exists, uint64_t now)
+{
+        s->other_daemon_until = exists ? now + OTHER_DAEMON_EVIDENCE_MS : 0;
+        if (!bgp_session_suspects_other_daemon(s))
+                return;
+        if (exists)
+                wait_for_other_daemon(s, now);
+        else if (s->waits_for_other_daemon)
+                bgp_session_retry_now(s);
 }

@@ -36,8 +36,8 @@ struct bgp_session {
         struct bgp_failure last_failure;
         uint64_t last_failure_at;
         uint32_t failures, times_established;
-        bool suspects_other_daemon;
-        uint64_t other_daemon_until;
+        bool suspects_other_daemon, waits_for_other_daemon; /* Only meaningful in Idle. */
+        uint64_t other_daemon_until; /* Until then, the last search explains a rejection. */
         struct bgp_message_counts sent, received;
 };
 

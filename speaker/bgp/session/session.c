@@ -12,7 +12,6 @@
 /* Long enough for three SYNs and for ARP to give up. A new attempt then comes sooner than TCP's later SYNs. */
 #define CONNECT_TIMEOUT_MS 5000
 #define OPEN_TIMEOUT_MS    10000
-#define OTHER_DAEMON_MS    30000
 
 struct bgp_session *bgp_session_new(const struct bgp_settings *settings, uint64_t seed)
 {
@@ -204,14 +203,6 @@ void bgp_session_tick(struct bgp_session *s, uint64_t now)
                 bgp_session_send_keepalive(s, now);
 }
 
-void bgp_session_retry_now(struct bgp_session *s)
-{
-        if (s->state != BGP_FSM_IDLE)
-                return;
-        backoff_reset(&s->backoff);
-        s->connect_retry_timer = 0;
-}
-
 /* ---- events of the connection and the node ---- */
 
 void bgp_session_connected(struct bgp_session *s, const struct bgp_link *link, uint64_t now)
@@ -281,14 +272,4 @@ void bgp_session_set_link(struct bgp_session *s, const struct bgp_link *link)
         assert(s->state == BGP_FSM_ESTABLISHED);
         s->conn.link = *link;
         bgp_session_choose_next_hops(s);
-}
-
-bool bgp_session_suspects_other_daemon(const struct bgp_session *s)
-{
-        return s->suspects_other_daemon;
-}
-
-void bgp_session_set_other_daemon(struct bgp_session *s, bool exists, uint64_t now)
-{
-        s->other_daemon_until = exists ? now + OTHER_DAEMON_MS : 0;
 }

@@ -56,9 +56,11 @@ void bgp_session_bfd_down(struct bgp_session *s, uint64_t now);
 /* In Established, sends the routes again whose next hop has changed. */
 void bgp_session_set_link(struct bgp_session *s, const struct bgp_link *link);
 
-/* Returns whether the router has ended the last connection as it would if the node had another session with it. */
+/* Returns true in Idle if the router has ended the last connection as it would if the node had another
+ * session with it. */
 bool bgp_session_suspects_other_daemon(const struct bgp_session *s);
-/* Tells whether the node has such a session. The answer explains the failures of the next half minute. */
+/* Tells whether the node has such a session. While it does, attempts are 30 s apart, because on some
+ * routers each one displaces that session. */
 void bgp_session_set_other_daemon(struct bgp_session *s, bool exists, uint64_t now);
 
 /* Appends the messages that are due, up to about 32 KiB. The call also tells that all earlier output has left. */

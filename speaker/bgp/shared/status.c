@@ -37,6 +37,7 @@ enum bgp_status_change bgp_status_compare(
         const struct bgp_session_status *a, const struct bgp_session_status *b)
 {
         bool same_session = a->state == b->state && a->failures == b->failures &&
+                a->last_failure.kind == b->last_failure.kind &&
                 a->times_established == b->times_established && ip_equal(&a->remote, &b->remote);
         bool same_bfd = a->has_bfd == b->has_bfd && a->bfd.state == b->bfd.state &&
                 strcmp(a->bfd.problem, b->bfd.problem) == 0;

@@ -242,19 +242,26 @@ static void on_search_result(struct bgp_daemon_search *search, bool found)
         struct bgp_neighbor *n = container_of(search, struct bgp_neighbor, search);
 
         bgp_session_set_other_daemon(n->session, found, now_of(n));
+        follow_session(n);
+}
+
+static void search_other_daemon(struct bgp_neighbor *n)
+{
+        const struct bgp_endpoints endpoints = { n->local, n->remote, n->settings->port };
+
+        if (bgp_session_suspects_other_daemon(n->session))
+                bgp_daemon_search_start(&n->search, &endpoints);
 }
 
 static void close_connection(struct bgp_neighbor *n)
 {
         CLEANUP(buf_fini) struct buf notification = BUF_INIT;
-        const struct bgp_endpoints endpoints = { n->local, n->remote, n->settings->port };
 
         if (!n->connection)
                 return;
         bgp_session_output(n->session, &notification, now_of(n));
         bgp_connection_close(TAKE(n->connection), &notification);
-        if (bgp_session_suspects_other_daemon(n->session))
-                bgp_daemon_search_start(&n->search, &endpoints);
+        search_other_daemon(n);
 }
 
 /* ---- timers ---- */
@@ -311,6 +318,7 @@ static void on_periodic_timer(uv_timer_t *timer)
 
         if (bgp_session_state(n->session) == BGP_FSM_ESTABLISHED)
                 check_connection(n);
+        search_other_daemon(n);
         report(n, BGP_STATUS_COUNTED);
 }
 

@@ -6,10 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BGP_PORT    179
-#define ESTABLISHED "01"
-#define WORD_DIGITS 8
-#define INTERVAL_MS 10000
+#define BGP_PORT          179
+#define ESTABLISHED       "01"
+#define WORD_DIGITS       8
+#define PAUSE_IF_FOUND_MS 1000
+#define PAUSE_MS          10000
 
 /* The kernel prints each 32 bits of an address as a hexadecimal number in host byte order. */
 static bool is_address(const char *text, const struct ip *ip)
@@ -70,7 +71,7 @@ static void on_done(uv_work_t *work, int status UNUSED)
         s->is_running = false;
         if (is_ambiguous)
                 return;
-        s->not_before = uv_now(s->loop) + INTERVAL_MS;
+        s->not_before = uv_now(s->loop) + (s->found ? PAUSE_IF_FOUND_MS : PAUSE_MS);
         s->on_result(s, s->found);
 }
 

@@ -25,7 +25,8 @@ struct bgp_daemon_search { /* The owner embeds this, sets the first three member
         uint64_t not_before;
 };
 
-/* Call this while the owner has no connection. Does nothing during a search, and for 10 s after a result. */
+/* Call this while the owner has no connection. Does nothing during a search, for 1 s after finding a
+ * session, and for 10 s after finding none. */
 void bgp_daemon_search_start(struct bgp_daemon_search *s, const struct bgp_endpoints *e);
 /* Call this before the owner connects, because a running search could take that connection for another daemon's. */
 void bgp_daemon_search_on_connect(struct bgp_daemon_search *s);

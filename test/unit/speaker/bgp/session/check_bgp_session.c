@@ -336,7 +336,10 @@ TEST(blames_another_daemon_only_with_recent_evidence)
         close_in(BGP_FSM_OPEN_SENT);
         expect_failure("", BGP_FAILURE_CLOSED_AT_ONCE, "192.0.2.9");
         ck_assert(bgp_session_suspects_other_daemon(s));
+        reach(BGP_FSM_CONNECT);
+        ck_assert(!bgp_session_suspects_other_daemon(s));
         bgp_session_set_other_daemon(s, true, now);
+        ck_assert_int_eq(status()->last_failure.kind, BGP_FAILURE_CLOSED_AT_ONCE);
         close_in(BGP_FSM_CONNECT);
         expect_failure("", BGP_FAILURE_REFUSED, "refused");
         ck_assert(!bgp_session_suspects_other_daemon(s));
@@ -346,6 +349,23 @@ TEST(blames_another_daemon_only_with_recent_evidence)
         now += 30000;
         close_in(BGP_FSM_OPEN_CONFIRM);
         expect_failure("", BGP_FAILURE_CLOSED_AT_ONCE, "neighbor");
+}
+
+TEST(backs_off_while_another_daemon_has_the_session)
+{
+        close_in(BGP_FSM_ESTABLISHED);
+        bgp_session_set_other_daemon(s, true, now);
+        expect_failure("", BGP_FAILURE_OTHER_DAEMON, "Calico");
+        now += 29000;
+        bgp_session_set_other_daemon(s, true, now);
+        ck_assert_uint_eq(tick(), 1000);
+        close_in(BGP_FSM_OPEN_SENT);
+        ck_assert_uint_eq(bgp_session_deadline(s), now + 30000);
+        bgp_session_set_other_daemon(s, false, now);
+        ck_assert_uint_eq(tick(), 0);
+        close_in(BGP_FSM_OPEN_SENT);
+        bgp_session_set_other_daemon(s, false, now);
+        ck_assert_uint_gt(tick(), 0);
 }
 
 /* ---- timers ---- */

@@ -13,6 +13,7 @@ static const struct {
         { BGP_STATUS_COUNTED, { .bfd.counters.echo_packet_input = 1 } },
         { BGP_STATUS_CHANGED, { .state = BGP_FSM_CONNECT } },
         { BGP_STATUS_CHANGED, { .failures = 1 } },
+        { BGP_STATUS_CHANGED, { .last_failure.kind = BGP_FAILURE_OTHER_DAEMON } },
         { BGP_STATUS_CHANGED, { .times_established = 1 } },
         { BGP_STATUS_CHANGED, { .remote.family = IP_V6 } },
         { BGP_STATUS_CHANGED, { .families = BGP_AFI_IPV6 } },

@@ -309,13 +309,19 @@ TEST(reads_a_notification_that_a_reset_follows)
         ck_assert_ptr_nonnull(strstr(a->status.last_failure.text, "\"maintenance\""));
 }
 
-TEST(finds_another_session_with_the_router)
+TEST(waits_for_another_session_with_the_router_to_end)
 {
         establish(a);
         b->settings = a->settings;
         ck_assert_int_ge(dup2(a->listener, b->listener), 0);
-        while (b->status.last_failure.kind != BGP_FAILURE_OTHER_DAEMON)
-                accept_next(b);
+        b->settings.connect_time_s =
+                600; /* Only the end of the other session can cause the second attempt. */
+        accept_next(b);
+        hang_up(b);
+        RUN_UNTIL(b->status.last_failure.kind == BGP_FAILURE_OTHER_DAEMON);
+        bgp_thread_remove_peer(TAKE(a->peer));
+        bgp_thread_commit(thread);
+        establish(b);
 }
 
 static const struct {
