@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from test.lab import bgp
 from test.lab.api import METALLB, ApiError
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
@@ -265,6 +266,26 @@ def test_bgp_objects_are_checked_against_each_other(lab: Lab) -> None:
     assert status == 403 and "hosts sets 0" in response["message"]
     assert "makes BGPAdvertisement first invalid" in apply(lab, obj("IPAddressPool", "routed", {"addresses": ["10.77.0.0/25"]}))
     lab.kubectl("-n", NAMESPACE, "delete", "bgpadvertisements,communities", "--all")
+
+
+def test_webhook_works_without_permission_to_read_bgp_objects(lab: Lab) -> None:
+    role = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/roles/controller"
+    rules = lab.api.get(role)["rules"]
+    narrowed = [{**rule, "resources": kept} for rule in rules if (kept := sorted({*rule["resources"]} - {*bgp.PLURALS.values()}))]
+
+    def restart_with(new_rules: list[Any]) -> None:
+        assert lab.controller
+        lab.api.patch(role, {"rules": new_rules})
+        lab.controller.restart()
+        lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 60)
+
+    lab.after_test += [lambda: restart_with(rules), lambda: bgp.delete_all(lab)]
+    restart_with(narrowed)
+    assert lab.api_as("controller").exchange("GET", bgp.path(lab, "BGPAdvertisement"))[0] == 403
+    lab.pool("routed", "10.77.0.0/24")
+    assert lab.controller and "cannot list all objects" not in lab.controller.log(), "a pool must not wait for a BGP kind"
+    assert "Warning" not in apply(lab, obj("BGPAdvertisement", "a", {"communities": ["alias"]}))
+    assert "invalid aggregation" in denied(lab, "bgpadvertisements", obj("BGPAdvertisement", "b", {"aggregationLength": 23}))
 
 
 def test_bgp_peer_converts_between_api_versions(lab: Lab) -> None:
