@@ -7,6 +7,7 @@
 
 #include "common/base/alloc.h"
 #include "common/runtime/log.h"
+#include "common/runtime/memtrim.h"
 #include "speaker/bgp/control/peers.h"
 #include "speaker/bgp/control/report.h"
 #include "speaker/bgp/control/routes.h"
@@ -89,6 +90,9 @@ static void become_ready(struct bgp_announcer *b)
         const struct bgp_readiness r = readiness_of(b);
 
         b->is_ready = true;
+        if (r.n_served >
+                0) /* The start is over, and a quarter of the resident pages were needed only for it. */
+                memtrim_now();
         if (r.n_served < r.n_peers)
                 log_warn("readiness no longer waits for the BGPPeers that lack this node's routes",
                         F_UINT("peers", r.n_peers - r.n_served),
