@@ -127,7 +127,7 @@ def test_service_is_reported_as_in_metallb(lab: Lab, speaker: Program, routers: 
     def activity() -> tuple[Any, ...]:
         return routers[0].updates_received(), lab.api.items(STATUSES), [e for e in lab.events("web") if e["reason"] == "nodeAssigned"]
     before = activity()
-    lab.api.patch(lab.nodes[1].path, {"metadata": {"labels": {"unrelated": "label"}}})
+    lab.api.patch(lab.nodes[1].path(), {"metadata": {"labels": {"unrelated": "label"}}})
     time.sleep(2)
     assert activity() == before
 
