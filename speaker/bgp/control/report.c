@@ -21,7 +21,9 @@ void bgp_report_update(
         struct bgp_report *r, const struct bgp_report_input *in, const struct control_host *host)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        struct nodereport_bgp bgp = { .mode = bgp_mode_name(in->mode), .is_starting = in->is_starting };
+        struct nodereport_bgp bgp = { .mode = bgp_mode_name(in->mode),
+                .is_starting = in->is_starting,
+                .lacks_statuses = in->write_error < 0 };
 
         r->is_stale = false;
         add_problems(&bgp, in, a);

@@ -72,6 +72,7 @@ TEST(unwritable_status_is_in_the_report_while_it_lasts, .rows = 2)
         start();
         ck_assert_int_eq(count_events(SERVICE_EVENTS), 1);
         EXPECT_IN(stored(STATES), "cannot write servicebgpstatuses");
+        EXPECT_IN(stored(STATES), "nostatus:true");
         fake_kube_fail(f.api, "GET", "", 0, 0);
         run_for(20000);
         EXPECT_NOT_IN(stored(STATES), "cannot write");
