@@ -6,6 +6,7 @@
  * Anything that the API cannot show is reported as unknown and is never guessed. */
 #include <string.h>
 
+#include "cli/commands/check_migration.h"
 #include "cli/commands/internal.h"
 #include "common/base/flags.h"
 #include "common/base/yaml.h"
@@ -563,6 +564,7 @@ static int check_announcements(struct check_report *c)
         if (runs_l2)
                 check_ip_conflicts(c);
         check_bgp(c);
+        check_migration(c);
         return model_lacks_bgp_advertisements(c->model) ? 0 : check_advertisements(c);
 }
 

@@ -8,9 +8,9 @@
 #include "common/api/service.h"
 #include "common/base/flags.h"
 
-static const char *label(const struct pod *p, const char *key)
+static const char *label(const struct object *o, const char *key)
 {
-        const char *value = kv_get(&p->meta.labels, key);
+        const char *value = kv_get(&o->labels, key);
 
         return value ? value : "";
 }
@@ -20,29 +20,29 @@ static const char *label(const struct pod *p, const char *key)
  * a chart value can change that label, by its image. */
 static bool is_other_application(const struct pod *p)
 {
-        const char *name = label(p, "app.kubernetes.io/name"), *app = label(p, "app");
+        const char *name = label(&p->meta, "app.kubernetes.io/name"), *app = label(&p->meta, "app");
 
         return (name[0] != '\0' || app[0] != '\0') && strcmp(name, "metallb") != 0 &&
                 strcmp(app, "metallb") != 0 && !strstr(p->image, "metallb");
 }
 
-static const char *component(const struct pod *p)
+const char *pods_component(const struct object *o)
 {
-        const char *c = label(p, "app.kubernetes.io/component");
+        const char *c = label(o, "app.kubernetes.io/component");
 
         if (c[0] == '\0')
-                c = label(p, "component");
+                c = label(o, "component");
         return c;
 }
 
 bool pods_is_speaker(const struct pod *p)
 {
-        return strcmp(component(p), "speaker") == 0;
+        return strcmp(pods_component(&p->meta), "speaker") == 0;
 }
 
 bool pods_is_controller(const struct pod *p)
 {
-        return strcmp(component(p), "controller") == 0 && !is_other_application(p);
+        return strcmp(pods_component(&p->meta), "controller") == 0 && !is_other_application(p);
 }
 
 /* A boolean flag never takes the next argument as its value; see flags.h. */

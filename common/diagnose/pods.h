@@ -5,6 +5,8 @@
 #include "common/api/misc.h"
 #include "common/diagnose/snapshot.h"
 
+/* Returns the component label of a Pod or a workload, or "". */
+const char *pods_component(const struct object *o);
 bool pods_is_speaker(const struct pod *p);
 bool pods_is_controller(const struct pod *p);
 /* Returns the value of "--name=VALUE" or "--name VALUE" in the Pod's arguments. Returns "true" for a flag

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements check_migration_source.h. The Pods count before their DaemonSet, which changes as soon as the rollout
+ * begins. Pure: no I/O, clock or logging. */
+#include "cli/commands/check_migration_source.h"
+
+#include <string.h>
+
+#include "common/diagnose/pods.h"
+
+static const struct snapshot_summary *find_daemonset(const struct snapshot *s, const char *component)
+{
+        SNAPSHOT_FOREACH(o, s, SNAP_WORKLOAD)
+        {
+                bool is_installed_here = strcmp(o->ns, s->ns) == 0;
+
+                if (is_installed_here && strcmp(pods_component(o), component) == 0)
+                        return snapshot_summary_of(o);
+        }
+        return NULL;
+}
+
+/* Returns the tag of the first of @images, without a leading "v", and with the text that follows it. */
+static const char *first_version(const char *images)
+{
+        const char *tag = "";
+
+        for (const char *at = images + strspn(images, " "); !strchr(" @", *at); at++) {
+                if (*at == '/') /* An earlier colon was that of the registry's port. */
+                        tag = "";
+                else if (*at == ':')
+                        tag = at + 1;
+        }
+        return tag + (tag[0] == 'v');
+}
+
+/* All versions of MetalLB begin with 0, so a mirror of its image is recognized too. */
+static void read_image(struct migration_source *from, const char *images, const char *bgp_type)
+{
+        const char *version = first_version(images);
+
+        from->is_metallb = strstr(images, "quay.io/metallb/") || strncmp(version, "0.", strlen("0.")) == 0;
+        from->is_0_14 = strncmp(version, "0.14.", strlen("0.14.")) == 0;
+        if (bgp_mode_parse(&from->mode, bgp_type) < 0)
+                from->mode = BGP_MODE_NATIVE;
+}
+
+static void read_pod(struct migration_source *from, const struct pod *p)
+{
+        const char *passthrough = pods_flag_value(p, "frrk8s-secret-passthrough");
+
+        if (pods_flag_value(p, "metrics-plain-http")) /* MetalLB does not have this flag. */
+                return;
+        read_image(from, p->image, p->bgp_type);
+        from->external_ns = pods_flag_value(p, "frrk8s-namespace");
+        from->passes_secrets = passthrough && strcmp(passthrough, "false") != 0;
+}
+
+/* MetalLB's manifests name the namespace of FRR-K8s in a variable, where its chart uses a flag. */
+static const char *external_ns_of(const struct snapshot_summary *speakers)
+{
+        const char *ns = speakers->frrk8s_ns;
+        bool is_other = ns[0] != '\0' && strcmp(ns, speakers->meta.ns) != 0;
+
+        return is_other ? ns : NULL;
+}
+
+struct migration_source migration_source_of(const struct snapshot *s)
+{
+        struct migration_source from = { .speakers = find_daemonset(s, "speaker"),
+                .frrk8s = find_daemonset(s, "frr-k8s") };
+        bool has_pod = false;
+
+        SNAPSHOT_FOREACH(o, s, SNAP_POD)
+        {
+                if (!pods_is_speaker(pod_of(o)))
+                        continue;
+                has_pod = true;
+                read_pod(&from, pod_of(o));
+                if (from.is_metallb)
+                        break;
+        }
+        if (!from.speakers)
+                return from;
+        if (!has_pod)
+                read_image(&from, from.speakers->text, from.speakers->bgp_type);
+        if (!from.external_ns)
+                from.external_ns = external_ns_of(from.speakers);
+        return from;
+}

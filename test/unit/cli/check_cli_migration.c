@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests what `check` reports about BGP before and after a migration from MetalLB. */
+#include "cli/commands/check_migration.h"
+#include "test/unit/cli/fixture.h"
+
+#define V14 "quay.io/metallb/speaker:v0.14.9"
+#define V16 "quay.io/metallb/speaker:v0.16.1"
+#define OWN "metallb-c/speaker:v1.1.0"
+
+#define CONTAINER(image, env, args) \
+        "containers: [{name: speaker, image: '" image "', env: [" env "], args: [" args "]}]"
+#define MODE(mode) "{name: METALLB_BGP_TYPE, value: '" mode "'}"
+#define POD(name, image, mode, args) \
+        "---\napiVersion: v1\nkind: Pod\nmetadata: {name: " name \
+        ", namespace: metallb-system, labels: {component: speaker}}\nspec: {" CONTAINER( \
+                image, MODE(mode), args) "}\n"
+#define RUNS(image, mode) POD("s1", image, mode, "")
+#define EXTERNAL          POD("s1", V16, "frr-k8s", "--frrk8s-namespace=frr")
+#define DAEMONSET         "---\napiVersion: apps/v1\nkind: DaemonSet\n"
+#define SPEAKERS(spec) \
+        DAEMONSET \
+                "metadata: {name: speaker, namespace: metallb-system, labels: {component: speaker}}\nspec: {" spec \
+                "}\n"
+#define TEMPLATE(image, env) SPEAKERS("template: {spec: {" CONTAINER(image, env, "") "}}")
+#define STRATEGY(type, limit, nodes) \
+        SPEAKERS("updateStrategy: {type: " type ", rollingUpdate: {maxUnavailable: " limit "}}") \
+        "status: {desiredNumberScheduled: " nodes "}\n"
+#define FRRK8S(ns, manager, annotations) \
+        DAEMONSET "metadata: {name: frr, namespace: " ns ", annotations: {" annotations \
+                  "}, labels: {app.kubernetes.io/component: frr-k8s, app.kubernetes.io/managed-by: " manager \
+                  "}}\n"
+#define PEER_AT(address, more) \
+        "---\napiVersion: metallb.io/v1beta2\nkind: BGPPeer\n" INSTALL_META( \
+                "tor") "spec: {myASN: 1, peerASN: 2, peerAddress: '" address "', " more "}\n"
+#define PEER_WITH(more) PEER_AT("10.0.0.1", more)
+#define TOR             PEER_WITH("")
+#define ADV(spec) \
+        "---\napiVersion: metallb.io/v1beta1\nkind: BGPAdvertisement\n" INSTALL_META("a") "spec: {" spec "}\n"
+#define POOL6 POOL("six", "addresses: ['fd00::/120']")
+#define EXTRAS(text) \
+        "---\napiVersion: v1\nkind: ConfigMap\n" INSTALL_META("bgpextras") "data: {extras: '" text "'}\n"
+#define FRR_CONFIG(name) \
+        "---\napiVersion: frrk8s.metallb.io/v1beta1\nkind: FRRConfiguration\n" INSTALL_META(name)
+
+static const struct {
+        const char *objects;
+        enum check_level worst; /* CHECK_OK means that there is no row. */
+        const char *text;
+} cases[] = {
+        /* Which speakers are MetalLB's. */
+        { RUNS(V16, "") TOR, CHECK_NOTE,
+                "mode native. To keep its defaults, use the chart value frrk8s.enabled=false" },
+        { RUNS("mirror:5000/speaker:0.15.2@sha256:5e", "frr") TOR, CHECK_NOTE, "speaker.frr.enabled=true" },
+        { RUNS("quay.io/metallb/speaker:main", "other") TOR, CHECK_NOTE, "mode native" },
+        { RUNS(V16, "frr") POD("s2", OWN, "native", "") TEMPLATE(OWN, "") TOR, CHECK_NOTE, "mode frr." },
+        { TEMPLATE("mirror/speaker:v0.16.1", MODE("frr")) TOR, CHECK_NOTE, "mode frr." },
+        { RUNS(OWN, "frr") TOR EXTRAS("router bgp 1"), CHECK_OK, "" },
+        { POD("s1", "mine/speaker:v0.16.1", "", "--metrics-plain-http=false") TOR, CHECK_OK, "" },
+        { RUNS(V16, "frr-k8s") FRRK8S("metallb-system", "Helm", "") STRATEGY("RollingUpdate", "100%", "3"),
+                CHECK_OK, "" },
+
+        /* FRR's own configuration. */
+        { RUNS(V16, "frr") EXTRAS("router bgp 1"), CHECK_FAIL, "bgpextras has raw FRR configuration" },
+        { RUNS(V16, "frr") EXTRAS(" ") FRR_CONFIG("mine"), CHECK_OK, "" },
+        { RUNS(V16, "frr-k8s") EXTRAS("router bgp 1") FRR_CONFIG("metallb-n1"), CHECK_OK, "" },
+        { RUNS(V16, "frr-k8s") FRR_CONFIG("imports-n1"), CHECK_FAIL,
+                "metallb-system/imports-n1 needs FRR-K8s" },
+        { RUNS(V16, "frr-k8s") FRR_CONFIG("metallb-extra"), CHECK_FAIL, "metallb-extra needs FRR-K8s" },
+        { EXTERNAL FRR_CONFIG("mine"), CHECK_OK, "" },
+        { EXTERNAL FRR_CONFIG("mine") TOR, CHECK_FAIL, "mine needs FRR-K8s" },
+        { EXTERNAL TOR, CHECK_FAIL, "external FRR-K8s in namespace frr," },
+        { RUNS(V16, "frr-k8s") TEMPLATE(V16, "{name: FRRK8S_NAMESPACE, value: frr}") TOR, CHECK_FAIL,
+                "in namespace frr," },
+        { RUNS(V16, "frr-k8s") TEMPLATE(V16, "{name: FRRK8S_NAMESPACE, value: metallb-system}") TOR,
+                CHECK_WARN, "" },
+        { RUNS(V16, "frr-k8s") TEMPLATE(V16, "") TOR, CHECK_WARN, "" },
+
+        /* Fields that FRR-K8s treats differently. */
+        { RUNS(V16, "frr-k8s") PEER_WITH("sourceAddress: 10.0.0.2"), CHECK_FAIL,
+                "tor: FRR-K8s ignores sourceAddress" },
+        { RUNS(V16, "frr-k8s") PEER_WITH("localASN: 3"), CHECK_FAIL, "tor: FRR-K8s ignores localASN" },
+        { RUNS(V16, "frr") PEER_WITH("sourceAddress: 10.0.0.2, localASN: 3"), CHECK_NOTE, "" },
+        { POD("s1", V16, "frr-k8s", "--frrk8s-secret-passthrough") PEER_WITH("passwordSecret: {name: key}"),
+                CHECK_FAIL, "Secret key is read in the namespace of FRR-K8s" },
+        { POD("s1", V16, "frr-k8s", "--frrk8s-secret-passthrough") TOR, CHECK_WARN, "" },
+        { POD("s1", V16, "frr-k8s", "--frrk8s-secret-passthrough=false")
+                        PEER_WITH("passwordSecret: {name: key}"),
+                CHECK_WARN, "" },
+
+        /* Version 0.14. */
+        { RUNS(V14, "") PEER_WITH("holdTime: 0s"), CHECK_FAIL, "holdTime: 0s means 90 s" },
+        { RUNS(V14, "") PEER_WITH("holdTime: 90s"), CHECK_NOTE, "" },
+        { RUNS(V16, "frr") PEER_WITH("holdTime: 0s") POOL6 ADV(""), CHECK_NOTE, "" },
+        { RUNS(V14, "frr") TOR POOL6 ADV(""), CHECK_FAIL, "also sends IPv6 routes" },
+        { RUNS(V14, "frr-k8s") PEER_AT("fd00:1::1", "") ADV(""), CHECK_FAIL, "also sends IPv4 routes" },
+        { RUNS(V14, "") TOR POOL6 ADV(""), CHECK_NOTE, "" },
+        { RUNS(V14, "frr") TOR POOL6 ADV("ipAddressPools: [lan]"), CHECK_NOTE, "" },
+        { RUNS(V14, "frr") TOR POOL6 ADV("peers: [other]"), CHECK_NOTE, "" },
+        { RUNS(V14, "frr") PEER_WITH("disableMP: true") POOL6 ADV(""), CHECK_NOTE, "" },
+        { RUNS(V14, "frr") PEER_WITH("dualStackAddressFamily: true") POOL6 ADV(""), CHECK_NOTE, "" },
+
+        /* The order. */
+        { TOR STRATEGY("RollingUpdate", "100%", "3"), CHECK_FAIL, "maxUnavailable 100%" },
+        { TOR STRATEGY("RollingUpdate", "51%", "2"), CHECK_FAIL, "Set it to 1" },
+        { TOR STRATEGY("RollingUpdate", "3", "3"), CHECK_FAIL, "maxUnavailable 3" },
+        { TOR STRATEGY("RollingUpdate", "50%", "2"), CHECK_OK, "" },
+        { TOR STRATEGY("RollingUpdate", "2", "3"), CHECK_OK, "" },
+        { TOR STRATEGY("RollingUpdate", "1", "1"), CHECK_OK, "" },
+        { ALL_PODS("True", "--bgp=false") TOR STRATEGY("RollingUpdate", "100%", "3"), CHECK_OK, "" },
+        { TOR STRATEGY("OnDelete", "100%", "3"), CHECK_OK, "" },
+        { RUNS(V16, "frr-k8s") TOR FRRK8S("metallb-system", "Helm", ""), CHECK_FAIL,
+                "would delete FRR-K8s (DaemonSet frr)" },
+        { RUNS(V16, "frr-k8s") TOR FRRK8S("metallb-system", "Helm", "helm.sh/resource-policy: keep"),
+                CHECK_WARN, "update strategy OnDelete" },
+        { RUNS(V16, "frr-k8s")
+                        TOR FRRK8S("metallb-system", "Helm", "argocd.argoproj.io/sync-options: Prune=false"),
+                CHECK_WARN, "" },
+        { RUNS(V16, "frr-k8s") TOR FRRK8S("metallb-system", "kustomize", ""), CHECK_WARN, "" },
+        { RUNS(V16, "frr-k8s") TOR FRRK8S("other", "Helm", ""), CHECK_WARN, "" },
+        { RUNS(OWN, "frr-k8s") TOR FRR_CONFIG("metallb-n2"), CHECK_WARN, "metallb-n2 still exists" },
+        { RUNS(OWN, "frr-k8s") TOR FRR_CONFIG("mine"), CHECK_OK, "" },
+};
+
+static struct snapshot snap;
+static struct model model;
+
+static void start(const char *objects)
+{
+        fixture_build(&snap, objects);
+        snap.lists[SNAP_WORKLOAD].state = snap.lists[SNAP_BGP_EXTRAS].state = SNAP_KNOWN;
+        if (!snapshot_knows(&snap, SNAP_FRRCONFIG))
+                snap.lists[SNAP_FRRCONFIG].state = SNAP_NOT_SERVED;
+        ck_assert_int_eq(model_init(&model, &snap), 0);
+}
+
+static void stop(void)
+{
+        model_fini(&model);
+        snapshot_fini(&snap);
+}
+
+static void expect(enum check_level worst, const char *text)
+{
+        struct check_report report = { .model = &model };
+        CLEANUP(buf_fini) struct buf rows = BUF_INIT;
+
+        check_migration(&report);
+        for (const struct check_row *row = report.first; row; row = row->next)
+                buf_addf(&rows, "%s\n", row->text);
+        ck_assert_msg(report.worst == worst && strstr(buf_str(&rows), text), "%d: %s", (int)report.worst,
+                buf_str(&rows));
+}
+
+TEST(findings, .rows = ARRAY_LEN(cases))
+{
+        start(cases[_i].objects);
+        expect(cases[_i].worst, cases[_i].text);
+}
+
+static const struct {
+        const char *objects;
+        enum snapshot_kind denied;
+        enum check_level worst;
+} denials[] = {
+        { RUNS(V16, "") TOR, SNAP_WORKLOAD, CHECK_UNKNOWN },
+        { RUNS(V16, "frr") TOR, SNAP_BGP_EXTRAS, CHECK_UNKNOWN },
+        { RUNS(V16, "frr-k8s") TOR, SNAP_FRRCONFIG, CHECK_WARN },
+};
+
+TEST(denied_list_is_unknown, .rows = ARRAY_LEN(denials))
+{
+        start(denials[_i].objects);
+        snap.lists[denials[_i].denied].state = SNAP_DENIED;
+        expect(denials[_i].worst, "could not be read");
+}
+
+UNIT_MAIN(.teardown = stop);
