@@ -106,12 +106,16 @@ def test_kubectl_apply(cluster: Cluster) -> None:
     assert_ready_with_least_privilege(cluster)
 
 
-def test_helm_install_with_the_seccomp_profiles(cluster: Cluster) -> None:
+def install_with_seccomp_profiles(cluster: Cluster, *args: str) -> None:
     """Follows docs/security.md: copies the profiles to every node, then installs."""
     directory = "/var/lib/kubelet/seccomp/metallb"
     for machine in cluster.machines.values():
         machine.run("mkdir", "-p", directory)
         machine.run("cp", *(f"{CHART}/files/seccomp/{c}.json" for c in ("controller", "speaker")), directory)
-    cluster.install("--set", "seccomp.enabled=true")
+    cluster.install("--set", "seccomp.enabled=true", *args)
+
+
+def test_helm_install_with_the_seccomp_profiles(cluster: Cluster) -> None:
+    install_with_seccomp_profiles(cluster)
     assert_dual_stack_service_works(cluster)
     assert_ready_with_least_privilege(cluster)

@@ -11,7 +11,7 @@
 {{- if eq (toString .) "false" }}yes{{ end }}
 {{- end }}
 
-{{/* {mode, nodes} of the release's speakers before this upgrade. The mode is "" if they do not run BGP, or if Helm is not
+{{/* {mode, nodes, isMetalLB} of the release's speakers before this upgrade. The mode is "" if they do not run BGP, or if Helm is not
 connected. MetalLB's native mode sets no variable, and differs from metallb-c without BGP by a flag (see metallb.portArgs). */}}
 {{- define "metallb.runningSpeakers" -}}
 {{- $live := dict }}
@@ -19,15 +19,17 @@ connected. MetalLB's native mode sets no variable, and differs from metallb-c wi
 {{- $live = lookup "apps/v1" "DaemonSet" .Release.Namespace (printf "%s-speaker" (include "metallb.fullname" .)) }}
 {{- end }}
 {{- $mode := "" }}
+{{- $isMetalLB := false }}
 {{- range dig "spec" "template" "spec" "containers" list $live }}
 {{- if eq .name "speaker" }}
-{{- if not (contains "--metrics-plain-http" (toJson .args)) }}{{ $mode = "native" }}{{ end }}
+{{- $isMetalLB = not (contains "--metrics-plain-http" (toJson .args)) }}
+{{- if $isMetalLB }}{{ $mode = "native" }}{{ end }}
 {{- range .env }}
 {{- if eq .name "METALLB_BGP_TYPE" }}{{ $mode = default "native" .value }}{{ end }}
 {{- end }}
 {{- end }}
 {{- end }}
-{{- dict "mode" $mode "nodes" (dig "status" "desiredNumberScheduled" 0 $live) | toYaml }}
+{{- dict "mode" $mode "nodes" (dig "status" "desiredNumberScheduled" 0 $live) "isMetalLB" $isMetalLB | toYaml }}
 {{- end }}
 
 {{/* The mode of MetalLB whose defaults apply. MetalLB's chart defaults to frr up to 0.15 and to frr-k8s since 0.16. Values that
@@ -68,6 +70,20 @@ for a user who installs roles or CRDs. */}}
 {{- end }}
 {{- end }}
 {{- toYaml $found }}
+{{- end }}
+
+{{/* "yes" if FRR-K8s may hold the session of a node. During a migration, its Pods outlive their DaemonSet. */}}
+{{- define "metallb.frrk8sHasSessions" -}}
+{{- $running := include "metallb.runningSpeakers" . | fromYaml }}
+{{- $found := and $running.isMetalLB (eq $running.mode "frr-k8s") }}
+{{- if not (.Values.frrk8s).external }}
+{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- $labels := default dict .metadata.labels }}
+{{- $isOwn := eq (get $labels "app.kubernetes.io/instance") $.Release.Name }}
+{{- if and $isOwn (eq (get $labels "app.kubernetes.io/component") "frr-k8s") }}{{ $found = true }}{{ end }}
+{{- end }}
+{{- end }}
+{{- if $found }}yes{{ end }}
 {{- end }}
 
 {{/* The commands that keep FRR-K8s through the upgrade. It also needs its CRDs and roles, or it withdraws its routes. */}}
