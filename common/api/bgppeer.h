@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* bgppeer - decodes a metallb.io BGPPeer, v1beta1 or v1beta2, and the Secret that holds its password. As in pool.h,
- * an invalid object still decodes and carries an error message for the user. Pure: no I/O, clock or logging. */
+/* bgppeer - decodes a metallb.io BGPPeer, v1beta1 or v1beta2, and the objects that it names: the Secret with its
+ * password, and its BFDProfile. As in pool.h, an invalid object still decodes and carries an error message for the
+ * user. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
 #define BGPPEER_PASSWORD_MAX 80 /* The longest TCP MD5 key that Linux accepts, in bytes. */
@@ -56,4 +57,19 @@ int bgppeer_secret_decode(struct object **ret, const cJSON *json) MUST_CHECK;
 static inline const struct bgppeer_secret *bgppeer_secret_of(const struct object *o)
 {
         return (const struct bgppeer_secret *)o;
+}
+
+struct bfdprofile { /* An absent field has FRR's default, as in MetalLB. */
+        struct object meta;
+        uint32_t receive_ms, transmit_ms, echo_ms;
+        uint8_t detect_multiplier;
+        uint8_t minimum_ttl; /* Applies only to multihop sessions. */
+        bool echo_mode, passive_mode;
+        const char *error; /* Why the BFDProfile is invalid; NULL if it is valid. */
+};
+
+int bfdprofile_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+static inline const struct bfdprofile *bfdprofile_of(const struct object *o)
+{
+        return (const struct bfdprofile *)o;
 }

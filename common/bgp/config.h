@@ -12,7 +12,6 @@
  *
  * A configuration never changes. Build a new one when an object, a Secret or inventory_version() has changed. It
  * holds references to its objects, so it outlives the input and the previous configuration. */
-#include "common/api/bfdprofile.h"
 #include "common/api/bgpadv.h"
 #include "common/api/bgppeer.h"
 #include "common/api/community.h"

@@ -12,7 +12,6 @@
  *
  * The other files in this folder do not use this header. server.c calls validate.h, convert.h and
  * cert_rotator.h; cert_rotator.c calls cert_objects.h and cert.h. */
-#include "common/api/bfdprofile.h"
 #include "common/api/bgpadv.h"
 #include "common/api/bgppeer.h"
 #include "common/api/community.h"

@@ -11,7 +11,6 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
-#include "common/api/bfdprofile.h"
 #include "common/api/bgpadv.h"
 #include "common/api/bgppeer.h"
 #include "common/api/community.h"

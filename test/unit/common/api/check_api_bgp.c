@@ -2,7 +2,6 @@
 /* Tests the decoders of the BGP kinds. check_validate.c has more invalid objects. */
 #include <string.h>
 
-#include "common/api/bfdprofile.h"
 #include "common/api/bgpadv.h"
 #include "common/api/bgppeer.h"
 #include "common/api/community.h"

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/api/bfdprofile.h"
 #include "common/api/bgpadv.h"
 #include "common/api/bgppeer.h"
 #include "common/api/community.h"
