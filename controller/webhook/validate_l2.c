@@ -75,17 +75,19 @@ static bool needs_node_subnet(const struct pool *p, const struct webhook_snapsho
 static void warn_if_not_advertised(
         struct webhook_review *review, const struct pool *p, const struct webhook_snapshot *snapshot)
 {
-        CLEANUP(freep) const struct object **l2advs = NULL;
+        CLEANUP(freep) const struct object **l2advs = NULL, **bgpadvs = NULL;
         struct diagnose_l2adv_result result;
 
         if (!snapshot->lists[WEBHOOK_L2ADVS].known)
                 return;
-        if (has_bgp_adv(p, snapshot))
-                return;
+        bgpadvs = webhook_sort_by_name(&snapshot->lists[WEBHOOK_BGP_ADVS]);
         l2advs = webhook_sort_by_name(&snapshot->lists[WEBHOOK_L2ADVS]);
         diagnose_l2adv_pool(&result,
                 &(struct diagnose_l2adv_input){ .l2advs = l2advs,
                         .n_l2advs = snapshot->lists[WEBHOOK_L2ADVS].n,
+                        .bgpadvs = bgpadvs,
+                        .n_bgpadvs = snapshot->lists[WEBHOOK_BGP_ADVS].n,
+                        .has_bgp_peers = snapshot->lists[WEBHOOK_BGP_PEERS].n > 0,
                         .speakers_disabled = snapshot->speakers_disabled },
                 p);
         if (!result.ok)
