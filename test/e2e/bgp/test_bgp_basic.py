@@ -2,6 +2,8 @@
 """One eBGP session from each node to BIRD, which is the only router that the gate sets up."""
 from __future__ import annotations
 
+import pytest
+
 from test.lab import bgp
 from test.lab.lab import Lab
 from test.lab.routers import NODE_ASN, Router
@@ -10,6 +12,7 @@ LAB = {"nodes": 2}
 ROUTERS = ("bird",)
 
 
+@pytest.mark.gate
 def test_ebgp_routes_follow_the_service_and_the_peer(lab: Lab, router: Router, bgp_pool: list[str]) -> None:
     router.configure()
     bgp.peer(lab, router)
