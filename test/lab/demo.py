@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`make demo`: narrates the life of a Service, from <pending> through allocation, announcement, an upgrade and failover to deletion.
-A second Service then skips an IP that another host uses.
+A second Service then skips an IP that another host uses, and a third is announced to a router by BGP.
 
 Nothing is simulated: the demo uses a real API server, nodes (network namespaces) with a real kube-proxy, the controller and speakers as
 manifests/metallb.yaml installs them, and a client outside the cluster."""
@@ -17,6 +17,7 @@ from test.lab.client_traffic import EstablishedConnections, TcpProber
 from test.lab.election import winner
 from test.lab.failover import Observer
 from test.lab.lab import NAMESPACE, Lab, Node
+from test.lab.routers import NODE_ASN, new_router
 from test.lab.sandbox import PREFIX, SandboxError, end_run, init_pid_of, runs_dir
 
 POOL = """\
@@ -40,6 +41,23 @@ spec:
   interfaces:
     - eth0
 """
+BGP = """\
+apiVersion: metallb.io/v1beta1
+kind: IPAddressPool
+metadata: {{name: routed, namespace: metallb-system}}
+spec: {{addresses: [10.32.0.1-10.32.0.254], autoAssign: false}}
+---
+apiVersion: metallb.io/v1beta2
+kind: BGPPeer
+metadata: {{name: router, namespace: metallb-system}}
+spec: {{myASN: {asn}, peerASN: {router.asn}, peerAddress: {router.ip}}}
+---
+apiVersion: metallb.io/v1beta1
+kind: BGPAdvertisement
+metadata: {{name: routed, namespace: metallb-system}}
+spec: {{ipAddressPools: [routed]}}
+"""
+BGP_CONNECTIONS = 300
 FAILBACK_S = 2
 
 
@@ -315,6 +333,28 @@ def step_conflict(narrator: Narrator, lab: Lab, taken: str) -> None:
     lab.delete_service("shop")
 
 
+def step_bgp(narrator: Narrator, lab: Lab) -> None:
+    narrator.heading("12. With BGP, a router spreads the connections over all nodes")
+    router = new_router(lab, "bird", "router")
+    router.configure()
+    narrator.report(f"A router that runs BIRD has joined the network as {router.ip}. A second client is behind it.")
+    objects = BGP.format(asn=NODE_ASN, router=router)
+    narrator.show("cat bgp.yaml", objects, limit=20)
+    narrator.show("kubectl apply -f bgp.yaml", lab.apply(objects))
+    router.wait_established()
+    started = time.monotonic()
+    lab.service("routed", lab.pods, annotations={"metallb.io/address-pool": "routed"}, externalTrafficPolicy="Local")
+    ip = lab.wait_address("routed")
+    router.wait_next_hops(ip)
+    narrator.report(f"A new Service got {ip}. After {took(started)}, the router has a route through each node:")
+    narrator.show(f"ip route show {ip}        (on the router)", router.exec("ip", "route", "show", ip).expandtabs(4))
+    router.wait_reachable(ip)
+    served = router.connections(ip, BGP_CONNECTIONS)
+    assert set(served) == {pod.name for pod in lab.pods}, f"the connections did not reach all Pods: {served}"
+    narrator.report(f"Its client opened {BGP_CONNECTIONS} connections. With externalTrafficPolicy: Local, each node used its own Pod:\n"
+                    + "\n".join(f"{pod.node.name} received {served[pod.name]} connections" for pod in lab.pods))
+
+
 def keep(narrator: Narrator, lab: Lab) -> None:
     lab.service("web", lab.pods)
     ip = lab.wait_address("web")
@@ -339,6 +379,7 @@ def run_demo(keep_running: bool) -> None:
             step(narrator, lab, ips, node)
         step_delete(narrator, lab, ip)
         step_conflict(narrator, lab, ip)
+        step_bgp(narrator, lab)
         if keep_running:
             keep(narrator, lab)
             return
@@ -363,7 +404,7 @@ def end_kept_run(run_id: str) -> int:
 
 
 def main() -> int:
-    ap = argparse.ArgumentParser(prog="demo", description="Shows IP assignment and failover on a local cluster, step by step.")
+    ap = argparse.ArgumentParser(prog="demo", description="Shows IP assignment, failover and BGP on a local cluster, step by step.")
     ap.add_argument("--keep", action="store_true", help="leave the cluster running, and print how to use and delete it")
     ap.add_argument("--end", metavar="ID", help="delete a cluster that --keep left running")
     a = ap.parse_args()

@@ -30,6 +30,9 @@ def test_demo_runs_all_steps_and_keeps_the_cluster() -> None:
                          "Both connections survived", "then assigned 10.4.11.1", "10.4.11.0 was skipped"):
             assert expected in result.stdout, expected
         assert len(re.findall(r"node\d: Pod \S+ has replaced", result.stdout)) == 3
+        assert len(re.findall(r"nexthop via 10\.4\.0\.1[123] ", result.stdout)) == 3
+        shares = [int(n) for n in re.findall(r"node\d received (\d+) connections", result.stdout)]
+        assert len(shares) == 3 and sum(shares) == 300 and min(shares) > 50, shares
         power_loss = re.search(r"measured on the client:\n.* was (\d+) ms\n.* was (\d+) ms", result.stdout)
         assert power_loss and all(500 < int(ms) < 2000 for ms in power_loss.groups()), result.stdout  # about --failover-time-ms
         assert result.stdout.count("without an outage:") == 3
