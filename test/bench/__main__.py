@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 
 from test.bench import (
     arp,
+    bgp,
     bgp_failover,
     cli,
     cluster,
@@ -65,17 +66,20 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "dead-pods": dead_pods.bench,
     "placement": placement.bench,
     "migrate": migrate.bench,
+    "bgp": bgp.bench,
+    "bgp-speed": bgp.speed,
+    "bgp-failover": bgp_failover.bench,
     "bfd-load": bgp_failover.under_load,
     "soak": soak.bench,
 }
 OLD_NAMES = {"boards": "platforms"}
-IN_SCALE = ("scrape", "cli")  # part of the "scale" benchmark; run separately only when named
+INCLUDED = ("scrape", "cli", "bgp-speed", "bgp-failover")  # parts of "scale" and "bgp"; run separately only when named
 
 
 def main() -> int:
     ap = argparse.ArgumentParser(description=__doc__)
     ap.add_argument("names", nargs="*", help=f"of {', '.join(BENCHES)}")
-    names = ap.parse_args().names or [name for name in BENCHES if name not in IN_SCALE]
+    names = ap.parse_args().names or [name for name in BENCHES if name not in INCLUDED]
     names = [OLD_NAMES.get(name, name) for name in names]
     root.ensure("test.bench")
     if unknown := set(names) - set(BENCHES):
