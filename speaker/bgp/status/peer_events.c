@@ -54,8 +54,7 @@ static void report_config(
  * asks for a longer hold time. */
 static bool is_usual_at_first(enum bgp_failure_kind kind)
 {
-        return kind == BGP_FAILURE_CLOSED_AT_ONCE || kind == BGP_FAILURE_OTHER_DAEMON ||
-                kind == BGP_FAILURE_NOTIFICATION;
+        return kind == BGP_FAILURE_CLOSED_AT_ONCE || kind == BGP_FAILURE_NOTIFICATION;
 }
 
 static bool is_failing(const struct bgp_session_status *session)

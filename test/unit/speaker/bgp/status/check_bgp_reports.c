@@ -163,8 +163,10 @@ TEST(each_cause_is_recorded_once_until_the_session_recovers)
 {
         put_peer(1, "");
         start();
-        for (uint32_t i = 1; i <= 6; i++)
-                report_failure(0, i, i % 2 ? BGP_FAILURE_REFUSED : BGP_FAILURE_TIMEOUT);
+        report_failure(0, 1, BGP_FAILURE_OTHER_DAEMON);
+        ck_assert_int_eq(count_events(PEER_EVENTS), 1);
+        for (uint32_t i = 2; i <= 6; i++)
+                report_failure(0, i, i % 2 ? BGP_FAILURE_OTHER_DAEMON : BGP_FAILURE_TIMEOUT);
         ck_assert_int_eq(count_events(PEER_EVENTS), 2);
         EXPECT_IN(stored(PEER_EVENTS), "node n1 with 10.0.0.1 is down: cause");
         EXPECT_IN(stored(STATES), "s:Down");
@@ -174,7 +176,7 @@ TEST(each_cause_is_recorded_once_until_the_session_recovers)
         ck_assert_str_eq(fake_kube_writes(f.api), "");
         establish(1);
         EXPECT_IN(stored(PEER_EVENTS), "BGPSessionEstablished");
-        report_failure(1, 1, BGP_FAILURE_REFUSED);
+        report_failure(1, 1, BGP_FAILURE_OTHER_DAEMON);
         ck_assert_int_eq(count_events(PEER_EVENTS), 4);
         EXPECT_IN(scrape(), "metallb_bgp_session_down_events{peer=\"10.0.0.1:179\"} 1");
 }
