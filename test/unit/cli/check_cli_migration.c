@@ -19,8 +19,8 @@
 #define DAEMONSET         "---\napiVersion: apps/v1\nkind: DaemonSet\n"
 #define SPEAKERS(spec) \
         DAEMONSET \
-                "metadata: {name: speaker, namespace: metallb-system, labels: {component: speaker}}\nspec: {" spec \
-                "}\n"
+        "metadata: {name: speaker, namespace: metallb-system, labels: {component: speaker}}\nspec: {" spec \
+        "}\n"
 #define TEMPLATE(image, env) SPEAKERS("template: {spec: {" CONTAINER(image, env, "") "}}")
 #define STRATEGY(type, limit, nodes) \
         SPEAKERS("updateStrategy: {type: " type ", rollingUpdate: {maxUnavailable: " limit "}}") \
