@@ -19,10 +19,12 @@ import pytest
 
 from test.chart.chart import render
 from test.chart.test_seccomp import profile_of
+from test.lab import bgp
 from test.lab.api import METALLB
 from test.lab.audit import Entry
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
+from test.lab.routers import Router, new_router
 
 LAB = {"nodes": 2, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
 PROGRAMS = REVIVE = False
@@ -30,8 +32,7 @@ RBAC = "/apis/rbac.authorization.k8s.io/v1"
 ACCOUNTS = ("controller", "speaker")
 WANTED = "metallb.io/loadBalancerIPs"
 SECRETS = f"/api/v1/namespaces/{NAMESPACE}/secrets"
-BGP = [("bgppeers", "v1beta2", {"myASN": 64512, "peerASN": 64513, "peerAddress": "10.0.0.1"}),
-       ("bgpadvertisements", "v1beta1", {}), ("bfdprofiles", "v1beta1", {}), ("communities", "v1beta1", {})]
+PASSWORD_SECRET = "router-password"
 
 
 @dataclass(frozen=True)
@@ -104,6 +105,22 @@ def scrape(lab: Lab, node: Any) -> str:
                            netns=node.name).stdout
 
 
+def configure_bgp(lab: Lab) -> Router:
+    """Starts a router, and creates one object of each BGP kind. The sessions use TCP MD5 and BFD."""
+    advertisement = {"apiVersion": "metallb.io/v1beta1", "kind": "BGPAdvertisement", "metadata": {"name": "all"},
+                     "spec": {"communities": ["alias"]}}
+    lab.wait_for("the webhooks answer", lambda: lab.api.exchange(
+        "POST", bgp.path(lab, "BGPAdvertisement"), advertisement)[0] == 201, 30, 0.5)
+    router = new_router(lab, "bird")
+    router.configure(password="secret", bfd=True)
+    bgp.create(lab, "Community", "names", communities=[{"name": "alias", "value": "64500:1"}])
+    bgp.create(lab, "BFDProfile", "default")
+    bgp.secret(lab, PASSWORD_SECRET, "secret")
+    bgp.peer(lab, router, passwordSecret={"name": PASSWORD_SECRET}, bfdProfile="default")
+    router.wait_bfd()
+    return router
+
+
 def exercise_all_features(lab: Lab) -> None:
     """Exercises everything once: first start, two controllers, webhooks, pools, Services, BGP objects, a scrape, a leader change, repeated
     events and shutdown."""
@@ -116,20 +133,14 @@ def exercise_all_features(lab: Lab) -> None:
         p.launcher = confine(lab, p.binary.name)
     lab.start_programs()
     lab.ports = controller_ports(lab)  # type: ignore[attr-defined]
-    peer = {"apiVersion": "metallb.io/v1beta2", "kind": "BGPPeer", "metadata": {"name": "bgp"}, "spec": BGP[0][2]}
-    lab.wait_for("the webhooks answer", lambda: lab.api.exchange(
-        "POST", f"/apis/metallb.io/v1beta2/namespaces/{NAMESPACE}/bgppeers", peer)[0] == 201, 30, 0.5)
-    for plural, version, spec in BGP[1:]:
-        lab.api.create(f"/apis/metallb.io/{version}/namespaces/{NAMESPACE}/{plural}", {
-            "apiVersion": f"metallb.io/{version}", "metadata": {"name": "bgp"}, "spec": spec,
-            "kind": {"bgpadvertisements": "BGPAdvertisement", "bfdprofiles": "BFDProfile",
-                     "communities": "Community"}[plural]})
+    router = configure_bgp(lab)
     lab.pool("pool", "10.4.15.0/30")
     lab.advertisement("all")
     lab.advertisement("vain", ipAddressPools=["nowhere"])
     for name in ("a", "b"):
         lab.service(name, lab.web)
         lab.client.wait_owner(lab.wait_address(name), tails=lab.tails)
+        router.wait_paths(lab.wait_address(name))
     statuses = f"{METALLB}/servicel2statuses"
     lab.wait_for("both have a status", lambda: len(lab.api.items(statuses)) == 2 or NotYet(lab.api.items(statuses)))
     for host in (lab.cp, lab.nodes[0]):
@@ -214,12 +225,12 @@ def test_audit_would_detect_an_unused_permission(audited: tuple[set[Permission],
     assert more not in permissions and not any(more.grants(e) for e in api_requests)
 
 
-def test_speaker_cannot_read_secrets(audited: tuple[set[Permission], list[Entry]]) -> None:
-    """The speaker gets the memberlist key as a mounted file. The controller may read two Secrets, by name."""
-    permissions, _ = audited
-    secrets = {(r.account, r.verb, r.name) for r in permissions if r.resource == "secrets"}
-    assert {a for a, _, _ in secrets} == {"controller"}
-    assert all(name or verb == "create" for _, verb, name in secrets), secrets
+def test_secrets_are_read_only_by_name(audited: tuple[set[Permission], list[Entry]]) -> None:
+    """The speaker gets the memberlist key as a mounted file, and reads only what a BGPPeer names. The controller may read two Secrets."""
+    permissions, api_requests = audited
+    assert {e.name for e in api_requests if (e.user, e.resource) == ("speaker", "secrets")} == {PASSWORD_SECRET}
+    secrets = {(r.verb, r.name) for r in permissions if (r.account, r.resource) == ("controller", "secrets")}
+    assert all(name or verb == "create" for verb, name in secrets), secrets
 
 
 def test_seccomp_profile_kills_on_a_forbidden_syscall(shared_lab: Lab) -> None:

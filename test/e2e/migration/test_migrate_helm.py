@@ -211,10 +211,11 @@ def test_stalled_migration_keeps_ips_served_and_rolls_back(lab: Lab, namespace: 
         speakers.stop(replaced)
         lab.wait_for("the remaining speaker announces every IP", lambda: all(responders(lab, ip) == [other.mac] for ip in ips))
         wait_served()
-        lab.wait_for("the roles are narrower", lambda: ("speaker", "list", "bgppeers") in denied_permissions(lab, release))
+        lab.wait_for("the roles are narrower", lambda: ("speaker", "list", "configmaps") in denied_permissions(lab, release))
         needed = {("controller", "update", "services/status"),
                   *((c, v, r) for c in ("controller", "speaker") for v in ("list", "watch")
-                    for r in ("services", "nodes", "endpointslices", "pods", "ipaddresspools", "l2advertisements"))}
+                    for r in ("services", "nodes", "endpointslices", "pods", "ipaddresspools", "l2advertisements", "bgppeers",
+                              "bgpadvertisements", "bfdprofiles", "communities"))}
         assert not needed & denied_permissions(lab, release)
 
         helm(lab, "rollback", "metallb", "1")
