@@ -176,3 +176,11 @@ def test_the_second_family_follows_the_addresses_of_the_interface(lab: Lab, rout
     for r in routers:
         r.wait("the next hop is the global address", lambda r=r: r.paths(ip6)[node.name].next_hop == node.ip6, 15)
         assert r.resets() == 0
+
+
+def test_a_deleted_interface_ends_its_session_before_the_hold_time(lab: Lab, router: Router, web: str) -> None:
+    router.configure(unnumbered=True)
+    bgp.peer(lab, router, "unnumbered", interface=router.name, holdTime="180s")
+    router.wait_paths(web)
+    lab.nodes[0].exec("ip", "link", "del", router.name)
+    lab.wait_for("the session is down", lambda: has_logged(lab, "unnumbered", ""), AT_ONCE_S)
