@@ -156,7 +156,7 @@ static enum bgp_failure_kind add_fix(struct buf *text, uint16_t code, const stru
         case BGP_CEASE_COLLISION:
                 buf_adds(text,
                         "; if another BGP daemon on the node, such as Calico's, has a session with the router, " OTHER_DAEMON_FIX);
-                return BGP_FAILURE_OTHER_DAEMON;
+                break;
         case BGP_ERROR_UNACCEPTABLE_HOLD_TIME:
                 buf_addf(text, "; it refuses %u s, so set holdTime to at least its minimum",
                         sent->hold_time_s);

@@ -31,7 +31,7 @@ enum bgp_failure_kind {
         BGP_FAILURE_TIMEOUT,
         BGP_FAILURE_PASSWORD_TIMEOUT, /* A timeout with a password set, which is how a wrong key shows. */
         BGP_FAILURE_CLOSED_AT_ONCE, /* The router closed the connection before the session was established. */
-        BGP_FAILURE_OTHER_DAEMON, /* Another BGP daemon on the node probably has the session. */
+        BGP_FAILURE_OTHER_DAEMON, /* Another BGP daemon on the node is connected to the router. */
         BGP_FAILURE_WRONG_AS, /* Either side expects another AS number. */
         BGP_FAILURE_NO_COMMON_FAMILY,
         BGP_FAILURE_NOTIFICATION, /* The router gave another reason. */

@@ -195,7 +195,7 @@ static const struct {
         { 0x0601, BGP_FAILURE_NOTIFICATION, "aggregationLength" },
         { 0x0602, BGP_FAILURE_NOTIFICATION, "xxx\"" },
         { 0x0605, BGP_FAILURE_NOTIFICATION, "as a neighbor" },
-        { 0x0607, BGP_FAILURE_OTHER_DAEMON, "Calico" },
+        { 0x0607, BGP_FAILURE_NOTIFICATION, "Calico" },
 };
 
 TEST(explains_a_notification_with_the_longest_data, .rows = ARRAY_LEN(reasons))
