@@ -2,6 +2,7 @@
 """Tests BFD against real routers: each field of a BFDProfile, the time to detect a dead node, and the handover between two speakers."""
 from __future__ import annotations
 
+import re
 import socket
 import time
 from typing import Any
@@ -14,6 +15,13 @@ from test.lab.routers import NODE_ASN, Bird, Frr, Router
 
 SPEAKER_ARGS = ["--metrics-plain-http", "--port=9120"]
 BIRD_ERROR_WAIT_S = 45  # BIRD's shortest refusal of a neighbor after an error
+
+
+@pytest.fixture(autouse=True)
+def without_earlier_sessions(s: BgpScenario) -> None:
+    """A BFD session outlives its BGPPeer by a second, and the next peer would inherit it with its counters."""
+    for node in s.lab.nodes:
+        s.lab.wait_for(f"{node.name} has closed the BFD ports", lambda: not re.search(r":[34]784\b", node.exec("ss", "-uan")))
 
 
 def metric(s: BgpScenario, router: Router, name: str) -> float:
@@ -129,7 +137,6 @@ def test_echo_works_in_both_directions_and_across_a_restart(s: BgpScenario) -> N
 def test_a_port_in_use_is_reported_and_retried(s: BgpScenario) -> None:
     with s.lab.sandbox.in_netns(s.node.name):
         other_daemon = s.undo.enter_context(socket.socket(type=socket.SOCK_DGRAM))
-    s.lab.wait_for("the port is free without a BGPPeer", lambda: ":3784" not in s.node.exec("ss", "-uan"))
     other_daemon.bind(("", 3784))
     s.create(bfd={})
     peer = s.routers[0].name
