@@ -66,6 +66,10 @@ class BgpScenario:
 
     # ---- setting up ----
 
+    def use_only(self, *names: str) -> None:
+        self.routers = [router for router in self.routers if router.name in names]
+        assert len(self.routers) == len(names)
+
     def create(self, bfd: dict[str, Any] | None = None, peer: dict[str, Any] | None = None,
                bfd_options: dict[type[Router], str] | None = None, **settings: Any) -> None:
         """`bfd` is the spec of a BFDProfile, and `peer` has fields of each BGPPeer. `settings` go to Router.configure()."""
@@ -89,11 +93,15 @@ class BgpScenario:
         self.wait_healthy()
 
     def wait_healthy(self) -> None:
+        """Checks twice, because FRR may restart BFD and BGP once when both have first come up."""
+        self._wait_for_routes()
+        time.sleep(SETTLE_S)
+        self._wait_for_routes()
+
+    def _wait_for_routes(self) -> None:
         for router in self.routers:
             if router.neighbors[0].bfd:
                 router.wait_bfd()
-        time.sleep(SETTLE_S)  # FRR 8.4 may reset BGP once as BFD comes up.
-        for router in self.routers:
             router.wait_established()
             for ip in self.ips:
                 router.wait_paths(ip)

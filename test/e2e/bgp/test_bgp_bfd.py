@@ -29,10 +29,6 @@ def metric(s: BgpScenario, router: Router, name: str) -> float:
     return sum(value for key, value in series if key.startswith(f"metallb_bfd_{name}{{") and f'peer="{router.ip}"' in key)
 
 
-def keep_only_frr(s: BgpScenario) -> None:
-    s.routers = [router for router in s.routers if isinstance(router, Frr)]
-
-
 def seen_by_frr(s: BgpScenario, router: Router, what: str = "bfd peers") -> dict[str, Any]:
     return next(peer for peer in router.show(what, "bfdd") if peer["peer"] == s.node.ip)
 
@@ -49,8 +45,14 @@ def test_a_rolling_update_changes_no_route_and_detection_resumes(s: BgpScenario,
     assert_power_loss_is_detected(s)
 
 
+def test_frr_keeps_the_routes_of_a_speaker_that_crashes(s: BgpScenario) -> None:
+    s.use_only("frr", "frr10")  # BIRD drops them when BFD fails, even during a graceful restart.
+    s.serve(bfd={})
+    assert s.disruption(s.crash_and_restart) == {}
+
+
 def test_a_router_that_checks_the_c_bit_drops_a_dead_node(s: BgpScenario) -> None:
-    keep_only_frr(s)
+    s.use_only("frr10")  # FRR 8.4 reads the bit as 0, and waits for the hold time.
     s.serve(bfd={}, options="bfd check-control-plane-failure")
     assert_power_loss_is_detected(s)
 
@@ -80,23 +82,24 @@ def test_a_change_of_the_profile_resets_nothing(s: BgpScenario) -> None:
 
 
 def test_the_speaker_detects_a_router_that_hangs(s: BgpScenario) -> None:
-    router, = s.routers = s.routers[1:2]
+    s.use_only("bird3")  # FRR 10 may restart BFD once as BGP comes up, which the counters would show.
+    router = s.routers[0]
     s.serve(bfd={})
     router.wait("the metric shows the session", lambda: metric(s, router, "session_up") == 1)
     router.pause()
     wait_reported(s.lab, s.node, router.name, s="Down", bfd="Down", warn="packets have stopped")
     assert (metric(s, router, "session_up"), metric(s, router, "session_down_events")) == (0, 1)
     router.resume()
-    s.wait_healthy()
+    router.wait("the session is up again", lambda: metric(s, router, "session_up") == 1)
     for name in ("control_packet_input", "control_packet_output", "session_up_events", "zebra_notifications"):
         assert metric(s, router, name) >= 2, name
 
 
 def test_a_passive_speaker_waits_for_the_router(s: BgpScenario) -> None:
-    s.create(bfd={"passiveMode": True}, bfd_options={Frr: "passive-mode"})
+    s.create(bfd={"passiveMode": True}, bfd_options={Bird: "passive on;"})
     time.sleep(5)
     for router in s.routers:
-        if isinstance(router, Bird):
+        if isinstance(router, Frr):
             router.wait_bfd()
         else:
             assert metric(s, router, "control_packet_output") == 0
@@ -120,7 +123,7 @@ def test_multihop_obeys_the_minimum_ttl(s: BgpScenario, arguments: dict[str, Any
 
 
 def test_echo_works_in_both_directions_and_across_a_restart(s: BgpScenario) -> None:
-    keep_only_frr(s)  # BIRD has no Echo function.
+    s.use_only("frr", "frr10")  # BIRD has no Echo function.
     s.lab.remove("ipaddresspools", "pool")
     s.lab.pool("ipv4", "10.33.0.0/24", avoidBuggyIPs=True)  # MetalLB rejects echo mode with a pool that has IPv6.
     s.serve(bfd={"echoMode": True, "echoInterval": 200}, bfd_options={Frr: "echo-mode"})

@@ -32,6 +32,7 @@ def test_a_router_that_restarts_hears_the_node_again(s: BgpScenario) -> None:
 
 
 def test_the_interface_may_vanish_and_return_with_another_router_address(s: BgpScenario) -> None:
+    s.use_only("frr", "bird", "bird3")  # The zebra of FRR 10.3 crashes when its end of the link is deleted.
     s.serve(unnumbered=True)
     for router in s.routers:
         s.node.remove_link(router.name)
