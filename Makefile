@@ -164,7 +164,7 @@ list-parts: # for the matrix of the nightly workflow
 	@python3 -m test.run --list
 
 ##@ Generate and release
-format: ## format the C files with clang-format
+format: ## format the C files with clang-format, and wrap the Markdown pages
 	$(Q)python3 -m test.lint.format
 manifests: deps ## generate manifests/metallb.yaml and the table of values in the chart's README
 	$(Q)$(PY) manifests/generate

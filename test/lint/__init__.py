@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Static checks. Each check returns one line per finding. `make lint` prints the findings; `make test` counts each check as a test."""
 
-from test.lint import c_rules, calls, decisions, structure, tools
+from test.lint import c_rules, calls, decisions, markdown, structure, tools
 from test.lint.files import ROOT, tool
 
 __all__ = ["CHECKS", "ROOT", "tool"]
 
 CHECKS = [
     tools.check_format,
+    markdown.check_wrapping,
     c_rules.check_banned,
     c_rules.check_timers,
     c_rules.check_pure,

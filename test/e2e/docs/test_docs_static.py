@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 import yaml
 
+from test.lab.doc_commands import DOCS
 from test.lab.sandbox import ROOT
+from test.lint import markdown
 
 pytestmark = pytest.mark.gate
 
@@ -49,6 +51,21 @@ def test_readme_lists_every_page() -> None:
 def test_site_navigation_lists_every_page() -> None:
     listed = re.findall(r"[\w/-]+\.md$", (ROOT / "packaging/site/mkdocs.yml").read_text(), re.M)
     assert sorted(ROOT / name for name in listed) == PAGES
+
+
+def test_manual_stays_short() -> None:
+    """Counts as `wc -w` does, including code blocks and the bars of tables."""
+    words = {p.name: len(p.read_text().split()) for p in DOCS if p not in markdown.GENERATED}
+    assert sum(words.values()) <= 28_000, words
+
+
+def test_wrapping_changes_only_prose() -> None:
+    full = "x" * (markdown.WIDTH - 5)
+    for text in (f"| {full} | cell |", f"# {full} heading", f"```sh\n\n{full} argument\n```", f"[a link]({full})", "- a\n- b\n\n1. c\n2. d"):
+        assert markdown.wrap(text) == text and not markdown.long_lines(text)
+    assert markdown.long_lines(f"{full} and more")
+    assert markdown.wrap(f"- {full} `a b`\n  c") == f"- {full}\n  `a b` c"
+    assert markdown.wrap(f"{full} 2^53 - 1") == f"{full}\n2^53 - 1"
 
 
 def protocol_section(heading: str) -> str:
