@@ -3,51 +3,18 @@
 from __future__ import annotations
 
 import json
-import time
 from typing import Any
 
 import pytest
 
+from test.e2e.bgp.diagnosis import announce_web, plugin, wait_condition, wait_sessions, wait_why
 from test.lab import bgp
-from test.lab.api import METALLB
 from test.lab.lab import Lab
-from test.lab.process import NotYet
 from test.lab.routers import NODE_ASN, Router
 
 VARIANT = "asan"
 ROUTERS = ("frr",)
-SERVICES = "/api/v1/namespaces/default/services"
 PASSWORD = "correct-horse"
-
-
-def plugin(lab: Lab, *args: str, code: int = 0, input: str | None = None) -> str:
-    r = lab.sandbox.run([str(lab.build / "kubectl-metallb"), *args], netns=lab.cp.name, check=False, input=input,
-                        env={"KUBECONFIG": str(lab.kubeconfig)})
-    assert r.returncode == code, f"{args}: exit code {r.returncode}\n{r.stdout}{r.stderr}"
-    return r.stdout + r.stderr
-
-
-def wait_why(lab: Lab, text: str) -> None:
-    def matches() -> bool | NotYet:
-        output = plugin(lab, "why", "web")
-        return text in output.splitlines()[0] or NotYet(output)
-    lab.wait_for(f"`why` says {text!r}", matches, 40, 0.5)
-
-
-def wait_sessions(lab: Lab, **expected: Any) -> list[dict[str, Any]]:
-    def matches() -> list[dict[str, Any]] | NotYet:
-        sessions = json.loads(plugin(lab, "bgp", "-o", "json"))["sessions"]
-        alike = [session for session in sessions if expected.items() <= session.items()]
-        return sessions if len(alike) == len(lab.nodes) else NotYet(sessions)
-    return lab.wait_for(f"every session has {expected}", matches, 40, 0.5)
-
-
-def wait_condition(lab: Lab, reason: str, text: str = "", name: str = "web", timeout: float = 25) -> str:
-    """The default timeout is shorter than the time for which the controller waits for a restart."""
-    def matches() -> str | NotYet:
-        conditions = lab.api.get(f"{SERVICES}/{name}")["status"].get("conditions", [])
-        return next((c["message"] for c in conditions if c["reason"] == reason and text in c["message"]), NotYet(conditions))
-    return lab.wait_for(f"{name} has the reason {reason} with {text!r}", matches, timeout, 0.2)
 
 
 def manifest(lab: Lab, kind: str, name: str, **spec: Any) -> str:
@@ -57,23 +24,7 @@ def manifest(lab: Lab, kind: str, name: str, **spec: Any) -> str:
 
 @pytest.fixture
 def ip(lab: Lab, router: Router, bgp_pool: list[str]) -> str:
-    router.configure()
-    bgp.peer(lab, router)
-    bgp.advertisement(lab)
-    lab.service("web", lab.web)
-    address = lab.wait_address("web")
-    router.wait_paths(address)
-    wait_why(lab, f"{address} is announced by BGP from node1, node2, node3")
-    assert wait_condition(lab, "Announced") == "announced by BGP"
-    return address
-
-
-@pytest.fixture
-def local_ip(lab: Lab, router: Router, ip: str) -> str:
-    """The IP of the Service "local", which only node1 announces."""
-    lab.service("local", lab.web[:1], externalTrafficPolicy="Local")
-    wait_condition(lab, "Announced", name="local")
-    return lab.wait_address("local")
+    return announce_web(lab, router)
 
 
 def test_healthy_cluster_gets_no_warning(lab: Lab, router: Router, ip: str) -> None:
@@ -146,38 +97,19 @@ def test_bug_report_has_sessions_but_no_password(lab: Lab, router: Router) -> No
     assert json.loads(plugin(lab, "bgp", "-o", "json", "--from", str(archive)))["sessions"] == sessions
 
 
-def collect_garbage(lab: Lab, node: str) -> None:
-    """Deletes what the speaker's old Pod owned, as the garbage collector would."""
-    base = f"{METALLB}/namespaces/{lab.namespace}"
-    lab.api.delete(f"{base}/servicebgpstatuses?labelSelector=metallb.io/node%3D{node}")
-    lab.api.delete(f"{base}/configurationstates?labelSelector=metallb.io/node-name%3D{node}")
-
-
-def test_rollout_writes_no_service(lab: Lab, local_ip: str) -> None:
-    def versions() -> list[tuple[str, Any]]:
-        return [(s["metadata"]["resourceVersion"], s["status"]) for s in lab.api.items(SERVICES)]
-    before = versions()
-    for node, speaker in lab.speakers.items():
-        speaker.begin_replacement()
-        collect_garbage(lab, node)
-        time.sleep(3)  # longer than the controller waits before it diagnoses a Service
-        speaker.start()
-        lab.wait_for(f"{speaker.name} is ready", lambda s=speaker: lab.program_ready(s), 60)
-    wait_sessions(lab, state="Established")
-    assert versions() == before
-    assert lab.controller
-    lab.controller.restart()
-    lab.service("later", lab.web)
-    wait_condition(lab, "Announced", name="later", timeout=60)
-    assert all(version in versions() for version in before)
-
-
-def test_report_of_a_dead_node_does_not_count(lab: Lab, local_ip: str) -> None:
-    lab.nodes[0].power_off()
-    try:
-        wait_condition(lab, "NoSpeaker", "node1", "local")
-        wait_why(lab, "is announced by BGP from node2, node3")
-        assert [s["state"] for s in json.loads(plugin(lab, "bgp", "-o", "json"))["sessions"]] == ["Unknown", "Established", "Established"]
-    finally:
-        lab.nodes[0].power_on()
-    wait_condition(lab, "Announced", name="local", timeout=60)
+def test_speakers_that_may_not_write_statuses_are_not_blamed(lab: Lab, router: Router, bgp_pool: list[str]) -> None:
+    roles = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{lab.namespace}/roles"
+    (role,) = (r for r in lab.api.items(roles) if "servicebgpstatuses/status" in str(r["rules"]))
+    path = f"{roles}/{role['metadata']['name']}"
+    lab.api.patch(path, {"rules": [rule for rule in role["rules"] if "servicebgpstatuses" not in str(rule)]})
+    lab.after_test.append(lambda: lab.api.patch(path, {"rules": role["rules"]}))
+    for speaker in lab.speakers.values():
+        speaker.restart()
+        lab.after_test.append(speaker.restart)
+    router.configure()
+    bgp.peer(lab, router)
+    bgp.advertisement(lab)
+    lab.service("web", lab.web)
+    router.wait_paths(lab.wait_address("web"))
+    lab.wait_for("`bgp` names the missing permission", lambda: "cannot write servicebgpstatuses" in plugin(lab, "bgp"), 60, 1)
+    wait_why(lab, "is announced by BGP from node1, node2, node3")
