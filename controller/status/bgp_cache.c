@@ -48,17 +48,14 @@ const struct informer *bgp_cache_informer(const struct bgp_cache *c, enum bgpcon
         return usable_informer(&c->resources[kind]);
 }
 
+static bool is_loading(const struct bgp_cache_resource *resource)
+{
+        return resource->inf && !informer_is_synced(resource->inf) && !resource->is_unavailable;
+}
+
 bool bgp_cache_is_loading(const struct bgp_cache *c)
 {
-        for (size_t i = 0; i < ARRAY_LEN(c->resources); i++) {
-                const struct bgp_cache_resource *resource = &c->resources[i];
-                bool is_loading =
-                        resource->inf && !informer_is_synced(resource->inf) && !resource->is_unavailable;
-
-                if (is_loading)
-                        return true;
-        }
-        return false;
+        return is_loading(&c->resources[BGPCONF_ADVS]) || is_loading(&c->resources[STATUSES]);
 }
 
 /* ---- The index of statuses ---- */

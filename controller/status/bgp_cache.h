@@ -27,7 +27,7 @@ struct bgp_cache *bgp_cache_new(const struct bgp_cache_conf *conf);
 /* @closed may be called before this returns. */
 void bgp_cache_close(struct bgp_cache *c, void (*closed)(void *ctx), void *ctx);
 
-/* True while a first list is still expected. */
+/* True while the first list of BGPAdvertisements or ServiceBGPStatuses is still expected. */
 bool bgp_cache_is_loading(const struct bgp_cache *c);
 /* Returns NULL if the objects are unknown. */
 const struct informer *bgp_cache_informer(const struct bgp_cache *c, enum bgpconf_kind kind);

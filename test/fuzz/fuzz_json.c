@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/bgpstatus.h"
 #include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
@@ -130,6 +131,11 @@ static void walk_l2status(const struct object *o)
         (void)walk_strings(&l2status_of(o)->interfaces);
 }
 
+static void walk_bgpstatus(const struct object *o)
+{
+        (void)walk_strings(&bgpstatus_of(o)->peers);
+}
+
 static void walk_metadata(const struct object *o)
 {
         require(o->name[0] != '\0');
@@ -150,6 +156,7 @@ static const struct {
         { 'a', l2adv_decode, walk_l2adv },
         { 'o', pod_decode, walk_pod },
         { 'l', l2status_decode, walk_l2status },
+        { 'g', bgpstatus_decode, walk_bgpstatus },
         { 'm', metadata_decode, walk_metadata },
 };
 
