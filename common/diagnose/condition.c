@@ -136,10 +136,13 @@ static const struct diagnose_finding *deciding_finding(const struct diagnose_res
 static void summarize(struct announced_result *ret, struct model *m, const struct diagnose_result *diagnosis)
 {
         const struct diagnose_finding *f = deciding_finding(diagnosis);
+        bool is_fine = f->level < DIAGNOSE_WARNING;
+        bool has_address = diagnosis->n_addresses > 0;
 
         *ret = (struct announced_result){ .reason = f->reason,
                 .is_transient = f->level <= DIAGNOSE_WARNING,
-                .is_unknown = f->level<DIAGNOSE_WARNING, .is_announced = diagnosis->n_addresses> 0 };
+                .is_unknown = is_fine,
+                .is_announced = has_address };
         announced_append_message(ret, "%s", ret->is_unknown ? diagnose_summary(m, diagnosis) : f->text);
         for (size_t i = 0; i < diagnosis->n_addresses; i++) {
                 const struct diagnose_address_result *a = &diagnosis->addresses[i];

@@ -104,8 +104,12 @@ const char *diagnose_bgp_describe_session(const struct model *m, size_t node, co
         }
         if (session)
                 return "the speaker is connecting";
-        return r && r->bgp.n_problems > 0 ? r->bgp.problems[0]
-                                          : "the speaker has not reported the session yet";
+        if (!r)
+                return "the speaker is starting";
+        if (r->bgp.n_problems > 0)
+                return r->bgp.problems[0];
+        return r->bgp.is_starting ? "the speaker is still reading the BGP objects"
+                                  : "the speaker has not reported the session yet";
 }
 
 /* ---- The list of all sessions ---- */

@@ -151,6 +151,7 @@ static const struct {
                 .has = "n1 r 10.0.0.1 Established 10s IPv4 1 - - n2 r 10.0.0.1 Down - - - - refused if a session" },
         { BGP, BOTH(SESSION("Down", ",\"err\":\"a\\u001b[2J\"")), "a?[2J", .lacks = "import policy" },
         { STATUS, UNREADY("n1") UNREADY("n2"), "on n1, n2: no Node is Ready", .lacks = "Established" },
+        { BGP, BOTH(BGP_REPORT("\"starting\":true")), .has = "still reading the BGP objects" },
         { BGP, N1_NOT_READY, .has = "n1 r 10.0.0.1 Unknown - - - - the speaker is not running" },
         { BGP, NODE(META("n3")), "n2 r", .lacks = "n3" },
         { BGP, PEER("holdTime: 1s"), .has = "n2 r 10.0.0.1 Established" },
