@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Wraps the prose of Markdown files at one width. `python3 -m test.lint.markdown FILE...` rewrites those files."""
+"""Wraps the prose of Markdown files at one width. `make format` applies it, and `make lint` checks it."""
 
 import re
-import sys
 from pathlib import Path
 
 from test.lint.files import ROOT, rel
@@ -51,7 +50,3 @@ def long_lines(text: str) -> list[str]:
 
 def check_wrapping() -> list[str]:
     return [f"{rel(p)}: prose is wider than {WIDTH} columns; run make format" for p in pages() if long_lines(p.read_text())]
-
-
-if __name__ == "__main__":
-    rewrap([Path(name) for name in sys.argv[1:]])

@@ -61,9 +61,9 @@ def test_quick_start_applies_without_a_warning(lab_with_webhooks: Lab, lab: Lab)
 
 
 def chart_has_values(values: dict, chart: dict | None = None) -> bool:
-    """Returns True if every key in `values` exists in the chart's values.yaml."""
+    """Returns True if every key in `values` exists in the chart's values.yaml. An empty map there, as for labels, takes any key."""
     chart = yaml.safe_load((ROOT / "charts/metallb/values.yaml").read_text()) if chart is None else chart
-    return all(k in chart and (not isinstance(v, dict) or chart_has_values(v, chart[k])) for k, v in values.items())
+    return chart == {} or all(k in chart and (not isinstance(v, dict) or chart_has_values(v, chart[k])) for k, v in values.items())
 
 
 def test_values_exist() -> None:

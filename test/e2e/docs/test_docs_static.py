@@ -61,7 +61,7 @@ def test_manual_stays_short() -> None:
 
 def test_wrapping_changes_only_prose() -> None:
     full = "x" * (markdown.WIDTH - 5)
-    for text in (f"| {full} | cell |", f"# {full} heading", f"```sh\n\n{full} argument\n```", f"[a link]({full})", "- a\n- b\n\n1. c\n2. d"):
+    for text in (f"| {full} | cell |", f"# {full} heading", f"```sh\n\n{full} argument\n```", f"[a b]({full})", "- a\n- b\n\n1. c\n2. d"):
         assert markdown.wrap(text) == text and not markdown.long_lines(text)
     assert markdown.long_lines(f"{full} and more")
     assert markdown.wrap(f"- {full} `a b`\n  c") == f"- {full}\n  `a b` c"
