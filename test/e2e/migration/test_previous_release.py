@@ -13,16 +13,19 @@ from typing import Any
 
 import pytest
 
+from test.lab import bgp
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 from test.lab.programs import Program
+from test.lab.routers import new_router
 from test.lab.sandbox import ROOT
 from test.lab.scenario import Labs
 from test.lab.scenario_checks import assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
-RESTARTS_GRACEFULLY = ["9b647acd"]  # the earlier releases hand their IPs over when a speaker stops
+LAST_WITHOUT_BGP = "9b647acd"  # version 1.0.0
+RESTARTS_GRACEFULLY = [LAST_WITHOUT_BGP]  # the earlier releases hand their IPs over when a speaker stops
 RELEASES = ["3e554c8", "d1bc387", *RESTARTS_GRACEFULLY]
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]
@@ -58,10 +61,6 @@ def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 def test_no_flag_or_environment_variable_was_removed(release: Path, program: str) -> None:
     then, now = (set(re.findall(r"^  --\S+(?: \w+)?$|\$METALLB_\w+", run(tree / "build" / program, "--help"), re.M))
                  for tree in (release, ROOT))
-    # The linker may put a letter right before a string. The sources then show where the name begins.
-    binary = (ROOT / "build" / program).read_bytes()
-    sources = b"".join(p.read_bytes() for top in ("common", program) for p in (ROOT / top).rglob("*.c"))
-    now |= {name for name in then if name + b"\0" in binary and b'"%s"' % name in sources}
     assert len(then) > 20 and then - now == set()
 
 
@@ -130,6 +129,32 @@ def series(lab: Lab, programs: list[Program]) -> set[tuple[str, ...]]:
     return {(s.split("{")[0], *re.findall(r'[{,](\w+)="', s)) for p in programs for s in lab.metrics(p)}
 
 
+def replace_programs(lab: Lab) -> None:
+    for p in lab.programs():
+        p.stop()
+        p.binary = lab.build / p.binary.name
+        p.reload()
+        p.start(args=PLAIN)
+        lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 90)  # confirming a missing permission takes up to a minute
+        wait_all_announced(lab)
+
+
+@pytest.mark.parametrize("release", [LAST_WITHOUT_BGP], indirect=True)
+def test_peer_left_behind_becomes_active_with_the_new_roles(running: Lab) -> None:
+    """Under the old roles, the new speakers keep to layer 2 and name the permission that they lack."""
+    lab, router = running, new_router(running, "bird")
+    router.configure()
+    bgp.peer(lab, router)
+    bgp.advertisement(lab)
+    replace_programs(lab)
+    for speaker in lab.speakers.values():
+        lab.wait_for(f"{speaker.name} names the permission", lambda s=speaker: "bgppeers" in str(s.lines(level="warn")), 90)
+    assert not router.established()
+    lab.kubectl("apply", "-f", str(ROOT / "manifests"))
+    replace_programs(lab)
+    router.wait_paths(lab.wait_address("any"))
+
+
 @pytest.mark.parametrize("how", ["images", "manifests"])
 def test_upgrade_keeps_ips_conditions_and_metrics(running: Lab, how: str) -> None:
     """Upgrades one program at a time, with either the old or the current roles, CRDs and workloads."""
@@ -138,13 +163,7 @@ def test_upgrade_keeps_ips_conditions_and_metrics(running: Lab, how: str) -> Non
     assert len(before["services"]) == len(SERVICES) and conditions_before and len(before["lease"]) == 1
     if how == "manifests":
         lab.kubectl("apply", "-f", str(ROOT / "manifests"))
-    for p in lab.programs():
-        p.stop()
-        p.binary = lab.build / p.binary.name
-        p.reload()
-        p.start(args=PLAIN)
-        lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 90)  # confirming a missing permission takes up to a minute
-        wait_all_announced(lab)
+    replace_programs(lab)
     lab.service("new", lab.web)
     lab.client.wait_owner(lab.wait_address("new"), tails=lab.tails)
     assert persistent_state(lab) == before
