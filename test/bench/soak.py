@@ -31,5 +31,6 @@ def bench() -> Iterator[Row]:
     yield Row(f"{what}: growth in file descriptors",
               max(now.descriptors - result.early[pod].descriptors for pod, now in result.late.items()), MEASURED.descriptors)
     yield Row(f"{what}: longest time without a reply", result.worst("longest_silence_ms"), MEASURED.silent_ms, " ms")
+    yield Row(f"{what}: longest time without a BGP route", result.unrouted_ms, MEASURED.silent_ms, " ms")
     yield Row(f"{what}: longest split brain", result.worst("longest_double_ms"), MEASURED.double_ms, " ms")
     yield Row(f"{what}: API writes for each operation", sum(result.written.values()) / max(result.calm_count, 1), MEASURED.writes)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Seeded random churn for the soak test and the soak benchmark. Services are created and deleted; Pods are scaled and killed; nodes are
-excluded, disconnected and powered off; the API server is restarted; the programs are killed, rolled and upgraded.
+excluded, disconnected and powered off; the API server is restarted; the programs are killed, rolled and upgraded. Every IP is
+announced with layer 2, and with BGP to a router.
 
 A soak has a disruptive phase, in which the programs also restart, and a calm phase, over which their memory and file descriptors are
 compared."""
@@ -19,10 +20,14 @@ from typing import Any
 from test.chart.chart import CHART
 from test.cluster.cluster import CORE, DEFAULT_TOLERATIONS, Cluster
 from test.cluster.test_install import POOL_YAML, proc_status
+from test.lab import bgp
 from test.lab.api import ApiError
 from test.lab.failover import EXCLUDE, Observer
 from test.lab.lab import NAMESPACE
 from test.lab.process import NotYet
+from test.lab.routers import Router, new_router
+from test.lab.routers.fib import RouteChange
+from test.lab.routers.model import as_prefix
 
 STABLE_SERVICES = {"steady0": {}, "steady1": {}, "steady2": {"ipFamilyPolicy": "RequireDualStack"},
                    "steady3": {"ipFamilyPolicy": "RequireDualStack"}}
@@ -44,7 +49,7 @@ WARM_S = 20  # time between the disruptive phase and the first memory sample
 class Bounds:
     """Limits for a soak. In addition, no IP may belong to two Services, and no IP in use may change."""
 
-    silent_ms: float  # longest time without a reply for an IP
+    silent_ms: float  # longest time without a reply or a route for an IP
     double_ms: float  # longest time with replies from two nodes
     memory: float  # growth of anonymous memory, in percent of the resident size at the start of the calm phase
     descriptors: int  # growth of the number of open file descriptors over the calm phase
@@ -201,6 +206,8 @@ class SoakResult:
     # API writes in the calm phase, by verb and resource.
     written: collections.Counter[tuple[str, str]] = field(default_factory=collections.Counter)
     calm_s: float = 0
+    route_changes: int = 0  # of the stable Services, in the router's kernel
+    unrouted_ms: float = 0  # longest time in which the router had no route for a stable Service
     timelines: list[str] = field(default_factory=list)  # see timeline()
 
     def worst(self, what: str) -> float:
@@ -210,7 +217,7 @@ class SoakResult:
         return "\n".join([f"done: {dict(self.done)}", *(
             f"{ip}: no reply for {a['longest_silence_ms']:.0f} ms, split brain for {a['longest_double_ms']:.0f} ms"
             for ip, a in self.lan.items()),
-            *self.timelines,
+            *self.timelines, f"{self.route_changes} changes of next hops, no route for {self.unrouted_ms:.0f} ms",
             *(f"{pod}: {self.early.get(pod)} -> {now}" for pod, now in self.late.items()),
             f"{sum(self.written.values())} writes for {self.calm_count} operations in {self.calm_s:.0f} s: {dict(self.written)}"])
 
@@ -272,6 +279,22 @@ def prepare(cluster: Cluster) -> None:
             cluster.wait_response(ip, 80)
 
 
+def start_bgp(cluster: Cluster, ips: list[str]) -> Router:
+    router = new_router(cluster, "bird")
+    router.configure()
+    bgp.peer(cluster, router, dualStackAddressFamily=True)
+    bgp.advertisement(cluster)
+    for ip in ips:
+        router.wait_next_hops(ip)
+    return router
+
+
+def longest_without_route(changes: list[RouteChange]) -> float:
+    """Returns seconds. A router can delete an IPv6 route for a moment when it replaces it."""
+    ends = [change.at for change in changes[1:]] + [time.perf_counter()]
+    return max((end - change.at for change, end in zip(changes, ends, strict=False) if not change.next_hops), default=0)
+
+
 def logs_around(cluster: Cluster, address: str, begin: float, seconds: float) -> list[str]:
     """Returns the running speakers' log lines around that time, except lines about other IPs."""
     at = time.time() - time.monotonic() + begin
@@ -300,8 +323,10 @@ def soak(cluster: Cluster, seed: int, disruptive_s: float, calm_s: float) -> Soa
     """Runs a soak. Asserts the invariants; the caller checks the returned figures against its bounds."""
     prepare(cluster)
     result, churn = SoakResult(ips_before=addresses(cluster)), Churn(cluster, seed)
-    observer = Observer(cluster, *(ip for ips in result.ips_before.values() for ip in ips.split(",")),
-                        ms=(disruptive_s + calm_s) * 1000 + 900000)
+    stable_ips = [ip for ips in result.ips_before.values() for ip in ips.split(",")]
+    router = start_bgp(cluster, stable_ips)
+    routes = router.watch_routes()
+    observer = Observer(cluster, *stable_ips, ms=(disruptive_s + calm_s) * 1000 + 900000)
     started, since, calm_from = time.monotonic(), 0, 0.0
 
     def run_churn(seconds: float, disruptive: bool) -> None:
@@ -328,12 +353,28 @@ def soak(cluster: Cluster, seed: int, disruptive_s: float, calm_s: float) -> Soa
         raise
     finally:
         result.lan = observer.stop()
+        routes.stop()
+    result.route_changes = sum(len(routes.of(ip)) for ip in stable_ips)
+    result.unrouted_ms = max(longest_without_route(routes.of(ip)) for ip in stable_ips) * 1000
     result.timelines = (timeline(churn, started, result.lan, "silence", MEASURED.silent_ms)
                         + timeline(churn, started, result.lan, "double", MEASURED.double_ms))
     result.done, result.ips_after = collections.Counter(name for name, _, _ in churn.history), addresses(cluster)
     assert result.early.keys() == result.late.keys(), f"programs ended or moved in the calm part: {result.early} {result.late}"
     check_final_state(cluster)
+    check_final_routes(cluster, router)
     return result
+
+
+def check_final_routes(cluster: Cluster, router: Router) -> None:
+    """Waits until the router has exactly the routes and next hops that the Services call for."""
+    def matches() -> bool | NotYet:
+        with_pod = {p["spec"]["nodeName"] for p in cluster.api.items(f"{CORE}/default/pods", labels="app=web") if is_ready(p)}
+        nodes = {"Local": with_pod, "Cluster": {n.name for n in cluster.nodes}}
+        wanted = {as_prefix(i["ip"]): nodes[s["spec"]["externalTrafficPolicy"]] for s in cluster.api.items(SERVICES_PATH)
+                  for i in s["status"].get("loadBalancer", {}).get("ingress", [])}
+        found = {prefix: set(next_hops) for prefix, next_hops in router.kernel_routes().items()}
+        return found == wanted or NotYet(f"{found} instead of {wanted}")
+    router.wait("the routes match the Services", matches, LIMIT_S)
 
 
 def check_final_state(cluster: Cluster) -> None:

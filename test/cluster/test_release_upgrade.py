@@ -22,25 +22,25 @@ from test.lab.failover import wait_owner
 from test.lab.lab import NAMESPACE, Node
 from test.lab.sandbox import ROOT
 
-RELEASE = "d1bc387"
+RELEASES = ["d1bc387", "9b647acd"]
 REPOSITORY = "previous"  # tells the Pods of the two releases apart
 FAILBACK_S = 5
 ARGS = ("--set", f"speaker.extraArgs={{--failback-delay={FAILBACK_S}}}")
 SILENT_MS = 1000
 
 
-@pytest.fixture(scope="module")
-def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
+@pytest.fixture(scope="module", params=RELEASES)
+def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Returns the source tree of the previous release, with its images in build/images."""
     tree = tmp_path_factory.mktemp("release")
-    subprocess.run(["git", "archive", "-o", tree / "all.tar", RELEASE], cwd=ROOT, check=True)
+    subprocess.run(["git", "archive", "-o", tree / "all.tar", request.param], cwd=ROOT, check=True)
     subprocess.run(["tar", "-xf", "all.tar"], cwd=tree, check=True)
     subprocess.run(["make", "-s", "images"], cwd=tree, env={**os.environ, "PREFIX": f"docker.io/{REPOSITORY}"}, check=True)
     return tree
 
 
 def install_release(cluster: Cluster, tree: Path) -> None:
-    shared = cluster.dir / RELEASE  # the nodes cannot see the host's temporary directory
+    shared = cluster.dir / tree.name  # the nodes cannot see the host's temporary directory
     shutil.copytree(tree / "charts/metallb", shared / "chart")
     for program in ("controller", "speaker"):
         image = shutil.copy(tree / f"build/images/{program}.tar", shared)
@@ -87,7 +87,7 @@ def speaker_images(cluster: Cluster) -> list[str]:
 
 
 def test_upgrade_restart_and_rollback(release: Path, cluster: Cluster) -> None:
-    """The previous release hands its IPs over when a speaker stops, so only the restart of the current release keeps all connections."""
+    """A release before 1.0.0 hands its IPs over when a speaker stops, so only the restart must keep all connections."""
     install_release(cluster, release)
     elected = create_services(cluster)
 

@@ -27,6 +27,7 @@ def test_soak_stays_within_bounds(cluster: Cluster) -> None:
     result = soak(cluster, SEED, SECONDS * 0.4, SECONDS * 0.6)
     print(result)
     assert result.ips_after == result.ips_before
+    assert result.unrouted_ms < TESTED.silent_ms
     for a in result.lan.values():
         assert a["longest_silence_ms"] < TESTED.silent_ms and a["longest_double_ms"] < TESTED.double_ms, a
     for pod, now in result.late.items():
