@@ -59,17 +59,6 @@ static enum elect_reason claim_outcome(const struct l2view *v, const struct elec
         return res->chosen == SIZE_MAX ? ELECT_NO_CANDIDATE : ELECT_NOT_OWNER;
 }
 
-static bool is_only_routed(const struct l2view *v, const struct l2view_vip *vip)
-{
-        for (const struct l2view_claim *c = vip->claims; c; c = c->next_in_vip) {
-                if (c->reason != ELECT_NO_ADVERTISEMENT)
-                        return false;
-                if (view_claim_of_slot(v->slots, c)->routing == VIEW_NOT_ROUTED)
-                        return false;
-        }
-        return true;
-}
-
 static void store_result(
         struct l2view *v, struct l2view_vip *vip, const struct elect_result *res, struct ifset *interfaces)
 {
@@ -86,7 +75,7 @@ static void store_result(
         }
         vip->chosen = res->chosen;
         vip->elected = elected;
-        l2view_count_candidates(v, vip, is_only_routed(v, vip) ? SIZE_MAX : res->n_candidates);
+        l2view_count_candidates(v, vip, l2view_is_only_routed(v, vip) ? SIZE_MAX : res->n_candidates);
         for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)
                 l2view_mark_report(v, c->s);
 }
@@ -145,8 +134,10 @@ size_t l2view_elect_vip(struct l2view *v, struct l2view_vip *vip)
                         vip->local_reason = ((const struct elect_node_result *)v->ranks.p)[self].status;
         }
         interfaces = build_entry(v, vip, &in, &res);
-        for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip)
-                c->reason = pool ? claim_outcome(v, &in.claims[n++], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
+        for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip, n++) {
+                c->reason = pool ? claim_outcome(v, &in.claims[n], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
+                c->has_l2adv = pool && in.claims[n].n_l2advs > 0;
+        }
         store_result(v, vip, &res, interfaces);
         l2view_update_forwarding_check(v, vip, &in);
         l2view_update_probe_only(v, vip, &in);

@@ -43,6 +43,7 @@ struct l2view_claim { /* The slot of a view_claim. */
         enum elect_reason counted : 8; /* The reason under which l2view_counts.reasons counts this claim. */
         /* The value of l2view_address.local_reason last reported to on_change. */
         enum elect_node_status local_reason : 8;
+        bool has_l2adv; /* An L2Advertisement selects the pool and the Service, as of the last election. */
 };
 
 struct l2view_lost_claim { /* A copy of a claim that its Service has lost, until the loss is reported. */
@@ -167,6 +168,8 @@ void l2view_mark_vip(struct l2view *v, struct l2view_vip *vip);
 void l2view_mark_report(struct l2view *v, struct view_service *s);
 /* Moves one item from the counter for the reason @old to that for @now. L2VIEW_UNCOUNTED has no counter. */
 void l2view_count_reason(struct l2view *v, enum elect_reason old, enum elect_reason now);
+/* True if routers are meant to learn the VIP, and no L2Advertisement applies to it. */
+bool l2view_is_only_routed(const struct l2view *v, const struct l2view_vip *vip);
 /* Sets the VIP's number of eligible nodes and updates l2view_counts.candidates. SIZE_MAX is not counted. */
 void l2view_count_candidates(struct l2view *v, struct l2view_vip *vip, size_t now);
 /* Sets the claim's reported state and updates l2view_counts.announced. */

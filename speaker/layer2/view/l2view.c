@@ -310,9 +310,14 @@ size_t l2view_inactive_vips(const struct l2view *v, struct ip *ips, size_t max)
         size_t n = 0;
 
         for (const struct l2view_vip *vip = TAILQ_FIRST(&v->vips); vip && n < max;
-                vip = TAILQ_NEXT(vip, link))
-                if (vip->claims && !l2view_is_active(vip) && vip->ip.family == IP_V4)
+                vip = TAILQ_NEXT(vip, link)) {
+                const bool is_inactive = vip->claims && !l2view_is_active(vip) && vip->ip.family == IP_V4;
+
+                if (!is_inactive)
+                        continue;
+                if (!l2view_is_only_routed(v, vip))
                         ips[n++] = vip->ip;
+        }
         return n;
 }
 

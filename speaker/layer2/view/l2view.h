@@ -138,7 +138,8 @@ void l2view_each_active_vip(
 bool l2view_is_announced(struct l2view *v, const char *ns, const char *name, const struct ip *ip);
 
 /* Stores in @ips the IPv4 addresses that Services claim and that this node does not answer for, and returns
- * their number. If there are more than @max, every call selects the same addresses. */
+ * their number. If there are more than @max, every call selects the same addresses. An address that is only
+ * routed is left out, because clients send no ARP requests for it. */
 size_t l2view_inactive_vips(const struct l2view *v, struct ip *ips, size_t max);
 
 struct l2view_service_ref { /* A Service that claims an address. Valid only during the callback. */

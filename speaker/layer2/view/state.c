@@ -68,6 +68,17 @@ void l2view_count_reason(struct l2view *v, enum elect_reason old, enum elect_rea
                 v->counts.reasons[now]++;
 }
 
+bool l2view_is_only_routed(const struct l2view *v, const struct l2view_vip *vip)
+{
+        for (const struct l2view_claim *c = vip->claims; c; c = c->next_in_vip) {
+                if (c->has_l2adv)
+                        return false;
+                if (view_claim_of_slot(v->slots, c)->routing == VIEW_NOT_ROUTED)
+                        return false;
+        }
+        return true;
+}
+
 void l2view_count_candidates(struct l2view *v, struct l2view_vip *vip, size_t now)
 {
         assert(vip->n_candidates == L2VIEW_NOT_ELECTED || v->counts.candidates[vip->n_candidates] > 0);

@@ -667,6 +667,30 @@ TEST(lists_inactive_vips)
         view_script_fini(&w);
 }
 
+/* With IPVS the kernel has every VIP, which does no harm if clients reach the VIP only through a router. */
+TEST(vip_that_is_only_routed_is_not_inactive)
+{
+        static struct view_script w;
+        struct ip ips[4];
+
+        w = (struct view_script){ 0 };
+        start(&w, 0);
+        view_script_exec(&w, "node n1", "");
+        view_script_exec(&w, "pool p 10.4.11.0/24", "");
+        view_script_exec(&w, "svc a 10.4.11.7", "");
+        view_script_exec(&w, "slice sa a n1=ready", "");
+        view_script_exec(&w, "svc b 10.4.11.8", ""); /* Without endpoints. */
+        view_script_run(&w);
+        ck_assert_uint_eq(l2view_inactive_vips(w.view, ips, 4), 2);
+        view_find_service(w.shared, "default", "a")->claims->routing = VIEW_ROUTED_HERE;
+        view_find_service(w.shared, "default", "b")->claims->routing = VIEW_ROUTED_ELSEWHERE;
+        ck_assert_uint_eq(l2view_inactive_vips(w.view, ips, 4), 0);
+        view_script_exec(&w, "ad a", ""); /* This node now answers for "a", and no node for "b". */
+        view_script_run(&w);
+        ck_assert_uint_eq(l2view_inactive_vips(w.view, ips, 4), 1);
+        view_script_fini(&w);
+}
+
 /* ---- random histories: the result must equal that of a view given only the final state ---- */
 
 static void random_line(struct rng *rng, struct view_script *w, char *line, size_t size)
