@@ -43,6 +43,7 @@ struct reconciler_item { /* The work item for one Service that the controller ma
                 struct { /* In state RECONCILER_QUEUED. */
                         TAILQ_ENTRY(reconciler_item) next;
                         uint64_t queued_ms;
+                        bool is_deferred; /* The item is in reconciler.deferred, not in reconciler.queue. */
                 };
                 struct { /* In state RECONCILER_WRITING. */
                         struct writer_job *job;
@@ -91,7 +92,8 @@ struct reconciler {
         struct reconciler_conf conf;
         uv_timer_t timer;
         struct tree items;
-        TAILQ_HEAD(reconciler_queue, reconciler_item) queue;
+        /* The items in state RECONCILER_QUEUED. Those in @deferred are planned only while @queue is empty. */
+        TAILQ_HEAD(reconciler_queue, reconciler_item) queue, deferred;
         /* Waiting items by @due_ms: those with RECONCILER_WAIT_RELEASE, and all others. */
         struct tree waiting_for_release, waiting;
         size_t n_queued, n_writing;
@@ -123,6 +125,8 @@ static inline bool reconciler_item_waits_for(
 uint64_t reconciler_first_due_ms(const struct tree *list);
 /* To enter RECONCILER_WAITING, use reconciler_item_wait() instead. */
 void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_item_state to);
+/* Moves a queued item to the end of reconciler.deferred, or back to the end of reconciler.queue. */
+void reconciler_item_set_deferred(struct reconciler_item *item, bool is_deferred);
 void reconciler_item_wait(struct reconciler_item *item, enum reconciler_wait_reason reason, uint64_t for_ms);
 /* Waits for @base_ms * 2^@step, at most @cap_ms, with jitter. */
 void reconciler_item_back_off(struct reconciler_item *item, enum reconciler_wait_reason reason,

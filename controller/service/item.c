@@ -35,6 +35,21 @@ static int due_cmp(struct tree_node *a, struct tree_node *b)
                 : 1;
 }
 
+static struct reconciler_queue *queue_of(const struct reconciler_item *item)
+{
+        return item->is_deferred ? &item->reconciler->deferred : &item->reconciler->queue;
+}
+
+void reconciler_item_set_deferred(struct reconciler_item *item, bool is_deferred)
+{
+        assert(item->state == RECONCILER_QUEUED);
+        if (item->is_deferred == is_deferred)
+                return;
+        TAILQ_REMOVE(queue_of(item), item, next);
+        item->is_deferred = is_deferred;
+        TAILQ_INSERT_TAIL(queue_of(item), item, next);
+}
+
 void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_item_state to)
 {
         struct reconciler *s = item->reconciler;
@@ -47,7 +62,7 @@ void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_ite
         if (item->state == to)
                 return;
         if (item->state == RECONCILER_QUEUED)
-                TAILQ_REMOVE(&s->queue, item, next);
+                TAILQ_REMOVE(queue_of(item), item, next);
         else if (item->state == RECONCILER_WAITING)
                 tree_remove(wait_list_of(item), &item->by_due);
         else if (item->state == RECONCILER_IDLE)
@@ -57,6 +72,7 @@ void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_ite
         item->state = to;
         if (to == RECONCILER_QUEUED) {
                 TAILQ_INSERT_TAIL(&s->queue, item, next);
+                item->is_deferred = false;
                 item->queued_ms = reconciler_now(s);
                 series_add(s->metrics.adds, 1);
         } else {

@@ -36,8 +36,7 @@ static void arm_timer(struct reconciler *s)
 
         if (s->closer.closing || s->in_batch)
                 return;
-        if (s->started && (s->check_runnable || !TAILQ_EMPTY(&s->queue)) &&
-                writer_has_capacity(s->conf.writer))
+        if (s->started && (s->check_runnable || s->n_queued > 0) && writer_has_capacity(s->conf.writer))
                 at_ms = reconciler_now(s);
         if (at_ms != UINT64_MAX)
                 timer_at(&s->timer, on_timer, at_ms);
@@ -165,6 +164,21 @@ static bool reports_new_failure(const struct plan *p)
         return *p->pending_reason && p->condition_differs && !p->is_clearing;
 }
 
+/* Defers a write that changes only the Announced condition, and returns true, if other Services are queued. The
+ * failure of one router or node changes that condition in thousands of Services, and no IP may wait for those
+ * writes. */
+static bool defer_condition_write(struct reconciler_item *item, const struct plan *p)
+{
+        if (p->needs_write)
+                return false;
+        if (item->is_deferred)
+                return false;
+        if (item->reconciler->n_queued == 1)
+                return false;
+        reconciler_item_set_deferred(item, true);
+        return true;
+}
+
 /* Sends the status update that @p needs, or postpones it, or finishes the item if none is needed. */
 static void apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
@@ -184,6 +198,8 @@ static void apply_plan(struct reconciler_item *item, const struct service *servi
                 reconciler_item_set_state(item, RECONCILER_IDLE);
                 return;
         }
+        if (defer_condition_write(item, p))
+                return;
         write = drift_describe_write(service, p, &announced);
         if (reconciler_throttle_write(item, service, &write))
                 return;
@@ -305,7 +321,7 @@ static struct reconciler_item *next_item(struct reconciler *s)
                 else if (item)
                         allocate_only(item);
         }
-        return TAILQ_FIRST(&s->queue);
+        return TAILQ_EMPTY(&s->queue) ? TAILQ_FIRST(&s->deferred) : TAILQ_FIRST(&s->queue);
 }
 
 /* Batches watch reads from HIGH_RATE_PLANS plans per second upwards; the higher the rate, the more this
@@ -344,7 +360,7 @@ static void run_batch(struct reconciler *s)
                 n++;
         }
         s->in_batch = false;
-        assert((s->n_queued == 0) == TAILQ_EMPTY(&s->queue));
+        assert((s->n_queued == 0) == (TAILQ_EMPTY(&s->queue) && TAILQ_EMPTY(&s->deferred)));
         /* An item is at most one of queued, writing and waiting. */
         assert(s->n_queued + s->n_writing + s->waiting.n + s->waiting_for_release.n <= s->items.n);
         reconciler_metrics_set_load(&s->metrics, s->n_queued, s->n_writing);
@@ -390,6 +406,8 @@ void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name)
                 (item->state == RECONCILER_WRITING && reconciler_cache_is_newer(item) &&
                         writer_drop(s->conf.writer, item->job)))
                 reconciler_item_set_state(item, RECONCILER_QUEUED);
+        else if (item->state == RECONCILER_QUEUED)
+                reconciler_item_set_deferred(item, false);
         else if (reconciler_item_waits_for(item, RECONCILER_WAIT_CHANGE))
                 reconciler_item_wait(item, RECONCILER_WAIT_CHANGE,
                         item->retry_ms - MIN(item->retry_ms, reconciler_now(s)));
@@ -491,6 +509,7 @@ struct reconciler *reconciler_new(const struct reconciler_conf *conf)
         s->boot_id = boot_id_get(conf->seed);
         s->rng.state = conf->seed;
         TAILQ_INIT(&s->queue);
+        TAILQ_INIT(&s->deferred);
         reconciler_metrics_init(&s->metrics, kube_metrics(conf->kube), WRITER_IN_FLIGHT);
         return s;
 }

@@ -9,8 +9,9 @@
  *
  * Services are planned only while the status writer (controller/status/writer.h) has capacity: oldest first
  * at startup, and afterwards in the order of events. Services that wait for an address which was just
- * released go first. If another client keeps reverting a Service, writes to it back off to one per minute.
- * While Services change at a high rate and the writer keeps up, watch events are read in batches. */
+ * released go first, and writes that change only the Announced condition go last. If another client keeps
+ * reverting a Service, writes to it back off to one per minute. While Services change at a high rate and the
+ * writer keeps up, watch events are read in batches. */
 #include "common/ipam/ipam.h"
 #include "common/ipam/plan.h"
 #include "common/kube/event.h"
