@@ -927,12 +927,17 @@ bool service_status_is_synced(const struct service_status_writer *w)
         return w->synced;
 }
 
-bool service_status_exists(const struct service_status_writer *w, const char *ns, const char *name)
+bool service_status_exists(
+        const struct service_status_writer *w, const char *ns, const char *name, int64_t created_s)
 {
         const struct service_status_entry *e = entry_find(w, ns, name);
+        bool has_status = e && e->cached && status_object_of(e->cached)->has_status;
 
-        return e && (e->announced || !e->was_announced) && e->cached &&
-                status_object_of(e->cached)->has_status;
+        if (!has_status)
+                return false;
+        if (e->announced)
+                return true;
+        return !e->was_announced && e->cached->created_s >= created_s;
 }
 
 void service_status_withdraw(struct service_status_writer *w, const char *ns, const char *name)

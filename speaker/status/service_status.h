@@ -61,7 +61,9 @@ void service_status_withdraw(struct service_status_writer *w, const char *ns, co
  * wait ends. */
 bool service_status_is_synced(const struct service_status_writer *w);
 /* True if the API has an object from this node with a status for the Service. This means that the node
- * announced the Service earlier and has not withdrawn it. */
-bool service_status_exists(const struct service_status_writer *w, const char *ns, const char *name);
+ * announced the Service earlier and has not withdrawn it. @created_s is the Service's creation time: an older
+ * object of an earlier speaker belongs to a deleted Service of the same name. */
+bool service_status_exists(
+        const struct service_status_writer *w, const char *ns, const char *name, int64_t created_s);
 /* Enables writes and deletions. Call this after all currently announced Services have been declared. */
 void service_status_start(struct service_status_writer *w);

@@ -154,7 +154,7 @@ void bgp_services_report_peers(struct bgp_services *s, const struct view_service
                 return;
         /* An existing status shows that the event has been recorded. Until that is known, the writer defers it. */
         needs_event = has_new_ip && service_status_is_synced(s->writer) &&
-                !service_status_exists(s->writer, ns, name);
+                !service_status_exists(s->writer, ns, name, service->o->meta.created_s);
         if (needs_event)
                 record_assigned(s, ns, name);
         if (n > 0)

@@ -69,9 +69,10 @@ static void on_view_change(void *ctx, const struct l2view_change *change)
                         announced = &change->addresses[i];
         /* If the existing ServiceL2Status objects have not been listed yet, on_new_status() records the
          * nodeAssigned event later. */
-        known = announced &&
+        known = announced && change->service &&
                 (!service_status_is_synced(status) ||
-                        service_status_exists(status, change->ns, change->name));
+                        service_status_exists(
+                                status, change->ns, change->name, change->service->meta.created_s));
         warm_start_mark_dirty(l->warm_start);
         service_events_report_change(&l->reports.services, change, known);
         if (announced)

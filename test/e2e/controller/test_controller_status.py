@@ -184,16 +184,15 @@ def test_invalid_pool_edit_keeps_existing_ips_announced(lab: Lab, block: str) ->
 
 
 def test_describe_service_ends_with_the_cause_after_the_advertisement_is_deleted(lab: Lab, block: str) -> None:
-    """The Service needs a new name, because a speaker records no event for one that it announced before its recent restart."""
     lab.pool("pool", block)
     lab.advertisement("all")
-    lab.service("shop", [lab.pod("shop")])
-    lab.wait_address("shop")
-    lab.wait_for("the speaker's event", lambda: any(e["reason"] == "nodeAssigned" for e in lab.events("shop")))
+    lab.service("web", [lab.pod("web")])
+    lab.wait_address("web")
+    lab.wait_for("the speaker's event", lambda: any(e["reason"] == "nodeAssigned" for e in lab.events("web")))
     lab.api.delete(f"{METALLB_NS}/l2advertisements/all")
-    event, = lab.wait_for("the warning", lambda: [e for e in lab.events("shop") if e["type"] == "Warning"], 30)
+    event, = lab.wait_for("the warning", lambda: [e for e in lab.events("web") if e["type"] == "Warning"], 30)
     assert event["reason"] == "NotAnnounced" and "L2Advertisement" in event["message"]
-    assert event["message"] in lab.kubectl("describe", "service", "shop").strip().splitlines()[-1]
+    assert event["message"] in lab.kubectl("describe", "service", "web").strip().splitlines()[-1]
 
 
 def test_l2advertisement_conditions_explain_why_it_has_no_effect(lab: Lab, block: str) -> None:
