@@ -99,6 +99,7 @@ const char *diagnose_bgp_describe_session(const struct model *m, size_t node, co
                 return m->all_nodes_unready ? "no Node is Ready, so the speaker's report may be out of date"
                                             : "the speaker does not report the state of the session";
         case DIAGNOSE_BGP_SESSION_DOWN:
+                assert(session);
                 return session->error[0] != '\0' ? session->error : "the speaker's log has the cause";
         default: break;
         }
