@@ -214,8 +214,8 @@ def test_the_demo_sets_up_only_what_it_uses(tmp_path: Path) -> None:
                            capture_output=True, text=True)
         return set(r.stderr.removeprefix("deps: missing:").split()) - {"etcd-server", "promtool|prometheus"}  # these may be installed
 
-    assert missing("--demo") == {"kube-apiserver", "kubectl", "kube-proxy"}
-    assert missing() == {"kube-apiserver", "kubectl", "kube-proxy", "helm", "memberlist-peer", "argodiff", "libcurl", "libpcap", "python"}
+    assert missing("--demo") == {"kube-apiserver", "kubectl", "kube-proxy", "bird"}
+    assert missing() == missing("--demo") | {"helm", "memberlist-peer", "argodiff", "libcurl", "libpcap", "python"}
 
 
 def test_every_part_is_documented_and_old_names_resolve() -> None:
