@@ -20,6 +20,8 @@ POLICY: dict[str, Any] = {
 }
 READS = {"get", "list", "watch"}
 LINE_MAX = 1 << 20
+LOG_MAX_MB = 10_000  # The API server rotates the log at this size, which would invalidate every mark.
+EVENT_START = b'{"kind":"Event","apiVersion":"audit.k8s.io/'
 
 
 @dataclass(frozen=True)
@@ -49,6 +51,11 @@ def _entry(line: dict[str, Any]) -> Entry:
                  datetime.fromisoformat(line["stageTimestamp"].replace("Z", "+00:00")).timestamp(), ref.get("apiGroup", ""))
 
 
+def _last_event(line: bytes) -> bytes:
+    """An API server that is killed can leave part of an event, and its successor appends to that line."""
+    return line[line.rindex(EVENT_START):]
+
+
 class Audit:
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -72,7 +79,7 @@ class Audit:
         found = []
         for line in raw[:raw.rfind(b"\n") + 1].split(b"\n"):
             if line:
-                e = _entry(json.loads(line))
+                e = _entry(json.loads(_last_event(line)))
                 if all(want(getattr(e, k)) if callable(want) else getattr(e, k) == want for k, want in fields.items()):
                     found.append(e)
         return found

@@ -244,7 +244,7 @@ class Lab:
             # No controller creates ServiceAccounts and their Secrets here.
             "--disable-admission-plugins=ServiceAccount",
             f"--audit-policy-file={self.dir}/audit-policy.json", f"--audit-log-path={self.dir}/audit.log",
-            *self.api_args]
+            f"--audit-log-maxsize={audit.LOG_MAX_MB}", *self.api_args]
 
     def _node_object(self, node: Node) -> dict[str, Any]:
         return {

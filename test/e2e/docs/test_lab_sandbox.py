@@ -122,3 +122,15 @@ def test_failed_wait_shows_its_description_and_logs() -> None:
         with pytest.raises(AssertionError) as e:
             lab.wait_for("the moon is made of cheese", lambda: [], 0.2)
         assert "the moon is made of cheese" in str(e.value) and "kube-apiserver (runs)" in str(e.value)
+
+
+def test_audit_log_is_readable_after_a_kill_in_the_middle_of_an_event() -> None:
+    with Lab(nodes=1, manifests=None) as lab:
+        since, log = lab.audit.mark(), lab.dir / "audit.log"
+        lab.apiserver.kill()
+        with log.open("ab") as f:
+            f.write(log.read_bytes()[:200])
+        lab.apiserver.start()
+        lab.wait_api()
+        lab.api.create("/api/v1/namespaces/default/configmaps", {"metadata": {"name": "after"}})
+        lab.wait_for("the write is in the audit log", lambda: lab.audit.writes(since, resource="configmaps", name="after"))
