@@ -3,8 +3,10 @@
 second for 1,000 IPs. Creating 10,000 Services takes minutes, so the scrape and CLI benchmarks reuse this cluster."""
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 from test.bench import cli, scrape
 from test.bench.arp import probe
@@ -35,18 +37,23 @@ def memory(lab: Lab) -> float:
     return max(s.memory_kib() for s in lab.speakers.values()) / 1024
 
 
+def steal_seconds() -> float:
+    """Returns how long the hypervisor has withheld the CPUs. A capture buffer can overflow during such a pause."""
+    return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK")
+
+
 def load(lab: Lab, what: str) -> Iterator[Row]:
     """Sends requests for all IPs, which node1 announces, and measures lost replies and CPU."""
     speaker = lab.speakers["node1"]
     addresses = [i["ip"] for s in lab.api.items("/api/v1/services")
                  for i in s.get("status", {}).get("loadBalancer", {}).get("ingress", [])]
-    before, at = speaker.cpu_seconds(), time.monotonic()
+    before, at, stolen = speaker.cpu_seconds(), time.monotonic(), steal_seconds()
     seen = probe(lab, "load", "eth0", str(LOAD_MS), str(RATE), *addresses, timeout=LOAD_MS / 1000 + 60)
     used = speaker.cpu_seconds() - before
     took = time.monotonic() - at
     lost = seen["asked"] - seen["answered"]
     yield Row(f"{RATE} {what} a second for {len(addresses)} IPs: unanswered", lost, 0, "",
-              f"of {seen['asked']}, {seen['silent_addresses']} addresses silent")
+              f"of {seen['asked']}, {seen['silent_addresses']} addresses silent, steal time {steal_seconds() - stolen:.2f} s")
     yield Row(f"CPU for {RATE} {what} a second", used / (LOAD_MS / 1000) * 100, 15, " %", f"{took:.0f} s in all")
 
 
