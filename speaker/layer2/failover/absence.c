@@ -41,7 +41,7 @@ static bool is_unexplained(const struct failover_peer *p)
 
 static bool has_mute_candidate(const struct failover *fo, const struct failover_vip *v)
 {
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++) {
+        for (const struct failover_slot *s = v->slots; failover_is_listed(v, s); s++) {
                 const bool is_mute =
                         !s->peer->speaks && s->peer != fo->self && failover_peer_is_member(fo, s->peer);
 

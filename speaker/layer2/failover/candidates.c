@@ -227,7 +227,7 @@ bool failover_may_be_replaced(const struct failover *fo, const struct failover_v
 
 bool failover_is_confirmed(const struct failover *fo, const struct failover_vip *v)
 {
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
+        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
                 const bool will_confirm =
                         s->dirty && s->peer->speaks && failover_peer_is_reachable(fo, s->peer);
 
@@ -239,7 +239,7 @@ bool failover_is_confirmed(const struct failover *fo, const struct failover_vip 
 
 const struct failover_slot *failover_find_proxy(const struct failover *fo, const struct failover_vip *v)
 {
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
+        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
                 const bool proxies = s->role == OWNERSHIP_PROXY && failover_peer_is_reachable(fo, s->peer);
 
                 if (proxies)
@@ -250,7 +250,7 @@ const struct failover_slot *failover_find_proxy(const struct failover *fo, const
 
 const struct failover_slot *failover_find_claimant(const struct failover *fo, const struct failover_vip *v)
 {
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
+        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
                 const bool wants = s->flags & OWNERSHIP_WANTED && failover_peer_is_reachable(fo, s->peer);
 
                 if (wants)

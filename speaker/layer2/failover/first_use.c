@@ -16,7 +16,7 @@ static struct failover_peer *mute_predecessor(const struct failover *fo, const s
 {
         if (v->owner)
                 return v->owner;
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++) {
+        for (const struct failover_slot *s = v->slots; failover_is_listed(v, s); s++) {
                 const bool is_next = s->peer != fo->self && failover_peer_is_member(fo, s->peer);
 
                 if (is_next)
@@ -76,7 +76,7 @@ static bool must_wait(
 {
         bool behind = o->self > 0, busy = false;
 
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
+        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
                 const bool counts = s->peer->speaks && failover_peer_is_reachable(fo, s->peer);
                 const bool ahead = failover_position(o, s) < o->self;
                 const bool is_waited_for = ahead || s->role > OWNERSHIP_CLAIMING;

@@ -125,7 +125,7 @@ const struct failover_peer *forwarding_choose_third_node(const struct failover *
 const struct failover_slot *forwarding_find_third_node(
         const struct failover_vip *v, const struct failover_burst *b)
 {
-        for (const struct failover_slot *slot = v->slots; slot < v->slots + v->n_listed; slot++)
+        for (const struct failover_slot *slot = v->slots; failover_is_listed(v, slot); slot++)
                 if (slot->peer->id == b->third_node)
                         return slot;
         return NULL;

@@ -430,6 +430,12 @@ static inline bool failover_is_listed(const struct failover_vip *v, const struct
         return s && s < v->slots + v->n_listed;
 }
 
+/* The condition of a loop over all slots. A new VIP has no array yet, and C forbids adding even 0 to NULL. */
+static inline bool failover_has_slot(const struct failover_vip *v, const struct failover_slot *s)
+{
+        return s && s < v->slots + v->n_slots;
+}
+
 static inline struct failover_peer *failover_successor(const struct failover_vip *v)
 {
         return v->state == FAILOVER_YIELDING ? v->in.yielding.successor : NULL;

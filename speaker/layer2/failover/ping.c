@@ -161,7 +161,7 @@ static void probe_other_standby(
                 return;
         if (is_within(p->decoy.standby_ms, FAILOVER_RETRY_MS, now_ms))
                 return;
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++) {
+        for (const struct failover_slot *s = v->slots; failover_is_listed(v, s); s++) {
                 const bool is_standby =
                         s->role == OWNERSHIP_STANDBY && mac_is_set(s->mac) && s->peer->contact == CONTACT_OK;
 

@@ -17,7 +17,7 @@ static bool misses_heartbeats(const struct failover *fo, const struct failover_v
                 return false;
         if (silence_ms >= fo->ms.m)
                 return false;
-        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_listed; s++) {
+        for (const struct failover_slot *s = v->slots; failover_is_listed(v, s); s++) {
                 const bool has_followed =
                         s->peer->heard_ms >= v->tenure.began_ms && fitness_can_announce(s->fitness);
                 const bool should_ask = has_followed && s->peer->status == FAILOVER_PEER_ALIVE;
