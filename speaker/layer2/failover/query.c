@@ -59,7 +59,8 @@ bool failover_should_reply(const struct failover *fo, size_t vip, const uint8_t 
 /* Returns the MAC address of the node's interface in the subnet of @ip, or NULL. */
 static const uint8_t *mac_in_subnet(const struct node_meta *m, const struct ip *ip)
 {
-        for (const struct node_meta_link *link = m->links; link < m->links + m->n_links; link++) {
+        for (size_t i = 0; i < m->n_links; i++) {
+                const struct node_meta_link *link = &m->links[i];
                 const bool serves_subnet = link->up && node_meta_link_has(link, ip);
 
                 if (serves_subnet)
