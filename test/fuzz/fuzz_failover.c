@@ -24,6 +24,7 @@ static struct fuzz_state {
         size_t left;
         struct failover *fo;
         struct desired *set;
+        bool has_set; /* The module has received a set. Until then, set is empty. */
         uint64_t now_ms;
         uint64_t echo, stamp; /* The last stamp of the local node, and of any peer. */
         uint64_t sessions[NODES];
@@ -241,6 +242,7 @@ static void change_set(bool partial)
                 failover_set_desired(f.fo, set, f.now_ms);
                 (void)desired_free(f.set);
                 f.set = set;
+                f.has_set = true;
                 return;
         }
         failover_begin_partial(f.fo, set);
@@ -301,7 +303,7 @@ static void step(void)
         case 0: pass_time(1 + arg * arg); break;
         case 1: pass_time(250 * (uint64_t)arg); break;
         case 2: update_member(); break;
-        case 3: change_set(arg % 2); break;
+        case 3: change_set(f.has_set && arg % 2); break;
         case 4:
                 a = next();
                 if (f.set->n > 0)
@@ -375,7 +377,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         conf.policy = b % 3;
         conf.forwarding = b / 3 % 3;
         f.fo = failover_new(&conf, f.now_ms);
-        change_set(false);
+        f.set = desired_new(0);
+        if (b < 240) /* Otherwise the peers are faster than the API server. */
+                change_set(false);
         while (f.left > 0) {
                 step();
                 query();

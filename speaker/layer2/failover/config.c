@@ -90,6 +90,7 @@ void failover_set_desired(struct failover *fo, const struct desired *set, uint64
         free(fo->vips);
         fo->vips = vips;
         fo->set = set;
+        fo->has_set = true;
         for (size_t i = 0; i < set->n; i++)
                 update_vip(fo, &vips[i], now_ms);
         forget_unused_peers(fo, now_ms);

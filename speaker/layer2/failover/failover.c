@@ -34,6 +34,7 @@ struct failover *failover_new(const struct failover_conf *conf, uint64_t now_ms)
                 .ms = failover_timing_of(conf->failover_ms),
                 .rng = { conf->seed[0] },
                 .set = &empty_set,
+                .vips = xcalloc(1, sizeof(*fo->vips)),
                 .starting = true,
                 .link_gen = 1,
                 .vips_due_ms = NEVER,

@@ -310,7 +310,8 @@ struct failover {
         struct failover_peer *peers, *self; /* Hash table keyed by node name. */
         struct failover_peer_mac *macs; /* Hash table of the MAC addresses of all other nodes. */
         const struct desired *set;
-        struct failover_vip *vips;
+        bool has_set; /* False until the first desired set arrives. */
+        struct failover_vip *vips; /* Never NULL, because loops compute the end of the array. */
         size_t n_vips; /* Equals set->n between inputs. The set may be freed before this module. */
         bool starting, restarting;
         uint64_t leaving_ms; /* When the shutdown began; 0 if it has not. */

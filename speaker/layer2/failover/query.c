@@ -183,7 +183,7 @@ size_t failover_get_peers(
 struct failover_flags failover_get_flags(const struct failover *fo)
 {
         return (struct failover_flags){ .in_failback_delay = fo->failback_until_ms != 0,
-                .leaving = fo->leaving_ms != 0 || !fo->vips,
+                .leaving = fo->leaving_ms != 0 || !fo->has_set,
                 .ineligible = fo->set->node_ineligible };
 }
 
