@@ -103,7 +103,8 @@ const char *check_rbac_verb(const struct check_rbac_rule *r, unsigned i, size_t 
 
         for (; i > 0 && verb; i--) {
                 verb = strchr(verb, ' ');
-                verb += verb != NULL;
+                if (verb)
+                        verb++;
         }
         *ret_len = verb ? strcspn(verb, " ") : 0;
         return verb;

@@ -62,7 +62,8 @@ static bool has_verbose_param(const char *query)
                 if (n == 7 && memcmp(query, "verbose", 7) == 0)
                         return true;
                 query = strchr(query, '&');
-                query += query != NULL;
+                if (query)
+                        query++;
         }
         return false;
 }
