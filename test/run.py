@@ -15,7 +15,7 @@ import sys
 import time
 from collections.abc import Iterable, Iterator
 
-from test import lint, stages
+from test import stages
 from test.background import Part, run_beside, run_chains
 from test.lab.sandbox import ROOT
 from test.stages import FAIL, LATE, PASS, SKIP, Result
@@ -50,7 +50,8 @@ GATE: dict[str, Part] = {
 }
 LONG: dict[str, Part] = {
     "release": lambda: stages.unit_stage("release"),
-    "clang": lambda: stages.unit_stage("release", lint.tool("clang-14", "clang") or "clang"),
+    "clang": lambda: stages.unit_stage("release", stages.CLANG),
+    "clang-asan": lambda: stages.unit_stage("asan", stages.CLANG),
     "tsan": lambda: stages.unit_stage("tsan"),
     "model": stages.model_stage,
     "sim": lambda: stages.sim_stage(1000, 20000),
@@ -107,7 +108,7 @@ WITH_IMAGES = ("images", "cluster", "soak", "release-pipeline", "platforms")
 # The other parts run in the order of LONG, except for these. The timing-sensitive ones run before the images are cross-compiled, and the
 # CPU-bound ones run after the labs.
 TIMING_SENSITIVE = ("failover", "bgp", "controller", "speaker", "kernel")
-CPU_BOUND = ("tsan", "release", "clang", "compilers", "sim", "mutation", "model")
+CPU_BOUND = ("tsan", "release", "clang", "clang-asan", "compilers", "sim", "mutation", "model")
 
 
 class Totals:

@@ -21,6 +21,7 @@ from test.platforms import platforms
 
 ROOT = lint.ROOT
 PASS, FAIL, SKIP, LATE = "passed", "failed", "skipped", "late"
+CLANG = lint.tool("clang-14", "clang") or "clang"
 MAKE_LOCK = threading.Lock()  # concurrent parts share build/
 # These need a cluster of their own, because reflectors back off for up to a minute after them.
 ALONE = [ROOT / "test/cluster/test_soak.py"]
@@ -147,12 +148,13 @@ def model_stage() -> Iterator[Result]:
 
 
 def corpus_stage() -> Iterator[Result]:
-    built = make("VARIANT=asan", "fuzzers")
+    """Replays the corpora under clang's sanitizers, which `make fuzz` uses too. gcc's miss some of its findings, such as NULL + 0."""
+    built = make("VARIANT=asan", f"CC={CLANG}", "fuzzers")
     if built.returncode != 0:
         yield Result("build of fuzz targets", FAIL, built.stderr[-3000:])
         return
     for src in sorted((ROOT / "test/fuzz").glob("fuzz_*.c")):
-        target = ROOT / "build/asan/fuzz" / src.stem
+        target = ROOT / "build/asan/clang/fuzz" / src.stem
         corpus = ROOT / "test/corpus" / src.stem.removeprefix("fuzz_")
         r = subprocess.run([str(target), str(corpus)], cwd=ROOT, capture_output=True, text=True, errors="replace",
                            timeout=UNIT_TIMEOUT_S)
