@@ -178,6 +178,7 @@ def test_ready_speaker_has_sent_its_routes_and_stays_ready(lab: Lab, speaker: Pr
     router.pause()
     speaker.start()
     lab.wait_for("layer 2 is ready", lambda: speaker.lines(msg="synced with the API server"))
+    lab.wait_for("the BGP objects are listed", lambda: "first list" not in lab.http(lab.nodes[0].host, 17472, "/readyz")[1])
     assert "waiting for BGP sessions" in lab.http(lab.nodes[0].host, 17472, "/readyz")[1] and not lab.program_ready(speaker)
     router.resume()
     wait_ready(lab, speaker)
