@@ -66,8 +66,9 @@ endif
 CCALL   := -std=gnu17 -D_GNU_SOURCE $(TIME64) -I. $(PKGCF) $(OPT_$(VARIANT)) $(WARN) -fPIE -DVERSION='"$(VERSION)"' \
            '-ffile-prefix-map=$(CURDIR)=.' $(CFLAGS)
 LDALL   := $(OPT_$(VARIANT)) $(if $(STATIC),-static$(if $(ARM32),,-pie),-pie) -Wl,-z,relro,-z,now $(LDFLAGS)
-# The gate links some 200 test programs with sanitizers. gold does that three times as fast as the default linker.
-FASTLD  := $(if $(filter asan tsan,$(VARIANT)),$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold))
+# The gate links some 200 test programs with sanitizers. gold does that three times as fast as the default linker. With clang's ASan
+# it prints over 100 warnings for each program.
+FASTLD  := $(if $(CLANG),,$(if $(filter asan tsan,$(VARIANT)),$(if $(shell command -v ld.gold 2>/dev/null),-fuse-ld=gold)))
 
 SRC     := $(sort $(shell find common $(APPS) -name '*.c' 2>/dev/null))
 LIBOBJ  := $(patsubst %.c,$(O)/%.o,$(filter-out $(APPS:%=%/main.c),$(SRC)))
