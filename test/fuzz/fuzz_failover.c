@@ -15,6 +15,9 @@
 #define VIPS   4
 #define TOKENS 8
 
+/* This many of 256 inputs start with a set. In the others, the peers are faster than the API server. */
+#define STARTS_WITH_SET 240
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const char *const names[NODES] = { "m", "a", "b", "y", "z" };
@@ -378,7 +381,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         conf.forwarding = b / 3 % 3;
         f.fo = failover_new(&conf, f.now_ms);
         f.set = desired_new(0);
-        if (b < 240) /* Otherwise the peers are faster than the API server. */
+        if (b < STARTS_WITH_SET)
                 change_set(false);
         while (f.left > 0) {
                 step();
