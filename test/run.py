@@ -78,7 +78,7 @@ LONG: dict[str, Part] = {
                                         "test/chart/test_bgp_upgrade.py", env=(("TEST_HELM", "helm4"),)),
     "versions": lambda: stages.files_stage("test/versions/test_kubernetes.py", variants=("release",)),
     "makefile": lambda: stages.files_stage("test/make/test_makefile.py", "test/make/test_workflows.py", "test/make/test_runner.py",
-                                           "test/make/test_deps.py", variants=("release",)),
+                                           "test/make/test_deps.py", "test/make/test_outage.py", variants=("release",)),
     "compilers": lambda: stages.files_stage("test/make/test_compilers.py", variants=()),
     "images": stages.images_test_stage,
     "cluster": stages.cluster_stage,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import itertools
+import math
 import select
 import selectors
 import socket
@@ -19,6 +20,19 @@ from test.lab.sandbox import Sandbox
 def longest_gap(times: list[float], since: float = 0, until: float = float("inf")) -> float:
     times = sorted(t for t in times if since <= t <= until)
     return max((b - a for a, b in zip(times, times[1:])), default=float("inf"))
+
+
+def longest_failure(failed: list[float], good: list[tuple[float, float]]) -> float:
+    """Returns the longest time from the start of a failed attempt until a later attempt is established.
+
+    `failed` holds start times, and `good` holds pairs of start time and time of establishment. The start of a successful attempt does not
+    end an outage, because its SYN can wait in the client for an ARP reply."""
+    longest, recovery = 0.0, math.inf
+    for started, established in sorted(good + [(t, math.inf) for t in failed], reverse=True):
+        recovery = min(recovery, established)
+        if established == math.inf:
+            longest = max(longest, recovery - started)
+    return longest
 
 
 # Connection tracking remembers a closed connection for two minutes and drops a new one from the same source port, so ports are not reused
@@ -41,6 +55,7 @@ class TcpProber:
         self._interval = interval
         self._sandbox, self._host, self._to, self._ended = sandbox, host, (ip, port), threading.Event()
         self.good: list[float] = []  # start times of the established connections
+        self._established: list[float] = []  # when each of them was established, in the same order
         self.failed: list[float] = []
         self.errors: list[str] = []  # for each failed attempt, in the same order
         self.cut = 0  # established connections that were reset immediately
@@ -81,6 +96,7 @@ class TcpProber:
         self.cut += error == errno.ECONNRESET
         if error in (0, errno.ECONNRESET):
             self.good.append(key.data)
+            self._established.append(time.perf_counter())
         else:
             self.failed.append(key.data)
             self.errors.append(errno.errorcode[error])
@@ -88,22 +104,15 @@ class TcpProber:
 
     def outage(self, since: float = 0, until: float = float("inf")) -> float:
         """Returns the longest time between two established connections, in seconds."""
-        return longest_gap(self.good, since, until)
+        return longest_gap(self._established, since, until)
 
     def first_failure(self, since: float) -> str:
         """Describes the earliest failed attempt, with its start time relative to `since`. Returns "" if none failed."""
         return next((f"{error} at {at - since:.3f} s" for at, error in sorted(zip(self.failed, self.errors))), "")
 
     def longest_failure(self) -> float:
-        """Returns the longest time from a failed attempt to the next successful one, in seconds. Unlike outage(), this is 0 if no attempt
-        failed, and infinite if the last attempt failed."""
-        longest, since = 0.0, None
-        for at, good in sorted([(t, True) for t in self.good] + [(t, False) for t in self.failed]):
-            if not good and since is None:
-                since = at
-            elif good and since is not None:
-                longest, since = max(longest, at - since), None
-        return longest if since is None else float("inf")
+        """Unlike outage(), this is 0 if no attempt failed, and infinite if the last attempt failed."""
+        return longest_failure(self.failed, list(zip(self.good, self._established)))
 
     def stop(self, wait: bool = True) -> None:
         """Makes no further attempts. With `wait`, also waits for the pending ones."""
