@@ -111,7 +111,7 @@ class TcpProber:
         return next((f"{error} at {at - since:.3f} s" for at, error in sorted(zip(self.failed, self.errors))), "")
 
     def longest_failure(self) -> float:
-        """Unlike outage(), this is 0 if no attempt failed, and infinite if the last attempt failed."""
+        """Returns seconds. Unlike outage(), this is 0 if no attempt failed, and infinite if the last attempt failed."""
         return longest_failure(self.failed, list(zip(self.good, self._established)))
 
     def stop(self, wait: bool = True) -> None:
@@ -130,7 +130,7 @@ class UdpStream:
     def __init__(self, sandbox: Sandbox, ip: str, port: int = 80, host: network.Host = network.CLIENT) -> None:
         self._ended = threading.Event()
         self.sent: list[float] = []  # send times, by sequence number
-        self._echoed: set[int] = set()
+        self._echoed: dict[int, float] = {}  # arrival time of the first echo, by sequence number
         with sandbox.in_netns(host.name):
             self._s = socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_DGRAM)
         self._s.setblocking(False)
@@ -149,7 +149,7 @@ class UdpStream:
                     self._s.send(b"%d" % (len(self.sent) - 1))
             if select.select([self._s], [], [], max(due - time.perf_counter(), 0) if not self._ended.is_set() else 0.05)[0]:
                 with contextlib.suppress(OSError):
-                    self._echoed.add(int(self._s.recv(2048).rsplit(b" ", 1)[1]))
+                    self._echoed.setdefault(int(self._s.recv(2048).rsplit(b" ", 1)[1]), time.perf_counter())
         self._s.close()
 
     def stop(self) -> None:
@@ -161,8 +161,8 @@ class UdpStream:
         return len(self.sent) - len(self._echoed)
 
     def outage(self) -> float:
-        """Returns the longest time between two echoed datagrams, in seconds."""
-        return longest_gap([self.sent[i] for i in self._echoed])
+        """Returns the longest time between two echoes, in seconds. Send times would hide the wait for an ARP reply."""
+        return longest_gap(list(self._echoed.values()))
 
 
 class LongConnection:
