@@ -40,6 +40,12 @@ def writes(lab: Lab, since: int) -> Counter[tuple[str, str]]:
     return Counter((e.verb, e.resource) for e in found)
 
 
+def has_lease_marker(lab: Lab) -> bool:
+    """The leader writes the marker once, and can be ready before it has done so (controller/leader/lock.h)."""
+    state = lab.api.find(f"/apis/metallb.io/v1beta1/namespaces/{lab.namespace}/configurationstates/controller") or {"metadata": {}}
+    return "metallb.io/leader" in state["metadata"].get("annotations", {})
+
+
 def create_services(lab: Lab, names: list[str], **kw: Any) -> None:
     items = [lab.service_object(n, allocateLoadBalancerNodePorts=False, **kw) for n in names]
     lab.apply([{**s, "metadata": {**s["metadata"], "namespace": "default"}} for s in items])
@@ -53,6 +59,7 @@ def assigned(lab: Lab) -> int:
 def test_one_write_per_service_and_none_after_a_restart(lab: Lab) -> None:
     assert lab.controller
     lab.pool("pool", "10.99.0.0/24")
+    lab.wait_for("the Lease marker is written", lambda: has_lease_marker(lab), 30)
     since, started = lab.audit.mark(), time.monotonic()
     create_services(lab, [f"s{i:03d}" for i in range(N)])
     lab.wait_for("all have an address", lambda: assigned(lab) == N, 60, pause=0.3)
