@@ -52,5 +52,6 @@ def announce_web(lab: Lab, router: Router) -> str:
     address = lab.wait_address("web")
     router.wait_paths(address)
     wait_why(lab, f"{address} is announced by BGP from node1, node2, node3")
-    assert wait_condition(lab, "Announced") == "announced by BGP"
+    message = wait_condition(lab, "Announced")
+    assert message == "announced by BGP", message
     return address
