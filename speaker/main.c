@@ -342,7 +342,10 @@ int main(int argc, char **argv)
         if (configure(&s) < 0)
                 return 1;
         log_ignored_settings(&s, &found);
-        s.bgp = bgp_announcer_new(configured_bgp_mode(&s.opt), s.opt.bgp_graceful_restart);
+        s.bgp = bgp_announcer_new(&(struct bgp_options){ .mode = configured_bgp_mode(&s.opt),
+                .graceful_restart = s.opt.bgp_graceful_restart,
+                .restart_time_s = (uint16_t)s.opt.bgp_restart_s,
+                .protects_rollout = s.opt.bgp_protect_rollout });
         status = run(&s);
         (void)bgp_announcer_free(s.bgp);
         (void)metrics_free(s.metrics);

@@ -76,8 +76,14 @@ static const struct flag_def defs[] = {
                 "Announce Services to BGPPeers. If false, the speaker reads no BGP resource. METALLB_BGP_TYPE "
                 "selects the MetalLB mode whose defaults apply: native, frr or frr-k8s."),
         FLAG_BOOL("bgp-graceful-restart", struct speaker_options, bgp_graceful_restart, "true", NULL,
-                "Ask routers to keep this node's routes for 30 s while its speaker restarts. Applies to "
+                "Ask routers to keep this node's routes while its speaker restarts. Applies to "
                 "BGPPeers that do not set enableGracefulRestart."),
+        FLAG_INT("bgp-restart-time", struct speaker_options, bgp_restart_s, "15", NULL, 1, 4095,
+                "Seconds for which routers keep this node's routes while its speaker restarts. 1 to 4095. A "
+                "BGPPeer with enableGracefulRestart gets at least 120."),
+        FLAG_BOOL("bgp-protect-rollout", struct speaker_options, bgp_protect_rollout, "true", NULL,
+                "During a rolling update, stay unready while this node lacks BGP routes, so that the other nodes "
+                "keep theirs."),
         FLAG_STRING("ml-bindaddr", struct speaker_options, ml_bind_addr, "", "METALLB_ML_BIND_ADDR",
                 "IP address on which memberlist listens. With 0.0.0.0, the speaker advertises "
                 "METALLB_HOST."),

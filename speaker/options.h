@@ -37,7 +37,8 @@ struct speaker_options { /* The strings point into argv and the environment, and
         /* Failback delay in seconds (see failover_conf); 0 fails back at once, as MetalLB does. */
         int failback_s;
         bool spread_groups;
-        bool bgp, bgp_graceful_restart;
+        bool bgp, bgp_graceful_restart, bgp_protect_rollout;
+        int bgp_restart_s;
         bool no_failback; /* --failback-delay=never; failback_s is then 0. */
         int failover_ms; /* --failover-time-ms */
         int restart_grace_s; /* --restart-grace; 0 hands VIPs over when the speaker stops. */

@@ -343,9 +343,13 @@ speaker:
     # Connect to the routers that BGPPeers describe. With false, BGP objects have no effect, and the speakers lose the RBAC
     # permissions for them and for Secrets.
     enabled: true
-    # Ask the routers to keep a node's routes for 30 s while its speaker restarts. `enableGracefulRestart` in a BGPPeer takes
-    # precedence.
+    # Ask the routers to keep a node's routes while its speaker restarts. `enableGracefulRestart` in a BGPPeer takes precedence.
     gracefulRestart: true
+    # Seconds for which the routers keep those routes. Raise it if a new speaker needs longer to start, as with slow image pulls.
+    # Null means 15.
+    restartTime: null
+    # Pause a rolling update at a new speaker that has no session, or that withholds routes because of an invalid object.
+    protectRollout: true
     # Names of the Secrets that the speakers may read for the `passwordSecret` of a BGPPeer. `[]` allows none. Null allows all
     # Secrets of the namespace, as in MetalLB.
     passwordSecrets: null

@@ -10,7 +10,7 @@
 
 /* The flags of the controller and the speaker. None of them takes a secret value. */
 static const char safe_flags[] =
-        "announce-rate announced-file api-hold-ms bgp bgp-graceful-restart "
+        "announce-rate announced-file api-hold-ms bgp bgp-graceful-restart bgp-protect-rollout bgp-restart-time "
         "cert-dir cert-life cert-service-name conflict-policy conflict-probe "
         "deployment disable-cert-rotation exclude-file failback-delay failover-time-ms forwarding-check "
         "gratuitous-arp-interval health-probe-port ignore-exclude-lb kubeconfig lb-class log-level mark-dead-pods "

@@ -22,6 +22,16 @@ static const char *or_null(const char *text)
 
 /* ---- Text ---- */
 
+static void add_detection_cell(struct cli_table *table, const struct nodereport_session *r)
+{
+        if (r->has_no_detection)
+                cli_table_add_cell(table, CLI_COLOR_WARN, "never");
+        else if (r->detection_ms == 0)
+                cli_table_add_cell(table, CLI_COLOR_NONE, "-");
+        else
+                cli_table_add_cell(table, CLI_COLOR_NONE, "%gs", r->detection_ms / 1000.0);
+}
+
 static void add_established_cells(
         struct cli_table *table, const struct model *m, const struct nodereport_session *r)
 {
@@ -32,6 +42,7 @@ static void add_established_cells(
                 r->since_s > 0 ? cli_format_age(m->snap->now_s - r->since_s, age) : "-");
         cli_table_add_cell(table, CLI_COLOR_NONE, "%s", families[r->has_ipv4][r->has_ipv6]);
         cli_table_add_cell(table, CLI_COLOR_NONE, "%" PRIu32, r->n_prefixes);
+        add_detection_cell(table, r);
 }
 
 static void add_session_row(
@@ -48,7 +59,7 @@ static void add_session_row(
         if (is_established)
                 add_established_cells(table, m, s->report);
         else
-                for (int i = 0; i < 3; i++)
+                for (int i = 0; i < 4; i++)
                         cli_table_add_cell(table, CLI_COLOR_NONE, "-");
         cli_table_add_cell(table, bfd == NODEREPORT_BFD_DOWN ? CLI_COLOR_WARN : CLI_COLOR_NONE, "%s",
                 or_dash(nodereport_bfd_name(bfd)));
@@ -69,7 +80,7 @@ static const char *describe_no_session(struct model *m)
 size_t cli_print_bgp_sessions(struct cli_output *out, struct model *m, size_t rows_max)
 {
         static const char *const names[] = { "NODE", "PEER", "ADDRESS", "STATE", "UPTIME", "FAMILIES",
-                "PREFIXES", "BFD", "LAST ERROR" };
+                "PREFIXES", "DEAD AFTER", "BFD", "LAST ERROR" };
         struct cli_table table = CLI_TABLE_INIT(out);
         size_t n = 0, n_established = 0;
 
@@ -123,6 +134,10 @@ static void encode_report(struct encode_doc *d, const struct nodereport_session 
         encode_close(d, ']');
         encode_int(d, "prefixesSent", r->n_prefixes);
         encode_int(d, "restartTimeSeconds", r->restart_time_s);
+        if (r->detection_ms > 0)
+                encode_int(d, "deadAfterMilliseconds", r->detection_ms);
+        if (r->has_no_detection)
+                encode_bool(d, "neverDead", true);
         encode_string(d, "bfd", or_null(nodereport_bfd_name(r->bfd)));
         encode_string(d, "warning", or_null(r->warning));
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* check_rbac - the RBAC permissions that the controller and the speaker need, and the impact of each missing
- * permission. Secrets and the Deployment are omitted, because their names depend on the installation. Pure:
- * no I/O, clock or logging. */
+ * permission. Secrets, the Deployment and the DaemonSet are omitted, because their names depend on the
+ * installation. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
 struct check_rbac_rule {

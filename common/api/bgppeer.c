@@ -14,6 +14,19 @@
 #define PORT_MAX     16384 /* The limit of MetalLB's CRD. */
 #define SECRET_TYPE  "kubernetes.io/basic-auth"
 
+struct bgppeer_word bgppeer_word_of(const char *text)
+{
+        static const char white_space[] = " \t\n\v\f\r";
+        const char *start = text + strspn(text, white_space);
+        size_t len = strlen(start);
+
+        if (len == 0)
+                return (struct bgppeer_word){ text, strlen(text) };
+        while (strchr(white_space, start[len - 1]))
+                len--;
+        return (struct bgppeer_word){ start, len };
+}
+
 static void require_one_of(const struct spec_reader *r, const char *a, bool has_a, const char *b, bool has_b)
 {
         if (has_a != has_b)
@@ -145,11 +158,21 @@ static void fill_timers(struct bgppeer *p, const struct spec_reader *r)
         p->connect_time_s = whole_seconds(connect_s);
 }
 
+static void warn_about_timers(struct bgppeer *p)
+{
+        const bool has_no_timers = p->has_hold_time && p->hold_time_s == 0;
+
+        if (has_no_timers)
+                object_set_error(&p->warning, p->meta.arena,
+                        "holdTime is 0, so only BFD could make the router drop the routes of a dead node; set holdTime "
+                        "to 9s or more");
+}
+
 /* ---- the BGPPeer ---- */
 
 static void fill_authentication(struct bgppeer *p, const struct spec_reader *r)
 {
-        const size_t password_len = strlen(spec_text(r, "password"));
+        const size_t password_len = bgppeer_word_of(spec_text(r, "password")).len;
         const char *secret = json_str_at(r->json, "passwordSecret.name", "");
         const cJSON *reference;
 
@@ -177,6 +200,7 @@ static void fill_peer(struct object *o, const cJSON *json)
         fill_connection(p, &r);
         fill_router_id(p, &r);
         fill_timers(p, &r);
+        warn_about_timers(p);
         fill_asns(p, &r);
         fill_authentication(p, &r);
         p->node_selectors = spec_selectors(&r, "nodeSelectors");
@@ -234,7 +258,7 @@ static void fill_secret(struct object *o, const cJSON *json)
                 s->error = "has no key \"password\"";
         else if (base64_decode_text(&password, encoded) < 0)
                 s->error = "has a password that is not text";
-        else if (strlen(password) > BGPPEER_PASSWORD_MAX)
+        else if (bgppeer_word_of(password).len > BGPPEER_PASSWORD_MAX)
                 object_set_error(&s->error, o->arena,
                         "has a password of more than %d bytes, the limit of TCP MD5", BGPPEER_PASSWORD_MAX);
         else

@@ -5,7 +5,17 @@
  * user. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
-#define BGPPEER_PASSWORD_MAX 80 /* The longest TCP MD5 key that Linux accepts, in bytes. */
+#define BGPPEER_PASSWORD_MAX \
+        80 /* The longest TCP MD5 key that Linux accepts, in bytes; see bgppeer_word_of(). */
+
+struct bgppeer_word {
+        const char *p;
+        size_t len;
+};
+
+/* Returns @text without the white space around it, as FRR reads it. A text of only white space stays whole, so that a
+ * password never turns into none. */
+struct bgppeer_word bgppeer_word_of(const char *text);
 
 enum bgppeer_dynamic_asn { BGPPEER_ASN_FIXED, BGPPEER_ASN_INTERNAL, BGPPEER_ASN_EXTERNAL };
 enum bgppeer_restart { BGPPEER_RESTART_UNSET, BGPPEER_RESTART_ON, BGPPEER_RESTART_OFF };
@@ -33,7 +43,7 @@ struct bgppeer { /* An absent string is "", an absent address has the family IP_
         bool dual_stack; /* spec.dualStackAddressFamily. */
         bool disable_mp; /* spec.disableMP, which has no effect. */
         const char *error; /* Why the BGPPeer is invalid; NULL if it is valid. */
-        const char *warning; /* A setting that MetalLB accepts but that cannot work, or NULL. */
+        const char *warning; /* A setting that MetalLB accepts but that is harmful or cannot work, or NULL. */
 };
 
 int bgppeer_decode(struct object **ret, const cJSON *json) MUST_CHECK;

@@ -82,19 +82,58 @@ static const char *find_bgp_type(struct arena *a, const cJSON *containers)
         return "";
 }
 
+static const char *find_daemon_set(struct arena *a, const cJSON *owners)
+{
+        const cJSON *item;
+
+        cJSON_ArrayForEach (item, owners)
+                if (strcmp(json_str_at(item, "kind", ""), "DaemonSet") == 0)
+                        return object_text(a, item, "name");
+        return "";
+}
+
+static void fill_tolerations(struct pod *p, const cJSON *list)
+{
+        struct str_list *keys = &p->tolerated_taints;
+        const cJSON *item;
+
+        keys->v = arena_calloc(p->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*keys->v));
+        cJSON_ArrayForEach (item, list) {
+                const char *effect = json_str_at(item, "effect", "");
+                const bool covers_eviction = effect[0] == '\0' || strcmp(effect, "NoExecute") == 0;
+
+                if (covers_eviction)
+                        keys->v[keys->n++] = object_text(p->meta.arena, item, "key");
+        }
+}
+
+static void fill_conditions(struct pod *p, const cJSON *status)
+{
+        const cJSON *conditions = NULL, *item;
+
+        (void)json_arr(status, "conditions", &conditions);
+        cJSON_ArrayForEach (item, conditions) {
+                const char *type = json_str_at(item, "type", "");
+                const bool is_true = strcmp(json_str_at(item, "status", ""), "True") == 0;
+
+                if (strcmp(type, "Ready") == 0)
+                        p->ready = is_true;
+                else if (strcmp(type, "DisruptionTarget") == 0)
+                        p->is_evicted = is_true;
+        }
+}
+
 static void fill_pod(struct object *o, const cJSON *json)
 {
         struct pod *p = (struct pod *)o;
-        const cJSON *status = json_at(json, "status"), *conditions = NULL, *containers = NULL, *item;
+        const cJSON *status = json_at(json, "status"), *containers = NULL;
 
         p->node = object_text(o->arena, json_at(json, "spec"), "nodeName");
         p->service_account = object_text(o->arena, json_at(json, "spec"), "serviceAccountName");
         p->phase = object_text(o->arena, status, "phase");
-        (void)json_arr(status, "conditions", &conditions);
-        cJSON_ArrayForEach (item, conditions) {
-                if (strcmp(json_str_at(item, "type", ""), "Ready") == 0)
-                        p->ready = strcmp(json_str_at(item, "status", ""), "True") == 0;
-        }
+        p->daemon_set = find_daemon_set(o->arena, json_at(json, "metadata.ownerReferences"));
+        fill_tolerations(p, json_at(json, "spec.tolerations"));
+        fill_conditions(p, status);
         fill_ips(p, status);
         fill_container(p, json);
         p->bgp_type = find_bgp_type(o->arena, json_at(json, "spec.containers"));

@@ -19,6 +19,7 @@ struct pod {
         struct ip *ips; /* The valid addresses in status.podIPs, falling back to status.podIP. */
         size_t n_ips;
         bool ready; /* The Ready condition is "True". */
+        bool is_evicted; /* The DisruptionTarget condition is "True". */
         /* The next two fields describe the container named "speaker", or else the first container. */
         enum pod_container_state state : 8;
         uint32_t restart_count;
@@ -28,6 +29,9 @@ struct pod {
         const char *image; /* Image of the first container; "" if absent. */
         struct str_list args; /* Arguments of the first container. */
         const char *bgp_type; /* METALLB_BGP_TYPE of the first container that sets it; "" if none does. */
+        const char *daemon_set; /* The name of the DaemonSet that owns the Pod; "" if none does. */
+        struct str_list
+                tolerated_taints; /* The keys of the tolerations that cover NoExecute. "" stands for all. */
 };
 
 int pod_decode(struct object **ret, const cJSON *json) MUST_CHECK;

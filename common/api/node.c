@@ -39,6 +39,25 @@ static void fill_pod_cidrs(struct node *n, const cJSON *list)
         }
 }
 
+static void fill_taints(struct node *n, const cJSON *list)
+{
+        static const char *removal_keys[] = { "ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted",
+                "karpenter.sh/disruption", "node.kubernetes.io/out-of-service",
+                "node.cloudprovider.kubernetes.io/shutdown" };
+        const struct str_list removal = { removal_keys, ARRAY_LEN(removal_keys) };
+        struct str_list *evicting = &n->evicting_taints;
+        const cJSON *item;
+
+        if (!cJSON_IsArray(list))
+                return;
+        evicting->v = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*evicting->v));
+        cJSON_ArrayForEach (item, list) {
+                n->is_being_removed |= str_list_has(&removal, json_str_at(item, "key", ""));
+                if (strcmp(json_str_at(item, "effect", ""), "NoExecute") == 0)
+                        evicting->v[evicting->n++] = object_text(n->meta.arena, item, "key");
+        }
+}
+
 static void fill_node(struct object *o, const cJSON *json)
 {
         struct node *n = (struct node *)o;
@@ -56,6 +75,8 @@ static void fill_node(struct object *o, const cJSON *json)
         }
         n->unschedulable = cJSON_IsTrue(json_at(json, "spec.unschedulable"));
         n->excluded = kv_get(&o->labels, NODE_EXCLUDE_LABEL) != NULL;
+        n->is_being_removed = o->deleting;
+        fill_taints(n, json_at(json, "spec.taints"));
         fill_addresses(n, json_at(json, "status.addresses"));
         fill_pod_cidrs(n, json_at(json, "spec.podCIDRs"));
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* node - decodes a core/v1 Node: its labels, its addresses and the conditions that affect announcing. Pure:
+/* node - decodes a core/v1 Node: its labels, its addresses, and the conditions and taints that affect announcing. Pure:
  * no I/O, clock or logging. */
 #include "common/api/object.h"
 
@@ -14,11 +14,13 @@ struct node {
         bool ready; /* The Ready condition is "True". */
         bool unready; /* The Ready condition is present but not "True". */
         bool unschedulable; /* spec.unschedulable: the node is cordoned. */
+        bool is_being_removed; /* The Node is being deleted, or has a taint that announces the end of the machine. */
         bool excluded; /* The node has NODE_EXCLUDE_LABEL. */
         struct ip *addresses; /* The valid InternalIP and ExternalIP entries of status.addresses. */
         size_t n_addresses;
         struct ip_prefix *pod_cidrs; /* The valid entries of spec.podCIDRs. */
         size_t n_pod_cidrs;
+        struct str_list evicting_taints; /* The keys of the taints with the effect NoExecute. */
 };
 
 int node_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -27,9 +29,9 @@ static inline const struct node *node_of(const struct object *o)
         return (const struct node *)o;
 }
 
-/* True if the node is cordoned or not Ready, so that a speaker that stops there is not expected back. The kubelet
- * reports a node that is shutting down as not Ready. */
+/* True if the node is cordoned, being removed or not Ready, so that a speaker that stops there is not expected
+ * back. The kubelet reports a node that is shutting down as not Ready. */
 static inline bool node_is_draining(const struct node *n)
 {
-        return n->unschedulable || n->unready;
+        return n->unschedulable || n->is_being_removed || n->unready;
 }

@@ -38,6 +38,14 @@ bool nodereport_session_carries(const struct nodereport_session *s, enum ip_fami
         return is_established && (family == IP_V4 ? s->has_ipv4 : s->has_ipv6);
 }
 
+bool nodereport_has_established_session(const struct nodereport_bgp *bgp)
+{
+        for (size_t i = 0; i < bgp->n_sessions; i++)
+                if (bgp->sessions[i].state == NODEREPORT_SESSION_ESTABLISHED)
+                        return true;
+        return false;
+}
+
 /* ---- Encoding ---- */
 
 /* Appends at most @max bytes of @text as a JSON string, and "..." if it is longer. Control characters and invalid
@@ -90,6 +98,8 @@ static void put_session(struct buf *b, const struct nodereport_session *s, size_
         buf_adds(b, s->has_ipv6 ? ",\"v6\":true" : "");
         put_number(b, "sent", s->n_prefixes);
         put_number(b, "restart", s->restart_time_s);
+        put_number(b, "detect", s->detection_ms);
+        buf_adds(b, s->has_no_detection ? ",\"nodetect\":true" : "");
         put_text(b, "bfd", bfd_names[s->bfd], NODEREPORT_TEXT_MAX);
         put_text(b, "err", s->error, text_max);
         put_text(b, "warn", s->warning, text_max);
@@ -145,6 +155,8 @@ void nodereport_bgp_encode(struct buf *out, struct nodereport_bgp *bgp)
         put_shortened(out, bgp->mode, NODEREPORT_TEXT_MAX);
         buf_adds(out, bgp->is_starting ? ",\"starting\":true" : "");
         buf_adds(out, bgp->lacks_statuses ? ",\"nostatus\":true" : "");
+        buf_adds(out, bgp->expects_session ? ",\"expects\":true" : "");
+        buf_adds(out, bgp->pauses_rollout ? ",\"paused\":true" : "");
         for (size_t i = 0; i < n_problems; i++) {
                 buf_adds(out, i == 0 ? ",\"problems\":[" : ",");
                 put_shortened(out, bgp->problems[i], NODEREPORT_TEXT_MAX);
@@ -190,6 +202,8 @@ static struct nodereport_session get_session(struct arena *a, const cJSON *item)
                 .has_ipv6 = cJSON_IsTrue(json_at(item, "v6")),
                 .n_prefixes = (uint32_t)get_number(item, "sent", UINT32_MAX),
                 .restart_time_s = (uint32_t)get_number(item, "restart", UINT16_MAX),
+                .detection_ms = (uint32_t)get_number(item, "detect", UINT32_MAX),
+                .has_no_detection = cJSON_IsTrue(json_at(item, "nodetect")),
                 .bfd = parse_bfd(json_str_at(item, "bfd", "")),
                 .error = object_text(a, item, "err"),
                 .warning = object_text(a, item, "warn") };
@@ -208,6 +222,8 @@ void nodereport_bgp_decode(struct nodereport_bgp *ret, struct arena *a, const cJ
         ret->n_problems = problems.n;
         ret->is_starting = cJSON_IsTrue(json_at(json, "starting"));
         ret->lacks_statuses = cJSON_IsTrue(json_at(json, "nostatus"));
+        ret->expects_session = cJSON_IsTrue(json_at(json, "expects"));
+        ret->pauses_rollout = cJSON_IsTrue(json_at(json, "paused"));
         ret->n_omitted = (size_t)get_number(json, "omitted", UINT32_MAX);
         if (json_arr(json, "sessions", &list) < 0)
                 return;

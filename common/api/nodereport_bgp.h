@@ -2,9 +2,9 @@
 #pragma once
 /* nodereport_bgp - the member "bgp" of a node report (nodereport.h). Pure: no I/O, clock or logging.
  *
- *   {"mode":MODE,"starting":B,"nostatus":B,"problems":[TEXT],
+ *   {"mode":MODE,"starting":B,"nostatus":B,"expects":B,"paused":B,"problems":[TEXT],
  *    "sessions":[{"n":PEER,"s":"Established|Connecting|Down|Ignored","addr":ADDRESS,"since":TIME,"v4":B,"v6":B,
- *                 "sent":N,"restart":SECONDS,"bfd":"Down|Up","err":TEXT,"warn":TEXT}],
+ *                 "sent":N,"restart":SECONDS,"detect":MS,"nodetect":B,"bfd":"Down|Up","err":TEXT,"warn":TEXT}],
  *    "omitted":N}
  *
  * The member takes at most NODEREPORT_BGP_MAX bytes, so neither protocol can crowd out the other. If it would be
@@ -43,6 +43,10 @@ struct nodereport_session {
         /* Established: the time for which the router keeps the routes while the speaker restarts; 0 without
          * graceful restart. */
         uint32_t restart_time_s;
+        /* Established: the time after which the router drops the routes of a dead node, by BFD or the hold timer.
+         * 0 if it never does, or in a format before 5. */
+        uint32_t detection_ms;
+        bool has_no_detection;
         enum nodereport_bfd bfd;
         /* The last failure with its likely cause and fix, which stays after a recovery; or why the peer is
          * ignored. It has no final full stop, and nothing that differs from one attempt to the next. */
@@ -58,6 +62,9 @@ struct nodereport_bgp {
         const char *mode;
         bool is_starting; /* The speaker still waits for its first lists, so sessions may be missing. */
         bool lacks_statuses; /* The speaker cannot write ServiceBGPStatuses, so their absence means nothing. */
+        /* The speaker is not Ready yet, and the node had a session before this speaker, or may have had. */
+        bool expects_session;
+        bool pauses_rollout; /* The speaker works, but stays unready. The first problem says why. */
         /* What the speaker cannot do, each with its fix: a denied list or write, or a limit that was reached. */
         const char **problems;
         size_t n_problems;
@@ -72,6 +79,8 @@ const char *nodereport_bfd_name(enum nodereport_bfd state); /* Returns "" for NO
 const struct nodereport_session *nodereport_find_session(const struct nodereport_bgp *bgp, const char *peer);
 /* Returns true if @s, which may be NULL, is established and sends routes of @family. */
 bool nodereport_session_carries(const struct nodereport_session *s, enum ip_family family);
+
+bool nodereport_has_established_session(const struct nodereport_bgp *bgp);
 
 /* The two halves that nodereport_encode() and nodereport_decode() call. The encoder sorts the sessions. */
 void nodereport_bgp_encode(struct buf *out, struct nodereport_bgp *bgp);

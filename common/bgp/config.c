@@ -9,14 +9,22 @@
 #include "common/base/alloc.h"
 #include "common/bgp/internal.h"
 
+/* A peer that was renamed must make way at once, because a router keeps one session for each address. */
+static bool is_peer_superseded(const struct bgpconf_resolver *r, const struct object *deleted)
+{
+        return bgpconf_find_duplicate(r, bgppeer_of(deleted)) != NULL;
+}
+
 static const struct {
         const struct resource_type *type;
         void (*resolve)(const struct bgpconf_resolver *r);
+        bool (*is_superseded)(
+                const struct bgpconf_resolver *r, const struct object *deleted); /* May be NULL. */
 } kinds[BGPCONF_N_KINDS] = {
         [BGPCONF_COMMUNITIES] = { &resource_communities, bgpconf_resolve_community },
         [BGPCONF_PROFILES] = { &resource_bfd_profiles, bgpconf_resolve_profile },
         [BGPCONF_ADVS] = { &resource_bgp_advs, bgpconf_resolve_adv },
-        [BGPCONF_PEERS] = { &resource_bgp_peers, bgpconf_resolve_peer },
+        [BGPCONF_PEERS] = { &resource_bgp_peers, bgpconf_resolve_peer, is_peer_superseded },
 };
 
 const struct resource_type *bgpconf_resource(enum bgpconf_kind kind)
@@ -47,20 +55,27 @@ struct bgpconf_candidate {
         bool is_unchanged; /* The previous configuration had the same spec in effect, without a conflict. */
 };
 
+static bool is_same_version(const struct object *a, const struct object *b)
+{
+        return a->generation == b->generation && strcmp(a->uid, b->uid) == 0;
+}
+
 static struct bgpconf_candidate candidate_of(
         struct bgpconf_entry *entry, const struct bgpconf_entry *previous)
 {
-        /* An object that was deleted and created again has no last good version, whether or not a configuration was
-         * built in between. */
-        const bool was_active =
-                previous && previous->active && strcmp(previous->active->uid, entry->latest->uid) == 0;
+        const bool was_active = previous && previous->active;
 
         if (!was_active)
                 return (struct bgpconf_candidate){ .entry = entry };
         return (struct bgpconf_candidate){ .entry = entry,
                 .last_good = previous->peer.is_secret_unread ? NULL : previous,
                 .is_unchanged = previous->state != BGPCONF_INVALID &&
-                        previous->active->generation == entry->latest->generation };
+                        is_same_version(previous->active, entry->latest) };
+}
+
+bool bgpconf_is_in_effect(const struct bgpconf_entry *entry)
+{
+        return entry->active && is_same_version(entry->active, entry->latest);
 }
 
 /* A creation time has whole seconds. Within one second, the resourceVersion shows which object was written first. */
@@ -134,8 +149,9 @@ static void resolve_candidate(struct bgpconf *conf, const struct bgpconf_input *
 static void resolve_kind(struct bgpconf *conf, const struct bgpconf_input *in, const struct bgpconf *previous,
         enum bgpconf_kind kind)
 {
-        const size_t n = in->lists[kind].n;
-        struct bgpconf_entry *entries = arena_calloc(conf->arena, n + 1, sizeof(*entries));
+        const size_t n = in->lists[kind].n, n_previous = previous ? previous->lists[kind].n : 0;
+        /* The array has room for the objects whose deletion is delayed. */
+        struct bgpconf_entry *entries = arena_calloc(conf->arena, n + n_previous + 1, sizeof(*entries));
         CLEANUP(freep) struct bgpconf_candidate *candidates = xcalloc(n + 1, sizeof(*candidates));
 
         for (size_t i = 0; i < n; i++)
@@ -149,6 +165,57 @@ static void resolve_kind(struct bgpconf *conf, const struct bgpconf_input *in, c
         for (size_t i = 0; i < n; i++)
                 resolve_candidate(conf, in, kind, &candidates[i]);
 }
+
+/* ---- deletions ---- */
+
+static bool is_superseded(const struct bgpconf *conf, const struct bgpconf_input *in, enum bgpconf_kind kind,
+        const struct bgpconf_entry *deleted)
+{
+        CLEANUP(arena_freep) struct arena *scratch = arena_new(256);
+        const bool can_be_superseded = kinds[kind].is_superseded && deleted->active;
+
+        if (!can_be_superseded)
+                return false;
+        return kinds[kind].is_superseded(
+                &(struct bgpconf_resolver){ in, conf, NULL, scratch }, deleted->active);
+}
+
+static void keep_until(
+        struct bgpconf *conf, struct bgpconf_entry *to, const struct bgpconf_entry *from, uint64_t until_ms)
+{
+        *to = (struct bgpconf_entry){ .latest = object_ref(from->latest),
+                .state = from->state,
+                .error = arena_dup(conf->arena, from->error),
+                .deleted_until_ms = until_ms };
+        if (from->active)
+                activate(to, from, conf->arena);
+        conf->deadline_ms = MIN(conf->deadline_ms, until_ms);
+}
+
+/* The deleted objects are added after the others have been resolved, so that they make none of them invalid. */
+static void keep_deleted(struct bgpconf *conf, const struct bgpconf_input *in, const struct bgpconf *previous,
+        enum bgpconf_kind kind)
+{
+        struct bgpconf_entries *list = &conf->lists[kind];
+        size_t n = list->n;
+
+        for (size_t i = 0; i < previous->lists[kind].n; i++) {
+                const struct bgpconf_entry *old = &previous->lists[kind].v[i];
+                const uint64_t until_ms = old->deleted_until_ms != 0 ? old->deleted_until_ms
+                                                                     : in->now_ms + BGPCONF_DELETION_DELAY_MS;
+
+                if (bgpconf_find(conf, kind, old->latest->name))
+                        continue;
+                if (in->now_ms >= until_ms)
+                        continue;
+                if (!is_superseded(conf, in, kind, old))
+                        keep_until(conf, &list->v[n++], old, until_ms);
+        }
+        list->n = n;
+        qsort(list->v, n, sizeof(*list->v), by_name);
+}
+
+/* ---- the whole configuration ---- */
 
 static bool is_advertised(const struct bgpconf_entries *advs, const struct object *pool)
 {
@@ -168,8 +235,13 @@ struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf
         struct bgpconf *conf = arena_calloc(a, 1, sizeof(*conf));
 
         conf->arena = a;
+        conf->deadline_ms = UINT64_MAX;
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
                 resolve_kind(conf, in, previous, kind);
+        if (previous && in->delays_deletions) {
+                keep_deleted(conf, in, previous, BGPCONF_ADVS);
+                keep_deleted(conf, in, previous, BGPCONF_PEERS);
+        }
         conf->advertised = arena_calloc(a, n_pools + 1, sizeof(*conf->advertised));
         for (size_t i = 0; i < n_pools; i++)
                 conf->advertised[i] =

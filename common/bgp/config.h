@@ -5,13 +5,14 @@
  * and the diagnosis share it. Pure: no I/O, clock or logging.
  *
  * An invalid object affects only itself. If the previous configuration had a version of it in effect, that version
- * stays, with the password, profile and communities that it had. Otherwise the object is ignored.
+ * stays, with the password, profile and communities that it had. Otherwise the object is ignored. An object that is
+ * deleted and created again under its name counts as changed.
  *
  * Of two objects that conflict, one that was valid and has not changed wins, and otherwise the older one. The order of
  * the input plays no part.
  *
- * A configuration never changes. Build a new one when an object, a Secret or inventory_version() has changed. It
- * holds references to its objects, so it outlives the input and the previous configuration. */
+ * A configuration never changes. Build a new one when an object, a Secret or inventory_version() has changed,
+ * and at its deadline. It holds references to its objects, so it outlives the input and the previous configuration. */
 #include "common/api/bgpadv.h"
 #include "common/api/bgppeer.h"
 #include "common/api/community.h"
@@ -19,6 +20,8 @@
 #include "common/eligibility/inventory.h"
 
 #define BGPCONF_COMMUNITIES_MAX 63 /* In one BGPAdvertisement, as in MetalLB. */
+/* A deleted BGPPeer or BGPAdvertisement may be about to be created again, as tools that replace objects do it. */
+#define BGPCONF_DELETION_DELAY_MS 3000
 
 /* Each kind depends only on those before it. */
 enum bgpconf_kind { BGPCONF_COMMUNITIES, BGPCONF_PROFILES, BGPCONF_ADVS, BGPCONF_PEERS, BGPCONF_N_KINDS };
@@ -41,6 +44,9 @@ struct bgpconf_input {
          * this function, every Secret counts as valid. */
         int (*find_secret)(void *ctx, const struct bgppeer *peer, const struct bgppeer_secret **ret);
         void *ctx;
+        /* Keeps the deleted peers and advertisements of the previous configuration for BGPCONF_DELETION_DELAY_MS. */
+        bool delays_deletions;
+        uint64_t now_ms;
 };
 
 enum bgpconf_state { /* From the least to the most serious. */
@@ -56,6 +62,8 @@ struct bgpconf_entry { /* One object of the input. */
         const char
                 *error; /* NULL if valid or pending. Printable ASCII that does not name the object itself. */
         const char *warning; /* A problem that leaves the object in effect, or NULL. */
+        /* 0, or the time until which a deleted object stays as it was. It loses every conflict meanwhile. */
+        uint64_t deleted_until_ms;
 
         /* The version in effect: `latest`, or the last good version, or NULL. The fields below belong to it. */
         const struct object *active;
@@ -84,6 +92,7 @@ struct bgpconf {
         struct bgpconf_entries lists[BGPCONF_N_KINDS];
         /* For eligibility_pool_of(): whether a BGPAdvertisement in effect selects each entry of inventory->pools. */
         bool *advertised;
+        uint64_t deadline_ms; /* When the next deletion takes effect, or UINT64_MAX. */
 };
 
 struct bgpconf *bgpconf_new(
@@ -94,3 +103,5 @@ DEFINE_CLEANUP(struct bgpconf, bgpconf_free);
 /* Returns NULL if there is no such object, or if @conf is NULL. */
 const struct bgpconf_entry *bgpconf_find(
         const struct bgpconf *conf, enum bgpconf_kind kind, const char *name);
+/* True if the version in effect has the latest spec. An object that it names may still be missing. */
+bool bgpconf_is_in_effect(const struct bgpconf_entry *entry);

@@ -65,6 +65,22 @@ static const struct bgpconf_entry **select_entries(
         return xreallocarray(selected, n + 1, sizeof(*selected));
 }
 
+static void select_unusable_advs(
+        struct bgpconf_node *ret, const struct bgpconf *conf, const struct inventory_node *node)
+{
+        const struct bgpconf_entries *list = &conf->lists[BGPCONF_ADVS];
+
+        for (size_t i = 0; i < list->n; i++) {
+                if (bgpconf_is_in_effect(&list->v[i]))
+                        continue;
+                if (!selector_list_matches(&bgpadv_of(list->v[i].latest)->node_selectors, &node->labels))
+                        continue;
+                ret->unusable_advs = xreallocarray(
+                        ret->unusable_advs, ret->n_unusable_advs + 1, sizeof(*ret->unusable_advs));
+                ret->unusable_advs[ret->n_unusable_advs++] = &list->v[i];
+        }
+}
+
 static int by_age(const void *a, const void *b)
 {
         const struct bgpconf_entry *const *x = a, *const *y = b;
@@ -101,12 +117,14 @@ void bgpconf_node_init(
         ret->advs = select_entries(conf, BGPCONF_ADVS, node, &ret->n_advs);
         ret->peers = select_entries(conf, BGPCONF_PEERS, node, &ret->n_peers);
         limit_peers(ret);
+        select_unusable_advs(ret, conf, node);
 }
 
 void bgpconf_node_fini(struct bgpconf_node *node)
 {
         free(node->peers);
         free(node->advs);
+        free(node->unusable_advs);
         *node = (struct bgpconf_node){ 0 };
 }
 
@@ -140,14 +158,18 @@ static bool covers(const struct bgpconf_entry *entry, const struct bgpconf_claim
 }
 
 /* Moves two conflicting routes to the front. Advertisements without serviceSelectors conflict here only if one is a
- * last good version, and that must not withdraw a route. */
+ * last good version, and that must not withdraw a route. Nor must one that has been deleted. */
 static bool find_conflict(struct bgpconf_route *routes, size_t n, const struct pool *pool)
 {
         for (size_t i = 0; i < n; i++)
                 for (size_t k = i + 1; k < n; k++) {
                         const struct bgpadv *a = bgpadv_of(routes[i].adv->active),
                                             *b = bgpadv_of(routes[k].adv->active);
+                        const bool is_one_deleted =
+                                routes[i].adv->deleted_until_ms != 0 || routes[k].adv->deleted_until_ms != 0;
 
+                        if (is_one_deleted)
+                                continue;
                         if (a->service_selectors.n + b->service_selectors.n == 0)
                                 continue;
                         if (!bgpconf_local_prefs_conflict(a, b, pool))
@@ -157,6 +179,16 @@ static bool find_conflict(struct bgpconf_route *routes, size_t n, const struct p
                         return true;
                 }
         return false;
+}
+
+static bool selects_service(const struct bgpadv *adv, const struct bgpconf_claim *claim)
+{
+        return selector_list_matches(&adv->service_selectors, &claim->service->meta.labels);
+}
+
+static struct ip_prefix prefix_of(const struct bgpadv *adv, const struct bgpconf_claim *claim)
+{
+        return ip_prefix_of(&claim->ip, bgpadv_length(adv, claim->ip.family));
 }
 
 static enum bgpconf_reason collect_routes(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
@@ -170,10 +202,9 @@ static enum bgpconf_reason collect_routes(const struct bgpconf_node *node, const
                 if (!covers(node->advs[i], claim))
                         continue;
                 is_node_selected = true;
-                if (selector_list_matches(&adv->service_selectors, &claim->service->meta.labels))
-                        routes[(*n)++] = (struct bgpconf_route){
-                                ip_prefix_of(&claim->ip, bgpadv_length(adv, claim->ip.family)), node->advs[i]
-                        };
+                if (selects_service(adv, claim))
+                        routes[(*n)++] =
+                                (struct bgpconf_route){ prefix_of(adv, claim), node->advs[i], false };
         }
         if (!is_node_selected)
                 return BGPCONF_NODE_NOT_SELECTED;
@@ -206,4 +237,37 @@ enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct
                 reason = check_eligibility(node, claim);
         *ret_n = reason == BGPCONF_ANNOUNCED ? n : 0;
         return reason;
+}
+
+/* ---- advertisements that cannot be used ---- */
+
+const struct bgpadv *bgpconf_route_spec(const struct bgpconf_route *route)
+{
+        return bgpadv_of(route->is_unusable ? route->adv->latest : route->adv->active);
+}
+
+bool bgpconf_route_blocks(const struct bgpconf_route *route)
+{
+        return route->is_unusable && bgpconf_route_spec(route)->communities.n > 0;
+}
+
+size_t bgpconf_unusable_routes(
+        const struct bgpconf_node *node, const struct bgpconf_claim *claim, struct bgpconf_route *routes)
+{
+        size_t n = 0;
+
+        if (!claim->pool)
+                return 0;
+        if (check_eligibility(node, claim) != BGPCONF_ANNOUNCED)
+                return 0;
+        for (size_t i = 0; i < node->n_unusable_advs; i++) {
+                const struct bgpadv *adv = bgpadv_of(node->unusable_advs[i]->latest);
+                const bool applies =
+                        bgpadv_selects_pool(adv, &claim->pool->meta) && selects_service(adv, claim);
+
+                if (applies)
+                        routes[n++] =
+                                (struct bgpconf_route){ prefix_of(adv, claim), node->unusable_advs[i], true };
+        }
+        return n;
 }

@@ -16,6 +16,9 @@ struct bgpconf_node { /* The entries that are in effect and select one node. */
         size_t n_peers, n_excess;
         const struct bgpconf_entry **advs; /* Sorted by name. */
         size_t n_advs;
+        /* The advertisements whose latest version selects the node, but is not in effect. */
+        const struct bgpconf_entry **unusable_advs;
+        size_t n_unusable_advs;
         bool network_unavailable, excluded;
 };
 
@@ -53,10 +56,20 @@ struct bgpconf_claim { /* One IP of one Service, as one node sees it. */
 struct bgpconf_route {
         struct ip_prefix prefix;
         const struct bgpconf_entry *adv;
+        bool is_unusable; /* The latest version of `adv` would yield the route, if it were in effect. */
 };
+
+const struct bgpadv *bgpconf_route_spec(const struct bgpconf_route *route);
+/* True if @route is unusable and would have a community. Other advertisements must then neither begin to send its prefix
+ * to its peers nor change what they have sent, because the community may be no-export. */
+bool bgpconf_route_blocks(const struct bgpconf_route *route);
 
 /* Writes the routes of @claim to @routes, which must have room for node->n_advs entries. *@ret_n is 0 unless the
  * result is BGPCONF_ANNOUNCED. Peers play no part. With BGPCONF_CONFLICTING_ADVS, routes[0].adv and routes[1].adv are
  * the two advertisements. */
 enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
         struct bgpconf_route *routes, size_t *ret_n) MUST_CHECK;
+/* Writes the unusable routes of @claim to @routes, which must have room for node->n_unusable_advs entries. Returns their
+ * number. */
+size_t bgpconf_unusable_routes(
+        const struct bgpconf_node *node, const struct bgpconf_claim *claim, struct bgpconf_route *routes);

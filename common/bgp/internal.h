@@ -21,6 +21,8 @@ void bgpconf_resolve_community(const struct bgpconf_resolver *r);
 void bgpconf_resolve_adv(const struct bgpconf_resolver *r);
 void bgpconf_resolve_profile(const struct bgpconf_resolver *r);
 void bgpconf_resolve_peer(const struct bgpconf_resolver *r);
+/* Returns a peer in effect that connects one of the nodes of @p to the same router, or NULL. */
+const struct bgppeer *bgpconf_find_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p);
 
 /* ---- rules.c ---- */
 

@@ -64,7 +64,7 @@ static bool has_same_addresses(const struct bgppeer *a, const struct bgppeer *b)
                 strcmp(a->interface, b->interface) == 0 && strcmp(a->vrf, b->vrf) == 0;
 }
 
-static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
+const struct bgppeer *bgpconf_find_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_PEERS];
         const struct bgpconf_selection nodes = bgpconf_select_nodes(r, &p->node_selectors);
@@ -75,11 +75,20 @@ static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct 
                         bgpconf_shares_node(&nodes, &other->node_selectors);
 
                 if (is_duplicate)
-                        object_set_error(&r->entry->warning, r->conf->arena,
-                                "BGPPeer %.60s connects the same node to the same router, which keeps only one of the sessions; "
-                                "remove one, or change nodeSelectors or sourceAddress",
-                                other->meta.name);
+                        return other;
         }
+        return NULL;
+}
+
+static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
+{
+        const struct bgppeer *other = bgpconf_find_duplicate(r, p);
+
+        if (other)
+                object_set_error(&r->entry->warning, r->conf->arena,
+                        "BGPPeer %.60s connects the same node to the same router, which keeps only one of the sessions; "
+                        "remove one, or change nodeSelectors or sourceAddress",
+                        other->meta.name);
 }
 
 static bool selects_ipv6(const struct bgpadv *adv, const struct inventory_tables *t)

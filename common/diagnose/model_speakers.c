@@ -137,6 +137,16 @@ static void process_reports(struct model *m)
         }
 }
 
+/* A speaker that pauses a rollout is unready on purpose. */
+static bool has_working_pod(const struct model_speaker *s)
+{
+        const bool pauses_rollout = s->report && s->report->bgp.pauses_rollout;
+
+        if (!s->pod)
+                return false;
+        return s->pod->ready || (pauses_rollout && s->pod->state == POD_CONTAINER_RUNNING);
+}
+
 /* Sets is_running for every speaker. @pods_known is true if speaker Pods were found. When a kubelet stops,
  * its Node becomes unready and the API server marks all its Pods unready, even if they still run. If every
  * Node is unready, readiness is ignored, because the caller itself runs on one of those Nodes. */
@@ -154,7 +164,7 @@ static void mark_running_speakers(struct model *m, bool pods_known)
                 if (m->all_nodes_unready)
                         s->is_running = s->pod || s->state;
                 else
-                        s->is_running = (pods_known ? s->pod && s->pod->ready : s->state != NULL) &&
+                        s->is_running = (pods_known ? has_working_pod(s) : s->state != NULL) &&
                                 !(o && node_of(o)->unready);
         }
 }

@@ -56,6 +56,8 @@ struct inventory {
         bool ignore_exclude;
         uint64_t version, readiness_version, built_version;
         struct inventory_node_entry *nodes;
+        struct inventory_node_entry
+                *last_self; /* The entry of the local node that was dropped last, or NULL. */
         struct inventory_pool_entry *pools;
         /* Newest first, so that the version that most recently contained an IP takes precedence. */
         TAILQ_HEAD(inventory_old_pool_list, inventory_old_pool) old_pools;
@@ -81,12 +83,23 @@ struct inventory *inventory_new(const char *self, bool ignore_exclude, uint32_t 
         return inv;
 }
 
+static void free_node(struct inventory_node_entry *n)
+{
+        if (n)
+                (void)arena_free(n->arena);
+        free(n);
+}
+
 static void drop_node(struct inventory *inv, struct inventory_node_entry *n)
 {
         HASH_DEL(inv->nodes, n);
-        (void)arena_free(n->arena);
-        free(n);
         inv->version++;
+        if (strcmp(n->node.name, inv->self) != 0) {
+                free_node(n);
+                return;
+        }
+        free_node(inv->last_self);
+        inv->last_self = n;
 }
 
 static void drop_pool(struct inventory *inv, struct inventory_pool_entry *entry)
@@ -124,6 +137,7 @@ struct inventory *inventory_free(struct inventory *inv)
                 return NULL;
         HASH_ITER (hh, inv->nodes, n, next)
                 drop_node(inv, n);
+        free_node(inv->last_self);
         HASH_ITER (hh, inv->pools, entry, after)
                 drop_pool(inv, entry);
         while (inv->n_old_pools > 0)
@@ -428,7 +442,9 @@ const struct inventory_node *inventory_own_node(const struct inventory *inv)
 {
         const struct inventory_tables *t = inventory_tables(inv);
 
-        return t->self_index == SIZE_MAX ? NULL : t->nodes[t->self_index];
+        if (t->self_index != SIZE_MAX)
+                return t->nodes[t->self_index];
+        return inv->last_self ? &inv->last_self->node : NULL;
 }
 
 bool inventory_selects_own_node(const struct inventory *inv, const struct selector_list *selectors)

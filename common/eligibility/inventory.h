@@ -59,8 +59,9 @@ void inventory_build(struct inventory *inv);
 const struct inventory_tables *inventory_tables(const struct inventory *inv);
 /* Returns the index of the node, or SIZE_MAX if the node is unknown. */
 size_t inventory_node_index(const struct inventory *inv, const char *name);
-const struct inventory_node *inventory_own_node(
-        const struct inventory *inv); /* NULL if its Node is unknown. */
+/* Returns the local node, or NULL if it was never seen. After its Node was deleted, that is its last state, although
+ * the tables no longer have it. */
+const struct inventory_node *inventory_own_node(const struct inventory *inv);
 /* True if the local node is known, and @selectors are empty or match it. */
 bool inventory_selects_own_node(const struct inventory *inv, const struct selector_list *selectors);
 bool inventory_is_node_ip(const struct inventory *inv, const struct ip *ip);

@@ -50,6 +50,9 @@ struct confstate {
         struct informer *informer;
         char *ns, *name, *node; /* `node` is NULL for the controller. */
         char *pod, *uid;
+        char *node_uid; /* "" unless the Node is to be an owner. */
+        void (*on_found)(void *ctx, const struct object *state);
+        void *ctx;
         bool has_result, skips_validation;
         enum confstate_result result;
         const char *annotation_key; /* NULL if no annotation is to be set. */
@@ -74,26 +77,34 @@ struct confstate_cached { /* A decoded ConfigurationState, as cached by the info
         const char *result, *summary;
         struct condition_list conditions;
         struct str_list owner_uids;
-        /* All ownerReferences as JSON, without the enclosing brackets; "" if there are none. */
-        const char *owners;
+        const char *owners; /* The ownerReferences other than a Node as JSON, each followed by a comma. */
+        const char *node_uid; /* Of the Node among the owners, or "". */
 };
 
 static void fill_owners(struct confstate_cached *cached, const cJSON *list)
 {
+        CLEANUP(buf_fini) struct buf owners = BUF_INIT;
         struct arena *a = cached->meta.arena;
         const cJSON *item;
-        char *text;
 
-        cached->owners = "";
-        if (!cJSON_IsArray(list) || !list->child)
+        cached->owners = cached->node_uid = "";
+        if (!cJSON_IsArray(list))
                 return;
         cached->owner_uids.v =
                 arena_calloc(a, (size_t)cJSON_GetArraySize(list), sizeof(*cached->owner_uids.v));
-        cJSON_ArrayForEach (item, list)
+        cJSON_ArrayForEach (item, list) {
+                char *text;
+
+                if (strcmp(json_str_at(item, "kind", ""), "Node") == 0) {
+                        cached->node_uid = object_text(a, item, "uid");
+                        continue;
+                }
                 cached->owner_uids.v[cached->owner_uids.n++] = object_text(a, item, "uid");
-        text = cJSON_PrintUnformatted(list);
-        cached->owners = arena_dup_n(a, text + 1, strlen(text) - 2);
-        cJSON_free(text);
+                text = cJSON_PrintUnformatted(item);
+                buf_addf(&owners, "%s,", text);
+                cJSON_free(text);
+        }
+        cached->owners = arena_dup(a, buf_str(&owners));
 }
 
 static void fill_object(struct object *o, const cJSON *json)
@@ -148,6 +159,18 @@ static bool annotation_matches(const struct confstate *c, const struct confstate
         return !c->annotation_key || (have && strcmp(have, c->annotation) == 0);
 }
 
+static bool has_own_pod(const struct confstate *c, const struct confstate_cached *cached)
+{
+        return cached && str_list_has(&cached->owner_uids, c->uid);
+}
+
+static bool owners_match(const struct confstate *c, const struct confstate_cached *cached)
+{
+        if (!c->uid)
+                return true;
+        return has_own_pod(c, cached) && strcmp(cached->node_uid, c->node_uid) == 0;
+}
+
 static bool metadata_matches(const struct confstate *c, const struct confstate_cached *cached)
 {
         char node[LABEL_VALUE_MAX];
@@ -159,7 +182,7 @@ static bool metadata_matches(const struct confstate *c, const struct confstate_c
                 return false;
         if (c->node && !label_is(&cached->meta, "metallb.io/node-name", label_value(node, c->node)))
                 return false;
-        return !c->uid || str_list_has(&cached->owner_uids, c->uid);
+        return owners_match(c, cached);
 }
 
 static bool status_matches(const struct confstate *c, const struct confstate_cached *cached)
@@ -177,6 +200,27 @@ static bool status_matches(const struct confstate *c, const struct confstate_cac
                 strcmp(cond->reason, c->result == CONFSTATE_VALID ? "Reconciled" : "ConfigurationError") ==
                 0 &&
                 strcmp(cond->message, c->message) == 0;
+}
+
+static void add_owner(struct buf *b, const char *kind, const char *name, const char *uid)
+{
+        buf_addf(b, "{\"apiVersion\":\"v1\",\"kind\":\"%s\",\"name\":", kind);
+        buf_add_json(b, name);
+        buf_adds(b, ",\"uid\":");
+        buf_add_json(b, uid);
+        buf_adds(b, "},");
+}
+
+static void add_owners(struct buf *b, const struct confstate *c, const struct confstate_cached *cached)
+{
+        CLEANUP(buf_fini) struct buf list = BUF_INIT;
+
+        buf_adds(&list, cached ? cached->owners : "");
+        if (!has_own_pod(c, cached))
+                add_owner(&list, "Pod", c->pod, c->uid);
+        if (c->node_uid[0] != '\0')
+                add_owner(&list, "Node", c->node, c->node_uid);
+        buf_addf(b, ",\"ownerReferences\":[%.*s]", (int)list.len - 1, buf_str(&list));
 }
 
 /* Appends the desired labels, annotation and owners. @cached is the existing object, or NULL if there is none
@@ -197,16 +241,8 @@ static void add_metadata(struct buf *b, const struct confstate *c, const struct 
                 buf_add_json(b, c->annotation);
                 buf_adds(b, "}");
         }
-        if (c->uid && !(cached && str_list_has(&cached->owner_uids, c->uid))) {
-                buf_adds(b, ",\"ownerReferences\":[");
-                buf_adds(b, cached ? cached->owners : "");
-                buf_adds(b, cached && *cached->owners ? "," : "");
-                buf_adds(b, "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":");
-                buf_add_json(b, c->pod);
-                buf_adds(b, ",\"uid\":");
-                buf_add_json(b, c->uid);
-                buf_adds(b, "}]");
-        }
+        if (!owners_match(c, cached))
+                add_owners(b, c, cached);
 }
 
 static void add_object(struct buf *b, const struct confstate *c)
@@ -404,7 +440,13 @@ static void on_change(void *ctx, const struct object *old, const struct object *
 
 static void on_synced(void *ctx)
 {
-        reconcile(ctx);
+        struct confstate *c = ctx;
+        const struct object *found = informer_get(c->informer, c->ns, c->name);
+        const bool is_wanted = found && c->on_found && !c->closer.closing;
+
+        if (is_wanted)
+                c->on_found(c->ctx, found);
+        reconcile(c);
 }
 
 static void on_state(void *ctx, bool ok, int code, const char *message)
@@ -428,6 +470,7 @@ static struct confstate *confstate_free(struct confstate *c)
         free(c->node);
         free(c->pod);
         free(c->uid);
+        free(c->node_uid);
         free(c->annotation);
         free(c->message);
         free(c);
@@ -444,6 +487,7 @@ static void init_names(struct confstate *c, const struct confstate_conf *conf)
         c->name = buf_take(&name);
         c->ns = xstrdup(conf->ns);
         c->message = xstrdup("");
+        c->node_uid = xstrdup("");
         c->node = conf->node ? xstrdup(conf->node) : NULL;
 }
 
@@ -460,6 +504,8 @@ int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstat
         init_names(c, conf);
         c->kube = conf->kube;
         c->skips_validation = conf->skips_validation;
+        c->on_found = conf->on_found;
+        c->ctx = conf->ctx;
         c->backoff = (struct backoff){ .base_ms = 1000, .cap_ms = 300000 };
         c->rng.state = uv_hrtime() ^ (uint64_t)getpid();
         r = informer_new(&c->informer, conf->kube,
@@ -511,6 +557,13 @@ void confstate_set_owner(struct confstate *c, const char *pod, const char *uid)
         c->pod = own_pod;
         c->uid = own_uid;
         on_desired_changed(c);
+}
+
+void confstate_set_node_owner(struct confstate *c, const char *uid)
+{
+        assert(c->node);
+        free(c->node_uid);
+        c->node_uid = xstrdup(uid ? uid : "");
 }
 
 void confstate_annotate(struct confstate *c, const char *key, const char *text)

@@ -12,6 +12,7 @@
  * the access has worked in between.
  *
  * Requires list, watch, create and patch on configurationstates, and patch on configurationstates/status. */
+#include "common/api/object.h"
 #include "common/kube/kube.h"
 
 struct confstate;
@@ -27,6 +28,9 @@ struct confstate_conf { /* Copied by confstate_new(). */
         /* True if the caller will never call confstate_report(). The result is then set to Unknown, unless
          * another process has already set a result. */
         bool skips_validation;
+        /* Optional. Receives the object if it exists at startup, before the first write. */
+        void (*on_found)(void *ctx, const struct object *state);
+        void *ctx;
 };
 
 /* Starts maintaining the object. The condition type is configReconcilerValid for a speaker and
@@ -38,6 +42,10 @@ void confstate_close(struct confstate *c, void (*closed)(void *ctx), void *ctx);
 /* Adds this process's Pod to the object's ownerReferences and keeps existing owners. Until this is called,
  * ownerReferences are not changed. */
 void confstate_set_owner(struct confstate *c, const char *pod, const char *uid);
+
+/* Makes the speaker's Node an owner beside its Pod, so that the object outlives the Pod. @uid is the Node's, or NULL to
+ * end that. Takes effect with the next change of the annotation. */
+void confstate_set_node_owner(struct confstate *c, const char *uid);
 
 /* Sets the desired value of the annotation @key. Only one key is supported, and @key must be a static string.
  * @text is copied.

@@ -34,7 +34,7 @@
 #define ELECTED_GRACE_MS 2000
 /* Replaces UNANNOUNCED_GRACE_MS if a BGP speaker may only be restarting. Routers keep its routes for this long with
  * the default graceful restart. */
-#define RESTART_GRACE_MS 30000
+#define RESTART_GRACE_MS 15000
 /* More status objects are expected for this long after one has arrived. A node that takes over
  * thousands of Services needs a while to write them all. */
 #define BURST_GAP_MS 1000

@@ -17,7 +17,7 @@ struct control_host { /* What the control loop lends to an announcer. Valid unti
         uv_loop_t *loop;
         struct kube *kube;
         struct metrics *reg;
-        const char *ns, *node, *pod, *lb_class; /* As in control_conf. */
+        const char *ns, *node, *pod, *pod_labels, *lb_class; /* As in control_conf. */
         uint32_t grace_ms;
         struct view *view;
         struct informer_set *informers; /* No batch runs until each informer that is added here has synced. */
@@ -64,7 +64,10 @@ struct control_announcer_ops { /* @self is control_announcer.self. */
 
         /* The speaker is shutting down. The announcer calls control_left() when it is done, which may be at once. */
         void (*leave)(void *self);
-        void (*on_own_pod)(void *self, bool deleted); /* Receives the result of control_read_own_pod(). */
+        void (*on_successor)(
+                void *self, bool is_expected); /* Receives the result of control_find_successor(). */
+        /* Optional. Tells of the node report that an earlier speaker has left, before this speaker's replaces it. */
+        void (*on_previous_report)(void *self, const struct nodereport *report);
 };
 
 struct control_announcer {
@@ -77,8 +80,13 @@ struct control_announcer {
 /* Call this when the result of deadline() or view_deadline() may have changed outside a batch. */
 void control_schedule(struct control *c);
 void control_config_changed(struct control *c); /* Schedules a batch that calls check_config(). */
-/* Finds out whether this speaker's Pod is being deleted; see pod_reader_read_own(). Announcers share one read. */
-void control_read_own_pod(struct control *c, const void *self);
+/* Finds out whether another speaker is about to start on this node; see successor.h. Announcers share one verdict.
+ * Call this only from leave(). */
+void control_find_successor(struct control *c, const void *self);
+/* Tells of a changed speaker Pod, if an announcer watches them. */
+void control_on_speaker_pod(struct control *c, const struct object *old, const struct object *now);
+/* Makes the next node reports outlive this speaker's Pod, for its successor, or ends that. */
+void control_keep_report(struct control *c, bool keep);
 /* Tells the UID of this speaker's Pod, if an announcer has learned it by other means. */
 void control_set_own_uid(struct control *c, const char *uid);
 void control_left(struct control *c, const void *self);

@@ -13,12 +13,12 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "speaker/control/config_errors.h"
-#include "speaker/control/pod_reader.h"
+#include "speaker/control/successor_lookup.h"
 
 struct control_entry { /* An announcer that has been opened. */
         const struct control_announcer_ops *ops;
         void *self;
-        bool awaits_own_pod, has_left;
+        bool awaits_successor, has_left;
 };
 
 struct control_config { /* The report on the configuration. */
@@ -26,15 +26,16 @@ struct control_config { /* The report on the configuration. */
         bool missing_node_logged;
         struct series *loaded, *stale;
         struct confstate *confstate;
+        bool keeps_report; /* See control_keep_report(). */
 };
 
 struct control_pod { /* This speaker's Pod. */
         struct ownpod *lookup; /* NULL if no Pod name was given. */
-        struct pod_reader *reader;
-        bool is_reading;
+        struct successor_lookup *successor;
 };
 
 struct control_shutdown {
+        bool needs_successor; /* An announcer has asked for the verdict. */
         void (*on_left)(void *ctx); /* NULL until every announcer has been asked to leave. */
         void *ctx;
 };
@@ -72,13 +73,22 @@ static void validate_config(struct control *c)
 
 static void check_own_node(struct control *c)
 {
-        const bool is_missing = !inventory_own_node(view_inventory(c->host.view));
+        const struct inventory *inventory = view_inventory(c->host.view);
+        const bool is_missing = inventory_tables(inventory)->self_index == SIZE_MAX;
+        const bool is_news = is_missing && !c->config.missing_node_logged;
 
-        if (is_missing && !c->config.missing_node_logged)
+        c->config.missing_node_logged = is_missing;
+        if (!is_news)
+                return;
+        if (inventory_own_node(inventory))
+                log_warn(
+                        "this speaker's Node was deleted, so layer 2 announces nothing; BGP uses its last labels",
+                        F_STR("node", c->host.node),
+                        F_STR("mend", "restart the kubelet to register the Node again"));
+        else
                 log_error("no Node has this speaker's node name, so the speaker announces nothing",
                         F_STR("node", c->host.node),
                         F_STR("mend", "set --node-name to the name that kubectl get nodes shows"));
-        c->config.missing_node_logged = is_missing;
 }
 
 static void present(void *ctx, const struct view_change *change)
@@ -240,7 +250,7 @@ bool control_is_ready(const struct control *c, struct buf *message)
 
 void control_set_own_uid(struct control *c, const char *uid)
 {
-        pod_reader_set_own_uid(c->pod.reader, uid);
+        successor_lookup_set_own_uid(c->pod.successor, uid);
 }
 
 static void on_uid(void *ctx, const char *uid)
@@ -257,27 +267,29 @@ static void on_uid(void *ctx, const char *uid)
                 a->ops->on_pod_uid(a->self, uid);
 }
 
-static void on_own_pod(void *ctx, bool deleted)
+void control_on_speaker_pod(struct control *c, const struct object *old, const struct object *now)
 {
-        struct control *c = ctx;
-
-        c->pod.is_reading = false;
-        for (struct control_entry *a = c->announcers; a < c->announcers + c->n_announcers; a++) {
-                if (!a->awaits_own_pod || c->closer.closing)
-                        continue;
-                a->awaits_own_pod = false;
-                a->ops->on_own_pod(a->self, deleted);
-        }
+        successor_lookup_on_pod(c->pod.successor, old, now);
 }
 
-void control_read_own_pod(struct control *c, const void *self)
+static void on_successor(void *ctx, enum successor_verdict verdict)
+{
+        const struct control *c = ctx;
+        const bool is_expected = verdict == SUCCESSOR_EXPECTED;
+
+        log_info("decided whether another speaker follows on this node",
+                F_BOOL("restartExpected", is_expected), F_STR("op", "shutdown"),
+                F_STR("reason", successor_verdict_text(verdict)));
+        for (const struct control_entry *a = c->announcers; a < c->announcers + c->n_announcers; a++)
+                if (a->awaits_successor)
+                        a->ops->on_successor(a->self, is_expected);
+}
+
+void control_find_successor(struct control *c, const void *self)
 {
         for (struct control_entry *a = c->announcers; a < c->announcers + c->n_announcers; a++)
-                a->awaits_own_pod |= a->self == self;
-        if (c->pod.is_reading)
-                return;
-        c->pod.is_reading = true;
-        pod_reader_read_own(c->pod.reader);
+                a->awaits_successor |= a->self == self;
+        c->shutdown.needs_successor = true;
 }
 
 /* ---- shutdown ---- */
@@ -302,9 +314,12 @@ void control_leave(struct control *c, void (*on_left)(void *ctx), void *ctx)
 {
         for (struct control_entry *a = c->announcers; a < c->announcers + c->n_announcers; a++)
                 a->ops->leave(a->self);
+        if (c->shutdown.needs_successor)
+                successor_lookup_start(c->pod.successor);
         events_flush(
                 c->host.events); /* This comes last, so that a read of the Pod does not queue behind events. */
-        c->shutdown = (struct control_shutdown){ on_left, ctx };
+        c->shutdown.on_left = on_left;
+        c->shutdown.ctx = ctx;
         finish_leaving(c);
 }
 
@@ -330,7 +345,7 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
         informer_set_close(&c->informers, &c->closer);
         if (c->pod.lookup)
                 ownpod_close(c->pod.lookup, closer_unref, closer_ref(&c->closer));
-        pod_reader_close(c->pod.reader, closer_unref, closer_ref(&c->closer));
+        successor_lookup_close(c->pod.successor, closer_unref, closer_ref(&c->closer));
         if (c->host.events)
                 events_close(c->host.events, closer_unref, closer_ref(&c->closer));
         node_reporter_close(c->host.node_reporter, closer_unref, closer_ref(&c->closer));
@@ -344,8 +359,32 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
 static void write_report(void *ctx, const char *text)
 {
         const struct control *c = ctx;
+        const struct object *node =
+                c->config.keeps_report ? informer_get(c->host.nodes, "", c->host.node) : NULL;
 
+        confstate_set_node_owner(c->config.confstate, node ? node->uid : NULL);
         confstate_annotate(c->config.confstate, NODEREPORT_ANNOTATION, text);
+}
+
+void control_keep_report(struct control *c, bool keep)
+{
+        c->config.keeps_report = keep;
+}
+
+static void on_previous_state(void *ctx, const struct object *state)
+{
+        CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
+        const char *text = kv_get(&state->annotations, NODEREPORT_ANNOTATION);
+        const struct control *c = ctx;
+        struct nodereport report;
+
+        if (!text)
+                return;
+        if (nodereport_decode(&report, arena, text) < 0)
+                return;
+        for (const struct control_entry *a = c->announcers; a < c->announcers + c->n_announcers; a++)
+                if (a->ops->on_previous_report)
+                        a->ops->on_previous_report(a->self, &report);
 }
 
 static int open_writers(struct control *c)
@@ -364,7 +403,11 @@ static int open_writers(struct control *c)
         announcements_init(&c->announcements, h->node, h->events, h->reg);
         metrics_register(h->reg, defs, ARRAY_LEN(defs));
         return confstate_new(&c->config.confstate, h->loop,
-                &(struct confstate_conf){ .kube = h->kube, .ns = h->ns, .node = h->node });
+                &(struct confstate_conf){ .kube = h->kube,
+                        .ns = h->ns,
+                        .node = h->node,
+                        .on_found = on_previous_state,
+                        .ctx = c });
 }
 
 static int open_informers(struct control *c)
@@ -422,6 +465,7 @@ int control_new(struct control **ret, const struct control_conf *conf)
                 .ns = conf->ns,
                 .node = conf->node,
                 .pod = conf->pod,
+                .pod_labels = conf->pod_labels,
                 .lb_class = conf->lb_class,
                 .grace_ms = conf->grace_ms,
                 .informers = &c->informers,
@@ -432,12 +476,13 @@ int control_new(struct control **ret, const struct control_conf *conf)
                 .grace_ms = conf->grace_ms });
         c->host.node_reporter = node_reporter_new(&(struct node_reporter_conf){
                 .loop = loop, .ignore_exclude_lb = conf->ignore_exclude, .write = write_report, .ctx = c });
-        c->pod.reader = pod_reader_new(&(struct pod_reader_conf){ .kube = conf->kube,
+        c->pod.successor = successor_lookup_new(&(struct successor_lookup_conf){ .kube = conf->kube,
                 .ns = conf->ns,
                 .node = conf->node,
                 .pod = conf->pod,
-                .labels = conf->pod_labels,
-                .on_own = on_own_pod,
+                .pod_labels = conf->pod_labels,
+                .nodes = &c->host.nodes,
+                .on_verdict = on_successor,
                 .ctx = c });
         informer_set_init(&c->informers,
                 &(struct informer_set_conf){ .kube = conf->kube,

@@ -27,7 +27,6 @@ struct pod_read {
 struct pod_reader {
         struct pod_reader_conf conf;
         struct arena *arena; /* Owns the strings of `conf`. */
-        char *own_uid; /* NULL if unknown. */
         LIST_HEAD(, pod_read) reads;
         uv_timer_t last_handle; /* Never started. Closing it makes pod_reader_close() asynchronous. */
         struct closer closer;
@@ -45,40 +44,41 @@ static void list_fini(struct pod_reader_list *l)
                 (void)object_free(l->objects[i]);
 }
 
-/* Returns false unless @res is a complete list of Pods. */
-static bool decode_list(struct pod_reader_list *l, const struct kube_response *res)
+/* Returns an error unless @res is a complete list of Pods. */
+static int decode_list(struct pod_reader_list *l, const struct kube_response *res)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const cJSON *items, *item;
+        const int code = kube_response_code(res);
 
-        if (kube_response_code(res) < 0)
-                return false;
+        if (code < 0)
+                return code;
         if (json_parse(&tree, res->body, res->len) < 0)
-                return false;
+                return ERR_MALFORMED;
         if (json_arr(tree, "items", &items) < 0)
-                return false;
+                return ERR_MALFORMED;
         cJSON_ArrayForEach (item, items) {
                 if (l->n == PODS_MAX)
-                        return false;
+                        return ERR_TOO_BIG;
                 if (pod_decode(&l->objects[l->n], item) < 0)
-                        return false;
+                        return ERR_MALFORMED;
                 l->pods[l->n] = pod_of(l->objects[l->n]);
                 l->n++;
         }
-        return true;
+        return 0;
 }
 
 static void report(const struct pod_reader *r, const char *node, const struct kube_response *res)
 {
         CLEANUP(list_fini) struct pod_reader_list l = { .n = 0 };
-        const bool ok = decode_list(&l, res);
+        const int code = decode_list(&l, res);
         const struct pod *pod;
 
         if (node[0] == '\0') {
-                r->conf.on_own(r->conf.ctx, ok && pod_proof_is_deleted(l.pods, l.n, r->own_uid));
+                r->conf.on_own(r->conf.ctx, code, l.pods, l.n);
                 return;
         }
-        pod = ok ? pod_proof_last_speaker(l.pods, l.n) : NULL;
+        pod = code == 0 ? pod_proof_last_speaker(l.pods, l.n) : NULL;
         if (pod)
                 r->conf.on_node(r->conf.ctx, node, pod);
 }
@@ -170,7 +170,7 @@ void pod_reader_read_own(struct pod_reader *r)
         assert(!r->closer.closing);
         started = select_own(&path, r) && start_read(r, "", &path, POD_READER_OWN_MS);
         if (!started)
-                r->conf.on_own(r->conf.ctx, false);
+                r->conf.on_own(r->conf.ctx, ERR_MISSING, NULL, 0);
 }
 
 static bool may_read(const struct pod_reader *r, const char *node)
@@ -196,19 +196,12 @@ void pod_reader_read_node(struct pod_reader *r, const char *node)
                 (void)start_read(r, node, &path, POD_READER_NODE_MS);
 }
 
-void pod_reader_set_own_uid(struct pod_reader *r, const char *uid)
-{
-        if (!r->own_uid)
-                r->own_uid = xstrdup(uid);
-}
-
 static void destroy(void *object)
 {
         struct pod_reader *r = object;
 
         assert(LIST_EMPTY(&r->reads));
         (void)arena_free(r->arena);
-        free(r->own_uid);
         free(r);
 }
 

@@ -7,7 +7,7 @@
 #include "common/api/misc.h"
 #include "common/kube/kube.h"
 
-#define POD_READER_OWN_MS  300 /* The time limit of pod_reader_read_own(). */
+#define POD_READER_OWN_MS  1000 /* The time limit of pod_reader_read_own(). */
 #define POD_READER_NODE_MS 3000 /* The time limit of pod_reader_read_node(). */
 #define POD_READER_MAX     32 /* Maximum number of nodes that are read at the same time. */
 
@@ -19,8 +19,8 @@ struct pod_reader_conf { /* Copied by pod_reader_new(), including the strings. *
         const char *
                 pod; /* The name of this process's Pod; "" if unknown, as in MetalLB's chart before 0.14.6. */
         const char *labels; /* The label selector of the speaker Pods; "" if unknown. */
-        /* Receives the result of pod_reader_read_own(). */
-        void (*on_own)(void *ctx, bool deleted);
+        /* Receives the result of pod_reader_read_own(): 0 and the Pods, which are valid during the call, or an error. */
+        void (*on_own)(void *ctx, int code, const struct pod *const *pods, size_t n);
         /* Receives the result of pod_reader_read_node(). @pod is valid only during the call. */
         void (*on_node)(void *ctx, const char *node, const struct pod *pod);
         void *ctx;
@@ -30,10 +30,7 @@ struct pod_reader *pod_reader_new(const struct pod_reader_conf *conf);
 /* Closes asynchronously. Running reads report no result. Call this before kube_close(). */
 void pod_reader_close(struct pod_reader *r, void (*closed)(void *ctx), void *ctx);
 
-/* Records the UID of this process's Pod. Only the first call counts, because a later Pod is a replacement. */
-void pod_reader_set_own_uid(struct pod_reader *r, const char *uid);
-/* Finds out whether this process's Pod is being deleted, is gone, or has been replaced. Calls on_own once, possibly
- * before it returns. A Pod that cannot be read does not count as deleted. */
+/* Reads the Pods that may be that of this process. Calls on_own once, possibly before it returns. */
 void pod_reader_read_own(struct pod_reader *r);
 /* Reads the Pod in which the speaker of @node last ran, unless that node is being read already. Calls on_node only
  * if the read succeeds and there is such a Pod. */

@@ -75,9 +75,9 @@ static void publish_desired(void *ctx, struct desired *d)
         dataplane_publish(s->dataplane, d);
 }
 
-static void on_own_pod(void *ctx, bool deleted)
+static void on_successor(void *ctx, bool is_expected)
 {
-        dataplane_leave(((struct layer2 *)ctx)->dataplane, deleted);
+        dataplane_leave(((struct layer2 *)ctx)->dataplane, is_expected);
 }
 
 /* ---- setup and teardown ---- */
@@ -213,14 +213,14 @@ int layer2_start(struct layer2 *s, uv_loop_t *loop, struct metrics *reg, struct 
                         .use_memberlist = s->use_memberlist,
                         .ml_labels = opt->ml_labels,
                         .memberlist_family = s->memberlist.bind.family,
-                        .reads_own_pod = opt->restart_grace_s > 0,
+                        .awaits_successor = opt->restart_grace_s > 0,
                         .publish = publish_desired,
                         .on_synced = on_synced,
                         .on_peers = on_peers,
                         .on_nodes = on_nodes,
                         .on_api_checked = on_api_checked,
                         .on_pod = on_pod,
-                        .on_own_pod = on_own_pod,
+                        .on_successor = on_successor,
                         .ctx = s });
         r = open_dataplane(s, loop, reg, e);
         if (r < 0 || s->memberlist.keys.n == 0)

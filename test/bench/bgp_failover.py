@@ -2,6 +2,7 @@
 """Measures what restarts and failures of a node cost with BGP, and whether load makes BFD fail. FRR and BIRD run at once."""
 from __future__ import annotations
 
+import functools
 import os
 import time
 from collections.abc import Callable, Iterator
@@ -10,12 +11,13 @@ from contextlib import contextmanager
 from test.bench.many_services import make_services_parallel
 from test.bench.row import Row
 from test.lab import bgp
-from test.lab.bgp_scenario import BFD_GOAL_S, CONNECTIONS, HOLD_TIMER_GOAL_S, BgpScenario
+from test.lab.bgp_scenario import BFD_GOAL_S, CONNECTIONS, FAST, HOLD_TIMER_GOAL_S, BgpScenario
 from test.lab.lab import Lab
 from test.lab.routers import new_router
 
 ROUTERS = ("frr", "bird")
 AT_ONCE_GOAL_S = 1
+NATIVE_HOLD_TIME_S = 90
 
 
 @contextmanager
@@ -36,7 +38,7 @@ def disruption_rows(s: BgpScenario, what: str, action: Callable[[], None]) -> It
 
 
 def withdrawal_row(s: BgpScenario, what: str, fault: Callable[[], None], goal: float = AT_ONCE_GOAL_S) -> Row:
-    times = s.withdrawal_times(fault)
+    times = s.withdrawal_times(fault, 60 + goal)
     return Row(f"BGP, {what}: time until the route is gone", max(times.values()), goal, " s",
                ", ".join(f"{name} {seconds:.2f}" for name, seconds in times.items()))
 
@@ -56,10 +58,13 @@ def bench() -> Iterator[Row]:
                             ("the peer no longer selects the node", s.deselect_in_peers)):
             yield withdrawal_row(s, what, fault)
             s.recover()
-        yield withdrawal_row(s, "the peer is deleted", s.delete_peers)
-        start_over(s)
-        s.serve()
-        yield withdrawal_row(s, "power loss", s.power_off, HOLD_TIMER_GOAL_S)
+        yield withdrawal_row(s, "the peer is deleted", s.delete_peers, bgp.DELETION_DELAY_S + AT_ONCE_GOAL_S)
+        for timers, peer, loss_s, goal in (("default timers", {}, 6, NATIVE_HOLD_TIME_S + 1),
+                                           ("holdTime: 9s", FAST, 2.5, HOLD_TIMER_GOAL_S)):
+            start_over(s)
+            s.serve(peer=peer)
+            yield from disruption_rows(s, f"{timers}, {loss_s} s of packet loss", functools.partial(s.lose_packets, loss_s))
+            yield withdrawal_row(s, f"{timers}, power loss", s.power_off, goal)
         start_over(s)
         s.serve(bfd={})
         yield from disruption_rows(s, "rolling update with BFD", s.rolling_update)

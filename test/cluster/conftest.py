@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from test.cluster.cluster import Cluster
+from test.lab.routers import Router, new_router
 
 POD_TABLE = re.compile(r"NAMESPACE +NAME +READY")
 
@@ -28,6 +29,18 @@ def cluster(shared_cluster: Cluster, request: pytest.FixtureRequest) -> Iterator
     if os.environ.get("LAB_KEEP") and getattr(request.node, "failed", False):
         pytest.exit("LAB_KEEP: the cluster stays as the failed test left it\n" + shared_cluster.keep(), 1)
     shared_cluster.clean()
+
+
+@pytest.fixture(scope="session")
+def shared_routers(shared_cluster: Cluster) -> list[Router]:
+    return [new_router(shared_cluster, kind) for kind in ("frr", "bird")]
+
+
+@pytest.fixture
+def routers(shared_routers: list[Router]) -> Iterator[list[Router]]:
+    yield shared_routers
+    for router in shared_routers:
+        router.kill()
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Iterator
+import time
 from typing import Any
-
-import pytest
 
 from test.chart import upstream_bgp
 from test.chart.chart import CHART
@@ -18,21 +16,9 @@ from test.cluster.test_install import NET_RAW, assert_least_privilege, install_w
 from test.lab import bgp
 from test.lab.doc_commands import commands, run_doc_command
 from test.lab.lab import NAMESPACE
-from test.lab.routers import Router, new_router
+from test.lab.routers import Router
 
 FRRK8S_HEADING = "From FRR-K8s"  # in docs/migrate.md
-
-
-@pytest.fixture(scope="module")
-def shared_routers(shared_cluster: Cluster) -> list[Router]:
-    return [new_router(shared_cluster, kind) for kind in ("frr", "bird")]
-
-
-@pytest.fixture
-def routers(shared_routers: list[Router]) -> Iterator[list[Router]]:
-    yield shared_routers
-    for router in shared_routers:
-        router.kill()
 
 
 def configure(cluster: Cluster, routers: list[Router], **peer: Any) -> None:
@@ -56,13 +42,13 @@ def serve(cluster: Cluster, routers: list[Router]) -> str:
     return ip
 
 
-def assert_upgrade_breaks_nothing(cluster: Cluster, routers: list[Router], ip: str) -> None:
+def assert_rollout_breaks_nothing(cluster: Cluster, routers: list[Router], ip: str, *helm_command: str) -> None:
     pods = {p["metadata"]["uid"] for p in cluster.program_pods("speaker")}
     with contextlib.ExitStack() as stack:
         watches = [stack.enter_context(router.watch_routes()) for router in routers]
         connections = [router.open_connections(ip, 10) for router in routers]
         try:
-            cluster.helm("upgrade", "metallb", str(cluster.chart), "-n", NAMESPACE, "--reuse-values", "--set=speaker.podAnnotations.a=b")
+            cluster.helm(*helm_command, "-n", NAMESPACE)
             wait_rollout(cluster)
             for router in routers:
                 router.wait_established()
@@ -72,12 +58,16 @@ def assert_upgrade_breaks_nothing(cluster: Cluster, routers: list[Router], ip: s
     assert not any(broken) and not any(watch.changes for watch in watches), (broken, [watch.changes for watch in watches])
 
 
+def upgrade(cluster: Cluster) -> list[str]:
+    return ["upgrade", "metallb", str(cluster.chart), "--reuse-values", "--set=speaker.podAnnotations.a=b"]
+
+
 def test_default_installation_gives_three_paths_and_upgrades_without_loss(cluster: Cluster, routers: list[Router]) -> None:
     cluster.install()
     for router in routers:
         router.configure()
     configure(cluster, routers)
-    assert_upgrade_breaks_nothing(cluster, routers, serve(cluster, routers))
+    assert_rollout_breaks_nothing(cluster, routers, serve(cluster, routers), *upgrade(cluster))
     cluster.helm("test", "metallb", "-n", NAMESPACE, "--logs")
 
 
@@ -89,7 +79,58 @@ def test_md5_and_bfd_work_under_the_seccomp_profile_and_a_narrow_role(cluster: C
     configure(cluster, routers, passwordSecret={"name": "router"}, bfdProfile="default")
     for router in routers:
         router.wait_bfd()
-    assert_upgrade_breaks_nothing(cluster, routers, serve(cluster, routers))
+    assert_rollout_breaks_nothing(cluster, routers, serve(cluster, routers), *upgrade(cluster))
+
+
+def test_upgrade_whose_speakers_get_no_session_stops_after_one_node(cluster: Cluster, routers: list[Router]) -> None:
+    def updated() -> list[dict[str, Any]]:
+        return [p for p in cluster.program_pods("speaker") if "a" in p["metadata"].get("annotations", {})]
+
+    def wait_pause() -> dict[str, Any]:
+        cluster.wait_for("the new speaker pauses the update", lambda: any(
+            "RolloutPaused" in cluster.kubectl("describe", "pod", "-n", NAMESPACE, p["metadata"]["name"]) for p in updated()), 90, 2)
+        time.sleep(10)
+        (pod,) = updated()
+        return pod
+
+    cluster.install()
+    for router in routers:
+        router.configure(password="secret")
+    bgp.secret(cluster, "router", "secret")
+    configure(cluster, routers, passwordSecret={"name": "router"})
+    ip = serve(cluster, routers)
+    cluster.kubectl("delete", "secret", "router", "-n", NAMESPACE)
+    cluster.helm(*upgrade(cluster), "-n", NAMESPACE)
+    cluster.kubectl("delete", "pod", "-n", NAMESPACE, wait_pause()["metadata"]["name"])
+    others = {node.name for node in cluster.nodes} - {wait_pause()["spec"]["nodeName"]}
+    for router in routers:
+        router.wait_next_hops(ip, others)
+        router.wait_reachable(ip)
+
+    bgp.secret(cluster, "router", "secret")
+    wait_rollout(cluster)
+    for router in routers:
+        router.wait_next_hops(ip)
+
+
+def test_eviction_and_uninstall_withdraw_at_once(cluster: Cluster, routers: list[Router]) -> None:
+    """The timeouts are shorter than the restart time."""
+    cluster.install()
+    for router in routers:
+        router.configure()
+    configure(cluster, routers)
+    ip, (first, *others) = serve(cluster, routers), (node.name for node in cluster.nodes)
+    cluster.kubectl("taint", "node", first, "retired:NoExecute")
+    try:
+        for router in routers:
+            router.wait_next_hops(ip, others, 6)
+    finally:
+        cluster.kubectl("taint", "node", first, "retired:NoExecute-")
+    for router in routers:
+        router.wait_next_hops(ip)
+    cluster.kubectl("delete", "daemonset", "metallb-speaker", "-n", NAMESPACE)
+    for router in routers:
+        router.wait_next_hops(ip, [], 8)
 
 
 def test_documented_commands_remove_frrk8s_one_node_at_a_time(cluster: Cluster, routers: list[Router]) -> None:

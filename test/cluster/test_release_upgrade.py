@@ -15,14 +15,17 @@ import pytest
 
 from test.cluster.churn import wait_rollout
 from test.cluster.cluster import DEFAULT_TOLERATIONS, Cluster
+from test.cluster.test_bgp import assert_rollout_breaks_nothing, configure, serve
 from test.cluster.test_install import POOL_YAML
 from test.cluster.traffic import TrafficImpact, traffic
 from test.lab.election import winner
 from test.lab.failover import wait_owner
 from test.lab.lab import NAMESPACE, Node
+from test.lab.routers import Router
 from test.lab.sandbox import ROOT
 
-RELEASES = ["d1bc387", "9b647acd"]
+FIRST_WITH_BGP = "139e170f"
+RELEASES = ["d1bc387", "9b647acd", FIRST_WITH_BGP]
 REPOSITORY = "previous"  # tells the Pods of the two releases apart
 FAILBACK_S = 5
 ARGS = ("--set", f"speaker.extraArgs={{--failback-delay={FAILBACK_S}}}")
@@ -41,7 +44,7 @@ def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 
 def install_release(cluster: Cluster, tree: Path) -> None:
     shared = cluster.dir / tree.name  # the nodes cannot see the host's temporary directory
-    shutil.copytree(tree / "charts/metallb", shared / "chart")
+    shutil.copytree(tree / "charts/metallb", shared / "chart", dirs_exist_ok=True)
     for program in ("controller", "speaker"):
         image = shutil.copy(tree / f"build/images/{program}.tar", shared)
         for machine in cluster.machines.values():
@@ -108,3 +111,16 @@ def test_upgrade_restart_and_rollback(release: Path, cluster: Cluster) -> None:
         assert all(i.silent_ms < SILENT_MS for i in impacts.values()), impacts
     for ip, i in restart.items():
         assert i.moves == i.broken == i.cut == i.refused == 0 and set(i.owners) == {elected[ip].mac}, restart
+
+
+@pytest.mark.parametrize("release", [FIRST_WITH_BGP], indirect=True)
+def test_upgrade_and_rollback_break_no_bgp_connection(release: Path, cluster: Cluster, routers: list[Router]) -> None:
+    install_release(cluster, release)
+    for router in routers:
+        router.configure()
+    configure(cluster, routers)
+    ip = serve(cluster, routers)
+    assert_rollout_breaks_nothing(cluster, routers, ip, "upgrade", "metallb", str(cluster.chart), "--reset-values")
+    assert speaker_images(cluster) == ["metallb-c"] * 3
+    assert_rollout_breaks_nothing(cluster, routers, ip, "rollback", "metallb", "1")
+    assert speaker_images(cluster) == [REPOSITORY] * 3

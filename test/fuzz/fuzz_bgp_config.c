@@ -58,10 +58,10 @@ static void check_entry(const struct bgpconf_entry *e, const struct bgpconf_entr
         require(!e->error == (e->state == BGPCONF_VALID));
         for (const char *c = e->error; c && *c; c++)
                 require(*c >= ' ' && *c <= '~');
-        if (before && before->active && strcmp(before->active->uid, e->latest->uid) == 0)
+        if (before && before->active)
                 require(e->active != NULL);
         require(e->adv.n_communities <= BGPCONF_COMMUNITIES_MAX);
-        require(!e->peer.password || strlen(e->peer.password) <= BGPPEER_PASSWORD_MAX);
+        require(!e->peer.password || bgppeer_word_of(e->peer.password).len <= BGPPEER_PASSWORD_MAX);
 }
 
 static void check_routes(const struct bgpconf *conf, const struct pool *pool)

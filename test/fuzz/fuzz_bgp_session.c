@@ -162,7 +162,7 @@ static void step(struct run *r)
                 if (bgp_session_state(r->s) != BGP_FSM_IDLE)
                         bgp_session_disconnected(r->s, -ECONNRESET, r->now);
                 break;
-        case BFD_FAILS: bgp_session_bfd_down(r->s, r->now); break;
+        case BFD_FAILS: bgp_session_bfd_down(r->s, r->now + bits, r->now); break;
         default: bgp_session_set_complete(r->s); break;
         }
 }
@@ -178,7 +178,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 if (bgp_session_state(r.s) != BGP_FSM_IDLE)
                         continue;
                 (void)check_output(&r);
-                require(bgp_session_deadline(r.s) <= r.now + 3000);
+                require(bgp_session_deadline(r.s) <= r.now + 30000);
         }
         while (check_output(&r) > 0)
                 continue;

@@ -240,7 +240,6 @@ static void change_set(bool partial)
                         add_vip(set, id);
         desired_seal(set);
         if (!partial) {
-                set->node_draining = how & 16;
                 set->incomplete = how & 32;
                 failover_set_desired(f.fo, set, f.now_ms);
                 (void)desired_free(f.set);

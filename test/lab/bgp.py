@@ -2,6 +2,7 @@
 """Creates and changes the BGP objects of a lab. Keyword arguments are fields of the spec, and the value None omits or removes a field."""
 from __future__ import annotations
 
+import time
 from typing import Any
 
 from test.lab.lab import Lab, Pod
@@ -9,6 +10,7 @@ from test.lab.routers import NODE_ASN, Router
 
 PLURALS = {"BGPPeer": "bgppeers", "BGPAdvertisement": "bgpadvertisements", "BFDProfile": "bfdprofiles", "Community": "communities"}
 SECRET_TYPE = "kubernetes.io/basic-auth"
+DELETION_DELAY_S = 3  # for a BGPPeer or BGPAdvertisement
 
 
 def _api_version(kind: str) -> str:
@@ -66,7 +68,8 @@ def dual_stack_service(lab: Lab, name: str, pods: list[Pod], **kw: Any) -> list[
 
 
 def delete_all(lab: Lab) -> None:
-    """Deletes the BGP objects and the Secrets with passwords."""
-    for kind in PLURALS:
-        lab.api.delete(path(lab, kind))
+    """Deletes the BGP objects and the Secrets with passwords, and waits until that has taken effect."""
+    deleted = [o for kind in PLURALS for o in lab.api.delete(path(lab, kind))["items"]]
     lab.api.delete(f"/api/v1/namespaces/{lab.namespace}/secrets?fieldSelector=type%3D{SECRET_TYPE}")
+    if deleted:
+        time.sleep(DELETION_DELAY_S + 0.2)

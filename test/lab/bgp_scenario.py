@@ -22,7 +22,8 @@ PROFILE = "profile"
 GAP_S = 2  # between two speakers of a node; longer than BFD's default detection time
 SETTLE_S = 1.5  # A route that a change has put at risk is gone by then.
 AT_ONCE_S = 2
-HOLD_TIMER_GOAL_S, BFD_GOAL_S = 10, 1.2
+FAST = {"holdTime": "9s"}  # fields of a BGPPeer, as in the manual
+HOLD_TIMER_GOAL_S, BFD_GOAL_S = 10, 1.2  # the first is for FAST
 
 
 @dataclass(frozen=True)
@@ -124,7 +125,7 @@ class BgpScenario:
         seen = {router.name: Disruption(len(watch.stop()), n) for router, watch, n in zip(self.routers, watches, broken)}
         return {name: disruption for name, disruption in seen.items() if disruption != Disruption()}
 
-    def withdrawal_times(self, fault: Callable[[], Any]) -> dict[str, float]:
+    def withdrawal_times(self, fault: Callable[[], Any], timeout: float = 60) -> dict[str, float]:
         """Returns the seconds from the fault until each router's kernel has stopped using the node."""
         watches = {router: self.undo.enter_context(router.watch_routes()) for router in self.routers}
         self._fault_at = time.perf_counter()
@@ -132,7 +133,8 @@ class BgpScenario:
         times = {}
         for router, watch in watches.items():
             without = router.wait(f"the route through {self.node.name} is gone",
-                                  lambda w=watch: [change for change in w.of(self.ips[0]) if self.node.name not in change.next_hops])
+                                  lambda w=watch: [change for change in w.of(self.ips[0]) if self.node.name not in change.next_hops],
+                                  timeout)
             times[router.name] = without[0].at - self._fault_at
         return times
 
@@ -186,6 +188,42 @@ class BgpScenario:
         set_ready(status="False", reason="KubeletNotReady", message="node is shutting down")
         self.undo.callback(set_ready, status="True", reason="KubeletReady", message="")
         self._delete_pod_and_shut_down()
+
+    def taint(self, key: str, effect: str) -> None:
+        taints = self.lab.api.get(self.node.path())["spec"].get("taints", [])
+        self.lab.api.patch(self.node.path(), {"spec": {"taints": [*taints, {"key": key, "effect": effect}]}})
+        self.undo.callback(self.lab.api.patch, self.node.path(), {"spec": {"taints": taints}})
+
+    def shut_down_by_autoscaler(self) -> None:
+        self.taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")
+        self._delete_pod_and_shut_down()
+
+    def shut_down_after_taint(self) -> None:
+        """The DaemonSet controller deletes the Pod, which sets no condition."""
+        self.taint("example.com/retired", "NoExecute")
+        self._delete_pod_and_shut_down()
+
+    def shut_down_after_eviction(self) -> None:
+        self.lab.api.patch(f"{self.speaker.pod_path}/status", {"status": {"conditions": [{"type": "DisruptionTarget", "status": "True"}]}},
+                           STRATEGIC)
+        self._delete_pod_and_shut_down()
+
+    def shut_down_without_daemon_set(self) -> None:
+        daemon_sets = f"/apis/apps/v1/namespaces/{self.lab.namespace}/daemonsets"
+        saved = self.lab.api.get(f"{daemon_sets}/speaker")
+        self.lab.api.delete(f"{daemon_sets}/speaker")
+        self.undo.callback(self.lab.api.create, daemon_sets, {"metadata": {"name": "speaker"}, "spec": saved["spec"]})
+        self._delete_pod_and_shut_down()
+
+    def lose_packets(self, seconds: float) -> None:
+        """Disconnects the routers from the LAN. Their links keep their carrier."""
+        for router in self.routers:
+            self.lab.switch("ip", "link", "set", router.name, "nomaster")
+        try:
+            time.sleep(seconds)
+        finally:
+            for router in self.routers:
+                self.lab.switch("ip", "link", "set", router.name, "master", "br0")
 
     def patch_peers(self, **spec: Any) -> None:
         for router in self.routers:

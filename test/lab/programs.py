@@ -67,6 +67,9 @@ class Program(Process):
         self.ips = ips or [host.ip, host.ip6]  # the Pod's IPs, primary first
         self.namespace: str = workload["metadata"]["namespace"]
         self._workload = workload["metadata"]["name"]
+        self._owners = [{"apiVersion": "apps/v1", "kind": "DaemonSet", "name": self._workload, "uid": workload["metadata"]["uid"],
+                         "controller": True}] if "updateStrategy" in workload["spec"] else []
+        self.revision = "1"  # of the DaemonSet, for the next Pod
         self._template = workload["spec"]["template"]
         self._pod_spec = self._template["spec"]
         self._container = self._pod_spec["containers"][0]
@@ -100,8 +103,9 @@ class Program(Process):
         """Creates the Pod object with the fields that the scheduler and the kubelet would set."""
         self._starts = 0
         ips = [{"ip": ip} for ip in self.ips]
+        labels = self._template["metadata"].get("labels", {}) | ({"controller-revision-hash": self.revision} if self._owners else {})
         self.api.create(f"{CORE}/{self.namespace}/pods", {
-            "metadata": {"name": self.pod_name, "labels": self._template["metadata"].get("labels", {})},
+            "metadata": {"name": self.pod_name, "labels": labels, "ownerReferences": self._owners},
             "spec": {"nodeName": self.host.name, "hostNetwork": self._pod_spec.get("hostNetwork", False),
                      "serviceAccountName": self._pod_spec.get("serviceAccountName", "default"),
                      "automountServiceAccountToken": False,

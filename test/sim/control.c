@@ -118,7 +118,6 @@ static void elect(struct sim_failover_member *m, struct desired *set, unsigned v
 static void apply_changes(struct sim_failover_member *m, const struct desired *set, uint64_t now_ms)
 {
         m->set->node_ineligible = set->node_ineligible;
-        m->set->node_draining = set->node_draining;
         m->set->incomplete = set->incomplete;
         failover_begin_partial(m->failover, set);
         for (size_t i = m->set->n; i-- > 0;)
@@ -165,7 +164,6 @@ static void publish_view(struct sim_failover_member *m, uint64_t now_ms)
         free(present);
         set->incomplete = incomplete;
         set->node_ineligible = sim_bit(m->view.excluded, m->k);
-        set->node_draining = is_draining(&m->view, m->k);
         publish(m, set, m->set && (m->converged || m->set->n == 0) && rng_below(&cluster->rng, 4) > 0,
                 now_ms);
         m->converged = !incomplete;

@@ -264,10 +264,11 @@ static void trace_states(struct sim_failover_member *m, uint64_t now_ms)
 static void leave(struct sim_failover_member *m, uint64_t now_ms)
 {
         const struct sim_failover *cluster = m->cluster;
+        const bool is_draining = sim_bit(m->view.cordoned | m->view.not_ready, m->k);
 
         m->own_pod_ms = 0;
         m->leave_ms = now_ms + HANDOVER_MS;
-        failover_leave(m->failover, m->pod_deleted && sim_api_reaches(cluster, m->k), now_ms);
+        failover_leave(m->failover, m->pod_deleted && sim_api_reaches(cluster, m->k) && !is_draining, now_ms);
 }
 
 static void on_tick(void *layer, uint64_t now_ms)

@@ -425,6 +425,8 @@ speaker.revisionHistoryLimit: {"min": 0, "max": 2147483647, "optional": true}
 speaker.bgp: {}
 speaker.bgp.enabled: {}
 speaker.bgp.gracefulRestart: {}
+speaker.bgp.restartTime: {"min": 1, "max": 4095, "optional": true, "unit": "s"}
+speaker.bgp.protectRollout: {}
 speaker.bgp.passwordSecrets: {}
 speaker.frr: {}
 speaker.frr.enabled: {}

@@ -195,6 +195,11 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
+  # To tell a rolling update from an uninstall when the speaker exits.
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    resourceNames: [{{ $full }}-speaker]
+    verbs: [get]
   {{- if include "metallb.bgp" . }}
   - apiGroups: [metallb.io]
     resources: [bgppeers, bgpadvertisements, bfdprofiles, communities]

@@ -131,8 +131,16 @@ spec:
             {{- end }}
             {{- if include "metallb.isFalse" (.Values.speaker.bgp).enabled }}
             - --bgp=false
-            {{- else if include "metallb.isFalse" (.Values.speaker.bgp).gracefulRestart }}
+            {{- else }}
+            {{- if include "metallb.isFalse" (.Values.speaker.bgp).gracefulRestart }}
             - --bgp-graceful-restart=false
+            {{- end }}
+            {{- with (.Values.speaker.bgp).restartTime }}
+            - --bgp-restart-time={{ int . }}
+            {{- end }}
+            {{- if include "metallb.isFalse" (.Values.speaker.bgp).protectRollout }}
+            - --bgp-protect-rollout=false
+            {{- end }}
             {{- end }}
             {{- with include "metallb.tlsArgs" (list . "speaker") | trim }}
             {{- . | nindent 12 }}

@@ -36,6 +36,10 @@ const char *diagnose_bgp_describe_node(struct model *m, const struct diagnose_ad
         case DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED:
                 return bounded_printf(
                         m->arena, "BGPPeer %s is not configured for IPv%d routes", n->peer, family);
+        case DIAGNOSE_BGP_BLOCKED:
+                return bounded_printf(m->arena,
+                        "the route is withheld, because BGPAdvertisement %s would give it a community but is invalid: %s",
+                        a->bgp.blocking_adv->latest->name, a->bgp.blocking_adv->error);
         case DIAGNOSE_BGP_CONNECTING:
         case DIAGNOSE_BGP_SESSION_DOWN:
                 return bounded_printf(m->arena, "the BGP session with %s is not established: %s", n->peer,
@@ -54,6 +58,7 @@ static const char *condition_reason(const struct diagnose_bgp_node *n)
         switch (n->state) {
         case DIAGNOSE_BGP_NOT_ELIGIBLE:
                 return n->reason == BGPCONF_SERVICE_NOT_SELECTED ? "NoAdvertisement" : "NoNode";
+        case DIAGNOSE_BGP_BLOCKED: return "NoAdvertisement";
         case DIAGNOSE_BGP_NO_PEER:
         case DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED: return "NoPeer";
         case DIAGNOSE_BGP_NO_SPEAKER:

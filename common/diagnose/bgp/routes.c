@@ -10,8 +10,8 @@ struct diagnose_bgp_decision { /* The speaker's decision for one IP, repeated fo
         const struct model *model;
         const struct model_service *service;
         struct bgpconf_claim claim;
-        struct bgpconf_route *routes;
-        size_t n_routes;
+        struct bgpconf_route *routes; /* The n_routes usable ones are followed by the unusable ones. */
+        size_t n_routes, n_unusable;
 };
 
 static struct diagnose_bgp_decision decision_for(const struct model *m, const struct model_claim *c)
@@ -22,7 +22,7 @@ static struct diagnose_bgp_decision decision_for(const struct model *m, const st
                         .ip = c->ip,
                         .pool = model_find_bgp_pool(m, c->address),
                         .any_endpoint = model_has_endpoints(m, c->service) },
-                .routes = xcalloc(m->bgp.conf->lists[BGPCONF_ADVS].n + 1, sizeof(struct bgpconf_route)) };
+                .routes = xcalloc(2 * m->bgp.conf->lists[BGPCONF_ADVS].n + 1, sizeof(struct bgpconf_route)) };
 }
 
 static void decision_fini(struct diagnose_bgp_decision *d)
@@ -48,7 +48,7 @@ static enum bgpconf_reason decide(struct diagnose_bgp_decision *d, size_t node)
 
 static bool is_meant_for(const struct bgpconf_route *route, const struct bgppeer *peer)
 {
-        return bgpadv_selects_peer(bgpadv_of(route->adv->active), peer->meta.name);
+        return bgpadv_selects_peer(bgpconf_route_spec(route), peer->meta.name);
 }
 
 void diagnose_bgp_each_route(const struct model *m, const struct model_claim *c,
@@ -83,6 +83,37 @@ static enum diagnose_bgp_state state_in_family(
         if (!nodereport_session_carries(diagnose_bgp_find_session(d->model, node, peer), d->claim.ip.family))
                 return DIAGNOSE_BGP_FAMILY_NOT_CARRIED;
         return DIAGNOSE_BGP_SENT;
+}
+
+/* Returns the advertisement that blocks @route for @peer, or NULL. */
+static const struct bgpconf_entry *find_block(
+        const struct diagnose_bgp_decision *d, const struct bgpconf_route *route, const struct bgppeer *peer)
+{
+        for (size_t i = d->n_routes; i < d->n_routes + d->n_unusable; i++) {
+                const struct bgpconf_route *other = &d->routes[i];
+                const bool is_same_route =
+                        other->prefix.len == route->prefix.len && is_meant_for(other, peer);
+
+                if (is_same_route && bgpconf_route_blocks(other))
+                        return other->adv;
+        }
+        return NULL;
+}
+
+/* Returns an advertisement that blocks a route for @peer, or NULL if one route is not blocked. */
+static const struct bgpconf_entry *find_block_of_all(
+        const struct diagnose_bgp_decision *d, const struct bgppeer *peer)
+{
+        const struct bgpconf_entry *adv = NULL;
+
+        for (size_t i = 0; i < d->n_routes; i++) {
+                if (!is_meant_for(&d->routes[i], peer))
+                        continue;
+                adv = find_block(d, &d->routes[i], peer);
+                if (!adv)
+                        return NULL;
+        }
+        return adv;
 }
 
 /* Returns the state that the configuration and the node report give. The ServiceBGPStatuses confirm it later. */
@@ -130,10 +161,16 @@ static void evaluate_node(struct diagnose_bgp_result *result, struct diagnose_bg
         if (result->nodes[node].reason != BGPCONF_ANNOUNCED)
                 return;
         result->nodes[node].state = DIAGNOSE_BGP_NO_PEER;
+        d->n_unusable = bgpconf_unusable_routes(configured, &d->claim, d->routes + d->n_routes);
         for (size_t i = 0; i < configured->n_peers; i++) {
                 const struct bgppeer *peer = bgppeer_of(configured->peers[i]->active);
+                const enum diagnose_bgp_state state = state_of_peer(d, node, peer);
+                const struct bgpconf_entry *block =
+                        state > DIAGNOSE_BGP_BLOCKED ? find_block_of_all(d, peer) : NULL;
 
-                record(result, node, peer->meta.name, state_of_peer(d, node, peer));
+                if (block)
+                        result->blocking_adv = block;
+                record(result, node, peer->meta.name, block ? DIAGNOSE_BGP_BLOCKED : state);
         }
 }
 

@@ -159,6 +159,8 @@ static void report(struct bfd_neighbor *n, uint64_t now_ms)
 
         n->reported_failures = s->path_failures;
         n->status.state = s->state;
+        n->status.remote_detection_ms = bfd_session_remote_detection_ms(s);
+        n->status.failed_up_ms = s->failed_up_ms;
         n->status.counters.session_up_events = s->up_events;
         n->status.counters.session_down_events = s->down_events;
         n->status.counters.zebra_notifications = s->up_events + s->down_events;

@@ -68,6 +68,7 @@ static void enter(struct bfd_session *s, enum bfd_state state, enum bfd_diag dia
         if (s->state == BFD_UP) {
                 s->down_events++;
                 s->path_failures += !is_requested;
+                s->failed_up_ms = s->confirmed_up_ms;
         }
         s->state = state;
         s->local_diag = diag;
@@ -168,6 +169,8 @@ bool bfd_session_receive(struct bfd_session *s, const struct bfd_packet *p, uint
         if (has_other_discr)
                 resume(s);
         follow_remote_state(s);
+        if (s->state == BFD_UP)
+                s->confirmed_up_ms = now_ms;
         return true;
 }
 
@@ -183,6 +186,13 @@ static uint64_t detection_deadline(const struct bfd_session *s)
         const uint64_t interval_us = MAX(s->in_effect.required_min_rx_us, s->remote.desired_min_tx_us);
 
         return hears_remote(s) ? s->received_ms + s->remote.detect_mult * interval_us / US_PER_MS : BFD_NEVER;
+}
+
+uint32_t bfd_session_remote_detection_ms(const struct bfd_session *s)
+{
+        const uint32_t interval_us = MAX(s->advertised.desired_min_tx_us, s->remote.required_min_rx_us);
+
+        return s->state == BFD_UP ? s->settings.detect_multiplier * (interval_us / US_PER_MS) : 0;
 }
 
 /* Section 6.8.7 allows 75 to 100 %. The upper tenth is left for the delay of the timer. */

@@ -47,6 +47,8 @@ struct bfd_session {
 
         uint64_t up_events, down_events;
         uint64_t path_failures; /* Down events that neither end has asked for (RFC 5882 section 3.2). */
+        /* When the last packet arrived that left the session Up; and that time as of the last Down event. */
+        uint64_t confirmed_up_ms, failed_up_ms;
 };
 
 /* The session is silent until bfd_session_start(). */
@@ -61,6 +63,8 @@ void bfd_session_admin_down(struct bfd_session *s);
 bool bfd_session_receive(struct bfd_session *s, const struct bfd_packet *p, uint64_t now_ms);
 void bfd_session_receive_echo(struct bfd_session *s);
 
+/* Returns the router's Detection Time for this session, or 0 unless the session is Up. */
+uint32_t bfd_session_remote_detection_ms(const struct bfd_session *s);
 uint64_t bfd_session_deadline(const struct bfd_session *s);
 /* Takes the session down if the Detection Time has passed. Deliver all waiting packets first. */
 void bfd_session_expire(struct bfd_session *s, uint64_t now_ms);

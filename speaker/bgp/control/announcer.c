@@ -10,6 +10,7 @@
 #include "common/runtime/memtrim.h"
 #include "speaker/bgp/control/peers.h"
 #include "speaker/bgp/control/report.h"
+#include "speaker/bgp/control/rollout_guard.h"
 #include "speaker/bgp/control/routes.h"
 #include "speaker/bgp/control/sources.h"
 #include "speaker/bgp/status/config_problems.h"
@@ -18,14 +19,15 @@
 #define THREAD_RETRY_MS 5000
 
 struct bgp_announcer {
-        struct bgp_peer_defaults defaults;
+        struct bgp_options options;
         const struct control_host *host;
         struct bgp_sources sources;
         enum bgp_sources_state state; /* As of the last batch. */
         struct buf unreadable; /* See bgp_sources_report_problem(). */
         struct bgpconf *conf; /* NULL until a BGPPeer has been seen and the lists have been answered. */
         uint64_t inventory_version; /* That of `conf`. */
-        uint64_t retry_ms; /* When to try again to start the thread, or UINT64_MAX. */
+        /* When to configure again, because a deletion takes effect or the thread did not start; or UINT64_MAX. */
+        uint64_t retry_ms;
         struct bgp_routes routes;
         struct bgp_peers peers;
         struct bgp_services services;
@@ -34,6 +36,9 @@ struct bgp_announcer {
         /* Never cleared. A router's failure would otherwise make all speakers unready, and Kubernetes replaces unready
          * Pods of a DaemonSet all at once. */
         bool is_ready;
+        bool is_wait_over; /* Only the guard keeps the speaker unready. */
+        bool had_no_session; /* See bgp_rollout_had_no_session(). */
+        struct bgp_rollout_guard guard;
         bool is_leaving; /* The routes and the reports stay as they are. */
 };
 
@@ -47,8 +52,10 @@ static void on_status_changed(void *self)
 
 static void update_report(struct bgp_announcer *b)
 {
-        const struct bgp_report_input in = { .mode = b->defaults.mode,
+        const struct bgp_report_input in = { .mode = b->options.mode,
                 .is_starting = b->state == BGP_SOURCES_LISTING,
+                .expects_session = !b->is_ready && !b->had_no_session,
+                .pause = buf_str(&b->guard.pause),
                 .peers = &b->peers,
                 .unreadable = buf_str(&b->unreadable),
                 .write_error = b->services.write_error,
@@ -81,6 +88,8 @@ static uint64_t readiness_deadline(const struct bgp_announcer *b)
 
         if (b->is_ready)
                 return UINT64_MAX;
+        if (b->is_wait_over) /* Every batch checks again. */
+                return b->guard.has_changed ? 0 : UINT64_MAX;
         r = readiness_of(b);
         return b->synced_ms + bgp_readiness_wait_ms(&r);
 }
@@ -90,6 +99,8 @@ static void become_ready(struct bgp_announcer *b)
         const struct bgp_readiness r = readiness_of(b);
 
         b->is_ready = true;
+        b->report.is_stale = true;
+        bgp_rollout_guard_stop(&b->guard);
         if (r.n_served >
                 0) /* The start is over, and a quarter of the resident pages were needed only for it. */
                 memtrim_now();
@@ -97,6 +108,57 @@ static void become_ready(struct bgp_announcer *b)
                 log_warn("readiness no longer waits for the BGPPeers that lack this node's routes",
                         F_UINT("peers", r.n_peers - r.n_served),
                         F_STR("mend", "kubectl metallb bgp shows the cause"));
+}
+
+static void on_previous_report(void *self, const struct nodereport *report)
+{
+        struct bgp_announcer *b = self;
+
+        b->had_no_session = bgp_rollout_had_no_session(&report->bgp);
+        on_status_changed(b);
+}
+
+/* Appends why routers lack routes of this node. Appends nothing if one has all that it should have. */
+static void describe_lack(const struct bgp_announcer *b, struct buf *out)
+{
+        const struct bgpconf_entry *adv = b->routes.withholding_adv;
+        const bool has_lists = bgp_sources_is_listed(&b->sources, BGPCONF_PEERS) &&
+                (b->peers.all.n == 0 || bgp_sources_is_listed(&b->sources, BGPCONF_ADVS));
+
+        if (!has_lists || b->state == BGP_SOURCES_LISTING)
+                buf_adds(out,
+                        b->unreadable.len > 0 ? buf_str(&b->unreadable) : "it has not read the BGP objects");
+        else if (adv)
+                buf_addf(out, "it withholds routes of the invalid BGPAdvertisement %.63s: %s",
+                        adv->latest->name, adv->error);
+        else
+                bgp_peers_describe_lack(&b->peers, out);
+}
+
+static bool passes_guard(struct bgp_announcer *b)
+{
+        CLEANUP(buf_fini) struct buf lack = BUF_INIT;
+
+        if (!b->options.protects_rollout)
+                return true;
+        if (b->had_no_session)
+                return true;
+        describe_lack(b, &lack);
+        if (lack.len == 0)
+                return true;
+        b->report.is_stale = true;
+        return bgp_rollout_guard_check(&b->guard, buf_str(&lack), b->peers.all.n);
+}
+
+static void update_readiness(struct bgp_announcer *b, uint64_t now)
+{
+        if (b->is_ready)
+                return;
+        b->is_wait_over |= readiness_deadline(b) <= now;
+        if (!b->is_wait_over)
+                return;
+        if (passes_guard(b))
+                become_ready(b);
 }
 
 static struct control_readiness ready(const void *self)
@@ -111,6 +173,8 @@ static struct control_readiness ready(const void *self)
                 r.activity = "waiting for BGP sessions";
         if (b->unreadable.len > 0)
                 r.problem = buf_str(&b->unreadable);
+        if (b->guard.pause.len > 0)
+                r.problem = buf_str(&b->guard.pause);
         return r;
 }
 
@@ -130,11 +194,11 @@ static void configure(struct bgp_announcer *b)
 
         b->conf = bgp_sources_resolve(&b->sources, previous);
         b->inventory_version = inventory_version(b->routes.inventory);
-        bgp_config_problems_log(b->conf, previous);
+        bgp_config_problems_log(b->conf, previous, b->routes.inventory);
         bgp_routes_configure(&b->routes, b->conf);
-        b->retry_ms = UINT64_MAX;
+        b->retry_ms = b->conf->deadline_ms;
         if (!bgp_peers_configure(&b->peers, b->conf, &b->routes.node))
-                b->retry_ms = uv_now(b->host->loop) + THREAD_RETRY_MS;
+                b->retry_ms = MIN(b->retry_ms, uv_now(b->host->loop) + THREAD_RETRY_MS);
         view_present_all(b->host->view);
         control_config_changed(b->host->control);
 }
@@ -175,7 +239,7 @@ static void check_config(void *self, struct buf *errors)
         const struct bgp_announcer *b = self;
 
         if (b->conf)
-                bgp_config_problems_format(errors, b->conf);
+                bgp_config_problems_format(errors, b->conf, b->routes.inventory);
         bgp_peers_format_errors(&b->peers, errors);
 }
 
@@ -234,8 +298,7 @@ static void run(void *self)
                 view_present_all(b->host->view);
         if (knows_all_announcements(b))
                 bgp_services_set_complete(&b->services);
-        if (readiness_deadline(b) <= now)
-                become_ready(b);
+        update_readiness(b, now);
         if (bgp_report_deadline(&b->report) <= now)
                 update_report(b);
 }
@@ -262,16 +325,12 @@ static void on_left(void *self)
         control_left(b->host->control, b);
 }
 
-/* Another speaker is expected only if Kubernetes is deleting this Pod on a node that stays in service. */
-static void on_own_pod(void *self, bool deleted)
+static void on_successor(void *self, bool is_expected)
 {
         struct bgp_announcer *b = self;
-        const struct node *node = node_of(informer_get(b->host->nodes, "", b->host->node));
-        const bool being_replaced = deleted && node && !node_is_draining(node);
 
-        log_info("closing the BGP sessions", F_STR("op", "shutdown"), F_BOOL("podDeleted", deleted),
-                F_BOOL("restartExpected", being_replaced));
-        bgp_peers_leave(&b->peers, being_replaced);
+        log_info("closing the BGP sessions", F_STR("op", "shutdown"), F_BOOL("restartExpected", is_expected));
+        bgp_peers_leave(&b->peers, is_expected);
 }
 
 static void leave(void *self)
@@ -280,7 +339,7 @@ static void leave(void *self)
 
         b->is_leaving = true;
         if (bgp_peers_has_sessions(&b->peers))
-                control_read_own_pod(b->host->control, b);
+                control_find_successor(b->host->control, b);
         else
                 on_left(b);
 }
@@ -293,6 +352,7 @@ static void close_announcer(void *self, struct closer *owner UNUSED)
         bgp_peers_close(&b->peers);
         bgp_services_close(&b->services);
         bgp_sources_close(&b->sources);
+        bgp_rollout_guard_stop(&b->guard);
         bgp_routes_fini(&b->routes);
         b->conf = bgpconf_free(b->conf);
 }
@@ -309,11 +369,10 @@ static int open_announcer(void *self, const struct control_host *h)
         struct bgp_announcer *b = self;
 
         b->host = h;
-        b->peers.conf = (struct bgp_peers_conf){ .host = h,
-                .defaults = b->defaults,
-                .on_status = on_status_changed,
-                .on_left = on_left,
-                .ctx = b };
+        b->guard.host = h;
+        b->peers.conf = (struct bgp_peers_conf){
+                .host = h, .options = b->options, .on_status = on_status_changed, .on_left = on_left, .ctx = b
+        };
         b->services.conf = (struct bgp_services_conf){ .kube = h->kube,
                 .ns = h->ns,
                 .pod = h->pod,
@@ -342,7 +401,8 @@ struct control_announcer bgp_announcer_interface(struct bgp_announcer *b)
                 .check_config = check_config,
                 .ready = ready,
                 .leave = leave,
-                .on_own_pod = on_own_pod };
+                .on_successor = on_successor,
+                .on_previous_report = on_previous_report };
 
         return (struct control_announcer){ &ops, b };
 }
@@ -355,11 +415,11 @@ bool bgp_announcer_is_alive(const struct bgp_announcer *b, struct buf *why)
         return false;
 }
 
-struct bgp_announcer *bgp_announcer_new(enum bgp_mode mode, bool graceful_restart)
+struct bgp_announcer *bgp_announcer_new(const struct bgp_options *options)
 {
         struct bgp_announcer *b = xcalloc(1, sizeof(*b));
 
-        b->defaults = (struct bgp_peer_defaults){ .mode = mode, .graceful_restart = graceful_restart };
+        b->options = *options;
         b->retry_ms = UINT64_MAX;
         return b;
 }

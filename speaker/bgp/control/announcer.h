@@ -4,13 +4,12 @@
  *
  * sources.h resolves the BGP objects, routes.h puts each Service's routes into the table (prefixes.h), and peers.h passes
  * the changes to the BGP thread. Until a BGPPeer exists, the announcer costs one watch. */
-#include "common/bgp/mode.h"
+#include "speaker/bgp/control/options.h"
 #include "speaker/control/announcer.h"
 
 struct bgp_announcer;
 
-/* @graceful_restart applies to the BGPPeers that do not set enableGracefulRestart. */
-struct bgp_announcer *bgp_announcer_new(enum bgp_mode mode, bool graceful_restart);
+struct bgp_announcer *bgp_announcer_new(const struct bgp_options *options);
 struct bgp_announcer *bgp_announcer_free(struct bgp_announcer *b); /* Call this after the loop has ended. */
 
 struct control_announcer bgp_announcer_interface(struct bgp_announcer *b);

@@ -101,7 +101,7 @@ static bool configure_session(struct bgp_peers *ps, struct bgp_peer *p)
 {
         struct bgp_settings settings;
 
-        if (bgp_peer_settings(&settings, p->state.entry, &ps->conf.defaults, &p->state.refusal) < 0) {
+        if (bgp_peer_settings(&settings, p->state.entry, &ps->conf.options, &p->state.refusal) < 0) {
                 end_session(p);
                 return true;
         }
@@ -128,7 +128,7 @@ static struct bgp_peer *select_peer(struct bgp_peers *ps, const struct bgpconf_e
         p->state.refusal.text[0] = '\0';
         if (!node)
                 (void)tree_insert(&ps->all, &p->node, compare_peers); /* The name is not in the tree. */
-        bgp_peer_metrics_init(&p->metrics, ps->conf.host->reg, ps->conf.defaults.mode, &p->state);
+        bgp_peer_metrics_init(&p->metrics, ps->conf.host->reg, ps->conf.options.mode, &p->state);
         for (size_t i = 0; i < ps->n_active; i++)
                 bgp_peer_metrics_distinguish(&p->metrics, &ps->active[i]->metrics, name_of(p));
         return p;
@@ -249,6 +249,29 @@ void bgp_peers_count(const struct bgp_peers *ps, struct bgp_readiness *readiness
         readiness->n_served = 0;
         for (size_t i = 0; i < ps->n_active; i++)
                 readiness->n_served += ps->active[i]->state.session.end_of_rib_sent;
+}
+
+void bgp_peers_describe_lack(const struct bgp_peers *ps, struct buf *out)
+{
+        const struct bgp_session_status *first;
+        struct bgp_readiness counts;
+
+        TREE_FOREACH (node, &ps->all) {
+                const struct bgp_peer *p = peer_at(node);
+                const char *why = bgp_peer_state_why_ignored(&p->state);
+
+                if (p->session)
+                        continue;
+                buf_addf(out, "it cannot use BGPPeer %.63s: %s", name_of(p),
+                        why ? why : "its Secret has not been read");
+                return;
+        }
+        bgp_peers_count(ps, &counts);
+        if (counts.n_served > 0 || counts.n_peers == 0)
+                return;
+        first = &ps->active[0]->state.session;
+        buf_addf(out, "no router has this node's routes (BGPPeer %.63s: %s)", name_of(ps->active[0]),
+                first->failures > 0 ? first->last_failure.text : "they have not been sent yet");
 }
 
 void bgp_peers_format_errors(const struct bgp_peers *ps, struct buf *errors)

@@ -10,7 +10,7 @@
 
 struct bgp_peers_conf {
         const struct control_host *host;
-        struct bgp_peer_defaults defaults;
+        struct bgp_options options;
         void (*on_status)(void *ctx); /* The status of a session has changed. */
         void (*on_left)(void *ctx); /* See bgp_peers_leave(). */
         void *ctx;
@@ -36,6 +36,9 @@ bool bgp_peers_has_sessions(const struct bgp_peers *ps);
 bool bgp_peers_awaits_secret(const struct bgp_peers *ps);
 bool bgp_peers_is_alive(const struct bgp_peers *ps);
 void bgp_peers_count(const struct bgp_peers *ps, struct bgp_readiness *readiness); /* Sets the two counts. */
+/* Appends why a BGPPeer of this node is ignored, or else why none has been sent its routes. Appends nothing if neither is
+ * the case. */
+void bgp_peers_describe_lack(const struct bgp_peers *ps, struct buf *out);
 /* Appends one line for each valid BGPPeer that this node cannot use. */
 void bgp_peers_format_errors(const struct bgp_peers *ps, struct buf *errors);
 void bgp_peers_report(const struct bgp_peers *ps, struct nodereport_bgp *report, struct arena *a);

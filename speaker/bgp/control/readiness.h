@@ -2,7 +2,7 @@
 #pragma once
 /* readiness - how long a new speaker waits for its sessions before it is Ready. A rolling update stops the next
  * speaker as soon as this one is Ready, so the routers should have this node's routes by then. The wait is bounded,
- * because a router that is down must not block the update. Pure: no I/O, clock or logging. */
+ * because a router that is down must not block the update. rollout.h says when the speaker stays unready after it. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
 #define BGP_READINESS_WAIT_MS 20000

@@ -2,9 +2,13 @@
 /* Implements report.h. */
 #include "speaker/bgp/control/report.h"
 
+#include "speaker/bgp/control/rollout.h"
+
 static void add_problems(struct nodereport_bgp *bgp, const struct bgp_report_input *in, struct arena *a)
 {
         bgp->problems = arena_calloc(a, NODEREPORT_PROBLEMS_MAX, sizeof(*bgp->problems));
+        if (bgp->pauses_rollout)
+                bgp->problems[bgp->n_problems++] = arena_dup(a, in->pause);
         if (in->unreadable[0] != '\0')
                 bgp->problems[bgp->n_problems++] = arena_dup(a, in->unreadable);
         if (in->write_error < 0)
@@ -23,6 +27,8 @@ void bgp_report_update(
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct nodereport_bgp bgp = { .mode = bgp_mode_name(in->mode),
                 .is_starting = in->is_starting,
+                .expects_session = in->expects_session,
+                .pauses_rollout = in->pause[0] != '\0',
                 .lacks_statuses = in->write_error < 0 };
 
         r->is_stale = false;
@@ -33,6 +39,8 @@ void bgp_report_update(
         (void)arena_free(r->arena);
         r->arena = TAKE(a);
         node_reporter_report(host->node_reporter)->bgp = bgp;
+        /* Without the report, the next speaker must assume that the node had a session. */
+        control_keep_report(host->control, bgp.n_sessions > 0 && bgp_rollout_had_no_session(&bgp));
         node_reporter_schedule(host->node_reporter);
 }
 

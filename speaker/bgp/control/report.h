@@ -13,6 +13,8 @@ struct bgp_report { /* Initialize to zero. */
 struct bgp_report_input {
         enum bgp_mode mode;
         bool is_starting;
+        bool expects_session; /* See struct nodereport_bgp. */
+        const char *pause; /* See struct bgp_rollout_guard. */
         const struct bgp_peers *peers;
         const char *unreadable; /* See bgp_sources_report_problem(). */
         int write_error; /* See struct bgp_services. */

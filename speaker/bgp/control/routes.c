@@ -23,11 +23,15 @@ void bgp_routes_fini(struct bgp_routes *r)
 
 void bgp_routes_configure(struct bgp_routes *r, const struct bgpconf *conf)
 {
+        CLEANUP(bgpconf_node_fini) struct bgpconf_node before = r->node;
+
         bgp_prefixes_reset(&r->table);
-        bgpconf_node_fini(&r->node);
         bgpconf_node_init(&r->node, conf, inventory_own_node(r->inventory));
+        bgp_prefixes_renumber_peers(&r->table, &before);
         r->conf = conf;
-        r->scratch = xreallocarray(r->scratch, r->node.n_advs + 1, sizeof(*r->scratch));
+        r->withholding_adv = NULL;
+        r->scratch =
+                xreallocarray(r->scratch, r->node.n_advs + r->node.n_unusable_advs + 1, sizeof(*r->scratch));
 }
 
 static const struct service *take_service(void *ctx)
@@ -55,16 +59,69 @@ static uint32_t weight_of(const struct bgp_routes *r, const struct view_service 
 }
 
 /* As in MetalLB, a peer counts even if its session lacks the family of the routes. */
-static uint64_t selected_peers(const struct bgp_routes *r, size_t n_routes)
+static uint64_t selected_peers(const struct bgp_routes *r, const struct bgpconf_route *routes, size_t n)
 {
         uint64_t peers = 0;
 
-        for (size_t i = 0; i < n_routes; i++)
+        for (size_t i = 0; i < n; i++)
                 for (size_t peer = 0; peer < r->node.n_peers; peer++)
                         if (bgpadv_selects_peer(
-                                    bgpadv_of(r->scratch[i].adv->active), r->node.peers[peer]->active->name))
+                                    bgpconf_route_spec(&routes[i]), r->node.peers[peer]->active->name))
                                 peers |= UINT64_C(1) << peer;
         return peers;
+}
+
+/* Returns the peers that @route is meant for, and that get no route to its prefix. */
+static uint64_t deprived_peers(const struct bgp_routes *r, const struct bgpconf_route *route)
+{
+        uint64_t peers = selected_peers(r, route, 1) & ~bgp_prefixes_recipients(&r->table, &route->prefix);
+
+        for (size_t i = 0; i < r->node.n_peers; i++)
+                if (!bgppeer_has_family(bgppeer_of(r->node.peers[i]->active), route->prefix.ip.family))
+                        peers &= ~(UINT64_C(1) << i);
+        return peers;
+}
+
+/* Returns the peers that get one of the first @n routes, which are in the table. */
+static uint64_t served_peers(const struct bgp_routes *r, size_t n)
+{
+        uint64_t peers = 0;
+
+        if (r->node.n_unusable_advs == 0) /* This only saves work. */
+                return selected_peers(r, r->scratch, n);
+        for (size_t i = 0; i < n; i++)
+                peers |= selected_peers(r, &r->scratch[i], 1) & ~deprived_peers(r, &r->scratch[i]);
+        return peers;
+}
+
+/* Returns the advertisement of an unusable route that some peer misses, or NULL. A blocking one comes first. */
+static const struct bgpconf_entry *find_withholding_adv(
+        const struct bgp_routes *r, const struct bgpconf_route *unusable, size_t n)
+{
+        const struct bgpconf_entry *found = NULL;
+
+        for (size_t i = 0; i < n; i++) {
+                if (deprived_peers(r, &unusable[i]) == 0)
+                        continue;
+                found = unusable[i].adv;
+                if (bgpconf_route_blocks(&unusable[i]))
+                        break;
+        }
+        return found;
+}
+
+/* @adv is NULL if the advertisement selects only another Service that shares the IP. */
+static struct bgp_outcome blocked(struct bgp_routes *r, const struct bgpconf_entry *adv)
+{
+        if (adv)
+                (void)err_set(&r->failure, ERR_CONFLICT,
+                        "BGPAdvertisement \"%.63s\" would give its route a community, but is invalid; correct or delete it",
+                        adv->latest->name);
+        else
+                (void)err_set(&r->failure, ERR_CONFLICT,
+                        "an invalid BGPAdvertisement would give its route a community; `kubectl metallb check` names it");
+        return (struct bgp_outcome){ VIEW_ROUTING_FAILED, .reason = "invalidAdvertisement",
+                .message = r->failure.text };
 }
 
 static struct bgp_outcome over_limit(struct bgp_routes *r, int code)
@@ -117,23 +174,33 @@ struct bgp_outcome bgp_routes_update(
                                          : pool_of(*inventory_tables(r->inventory)->pools[pool].object),
                 .any_endpoint = service->any_endpoint,
                 .local_endpoint = view_count_endpoints(service, r->node_name) > 0 };
+        const struct bgpconf_entry *withholding_adv;
         enum bgpconf_reason reason;
+        size_t n, n_unusable;
         uint64_t peers;
-        size_t n;
-        int code;
+        int code = 0;
 
         bgp_prefixes_remove(&r->table, claim);
         if (r->conf->lists[BGPCONF_PEERS].n == 0)
                 return without_peer(VIEW_NOT_ROUTED);
         reason = bgpconf_decide(&r->node, &input, r->scratch, &n);
+        if (reason == BGPCONF_CONFLICTING_ADVS)
+                return not_announced(r, reason, pool);
+        n_unusable = bgpconf_unusable_routes(&r->node, &input, r->scratch + n);
+        if (selected_peers(r, r->scratch, n + n_unusable) != 0)
+                code = bgp_prefixes_set(&r->table, claim, r->scratch, n + n_unusable, weight_of(r, service));
+        if (code < 0)
+                return over_limit(r, code);
+        withholding_adv = find_withholding_adv(r, r->scratch + n, n_unusable);
+        if (withholding_adv)
+                r->withholding_adv = withholding_adv;
         if (reason != BGPCONF_ANNOUNCED)
                 return not_announced(r, reason, pool);
         assert(input.pool);
-        peers = selected_peers(r, n);
-        if (peers == 0)
+        if (selected_peers(r, r->scratch, n) == 0)
                 return without_peer(VIEW_ROUTED_ELSEWHERE);
-        code = bgp_prefixes_set(&r->table, claim, r->scratch, n, weight_of(r, service));
-        if (code < 0)
-                return over_limit(r, code);
+        peers = served_peers(r, n);
+        if (peers == 0)
+                return blocked(r, withholding_adv);
         return (struct bgp_outcome){ VIEW_ROUTED_HERE, .peers = peers, .pool = input.pool->meta.name };
 }

@@ -13,12 +13,14 @@ struct bgp_routes { /* Must not be moved. */
         struct bgp_prefixes table;
         struct bgpconf_route *scratch; /* Room for the routes of one claim. */
         struct err failure;
+        /* An unusable advertisement that has kept a route from a peer under this configuration, or NULL. */
+        const struct bgpconf_entry *withholding_adv;
 };
 
 void bgp_routes_init(struct bgp_routes *r, const struct inventory *inventory, const char *node_name);
 void bgp_routes_fini(struct bgp_routes *r);
 
-/* Borrows @conf until the next call. Every claim must be updated before the table is flushed again. */
+/* Borrows @conf until the next call has returned. Every claim must be updated before the table is flushed again. */
 void bgp_routes_configure(struct bgp_routes *r, const struct bgpconf *conf);
 /* Puts the routes of @claim into the table, or removes them. The result is valid until the next call. */
 struct bgp_outcome bgp_routes_update(

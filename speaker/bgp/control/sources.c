@@ -255,6 +255,11 @@ bool bgp_sources_is_refused(const struct bgp_sources *s)
         return false;
 }
 
+bool bgp_sources_is_listed(const struct bgp_sources *s, enum bgpconf_kind kind)
+{
+        return is_listed(&s->lists[kind]);
+}
+
 static void report_list(struct bgp_watch *w, const char *effect, struct buf *problem)
 {
         /* The speaker's other lists have been granted, so a denial most likely comes from the role. */
@@ -285,7 +290,9 @@ struct bgpconf *bgp_sources_resolve(struct bgp_sources *s, const struct bgpconf 
 {
         struct bgpconf_input in = { .inventory = inventory_tables(view_inventory(s->host->view)),
                 .find_secret = find_secret,
-                .ctx = s };
+                .ctx = s,
+                .delays_deletions = true,
+                .now_ms = uv_now(s->host->loop) };
         const struct object **objects[BGPCONF_N_KINDS];
         struct bgpconf *conf;
 

@@ -37,6 +37,7 @@ void bgp_sources_close(struct bgp_sources *s);
 enum bgp_sources_state bgp_sources_state(const struct bgp_sources *s);
 bool bgp_sources_is_refused(
         const struct bgp_sources *s); /* True if a list is denied, or its CRD is missing. */
+bool bgp_sources_is_listed(const struct bgp_sources *s, enum bgpconf_kind kind);
 /* Appends what the speaker cannot read, with the effect and the fix, and logs each such problem once. */
 void bgp_sources_report_problem(struct bgp_sources *s, struct buf *problem);
 /* Builds the configuration, and starts or stops the watches of Secrets. The inventory must be up to date. */

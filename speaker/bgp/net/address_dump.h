@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* address_dump - reads the node's addresses from the kernel with one rtnetlink request. */
+/* address_dump - reads the node's addresses from the kernel with one rtnetlink request, which may wait for
+ * the kernel's RTNL lock. */
 #include "speaker/bgp/net/addresses.h"
 
 /* Leaves out the Service IPs that kube-proxy puts on kube-ipvs0, because every node has them. Returns 0, or

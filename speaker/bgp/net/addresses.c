@@ -91,6 +91,32 @@ struct ip host_addresses_link_local(const struct host_addresses *a, unsigned ifi
         return most_stable(a, ifindex, IP_V6, true);
 }
 
+/* Returns the bits in which the last octets of the two hosts differ, or 0 unless @a is one of two hosts. */
+static uint8_t other_end_mask(const struct host_address *a)
+{
+        const uint8_t host = a->ip.b[3] & 3;
+        const bool is_host_of_30 = a->subnet.len == 30 && (host == 1 || host == 2);
+
+        if (a->ip.family != IP_V4)
+                return 0;
+        if (a->subnet.len == 31)
+                return 1;
+        return is_host_of_30 ? 3 : 0;
+}
+
+struct ip host_addresses_other_end(const struct host_addresses *a, unsigned ifindex)
+{
+        for (size_t i = 0; i < a->n; i++) {
+                const uint8_t mask = a->v[i].ifindex == ifindex ? other_end_mask(&a->v[i]) : 0;
+                struct ip other = a->v[i].ip;
+
+                other.b[3] ^= mask;
+                if (mask != 0)
+                        return other;
+        }
+        return (struct ip){ .family = IP_NONE };
+}
+
 /* Returns 0 unless @ip is an IPv4 address. */
 static uint32_t router_id_of(const struct ip *ip)
 {

@@ -31,6 +31,9 @@ bool host_addresses_is_connected(const struct host_addresses *a, unsigned ifinde
 struct ip host_addresses_next_hop(const struct host_addresses *a, unsigned ifindex, enum ip_family family);
 struct ip host_addresses_link_local(const struct host_addresses *a, unsigned ifindex); /* IPv6 */
 
+/* Returns the other host of the interface's first IPv4 /30 or /31. */
+struct ip host_addresses_other_end(const struct host_addresses *a, unsigned ifindex);
+
 struct router_id_query {
         bool like_frr;
         struct ip local; /* The connection's local address. */

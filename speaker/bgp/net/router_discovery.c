@@ -17,9 +17,12 @@
 #include "speaker/bgp/net/router_advert.h"
 
 #define TICK_MS      1000
-#define SOLICIT_MS   4000 /* RTR_SOLICITATION_INTERVAL of RFC 4861 */
 #define ADVERTISE_MS 10000 /* FRR's interval on the link of an unnumbered peer */
 #define PATIENCE_MS  12000 /* Enough for a router that ignores solicitations. */
+/* RFC 4861 section 10 */
+#define MIN_DELAY_BETWEEN_RAS_MS     3000
+#define RTR_SOLICITATION_INTERVAL_MS 4000
+#define MAX_RTR_SOLICITATIONS        3
 
 struct router_discovery {
         uv_timer_t timer;
@@ -30,9 +33,8 @@ struct router_discovery {
         struct router_choice router;
         /* Why there is no router: -EINPROGRESS, -ETIMEDOUT, or the error of a system call. */
         int cause;
-        uint64_t opened_ms, next_send_ms, next_refresh_ms;
-        void (*on_change)(void *ctx);
-        void *ctx;
+        uint64_t opened_ms, advertised_ms, next_advert_ms, next_solicit_ms;
+        unsigned solicitations;
         struct closer closer;
 };
 
@@ -56,26 +58,20 @@ static int advertise(const struct router_discovery *d)
         return datagram_send(d->fd, &all_nodes, 0, message, router_advert_build(message, mac));
 }
 
-static void solicit(const struct router_discovery *d)
+static int solicit(const struct router_discovery *d)
 {
         static const struct ip all_routers = { IP_V6, { 0xff, 0x02, [15] = 2 } };
         static const uint8_t message[sizeof(struct nd_router_solicit)] = { ND_ROUTER_SOLICIT };
 
-        (void)datagram_send(d->fd, &all_routers, 0, message, sizeof(message));
+        return datagram_send(d->fd, &all_routers, 0, message, sizeof(message));
 }
 
 static void on_datagram(void *ctx, const struct datagram *message)
 {
         struct router_discovery *d = ctx;
-        const struct ip before = d->router.ip;
 
-        if (d->closer.closing)
-                return;
-        if (!router_advert_is_valid(message))
-                return;
-        router_choice_update(&d->router, message, uv_now(d->timer.loop));
-        if (!ip_equal(&before, &d->router.ip))
-                d->on_change(d->ctx);
+        if (router_advert_is_valid(message))
+                router_choice_update(&d->router, message, uv_now(d->timer.loop));
 }
 
 static int open_socket(struct router_discovery *d, uint64_t now_ms)
@@ -89,7 +85,8 @@ static int open_socket(struct router_discovery *d, uint64_t now_ms)
         ICMP6_FILTER_SETPASS(ND_ROUTER_ADVERT, &filter);
         (void)setsockopt(d->fd, IPPROTO_ICMPV6, ICMP6_FILTER, &filter, sizeof(filter)); /* Only saves work. */
         d->reader = datagram_reader_new(d->timer.loop, d->fd, on_datagram, d);
-        d->opened_ms = d->next_send_ms = now_ms;
+        d->opened_ms = d->next_advert_ms = d->next_solicit_ms = now_ms;
+        d->solicitations = 0;
         return 0;
 }
 
@@ -105,18 +102,36 @@ static int follow_interface(struct router_discovery *d, uint64_t now_ms)
         return d->reader ? 0 : open_socket(d, now_ms);
 }
 
-static int send_if_due(struct router_discovery *d, uint64_t now_ms)
+static int advertise_if_due(struct router_discovery *d, uint64_t now_ms)
 {
         int r;
 
-        if (now_ms < d->next_send_ms)
+        if (now_ms < d->next_advert_ms)
                 return 0;
         r = advertise(d);
+        if (r < 0) {
+                d->solicitations = 0; /* The interface is down, and may solicit again when it is back. */
+                return r;
+        }
+        d->advertised_ms = now_ms;
+        d->next_advert_ms = now_ms + ADVERTISE_MS;
+        return 0;
+}
+
+static int solicit_if_due(struct router_discovery *d, uint64_t now_ms)
+{
+        const bool is_due = d->solicitations < MAX_RTR_SOLICITATIONS && now_ms >= d->next_solicit_ms;
+        int r;
+
+        if (has_router(d))
+                return 0;
+        if (!is_due)
+                return 0;
+        r = solicit(d);
         if (r < 0)
                 return r;
-        if (!has_router(d))
-                solicit(d);
-        d->next_send_ms = now_ms + (has_router(d) ? ADVERTISE_MS : SOLICIT_MS);
+        d->solicitations++;
+        d->next_solicit_ms = now_ms + RTR_SOLICITATION_INTERVAL_MS;
         return 0;
 }
 
@@ -125,9 +140,10 @@ static int step(struct router_discovery *d, uint64_t now_ms)
 {
         int r = follow_interface(d, now_ms);
 
-        if (r < 0)
-                return r;
-        r = send_if_due(d, now_ms);
+        if (r == 0)
+                r = advertise_if_due(d, now_ms);
+        if (r == 0)
+                r = solicit_if_due(d, now_ms);
         if (r < 0)
                 return r;
         return now_ms - d->opened_ms < PATIENCE_MS ? -EINPROGRESS : -ETIMEDOUT;
@@ -137,17 +153,11 @@ static void on_tick(uv_timer_t *timer)
 {
         struct router_discovery *d = container_of(timer, struct router_discovery, timer);
         const uint64_t now_ms = uv_now(timer->loop);
-        const bool had_router = has_router(d);
-        const int cause = step(d, now_ms);
-        const bool has_changed = !has_router(d) && (had_router || cause != d->cause);
 
-        d->cause = cause;
+        d->cause = step(d, now_ms);
         timer_at(timer, on_tick, now_ms + TICK_MS);
-        if (has_changed)
-                d->on_change(d->ctx);
 }
 
-/* The reader is freed only here, because its callback may have closed the object. */
 static void destroy(void *object)
 {
         struct router_discovery *d = object;
@@ -156,12 +166,11 @@ static void destroy(void *object)
         free(d);
 }
 
-struct router_discovery *router_discovery_new(
-        uv_loop_t *loop, const char *interface, void (*on_change)(void *ctx), void *ctx)
+struct router_discovery *router_discovery_new(uv_loop_t *loop, const char *interface)
 {
         struct router_discovery *d = xmalloc(sizeof(*d));
 
-        *d = (struct router_discovery){ .cause = -EINPROGRESS, .on_change = on_change, .ctx = ctx };
+        *d = (struct router_discovery){ .cause = -EINPROGRESS };
         (void)snprintf(d->interface, sizeof(d->interface), "%s", interface);
         closer_init(&d->closer, destroy, d);
         (void)uv_timer_init(loop, &d->timer);
@@ -201,13 +210,8 @@ int router_discovery_get(const struct router_discovery *d, struct ip *ret, struc
 
 void router_discovery_refresh(struct router_discovery *d)
 {
-        const uint64_t now_ms = uv_now(d->timer.loop);
-
-        if (!d->reader)
+        if (!has_router(d))
                 return;
-        if (now_ms < d->next_refresh_ms)
-                return;
-        d->next_refresh_ms = now_ms + TICK_MS;
-        (void)advertise(d);
-        solicit(d);
+        d->next_advert_ms = d->advertised_ms + MIN_DELAY_BETWEEN_RAS_MS;
+        (void)advertise_if_due(d, uv_now(d->timer.loop)); /* The next tick reports an error. */
 }

@@ -2,6 +2,7 @@
 /* The likely causes of a session's failures, and their fixes. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/session/failure.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -40,13 +41,23 @@ static const char *multihop_hint(const struct bgp_settings *s)
         return may_be_too_far ? ", and set ebgpMultiHop if the router is not on the node's subnet" : "";
 }
 
+static const char *white_space_hint(const struct bgp_settings *s)
+{
+        bool has_white_space = isspace(s->password[0]) || isspace(s->password[s->password_len - 1]);
+
+        return has_white_space
+                ? ". The password begins or ends with white space, which is part of the key; `echo` "
+                  "without -n adds a newline"
+                : "";
+}
+
 static struct bgp_failure timed_out(const struct bgp_settings *s)
 {
         if (s->password_len > 0)
                 return bgp_failure_of(BGP_FAILURE_PASSWORD_TIMEOUT,
                         "the connection timed out, as it does when the TCP MD5 passwords differ; check that the router "
-                        "is up and has the same password for this node%s",
-                        multihop_hint(s));
+                        "is up and has the same password for this node%s%s",
+                        multihop_hint(s), white_space_hint(s));
         return bgp_failure_of(BGP_FAILURE_TIMEOUT,
                 "the connection timed out; check that the router is up, that no firewall drops TCP port %u, and "
                 "whether the router requires a password%s",

@@ -2,6 +2,12 @@
 /* Ends a session's connection, records why, and schedules the next attempt. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/session/internal.h"
 
+#define RETRY_FIRST_MS         250
+#define RETRY_MAX_MS           3000
+#define RETRY_MAX_SHUT_DOWN_MS 30000
+/* A token bucket limits the connections that open: five at once, and 29 in any minute. */
+#define CONNECTION_COST_MS   2500
+#define CONNECTION_CREDIT_MS 10000
 /* A session that ends sooner keeps its backoff, so that a router that rejects an UPDATE is not flooded. */
 #define STABLE_MS 10000
 /* Routers refuse connections for a moment after a reset, and an attempt in that time would cost a whole connectTime. */
@@ -9,9 +15,20 @@
 #define OTHER_DAEMON_PAUSE_MS    30000
 #define OTHER_DAEMON_EVIDENCE_MS 30000
 
+void bgp_session_count_connection(struct bgp_session *s, uint64_t now)
+{
+        s->connections_paid_at = MAX(s->connections_paid_at, now) + CONNECTION_COST_MS;
+}
+
+static uint64_t next_connection_allowed_at(const struct bgp_session *s)
+{
+        return MAX(s->connections_paid_at, (uint64_t)CONNECTION_CREDIT_MS) - CONNECTION_CREDIT_MS;
+}
+
 void bgp_session_enter_idle(struct bgp_session *s, const struct bgp_error *notification, uint64_t retry_at)
 {
         bool can_notify = notification && s->state >= BGP_FSM_OPEN_SENT;
+        uint64_t allowed_at = next_connection_allowed_at(s);
 
         if (can_notify)
                 s->notification = *notification;
@@ -20,7 +37,8 @@ void bgp_session_enter_idle(struct bgp_session *s, const struct bgp_error *notif
         s->state = BGP_FSM_IDLE;
         s->suspects_other_daemon = false;
         s->waits_for_other_daemon = false;
-        s->connect_retry_timer = retry_at;
+        s->retry_at = MAX(retry_at, allowed_at);
+        s->connect_retry_timer = s->retry_at;
         s->hold_timer = BGP_SESSION_NEVER;
         s->keepalive_timer = BGP_SESSION_NEVER;
         s->send_hold_timer = BGP_SESSION_NEVER;
@@ -30,6 +48,8 @@ static uint64_t pause_ms(struct bgp_session *s, bool is_first_attempt)
 {
         uint32_t connect_time_ms = 1000u * s->settings.connect_time_s;
 
+        s->backoff.base_ms = RETRY_FIRST_MS;
+        s->backoff.cap_ms = s->is_shut_down ? RETRY_MAX_SHUT_DOWN_MS : RETRY_MAX_MS;
         if (is_first_attempt)
                 backoff_reset(&s->backoff);
         if (connect_time_ms == 0)
@@ -42,14 +62,6 @@ static uint64_t pause_ms(struct bgp_session *s, bool is_first_attempt)
 void bgp_session_restart(struct bgp_session *s, const struct bgp_error *notification, uint64_t now)
 {
         bgp_session_enter_idle(s, notification, now + pause_ms(s, true));
-}
-
-void bgp_session_retry_now(struct bgp_session *s)
-{
-        if (s->state != BGP_FSM_IDLE)
-                return;
-        backoff_reset(&s->backoff);
-        s->connect_retry_timer = 0;
 }
 
 static void record(struct bgp_session *s, const struct bgp_failure *failure, uint64_t now)
@@ -104,6 +116,6 @@ void bgp_session_set_other_daemon(struct bgp_session *s, bool exists, uint64_t n
                 return;
         if (exists)
                 wait_for_other_daemon(s, now);
-        else if (s->waits_for_other_daemon)
-                bgp_session_retry_now(s);
+        else
+                s->connect_retry_timer = s->retry_at;
 }

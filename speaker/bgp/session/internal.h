@@ -31,12 +31,15 @@ struct bgp_session {
         /* The times at which the timers expire. The ConnectRetryTimer ends the states Idle and Connect. */
         uint64_t connect_retry_timer, hold_timer, keepalive_timer, send_hold_timer;
         struct backoff backoff;
+        bool is_shut_down; /* The router has sent an Administrative Shutdown since the last session. */
+        uint64_t connections_paid_at; /* See bgp_session_count_connection(). */
         struct rng rng;
 
         struct bgp_failure last_failure;
         uint64_t last_failure_at;
         uint32_t failures, times_established;
         bool suspects_other_daemon, waits_for_other_daemon; /* Only meaningful in Idle. */
+        uint64_t retry_at; /* When Idle ends, unless the session waits for another daemon. */
         uint64_t other_daemon_until; /* Until then, the last search explains a rejection. */
         struct bgp_message_counts sent, received;
 };
@@ -47,8 +50,10 @@ static inline uint64_t bgp_timer_after(uint64_t now, uint64_t ms)
         return ms > 0 ? now + ms : BGP_SESSION_NEVER;
 }
 
-/* ---- idle.c: each function enters Idle. @notification may be NULL. ---- */
+/* ---- idle.c ---- */
 
+void bgp_session_count_connection(struct bgp_session *s, uint64_t now);
+/* Each of the others enters Idle. @notification may be NULL. */
 void bgp_session_enter_idle(struct bgp_session *s, const struct bgp_error *notification, uint64_t retry_at);
 /* For a connection that ends only because the next one will differ. */
 void bgp_session_restart(struct bgp_session *s, const struct bgp_error *notification, uint64_t now);

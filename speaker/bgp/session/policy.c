@@ -5,13 +5,12 @@
 #include <string.h>
 
 #define FRR_LOCAL_PREF 100
-/* Only the router's timer has to be short. Some routers accept 9 s and still send KEEPALIVEs at their old pace. */
-#define OWN_HOLD_TIME_S 90u
-
-/* The offers without a holdTime. After a refusal come the defaults of MetalLB's two modes, with no steps between,
- * because BIRD refuses connections for a minute or more after each error. */
-static const uint16_t hold_times_s[] = { 9, 90, 180 };
-static const uint16_t restart_times_s[] = { [BGP_RESTART_DEFAULT] = 30, [BGP_RESTART_ALWAYS] = 120 };
+/* MetalLB's hold times. A shorter one is no safe default: after it has expired, BIRD refuses the node for a minute. */
+#define NATIVE_HOLD_TIME_S 90
+#define FRR_HOLD_TIME_S    180
+#define RTO_MAX_LOWEST_MS  1000u /* The range that Linux accepts. */
+#define RTO_MAX_HIGHEST_MS 120000u
+#define RTOS_PER_HOLD_TIME 9
 
 bool bgp_policy_is_unnumbered(const struct bgp_settings *s)
 {
@@ -90,10 +89,17 @@ static bool same_connection(const struct bgp_settings *a, const struct bgp_setti
                 bgp_policy_ttl(a) == bgp_policy_ttl(b);
 }
 
+static uint16_t offered_hold_time_s(const struct bgp_settings *s)
+{
+        if (s->has_hold_time)
+                return s->hold_time_s;
+        return s->frr_defaults ? FRR_HOLD_TIME_S : NATIVE_HOLD_TIME_S;
+}
+
 static bool same_open(const struct bgp_settings *a, const struct bgp_settings *b)
 {
         bool same_identity = bgp_policy_asn(a) == bgp_policy_asn(b) && ip_equal(&a->router_id, &b->router_id);
-        bool same_hold_time = a->has_hold_time == b->has_hold_time && a->hold_time_s == b->hold_time_s;
+        bool same_hold_time = offered_hold_time_s(a) == offered_hold_time_s(b);
         bool same_capabilities = bgp_policy_families(a) == bgp_policy_families(b) && a->restart == b->restart;
 
         return same_identity && same_hold_time && same_capabilities;
@@ -115,11 +121,6 @@ bool bgp_policy_keeps_routes(const struct bgp_settings *s, enum bgp_stop why)
 
 /* ---- the OPEN ---- */
 
-bool bgp_policy_has_longer_hold_time(const struct bgp_settings *s, const struct bgp_history *history)
-{
-        return !s->has_hold_time && history->hold_time_refusals + 1 < ARRAY_LEN(hold_times_s);
-}
-
 static uint32_t router_id(const struct bgp_settings *s, const struct bgp_link *link)
 {
         uint32_t configured = s->router_id.family == IP_V4 ? (uint32_t)ip_to_u128(&s->router_id).lo : 0;
@@ -135,7 +136,7 @@ static struct ip address_of(const struct bgp_link *link, enum bgp_afi afi)
 static bool needs_extended_next_hop(const struct bgp_settings *s, const struct bgp_link *link)
 {
         if (bgp_policy_is_unnumbered(s))
-                return true;
+                return link->local.family == IP_V6;
         return s->dual_stack && address_of(link, BGP_AFI_IPV4).family == IP_NONE;
 }
 
@@ -144,7 +145,7 @@ struct bgp_open bgp_policy_open(
 {
         struct bgp_open open = {
                 .asn = bgp_policy_asn(s),
-                .hold_time_s = s->has_hold_time ? s->hold_time_s : hold_times_s[history->hold_time_refusals],
+                .hold_time_s = offered_hold_time_s(s),
                 .identifier = router_id(s, link),
         };
         /* RFC 5492 section 3. A session without capabilities carries only IPv4. */
@@ -160,7 +161,7 @@ struct bgp_open bgp_policy_open(
                 .four_octet_as = true,
                 .graceful_restart = s->restart != BGP_RESTART_OFF,
                 .restart_state = !history->was_established,
-                .restart_time_s = restart_times_s[s->restart],
+                .restart_time_s = s->restart_time_s,
         };
         return open;
 }
@@ -187,13 +188,14 @@ struct bgp_negotiated bgp_policy_negotiate(const struct bgp_open *sent, const st
 
 /* ---- timers ---- */
 
+/* MetalLB's native mode has no hold timer, so its users may have a router that sends KEEPALIVEs too slowly. */
 uint32_t bgp_policy_hold_ms(const struct bgp_settings *s, const struct bgp_negotiated *n)
 {
         if (n->hold_time_s == 0)
                 return 0;
-        if (s->has_hold_time)
+        if (s->frr_defaults)
                 return 1000u * n->hold_time_s;
-        return 1000u * MAX(n->hold_time_s, OWN_HOLD_TIME_S);
+        return 1000u * MAX(n->hold_time_s, (uint16_t)NATIVE_HOLD_TIME_S);
 }
 
 uint32_t bgp_policy_send_hold_ms(const struct bgp_settings *s, const struct bgp_negotiated *n)
@@ -208,6 +210,15 @@ uint32_t bgp_policy_keepalive_ms(const struct bgp_settings *s, const struct bgp_
         if (s->keepalive_time_s == 0)
                 return third;
         return MIN(third, 1000u * s->keepalive_time_s);
+}
+
+/* After packet loss, TCP's backoff can delay a KEEPALIVE for as long again as the loss has lasted. The limit grows
+ * with the hold time, because Linux also ends a connection after 15 attempts to send on a link that is down. */
+uint32_t bgp_policy_rto_max_ms(uint16_t hold_time_s)
+{
+        const uint32_t ms = MAX(1000u * hold_time_s / RTOS_PER_HOLD_TIME, RTO_MAX_LOWEST_MS);
+
+        return hold_time_s == 0 ? 0 : MIN(ms, RTO_MAX_HIGHEST_MS);
 }
 
 /* ---- path attributes ---- */

@@ -15,7 +15,6 @@ struct bgp_link { /* The node's end of a connection. An address that is missing 
 
 struct bgp_history { /* What earlier connections change about the next OPEN. */
         bool was_established;
-        unsigned hold_time_refusals;
         bool capabilities_refused;
 };
 
@@ -46,8 +45,6 @@ bool bgp_policy_accepts_asn(const struct bgp_settings *s, uint32_t remote_asn);
 bool bgp_policy_needs_reset(const struct bgp_settings *a, const struct bgp_settings *b);
 bool bgp_policy_keeps_routes(const struct bgp_settings *s, enum bgp_stop why);
 
-/* Returns whether another refusal of the hold time leads to a longer offer. */
-bool bgp_policy_has_longer_hold_time(const struct bgp_settings *s, const struct bgp_history *history);
 struct bgp_open bgp_policy_open(
         const struct bgp_settings *s, const struct bgp_link *link, const struct bgp_history *history);
 struct bgp_negotiated bgp_policy_negotiate(const struct bgp_open *sent, const struct bgp_open *received);
@@ -56,6 +53,8 @@ struct bgp_negotiated bgp_policy_negotiate(const struct bgp_open *sent, const st
 uint32_t bgp_policy_hold_ms(const struct bgp_settings *s, const struct bgp_negotiated *n);
 uint32_t bgp_policy_send_hold_ms(const struct bgp_settings *s, const struct bgp_negotiated *n);
 uint32_t bgp_policy_keepalive_ms(const struct bgp_settings *s, const struct bgp_negotiated *n);
+/* Returns the limit for TCP's retransmission timeout, or 0 to leave it to the kernel. */
+uint32_t bgp_policy_rto_max_ms(uint16_t hold_time_s);
 
 struct bgp_next_hop bgp_policy_next_hop(
         const struct bgp_link *link, const struct bgp_negotiated *n, enum bgp_afi afi);

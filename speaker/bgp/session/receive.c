@@ -23,19 +23,14 @@ static void on_notification(struct bgp_session *s, const struct bgp_message *m, 
 {
         struct bgp_error e = bgp_notification_decode(m->body);
         struct bgp_failure failure = bgp_failure_received(&e, &s->conn.open);
-        bool offers_longer = e.code == BGP_ERROR_UNACCEPTABLE_HOLD_TIME &&
-                bgp_policy_has_longer_hold_time(&s->settings, &s->history);
         bool is_rejection = e.code == BGP_CEASE_CONNECTION_REJECTED || e.code == BGP_CEASE_COLLISION;
 
         s->history.capabilities_refused = e.code == BGP_ERROR_UNSUPPORTED_PARAMETER;
+        s->is_shut_down |= e.code == BGP_CEASE_SHUTDOWN;
         if (is_rejection)
                 bgp_session_rejected(s, failure, now);
         else
                 bgp_session_fail(s, NULL, failure, now);
-        if (offers_longer) {
-                s->history.hold_time_refusals++;
-                bgp_session_restart(s, NULL, now);
-        }
 }
 
 /* Compares the router's OPEN with the settings. Returns a failure of the kind BGP_FAILURE_NONE if they match. */
@@ -99,6 +94,7 @@ static void in_open_confirm(struct bgp_session *s, const struct bgp_message *m, 
         s->state = BGP_FSM_ESTABLISHED;
         s->times_established++;
         s->failures = 0;
+        s->is_shut_down = false;
         s->history.was_established = true;
         s->history.capabilities_refused = false;
         s->conn.established_at = now;

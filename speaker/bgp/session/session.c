@@ -6,9 +6,7 @@
 #include "common/base/alloc.h"
 #include "speaker/bgp/session/internal.h"
 
-#define RETRY_FIRST_MS 250
-#define RETRY_MAX_MS   3000
-#define POSTPONE_MS    1000
+#define POSTPONE_MS 250
 /* Long enough for three SYNs and for ARP to give up. A new attempt then comes sooner than TCP's later SYNs. */
 #define CONNECT_TIMEOUT_MS 5000
 #define OPEN_TIMEOUT_MS    10000
@@ -19,7 +17,6 @@ struct bgp_session *bgp_session_new(const struct bgp_settings *settings, uint64_
 
         s->settings = *settings;
         s->rng.state = seed;
-        s->backoff = (struct backoff){ .base_ms = RETRY_FIRST_MS, .cap_ms = RETRY_MAX_MS };
         bgp_session_enter_idle(s, NULL, 0);
         return s;
 }
@@ -98,6 +95,7 @@ void bgp_session_configure(struct bgp_session *s, const struct bgp_settings *set
         if (restarts) {
                 s->history = (struct bgp_history){ .was_established = s->history.was_established };
                 s->failures = 0;
+                s->is_shut_down = false;
                 s->other_daemon_until = 0;
                 bgp_session_restart(s, &cease, now);
         } else if (changes_pace) {
@@ -208,6 +206,7 @@ void bgp_session_tick(struct bgp_session *s, uint64_t now)
 void bgp_session_connected(struct bgp_session *s, const struct bgp_link *link, uint64_t now)
 {
         assert(s->state == BGP_FSM_CONNECT);
+        bgp_session_count_connection(s, now);
         s->state = BGP_FSM_OPEN_SENT;
         s->conn = (struct bgp_session_connection){
                 .link = *link,
@@ -256,14 +255,16 @@ void bgp_session_path_outage(struct bgp_session *s, uint32_t outage_ms, uint64_t
         bgp_session_fail(s, NULL, failure, now);
 }
 
-void bgp_session_bfd_down(struct bgp_session *s, uint64_t now)
+void bgp_session_bfd_down(struct bgp_session *s, uint64_t last_up, uint64_t now)
 {
         static const struct bgp_error cease = { .code = BGP_CEASE_BFD_DOWN };
         struct bgp_failure failure = bgp_failure_of(BGP_FAILURE_BFD_DOWN,
                 "BFD declared the path to the router down; check the router and the network, or use longer intervals "
                 "in the BFDProfile");
 
-        if (s->state == BGP_FSM_ESTABLISHED)
+        if (s->state != BGP_FSM_ESTABLISHED)
+                return;
+        if (last_up > s->conn.established_at)
                 bgp_session_fail(s, &cease, failure, now);
 }
 

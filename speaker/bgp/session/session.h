@@ -8,7 +8,9 @@
  * The caller reports events, and after each one makes its connection match the state:
  * - Idle: send what bgp_session_output() still has, which is at most a NOTIFICATION, and close.
  * - Connect: open a connection.
- * - Otherwise: whenever the previous output has left, send the next. */
+ * - Otherwise: whenever the previous output has left, send the next.
+ *
+ * No event of the router or of BFD shortens a pause between attempts, and at most 30 connections open in a minute. */
 #include "speaker/bgp/session/failure.h"
 
 #define BGP_SESSION_NEVER UINT64_MAX
@@ -37,7 +39,6 @@ void bgp_session_stop(struct bgp_session *s, enum bgp_stop why); /* ManualStop. 
 
 uint64_t bgp_session_deadline(const struct bgp_session *s); /* When to call bgp_session_tick(). */
 void bgp_session_tick(struct bgp_session *s, uint64_t now);
-void bgp_session_retry_now(struct bgp_session *s); /* In Idle, ends the pause before the next attempt. */
 
 /* ---- events of the connection and the node ---- */
 
@@ -52,7 +53,9 @@ void bgp_session_disconnected(struct bgp_session *s, int error, uint64_t now);
 /* In Established, tells for how long TCP has been unable to reach the router. Past the negotiated hold time the router
  * has ended the session, and a new connection brings the routes back sooner than TCP's next retransmission. */
 void bgp_session_path_outage(struct bgp_session *s, uint32_t outage_ms, uint64_t now);
-void bgp_session_bfd_down(struct bgp_session *s, uint64_t now);
+/* Tells that BFD has failed. @last_up is when the router last confirmed the state Up. The failure counts only if that
+ * was during this session, because some routers drop BFD with each session, and without AdminDown. */
+void bgp_session_bfd_down(struct bgp_session *s, uint64_t last_up, uint64_t now);
 /* In Established, sends the routes again whose next hop has changed. */
 void bgp_session_set_link(struct bgp_session *s, const struct bgp_link *link);
 

@@ -34,6 +34,9 @@ struct bfd_status {
         /* What is wrong and how to fix it, or "" if the session is healthy or has only just started. In the
          * state Up, the text can only be about echo mode. The text is constant while its cause lasts. */
         char problem[BFD_PROBLEM_MAX];
+        /* In the state Up, the time after which the router declares this node down. Otherwise 0. */
+        uint32_t remote_detection_ms;
+        uint64_t failed_up_ms; /* When the router last confirmed the state Up before the latest failure. */
         struct bfd_counters counters;
 };
 

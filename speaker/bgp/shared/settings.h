@@ -16,12 +16,12 @@ enum bgp_remote_as {
 
 enum bgp_restart { /* When the router keeps the routes of a speaker that has exited (RFC 4724). */
         BGP_RESTART_OFF,
-        BGP_RESTART_DEFAULT, /* For 30 s, after a crash or while the Pod is being replaced. */
-        BGP_RESTART_ALWAYS, /* enableGracefulRestart: for 120 s, after any exit. */
+        BGP_RESTART_DEFAULT, /* After a crash, or while the Pod is being replaced. */
+        BGP_RESTART_ALWAYS, /* enableGracefulRestart: after any exit. */
 };
 
 struct bgp_settings {
-        /* LOCAL_PREF, MED, TTL and router ID are those of MetalLB's FRR modes, and not of its native mode. */
+        /* LOCAL_PREF, MED, TTL, timers and router ID are those of MetalLB's FRR modes, and not of its native mode. */
         bool frr_defaults;
 
         struct ip address; /* IP_NONE for an unnumbered peer. */
@@ -45,6 +45,7 @@ struct bgp_settings {
         uint16_t keepalive_time_s; /* 0 if unset. */
         uint16_t connect_time_s; /* 0 if unset. */
         enum bgp_restart restart;
+        uint16_t restart_time_s; /* For how long; at most 4,095. */
 
         bool has_bfd;
         struct bfd_settings bfd;

@@ -40,6 +40,7 @@ enum bgp_status_change bgp_status_compare(
                 a->last_failure.kind == b->last_failure.kind &&
                 a->times_established == b->times_established && ip_equal(&a->remote, &b->remote);
         bool same_bfd = a->has_bfd == b->has_bfd && a->bfd.state == b->bfd.state &&
+                a->bfd.remote_detection_ms == b->bfd.remote_detection_ms &&
                 strcmp(a->bfd.problem, b->bfd.problem) == 0;
         bool same_facts = same_session && same_bfd && same_routes(a, b);
 

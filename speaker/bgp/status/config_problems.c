@@ -13,6 +13,25 @@ static bool is_new(const char *now, const char *before)
         return now && (!before || strcmp(now, before) != 0);
 }
 
+static bool selects_own_node(
+        const struct inventory *inventory, enum bgpconf_kind kind, const struct object *o)
+{
+        if (!o)
+                return false;
+        return inventory_selects_own_node(inventory,
+                kind == BGPCONF_PEERS ? &bgppeer_of(o)->node_selectors : &bgpadv_of(o)->node_selectors);
+}
+
+/* What a peer or an advertisement names is needed only on the nodes that it selects. */
+static bool concerns_other_nodes(
+        const struct inventory *inventory, enum bgpconf_kind kind, const struct bgpconf_entry *e)
+{
+        if (e->state != BGPCONF_UNRESOLVED)
+                return false;
+        assert(kind == BGPCONF_PEERS || kind == BGPCONF_ADVS);
+        return !selects_own_node(inventory, kind, e->latest) && !selects_own_node(inventory, kind, e->active);
+}
+
 static void log_entry(const char *kind, const struct bgpconf_entry *now, const struct bgpconf_entry *before)
 {
         const char *name = now->latest->name;
@@ -29,7 +48,8 @@ static void log_entry(const char *kind, const struct bgpconf_entry *now, const s
                         F_STR("reason", now->warning));
 }
 
-void bgp_config_problems_log(const struct bgpconf *conf, const struct bgpconf *previous)
+void bgp_config_problems_log(
+        const struct bgpconf *conf, const struct bgpconf *previous, const struct inventory *inventory)
 {
         static const struct bgpconf_entry absent;
 
@@ -38,7 +58,8 @@ void bgp_config_problems_log(const struct bgpconf *conf, const struct bgpconf *p
                         const struct bgpconf_entry *now = &conf->lists[kind].v[i];
                         const struct bgpconf_entry *before = bgpconf_find(previous, kind, now->latest->name);
 
-                        log_entry(bgpconf_resource(kind)->kind, now, before ? before : &absent);
+                        if (!concerns_other_nodes(inventory, kind, now))
+                                log_entry(bgpconf_resource(kind)->kind, now, before ? before : &absent);
                 }
         }
 }
@@ -48,7 +69,8 @@ void bgp_config_problems_add(struct buf *out, enum bgpconf_kind kind, const char
         buf_addf(out, "%s%s \"%s\": %s", out->len > 0 ? "\n" : "", bgpconf_resource(kind)->kind, name, error);
 }
 
-static void format_kind(struct buf *out, enum bgpconf_kind kind, const struct bgpconf_entries *entries)
+static void format_kind(struct buf *out, enum bgpconf_kind kind, const struct bgpconf_entries *entries,
+        const struct inventory *inventory)
 {
         size_t n = 0;
 
@@ -56,6 +78,8 @@ static void format_kind(struct buf *out, enum bgpconf_kind kind, const struct bg
                 const struct bgpconf_entry *e = &entries->v[i];
 
                 if (!e->error)
+                        continue;
+                if (concerns_other_nodes(inventory, kind, e))
                         continue;
                 if (++n > LISTED_MAX)
                         continue;
@@ -67,8 +91,9 @@ static void format_kind(struct buf *out, enum bgpconf_kind kind, const struct bg
                 buf_addf(out, "\nand %zu more of kind %s", n - LISTED_MAX, bgpconf_resource(kind)->kind);
 }
 
-void bgp_config_problems_format(struct buf *out, const struct bgpconf *conf)
+void bgp_config_problems_format(
+        struct buf *out, const struct bgpconf *conf, const struct inventory *inventory)
 {
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
-                format_kind(out, kind, &conf->lists[kind]);
+                format_kind(out, kind, &conf->lists[kind], inventory);
 }

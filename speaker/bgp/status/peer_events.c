@@ -50,8 +50,8 @@ static void report_config(
                 why_ignored ? "ignores" : "keeps the last valid version of", error);
 }
 
-/* The first attempts of a healthy session may fail in these ways: the router clears the previous speaker's session, or
- * asks for a longer hold time. */
+/* The first attempts of a healthy session may fail in these ways, while the router clears the previous speaker's
+ * session. */
 static bool is_usual_at_first(enum bgp_failure_kind kind)
 {
         return kind == BGP_FAILURE_CLOSED_AT_ONCE || kind == BGP_FAILURE_NOTIFICATION;

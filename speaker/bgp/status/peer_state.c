@@ -37,6 +37,18 @@ static enum nodereport_bfd bfd_of(const struct bgp_session_status *s)
         return s->bfd.state == BFD_UP ? NODEREPORT_BFD_UP : NODEREPORT_BFD_DOWN;
 }
 
+/* Returns 0 if the router has no timer for the session. */
+static uint32_t detection_ms_of(const struct bgp_session_status *s)
+{
+        const uint32_t hold_ms = 1000u * s->hold_time_s, bfd_ms = s->bfd.remote_detection_ms;
+
+        if (s->state != BGP_FSM_ESTABLISHED)
+                return 0;
+        if (hold_ms == 0)
+                return bfd_ms;
+        return bfd_ms == 0 ? hold_ms : MIN(hold_ms, bfd_ms);
+}
+
 static void add_clause(struct buf *b, const char *clause)
 {
         if (clause[0] != '\0')
@@ -71,6 +83,8 @@ struct nodereport_session bgp_peer_state_report(const struct bgp_peer_state *p, 
                 .has_ipv6 = s->families & BGP_AFI_IPV6,
                 .n_prefixes = s->prefixes_sent,
                 .restart_time_s = s->restart_time_s,
+                .detection_ms = detection_ms_of(s),
+                .has_no_detection = s->state == BGP_FSM_ESTABLISHED && detection_ms_of(s) == 0,
                 .bfd = bfd_of(s),
                 .error = arena_dup(a, why_ignored ? why_ignored : s->last_failure.text),
                 .warning = warning_of(p, a) };

@@ -10,9 +10,9 @@
 
 #include "common/base/alloc.h"
 #include "common/runtime/timer.h"
-#include "speaker/bgp/net/address_dump.h"
 #include "speaker/bgp/net/router_discovery.h"
 #include "speaker/bgp/session/session.h"
+#include "speaker/bgp/transport/address_reader.h"
 #include "speaker/bgp/transport/connection.h"
 #include "speaker/bgp/transport/other_daemon.h"
 #include "speaker/bgp/transport/tcp.h"
@@ -32,7 +32,7 @@ struct bgp_neighbor {
         struct bfd_client *bfd;
 
         struct bgp_daemon_search search;
-        uint64_t link_read_at;
+        struct bgp_address_reader reader; /* Each attempt to connect begins with a read. */
 
         bgp_neighbor_status_fn *on_status;
         void *ctx;
@@ -76,19 +76,8 @@ static void on_bfd_change(void *ctx, bool path_failed)
 
         bfd_client_status(n->bfd, &status);
         if (path_failed)
-                bgp_session_bfd_down(n->session, now_of(n));
-        else if (status.state == BFD_UP) /* Some routers refuse BGP until now. */
-                bgp_session_retry_now(n->session);
+                bgp_session_bfd_down(n->session, status.failed_up_ms, now_of(n));
         follow_session(n);
-}
-
-static bool is_on_connected_subnet(const struct ip *ip)
-{
-        CLEANUP(host_addresses_fini) struct host_addresses addresses = { 0 };
-
-        if (host_addresses_read(&addresses) < 0)
-                return true; /* The usual case. The next attempt to connect reads them again. */
-        return host_addresses_is_connected(&addresses, 0, ip);
 }
 
 static void configure_bfd(struct bgp_neighbor *n)
@@ -102,7 +91,8 @@ static void configure_bfd(struct bgp_neighbor *n)
                 return;
         }
         (void)snprintf(target.device, sizeof(target.device), "%s", bgp_policy_device(n->settings));
-        target.multihop = bgp_policy_is_bfd_multihop(n->settings, is_on_connected_subnet(&n->remote));
+        target.multihop = bgp_policy_is_bfd_multihop(
+                n->settings, host_addresses_is_connected(&n->reader.addresses, 0, &n->remote));
         if (n->bfd)
                 bfd_client_update(n->bfd, &target, &settings);
         else
@@ -122,18 +112,25 @@ static void detach_bfd(struct bgp_neighbor *n, enum bgp_stop why)
 
 /* ---- router discovery ---- */
 
-static void on_router_change(void *ctx)
-{
-        struct bgp_neighbor *n = ctx;
-
-        bgp_session_retry_now(n->session);
-        follow_session(n);
-}
-
 static void stop_discovery(struct bgp_neighbor *n)
 {
         if (n->discovery)
                 router_discovery_close(TAKE(n->discovery), closer_unref, closer_ref(&n->closer));
+}
+
+/* FRR looks for the router in this way first, and only then in router advertisements. */
+static bool find_ipv4_router(struct bgp_neighbor *n)
+{
+        const struct ip router =
+                host_addresses_other_end(&n->reader.addresses, if_nametoindex(n->settings->interface));
+
+        if (!n->settings->frr_defaults)
+                return false;
+        if (router.family == IP_NONE)
+                return false;
+        stop_discovery(n);
+        n->remote = router;
+        return true;
 }
 
 /* Sets @n->remote, or else ends the session's attempt and returns false. */
@@ -144,9 +141,10 @@ static bool find_router(struct bgp_neighbor *n)
 
         if (!bgp_policy_is_unnumbered(n->settings))
                 return true;
+        if (find_ipv4_router(n))
+                return true;
         if (!n->discovery)
-                n->discovery =
-                        router_discovery_new(n->context->loop, n->settings->interface, on_router_change, n);
+                n->discovery = router_discovery_new(n->context->loop, n->settings->interface);
         router_discovery_refresh(n->discovery);
         r = router_discovery_get(n->discovery, &n->remote, &e);
         if (r == -EINPROGRESS)
@@ -161,9 +159,8 @@ static bool find_router(struct bgp_neighbor *n)
 
 static int read_link(struct bgp_neighbor *n, struct bgp_link *ret)
 {
-        n->link_read_at = now_of(n);
-        return bgp_tcp_read_link(
-                ret, bgp_connection_fd(n->connection), n->settings, &n->remote, n->context->node);
+        return bgp_tcp_read_link(ret, bgp_connection_fd(n->connection), n->settings, &n->remote,
+                &n->reader.addresses, n->context->node);
 }
 
 static void fail_attempt(struct bgp_neighbor *n, enum bgp_connect_step step, int error)
@@ -186,12 +183,22 @@ static void on_connected(void *ctx)
         follow_session(n);
 }
 
+static void limit_rto(const struct bgp_neighbor *n)
+{
+        if (n->connection)
+                bgp_tcp_limit_rto(
+                        bgp_connection_fd(n->connection), bgp_policy_rto_max_ms(n->reported.hold_time_s));
+}
+
 static void on_received(void *ctx, const uint8_t *data, size_t len)
 {
         struct bgp_neighbor *n = ctx;
+        const uint32_t times_established = n->reported.times_established;
 
         bgp_session_receive(n->session, data, len, now_of(n));
         follow_session(n);
+        if (n->reported.times_established != times_established)
+                limit_rto(n);
 }
 
 static void on_drained(void *ctx)
@@ -207,12 +214,16 @@ static void on_failed(void *ctx, int error)
         follow_session(n);
 }
 
-static void open_connection(struct bgp_neighbor *n)
+static void open_connection(struct bgp_neighbor *n, int address_error)
 {
         static const struct bgp_connection_ops ops = { on_connected, on_received, on_drained, on_failed };
         enum bgp_connect_step step;
         int fd, r;
 
+        if (address_error < 0) {
+                fail_attempt(n, BGP_STEP_SOCKET, address_error);
+                return;
+        }
         if (!find_router(n))
                 return;
         configure_bfd(n);
@@ -225,6 +236,28 @@ static void open_connection(struct bgp_neighbor *n)
         r = bgp_connection_new(&n->connection, n->context, fd, &ops, n);
         if (r < 0)
                 fail_attempt(n, BGP_STEP_SOCKET, r);
+}
+
+/* The next hop of the second family can come, go or change without breaking the connection. */
+static void update_link(struct bgp_neighbor *n)
+{
+        struct bgp_link link;
+
+        if (read_link(n, &link) == 0)
+                bgp_session_set_link(n->session, &link);
+}
+
+static void on_addresses(struct bgp_address_reader *reader, int error)
+{
+        struct bgp_neighbor *n = container_of(reader, struct bgp_neighbor, reader);
+        const enum bgp_fsm_state state = bgp_session_state(n->session);
+        const bool awaits_addresses = state == BGP_FSM_CONNECT && !n->connection;
+
+        if (state == BGP_FSM_ESTABLISHED)
+                update_link(n);
+        else if (awaits_addresses)
+                open_connection(n, error);
+        follow_session(n);
 }
 
 static void send_output(struct bgp_neighbor *n)
@@ -279,25 +312,19 @@ static void follow_session(struct bgp_neighbor *n)
         if (bgp_session_state(n->session) == BGP_FSM_IDLE)
                 close_connection(n);
         else if (!n->connection)
-                open_connection(n);
+                bgp_address_reader_start(&n->reader);
         else if (bgp_connection_is_drained(n->connection))
                 send_output(n);
         timer_at(&n->session_timer, on_session_timer, bgp_session_deadline(n->session));
         report(n, BGP_STATUS_CHANGED);
 }
 
-/* The next hop of the second family can come, go or change without breaking the connection. */
 static void refresh_link(struct bgp_neighbor *n)
 {
-        struct bgp_link link;
-
-        if (!n->settings->dual_stack)
+        if (bgp_policy_families(n->settings) != (BGP_AFI_IPV4 | BGP_AFI_IPV6))
                 return;
-        if (now_of(n) - n->link_read_at < LINK_INTERVAL_MS)
-                return;
-        if (read_link(n, &link) < 0)
-                return;
-        bgp_session_set_link(n->session, &link);
+        if (now_of(n) - n->reader.started_at >= LINK_INTERVAL_MS)
+                bgp_address_reader_start(&n->reader);
 }
 
 static void check_connection(struct bgp_neighbor *n)
@@ -329,6 +356,7 @@ static void destroy(void *object)
         struct bgp_neighbor *n = object;
 
         (void)bgp_session_free(n->session);
+        bgp_address_reader_fini(&n->reader);
         free(n);
 }
 
@@ -344,6 +372,9 @@ struct bgp_neighbor *bgp_neighbor_new(struct bgp_context *context, const struct 
         n->search = (struct bgp_daemon_search){
                 .loop = context->loop, .owner = &n->closer, .on_result = on_search_result
         };
+        n->reader = (struct bgp_address_reader){
+                .loop = context->loop, .owner = &n->closer, .on_read = on_addresses
+        };
         n->on_status = on_status;
         n->ctx = ctx;
         n->reported.since = time(NULL);
@@ -358,12 +389,16 @@ struct bgp_neighbor *bgp_neighbor_new(struct bgp_context *context, const struct 
 
 void bgp_neighbor_configure(struct bgp_neighbor *n, const struct bgp_settings *settings)
 {
-        if (strcmp(n->settings->interface, settings->interface) != 0)
+        const bool keeps_router = strcmp(n->settings->interface, settings->interface) == 0 &&
+                bgp_policy_is_unnumbered(settings);
+
+        if (!keeps_router) {
                 stop_discovery(n);
-        if (!n->discovery)
                 n->remote = settings->address;
+        }
         bgp_session_configure(n->session, settings, now_of(n));
-        configure_bfd(n);
+        if (n->reader.addresses.n > 0) /* Otherwise the first attempt to connect will do it. */
+                configure_bfd(n);
         follow_session(n);
 }
 

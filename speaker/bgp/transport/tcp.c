@@ -9,10 +9,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "speaker/bgp/net/address_dump.h"
 #include "speaker/bgp/net/socket_address.h"
 
 #define NETWORK_CONTROL 0xc0 /* The traffic class CS6 (RFC 4594). */
+#define GIVE_UP_MS      924600 /* When Linux ends a connection by default whose data is not acknowledged. */
+
+#ifndef TCP_RTO_MAX_MS
+#define TCP_RTO_MAX_MS 44
+#endif
 
 /* For options that a session can do without. */
 static void try_option(int fd, int level, int name, int value)
@@ -32,6 +36,17 @@ static void set_options(int fd, enum ip_family family, int ttl)
                 try_option(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, ttl);
                 try_option(fd, IPPROTO_IPV6, IPV6_TCLASS, NETWORK_CONTROL);
         }
+}
+
+void bgp_tcp_limit_rto(int fd, uint32_t ms)
+{
+        const int value = (int)ms;
+
+        if (ms == 0)
+                return;
+        /* The kernel derives its patience from the limit, and would otherwise give up before the hold timer. */
+        if (setsockopt(fd, IPPROTO_TCP, TCP_RTO_MAX_MS, &value, sizeof(value)) == 0)
+                try_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, GIVE_UP_MS);
 }
 
 void bgp_tcp_allow_backlog(int fd)
@@ -147,33 +162,29 @@ bool bgp_tcp_has_lost_device(int fd)
         return getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) < 0 && errno == ENODEV;
 }
 
-int bgp_tcp_read_link(
-        struct bgp_link *ret, int fd, const struct bgp_settings *s, const struct ip *remote, const char *node)
+int bgp_tcp_read_link(struct bgp_link *ret, int fd, const struct bgp_settings *s, const struct ip *remote,
+        const struct host_addresses *addresses, const char *node)
 {
-        CLEANUP(host_addresses_fini) struct host_addresses addresses = { 0 };
         struct router_id_query q = { .like_frr = s->frr_defaults, .node_name = node };
         union socket_address local = { 0 };
         socklen_t len = sizeof(local);
-        int r = host_addresses_read(&addresses);
 
-        if (r < 0)
-                return r;
         if (getsockname(fd, &local.any, &len) < 0)
                 return -errno;
         q.local = socket_address_ip(&local);
         q.ifindex = local.v6.sin6_scope_id; /* Only a link-local address has one. */
         if (q.ifindex == 0)
-                q.ifindex = host_addresses_ifindex(&addresses, &q.local);
+                q.ifindex = host_addresses_ifindex(addresses, &q.local);
         if (s->vrf[0] != '\0')
                 q.vrf_ifindex = if_nametoindex(s->vrf);
 
         *ret = (struct bgp_link){
                 .local = q.local,
                 .other_family = host_addresses_next_hop(
-                        &addresses, q.ifindex, q.local.family == IP_V4 ? IP_V6 : IP_V4),
-                .default_router_id = host_addresses_router_id(&addresses, &q),
+                        addresses, q.ifindex, q.local.family == IP_V4 ? IP_V6 : IP_V4),
+                .default_router_id = host_addresses_router_id(addresses, &q),
         };
-        if (host_addresses_is_connected(&addresses, q.ifindex, remote))
-                ret->link_local = host_addresses_link_local(&addresses, q.ifindex);
+        if (host_addresses_is_connected(addresses, q.ifindex, remote))
+                ret->link_local = host_addresses_link_local(addresses, q.ifindex);
         return 0;
 }

@@ -251,16 +251,16 @@ static struct control_readiness ready(const void *self)
         return r;
 }
 
-static void on_own_pod(void *self, bool deleted)
+static void on_successor(void *self, bool is_expected)
 {
         const struct l2control *l = self;
 
         log_info("notifying the other speakers of the shutdown", F_STR("op", "shutdown"),
-                F_BOOL("podDeleted", deleted));
-        l->conf.on_own_pod(l->conf.ctx, deleted);
+                F_BOOL("restartExpected", is_expected));
+        l->conf.on_successor(l->conf.ctx, is_expected);
 }
 
-/* If the Pod is being deleted, the dataplane thread asks other nodes to answer for its VIPs until the next speaker
+/* If a successor is expected, the dataplane thread asks other nodes to answer for its VIPs until the next speaker
  * runs. Otherwise it hands the VIPs over. */
 static void leave(void *self)
 {
@@ -268,10 +268,10 @@ static void leave(void *self)
 
         if (!l->conf.use_memberlist)
                 control_left(l->host->control, l);
-        else if (l->conf.reads_own_pod)
-                control_read_own_pod(l->host->control, l);
+        else if (l->conf.awaits_successor)
+                control_find_successor(l->host->control, l);
         else
-                on_own_pod(l, false);
+                on_successor(l, false);
         failover_events_record_moves(&l->reports.failover, l->view);
 }
 
@@ -460,7 +460,7 @@ struct control_announcer l2control_announcer(struct l2control *l)
                 .check_config = check_config,
                 .ready = ready,
                 .leave = leave,
-                .on_own_pod = on_own_pod };
+                .on_successor = on_successor };
 
         return (struct control_announcer){ &ops, l };
 }

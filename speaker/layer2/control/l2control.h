@@ -25,7 +25,7 @@ struct l2control_conf { /* Copied by l2control_new(). The strings are borrowed. 
         bool use_memberlist;
         const char *ml_labels; /* Label selector of the speaker Pods; used only with memberlist. */
         enum ip_family memberlist_family;
-        bool reads_own_pod; /* The VIPs stay on this node while its Pod is replaced. */
+        bool awaits_successor; /* The VIPs stay on this node while its Pod is replaced. */
 
         /* Each callback stands for a function of the dataplane thread. */
         void (*publish)(void *ctx, struct desired *d); /* dataplane_publish() */
@@ -36,7 +36,7 @@ struct l2control_conf { /* Copied by l2control_new(). The strings are borrowed. 
         void (*on_api_checked)(void *ctx, bool reachable); /* dataplane_report_api() */
         void (*on_pod)(
                 void *ctx, const char *node, const struct failover_pod *pod); /* dataplane_report_pod() */
-        void (*on_own_pod)(void *ctx, bool deleted); /* dataplane_leave() */
+        void (*on_successor)(void *ctx, bool is_expected); /* dataplane_leave() */
         void *ctx;
 };
 

@@ -86,8 +86,8 @@ static void on_change(void *ctx, const struct object *old, const struct object *
 
         if (p->closer.closing)
                 return;
-        if (p->conf.on_pod_node)
-                p->conf.on_pod_node(p->conf.ctx, old ? pod_of(old)->node : "", now ? pod_of(now)->node : "");
+        if (p->conf.on_pod)
+                p->conf.on_pod(p->conf.ctx, old, now);
         schedule_notify(p, DEBOUNCE_MS);
 }
 

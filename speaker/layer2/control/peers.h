@@ -17,8 +17,8 @@ struct peers_conf { /* Copied by peers_new(); the strings need not outlive that 
         /* Called once after the first list and again after every change. @ips is valid only during the
          * call. Its first @n_starting entries belong to Pods whose speaker is about to start. */
         void (*on_peers)(void *ctx, const struct ip *ips, size_t n, size_t n_starting);
-        /* Optional. Called for each change of a Pod, with its node before and after: "" if there is none. */
-        void (*on_pod_node)(void *ctx, const char *old, const char *now);
+        /* Optional. Called for each change of a Pod, as informer_conf.on_change() is. */
+        void (*on_pod)(void *ctx, const struct object *old, const struct object *now);
         void *ctx;
 };
 

@@ -76,11 +76,13 @@ static void on_peers(void *ctx, const struct ip *ips, size_t n, size_t n_startin
         control_schedule(s->host->control);
 }
 
-static void on_pod_node(void *ctx, const char *old, const char *now)
+static void on_pod(void *ctx, const struct object *old, const struct object *now)
 {
         struct speakers *s = ctx;
 
-        speaker_nodes_update_pod(&s->nodes, old, now, uv_now(s->host->loop));
+        speaker_nodes_update_pod(
+                &s->nodes, old ? pod_of(old)->node : "", now ? pod_of(now)->node : "", uv_now(s->host->loop));
+        control_on_speaker_pod(s->host->control, old, now);
         control_schedule(s->host->control);
 }
 
@@ -136,7 +138,7 @@ int speakers_open(struct speakers *s)
                         .labels = conf->ml_labels,
                         .family = conf->memberlist_family,
                         .on_peers = on_peers,
-                        .on_pod_node = on_pod_node,
+                        .on_pod = on_pod,
                         .ctx = s });
 }
 

@@ -88,7 +88,6 @@ static void apply_partial_set(struct dataplane_loop *l, struct desired *d)
 {
         l->vips.v = xreallocarray(l->vips.v, l->vips.desired->n + d->n + 1, sizeof(*l->vips.v));
         l->vips.desired->node_ineligible = d->node_ineligible;
-        l->vips.desired->node_draining = d->node_draining;
         l->vips.desired->incomplete = d->incomplete;
         failover_begin_partial(l->failover_io.failover, d);
         for (size_t i = 0; i < d->n; i++) {

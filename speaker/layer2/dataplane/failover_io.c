@@ -301,13 +301,13 @@ static void on_cluster_left(void *ctx)
         failover_io_tick_soon(io);
 }
 
-void failover_io_leave(struct failover_io *io, bool pod_deleted)
+void failover_io_leave(struct failover_io *io, bool has_successor)
 {
         if (io->leaving)
                 return;
         io->leaving = true;
         io->leaving_ms = uv_now(io->loop);
-        failover_leave(io->failover, pod_deleted, io->leaving_ms);
+        failover_leave(io->failover, has_successor, io->leaving_ms);
         if (io->membership)
                 membership_leave(io->membership, on_cluster_left, io);
         else

@@ -48,7 +48,7 @@ void failover_io_on_links(struct failover_io *io);
 void failover_io_check_stall(struct failover_io *io);
 /* See dataplane_leave(). Emits DATAPLANE_LEFT once this node has left the cluster and handed over all VIPs. If no
  * node takes some VIP, the event follows shortly after the one second allowed for a handover. */
-void failover_io_leave(struct failover_io *io, bool pod_deleted);
+void failover_io_leave(struct failover_io *io, bool has_successor);
 
 /* The callbacks for membership_conf and dataplane_checks. @ctx is a struct failover_io. */
 void failover_io_on_members(void *ctx);

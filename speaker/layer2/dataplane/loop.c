@@ -182,10 +182,10 @@ void dataplane_loop_report_pod(struct dataplane_loop *l, const char *node, const
         failover_io_tick_soon(&l->failover_io);
 }
 
-void dataplane_loop_leave(struct dataplane_loop *l, bool pod_deleted)
+void dataplane_loop_leave(struct dataplane_loop *l, bool has_successor)
 {
         assert(accepts_commands(l));
-        failover_io_leave(&l->failover_io, pod_deleted);
+        failover_io_leave(&l->failover_io, has_successor);
 }
 
 struct dataplane_link_list *dataplane_loop_get_links(const struct dataplane_loop *l)

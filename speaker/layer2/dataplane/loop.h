@@ -62,7 +62,7 @@ void dataplane_loop_set_peers(struct dataplane_loop *l, const struct ip *peers, 
 void dataplane_loop_set_keys(struct dataplane_loop *l, const struct keyring *keys);
 void dataplane_loop_report_api(struct dataplane_loop *l, bool reachable);
 void dataplane_loop_report_pod(struct dataplane_loop *l, const char *node, const struct failover_pod *pod);
-void dataplane_loop_leave(struct dataplane_loop *l, bool pod_deleted);
+void dataplane_loop_leave(struct dataplane_loop *l, bool has_successor);
 
 /* Each of these returns a snapshot in a single allocation, which the caller frees with free(). */
 struct dataplane_link_list *dataplane_loop_get_links(const struct dataplane_loop *l) MUST_CHECK;

@@ -331,12 +331,12 @@ void dataplane_report_pod(struct dataplane *dp, const char *node, const struct f
         (void)uv_async_send(&dp->wake);
 }
 
-void dataplane_leave(struct dataplane *dp, bool pod_deleted)
+void dataplane_leave(struct dataplane *dp, bool has_successor)
 {
         assert(dataplane_on_control_thread(dp));
         if (dp->closer.closing)
                 return;
-        atomic_store(&dp->pod_deleted, pod_deleted);
+        atomic_store(&dp->has_successor, has_successor);
         atomic_store(&dp->leave, true);
         (void)uv_async_send(&dp->wake);
 }

@@ -171,10 +171,10 @@ void dataplane_set_keys(struct dataplane *dp, const struct keyring *keys);
 void dataplane_report_api(struct dataplane *dp, bool reachable);
 /* Reports the Pod that DATAPLANE_READ_POD asked for. */
 void dataplane_report_pod(struct dataplane *dp, const char *node, const struct failover_pod *pod);
-/* Prepares for the speaker's exit. If @pod_deleted is true, other nodes may answer for this node's VIPs until the
+/* Prepares for the speaker's exit. If @has_successor is true, other nodes may answer for this node's VIPs until the
  * next speaker runs. Otherwise they take the VIPs over. DATAPLANE_LEFT is delivered when they do either, or after
  * about one second. */
-void dataplane_leave(struct dataplane *dp, bool pod_deleted);
+void dataplane_leave(struct dataplane *dp, bool has_successor);
 /* False if the thread has missed six heartbeats (the checks made every heartbeat_ms) in a row. The control
  * loop counts the heartbeats, so time in which both threads were stalled does not count, as when the process
  * was stopped or the machine was suspended or overloaded. */

@@ -86,7 +86,7 @@ struct dataplane {
         _Atomic(struct node_macs_table *) next_nodes;
         _Atomic(struct keyring *) next_keys;
         atomic_bool stop, leave, join;
-        atomic_bool pod_deleted; /* Set before `leave`. */
+        atomic_bool has_successor; /* Set before `leave`. */
         atomic_int api_result; /* 1: the API server is reachable; -1: it is not; 0: no new result. */
         atomic_bool alive; /* The thread has woken up since the last heartbeat. */
         uv_mutex_t lock; /* Protects all fields below. */

@@ -175,7 +175,7 @@ static void on_wake(uv_async_t *a)
                 dataplane_loop_report_api(dp->loop, api_result > 0);
         take_pods(dp);
         if (atomic_load(&dp->leave))
-                dataplane_loop_leave(dp->loop, atomic_load(&dp->pod_deleted));
+                dataplane_loop_leave(dp->loop, atomic_load(&dp->has_successor));
 }
 
 /* ---- the thread ---- */

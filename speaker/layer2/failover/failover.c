@@ -212,11 +212,10 @@ static bool has_mute_candidates(const struct failover *fo)
 }
 
 /* Rule "Speaker away": without proof that it is being replaced, a speaker hands its VIPs over, as MetalLB's does. */
-void failover_leave(struct failover *fo, bool pod_deleted, uint64_t now_ms)
+void failover_leave(struct failover *fo, bool has_successor, uint64_t now_ms)
 {
         fo->leaving_ms = now_ms;
-        fo->restarting = pod_deleted && fo->conf.restart_grace_ms > 0 && !fo->set->node_draining &&
-                !has_mute_candidates(fo);
+        fo->restarting = has_successor && fo->conf.restart_grace_ms > 0 && !has_mute_candidates(fo);
         for (size_t i = 0; i < fo->set->n; i++)
                 failover_mark_slots(fo, &fo->vips[i]);
         failover_wake_all(fo);

@@ -170,9 +170,9 @@ void failover_on_api_result(struct failover *fo, bool reachable, uint64_t now_ms
 void failover_on_links(struct failover *fo);
 /* Reports that this thread was stalled for failover_stall_ms() or longer. */
 void failover_on_stall(struct failover *fo, uint64_t now_ms);
-/* Reports that the speaker is shutting down. It may exit once failover_is_idle() is true. @pod_deleted is true
- * if its Pod is being deleted or is gone, which proves that Kubernetes is replacing the speaker. */
-void failover_leave(struct failover *fo, bool pod_deleted, uint64_t now_ms);
+/* Reports that the speaker is shutting down. It may exit once failover_is_idle() is true. @has_successor is true
+ * if Kubernetes is replacing the speaker (speaker/control/successor.h). */
+void failover_leave(struct failover *fo, bool has_successor, uint64_t now_ms);
 /* Reports a frame from @eth_src that maps the VIP to @mac, which must not belong to a local interface. */
 void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static 6],
         const uint8_t eth_src[static 6], uint64_t now_ms);

@@ -250,7 +250,7 @@ uint64_t desired_digest(const struct desired *d)
 {
         uint64_t h = fnv_byte(FNV_BASIS, d->node_ineligible);
 
-        h = fnv_byte(fnv_byte(h, d->node_draining), d->incomplete);
+        h = fnv_byte(h, d->incomplete);
         for (size_t i = 0; i < d->n; i++) {
                 const struct desired_vip *v = &d->vips[i];
                 uint64_t list_digest = v->candidates ? v->candidates->digest : 0;

@@ -39,9 +39,6 @@ struct desired {
         size_t n;
         bool is_partial;
         bool node_ineligible; /* This node may not announce any VIP. Also valid in a partial set. */
-        /* This node is cordoned or is shutting down, so a speaker that stops is not expected back. Also valid
-         * in a partial set. */
-        bool node_draining;
         /* The set may lack VIPs, because it comes from the state file or because the first elections have not
          * all run. Also valid in a partial set. */
         bool incomplete;

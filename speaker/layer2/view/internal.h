@@ -111,8 +111,6 @@ struct l2view {
         bool node_ineligible; /* This node may not announce any VIP; see desired.node_ineligible. */
         /* The last version of this node's Node is cordoned or not Ready, and l2view_run() has yet to apply a
          * change of that, respectively. */
-        bool own_node_draining, own_node_changed;
-        bool node_draining; /* See desired.node_draining. */
         struct tree draining_nodes; /* See draining.c. */
         struct cluster *cluster;
         struct elect *elect;

@@ -121,17 +121,9 @@ void l2view_update_l2adv(
 
 void l2view_update_node(struct l2view *v, const struct object *now)
 {
-        bool draining;
-
-        if (!now)
-                return;
         /* The election does not read these fields, so a change of them must not rebuild the cluster tables. */
-        draining = node_is_draining(node_of(now));
-        if (strcmp(now->name, v->node) == 0) {
-                v->own_node_changed |= draining != v->own_node_draining;
-                v->own_node_draining = draining;
-        }
-        l2view_set_draining(v, now->name, draining);
+        if (now)
+                l2view_set_draining(v, now->name, node_is_draining(node_of(now)));
 }
 
 void l2view_members_changed(struct l2view *v)
@@ -260,15 +252,6 @@ static void update_node_eligibility(struct l2view *v)
         v->node_ineligible = ineligible;
 }
 
-static void update_node_draining(struct l2view *v)
-{
-        bool draining = v->own_node_draining && cluster_tables(v->cluster)->self_index != SIZE_MAX;
-
-        v->desired_changed |= draining != v->node_draining;
-        v->node_draining = draining;
-        v->own_node_changed = false;
-}
-
 bool l2view_run(struct l2view *v, uint64_t now_ms, size_t budget,
         void (*on_change)(void *ctx, const struct l2view_change *c), void *ctx)
 {
@@ -284,7 +267,6 @@ bool l2view_run(struct l2view *v, uint64_t now_ms, size_t budget,
                 for (struct l2view_vip *vip = TAILQ_FIRST(&v->vips); vip; vip = TAILQ_NEXT(vip, link))
                         l2view_mark_vip(v, vip);
         }
-        update_node_draining(v);
         is_done = run_vips(v, budget);
         run_reports(v, on_change, ctx);
         return is_done;
@@ -292,7 +274,7 @@ bool l2view_run(struct l2view *v, uint64_t now_ms, size_t budget,
 
 bool l2view_is_dirty(const struct l2view *v)
 {
-        return v->dirty_vips || v->report || v->own_node_changed || cluster_is_changed(v->cluster);
+        return v->dirty_vips || v->report || cluster_is_changed(v->cluster);
 }
 
 uint64_t l2view_deadline(const struct l2view *v)

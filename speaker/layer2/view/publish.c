@@ -60,7 +60,6 @@ static void add_vip(struct desired *d, const struct l2view_vip *vip)
 static struct desired *seal(const struct l2view *v, struct desired *d)
 {
         d->node_ineligible = v->node_ineligible;
-        d->node_draining = v->node_draining;
         desired_seal(d);
         return d;
 }

@@ -162,10 +162,7 @@ def exercise_all_features(lab: Lab) -> None:
                   {"metadata": {"ownerReferences": None}})
     lab.wait_for("the status has an owner reference", lambda: lab.api.items(statuses)[0]["metadata"].get("ownerReferences"))
     speaker = lab.speakers[lab.api.items(statuses)[0]["status"]["node"]]
-    speaker.kill()
-    speaker.delete_pod()
-    speaker.create_pod()
-    speaker.start()
+    speaker.replace_pod(0)
     for p in lab.speakers.values():
         lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 30)
     # Regenerate the webhook keys, and let a second controller take over.

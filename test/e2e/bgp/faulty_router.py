@@ -17,6 +17,8 @@ from test.lab.routers.model import NODE_ASN, ROUTER_ASN
 OPEN, UPDATE, NOTIFICATION, KEEPALIVE, ROUTE_REFRESH = range(1, 6)
 MARKER, HEADER_LEN = b"\xff" * 16, 19
 TIMEOUT_S = 60
+BFD_PORT = 3784
+BFD_DOWN, BFD_INIT, BFD_UP = 1, 2, 3
 _ports = itertools.count(1179)
 
 
@@ -112,3 +114,45 @@ class FaultyRouter:
         """Returns node1's metallb_bgp_<name> for this router."""
         series = self._lab.metrics(self._lab.speakers["node1"])
         return sum(value for key, value in series.items() if key.startswith(f"metallb_bgp_{name}{{") and self.peer in key)
+
+
+class FaultyBfd:
+    """The router's end of a BFD session with node1. It speaks only during run_for(), and never sends AdminDown."""
+
+    def __init__(self, lab: Lab) -> None:
+        self._node = (lab.nodes[0].ip, BFD_PORT)
+        with lab.sandbox.in_netns(network.CLIENT.name):
+            self._socket = socket.socket(type=socket.SOCK_DGRAM)
+        lab.after_test.append(self._socket.close)
+        self._socket.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, 255)
+        self._socket.bind((network.CLIENT.ip, BFD_PORT))
+        self._socket.setblocking(False)
+        self._state, self._discriminator, self._remote_discriminator = BFD_DOWN, 1, 0
+
+    @property
+    def is_up(self) -> bool:
+        return self._state == BFD_UP
+
+    def forget(self) -> None:
+        """Begins a new session."""
+        self._read()
+        self._state, self._discriminator, self._remote_discriminator = BFD_DOWN, self._discriminator + 1, 0
+
+    def _read(self) -> bool:
+        """Returns True if the node has sent a Poll."""
+        polled = False
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                _, flags, _, _, self._remote_discriminator = struct.unpack_from("!BBBBI", self._socket.recv(100))
+                polled |= bool(flags & 0x20)
+                if flags >> 6 != BFD_UP or self._state != BFD_DOWN:
+                    self._state = BFD_INIT if flags >> 6 == BFD_DOWN else BFD_UP
+        return polled
+
+    def run_for(self, seconds: float) -> None:
+        polled = False
+        for _ in range(round(10 * seconds)):
+            self._socket.sendto(struct.pack("!BBBBIIIII", 0x20, self._state << 6 | polled << 4, 3, 24, self._discriminator,
+                                            self._remote_discriminator, 300_000, 300_000, 0), self._node)
+            time.sleep(0.1)
+            polled = self._read()

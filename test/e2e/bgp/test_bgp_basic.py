@@ -33,4 +33,4 @@ def test_ebgp_routes_follow_the_service_and_the_peer(lab: Lab, router: Router, b
     assert router.resets() == 0
 
     bgp.delete(lab, "BGPPeer", router.name)
-    router.wait_next_hops(ip, [], timeout=20)  # sooner than graceful restart would remove the routes
+    router.wait_next_hops(ip, [], timeout=12)  # sooner than graceful restart would remove the routes

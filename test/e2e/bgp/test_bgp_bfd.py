@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from test.e2e.bgp.diagnosis import wait_sessions
 from test.lab import bgp
 from test.lab.bgp_scenario import AT_ONCE_S, BFD_GOAL_S, PROFILE, BgpScenario, reported_session, wait_reported
 from test.lab.routers import NODE_ASN, Bird, Frr, Router
@@ -86,6 +87,7 @@ def test_the_speaker_detects_a_router_that_hangs(s: BgpScenario) -> None:
     router = s.routers[0]
     s.serve(bfd={})
     router.wait("the metric shows the session", lambda: metric(s, router, "session_up") == 1)
+    wait_sessions(s.lab, deadAfterMilliseconds=900)
     router.pause()
     wait_reported(s.lab, s.node, router.name, s="Down", bfd="Down", warn="packets have stopped")
     assert (metric(s, router, "session_up"), metric(s, router, "session_down_events")) == (0, 1)

@@ -2,10 +2,12 @@
 """Tests that an invalid BGP object affects only itself, and keeps its last good version. The lab has no webhook to reject one."""
 from __future__ import annotations
 
+import time
 from typing import Any
 
 import pytest
 
+from test.e2e.bgp.diagnosis import plugin
 from test.lab import bgp
 from test.lab.api import METALLB
 from test.lab.lab import Lab
@@ -51,7 +53,7 @@ def test_invalid_objects_stop_nothing_else(lab: Lab, routers: list[Router], bloc
     bgp.create(lab, "BGPPeer", "bad-address", myASN=1, peerASN=2, peerAddress="router")
     bgp.create(lab, "Community", "bad-value", communities=[{"name": "x", "value": "1:2:3"}])
     bgp.advertisement(lab, "too-wide", aggregationLength=16)
-    bgp.advertisement(lab, "too-many", communities=[f"1:{n}" for n in range(64)])
+    bgp.advertisement(lab, "too-many", ipAddressPools=["pool"], communities=[f"1:{n}" for n in range(64)])
     connect(lab, routers)
     bgp.advertisement(lab)
     lab.pool("lan", block)
@@ -85,6 +87,67 @@ def test_no_route_is_sent_without_its_community(lab: Lab, routers: list[Router])
     assert [path.communities for path in all_paths(routers)] == [{NO_EXPORT}] * 8
     bgp.delete(lab, "BGPAdvertisement", "all")
     lab.wait_for("the routes are withdrawn", lambda: not all_paths(routers))
+
+
+def test_another_advertisement_does_not_send_the_route_without_the_community(lab: Lab, routers: list[Router]) -> None:
+    def assert_withheld(name: str) -> None:
+        lab.wait_for("`why` names the cause", lambda: "withheld, because BGPAdvertisement tagged" in plugin(lab, "why", name), 30, 0.5)
+
+    connect(lab, routers)
+    bgp.advertisement(lab)
+    early = announce(lab, routers, "early")
+    bgp.advertisement(lab, "tagged", communities=["internal"], serviceSelectors=[{"matchExpressions": [
+        {"key": "public", "operator": "DoesNotExist"}]}])
+    wait_errors(lab, '"internal"')
+    lab.service("late", lab.web)
+    late = lab.wait_address("late")
+    public = announce(lab, routers, "public", labels={"public": ""})
+    assert all(r.prefixes() == {f"{early}/32", f"{public}/32"} for r in routers)
+    assert_withheld("late")
+
+    bgp.create(lab, "Community", "names", communities=[{"name": "internal", "value": NO_EXPORT}])
+    assert all(path.communities == {NO_EXPORT} for r in routers for path in r.wait_paths(late).values())
+    bgp.delete(lab, "Community", "names")
+    lab.speakers["node1"].restart()
+    for r in routers:
+        r.wait_paths(public)
+        assert r.wait_paths(late, ["node2"])["node2"].communities == {NO_EXPORT}
+
+
+def test_objects_that_vanish_for_a_moment_cost_no_route(lab: Lab, routers: list[Router]) -> None:
+    connect(lab, routers, {"nodeSelectors": bgp.on_nodes("node1", "node2")})
+    bgp.advertisement(lab)
+    ip = announce(lab, routers, "web")
+    for r in routers:
+        r.wait_next_hops(ip)
+    watches = [r.watch_routes() for r in routers]
+    lab.after_test += [watch.stop for watch in watches]
+
+    for kind in ("BGPPeer", "BGPAdvertisement"):
+        saved = lab.api.delete(bgp.path(lab, kind))["items"]
+        time.sleep(0.5)
+        for o in saved:
+            bgp.create(lab, kind, o["metadata"]["name"], **o["spec"])
+    node = lab.api.get(lab.nodes[0].path())
+    lab.api.delete(lab.nodes[0].path())
+    try:
+        time.sleep(10)
+    finally:
+        lab.api.create("/api/v1/nodes", node | {"metadata": {key: node["metadata"][key] for key in ("name", "labels")}})
+        for n in lab.nodes:  # kube-proxy exits when its Node is deleted
+            if n.kube_proxy and not n.kube_proxy.alive:
+                n.kube_proxy.start()
+    assert [(r.resets(), watch.changes) for r, watch in zip(routers, watches)] == [(0, [])] * len(routers)
+
+
+def test_missing_profile_concerns_only_the_nodes_of_its_peer(lab: Lab) -> None:
+    def result(node: str) -> str:
+        return lab.api.get(f"{METALLB}/namespaces/{lab.namespace}/configurationstates/speaker-{node}")["status"]["result"]
+    bgp.create(lab, "BGPPeer", "rack", myASN=1, peerASN=2, peerAddress="10.4.0.250", bfdProfile="missing",
+               nodeSelectors=bgp.on_nodes("node1"))
+    lab.wait_for("node1 reports the error", lambda: result("node1") == "Invalid")
+    time.sleep(1)
+    assert result("node2") == "Valid"
 
 
 def test_peer_outlives_its_secret_and_profile_and_a_bad_edit(lab: Lab, routers: list[Router]) -> None:

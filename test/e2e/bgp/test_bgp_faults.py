@@ -2,14 +2,16 @@
 """Tests a speaker with routers and networks that fail. A fault may cost only its own session, and only while it lasts."""
 from __future__ import annotations
 
+import itertools
 import struct
 import time
 from collections.abc import Iterator
 
 import pytest
 
-from test.e2e.bgp.faulty_router import KEEPALIVE, MARKER, NOTIFICATION, ROUTE_REFRESH, UPDATE, Connection, FaultyRouter, message
+from test.e2e.bgp.faulty_router import KEEPALIVE, MARKER, NOTIFICATION, ROUTE_REFRESH, UPDATE, Connection, FaultyBfd, FaultyRouter, message
 from test.lab import bgp
+from test.lab.capture import Capture
 from test.lab.lab import Lab
 from test.lab.routers import Router
 
@@ -38,6 +40,13 @@ def bystander(lab: Lab, router: Router, web: str) -> Iterator[None]:
     resets = router.resets()
     yield
     assert router.paths(web) and router.resets() == resets
+
+
+@pytest.fixture
+def frr_mode(lab: Lab) -> None:
+    """Only in the FRR modes are the speaker's own timers shorter than 90 s."""
+    lab.speakers["node1"].restart(env={"METALLB_BGP_TYPE": "frr"})
+    lab.after_test.append(lab.speakers["node1"].stop)
 
 
 def has_logged(lab: Lab, peer: str, cause: str) -> bool:
@@ -78,7 +87,7 @@ def test_garbage_gets_a_notification_and_a_new_connection(lab: Lab) -> None:
     lab.wait_for("the route is sent again", lambda: faulty.metric("announced_prefixes_total") == 1)
 
 
-@pytest.mark.usefixtures("bystander")
+@pytest.mark.usefixtures("frr_mode", "bystander")
 def test_a_router_that_stops_reading_loses_its_session(lab: Lab) -> None:
     faulty = FaultyRouter(lab, tiny_window=True, holdTime="4s")
     connection = faulty.accept().establish(reading=False)
@@ -94,19 +103,17 @@ def test_a_router_that_stops_reading_loses_its_session(lab: Lab) -> None:
 
 
 @pytest.mark.usefixtures("bystander")
-def test_silence_ends_a_session_only_after_the_hold_time_of_the_speaker(lab: Lab) -> None:
-    """The default of 9 s binds only the router, which may neither send nor read for longer."""
-    silent = FaultyRouter(lab).accept().establish()
-    busy_router = FaultyRouter(lab, tiny_window=True)
+def test_a_short_hold_time_binds_only_the_router_in_native_mode(lab: Lab) -> None:
+    """The router may neither send nor read for longer."""
+    silent = FaultyRouter(lab, holdTime="9s").accept().establish()
+    busy_router = FaultyRouter(lab, tiny_window=True, holdTime="9s")
     busy = busy_router.accept().establish(reading=False)
     fill_window(busy)
     without_open = FaultyRouter(lab).accept()
     without_open.start_reading()
-    explicit = FaultyRouter(lab, holdTime="25s").accept().establish()
 
     assert without_open.wait_notification() == (4, 0)
-    assert explicit.wait_notification() == (4, 0)
-    assert 24 < explicit.received[-1].at - explicit.received[1].at < 27
+    time.sleep(15)
     assert silent.is_open and silent.longest_keepalive_gap() < 4
 
     bgp.delete(lab, "BGPPeer", busy_router.name)
@@ -116,22 +123,57 @@ def test_silence_ends_a_session_only_after_the_hold_time_of_the_speaker(lab: Lab
     assert busy.wait_notification() == (6, 3)
 
 
-def test_only_a_refusal_raises_the_hold_time(lab: Lab) -> None:
+def test_a_refusal_does_not_change_the_hold_time(lab: Lab) -> None:
     faulty, offers = FaultyRouter(lab), []
-    refusal = message(NOTIFICATION, bytes([2, 6]))
-    for answer in (b"", message(NOTIFICATION, bytes([4, 0])), refusal, refusal, b""):
+    for _ in range(3):
         connection = faulty.accept()
         offers.append(connection.offered_hold_time)
-        connection.send(answer)
+        connection.send(message(NOTIFICATION, bytes([2, 6])))
         connection.close()
-    assert offers == [9, 9, 9, 90, 180]
+    assert offers == [90] * 3
+
+
+def test_a_router_that_drops_bfd_with_each_session_causes_no_loop(lab: Lab) -> None:
+    bgp.create(lab, "BFDProfile", "default")
+    faulty, bfd = FaultyRouter(lab, bfdProfile="default"), FaultyBfd(lab)
+    first = faulty.accept().establish()
+    bfd.run_for(3)
+    assert bfd.is_up
+    first.close()
+    second = faulty.accept().establish()
+    bfd.forget()
+    bfd.run_for(3)
+    assert second.is_open and bfd.is_up
+    assert second.wait_notification() == (6, 10)  # BFD is silent now, after it was Up during this session.
+
+
+def test_the_speaker_backs_off_after_an_administrative_shutdown(lab: Lab) -> None:
+    faulty, times = FaultyRouter(lab), []
+    faulty.accept().establish().send(message(NOTIFICATION, bytes([6, 2])))
+    while len(times) < 7:
+        faulty.accept().close()
+        times.append(time.monotonic())
+    assert 7 < times[-1] - times[-2] <= 30
+
+
+def test_a_link_without_a_router_gets_few_packets(lab: Lab, router: Router) -> None:
+    router.configure(unnumbered=True)
+    router.kill()
+    capture = Capture(lab, router.host, "node1", "icmp6 and (ip6[40] = 133 or ip6[40] = 134)")
+    lab.after_test.append(capture.stop)
+    bgp.peer(lab, router, "unnumbered", interface=router.name)
+    time.sleep(25)
+    sent = [(frame[54], at) for at, frame in capture.timed_frames()]
+    adverts, solicitations = ([at for kind, at in sent if kind == wanted] for wanted in (134, 133))
+    assert 1 <= len(solicitations) <= 3 and len(adverts) >= 2, sent
+    assert min(b - a for a, b in itertools.pairwise(adverts)) >= 3, sent
 
 
 def test_routes_return_within_seconds_of_a_repaired_network(lab: Lab, routers: list[Router], web: str) -> None:
     for r in routers:
         # By default BIRD turns a neighbor away for a minute after its hold timer has expired.
         r.configure(options="error wait time 1, 5;" if r.name.startswith("bird") else "")
-        bgp.peer(lab, r)
+        bgp.peer(lab, r, holdTime="9s")
     for r in routers:
         r.wait_paths(web)
     lab.nodes[0].unplug()
@@ -155,7 +197,7 @@ def test_a_changed_password_and_a_deleted_peer_leave_no_stale_route(lab: Lab, ro
     for r in routers:
         r.wait_paths(web, timeout=15)
         bgp.delete(lab, "BGPPeer", r.name)
-        r.wait_paths(web, [], AT_ONCE_S)
+        r.wait_paths(web, [], bgp.DELETION_DELAY_S + AT_ONCE_S)
 
 
 def test_the_second_family_follows_the_addresses_of_the_interface(lab: Lab, routers: list[Router], bgp_pool: list[str]) -> None:

@@ -86,8 +86,8 @@ def test_no_report_counts_once_all_speakers_have_crashed(lab: Lab, router: Route
     ip = announce_web(lab, router)
     for speaker in lab.speakers.values():
         speaker.crash()
-    wait_sessions(lab, state="Unknown")
     assert router.paths(ip)
+    wait_sessions(lab, state="Unknown")
     wait_condition(lab, "Announced")
     wait_condition(lab, "NoSpeaker", timeout=45)
     router.wait_paths(ip, [], 5)

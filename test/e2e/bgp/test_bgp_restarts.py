@@ -6,9 +6,10 @@ from collections.abc import Callable
 
 import pytest
 
-from test.lab.bgp_scenario import AT_ONCE_S, HOLD_TIMER_GOAL_S, BgpScenario
+from test.lab import bgp
+from test.lab.bgp_scenario import AT_ONCE_S, FAST, HOLD_TIMER_GOAL_S, BgpScenario
 
-RESTART_TIME_S = 30
+RESTART_TIME_S = 15
 
 
 def assert_withdrawn_at_once(s: BgpScenario, fault: Callable[[], None]) -> None:
@@ -27,7 +28,7 @@ def test_the_new_speaker_removes_a_route_that_has_become_stale(s: BgpScenario) -
     s.speaker.begin_replacement()
     s.deselect_in_advertisement()
     times = s.withdrawal_times(s.speaker.start)
-    assert max(times.values()) < RESTART_TIME_S / 3, times
+    assert max(times.values()) < RESTART_TIME_S / 2, times
 
 
 def test_the_routes_of_a_speaker_that_never_returns_expire(s: BgpScenario) -> None:
@@ -36,8 +37,15 @@ def test_the_routes_of_a_speaker_that_never_returns_expire(s: BgpScenario) -> No
     assert times == pytest.approx(dict.fromkeys(times, RESTART_TIME_S), abs=2)
 
 
-def test_a_node_loses_power(s: BgpScenario) -> None:
+def test_the_restart_time_can_be_set(s: BgpScenario) -> None:
+    s.undo.callback(s.speaker.stop)
+    s.speaker.restart(args=["--bgp-restart-time=40"])
     s.serve()
+    assert s.routers[0].neighbor_details()[s.node.name]["gracefulRestartInfo"]["timers"]["receivedRestartTimer"] == 40
+
+
+def test_a_node_loses_power(s: BgpScenario) -> None:
+    s.serve(peer=FAST)
     times = s.withdrawal_times(s.power_off)
     assert max(times.values()) < HOLD_TIMER_GOAL_S, times
     for router in s.routers:
@@ -54,13 +62,34 @@ def test_a_node_that_shuts_down_withdraws_at_once(s: BgpScenario) -> None:
         s.recover()
 
 
+@pytest.mark.parametrize("fault", ["shut_down_by_autoscaler", "shut_down_after_taint", "shut_down_after_eviction",
+                                   "shut_down_without_daemon_set"])
+def test_a_deleted_pod_without_a_successor_withdraws_at_once(s: BgpScenario, fault: str) -> None:
+    s.serve()
+    assert_withdrawn_at_once(s, getattr(s, fault))
+
+
+@pytest.mark.parametrize(("slow", "memberlist"), [({"slow": 1 << 20, "every": 0.5}, False), ({"stall": 0}, True)], ids=["slow", "stalled"])
+def test_a_rolling_update_with_a_slow_api_server_changes_no_route(s: BgpScenario, slow: dict[str, float], memberlist: bool) -> None:
+    """Only with memberlist does the speaker watch its Pod."""
+    proxy = s.lab.fault_proxy()
+    s.undo.callback(setattr, s.speaker, "server", s.speaker.server)
+    s.undo.callback(s.speaker.stop)
+    s.speaker.restart(server=proxy.http, args=[] if memberlist else ["--ml-bindaddr=", "--ml-labels="])
+    s.serve()
+    rule = proxy.rule(method="GET", path=r".*/(pods\?fieldSelector|daemonsets).*", **slow)
+    assert s.disruption(lambda: s.restart_after(s.speaker.begin_replacement)) == {}
+    assert proxy.hits(rule) > 0
+
+
 @pytest.mark.parametrize("enabled", [None, True])
 def test_a_node_that_is_no_longer_selected_withdraws_at_once(s: BgpScenario, enabled: bool | None) -> None:
     s.serve(peer={"enableGracefulRestart": enabled})
     for fault in (s.deselect_in_advertisement, s.deselect_in_peers):
         assert_withdrawn_at_once(s, fault)
         s.recover()
-    assert_withdrawn_at_once(s, s.delete_peers)
+    times = s.withdrawal_times(s.delete_peers)
+    assert all(0 < seconds - bgp.DELETION_DELAY_S < AT_ONCE_S for seconds in times.values()), times
 
 
 def test_enabled_graceful_restart_keeps_the_routes_at_any_exit(s: BgpScenario) -> None:

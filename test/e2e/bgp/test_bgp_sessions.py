@@ -11,6 +11,7 @@ import pytest
 
 from test.lab import bgp
 from test.lab.api import METALLB
+from test.lab.bgp_scenario import wait_reported
 from test.lab.capture import Capture
 from test.lab.lab import Lab
 from test.lab.routers import NODE_ASN, ROUTER_ASN, Frr, Neighbor, Router
@@ -18,7 +19,7 @@ from test.lab.routers.model import as_prefix
 
 LAB = {"webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}  # v1beta1 needs the conversion webhook
 LARGE_ASN = 4_200_000_000
-AT_ONCE_S = 20  # shorter than the restart time, after which a router would remove the routes anyway
+AT_ONCE_S = 12  # shorter than the restart time, after which a router would remove the routes anyway
 QUIET_S = 3  # how long a test watches for something that must not happen
 KEEPALIVE = b"\xff" * 16 + b"\x00\x13\x04"
 
@@ -221,6 +222,14 @@ def test_the_password_follows_its_secret(lab: Lab, routers: list[Router], ip: st
     assert not any("k3y-" in program.log() for program in lab.programs())
 
 
+def test_only_the_frr_modes_drop_the_newline_of_a_password(lab: Lab, routers: list[Router], ip: str) -> None:
+    bgp.secret(lab, "key", "k3y\n")
+    with frr_mode(lab, "node1"):
+        connect(lab, routers, {"password": "k3y"}, passwordSecret={"name": "key"})
+        wait_routes(routers, ip, ["node1"])
+        wait_reported(lab, lab.nodes[1], routers[0].name, err="white space")
+
+
 def test_a_v1beta1_peer(lab: Lab, routers: list[Router], ip: str) -> None:
     selector = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["node2"]}]}
     for router in routers:
@@ -238,7 +247,7 @@ def test_a_v1beta1_peer(lab: Lab, routers: list[Router], ip: str) -> None:
 # ---- timers ----
 
 @pytest.mark.parametrize(("spec", "hold_time"), [
-    ({}, 9), ({"holdTime": "30.5s"}, 30), ({"keepaliveTime": "7s"}, 21), ({"holdTime": "2m"}, 60), ({"holdTime": "0s"}, 0),
+    ({}, 60), ({"holdTime": "30.5s"}, 30), ({"keepaliveTime": "7s"}, 21), ({"holdTime": "2m"}, 60), ({"holdTime": "0s"}, 0),
 ], ids=["default", "holdTime", "keepaliveTime", "shorter-on-the-router", "off"])
 def test_negotiated_hold_time(lab: Lab, routers: list[Router], spec: dict[str, Any], hold_time: int) -> None:
     connect(lab, routers, {"hold_time": 60}, **spec)
@@ -246,7 +255,14 @@ def test_negotiated_hold_time(lab: Lab, routers: list[Router], spec: dict[str, A
         assert {session.hold_time for session in router.wait_established().values()} == {hold_time}, router
 
 
-def test_a_refused_hold_time_is_raised_unless_the_user_set_it(lab: Lab, routers: list[Router]) -> None:
+def test_the_mode_sets_the_default_hold_time(lab: Lab, routers: list[Router]) -> None:
+    with frr_mode(lab, "node1"):
+        connect(lab, routers)
+        for router in routers:
+            assert [session.hold_time for _, session in sorted(router.wait_established().items())] == [180, 90, 90], router
+
+
+def test_a_refused_hold_time_is_not_raised(lab: Lab, routers: list[Router]) -> None:
     frrs = [router for router in routers if isinstance(router, Frr)]  # BIRD 2.0 has no minimum
     connect(lab, frrs, {"extra": "bgp minimum-holdtime 30"}, holdTime="9s")
     assert_never_established(frrs)
@@ -277,18 +293,19 @@ def test_connect_time(lab: Lab, router: Router) -> None:
     assert 0.6 < mean_interval(lab, router, "tcp[tcpflags] = tcp-syn") < 1.3
 
 
-def test_the_speaker_leaves_a_router_that_is_silent_for_the_hold_time(lab: Lab, routers: list[Router], ip: str) -> None:
+def test_in_an_frr_mode_the_speaker_leaves_a_router_that_is_silent_for_the_hold_time(lab: Lab, routers: list[Router], ip: str) -> None:
     def connections() -> set[str]:
         return {line.split()[2] for line in lab.nodes[0].exec("ss", "-Htn", "state", "established", "dport = 179").splitlines()}
 
-    connect(lab, routers, holdTime="4s")
-    with undisturbed(routers, ip):
-        time.sleep(5)
-    before = connections()
-    assert len(before) == len(routers)
-    for router in routers:
-        router.pause()
-    lab.wait_for("the speaker has closed its connections", lambda: not before & connections(), 10, 0.5)
+    with frr_mode(lab, "node1"):
+        connect(lab, routers, holdTime="4s")
+        with undisturbed(routers, ip):
+            time.sleep(5)
+        before = connections()
+        assert len(before) == len(routers)
+        for router in routers:
+            router.pause()
+        lab.wait_for("the speaker has closed its connections", lambda: not before & connections(), 10, 0.5)
 
 
 # ---- changes ----

@@ -114,7 +114,7 @@ def test_service_is_reported_as_in_metallb(lab: Lab, speaker: Program, routers: 
     assert status["metadata"]["generateName"] == "bgp-" and status["metadata"]["ownerReferences"][0]["name"] == speaker.pod_name
     assigned = {f'announcing from node "{node.name}" with protocol "bgp"' for node in lab.nodes}
     lab.wait_for("both events exist", lambda: {e["message"] for e in lab.events("web") if e["reason"] == "nodeAssigned"} == assigned)
-    wait_session(lab, "frr", s="Established", addr=routers[0].ip, v4=True, sent=1, restart=30)
+    wait_session(lab, "frr", s="Established", addr=routers[0].ip, v4=True, sent=1, restart=15)
 
     metrics = lab.metrics(speaker)
     assert metrics[f'metallb_speaker_announced{{ip="{ip}",node="node1",protocol="bgp",service="default/web"}}'] == 1

@@ -33,6 +33,22 @@ def test_reboot_without_a_drain(labs: Labs) -> None:
     assert_move_reported(outcome, "shutdown")
 
 
+def test_rollout_while_the_api_server_answers_no_read(labs: Labs) -> None:
+    """The watch has shown the deletion of the Pod."""
+    s = labs.scenario()
+    s.serve()
+    speaker, proxy = s.lab.speakers[s.owner.name], s.lab.fault_proxy()
+    s.undo.callback(setattr, speaker, "server", speaker.server)
+    speaker.begin_replacement()
+    speaker.start(server=proxy.http)
+    s.wait_ready(s.owner)
+    s.wait_owner(s.owner)
+    rule = proxy.rule(method="GET", path=r".*/(pods\?fieldSelector|daemonsets).*", stall=0)
+    s.undo.callback(proxy.clear)
+    assert_stayed(s.measure(lambda: speaker.replace_pod(2), 3, interval=0.05, patience=3))
+    assert proxy.hits(rule) > 0
+
+
 def test_all_processes_of_the_owner_hang(labs: Labs) -> None:
     """The kernel completes handshakes for the hung Pod until its backlog is full, so the outage lasts until the IP moves."""
     s = labs.scenario()

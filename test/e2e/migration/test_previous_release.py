@@ -25,7 +25,7 @@ from test.lab.scenario_checks import assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
 LAST_WITHOUT_BGP = "9b647acd"  # version 1.0.0
-RESTARTS_GRACEFULLY = [LAST_WITHOUT_BGP]  # the earlier releases hand their IPs over when a speaker stops
+RESTARTS_GRACEFULLY = [LAST_WITHOUT_BGP, "139e170f"]  # the earlier releases hand their IPs over when a speaker stops
 RELEASES = ["3e554c8", "d1bc387", *RESTARTS_GRACEFULLY]
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]

@@ -129,6 +129,8 @@ static bool label_matches(const cJSON *labels, const char *rule)
                                 return true;
                 return false;
         }
+        if (!strpbrk(rule, "!= "))
+                return cJSON_GetObjectItemCaseSensitive(labels, rule) != NULL;
         abort();
 }
 

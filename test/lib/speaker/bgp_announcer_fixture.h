@@ -24,6 +24,7 @@
 #define STATUSES       METALLB "servicebgpstatuses"
 #define STATES         METALLB "configurationstates"
 #define SECRETS        "/api/v1/namespaces/lb/secrets"
+#define PODS           "/api/v1/namespaces/lb/pods"
 #define SERVICES       "/api/v1/services"
 #define PEER_EVENTS    "/api/v1/namespaces/lb/events"
 #define SERVICE_EVENTS "/api/v1/namespaces/default/events"
@@ -54,6 +55,7 @@ static struct bgp_announcer_fixture {
         struct buf uncommitted,
                 routes; /* "AS+prefix*weight " for each route, and "AS-prefix " for each withdrawal. */
         struct buf text;
+        bool leaves_rollout_alone; /* --bgp-protect-rollout=false */
 } f;
 
 /* ---- the BGP thread ---- */
@@ -250,7 +252,8 @@ static inline UNUSED void start_with(
                 .lb_class = "",
                 .announcers = announcers };
 
-        f.bgp = bgp_announcer_new(mode, graceful_restart);
+        f.bgp = bgp_announcer_new(
+                &(struct bgp_options){ mode, graceful_restart, 15, !f.leaves_rollout_alone });
         announcers[conf.n_announcers++] = bgp_announcer_interface(f.bgp);
         if (second)
                 announcers[conf.n_announcers++] = *second;

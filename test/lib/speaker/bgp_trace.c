@@ -108,7 +108,8 @@ struct bgp_settings bgp_test_settings(void)
                 .port = 179,
                 .my_asn = 64500,
                 .peer_asn = 64501,
-                .restart = BGP_RESTART_DEFAULT };
+                .restart = BGP_RESTART_DEFAULT,
+                .restart_time_s = 15 };
 }
 
 struct bgp_open bgp_test_router_open(void)

@@ -60,7 +60,6 @@ void desired_sets_apply(
                 for (size_t i = 0; i < d->n; i++)
                         apply_vip(*current, &d->vips[i], failover, now_ms);
                 (*current)->node_ineligible = d->node_ineligible;
-                (*current)->node_draining = d->node_draining;
                 (*current)->incomplete = d->incomplete;
                 if (failover)
                         failover_finish_partial(failover);

@@ -160,7 +160,6 @@ void failover_fixture_set_candidates(struct failover_fixture *w, size_t i, const
                 next = desired_sets_diff(n->set, full);
         }
         next->node_ineligible = n->ineligible;
-        next->node_draining = n->draining;
         next->incomplete = n->incomplete;
         desired_sets_apply(&n->set, next, n->failover, w->now_ms);
 }
@@ -407,7 +406,7 @@ void failover_fixture_freeze(struct failover_fixture *w, size_t i, bool frozen)
 void failover_fixture_leave(struct failover_fixture *w, size_t i)
 {
         w->nodes[i].leaving = true;
-        failover_leave(w->nodes[i].failover, !w->nodes[i].keeps_pod, w->now_ms);
+        failover_leave(w->nodes[i].failover, !w->nodes[i].keeps_pod && !w->nodes[i].draining, w->now_ms);
 }
 
 void failover_fixture_send_leave(struct failover_fixture *w, size_t i)

@@ -5,10 +5,17 @@
 #include "cli/bug_report/redact.h"
 #include "test/unit/cli/bgp_fixture.h"
 
-#define ANNOUNCED      "10.9.0.1 is announced by BGP from "
-#define NOT_ANNOUNCED  "10.9.0.1 is not announced by BGP: "
-#define LOCAL          SERVICE("web", INGRESS_IP("10.9.0.1"), ", externalTrafficPolicy: Local")
-#define N1_NOT_READY   ALL_PODS("True", "") COMPONENT_POD("s1", "speaker", "n1", "False", "")
+#define ANNOUNCED     "10.9.0.1 is announced by BGP from "
+#define NOT_ANNOUNCED "10.9.0.1 is not announced by BGP: "
+#define LOCAL         SERVICE("web", INGRESS_IP("10.9.0.1"), ", externalTrafficPolicy: Local")
+#define N1_NOT_READY  ALL_PODS("True", "") COMPONENT_POD("s1", "speaker", "n1", "False", "")
+#define PAUSED        BGP_REPORT("\"paused\":true,\"problems\":[\"it pauses\"]")
+#define N1_UNREADY_IN(state) \
+        ALL_PODS("True", "") \
+        "---\napiVersion: v1\nkind: Pod\n" \
+        "metadata: {name: s1, namespace: metallb-system, labels: {app: metallb, component: speaker}}\n" \
+        "spec: {nodeName: n1, containers: [{name: speaker}]}\n" \
+        "status: {phase: Running, containerStatuses: [{name: speaker, state: {" state ": {}}}]}\n"
 #define UNREADY(node)  NODE(META(node) "status: {conditions: [{type: Ready, status: Unknown}]}\n")
 #define OTHER_SERVICES "serviceSelectors: [{matchLabels: {a: b}}]"
 
@@ -75,6 +82,16 @@ static const struct {
                 NOT_ANNOUNCED "BGPAdvertisement all is invalid: " },
         { BGPADV("all", "communities: [gone]"), "Announced", DIAGNOSE_WARNING,
                 "10.9.0.1 keeps its BGP route only until the speakers restart: BGPAdvertisement all" },
+        { BGPADV("tag", "communities: [gone]") NO_STATUSES, "NoAdvertisement", DIAGNOSE_ERROR,
+                NOT_ANNOUNCED
+                "on n1, the route is withheld, because BGPAdvertisement tag would give it a community" },
+        { BGPADV("tag", "communities: [gone]"), "Announced", DIAGNOSE_WARNING,
+                "10.9.0.1 keeps its BGP route only until the speakers restart: BGPAdvertisement tag" },
+        { BGPADV("tag", "communities: [gone], aggregationLength: 24"), "Announced", DIAGNOSE_OK, ANNOUNCED },
+        { BGPADV("tag", "communities: [gone], peers: [x]"), "Announced", DIAGNOSE_OK, ANNOUNCED },
+        { BGPADV("tag", "localPref: -1"), "Announced", DIAGNOSE_OK, ANNOUNCED },
+        { BGPADV("tag", "communities: [gone]") BGPADV("wide", "aggregationLength: 24"), "Announced",
+                DIAGNOSE_OK, ANNOUNCED },
         /* Both protocols */
         { L2ADV("l2", ON("n1")) L2STATUS("n1"), "Announced", DIAGNOSE_OK,
                 "10.9.0.1 is announced by n1; " ANNOUNCED "n1, n2" },
@@ -148,11 +165,21 @@ static const struct {
         int code;
 } outputs[] = {
         { BGP, SPEAKER("n2", DOWN),
-                .has = "n1 r 10.0.0.1 Established 10s IPv4 1 - - n2 r 10.0.0.1 Down - - - - refused if a session" },
+                .has = "n1 r 10.0.0.1 Established 10s IPv4 1 - - - n2 r 10.0.0.1 Down - - - - - refused if a session" },
+        { BGP, BOTH(UP_WITH(",\"detect\":900")),
+                .has = "DEAD AFTER BFD LAST ERROR n1 r 10.0.0.1 Established 10s IPv4 1 0.9s" },
+        { BGP, BOTH(UP_WITH(",\"nodetect\":true")), .has = "IPv4 1 never" },
+        { BGP, BOTH(UP_WITH(",\"detect\":90000")), "\"deadAfterMilliseconds\": 90000", "neverDead",
+                CLI_FORMAT_JSON, 0 },
+        { BGP, BOTH(UP_WITH(",\"nodetect\":true")), "\"neverDead\": true", "deadAfter", CLI_FORMAT_JSON, 0 },
+        { BGP, PEER("holdTime: 0s"), .has = "BGPPeer r: holdTime is 0" },
+        { BGP, N1_UNREADY_IN("running") SPEAKER("n1", PAUSED), .has = "Pod speaker: on n1: it pauses" },
+        { BGP, N1_UNREADY_IN("terminated") SPEAKER("n1", PAUSED), "n1 r 10.0.0.1 Unknown",
+                .lacks = "it pauses" },
         { BGP, BOTH(SESSION("Down", ",\"err\":\"a\\u001b[2J\"")), "a?[2J", .lacks = "import policy" },
         { STATUS, UNREADY("n1") UNREADY("n2"), "on n1, n2: no Node is Ready", .lacks = "Established" },
         { BGP, BOTH(BGP_REPORT("\"starting\":true")), .has = "still reading the BGP objects" },
-        { BGP, N1_NOT_READY, .has = "n1 r 10.0.0.1 Unknown - - - - the speaker is not running" },
+        { BGP, N1_NOT_READY, .has = "n1 r 10.0.0.1 Unknown - - - - - the speaker is not running" },
         { BGP, NODE(META("n3")), "n2 r", .lacks = "n3" },
         { BGP, PEER("holdTime: 1s"), .has = "n2 r 10.0.0.1 Established" },
         { BGP, BOTH(UP_WITH(",\"bfd\":\"Down\"")), .has = "BGPPeer r: on n1, n2: BFD is down" },

@@ -145,7 +145,7 @@ TEST(format3_keys_round_trip)
         ck_assert_int_eq(
                 nodereport_decode(&r, a, "{\"v\":3,\"speakernodes\":true,\"absent\":[\"n2\",7,\"n1\"]}"), 0);
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), "{\"v\":4,\"speakernodes\":true,\"absent\":[\"n1\",\"n2\"]}");
+        ck_assert_str_eq(buf_str(&b), "{\"v\":5,\"speakernodes\":true,\"absent\":[\"n1\",\"n2\"]}");
 }
 
 static const struct {

@@ -19,8 +19,8 @@ static struct nodereport round_trip(struct arena *a, struct nodereport *r)
 TEST(all_keys_round_trip)
 {
         static const char text[] =
-                "{\"v\":4,\"bgp\":{\"mode\":\"frr\",\"starting\":true,\"nostatus\":true,\"problems\":[\"a\",\"b\"],\"sessions\":["
-                "{\"n\":\"z\",\"s\":\"Established\",\"addr\":\"eth0\",\"since\":1,\"v4\":true,\"v6\":true,\"sent\":2,\"restart\":30,\"bfd\":\"Up\"},"
+                "{\"v\":5,\"bgp\":{\"mode\":\"frr\",\"starting\":true,\"nostatus\":true,\"expects\":true,\"paused\":true,\"problems\":[\"a\",\"b\"],\"sessions\":["
+                "{\"n\":\"z\",\"s\":\"Established\",\"addr\":\"eth0\",\"since\":1,\"v4\":true,\"v6\":true,\"sent\":2,\"restart\":30,\"detect\":900,\"nodetect\":true,\"bfd\":\"Up\"},"
                 "{\"n\":\"a\",\"s\":\"Down\",\"bfd\":\"Down\",\"err\":\"e\",\"warn\":\"w\"},{\"n\":\"b\",\"s\":\"Ignored\"}]}}";
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -38,7 +38,7 @@ TEST(unknown_state_carries_nothing)
 
         ck_assert_int_eq(
                 nodereport_decode(&r, a,
-                        "{\"v\":5,\"bgp\":{\"mode\":\"x\",\"sessions\":[7,{\"n\":\"r\",\"s\":\"New\",\"v4\":true,\"sent\":-1}]}}"),
+                        "{\"v\":6,\"bgp\":{\"mode\":\"x\",\"sessions\":[7,{\"n\":\"r\",\"s\":\"New\",\"v4\":true,\"sent\":-1}]}}"),
                 0);
         ck_assert(r.bgp.n_sessions == 1 && r.bgp.sessions[0].n_prefixes == 0);
         ck_assert(!nodereport_session_carries(r.bgp.sessions, IP_V4));

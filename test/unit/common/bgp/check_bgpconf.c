@@ -149,9 +149,18 @@ static const struct bgpconf_entry *valid(enum bgpconf_kind kind, const char *nam
         return expect(kind, name, BGPCONF_VALID, NULL);
 }
 
-enum { LOCAL = 1, NONE_HERE = 2, NONE_ANYWHERE = 4, UNAVAILABLE = 8, EXCLUDED = 16, NO_POOL = 32 };
+enum {
+        LOCAL = 1,
+        NONE_HERE = 2,
+        NONE_ANYWHERE = 4,
+        UNAVAILABLE = 8,
+        EXCLUDED = 16,
+        NO_POOL = 32,
+        UNUSABLE = 64
+};
 
-/* Returns the routes of node a for the Service "web" as "advertisement=prefix;", or the reason why there are none. */
+/* Returns the routes of node a for the Service "web" as "advertisement=prefix;", or the reason why there are none. With
+ * UNUSABLE it returns the unusable routes instead, and marks those that block with "!". */
 static const char *decide(const char *ip, unsigned flags)
 {
         const struct service service = { .meta.labels = { &(struct kv){ "is", "web" }, 1 },
@@ -172,11 +181,14 @@ static const char *decide(const char *ip, unsigned flags)
         bgpconf_node_init(&node, f.conf, &a);
         ck_assert_int_eq(ip_parse(&claim.ip, ip), 0);
         reason = bgpconf_decide(&node, &claim, routes, &n);
+        if (flags & UNUSABLE)
+                n = bgpconf_unusable_routes(&node, &claim, routes);
         buf_reset(&f.text);
         for (size_t i = 0; i < n; i++)
-                buf_addf(&f.text, "%s=%s/%u;", routes[i].adv->active->name,
-                        ip_format(&routes[i].prefix.ip, text), routes[i].prefix.len);
-        return n > 0 ? buf_str(&f.text) : bgpconf_reason_name(reason);
+                buf_addf(&f.text, "%s=%s/%u%s;", routes[i].adv->latest->name,
+                        ip_format(&routes[i].prefix.ip, text), routes[i].prefix.len,
+                        bgpconf_route_blocks(&routes[i]) ? "!" : "");
+        return n > 0 || flags & UNUSABLE ? buf_str(&f.text) : bgpconf_reason_name(reason);
 }
 
 /* ---- the decision ---- */
@@ -220,6 +232,95 @@ TEST(only_an_advertisement_in_effect_marks_its_pools)
         ck_assert(f.conf->advertised[0]);
 }
 
+#define GONE "'communities':['gone']"
+
+static const struct {
+        const char *spec;
+        unsigned flags;
+        const char *want;
+} unusable[] = {
+        { GONE, 0, "x=10.0.0.77/32!;" },
+        { GONE ",'aggregationLength':8", 0, "x=10.0.0.0/8!;" },
+        { "'localPref':-1", 0, HOST },
+        { "'communities':['1:1']", 0, "" },
+        { GONE, NO_POOL, "" },
+        { GONE, NONE_ANYWHERE, "" },
+        { GONE "," SELECT("node", "b"), 0, "" },
+        { GONE "," SELECT("service", "db"), 0, "" },
+        { GONE ",'ipAddressPools':['other']", 0, "" },
+};
+
+TEST(unusable_advertisement_blocks_only_with_a_community, .rows = ARRAY_LEN(unusable))
+{
+        put(BGPCONF_ADVS, "x", unusable[_i].spec);
+        ck_assert_str_eq(decide("10.0.0.77", unusable[_i].flags | UNUSABLE), unusable[_i].want);
+}
+
+TEST(last_good_version_is_unusable_only_if_the_spec_has_changed)
+{
+        put(BGPCONF_COMMUNITIES, "c", ALIAS("gone", "0:1"));
+        put(BGPCONF_ADVS, "x", GONE);
+        drop(BGPCONF_COMMUNITIES, "c");
+        rebuild();
+        ck_assert_str_eq(decide("10.0.0.77", 0), HOST);
+        ck_assert_str_eq(decide("10.0.0.77", UNUSABLE), "");
+        drop(BGPCONF_ADVS, "x");
+        put(BGPCONF_ADVS, "x", GONE)->generation = 2; /* As in the object that it replaces. */
+        rebuild();
+        ck_assert_str_eq(decide("10.0.0.77", UNUSABLE), "x=10.0.0.77/32!;");
+}
+
+/* ---- deletions ---- */
+
+static void advance(uint64_t ms)
+{
+        f.in.delays_deletions = true;
+        f.in.now_ms += ms;
+        rebuild();
+}
+
+TEST(deletion_takes_effect_after_a_delay)
+{
+        put(BGPCONF_PEERS, "p", PEER ",'password':'one'");
+        put(BGPCONF_PEERS, "bad", "");
+        put(BGPCONF_PEERS, "stays", "'myASN':1,'peerASN':2,'peerAddress':'192.0.2.2'");
+        put(BGPCONF_ADVS, "x", "");
+        put(BGPCONF_ADVS, "y", "");
+        drop(BGPCONF_PEERS, "p");
+        drop(BGPCONF_PEERS, "bad");
+        drop(BGPCONF_ADVS, "x");
+        advance(1000);
+        advance(BGPCONF_DELETION_DELAY_MS - 1);
+        ck_assert_uint_eq(f.conf->deadline_ms, 1000 + BGPCONF_DELETION_DELAY_MS);
+        ck_assert_str_eq(valid(BGPCONF_PEERS, "p")->peer.password, "one");
+        expect(BGPCONF_PEERS, "bad", BGPCONF_INVALID, "neither");
+        ck_assert_str_eq(decide("10.0.0.77", 0), HOST "y=10.0.0.77/32;");
+        advance(1);
+        ck_assert(f.conf->lists[BGPCONF_PEERS].n == 1 && f.conf->deadline_ms == UINT64_MAX);
+        ck_assert_str_eq(decide("10.0.0.77", 0), "y=10.0.0.77/32;");
+}
+
+TEST(renamed_peer_makes_way_at_once)
+{
+        advance(1000);
+        put(BGPCONF_PEERS, "old", PEER);
+        drop(BGPCONF_PEERS, "old");
+        put(BGPCONF_PEERS, "new", PEER);
+        ck_assert(!bgpconf_find(f.conf, BGPCONF_PEERS, "old") && !valid(BGPCONF_PEERS, "new")->warning);
+}
+
+TEST(deleted_advertisement_causes_no_conflict, .rows = 3)
+{
+        static const char *const specs[] = { "'localPref':5", "'localPref':5," SELECT("service", "web") };
+
+        advance(1000);
+        put(BGPCONF_ADVS, "m", "");
+        drop(BGPCONF_ADVS, "m");
+        put(BGPCONF_ADVS, _i == 2 ? "a" : "z", specs[_i > 0]);
+        ck_assert_str_eq(decide("10.0.0.77", 0),
+                _i == 2 ? "a=10.0.0.77/32;m=10.0.0.77/32;" : "m=10.0.0.77/32;z=10.0.0.77/32;");
+}
+
 /* ---- aggregation ---- */
 
 TEST(aggregate_fits_if_the_range_has_a_whole_prefix)
@@ -243,6 +344,9 @@ TEST(each_family_has_its_own_length)
         put(BGPCONF_ADVS, "y", "'aggregationLength':24");
         put(BGPCONF_ADVS, "z", "'aggregationLengthV6':63");
         expect(BGPCONF_ADVS, "z", BGPCONF_INVALID, "increase aggregationLengthV6");
+        put(BGPCONF_ADVS, "z", "'aggregationLength':23");
+        ck_assert(!strstr(
+                expect(BGPCONF_ADVS, "z", BGPCONF_INVALID, "increase aggregationLength")->error, "V6"));
         ck_assert_str_eq(decide("fc00::5", 0), "x=fc00::/64;y=fc00::5/128;");
 }
 
@@ -312,6 +416,42 @@ TEST(order_of_writes_decides_within_one_second)
         valid(BGPCONF_ADVS, "z");
 }
 
+static const struct {
+        int64_t created_s[2];
+        const char *versions[2];
+        const char *winner;
+} ages[] = {
+        { { 1, 2 }, { "9", "8" }, "x" },
+        { { 2, 1 }, { "8", "9" }, "y" },
+        { { 1, 1 }, { "8", "9" }, "x" },
+        { { 1, 1 }, { "9", "8" }, "y" },
+        { { 1, 1 }, { "8", "8" }, "x" },
+};
+
+TEST(creation_time_comes_before_the_version_and_the_name, .rows = ARRAY_LEN(ages))
+{
+        struct object *objects[] = { put(BGPCONF_ADVS, "x", ""), put(BGPCONF_ADVS, "y", "'localPref':5") };
+
+        for (size_t i = 0; i < ARRAY_LEN(objects); i++) {
+                objects[i]->created_s = ages[_i].created_s[i];
+                objects[i]->resource_version = ages[_i].versions[i];
+        }
+        restart();
+        valid(BGPCONF_ADVS, ages[_i].winner);
+}
+
+TEST(objects_that_select_all_nodes_conflict_without_any_node, .rows = 3)
+{
+        struct inventory_tables no_nodes = *f.in.inventory;
+
+        no_nodes.n_nodes = 0;
+        put(BGPCONF_ADVS, "older", _i == 1 ? SELECT("node", "a") : "");
+        put(BGPCONF_ADVS, "newer", _i == 2 ? PREF SELECT("node", "a") : "'localPref':5");
+        f.in.inventory = &no_nodes;
+        restart();
+        ck_assert_int_eq(bgpconf_find(f.conf, BGPCONF_ADVS, "newer")->error != NULL, _i == 0);
+}
+
 TEST(edit_that_causes_a_conflict_waits_for_the_other_object)
 {
         put(BGPCONF_ADVS, "x", "");
@@ -324,6 +464,15 @@ TEST(edit_that_causes_a_conflict_waits_for_the_other_object)
         put(BGPCONF_ADVS, "y", "'localPref':5");
         valid(BGPCONF_ADVS, "x");
         valid(BGPCONF_ADVS, "y");
+}
+
+TEST(invalid_object_does_not_block_the_edit_of_a_valid_one)
+{
+        put(BGPCONF_ADVS, "x", "");
+        put(BGPCONF_ADVS, "y", PREF "'aggregationLength':24");
+        set_pool("'10.0.0.0/24','fc00::/64'");
+        put(BGPCONF_ADVS, "x", "'communities':['1:1']");
+        valid(BGPCONF_ADVS, "x");
 }
 
 TEST(conflict_through_a_pool_withdraws_nothing)
@@ -387,6 +536,16 @@ TEST(advertisement_outlives_its_alias)
                 expect(BGPCONF_ADVS, "x", BGPCONF_UNRESOLVED, "alias")->adv.communities[0].parts[0], 1);
 }
 
+TEST(references_to_an_unknown_list_count_as_valid)
+{
+        f.in.lists[BGPCONF_COMMUNITIES].is_unknown = f.in.lists[BGPCONF_PROFILES].is_unknown = true;
+        f.in.find_secret = NULL;
+        put(BGPCONF_ADVS, "x", GONE);
+        put(BGPCONF_PEERS, "p", PEER ",'bfdProfile':'b','passwordSecret':{'name':'s'}");
+        ck_assert_uint_eq(valid(BGPCONF_ADVS, "x")->adv.n_communities, 0);
+        valid(BGPCONF_PEERS, "p");
+}
+
 TEST(missing_alias_hides_no_other_error)
 {
         put(BGPCONF_ADVS, "x", "'communities':['a','1:x','b']");
@@ -435,12 +594,16 @@ TEST(peer_outlives_its_profile)
                 expect(BGPCONF_PEERS, "p", BGPCONF_UNRESOLVED, "does not exist")->peer.bfd->receive_ms, 10);
 }
 
-TEST(recreated_object_has_no_last_good_version)
+TEST(recreated_object_keeps_the_last_good_version)
 {
         put(BGPCONF_PEERS, "p", PEER ",'password':'one'");
         put(BGPCONF_PEERS, "p", "");
         ck_assert_str_eq(expect(BGPCONF_PEERS, "p", BGPCONF_INVALID, "neither")->peer.password, "one");
         drop(BGPCONF_PEERS, "p");
+        put(BGPCONF_PEERS, "p", "");
+        ck_assert(expect(BGPCONF_PEERS, "p", BGPCONF_INVALID, "neither")->active);
+        drop(BGPCONF_PEERS, "p");
+        rebuild();
         put(BGPCONF_PEERS, "p", "");
         ck_assert(!expect(BGPCONF_PEERS, "p", BGPCONF_INVALID, "neither")->active);
 }
@@ -456,11 +619,19 @@ TEST(only_a_duplicate_session_gets_a_warning, .rows = ARRAY_LEN(second_peers))
         ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != NULL, _i == 0);
 }
 
+TEST(peers_on_two_links_are_no_duplicates)
+{
+        put(BGPCONF_PEERS, "p", "'myASN':1,'peerASN':2,'interface':'a'");
+        put(BGPCONF_PEERS, "q", "'myASN':1,'peerASN':2,'interface':'b'");
+        ck_assert_ptr_null(valid(BGPCONF_PEERS, "q")->warning);
+}
+
 TEST(echo_with_ipv6_gets_a_warning, .rows = 5)
 {
         set_pool(_i == 1 ? "'10.0.0.0/24'" : "'fc00::/64'");
         put(BGPCONF_PROFILES, "b", _i == 2 ? "" : "'echoMode':true");
         put(BGPCONF_PEERS, "p", PEER ",'bfdProfile':'b'");
+        put(BGPCONF_ADVS, "ignored", "'localPref':-1");
         put(BGPCONF_ADVS, "x", _i == 3 ? "'peers':['q']" : "");
         if (_i == 4)
                 put(BGPCONF_ADVS, "x", "'ipAddressPools':['other']");

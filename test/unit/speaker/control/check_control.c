@@ -87,10 +87,10 @@ static struct control_readiness ready(const void *self UNUSED)
 
 static void leave(void *self)
 {
-        control_read_own_pod(f.control, self);
+        control_find_successor(f.control, self);
 }
 
-static void on_own_pod(void *self, bool deleted UNUSED)
+static void on_successor(void *self, bool is_expected UNUSED)
 {
         control_left(f.control, self);
 }
@@ -131,7 +131,7 @@ static void setup(void)
 {
         static const struct control_announcer_ops ops = { stub_open, stub_close, on_object, on_synced,
                 on_pod_uid, ignore, update, withdraw, ignore, deadline, check_config, ready, leave,
-                on_own_pod };
+                on_successor, NULL };
         struct control_announcer announcers[2] = { [1] = { &ops, &f } };
 
         f = (struct fixture){ .calls = BUF_INIT };
@@ -144,10 +144,10 @@ static void setup(void)
         f.l2 = l2control_new(&(struct l2control_conf){ .state_file_path = "",
                 .use_memberlist = true,
                 .ml_labels = "app=metallb",
-                .reads_own_pod = true,
+                .awaits_successor = true,
                 .on_synced = ignore,
                 .on_peers = on_peers,
-                .on_own_pod = on_l2_leave });
+                .on_successor = on_l2_leave });
         announcers[0] = l2control_announcer(f.l2);
         ck_assert_int_eq(control_new(&f.control,
                                  &(struct control_conf){ .kube = f.kube,

@@ -2,6 +2,7 @@
 /* Tests the reading of speaker Pods against an API server that responds as each test says. */
 #include "speaker/control/pod_reader.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -24,7 +25,8 @@ struct fixture {
         const char *body;
         char target[256], node[64], uid[64];
         unsigned n_own, n_node, n_closed;
-        bool deleted;
+        int code;
+        size_t n_pods;
         uint64_t own_ms;
 };
 
@@ -37,12 +39,13 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
                 fake_reply(c, f->status, "", f->body);
 }
 
-static void on_own(void *ctx, bool deleted)
+static void on_own(void *ctx, int code, const struct pod *const *pods UNUSED, size_t n)
 {
         struct fixture *f = ctx;
 
         f->n_own++;
-        f->deleted = deleted;
+        f->code = code;
+        f->n_pods = n;
         f->own_ms = uv_now(&f->loop);
 }
 
@@ -84,18 +87,17 @@ static void fixture_fini(struct fixture *f)
 static const struct {
         int status;
         const char *body;
-        bool deleted;
+        int code;
 } responses[] = {
-        { 200, LIST(POD("first")), false },
-        { 200, LIST(POD("second")), true },
-        { 200, LIST(""), true },
-        { 403, LIST(""), false },
-        { 404, "{}", false },
-        { 200, "<html>", false },
-        { 200, "{}", false },
-        { 200, LIST("{}"), false },
-        { 200, LIST(FOUR(FOUR(POD("x"))) "," POD("x")), false },
-        { 0, "", false },
+        { 200, LIST(POD("first")), 0 },
+        { 200, LIST(""), 0 },
+        { 403, LIST(""), ERR_DENIED },
+        { 404, "{}", ERR_MISSING },
+        { 200, "<html>", ERR_MALFORMED },
+        { 200, "{}", ERR_MALFORMED },
+        { 200, LIST("{}"), ERR_MALFORMED },
+        { 200, LIST(FOUR(FOUR(POD("x"))) "," POD("x")), ERR_TOO_BIG },
+        { 0, "", -ECANCELED },
 };
 
 static void ignore_response(void *ctx UNUSED, const struct kube_response *res UNUSED)
@@ -113,14 +115,13 @@ TEST(own_pod_is_read_while_slow_writes_fill_the_queue)
                 ck_assert_int_eq(kube_send(f.kube, NULL, &write), 0);
         fake_run_for(&f.loop, 1000);
         f.status = 200;
-        pod_reader_set_own_uid(f.reader, "first");
         pod_reader_read_own(f.reader);
         fake_run_for(&f.loop, 1000);
-        ck_assert(f.deleted);
+        ck_assert(f.n_own == 1 && f.code == 0);
         fixture_fini(&f);
 }
 
-TEST(own_pod_is_deleted_only_if_a_list_shows_it, .rows = ARRAY_LEN(responses))
+TEST(own_pod_is_reported_only_from_a_complete_list, .rows = ARRAY_LEN(responses))
 {
         struct fixture f;
         uint64_t start_ms;
@@ -128,14 +129,13 @@ TEST(own_pod_is_deleted_only_if_a_list_shows_it, .rows = ARRAY_LEN(responses))
         fixture_init(&f, "s1", "app=metallb");
         f.status = responses[_i].status;
         f.body = responses[_i].body;
-        pod_reader_set_own_uid(f.reader, "first");
-        pod_reader_set_own_uid(f.reader, "second");
         start_ms = uv_now(&f.loop);
         pod_reader_read_own(f.reader);
         fake_run_for(&f.loop, 2000);
         ck_assert_str_eq(f.target, PODS "metadata.name%3Ds1");
         ck_assert_uint_eq(f.n_own, 1);
-        ck_assert_int_eq(f.deleted, responses[_i].deleted);
+        ck_assert_int_eq(f.code, responses[_i].code);
+        ck_assert(f.code < 0 || f.n_pods == (_i == 0));
         ck_assert_uint_le(f.own_ms - start_ms, POD_READER_OWN_MS + 5);
         fixture_fini(&f);
 }
@@ -145,11 +145,10 @@ TEST(own_pod_without_a_name_is_found_by_node)
         struct fixture f;
 
         fixture_init(&f, "", "app=metallb");
-        pod_reader_set_own_uid(f.reader, "first");
         pod_reader_read_own(f.reader);
         fake_run_for(&f.loop, 1000);
         ck_assert_str_eq(f.target, BY_NODE("n1"));
-        ck_assert(f.deleted);
+        ck_assert(f.n_own == 1 && f.code == 0);
         fixture_fini(&f);
 }
 
@@ -163,7 +162,7 @@ TEST(nothing_is_read_without_a_name_or_labels)
         fake_run_for(&f.loop, 1000);
         ck_assert_uint_eq(fake_http_requests(f.api), 0);
         ck_assert_uint_eq(f.n_own, 1);
-        ck_assert(!f.deleted);
+        ck_assert_int_lt(f.code, 0);
         fixture_fini(&f);
 }
 

@@ -295,6 +295,23 @@ TEST(repeats_a_poll_in_demand_mode)
         expect_interval(300);
 }
 
+TEST(obeys_demand_mode_only_while_both_ends_are_up, .rows = 2)
+{
+        router.demand = true;
+        hear(_i ? BFD_INIT : BFD_UP);
+        ck_assert(sends() && s.state == (_i ? BFD_UP : BFD_DOWN));
+        router.final = true;
+        hear(router.state);
+        expect_interval(_i ? 300 : 1000);
+}
+
+TEST(sends_as_fast_as_configured_before_a_handover)
+{
+        settings.transmit_interval_ms = 10;
+        bring_up();
+        ck_assert_uint_eq(sent.desired_min_tx_us, 10000);
+}
+
 TEST(hands_over_with_a_long_detection_time, .rows = 2)
 {
         settings.transmit_interval_ms = _i ? 10 : 400;
@@ -456,6 +473,28 @@ TEST(random_changes_of_settings_never_fail_a_session)
                         bfd_session_configure(&ends[rng_below(&rng, 2)], &settings);
         }
         ck_assert(ends[0].state == BFD_UP && ends[0].down_events == 0 && ends[1].down_events == 0);
+}
+
+TEST(failure_tells_when_the_router_last_confirmed_up)
+{
+        bring_up();
+        now += 200;
+        hear(BFD_DOWN);
+        ck_assert_uint_eq(s.failed_up_ms, START_MS);
+        hear(BFD_DOWN);
+        ck_assert_uint_eq(s.confirmed_up_ms, START_MS);
+        hear(BFD_UP);
+        ck_assert(s.failed_up_ms == START_MS && s.confirmed_up_ms == now);
+}
+
+TEST(knows_the_detection_time_of_the_router)
+{
+        ck_assert_uint_eq(bfd_session_remote_detection_ms(&s), 0);
+        bring_up();
+        ck_assert_uint_eq(bfd_session_remote_detection_ms(&s), 900);
+        router.required_min_rx_us = 2000000;
+        hear(BFD_UP);
+        ck_assert_uint_eq(bfd_session_remote_detection_ms(&s), 6000);
 }
 
 UNIT_MAIN(.setup = setup, .timeout_s = 30);

@@ -25,7 +25,9 @@ TEST(nothing_runs_without_a_peer)
         EXPECT_ROUTES("1+192.0.2.1/32 ");
         ck_assert(is_ready() && f.peers[1].is_complete);
         fake_kube_remove(f.api, PEERS, "lb", "r1");
-        run_for(500);
+        run_for(BGPCONF_DELETION_DELAY_MS - 500);
+        ck_assert(f.peers[1].ctx);
+        run_for(1000);
         ck_assert(!f.peers[1].ctx && !f.thread.is_running);
 }
 
@@ -57,6 +59,51 @@ TEST(peers_follow_the_labels_of_the_node)
         put("/api/v1/nodes", "{'metadata':{'name':'n1'}}");
         EXPECT_ROUTES("1+192.0.2.1/32 ");
         ck_assert_ptr_null(f.peers[2].ctx);
+}
+
+TEST(sessions_outlive_the_node_object)
+{
+        put("/api/v1/nodes", "{'metadata':{'name':'n1','labels':{'rack':'a'}}}");
+        put_announcement();
+        put_peer(1, IN_RACK);
+        start();
+        fake_kube_remove(f.api, "/api/v1/nodes", "", "n1");
+        run_for(10000);
+        ck_assert_ptr_nonnull(f.peers[1].ctx);
+        EXPECT_NOT_IN(buf_str(&f.routes), "1-");
+}
+
+TEST(objects_that_are_created_again_withdraw_nothing)
+{
+        put_announcement();
+        start();
+        fake_kube_remove(f.api, PEERS, "lb", "r1");
+        fake_kube_remove(f.api, ADVS, "lb", "all");
+        run_for(500);
+        put_announcement();
+        run_for(5000);
+        EXPECT_NOT_IN(buf_str(&f.routes), "1-");
+        fake_kube_remove(f.api, ADVS, "lb", "all");
+        run_for(BGPCONF_DELETION_DELAY_MS + 100);
+        EXPECT_IN(buf_str(&f.routes), "1-192.0.2.1/32");
+}
+
+TEST(route_waits_for_the_community_of_another_advertisement)
+{
+        put_announcement();
+        put_peer(2, "");
+        put_config(ADVS, "tagged", "'communities':['local'],'peers':['r1']");
+        start();
+        EXPECT_ROUTES("2+192.0.2.1/32 ");
+        EXPECT_IN(stored(STATUSES), "peers:[r2]");
+        put_config(ADVS, "tagged", "'communities':['local']");
+        put_service("192.0.2.2", "Local");
+        run_for(500);
+        EXPECT_NOT_IN(buf_str(&f.routes), "+192.0.2.2");
+        EXPECT_IN(stored(SERVICE_EVENTS), "BGPAdvertisement tagged would give its route a community");
+        buf_reset(&f.routes);
+        put_config(METALLB "communities", "c", "'communities':[{'name':'local','value':'65535:65281'}]");
+        EXPECT_ROUTES("1+192.0.2.2/32 2+192.0.2.2/32 ");
 }
 
 TEST(failing_watch_recomputes_nothing)
@@ -128,6 +175,31 @@ TEST(flag_sets_only_the_default_of_graceful_restart, .rows = 2)
         ck_assert_int_eq(f.peers[1].settings.restart, _i ? BGP_RESTART_DEFAULT : BGP_RESTART_OFF);
         ck_assert_int_eq(f.peers[2].settings.restart, BGP_RESTART_ALWAYS);
         ck_assert_int_eq(f.peers[3].settings.restart, BGP_RESTART_OFF);
+}
+
+TEST(restart_time_is_at_least_that_of_metallb_if_the_peer_asks)
+{
+        put_peer(1, "");
+        put_peer(2, ",'enableGracefulRestart':true");
+        start();
+        ck_assert(f.peers[1].settings.restart_time_s == 15 && f.peers[2].settings.restart_time_s == 120);
+}
+
+#define TEN "0123456789"
+
+TEST(only_the_frr_modes_drop_white_space, .rows = 2)
+{
+        const struct bgp_settings *s = &f.peers[1].settings;
+
+        put_peer(1, ",'password':' a b\\n','vrf':'red '");
+        put_peer(2, ",'password':' '");
+        put_peer(3, ",'password':'" TEN TEN TEN TEN TEN TEN TEN TEN "\\n'");
+        start_with(_i ? BGP_MODE_FRR_K8S : BGP_MODE_NATIVE, true, NULL);
+        ck_assert_str_eq((const char *)s->password, _i ? "a b" : " a b\n");
+        ck_assert_str_eq(s->vrf, _i ? "red" : "red ");
+        ck_assert_uint_eq(f.peers[2].settings.password_len, 1);
+        ck_assert_uint_eq(f.peers[3].settings.password_len, _i ? 80 : 0);
+        ck_assert_int_eq(strstr(stored(STATES), "remove the white space") != NULL, !_i);
 }
 
 TEST(secret_is_followed_while_a_peer_of_this_node_names_it)
@@ -270,11 +342,17 @@ TEST(wait_is_shorter_if_one_router_has_the_routes)
         expect_ready_after(BGP_READINESS_SHORT_WAIT_MS);
 }
 
-TEST(invalid_peer_of_another_node_causes_no_wait)
+TEST(missing_reference_of_another_node_is_no_problem)
 {
         put_peer(1, IN_RACK ",'bfdProfile':'missing'");
+        put_config(ADVS, "all", "'communities':['missing']" IN_RACK);
         start();
         ck_assert(is_ready());
+        EXPECT_IN(stored(STATES), "result:Valid");
+        put("/api/v1/nodes", "{'metadata':{'name':'n1','labels':{'rack':'a'}}}");
+        run_for(500);
+        EXPECT_IN(stored(STATES), "BFDProfile missing does not exist");
+        EXPECT_IN(stored(STATES), "defines the alias missing");
 }
 
 /* ---- shutdown ---- */

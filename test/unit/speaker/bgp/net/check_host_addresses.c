@@ -75,6 +75,26 @@ TEST(knows_the_connected_subnets)
         ck_assert_uint_eq(host_addresses_ifindex(&all, &other_end), 0);
 }
 
+static const struct {
+        const char *address, *other_end;
+} links[] = {
+        { "10.0.0.4/31 dev a0", "10.0.0.5" },
+        { "10.0.0.5/31 dev a0", "10.0.0.4" },
+        { "10.0.0.5/30 dev a0", "10.0.0.6" },
+        { "10.0.0.6/30 dev a0", "10.0.0.5" },
+        { "10.0.0.4/30 dev a0", "none" },
+        { "10.0.0.5/29 dev a0", "none" },
+        { "10.0.0.5/31 dev a1", "none" },
+        { "2001:db8::1/31 dev a0 nodad", "none" },
+};
+
+TEST(finds_the_other_end_of_a_link_for_two_hosts, .rows = ARRAY_LEN(links))
+{
+        add("192.0.2.1/24 dev a0");
+        add(links[_i].address);
+        ck_assert_str_eq(text_of(host_addresses_other_end(&all, a0)), links[_i].other_end);
+}
+
 TEST(chooses_the_router_id_of_each_mode)
 {
         struct router_id_query native = {

@@ -15,15 +15,6 @@
 
 static struct router_discovery *discovery;
 static int router_fd;
-static unsigned changes;
-static bool closes_on_change;
-
-static void on_change(void *ctx UNUSED)
-{
-        changes++;
-        if (closes_on_change)
-                router_discovery_close(TAKE(discovery), NULL, NULL);
-}
 
 static void start_router(void)
 {
@@ -35,9 +26,7 @@ static void setup(void)
 {
         router_link_setup();
         start_router();
-        changes = 0;
-        closes_on_change = false;
-        discovery = router_discovery_new(&router_link_loop, "a0", on_change, NULL);
+        discovery = router_discovery_new(&router_link_loop, "a0");
         router_discovery_refresh(discovery);
         router_link_run(100);
 }
@@ -94,24 +83,36 @@ static void expect_problem(const char *part)
         ck_assert_msg(strstr(e.text, part), "%s", e.text);
 }
 
-TEST(solicits_until_the_router_answers)
+static void retry_for(unsigned seconds)
+{
+        for (unsigned i = 0; i < 4 * seconds; i++) {
+                router_discovery_refresh(discovery);
+                router_link_run(250);
+        }
+}
+
+TEST(solicits_three_times_and_keeps_advertising)
 {
         expect_sent(1, 1);
         advertise(1);
         ck_assert_int_eq(router_discovery_get(discovery, &(struct ip){ 0 }, NULL), -EINPROGRESS);
-        router_link_run(14000);
-        expect_sent(3, 3);
+        retry_for(14);
+        expect_sent(1, 2);
         expect_problem("no router advertisement has arrived on a0");
-        advertise(0);
+        retry_for(20);
+        expect_sent(2, 0);
         advertise(0);
         expect_router();
-        router_link_run(16000);
-        expect_sent(2, 0);
-        router_discovery_refresh(discovery);
-        router_discovery_refresh(discovery);
-        router_link_run(100);
+}
+
+TEST(advertises_to_a_known_router_at_most_every_three_seconds)
+{
         expect_sent(1, 1);
-        ck_assert_uint_eq(changes, 2);
+        advertise(0);
+        router_link_run(15000);
+        expect_sent(1, 0);
+        retry_for(8);
+        expect_sent(3, 0);
 }
 
 TEST(follows_the_interface)
@@ -121,7 +122,6 @@ TEST(follows_the_interface)
         lan_ip("link delete a0");
         router_link_run(3000);
         expect_problem("no interface a0");
-        ck_assert_uint_eq(changes, 2);
         router_link_create();
         start_router();
         router_link_run(1500);
@@ -133,15 +133,8 @@ TEST(follows_the_interface)
 TEST(reports_an_interface_that_is_down)
 {
         lan_ip("link set a0 down");
-        router_link_run(6000);
+        retry_for(12);
         expect_problem("check that the interface is up");
-}
-
-TEST(the_callback_may_close)
-{
-        closes_on_change = true;
-        advertise(0);
-        ck_assert_ptr_null(discovery);
 }
 
 UNIT_MAIN(.virtual_clock = true, .setup = setup, .teardown = teardown);

@@ -58,7 +58,8 @@ static const struct {
         { true, .b = { .router_id = V4 } },
         { true, .b = { .dual_stack = true } },
         { true, .b = { .has_hold_time = true } },
-        { true, .b = { .hold_time_s = 3 } },
+        { true, .a = { .has_hold_time = true }, .b = { .has_hold_time = true, .hold_time_s = 3 } },
+        { false, .b = { .has_hold_time = true, .hold_time_s = 90 } },
         { true, .b = { .restart = BGP_RESTART_ALWAYS } },
         { false,
                 .b = { .ebgp_multihop = true, .keepalive_time_s = 1, .connect_time_s = 1, .has_bfd = true } },
@@ -94,13 +95,21 @@ TEST(follows_the_mode_and_the_overrides)
 
 TEST(offers_graceful_restart, .rows = 3)
 {
-        static const unsigned times[] = { [BGP_RESTART_DEFAULT] = 30, [BGP_RESTART_ALWAYS] = 120 };
-        const struct bgp_settings s = { .restart = _i };
+        const struct bgp_settings s = { .restart = _i, .restart_time_s = 15 };
         struct bgp_open open = bgp_policy_open(&s, &(struct bgp_link){ 0 }, &(struct bgp_history){ 0 });
 
         ck_assert_int_eq(open.capabilities.graceful_restart, _i != BGP_RESTART_OFF);
-        ck_assert_uint_eq(open.capabilities.restart_time_s, times[_i]);
+        ck_assert_uint_eq(open.capabilities.restart_time_s, 15);
         ck_assert_int_eq(bgp_policy_bfd(&s).control_plane_independent, _i == BGP_RESTART_DEFAULT);
+}
+
+TEST(limits_the_retransmission_timeout_to_a_part_of_the_hold_time)
+{
+        ck_assert_uint_eq(bgp_policy_rto_max_ms(0), 0);
+        ck_assert_uint_eq(bgp_policy_rto_max_ms(3), 1000);
+        ck_assert_uint_eq(bgp_policy_rto_max_ms(9), 1000);
+        ck_assert_uint_eq(bgp_policy_rto_max_ms(90), 10000);
+        ck_assert_uint_eq(bgp_policy_rto_max_ms(UINT16_MAX), 120000);
 }
 
 TEST(assumes_ipv4_and_two_octets_without_capabilities)
@@ -132,6 +141,7 @@ static const struct {
                 { LINK_LOCAL, LINK_LOCAL } },
         { { .interface = "a" }, { LINK_LOCAL, V4, LINK_LOCAL, 1 }, false, { V4, NONE },
                 { LINK_LOCAL, LINK_LOCAL } },
+        { { .interface = "a" }, { V4, V6, LINK_LOCAL, 1 }, true, { V4, NONE }, { V6, LINK_LOCAL } },
 };
 
 TEST(chooses_next_hops, .rows = ARRAY_LEN(next_hops))
@@ -161,6 +171,7 @@ static const struct {
         { { FRR, EBGP }, BGP_STEP_CONNECT, -EHOSTUNREACH, BGP_FAILURE_UNREACHABLE, "ebgpMultiHop" },
         { { FRR, EBGP, .interface = "a" }, BGP_STEP_CONNECT, -EINVAL, BGP_FAILURE_UNREACHABLE, "routes" },
         { { .address = LINK_LOCAL }, BGP_STEP_CONNECT, -EINVAL, BGP_FAILURE_UNREACHABLE, "set interface" },
+        { { .address = LINK_LOCAL }, BGP_STEP_CONNECT, -ETIMEDOUT, BGP_FAILURE_TIMEOUT, "firewall" },
         { { .source = V4 }, BGP_STEP_SOURCE, -EADDRNOTAVAIL, BGP_FAILURE_NO_SOURCE_ADDRESS,
                 "use sourceAddress 192.0.2.9" },
         { { .source = V4 }, BGP_STEP_SOURCE, -EAFNOSUPPORT, BGP_FAILURE_NO_SOURCE_ADDRESS,
@@ -180,6 +191,17 @@ TEST(explains_a_failed_attempt, .rows = ARRAY_LEN(attempts))
         ck_assert_msg(strstr(f.text, attempts[_i].text), "%s", f.text);
         ck_assert_int_eq(!strstr(f.text, "ebgpMultiHop"), !strstr(attempts[_i].text, "ebgpMultiHop"));
         ck_assert_ptr_null(strstr(f.text, "s3cret"));
+}
+
+TEST(names_white_space_around_the_password, .rows = 3)
+{
+        static const char *const passwords[] = { "a b", " ab", "ab\n" };
+        struct bgp_settings s = { .password_len = 3 };
+
+        memcpy(s.password, passwords[_i], 3);
+        ck_assert_int_eq(
+                strstr(bgp_failure_connecting(&s, BGP_STEP_CONNECT, -ETIMEDOUT).text, "white space") != NULL,
+                _i > 0);
 }
 
 static const struct {
@@ -210,6 +232,27 @@ TEST(explains_a_notification_with_the_longest_data, .rows = ARRAY_LEN(reasons))
         ck_assert_msg(strstr(f.text, reasons[_i].text), "%s", f.text);
 }
 
+TEST(gives_only_the_advice_that_applies)
+{
+        const struct ip local = V4;
+
+        ck_assert(strstr(bgp_failure_lost(-ECONNRESET).text, err_name(-ECONNRESET)));
+        ck_assert(strstr(
+                bgp_failure_closed_at_once(&(struct bgp_settings){ .has_bfd = true }, &local).text, "BFD"));
+        ck_assert(!strstr(bgp_failure_closed_at_once(&(struct bgp_settings){ 0 }, &local).text, "BFD"));
+        ck_assert(strstr(bgp_failure_unsent(BGP_AFI_IPV4, true).text, "RFC 8950"));
+        ck_assert(!strstr(bgp_failure_unsent(BGP_AFI_IPV6, true).text, "RFC 8950"));
+}
+
+TEST(needs_capabilities_for_ipv6)
+{
+        const struct bgp_history refused = { .capabilities_refused = true };
+        const struct bgp_open open = bgp_policy_open(
+                &(struct bgp_settings){ .interface = "a" }, &(struct bgp_link){ 0 }, &refused);
+
+        ck_assert_uint_eq(open.capabilities.families, BGP_AFI_IPV4 | BGP_AFI_IPV6);
+}
+
 TEST(knows_the_consequences_of_a_failure)
 {
         ck_assert(bgp_failure_follows_from(BGP_FAILURE_REFUSED, BGP_FAILURE_WRONG_AS, 300000));
@@ -218,6 +261,8 @@ TEST(knows_the_consequences_of_a_failure)
         ck_assert(bgp_failure_follows_from(BGP_FAILURE_CLOSED_AT_ONCE, BGP_FAILURE_NOTIFICATION, 0));
         ck_assert(!bgp_failure_follows_from(BGP_FAILURE_REFUSED, BGP_FAILURE_NOTIFICATION, 0));
         ck_assert(bgp_failure_follows_from(BGP_FAILURE_TIMEOUT, BGP_FAILURE_UNREACHABLE, 10000));
+        ck_assert(bgp_failure_follows_from(BGP_FAILURE_PASSWORD_TIMEOUT, BGP_FAILURE_UNREACHABLE, 10000));
+        ck_assert(!bgp_failure_follows_from(BGP_FAILURE_REFUSED, BGP_FAILURE_UNREACHABLE, 10000));
         ck_assert(!bgp_failure_follows_from(BGP_FAILURE_TIMEOUT, BGP_FAILURE_UNREACHABLE, 30000));
         ck_assert(!bgp_failure_follows_from(BGP_FAILURE_CLOSED_AT_ONCE, BGP_FAILURE_REFUSED, 0));
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the Adj-RIB-Out and its table: what is sent, in which order, and what stays in memory. */
+#include "speaker/bgp/session/attribute_pool.h"
 #include "speaker/bgp/session/rib.h"
 #include "test/lib/literal.h"
 #include "test/lib/speaker/bgp_trace.h"
@@ -50,6 +51,17 @@ static const char *sent(void)
         buf_reset(&trace.text);
         bgp_trace_add(&trace, buf_str(&out), out.len);
         return buf_str(&trace.text);
+}
+
+TEST(orders_attributes_in_one_direction)
+{
+        static const uint32_t numbers[] = { 1 };
+        const struct bgp_attributes larger[] = { preferred, { .weight = 1 },
+                { .communities = numbers, .n_communities = 1 } };
+
+        for (size_t i = 0; i < ARRAY_LEN(larger); i++)
+                ck_assert(bgp_attributes_cmp(&plain, &larger[i]) < 0 &&
+                        bgp_attributes_cmp(&larger[i], &plain) > 0);
 }
 
 TEST(groups_routes_by_family_and_attributes)

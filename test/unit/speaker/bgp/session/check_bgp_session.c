@@ -137,8 +137,8 @@ TEST(reports_an_established_session)
         establish_with_both_families();
         ck_assert_str_eq(sent(), "+10.0.0.0/8");
         ck_assert(ip_equal(&status()->local, &node.local));
-        ck_assert(status()->remote_asn == 64501 && status()->hold_time_s == 9 &&
-                status()->restart_time_s == 30);
+        ck_assert(status()->remote_asn == 64501 && status()->hold_time_s == 90 &&
+                status()->restart_time_s == 15);
         ck_assert(status()->prefixes_sent == 1 && status()->prefixes_wanted == 1);
         ck_assert(status()->families == BGP_AFI_IPV4 && status()->unsent.kind == BGP_FAILURE_NONE);
         ck_assert(status()->sent.opens == 1 && status()->sent.updates == 1 && status()->sent.total == 3);
@@ -305,14 +305,10 @@ static unsigned offer_after(const char *notification)
         return trace.open.hold_time_s;
 }
 
-TEST(offers_a_longer_hold_time_only_after_a_refusal)
+TEST(offers_the_hold_time_of_the_mode_even_after_a_refusal, .rows = 2)
 {
-        close_in(BGP_FSM_OPEN_SENT);
-        ck_assert_uint_eq(offer_after(NOTIFICATION("0400")), 9);
-        ck_assert_uint_eq(offer_after(NOTIFICATION("0206")), 90);
-        close_in(BGP_FSM_ESTABLISHED);
-        ck_assert_uint_eq(offer_after(NOTIFICATION("0206")), 180);
-        ck_assert_uint_eq(offer_after(NOTIFICATION("0206")), 180);
+        settings.frr_defaults = _i;
+        ck_assert_uint_eq(offer_after(NOTIFICATION("0206")), _i ? 180 : 90);
 }
 
 TEST(never_changes_the_hold_time_of_the_user)
@@ -351,8 +347,37 @@ TEST(blames_another_daemon_only_with_recent_evidence)
         expect_failure("", BGP_FAILURE_CLOSED_AT_ONCE, "neighbor");
 }
 
+TEST(suspects_another_daemon_only_after_a_rejection, .rows = 3)
+{
+        static const char *const notifications[] = { NOTIFICATION("0604"), NOTIFICATION("0605"),
+                NOTIFICATION("0607") };
+
+        reach(BGP_FSM_OPEN_SENT);
+        bgp_session_set_other_daemon(s, true, now);
+        bgp_session_set_other_daemon(s, false, now);
+        receive(notifications[_i]);
+        ck_assert_int_eq(bgp_session_suspects_other_daemon(s), _i > 0);
+        ck_assert_int_eq(status()->last_failure.kind, BGP_FAILURE_NOTIFICATION);
+}
+
+TEST(forgets_the_cause_when_the_settings_change, .rows = 2)
+{
+        reach(BGP_FSM_OPEN_SENT);
+        receive(NOTIFICATION("0202"));
+        if (_i)
+                settings.remote_as = BGP_REMOTE_AS_EXTERNAL;
+        else
+                settings.peer_asn++;
+        bgp_session_configure(s, &settings, now);
+        ck_assert_uint_eq(status()->failures, 0);
+        close_in(BGP_FSM_CONNECT);
+        expect_failure("", BGP_FAILURE_REFUSED, "refused");
+}
+
 TEST(backs_off_while_another_daemon_has_the_session)
 {
+        uint64_t pause;
+
         close_in(BGP_FSM_ESTABLISHED);
         bgp_session_set_other_daemon(s, true, now);
         expect_failure("", BGP_FAILURE_OTHER_DAEMON, "Calico");
@@ -362,29 +387,32 @@ TEST(backs_off_while_another_daemon_has_the_session)
         close_in(BGP_FSM_OPEN_SENT);
         ck_assert_uint_eq(bgp_session_deadline(s), now + 30000);
         bgp_session_set_other_daemon(s, false, now);
-        ck_assert_uint_eq(tick(), 0);
-        close_in(BGP_FSM_OPEN_SENT);
-        bgp_session_set_other_daemon(s, false, now);
-        ck_assert_uint_gt(tick(), 0);
+        pause = tick();
+        ck_assert(pause > 0 && pause <= 500);
 }
 
 /* ---- timers ---- */
 
 static const struct {
+        bool frr;
         uint16_t hold_s, keepalive_s, router_hold_s;
         uint64_t shortest_ms, longest_ms, expiry_ms;
 } timers[] = {
-        { 0, 0, 180, 2250, 3000, 90000 },
-        { 0, 0, 3, 1000, 1000, 90000 },
-        { 30, 0, 180, 7500, 10000, 30000 },
-        { 30, 2, 180, 1500, 2000, 30000 },
-        { 30, 20, 12, 3000, 4000, 12000 },
+        { false, 0, 0, 180, 22500, 30000, 90000 },
+        { false, 0, 0, 3, 1000, 1000, 90000 },
+        { false, 9, 0, 180, 2250, 3000, 90000 },
+        { false, 120, 0, 180, 30000, 40000, 120000 },
+        { true, 0, 0, 240, 45000, 60000, 180000 },
+        { true, 30, 0, 180, 7500, 10000, 30000 },
+        { true, 30, 2, 180, 1500, 2000, 30000 },
+        { true, 30, 20, 12, 3000, 4000, 12000 },
 };
 
 TEST(sends_keepalives_until_the_hold_timer_expires, .rows = ARRAY_LEN(timers))
 {
         uint64_t heard_at;
 
+        settings.frr_defaults = timers[_i].frr;
         settings.has_hold_time = timers[_i].hold_s > 0;
         settings.hold_time_s = timers[_i].hold_s;
         settings.keepalive_time_s = timers[_i].keepalive_s;
@@ -412,10 +440,40 @@ TEST(has_no_timer_with_a_hold_time_of_zero)
 TEST(reconnects_after_an_outage_longer_than_the_negotiated_hold_time)
 {
         reach(BGP_FSM_ESTABLISHED);
-        bgp_session_path_outage(s, 9000, now);
+        bgp_session_path_outage(s, 90000, now);
         ck_assert_int_eq(status()->state, BGP_FSM_ESTABLISHED);
-        bgp_session_path_outage(s, 9001, now);
-        expect_failure("", BGP_FAILURE_CONNECTION_LOST, "hold time of 9 s");
+        bgp_session_path_outage(s, 90001, now);
+        expect_failure("", BGP_FAILURE_CONNECTION_LOST, "hold time of 90 s");
+}
+
+TEST(waits_the_hold_time_in_open_confirm)
+{
+        const uint64_t start = now;
+
+        reach(BGP_FSM_OPEN_CONFIRM);
+        while (status()->state == BGP_FSM_OPEN_CONFIRM)
+                (void)tick();
+        ck_assert_uint_eq(now - start, 90000);
+}
+
+TEST(sends_nothing_early)
+{
+        reach(BGP_FSM_OPEN_SENT);
+        settings.keepalive_time_s = 1;
+        bgp_session_configure(s, &settings, now);
+        bgp_session_tick(s, now);
+        ck_assert_str_eq(sent(), "");
+}
+
+TEST(runs_the_send_hold_timer_only_while_output_waits)
+{
+        reach(BGP_FSM_ESTABLISHED);
+        ck_assert_str_eq(sent(), "");
+        for (unsigned i = 0; i < 10; i++) {
+                receive(KEEPALIVE);
+                (void)tick();
+        }
+        ck_assert_int_eq(status()->state, BGP_FSM_ESTABLISHED);
 }
 
 TEST(gives_up_a_stalled_handshake)
@@ -458,6 +516,39 @@ TEST(retries_within_seconds_for_ever)
         ck_assert_uint_le(tick(), 250);
 }
 
+static uint64_t longest_pause(void)
+{
+        uint64_t longest = 0;
+
+        for (unsigned i = 0; i < 30; i++) {
+                uint64_t pause;
+
+                close_in(BGP_FSM_CONNECT);
+                pause = tick();
+                longest = MAX(longest, pause);
+        }
+        return longest;
+}
+
+TEST(backs_off_further_after_an_administrative_shutdown, .rows = 2)
+{
+        uint64_t longest;
+
+        reach(BGP_FSM_ESTABLISHED);
+        receive(NOTIFICATION("0602"));
+        ck_assert_uint_le(tick(), 250);
+        longest = longest_pause();
+        ck_assert(longest > 25000 && longest <= 30000);
+        if (_i == 0) {
+                reach(BGP_FSM_ESTABLISHED);
+                receive(NOTIFICATION("0604"));
+        } else {
+                settings.port++;
+                bgp_session_configure(s, &settings, now);
+        }
+        ck_assert_uint_le(longest_pause(), 3000);
+}
+
 TEST(pauses_for_connect_time_unless_something_has_changed)
 {
         settings.connect_time_s = 60;
@@ -465,18 +556,20 @@ TEST(pauses_for_connect_time_unless_something_has_changed)
         bgp_session_configure(s, &settings, now);
         ck_assert_uint_eq(tick(), 60000);
         close_in(BGP_FSM_CONNECT);
-        bgp_session_retry_now(s);
-        ck_assert_uint_eq(tick(), 0);
-        close_in(BGP_FSM_CONNECT);
         settings.connect_time_s = 50;
         bgp_session_configure(s, &settings, now);
         ck_assert_uint_eq(tick(), 3000);
         bgp_session_postpone(s, now);
-        ck_assert_uint_eq(tick(), 1000);
+        ck_assert_uint_eq(tick(), 250);
         ck_assert_uint_eq(status()->failures, 0);
 }
 
 /* ---- administrative events ---- */
+
+TEST(frees_nothing)
+{
+        ck_assert_ptr_null(bgp_session_free(NULL));
+}
 
 TEST(applies_harmless_settings_without_a_reset)
 {
@@ -484,7 +577,6 @@ TEST(applies_harmless_settings_without_a_reset)
         settings.remote_as = BGP_REMOTE_AS_EXTERNAL;
         settings.connect_time_s = 7;
         bgp_session_configure(s, &settings, now);
-        bgp_session_retry_now(s);
         ck_assert_str_eq(sent(), "");
         settings.keepalive_time_s = 1;
         bgp_session_configure(s, &settings, now);
@@ -505,12 +597,14 @@ TEST(resets_with_a_cease_and_keeps_its_routes, .rows = 2)
         ck_assert_str_eq(sent(), "+10.0.0.0/8");
 }
 
-TEST(ends_only_an_established_session_for_bfd)
+TEST(bfd_ends_only_a_session_during_which_it_was_up)
 {
         reach(BGP_FSM_OPEN_SENT);
-        bgp_session_bfd_down(s, now);
+        bgp_session_bfd_down(s, now, now);
         reach(BGP_FSM_ESTABLISHED);
-        bgp_session_bfd_down(s, now);
+        bgp_session_bfd_down(s, now, now + 900);
+        ck_assert_int_eq(status()->state, BGP_FSM_ESTABLISHED);
+        bgp_session_bfd_down(s, now + 1, now + 900);
         expect_failure("NOTIFICATION(6/10)", BGP_FAILURE_BFD_DOWN, "BFD");
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the status objects, events, metrics and node report of the BGP announcer. */
+#include "common/bgp/config.h"
 #include "common/bgp/decide.h"
 #include "speaker/layer2/control/l2control.h"
 #include "test/lib/speaker/bgp_announcer_fixture.h"
@@ -142,7 +143,7 @@ TEST(layer_2_does_not_count_a_routed_ip_as_unadvertised, .teardown = teardown_wi
         EXPECT_IN(scrape(), "addresses{reason=\"noEndpoints\"} 1");
         put_endpoints("{'nodeName':'n1'}");
         fake_kube_remove(f.api, PEERS, "lb", "r1");
-        run_for(500);
+        run_for(BGPCONF_DELETION_DELAY_MS + 500);
         EXPECT_IN(scrape(), "addresses{reason=\"noAdvertisement\"} 1");
         EXPECT_IN(scrape(), "{able_nodes=\"0\"} 1");
 }
@@ -250,16 +251,43 @@ TEST(metrics_have_the_labels_of_the_mode, .rows = ARRAY_LEN(session_series))
         EXPECT_IN(scrape(), "metallb_bfd_session_up{peer=\"10.0.0.1\",vrf=\"\"} 0");
         ck_assert_int_eq(strstr(scrape(), "frrk8s_") != NULL, _i == BGP_MODE_FRR_K8S);
         fake_kube_remove(f.api, PEERS, "lb", "r1");
-        run_for(500);
+        run_for(BGPCONF_DELETION_DELAY_MS + 500);
         EXPECT_NOT_IN(scrape(), session_series[_i][0]);
         EXPECT_NOT_IN(scrape(), "_bfd_");
+}
+
+static const struct {
+        uint16_t hold_time_s;
+        uint32_t bfd_ms;
+        const char *keys;
+} detections[] = {
+        { 90, 0, "detect:90000}" },
+        { 90, 900, "detect:900}" },
+        { 3, 6000, "detect:3000}" },
+        { 0, 900, "detect:900}" },
+        { 0, 0, "nodetect:true}" },
+};
+
+TEST(first_timer_of_the_router_detects_a_dead_node, .rows = ARRAY_LEN(detections))
+{
+        put_peer(1, "");
+        start();
+        report_status(1,
+                (struct bgp_session_status){ .state = BGP_FSM_ESTABLISHED,
+                        .hold_time_s = detections[_i].hold_time_s,
+                        .bfd.remote_detection_ms = detections[_i].bfd_ms });
+        run_for(3000);
+        EXPECT_IN(stored(STATES), detections[_i].keys);
 }
 
 static void report_count(uint32_t n, unsigned then_ms)
 {
         report_status(1,
-                (struct bgp_session_status){
-                        .state = BGP_FSM_ESTABLISHED, .times_established = 1, .prefixes_sent = n });
+                (struct bgp_session_status){ .state = BGP_FSM_ESTABLISHED,
+                        .times_established = 1,
+                        .hold_time_s = 90,
+                        .end_of_rib_sent = true,
+                        .prefixes_sent = n });
         run_for(then_ms);
 }
 
@@ -270,7 +298,7 @@ TEST(prefix_count_is_written_when_it_has_settled)
         report_count(0, 3000);
         report_count(1, 3000);
         for (uint32_t n = 2; n < 30; n++) {
-                EXPECT_IN(stored(STATES), "sent:1}");
+                EXPECT_IN(stored(STATES), "sent:1,");
                 report_count(n, 1900);
         }
         for (uint32_t n = 30; n < 40; n++)

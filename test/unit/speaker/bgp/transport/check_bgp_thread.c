@@ -2,6 +2,7 @@
 /* Tests the BGP thread with real sockets. The test runs the control loop, and plays routers on the loopback interface. */
 #include <errno.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "speaker/bgp/net/socket_address.h"
@@ -311,17 +312,19 @@ TEST(reads_a_notification_that_a_reset_follows)
 
 TEST(waits_for_another_session_with_the_router_to_end)
 {
+        time_t removed_at;
+
         establish(a);
         b->settings = a->settings;
         ck_assert_int_ge(dup2(a->listener, b->listener), 0);
-        b->settings.connect_time_s =
-                600; /* Only the end of the other session can cause the second attempt. */
         accept_next(b);
         hang_up(b);
         RUN_UNTIL(b->status.last_failure.kind == BGP_FAILURE_OTHER_DAEMON);
         bgp_thread_remove_peer(TAKE(a->peer));
         bgp_thread_commit(thread);
+        removed_at = time(NULL);
         establish(b);
+        ck_assert_int_lt(time(NULL) - removed_at, 20); /* The pause for another daemon is 30 s. */
 }
 
 static const struct {

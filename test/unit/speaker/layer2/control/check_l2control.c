@@ -38,7 +38,7 @@ struct fixture {
         struct control *control;
         struct l2control *l2;
         unsigned n_closed, n_published, n_incomplete;
-        bool incomplete, draining; /* The flags of the last desired set. */
+        bool incomplete; /* The flag of the last desired set. */
         char desired[32768]; /* The desired VIPs, as text. */
         const char *want;
         int log_fd;
@@ -81,7 +81,6 @@ static void on_publish(void *ctx, struct desired *d)
         r->n_published++;
         r->n_incomplete += d->incomplete;
         r->incomplete = d->incomplete;
-        r->draining = d->node_draining;
         /* Partial sets are appended: the tests that are large enough to produce them remove no VIP. */
         if (!d->is_partial)
                 r->desired[0] = '\0';
@@ -178,7 +177,7 @@ static void on_pod(void *ctx, const char *node, const struct failover_pod *pod)
         r->pod = *pod;
 }
 
-static void on_own_pod(void *ctx, bool deleted)
+static void on_successor(void *ctx, bool deleted)
 {
         struct fixture *r = ctx;
 
@@ -214,7 +213,6 @@ static int start(struct fixture *r, struct control **ret)
 
         r->l2 = l2control_new(
                 &(struct l2control_conf){ .state_file_path = r->state_file_path ? r->state_file_path : "",
-                        .reads_own_pod = true,
                         .use_memberlist = r->use_memberlist,
                         .ml_labels = "app=metallb",
                         .memberlist_family = IP_V4,
@@ -222,7 +220,8 @@ static int start(struct fixture *r, struct control **ret)
                         .on_nodes = on_nodes,
                         .on_api_checked = on_api_checked,
                         .on_pod = on_pod,
-                        .on_own_pod = on_own_pod,
+                        .awaits_successor = true,
+                        .on_successor = on_successor,
                         .on_synced = on_synced,
                         .publish = on_publish,
                         .ctx = r });
@@ -760,25 +759,6 @@ TEST(complete_set_follows_incomplete_sets)
         fixture_fini(&r);
 }
 
-static bool is_draining(void *ctx)
-{
-        return ((struct fixture *)ctx)->draining;
-}
-
-TEST(cordon_is_published)
-{
-        struct fixture r;
-
-        fixture_init(&r);
-        put_basics(&r);
-        fixture_start(&r);
-        expect_desired(&r, "");
-        ck_assert(!r.draining); /* The Node has no Ready condition. */
-        fake_kube_put(r.api, NODE_C, "{\"metadata\":{\"name\":\"n1\"},\"spec\":{\"unschedulable\":true}}");
-        ck_assert(fake_run_until(&r.loop, is_draining, &r));
-        fixture_fini(&r);
-}
-
 TEST(closes_at_any_step, .rows = 40)
 {
         struct fixture r;
@@ -1155,26 +1135,32 @@ static void put_speaker_pod(struct fixture *r, const char *name, const char *nod
         fake_kube_put(r->api, "/api/v1/namespaces/lb/pods", json);
 }
 
-/* In case 0 the speaker learns its UID from a get. In case 1 it may only list Pods, as under MetalLB 0.14. */
-TEST(own_pod_that_is_gone_counts_as_deleted, .rows = 2)
+static void ignore_left(void *ctx UNUSED)
 {
+}
+
+/* Bit 0: the speaker may only list Pods, as under MetalLB 0.14. Bit 1: the Pod is gone. Bit 2: only the watch shows it. */
+TEST(own_pod_that_is_gone_counts_as_deleted, .rows = 8)
+{
+        const bool is_gone = _i & 2;
         struct fixture r;
 
         fixture_init(&r);
-        r.use_memberlist = _i == 1;
+        r.use_memberlist = true;
+        put_node(&r, "n1");
         put_speaker_pod(&r, "speaker-x", "n1", "running");
-        if (_i == 1)
+        if (_i & 1)
                 fake_kube_fail(r.api, "GET", "/pods/speaker-x", 403, 1000);
         fixture_start(&r);
         fake_run_for(&r.loop, 500);
-        for (unsigned gone = 0; gone < 2; gone++) {
-                if (gone)
-                        fake_kube_remove(r.api, "/api/v1/namespaces/lb/pods", "lb", "speaker-x");
-                control_read_own_pod(r.control, r.l2);
-                fake_run_for(&r.loop, 500);
-                ck_assert_uint_eq(r.n_own_pods, gone + 1);
-                ck_assert_int_eq(r.pod_deleted, gone);
-        }
+        if (is_gone)
+                fake_kube_remove(r.api, "/api/v1/namespaces/lb/pods", "lb", "speaker-x");
+        if (_i & 4)
+                fake_kube_fail(r.api, "GET", "pods?fieldSelector", 0, 1000);
+        control_leave(r.control, ignore_left, NULL);
+        fake_run_for(&r.loop, 1500);
+        ck_assert_uint_eq(r.n_own_pods, 1);
+        ck_assert_int_eq(r.pod_deleted, is_gone);
         fixture_fini(&r);
 }
 

@@ -642,14 +642,13 @@ TEST(ineligible_owner_stops_at_once_if_no_candidate_runs)
 
 /* ---- Stopping ---- */
 
-TEST(restart_is_announced_only_if_the_vips_can_stay, .rows = 6)
+TEST(restart_is_announced_only_if_the_vips_can_stay, .rows = 5)
 {
         t.conf.restart_grace_ms = _i == 1 ? 0 : 60000;
         t.hosts[3].speaker = SPEAKER_EARLIER;
         start_as_owner(_i == 3 || _i == 4 ? OWNED ",n3" : OWNED);
         if (_i == 4)
                 set_status(3, FAILOVER_PEER_LEFT);
-        t.set->node_draining = _i == 5;
         ck_assert(!failover_get_flags(t.fo).leaving);
         failover_leave(t.fo, _i != 2, t.now_ms);
         run(5);

@@ -138,7 +138,7 @@ TEST(digest_changes_with_any_difference)
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n1, true), one);
 }
 
-TEST(digest_covers_flags_and_port, .rows = 3)
+TEST(digest_covers_flags_and_port, .rows = 2)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct desired_vip v = { .ip = literal_ip("192.0.2.1") };
@@ -147,9 +147,8 @@ TEST(digest_covers_flags_and_port, .rows = 3)
         d = desired_new(1);
         ck_assert_uint_eq(desired_put(d, &v), 0);
         before = desired_digest(d);
-        d->node_draining = _i == 0;
-        d->incomplete = _i == 1;
-        v.tcp_port = _i == 2 ? 256 : 0;
+        d->incomplete = _i == 0;
+        v.tcp_port = _i == 1 ? 256 : 0;
         ck_assert_uint_eq(desired_put(d, &v), 0);
         ck_assert_uint_ne(desired_digest(d), before);
 }

@@ -175,28 +175,6 @@ static struct desired *published_after(struct view_script *w, const char *line)
         return d;
 }
 
-/* Runs with full sets, and with enough VIPs for partial sets. */
-TEST(change_of_draining_alone_is_published, .rows = 2)
-{
-        static const struct {
-                const char *line;
-                int draining; /* -1 if nothing is published. */
-        } steps[] = { { "node n1 ready cordoned", 1 }, { "node n1 cordoned", -1 }, { "node n1 ready", 0 },
-                { "node n2 cordoned", -1 }, { "node n1", 1 } };
-        static struct view_script w;
-
-        start_view(&w, _i == 0); /* Candidate lists would all change as well, which needs a full set. */
-        put_services(&w, _i ? 64 : 1);
-        (void)desired_free(published_after(&w, "node n1 ready"));
-        for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
-                CLEANUP(desired_freep) struct desired *d = published_after(&w, steps[i].line);
-
-                ck_assert_msg((d ? d->node_draining : -1) == steps[i].draining, "step %zu", i);
-                ck_assert(!d || d->is_partial == _i);
-        }
-        view_script_fini(&w);
-}
-
 /* Runs both without and with candidate lists. n1 wins the election for the VIP. */
 TEST(tcp_port_comes_from_a_service_in_the_election, .rows = 2)
 {

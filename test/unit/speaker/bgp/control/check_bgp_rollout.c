@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests when a speaker pauses a rolling update. Its Pod has the revision "new", and was created at minute 30. */
+#include "speaker/bgp/control/readiness.h"
+#include "test/lib/speaker/bgp_announcer_fixture.h"
+
+#define WITH_SESSION \
+        "{\\'v\\':4,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'sessions\\':[{\\'n\\':\\'r1\\',\\'s\\':\\'Established\\'}]}}"
+#define WITHOUT_SESSION \
+        "{\\'v\\':4,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'sessions\\':[{\\'n\\':\\'r1\\',\\'s\\':\\'Down\\'}]}}"
+#define STILL_WAITING "{\\'v\\':5,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'expects\\':true}}"
+
+struct other_pod {
+        const char *revision, *owner, *state;
+        unsigned minute;
+};
+
+static const struct other_pod older = { "old", "speaker", "running", 10 };
+
+static void put_pod(const char *name, const char *node, const struct other_pod *p)
+{
+        put(PODS,
+                "{'metadata':{'namespace':'lb','name':'%s','uid':'%s','creationTimestamp':'2026-01-01T00:%u:00Z',"
+                "'labels':{'controller-revision-hash':'%s'},'ownerReferences':[{'kind':'DaemonSet','name':'%s'}]},"
+                "'spec':{'nodeName':'%s','containers':[{'name':'speaker'}]},"
+                "'status':{'containerStatuses':[{'name':'speaker','state':{'%s':{}}}]}}",
+                name, name, p->minute, p->revision, p->owner, node, p->state);
+}
+
+static void put_report(const char *node, const char *report)
+{
+        put(STATES,
+                "{'metadata':{'namespace':'lb','name':'speaker-%s','annotations':{'metallb.io/node-report':'%s'}}}",
+                node, report);
+}
+
+static void begin_update(void)
+{
+        put("/api/v1/nodes",
+                "{'metadata':{'name':'n1','uid':'node-uid','creationTimestamp':'2026-01-01T00:20:00Z'}}");
+        put_pod("speaker", "n1", &(struct other_pod){ "new", "speaker", "running", 30 });
+        put_pod("other", "n2", &older);
+        put_announcement();
+}
+
+static bool pauses(void)
+{
+        run_for(BGP_READINESS_WAIT_MS + 5000);
+        return !is_ready();
+}
+
+TEST(speaker_without_a_session_pauses_until_it_has_one)
+{
+        begin_update();
+        start();
+        report_status(1, (struct bgp_session_status){ .failures = 1, .last_failure.text = "refused" });
+        ck_assert(pauses());
+        EXPECT_IN(buf_str(&f.text), "no router has this node's routes (BGPPeer r1: refused)");
+        EXPECT_IN(stored(PEER_EVENTS), "RolloutPaused");
+        EXPECT_IN(stored(STATES), "expects:true,paused:true,problems:[the speaker stays unready");
+        EXPECT_IN(stored(STATES), "speaker.bgp.protectRollout=false");
+        EXPECT_NOT_IN(stored(STATES), "node-uid");
+        establish(1);
+        ck_assert(!pauses());
+        EXPECT_NOT_IN(stored(STATES), "expects");
+        EXPECT_NOT_IN(stored(STATES), "paused");
+}
+
+TEST(pause_ends_with_the_last_older_speaker)
+{
+        begin_update();
+        start();
+        ck_assert(pauses());
+        fake_kube_remove(f.api, PODS, "lb", "other");
+        run_for(500);
+        ck_assert(is_ready());
+}
+
+static const struct other_pod harmless[] = {
+        { "new", "speaker", "running", 25 },
+        { "newer", "speaker", "running", 40 },
+        { "old", "unrelated", "running", 10 },
+        { "old", "speaker", "terminated", 10 },
+};
+
+TEST(only_a_running_older_speaker_counts, .rows = ARRAY_LEN(harmless))
+{
+        begin_update();
+        put_pod("other", "n2", &harmless[_i]);
+        start();
+        ck_assert(!pauses());
+}
+
+TEST(node_that_joined_during_the_update_does_not_pause, .rows = 2)
+{
+        begin_update();
+        put_pod("updated", "n3", &(struct other_pod){ "new", "speaker", "running", _i ? 15 : 25 });
+        start();
+        ck_assert_int_eq(pauses(), !_i);
+}
+
+static const struct {
+        const char *node, *report;
+        bool pauses;
+} reports[] = {
+        { "n1", WITH_SESSION, true },
+        { "n1", WITHOUT_SESSION, false },
+        { "n1", STILL_WAITING, true },
+        { "n1", "garbage", true },
+        { "n2", WITH_SESSION, true },
+        { "n2", WITHOUT_SESSION, false },
+        { "n2", "garbage", true },
+};
+
+TEST(nothing_is_lost_where_no_session_was_reported, .rows = ARRAY_LEN(reports))
+{
+        begin_update();
+        put_report(reports[_i].node, reports[_i].report);
+        start();
+        ck_assert_int_eq(pauses(), reports[_i].pauses);
+}
+
+TEST(report_without_a_session_outlives_the_pod)
+{
+        begin_update();
+        fake_kube_remove(f.api, PODS, "lb", "other");
+        start();
+        ck_assert(!pauses());
+        EXPECT_IN(
+                stored(STATES), "name:speaker,uid:speaker},{apiVersion:v1,kind:Node,name:n1,uid:node-uid}]");
+        establish(1);
+        run_for(3000);
+        EXPECT_IN(stored(STATES), "name:speaker,uid:speaker}]");
+}
+
+static const struct {
+        const char *collection, *spec, *cause;
+} objects[] = {
+        { PEERS, "'myASN':1,'peerASN':2,'peerAddress':'10.0.0.2','passwordSecret':{'name':'key'}",
+                "cannot use BGPPeer x: Secret key does not exist" },
+        { ADVS, "'communities':['missing']", "withholds routes of the invalid BGPAdvertisement x" },
+        { ADVS, "'aggregationLength':8", "withholds routes of the invalid BGPAdvertisement x" },
+        { ADVS, "'localPref':-1", NULL }, /* Another advertisement sends the same route. */
+        { ADVS, "'communities':['missing'],'ipAddressPools':['other']", NULL },
+        { ADVS, "'communities':['missing'],'peers':['other']", NULL },
+};
+
+TEST(object_that_costs_routes_pauses_until_it_is_gone, .rows = ARRAY_LEN(objects))
+{
+        begin_update();
+        put_config(objects[_i].collection, "x", objects[_i].spec);
+        start();
+        establish(1);
+        ck_assert_int_eq(pauses(), objects[_i].cause != NULL);
+        if (objects[_i].cause)
+                EXPECT_IN(buf_str(&f.text), objects[_i].cause);
+        fake_kube_remove(f.api, objects[_i].collection, "lb", "x");
+        ck_assert(!pauses());
+}
+
+TEST(unreadable_peers_pause_only_for_reported_sessions, .rows = 2)
+{
+        begin_update();
+        if (_i)
+                put_report("n2", WITH_SESSION);
+        fake_kube_fail(f.api, "GET", "bgppeers", 404, ~0u);
+        start();
+        ck_assert_int_eq(pauses(), _i);
+}
+
+TEST(unreadable_advertisements_pause)
+{
+        begin_update();
+        fake_kube_fail(f.api, "GET", "bgpadvertisements", 404, ~0u);
+        start();
+        establish(1);
+        ck_assert(pauses());
+        EXPECT_IN(buf_str(&f.text), "because the speaker cannot read bgpadvertisements");
+}
+
+TEST(wait_is_bounded_with_the_flag_or_without_the_pods, .rows = 2)
+{
+        begin_update();
+        f.leaves_rollout_alone = _i;
+        if (!_i)
+                fake_kube_fail(f.api, "GET", "pods?", 404, ~0u);
+        start();
+        ck_assert(!pauses());
+}
+
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60, .setup = setup, .teardown = teardown);
