@@ -55,7 +55,7 @@ LONG: dict[str, Part] = {
     "tsan": lambda: stages.unit_stage("tsan"),
     "model": stages.model_stage,
     "sim": lambda: stages.sim_stage(1000, 20000),
-    "mutation": stages.mutation_stage,
+    "mutation": lambda: (r for subject in ("failover", "bgp") for r in stages.mutation_stage(subject)),
     "interop": lambda: stages.files_stage("test/interop/test_memberlist.py"),
     "controller": e2e("controller", "service_lifecycle", "controller_kill", "controller_leader_election", "controller_writes",
                       "invalid_config", "controller_status", "flags", "webhook", "pool_edits", "other_load_balancers"),

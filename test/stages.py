@@ -190,22 +190,24 @@ def sim_stage(rounds: int, failover_rounds: int) -> Iterator[Result]:
             yield Result(f"sim notices {fault}", PASS if noticed else FAIL, r.stdout[-1000:] + r.stderr[-1000:])
 
 
-def mutation_stage() -> Iterator[Result]:
-    """Forces each condition of the failover code to true and to false, and expects a unit test or a short simulation to fail."""
-    from test.mutation import cases, hunt  # not at the top, because `make list-parts` runs without the parser's package
+def mutation_stage(name: str) -> Iterator[Result]:
+    """Forces each condition of a subject to true and to false, and expects a unit test or a short simulation to fail."""
+    from test.mutation import cases, hunt, subjects  # not at the top, because `make list-parts` runs without the parser's package
 
+    subject = subjects.SUBJECTS[name]
     try:
-        listed, mutants = hunt.parse_list(hunt.LIST.read_text()), cases.instrument()
+        hunt.read_list(subject)
+        mutants = cases.instrument(subject)
     except cases.SetupError as e:
-        yield Result("mutation", FAIL, str(e))
+        yield Result(f"mutation of {name}", FAIL, str(e))
         return
-    built = make(*cases.make_arguments(cases.programs()))
+    built = make(*cases.make_arguments(subject, subject.programs))
     if built.returncode != 0:
-        yield Result("build of the mutants", FAIL, built.stderr[-3000:])
+        yield Result(f"build of the mutants of {name}", FAIL, built.stderr[-3000:])
         return
-    tests = [case for program in cases.programs() for case in cases.cases_of(program)]
-    hunt.hunt(mutants, tests, listed, jobs=2)
-    for requirement, lines in hunt.findings(mutants, tests, set(hunt.read_last_run()), listed).items():
+    tests = [case for program in subject.programs for case in cases.cases_of(subject, program)]
+    hunt.hunt(subject, mutants, tests, jobs=2)
+    for requirement, lines in hunt.findings(subject, mutants, tests).items():
         print(f"   {requirement}: {'no' if lines else 'yes'}", flush=True)
         yield Result(requirement, FAIL if lines else PASS, "\n".join(lines))
 

@@ -4,16 +4,14 @@
 import re
 import subprocess
 import threading
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
 from test.lint.files import ROOT, rel
 from test.mutation import conditions
+from test.mutation.subjects import Subject
 
-OUT = ROOT / "build/mutation"
-SOURCES = ROOT / "speaker/layer2/failover"
-TESTS = ROOT / "test/unit/speaker/layer2/failover"
-OTHER_MODULES = ("selftest", "spread_support")  # They share the folder, but are no part of the state machine.
 NO_MUTANT = 65536  # MUTANTS_MAX in mutant.h
 CASE_MAX_S = 60
 CONDITIONS_PER_FILE = 512  # Each file has its own range of numbers, so that a change recompiles only that file.
@@ -47,11 +45,11 @@ class Servers(threading.local):
     """The fork servers (mutant.c) of one thread. Each exits when its input is closed, at the latest with this process."""
 
     def __init__(self) -> None:
-        self.by_program: dict[str, subprocess.Popen] = {}
+        self.by_program: dict[Path, subprocess.Popen] = {}
 
-    def ask(self, program: str, request: str) -> list[int]:
+    def ask(self, program: Path, request: str) -> list[int]:
         if program not in self.by_program:
-            self.by_program[program] = subprocess.Popen([OUT / program], cwd=ROOT, env={**ENV, "MUTANT_SERVER": "1"}, text=True,
+            self.by_program[program] = subprocess.Popen([program], cwd=ROOT, env={**ENV, "MUTANT_SERVER": "1"}, text=True,
                                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         server = self.by_program[program]
         assert server.stdin and server.stdout
@@ -67,7 +65,7 @@ SERVERS = Servers()
 
 @dataclass
 class Case:
-    program: str
+    program: Path
     test: str  # a unit test's row, or the simulator's arguments
     passes: bool = False  # without a mutant; otherwise the case is not used
     cpu_s: float = 0
@@ -75,7 +73,7 @@ class Case:
 
     @property
     def name(self) -> str:
-        return f"{self.program} {self.test}"
+        return f"{self.program.name} {self.test}"
 
     def measure(self) -> None:
         """Runs the case without a mutant."""
@@ -90,19 +88,15 @@ class Case:
         return status != 0
 
 
-def state_machine_files() -> list[Path]:
-    return sorted(p for p in SOURCES.glob("*.[ch]") if p.stem not in OTHER_MODULES)
-
-
-def instrument() -> list[Mutant]:
+def instrument(subject: Subject) -> list[Mutant]:
     """Writes the instrumented sources. An unchanged file keeps its time, so that make skips it."""
-    files, copies = state_machine_files(), OUT / "src" / rel(SOURCES)
-    copies.mkdir(parents=True, exist_ok=True)
-    for stale in {p.name for p in copies.glob("*.[ch]")} - {p.name for p in files}:
-        (copies / stale).unlink()
+    copies = {path: subject.out / "src" / rel(path) for path in subject.files}
+    for stale in set((subject.out / "src").rglob("*.[ch]")) - set(copies.values()):
+        stale.unlink()
     mutants = []
-    for i, path in enumerate(files):
-        source, first, copy = path.read_bytes(), i * CONDITIONS_PER_FILE, copies / path.name
+    for i, (path, copy) in enumerate(copies.items()):
+        source, first, name = path.read_bytes(), i * CONDITIONS_PER_FILE, str(path.relative_to(subject.base))
+        copy.parent.mkdir(parents=True, exist_ok=True)
         try:
             found = conditions.find(source)
         except SyntaxError as e:
@@ -111,20 +105,17 @@ def instrument() -> list[Mutant]:
         text = conditions.instrument(source, found, first)
         if not copy.exists() or copy.read_bytes() != text:
             copy.write_bytes(text)
-        mutants += [Mutant(2 * n + value, path.name, c) for n, c in enumerate(found, first) for value in (0, 1)]
+        mutants += [Mutant(2 * n + value, name, c) for n, c in enumerate(found, first) for value in (0, 1)]
     return mutants
 
 
-def programs() -> list[str]:
-    return [*sorted(p.stem for p in TESTS.glob("check_*.c") if p.stem.removeprefix("check_") not in OTHER_MODULES), "sim"]
+def make_arguments(subject: Subject, names: Iterable[str]) -> list[str]:
+    return ["-f", "Makefile", "-f", "test/mutation/rules.mk", f"M={rel(subject.out)}", *(rel(subject.out / name) for name in names)]
 
 
-def make_arguments(names: list[str]) -> list[str]:
-    return ["-f", "Makefile", "-f", "test/mutation/rules.mk", *(rel(OUT / name) for name in names)]
-
-
-def cases_of(program: str) -> list[Case]:
-    if program == "sim":
+def cases_of(subject: Subject, name: str) -> list[Case]:
+    program = subject.out / name
+    if name == "sim":
         return [Case(program, f"{flag} {seed}") for flag, n in SIM_SEEDS.items() for seed in range(n)]
-    listing = subprocess.run([OUT / program], env={**ENV, "CASE": "list"}, capture_output=True, text=True, check=True).stdout
-    return [Case(program, name) for name in re.findall(r"^case (\S+)$", listing, re.M)]
+    listing = subprocess.run([program], env={**ENV, "CASE": "list"}, capture_output=True, text=True, check=True).stdout
+    return [Case(program, test) for test in re.findall(r"^case (\S+)$", listing, re.M)]

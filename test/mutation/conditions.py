@@ -17,8 +17,9 @@ BOUNDS = ("<", "<=", ">", ">=")
 COMPARISONS = ("==", "!=", *BOUNDS)
 LOOPS = ("for_statement", "while_statement", "do_statement")
 IGNORED_CALLS = (b"assert", b"static_assert", b"_Static_assert", b"MIN", b"MAX")
-# The parser does not expand macros, so those that are neither a call nor a name are blanked out.
-MACROS = re.compile(rb"\b(CLEANUP|DEFINE_CLEANUP|HASH_ITER) ?\([^()]*\)|\bMUST_CHECK\b")
+# The parser does not expand macros, so those that are neither a call nor a name are blanked out, as is `struct` in container_of().
+MACROS = re.compile(rb"\b(CLEANUP|DEFINE_CLEANUP|HASH_ITER|TREE_FOREACH|PRINTF_LIKE) ?\([^()]*\)|\bMUST_CHECK\b"
+                    rb"|(?<=, )struct(?= \w+, \w+\))")
 
 
 @dataclass(frozen=True)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds a case that catches each mutant, and compares the survivors with survivors.txt."""
+"""Finds a case that catches each mutant, and compares the survivors with their list."""
 
 import json
 import math
@@ -7,18 +7,18 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from itertools import groupby
-from pathlib import Path
 
-from test.mutation.cases import OUT, Case, Mutant, SetupError
+from test.mutation.cases import Case, Mutant, SetupError
+from test.mutation.subjects import Subject
 
 CAUGHT_PERCENT_MIN = 97
 LISTED_BUDGET_S = 0.25  # A listed mutant is expected to survive, and all cases together take 10 s. It counts as a survivor after this time.
-LIST = Path(__file__).with_name("survivors.txt")
-LAST_RUN = OUT / "caught.json"  # the name of each caught mutant, and of the case that caught it
+LAST_RUN = "caught.json"  # the name of each caught mutant, and of the case that caught it
 
 
-def read_last_run() -> dict[str, str]:
-    return json.loads(LAST_RUN.read_text()) if LAST_RUN.exists() else {}
+def read_last_run(subject: Subject) -> dict[str, str]:
+    path = subject.out / LAST_RUN
+    return json.loads(path.read_text()) if path.exists() else {}
 
 
 def take_turns(cases: list[Case], group: Callable[[Case], str], cost: Callable[[Case], float]) -> list[Case]:
@@ -39,12 +39,12 @@ def best_first(cases: list[Case], successes: Counter[str]) -> list[Case]:
         return case.cpu_s / (1 + 20 * successes[case.name])
 
     by_test = take_turns(sorted(cases, key=cost), lambda case: case.name.partition(":")[0], cost)
-    return take_turns(by_test, lambda case: case.program, cost)
+    return take_turns(by_test, lambda case: case.program.name, cost)
 
 
-def hunt(mutants: list[Mutant], cases: list[Case], listed: set[str], jobs: int, budget_s: float = math.inf) -> None:
+def hunt(subject: Subject, mutants: list[Mutant], cases: list[Case], jobs: int, budget_s: float = math.inf) -> None:
     """Updates LAST_RUN for these mutants. Gives up on a mutant when its cases have used the CPU time budget_s."""
-    caught = read_last_run()
+    caught, listed = read_last_run(subject), read_list(subject)
     by_name = {case.name: case for case in cases}
     successes: defaultdict[str, Counter[str]] = defaultdict(Counter)  # for each function, the cases that have caught mutants there
     for name, killer in caught.items():
@@ -72,29 +72,30 @@ def hunt(mutants: list[Mutant], cases: list[Case], listed: set[str], jobs: int, 
         list(pool.map(Case.measure, cases))
         for _, of_file in groupby(mutants, key=lambda m: m.file):  # An interrupted run keeps the results of the finished files.
             list(pool.map(try_cases, of_file))
-            LAST_RUN.write_text(json.dumps(caught, indent=0))
+            (subject.out / LAST_RUN).write_text(json.dumps(caught, indent=0))
 
 
-def parse_list(text: str) -> set[str]:
+def read_list(subject: Subject) -> set[str]:
     """Returns the names of the listed mutants. One or more names are followed by their indented reason."""
     listed: set[str] = set()
-    for entry in text.split("\n\n"):
+    for entry in subject.survivors.read_text().split("\n\n"):
         lines = [line for line in entry.splitlines() if line and not line.startswith("#")]
         if lines and not lines[-1].startswith(" "):
-            raise SetupError(f"{LIST.name} gives no reason for {lines[-1]}. Add one in an indented line below it.")
+            raise SetupError(f"{subject.survivors.name} gives no reason for {lines[-1]}. Add one in an indented line below it.")
         listed |= {line for line in lines if not line.startswith(" ")}
     return listed
 
 
-def findings(mutants: list[Mutant], cases: list[Case], caught: set[str], listed: set[str]) -> dict[str, list[str]]:
+def findings(subject: Subject, mutants: list[Mutant], cases: list[Case]) -> dict[str, list[str]]:
     """Returns each requirement, with the lines that show how it is violated."""
+    caught, listed = read_last_run(subject), read_list(subject)
     survivors = [m for m in mutants if m.name not in caught]
     n, n_caught = len(mutants), len(mutants) - len(survivors)
     enough = n > 0 and 100 * n_caught >= CAUGHT_PERCENT_MIN * n
     return {
-        "each case passes without a mutant": [case.name for case in cases if not case.passes],
-        f"the tests catch {n_caught} of {n} mutants ({100 * n_caught / max(n, 1):.1f} %)":
+        f"each case of {subject.name} passes without a mutant": [case.name for case in cases if not case.passes],
+        f"the tests catch {n_caught} of {n} mutants of {subject.name} ({100 * n_caught / max(n, 1):.1f} %)":
             [] if enough else [f"At least {CAUGHT_PERCENT_MIN} % are required. Add tests, or delete conditions that change nothing."],
-        f"each survivor is in {LIST.name}": [f"{m.name} (line {m.condition.line})" for m in survivors if m.name not in listed],
-        f"each entry of {LIST.name} exists and survives": sorted(listed - {m.name for m in survivors}),
+        f"each survivor is in {subject.survivors.name}": [f"{m.name} (line {m.condition.line})" for m in survivors if m.name not in listed],
+        f"each entry of {subject.survivors.name} exists and survives": sorted(listed - {m.name for m in survivors}),
     }

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# Read after the Makefile. Links the unit tests and the simulator with the instrumented sources in build/mutation/src, whose objects come
-# before speaker.a and so replace its members.
-M       := $(BUILD)/mutation
-MUTATED := $(patsubst %.c,%.o,$(wildcard $(M)/src/speaker/layer2/failover/*.c)) $(O)/test/mutation/mutant.o
+# Read after the Makefile. Links the unit tests and the simulator with the instrumented sources in $(M)/src, whose objects come before
+# the archives and so replace their members. The command line sets M.
+MUTATED := $(patsubst %.c,%.o,$(shell find $(M)/src -name '*.c')) $(O)/test/mutation/mutant.o
 # The gate runs the tests under UBSan. These checks of it cost little, and need no library.
 TRAPS   := -fsanitize=bounds,shift -fsanitize-undefined-trap-on-error
 
