@@ -34,6 +34,7 @@ def test_the_new_speaker_removes_a_route_that_has_become_stale(s: BgpScenario) -
 def test_the_routes_of_a_speaker_that_never_returns_expire(s: BgpScenario) -> None:
     s.serve()
     times = s.withdrawal_times(s.speaker.crash)
+    assert RESTART_TIME_S - 2 < times.pop("bird") < RESTART_TIME_S + 3.5, "BIRD 2.0 acts only when its event loop next wakes, within 3 s"
     assert times == pytest.approx(dict.fromkeys(times, RESTART_TIME_S), abs=2)
 
 
@@ -69,9 +70,9 @@ def test_a_deleted_pod_without_a_successor_withdraws_at_once(s: BgpScenario, fau
     assert_withdrawn_at_once(s, getattr(s, fault))
 
 
-@pytest.mark.parametrize(("slow", "memberlist"), [({"slow": 1 << 20, "every": 0.5}, False), ({"stall": 0}, True)], ids=["slow", "stalled"])
+@pytest.mark.parametrize(("slow", "memberlist"), [({"slow": 1 << 20, "every": 0.25}, False), ({"stall": 0}, True)], ids=["slow", "stalled"])
 def test_a_rolling_update_with_a_slow_api_server_changes_no_route(s: BgpScenario, slow: dict[str, float], memberlist: bool) -> None:
-    """Only with memberlist does the speaker watch its Pod."""
+    """Only with memberlist does the speaker watch its Pod. A slow response has two pieces, and so takes 0.5 s."""
     proxy = s.lab.fault_proxy()
     s.undo.callback(setattr, s.speaker, "server", s.speaker.server)
     s.undo.callback(s.speaker.stop)
