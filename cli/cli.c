@@ -16,6 +16,7 @@
 #include "cli/commands/encode.h"
 #include "cli/input/fetch.h"
 #include "cli/input/plugin_policy.h"
+#include "cli/memory_guard.h"
 #include "cli/options.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/namespace.h"
@@ -540,5 +541,6 @@ int cli_main(const char *program, int argc, char *const *argv)
 
 int cli_main_in_controller(int argc, char *const *argv)
 {
+        memory_guard_start();
         return run_program("controller explain", true, argc, argv);
 }

@@ -21,6 +21,7 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
+#include "controller/service/oversized.h"
 #include "controller/service/reconciler.h"
 #include "controller/status/announced.h"
 #include "controller/status/l2adv.h"
@@ -55,6 +56,7 @@ struct manager {
         struct ipam *ipam;
         struct writer *writer;
         struct reconciler *reconciler;
+        struct oversized_services oversized;
         struct pool_status *pool_status;
         struct l2adv_status *l2adv_status;
         struct announced_status *announced_status;
@@ -80,7 +82,7 @@ static const struct {
         bool is_optional; /* The manager also works without this resource. */
         object_decode_fn decode;
 } kinds[N_KINDS] = {
-        [SERVICES] = { &resource_services, false, false, service_decode },
+        [SERVICES] = { &resource_services, false, false, service_decode_used },
         [POOLS] = { &resource_pools, true, false, pool_decode },
         [NAMESPACES] = { &resource_namespaces, false, false, metadata_decode },
         [NODES] = { &resource_nodes, false, true, node_decode },
@@ -197,8 +199,10 @@ static void start(struct manager *mgr)
 
 static void apply_changes(struct manager *mgr)
 {
-        if (mgr->pools_dirty && apply_pools(mgr))
+        if (mgr->pools_dirty && apply_pools(mgr)) {
                 log_info("pools changed", F_STR("event", "config reloaded"));
+                reconciler_notify_pools_changed(mgr->reconciler);
+        }
         if (mgr->nodes_dirty)
                 apply_nodes(mgr);
         reconciler_notify_runnable(mgr->reconciler);
@@ -346,6 +350,7 @@ static bool is_load_balancer(const struct object *o)
 
 static void on_service(struct manager *mgr, const struct object *old, const struct object *o)
 {
+        oversized_on_service(&mgr->oversized, old, o);
         reconciler_enqueue(mgr->reconciler, (o ? o : old)->ns, (o ? o : old)->name);
         if (is_load_balancer(old) != is_load_balancer(o) ||
                 (is_load_balancer(o) && !kv_list_equal(&old->labels, &o->labels)))
@@ -667,6 +672,7 @@ static void destroy(void *object)
 {
         struct manager *mgr = object;
 
+        oversized_fini(&mgr->oversized);
         ipam_free(mgr->ipam);
         free(mgr->node_ips);
         free(mgr);
@@ -800,6 +806,7 @@ static int create_components(struct manager *mgr)
                 .ctx = mgr };
         int code = 0;
 
+        oversized_init(&mgr->oversized, mgr->conf.events, mgr->conf.lb_class, kube_metrics(mgr->conf.kube));
         mgr->ipam = ipam_new(&ipam_conf);
         mgr->writer = writer_new(mgr->conf.kube, &writer_conf);
         for (size_t i = 0; i < N_KINDS && code == 0; i++)

@@ -12,7 +12,8 @@
 #include "common/base/yaml.h"
 #include "common/diagnose/l2adv.h"
 
-#define CONFLICTS_MAX 5 /* Maximum number of IP conflicts that are listed. */
+#define CONFLICTS_MAX      5 /* Maximum number of IP conflicts that are listed. */
+#define MISSING_IMAGES_MAX 5 /* Likewise, of Pods without their image. */
 
 static const char *append_name(struct check_report *c, const char *list, const char *name)
 {
@@ -109,6 +110,28 @@ static void check_permissions(struct check_report *c, const struct cli_check_pro
                         has_speakers ? "and the speakers have" : "has");
 }
 
+static void check_images(struct check_report *c)
+{
+        const char *nodes = "";
+        size_t n = 0;
+
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POD)
+        {
+                const struct pod *p = pod_of(o);
+                const bool is_stuck = p->lacks_image && (pods_is_speaker(p) || pods_is_controller(p));
+
+                if (!is_stuck)
+                        continue;
+                if (++n <= MISSING_IMAGES_MAX)
+                        nodes = append_name(
+                                c, nodes, bounded_printf(c->model->arena, "%s on node %s", o->name, p->node));
+        }
+        if (n > 0)
+                check_add_row(c, CHECK_FAIL, "images",
+                        "the image was never loaded for %s%s, as on a node that joined later. Run `make deploy` again, or use a registry",
+                        nodes, n > MISSING_IMAGES_MAX ? " and others" : "");
+}
+
 static void check_pods(struct check_report *c)
 {
         size_t controllers = 0, speakers = 0, n_ready = 0;
@@ -129,6 +152,7 @@ static void check_pods(struct check_report *c)
                 speakers += pods_is_speaker(pod_of(o));
                 n_ready += pods_is_speaker(pod_of(o)) && pod_of(o)->ready;
         }
+        check_images(c);
         if (controllers > 0)
                 check_add_row(c, CHECK_OK, "controller", "%zu ready in namespace %s", controllers,
                         c->model->snap->ns);

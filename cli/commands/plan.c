@@ -93,6 +93,13 @@ static void set_new_pools(struct cli_plan *c)
         for (size_t i = 0; i < l->n; i++)
                 pools[i] = pool_of(l->v[i]);
         ipam_set_pools(c->old_model.ipam, pools, l->n, 0);
+        SNAPSHOT_FOREACH(o, c->current, SNAP_SERVICE)
+        {
+                const struct object *ns = snapshot_find(c->current, SNAP_NAMESPACE, "", o->ns);
+
+                plan_reserve_external_ips(
+                        c->old_model.ipam, &(struct plan_input){ service_of(o), ns ? &ns->labels : NULL });
+        }
 }
 
 static int by_age(const void *a, const void *b)

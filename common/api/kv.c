@@ -62,7 +62,12 @@ static const char *intern_key(struct arena *a, const char *key)
         return arena_dup(a, key);
 }
 
-struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const char *const *prefixes)
+static bool fits(const struct kv_filter *filter, size_t n_kept, const cJSON *item)
+{
+        return n_kept < filter->max_entries && strlen(item->valuestring) <= filter->max_value;
+}
+
+struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct kv_filter *filter)
 {
         CLEANUP(freep) struct kv_member *members = NULL;
         struct kv_list l = { 0 };
@@ -73,8 +78,12 @@ struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const c
                 return l;
         members = xcalloc((size_t)cJSON_GetArraySize(json) + 1, sizeof(*members));
         cJSON_ArrayForEach (item, json) {
-                if (!should_keep(item, prefixes))
+                if (!should_keep(item, filter->prefixes))
                         continue;
+                if (!fits(filter, n, item)) {
+                        filter->is_exceeded = true;
+                        continue;
+                }
                 members[n] = (struct kv_member){ item, n };
                 n++;
         }
@@ -88,6 +97,12 @@ struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const c
                 l.v[l.n++].value = arena_dup(a, item->valuestring);
         }
         return l;
+}
+
+struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const char *const *prefixes)
+{
+        return kv_list_from_filtered(a, json,
+                &(struct kv_filter){ .prefixes = prefixes, .max_entries = SIZE_MAX, .max_value = SIZE_MAX });
 }
 
 struct kv_list kv_list_from(struct arena *a, const cJSON *json)

@@ -62,6 +62,7 @@ static void fill_container(struct pod *p, const cJSON *json)
         int64_t restarts = json_int_clamped(status, "restartCount", 0);
 
         p->state = decode_container_state(status);
+        p->lacks_image = strcmp(json_str_at(status, "state.waiting.reason", ""), "ErrImageNeverPull") == 0;
         p->restart_count = (uint32_t)MIN(MAX(restarts, (int64_t)0), (int64_t)UINT32_MAX);
         if (json_time(json_str_at(json, "status.startTime", ""), &p->started_s) < 0)
                 p->started_s = p->meta.created_s;

@@ -20,6 +20,7 @@ struct pod {
         size_t n_ips;
         bool ready; /* The Ready condition is "True". */
         bool is_evicted; /* The DisruptionTarget condition is "True". */
+        bool lacks_image; /* A container waits for an image that is not on the node and may not be pulled. */
         /* The next two fields describe the container named "speaker", or else the first container. */
         enum pod_container_state state : 8;
         uint32_t restart_count;

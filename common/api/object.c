@@ -83,20 +83,23 @@ static int64_t get_time(const cJSON *obj, const char *key)
         return seconds;
 }
 
-static void fill_metadata(struct object *o, bool minimal_metadata, const cJSON *meta)
+static void fill_metadata(struct object *o, const struct object_kind *kind, const cJSON *json)
 {
+        const cJSON *meta = json_at(json, "metadata");
         int64_t generation = json_int_clamped(meta, "generation", 0);
         const char *text;
 
         /* Arrays come before strings, because an array after a string needs padding. */
-        if (!minimal_metadata) {
+        if (kind->fill_maps) {
+                kind->fill_maps(o, json);
+        } else if (!kind->minimal_metadata) {
                 o->labels = kv_list_from(o->arena, json_at(meta, "labels"));
                 o->annotations = kv_list_from_prefixed(
                         o->arena, json_at(meta, "annotations"), object_annotation_prefixes);
         }
         o->ns = common_text(o->arena, meta, "namespace");
         o->name = object_text(o->arena, meta, "name");
-        o->uid = minimal_metadata ? "" : object_text(o->arena, meta, "uid");
+        o->uid = kind->minimal_metadata ? "" : object_text(o->arena, meta, "uid");
         o->resource_version = object_text(o->arena, meta, "resourceVersion");
         o->generation = generation > 0 && generation <= UINT32_MAX ? (uint32_t)generation : 0;
         o->created_s = get_time(meta, "creationTimestamp");
@@ -109,7 +112,7 @@ static struct object *build_in_arena(size_t arena_bytes, const struct object_kin
         struct object *o = arena_calloc(a, 1, kind->size);
 
         o->arena = a;
-        fill_metadata(o, kind->minimal_metadata, json_at(json, "metadata"));
+        fill_metadata(o, kind, json);
         if (kind->fill)
                 kind->fill(o, json);
         return o;

@@ -22,6 +22,7 @@ struct object { /* Object metadata. This struct is the first member of every dec
         int64_t created_s; /* metadata.creationTimestamp as Unix time; 0 if absent. */
         uint32_t generation; /* metadata.generation; 0 if absent. */
         bool deleting; /* metadata.deletionTimestamp is set. */
+        bool is_large; /* An informer had to reduce the object's JSON; see common/api/shape.h. */
         uint16_t extra_refs; /* Number of object_ref() calls that no object_free() has matched yet. */
         struct kv_list labels;
         /* Only the annotations whose key starts with one of object_annotation_prefixes. */
@@ -47,6 +48,8 @@ DEFINE_CLEANUP(struct object, object_free);
 struct object_kind {
         size_t size; /* Size of the kind's struct, which starts with a struct object. */
         bool minimal_metadata; /* Do not keep the uid, labels and annotations; they stay "" or empty. */
+        /* Optional. Copies the labels and annotations, for a kind that does not keep all of them. */
+        void (*fill_maps)(struct object *o, const cJSON *json);
         /* Copies the kind's fields from @json into @o, which is zeroed except for the metadata. Allocate
          * strings and arrays from o->arena. The callback runs twice per object, the first time only to measure
          * the size. NULL for a kind that has only metadata. */

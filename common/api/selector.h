@@ -25,6 +25,14 @@ struct kv_list kv_list_from(struct arena *a, const cJSON *json);
 /* Like kv_list_from(), but keeps only keys that start with one of @prefixes, a NULL-terminated list. If
  * @prefixes is NULL, all keys are kept. */
 struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const char *const *prefixes);
+
+struct kv_filter {
+        const char *const *prefixes; /* As for kv_list_from_prefixed(). */
+        size_t max_entries, max_value; /* Further entries, and entries with a longer value, are dropped. */
+        bool is_exceeded; /* Set if a limit has dropped an entry. */
+};
+struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct kv_filter *filter);
+
 const char *kv_get(const struct kv_list *l, const char *key); /* Returns NULL if @key is absent. */
 bool kv_list_equal(const struct kv_list *a, const struct kv_list *b);
 

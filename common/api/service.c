@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decodes a Service at three levels of detail: full, brief, and only the fields needed to announce. */
+/* Decodes a Service at the levels of detail that service.h describes. */
 #include "common/api/service.h"
 
 #include <stdio.h>
@@ -12,6 +12,61 @@ static bool member_equals(const cJSON *obj, const char *key, const char *want)
         const char *text;
 
         return json_str(obj, key, &text) == 0 && strcmp(text, want) == 0;
+}
+
+static bool is_load_balancer(const cJSON *json)
+{
+        return member_equals(json_at(json, "spec"), "type", "LoadBalancer");
+}
+
+static void note_limit(struct service *s, enum service_limit limit)
+{
+        if (s->exceeded == SERVICE_WITHIN_LIMITS)
+                s->exceeded = limit;
+}
+
+/* Returns how many items of @list, which may be NULL, are within the limit. */
+static size_t count_within(struct service *s, const cJSON *list, size_t max, enum service_limit limit)
+{
+        const size_t n = cJSON_IsArray(list) ? (size_t)cJSON_GetArraySize(list) : 0;
+
+        if (n > max)
+                note_limit(s, limit);
+        return MIN(n, max);
+}
+
+static struct kv_list decode_labels(struct service *s, const cJSON *map, enum service_limit limit)
+{
+        struct kv_filter filter = { .max_entries = SERVICE_LABELS_MAX, .max_value = SERVICE_TEXT_MAX };
+        const struct kv_list labels = kv_list_from_filtered(s->meta.arena, map, &filter);
+
+        if (filter.is_exceeded)
+                note_limit(s, limit);
+        return labels;
+}
+
+/* Returns false if an annotation with one of the @prefixes exceeds a limit. */
+static bool fill_annotations(struct object *o, const cJSON *json, const char *const *prefixes, size_t max)
+{
+        struct kv_filter filter = { .prefixes = prefixes, .max_entries = max, .max_value = SERVICE_TEXT_MAX };
+
+        o->annotations = kv_list_from_filtered(o->arena, json_at(json, "metadata.annotations"), &filter);
+        return !filter.is_exceeded;
+}
+
+static void fill_maps(struct object *o, const cJSON *json)
+{
+        struct service *s = (struct service *)o;
+
+        o->labels = decode_labels(s, json_at(json, "metadata.labels"), SERVICE_LIMIT_LABELS);
+        if (!fill_annotations(o, json, object_annotation_prefixes, SERVICE_ANNOTATIONS_MAX))
+                note_limit(s, SERVICE_LIMIT_ANNOTATIONS);
+}
+
+static void fill_maps_if_load_balancer(struct object *o, const cJSON *json)
+{
+        if (is_load_balancer(json))
+                fill_maps(o, json);
 }
 
 static struct str_list decode_cluster_ips(struct arena *a, const cJSON *spec)
@@ -49,14 +104,15 @@ static const char *decode_protocol(struct arena *a, const cJSON *port)
         return arena_dup(a, text);
 }
 
-static void fill_ports(struct service *s, const cJSON *spec)
+static void fill_ports(struct service *s, const cJSON *spec, size_t max, enum service_limit limit)
 {
-        const cJSON *list = NULL, *item;
+        const cJSON *list = json_at(spec, "ports");
+        const size_t n = count_within(s, list, max, limit);
 
-        if (json_arr(spec, "ports", &list) < 0)
+        if (n == 0)
                 return;
-        s->ports = arena_calloc(s->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*s->ports));
-        cJSON_ArrayForEach (item, list) {
+        s->ports = arena_calloc(s->meta.arena, n, sizeof(*s->ports));
+        for (const cJSON *item = list->child; s->n_ports < n; item = item->next) {
                 int64_t port = 0;
 
                 (void)json_int(item, "port", &port);
@@ -124,7 +180,7 @@ static void fill_basic_spec(struct service *s, const cJSON *json)
         const cJSON *spec = json_at(json, "spec");
         const char *text;
 
-        s->is_load_balancer = member_equals(spec, "type", "LoadBalancer");
+        s->is_load_balancer = is_load_balancer(json);
         s->local_policy = member_equals(spec, "externalTrafficPolicy", "Local");
         s->node_dependent = comparable_is_node_dependent(json);
         s->tcp_port = lowest_tcp_port(spec);
@@ -161,25 +217,25 @@ static void fill_brief(struct object *o, const cJSON *json)
         (void)json_arr(spec, "ipFamilies", &families);
         first = families ? families->child : NULL;
         s->ipv6_first = cJSON_IsString(first) && strcmp(first->valuestring, "IPv6") == 0;
-        s->selector = kv_list_from(o->arena, json_at(spec, "selector"));
-        fill_ports(s, spec);
+        s->selector = decode_labels(s, json_at(spec, "selector"), SERVICE_LIMIT_SELECTOR);
+        fill_ports(s, spec, SERVICE_PORTS_MAX, SERVICE_LIMIT_PORTS);
         fill_ingress(s, json);
 }
 
 /* Decodes spec.externalIPs. Entries that do not parse are skipped without an error, because the API server
  * accepts only valid addresses. */
-static const struct ip *decode_external_ips(struct arena *a, const cJSON *spec)
+static void fill_external_ips(struct service *s, const cJSON *spec)
 {
-        const cJSON *list = json_at(spec, "externalIPs"), *item;
-        int n = cJSON_IsArray(list) ? cJSON_GetArraySize(list) : 0;
-        struct ip *v = n > 0 ? arena_calloc(a, (size_t)n + 1, sizeof(*v)) : NULL, *at = v;
+        const cJSON *list = json_at(spec, "externalIPs");
+        size_t n = count_within(s, list, SERVICE_EXTERNAL_IPS_MAX, SERVICE_LIMIT_EXTERNAL_IPS);
+        struct ip *at;
 
-        if (!v)
-                return NULL;
-        cJSON_ArrayForEach (item, list)
-                at += cJSON_IsString(item) && ip_parse(at, item->valuestring) == 0;
+        if (n == 0)
+                return;
+        s->external_ips = at = arena_calloc(s->meta.arena, n + 1, sizeof(*at));
+        for (const cJSON *item = list->child; n-- > 0; item = item->next)
+                at += cJSON_IsString(item) && ip_parse_lenient(at, item->valuestring) == 0;
         *at = (struct ip){ .family = IP_NONE };
-        return v;
 }
 
 const char *service_ingress_manager(const cJSON *json)
@@ -199,30 +255,93 @@ static void fill_service(struct object *o, const cJSON *json)
         struct service *s = (struct service *)o;
 
         s->ingress_manager = arena_dup(o->arena, service_ingress_manager(json));
-        s->external_ips = decode_external_ips(o->arena, json_at(json, "spec"));
+        fill_external_ips(s, json_at(json, "spec"));
         s->conditions = condition_list_from(o->arena, json_at(json, "status.conditions"));
         fill_brief(o, json);
 }
 
+static void fill_maps_of_other_type(struct object *o, const cJSON *json)
+{
+        static const char *const pool_keys[] = { "metallb.io/ip-allocated-from-pool",
+                "metallb.universe.tf/ip-allocated-from-pool", NULL };
+
+        if (json_at(json, "spec.externalIPs"))
+                o->labels = decode_labels(
+                        (struct service *)o, json_at(json, "metadata.labels"), SERVICE_LIMIT_LABELS);
+        (void)fill_annotations(o, json, pool_keys, ARRAY_LEN(pool_keys) - 1);
+}
+
+static void fill_other_type(struct object *o, const cJSON *json)
+{
+        struct service *s = (struct service *)o;
+
+        s->lb_ip = "";
+        s->conditions = condition_list_from(o->arena, json_at(json, "status.conditions"));
+        fill_ingress(s, json);
+        fill_external_ips(s, json_at(json, "spec"));
+        if (s->external_ips)
+                fill_ports(s, json_at(json, "spec"), SERVICE_OTHER_PORTS_MAX, SERVICE_LIMIT_OTHER_PORTS);
+}
+
 int service_decode_announced(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct service), .fill = fill_announced };
+        static const struct object_kind kind = { .size = sizeof(struct service),
+                .fill_maps = fill_maps_if_load_balancer,
+                .fill = fill_announced };
 
         return object_build(ret, &kind, json);
 }
 
 int service_decode_brief(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct service), .fill = fill_brief };
+        static const struct object_kind kind = {
+                .size = sizeof(struct service), .fill_maps = fill_maps, .fill = fill_brief
+        };
 
-        return object_build(ret, &kind, json);
+        return is_load_balancer(json) ? object_build(ret, &kind, json) : service_decode_announced(ret, json);
 }
 
 int service_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct service), .fill = fill_service };
+        static const struct object_kind kind = {
+                .size = sizeof(struct service), .fill_maps = fill_maps, .fill = fill_service
+        };
 
         return object_build(ret, &kind, json);
+}
+
+int service_decode_used(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = {
+                .size = sizeof(struct service), .fill_maps = fill_maps_of_other_type, .fill = fill_other_type
+        };
+
+        return is_load_balancer(json) ? service_decode(ret, json) : object_build(ret, &kind, json);
+}
+
+#define QUOTE(number)  #number
+#define NUMBER(number) QUOTE(number)
+
+const char *service_describe_limit(enum service_limit limit)
+{
+        static const char *const texts[] = {
+                [SERVICE_LIMIT_LABELS] = "only the first " NUMBER(
+                        SERVICE_LABELS_MAX) " labels are read, so a serviceSelector may not match. Remove labels",
+                [SERVICE_LIMIT_ANNOTATIONS] =
+                        "only " NUMBER(SERVICE_ANNOTATIONS_MAX) " MetalLB annotations of up to " NUMBER(
+                                SERVICE_TEXT_MAX) " bytes are read. Remove or shorten the others",
+                [SERVICE_LIMIT_SELECTOR] = "only the first " NUMBER(
+                        SERVICE_LABELS_MAX) " labels of spec.selector are compared for IP sharing. Shorten the selector",
+                [SERVICE_LIMIT_PORTS] = "only the first " NUMBER(
+                        SERVICE_PORTS_MAX) " ports are checked for conflicts on a shared IP. Split the Service",
+                [SERVICE_LIMIT_OTHER_PORTS] = "only the first " NUMBER(
+                        SERVICE_OTHER_PORTS_MAX) " ports are checked for conflicts on spec.externalIPs. Split the Service",
+                [SERVICE_LIMIT_EXTERNAL_IPS] = "only the first " NUMBER(
+                        SERVICE_EXTERNAL_IPS_MAX) " spec.externalIPs are kept from other Services. Shorten the list",
+        };
+
+        assert(limit > SERVICE_WITHIN_LIMITS && limit < ARRAY_LEN(texts));
+        return texts[limit];
 }
 
 const struct service_ingress *service_find_ingress(

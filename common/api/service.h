@@ -4,6 +4,24 @@
  * no I/O, clock or logging. */
 #include "common/api/object.h"
 
+/* What exceeds these limits is ignored, so that no tenant's Service takes much memory. The status has no limit. */
+#define SERVICE_LABELS_MAX       256 /* Also for spec.selector. */
+#define SERVICE_ANNOTATIONS_MAX  64 /* With one of object_annotation_prefixes. */
+#define SERVICE_TEXT_MAX         1024 /* Bytes in the value of such an annotation. */
+#define SERVICE_PORTS_MAX        20000
+#define SERVICE_OTHER_PORTS_MAX  1024 /* For service_decode_used(), if the type is not LoadBalancer. */
+#define SERVICE_EXTERNAL_IPS_MAX 1024
+
+enum service_limit {
+        SERVICE_WITHIN_LIMITS,
+        SERVICE_LIMIT_LABELS,
+        SERVICE_LIMIT_ANNOTATIONS,
+        SERVICE_LIMIT_SELECTOR,
+        SERVICE_LIMIT_PORTS,
+        SERVICE_LIMIT_OTHER_PORTS,
+        SERVICE_LIMIT_EXTERNAL_IPS,
+};
+
 enum service_ip_policy { SERVICE_SINGLE_STACK, SERVICE_PREFER_DUAL_STACK, SERVICE_REQUIRE_DUAL_STACK };
 
 struct service_port {
@@ -25,7 +43,9 @@ struct service {
         bool publish_not_ready; /* spec.publishNotReadyAddresses. */
         bool ipv6_first; /* spec.ipFamilies[0] is IPv6. */
         bool node_dependent; /* See comparable.h. */
-        enum service_ip_policy ip_policy : 8;
+        enum service_ip_policy ip_policy : 4;
+        enum service_limit
+                exceeded : 4; /* The first limit that the Service exceeds, starting with the labels. */
         uint16_t tcp_port; /* The lowest TCP port in spec.ports; 0 if there is none. */
         const char *lb_class; /* spec.loadBalancerClass; NULL if absent. */
         const char *lb_ip; /* spec.loadBalancerIP; "" if absent. */
@@ -42,11 +62,15 @@ struct service {
 };
 
 int service_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+/* Like service_decode() for the type LoadBalancer. Of other types it keeps only what the allocator uses: what it has
+ * to remove, and the external IPs with the ports and labels that belong to them. */
+int service_decode_used(struct object **ret, const cJSON *json) MUST_CHECK;
 /* Decodes only the fields needed to announce a Service: type, class, traffic policy, node_dependent, tcp_port and
- * the ingress IPs. Saves memory in a program that caches every Service. */
+ * the ingress IPs. Saves memory in a program that caches every Service. Other types than LoadBalancer get no labels
+ * and annotations. */
 int service_decode_announced(struct object **ret, const cJSON *json) MUST_CHECK;
 /* Like service_decode(), but without conditions, external_ips and ingress_manager. For programs that cache
- * every Service and never write one. */
+ * every Service and never write one. Other types than LoadBalancer are decoded as by service_decode_announced(). */
 int service_decode_brief(struct object **ret, const cJSON *json) MUST_CHECK;
 static inline const struct service *service_of(const struct object *o)
 {
@@ -56,6 +80,8 @@ static inline const struct service *service_of(const struct object *o)
  * Returns NULL if no manager is recorded, or if the manager's name is "controller" or contains "metallb" in
  * any letter case, which identifies this controller or MetalLB. The string is borrowed from @json. */
 const char *service_ingress_manager(const cJSON *json);
+/* Says what is ignored and how to fix that, as a static sentence. @limit is not SERVICE_WITHIN_LIMITS. */
+const char *service_describe_limit(enum service_limit limit);
 /* Returns the ingress entry with address @ip, or NULL if there is none. */
 const struct service_ingress *service_find_ingress(
         const struct service_ingress *v, size_t n, const struct ip *ip);

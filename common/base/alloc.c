@@ -11,6 +11,7 @@
 #define MESSAGE "out of memory; exiting. Raise the memory limit of this process."
 
 static void (*report_failure)(const char *message);
+static void (*allocation_guard)(size_t size);
 
 void alloc_init(void (*report)(const char *message))
 {
@@ -18,6 +19,11 @@ void alloc_init(void (*report)(const char *message))
 
         report_failure = report;
         cJSON_InitHooks(&hooks);
+}
+
+void alloc_set_guard(void (*guard)(size_t size))
+{
+        allocation_guard = guard;
 }
 
 void alloc_failed(void)
@@ -29,6 +35,18 @@ void alloc_failed(void)
         _exit(1); /* Exit handlers could allocate, or free what another thread still uses. */
 }
 
+/* Returns the number of bytes to request. */
+static size_t guarded(size_t n, size_t size)
+{
+        size_t bytes;
+
+        if (__builtin_mul_overflow(n, size, &bytes))
+                alloc_failed();
+        if (allocation_guard)
+                allocation_guard(bytes);
+        return MAX(bytes, 1);
+}
+
 static void *checked(void *p)
 {
         if (!p)
@@ -38,22 +56,22 @@ static void *checked(void *p)
 
 void *xmalloc(size_t size)
 {
-        return checked(malloc(MAX(size, 1)));
+        return checked(malloc(guarded(1, size)));
 }
 
 void *xcalloc(size_t n, size_t size)
 {
-        return checked(calloc(MAX(n, 1), MAX(size, 1)));
+        return checked(calloc(1, guarded(n, size)));
 }
 
 void *xrealloc(void *p, size_t size)
 {
-        return checked(realloc(p, MAX(size, 1)));
+        return checked(realloc(p, guarded(1, size)));
 }
 
 void *xreallocarray(void *p, size_t n, size_t size)
 {
-        return checked(reallocarray(p, MAX(n, 1), MAX(size, 1)));
+        return checked(realloc(p, guarded(n, size)));
 }
 
 char *xstrdup(const char *text)

@@ -152,6 +152,25 @@ int ip_parse(struct ip *ret, const char *text)
         return ip_parse_n(ret, text, strlen(text));
 }
 
+int ip_parse_lenient(struct ip *ret, const char *text)
+{
+        char plain[IP_TEXT_MAX];
+        bool is_field_start = true;
+        size_t len = 0;
+
+        for (; *text != '\0'; text++) {
+                const bool is_leading_zero = is_field_start && *text == '0' && hex_value(text[1]) >= 0;
+
+                if (is_leading_zero)
+                        continue;
+                if (len == sizeof(plain))
+                        return ERR_MALFORMED;
+                plain[len++] = *text;
+                is_field_start = hex_value(*text) < 0;
+        }
+        return len > 0 ? ip_parse_n(ret, plain, len) : ERR_MALFORMED;
+}
+
 /* Finds the longest run of two or more zero groups; the first run wins a tie (RFC 5952 section 4.2). Returns
  * the index of the run's first group, or 8 if there is no such run. */
 static unsigned longest_zero_run(const struct ip *ip, unsigned *ret_len)

@@ -35,6 +35,8 @@ struct u128 {
  * (RFC 4291 section 2.2, RFC 6943 section 3.1.1). Returns 0 or ERR_MALFORMED. */
 int ip_parse(struct ip *ret, const char *text) MUST_CHECK;
 int ip_parse_n(struct ip *ret, const char *text, size_t len) MUST_CHECK;
+/* Like ip_parse(), but ignores leading zeros, as Kubernetes does in the fields of a Service. */
+int ip_parse_lenient(struct ip *ret, const char *text) MUST_CHECK;
 /* Formats @ip in canonical form: dotted quad for IPv4, RFC 5952 for IPv6. Returns @out. */
 const char *ip_format(const struct ip *ip, char out[static IP_TEXT_MAX]);
 

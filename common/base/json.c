@@ -126,6 +126,23 @@ static int parse_documents(cJSON **ret, const char *bytes, size_t len, size_t ma
         return 0;
 }
 
+size_t json_count_values(const char *bytes, size_t len)
+{
+        struct json_scanner s = { 0 };
+        size_t n = 1;
+
+        for (size_t i = 0; i < len;) {
+                if (s.in_string) {
+                        i += scan_string(&s, bytes + i, len - i);
+                        continue;
+                }
+                s.in_string = bytes[i] == '"';
+                n += bytes[i] == ',' || bytes[i] == '[' || bytes[i] == '{';
+                i++;
+        }
+        return n;
+}
+
 int json_parse_all(cJSON **ret, const char *bytes, size_t len)
 {
         return parse_documents(ret, bytes, len, SIZE_MAX);

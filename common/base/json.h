@@ -19,6 +19,8 @@
  * Trailing whitespace is allowed; trailing text and NUL bytes are not. An escaped NUL (\u0000) is replaced by
  * U+FFFD, because a NUL would end the C string. */
 int json_parse(cJSON **ret, const char *bytes, size_t len) MUST_CHECK;
+/* Returns an upper bound on the values in a JSON text, each of which takes up to 150 bytes in a parsed tree. */
+size_t json_count_values(const char *bytes, size_t len);
 /* Parses one or more concatenated JSON documents, optionally separated by whitespace, into a JSON array. */
 int json_parse_all(cJSON **ret, const char *bytes, size_t len) MUST_CHECK;
 static inline UNUSED void json_deletep(cJSON **p)

@@ -21,9 +21,9 @@ static const struct {
         bool (*is_superseded)(
                 const struct bgpconf_resolver *r, const struct object *deleted); /* May be NULL. */
 } kinds[BGPCONF_N_KINDS] = {
-        [BGPCONF_COMMUNITIES] = { &resource_communities, bgpconf_resolve_community },
-        [BGPCONF_PROFILES] = { &resource_bfd_profiles, bgpconf_resolve_profile },
-        [BGPCONF_ADVS] = { &resource_bgp_advs, bgpconf_resolve_adv },
+        [BGPCONF_COMMUNITIES] = { &resource_communities, bgpconf_resolve_community, NULL },
+        [BGPCONF_PROFILES] = { &resource_bfd_profiles, bgpconf_resolve_profile, NULL },
+        [BGPCONF_ADVS] = { &resource_bgp_advs, bgpconf_resolve_adv, NULL },
         [BGPCONF_PEERS] = { &resource_bgp_peers, bgpconf_resolve_peer, is_peer_superseded },
 };
 

@@ -68,6 +68,7 @@ struct http_server_request {
         struct http_head head;
         struct http_chunks chunks;
         struct buf body, out;
+        size_t n_buffered; /* Bytes of the request body or, once that is handled, of the response. */
         struct buf out_body; /* Response body from http_server_reply_take(), sent after @out. */
         size_t out_pos; /* Bytes of @out that have been sent. */
         void *user_data;
@@ -83,7 +84,7 @@ struct http_server {
         uint16_t port;
         bool paused; /* File descriptors ran out; accepting resumes at the next tick. */
         unsigned max_connections, request_timeout_ms;
-        /* total_body is the current size of all buffered request bodies, in bytes. */
+        /* total_body is the sum of the connections' n_buffered. */
         size_t max_body, max_total_body, total_body;
         void (*on_request)(void *ctx, struct http_server_request *r);
         void (*on_abort)(void *ctx, struct http_server_request *r);

@@ -179,8 +179,8 @@ static void on_tick(uv_timer_t *t)
         if (s->paused)
                 s->paused = uv_poll_start(&s->listener, UV_READABLE, on_connection) < 0;
         for (c = TAILQ_FIRST(&s->conns); c && !s->closer.closing; c = next) {
-                /* Saving the next pointer is safe. http_server_conn_expire() unlinks only @c, unless a
-                 * callback closes the whole server, which ends this loop. */
+                /* Saving the next pointer is safe. http_server_conn_expire() may unlink other connections, but
+                 * they are freed only later, and it ignores them. */
                 next = TAILQ_NEXT(c, link);
                 if (c->deadline_ms <= now)
                         http_server_conn_expire(c);

@@ -41,8 +41,9 @@ struct http_server_conf { /* Server settings. http_server_new() copies the struc
         const char *name;
         unsigned max_connections; /* 0 selects the default of 256. */
         size_t max_body; /* Size limit of one request body in bytes; 0 selects 64 KiB. */
-        /* Size limit of all buffered request bodies together, in bytes; 0 means unlimited. Above the limit,
-         * requests with a body over 64 KiB get a 503. */
+        /* Size limit of all buffered request and response bodies together, in bytes; 0 means unlimited. Above the
+         * limit, requests with a body over 64 KiB get a 503, and a new response closes the older ones that are not
+         * being read. */
         size_t max_total_body;
         /* Time allowed to receive a request, and again to respond to it; 0 selects 10000. */
         unsigned request_timeout_ms;

@@ -91,10 +91,22 @@ static void input_free(struct http_server_request *c)
         c->in_len = c->head_len = c->in_pos = c->scanned = 0;
 }
 
+static void set_buffered(struct http_server_request *c, size_t n)
+{
+        assert(c->s->total_body >= c->n_buffered);
+        c->s->total_body = c->s->total_body - c->n_buffered + n;
+        c->n_buffered = n;
+}
+
+static bool is_over_budget(const struct http_server_request *c)
+{
+        return c->s->max_total_body > 0 && c->s->total_body > c->s->max_total_body &&
+                c->n_buffered > SMALL_BODY;
+}
+
 static void body_free(struct http_server_request *c)
 {
-        assert(c->s->total_body >= c->body.len);
-        c->s->total_body -= c->body.len;
+        set_buffered(c, 0);
         buf_fini(&c->body);
 }
 
@@ -186,6 +198,22 @@ int http_server_conn_new(struct http_server *s, int fd)
 
 /* ---- Responses ---- */
 
+/* Otherwise clients that read nothing could keep any number of large responses in memory. */
+static void close_unread_responses(struct http_server *s)
+{
+        struct http_server_request *next;
+
+        for (struct http_server_request *c = TAILQ_FIRST(&s->conns); c; c = next) {
+                const bool must_go = c->state == HTTP_CONN_WRITING && is_over_budget(c);
+
+                next = TAILQ_NEXT(c, link);
+                if (!must_go)
+                        continue;
+                set_buffered(c, 0);
+                http_server_conn_close(c, HTTP_DROP_EVICTED);
+        }
+}
+
 static void queue_response(
         struct http_server_request *c, int status, const char *content_type, const void *body, size_t len)
 {
@@ -203,6 +231,9 @@ static void queue_response(
                 buf_fini(&c->out_body);
         else
                 buf_add(&c->out, body, len);
+        body_free(c);
+        set_buffered(c, c->out.len + c->out_body.len);
+        close_unread_responses(s);
         c->out_pos = 0;
         c->state = HTTP_CONN_WRITING;
         c->wanted_events = UV_WRITABLE;
@@ -364,7 +395,7 @@ static int step_head(struct http_server_request *c)
 
 static int step_body(struct http_server_request *c)
 {
-        size_t n = c->in_len - c->in_pos, before = c->body.len;
+        size_t n = c->in_len - c->in_pos;
         bool done;
         int r = 0;
 
@@ -378,12 +409,12 @@ static int step_body(struct http_server_request *c)
                 r = http_chunks_read(&c->chunks, &c->body, c->in + c->in_pos, n);
                 done = http_chunks_done(&c->chunks);
         }
-        c->s->total_body += c->body.len - before;
+        set_buffered(c, c->body.len);
         if (r < 0) {
                 reject_request(c, r == ERR_TOO_BIG ? 413 : 400);
                 return 0;
         }
-        if (c->s->max_total_body > 0 && c->s->total_body > c->s->max_total_body && c->body.len > SMALL_BODY) {
+        if (is_over_budget(c)) {
                 reject_request(c, 503);
                 return 0;
         }

@@ -12,14 +12,17 @@
 #include "common/http/server.h"
 #include "common/http/tlsctx.h"
 #include "common/runtime/closer.h"
+#include "common/runtime/log.h"
 #include "common/runtime/procstat.h"
 
 /* A request for /metrics either gets an immediate reply or waits for authorization, with the pending token
  * check (authz.h) in the request's user data. The server's on_abort callback cancels the check, so an
  * authorization result never arrives for a request that no longer exists. */
 
-#define DEFAULT_CERT_DIR        "/tmp/k8s-metrics-server/serving-certs" /* controller-runtime's default. */
-#define METRICS_BODY_MAX        ((size_t)32 * 1024 * 1024)
+#define DEFAULT_CERT_DIR "/tmp/k8s-metrics-server/serving-certs" /* controller-runtime's default. */
+#define METRICS_BODY_MAX ((size_t)32 * 1024 * 1024)
+#define RESPONSES_MAX \
+        ((size_t)16 << 20) /* Beyond this, a scrape ends the older ones that are still unread. */
 #define MAX_CONNECTIONS         64 /* Generous, because there are only a few scrapers and probes. */
 #define CONTENT_TYPE_TEXT       "text/plain; charset=utf-8"
 #define CONTENT_TYPE_PROMETHEUS "text/plain; version=0.0.4; charset=utf-8"
@@ -115,6 +118,25 @@ static void on_health(void *ctx, struct http_server_request *r)
 }
 
 /* ---- Metrics ---- */
+
+static struct series *dropped_series_counter(struct metrics *reg)
+{
+        struct series *counter = NULL;
+        const struct metric_def def = { METRIC_COUNTER, "metallb_metrics_series_dropped_total",
+                "Updates that were dropped because their metric has too many series.", .series = &counter };
+
+        metrics_register(reg, &def, 1);
+        return counter;
+}
+
+static void on_metric_full(struct metrics *reg, const char *name, bool is_first)
+{
+        series_add(dropped_series_counter(reg), 1);
+        if (is_first)
+                log_warn(
+                        "a metric has too many series, so further ones are not exported; announcing is not affected",
+                        F_STR("metric", name), F_UINT("limit", METRIC_SERIES_MAX));
+}
 
 static void reply_metrics(struct telemetry *t, struct http_server_request *r)
 {
@@ -264,6 +286,7 @@ static int start_metrics_server(struct telemetry *t, const struct telemetry_conf
         const struct http_server_conf sc = { .port = (uint16_t)MAX(conf->metrics_port, 0),
                 .tls = tls,
                 .name = "metrics",
+                .max_total_body = RESPONSES_MAX,
                 .max_connections = MAX_CONNECTIONS,
                 .on_request = on_metrics,
                 .on_abort = on_metrics_abort,
@@ -335,6 +358,8 @@ int telemetry_new(struct telemetry **ret, uv_loop_t *loop, const struct telemetr
         (void)uv_check_init(loop, &t->anchor); /* Cannot fail. */
         closer_init(&t->closer, destroy, t);
         procstat_init(&t->proc, conf->reg);
+        if (dropped_series_counter(conf->reg))
+                metrics_on_full(conf->reg, on_metric_full);
         if (conf->health_port != 0)
                 r = start_health(t, conf, e);
         if (r == 0 && conf->metrics_port != 0)

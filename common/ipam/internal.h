@@ -252,6 +252,7 @@ struct ipam_reservation {
         enum ipam_reservation_kind kind;
         bool is_stuck; /* Set by ipam_set_release_stuck(). */
         bool change_reported; /* Set by ipam_take_external_ips_changed(). */
+        uint64_t external_hash; /* Of all external IPs, including those that are not in @ips. */
         /* Unique and not 0; ipam_reserved_hash() sums the serials of the reservations of an address. */
         uint64_t serial;
         uint64_t until_ms; /* This field and @mac are set only for IPAM_KIND_SET_ASIDE. */

@@ -772,20 +772,45 @@ static bool is_other_class(const struct plan_conf *conf, const struct service *s
         return s->is_load_balancer && !is_managed(conf, s);
 }
 
+static bool is_served_by_other(const struct ipam *m, const struct request *q, const struct service *s)
+{
+        return s->is_load_balancer && has_foreign_status(m, s) && has_no_ips(m, q->key);
+}
+
+static void reserve_external_ips(struct ipam *m, const struct request *q, const struct service *s)
+{
+        size_t n = 0;
+
+        while (s->external_ips && s->external_ips[n].family != IP_NONE)
+                n++;
+        ipam_set_external_ips(m, q, s->external_ips, n);
+}
+
+void plan_reserve_external_ips(struct ipam *m, const struct plan_input *in)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(256);
+        struct request q;
+
+        request_init(&q, a, in->service, in->ns_labels);
+        reserve_external_ips(m, &q, in->service);
+}
+
 /* Reserves the addresses that a Service uses independently of this allocator: its external IPs, which every
- * node intercepts, and the addresses that the load balancer of another class assigned. */
+ * node intercepts, and the addresses that another load balancer assigned, which a pool may contain now or later.
+ * ServiceLB of k3s writes the nodes' addresses into every Service without a class, so those stay requestable. */
 static void update_reservations(struct ipam *m, const struct plan_conf *conf, struct arena *a,
         const struct request *q, const struct service *s)
 {
         struct ip *foreign_ips = arena_calloc(a, s->n_ingress + 1, sizeof(*foreign_ips));
-        size_t n = 0, n_foreign = 0;
+        const bool has_other_class = is_other_class(conf, s);
+        const size_t n_ingress = has_other_class || is_served_by_other(m, q, s) ? s->n_ingress : 0;
+        size_t n = 0;
 
-        while (s->external_ips && s->external_ips[n].family != IP_NONE)
-                n++;
-        for (size_t i = 0; is_other_class(conf, s) && i < s->n_ingress; i++)
-                n_foreign += ip_parse(&foreign_ips[n_foreign], s->ingress[i].ip) == 0;
-        ipam_set_external_ips(m, q, s->external_ips, n);
-        ipam_set_foreign_ips(m, q->key, foreign_ips, n_foreign);
+        for (size_t i = 0; i < n_ingress; i++)
+                if (ip_parse_lenient(&foreign_ips[n], s->ingress[i].ip) == 0)
+                        n += has_other_class || !ipam_is_node_ip(m, &foreign_ips[n]);
+        reserve_external_ips(m, q, s);
+        ipam_set_foreign_ips(m, q->key, foreign_ips, n);
 }
 
 static void report_external_ip_conflicts(struct plan_builder *b)
@@ -840,7 +865,7 @@ void plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struc
                 if (ipam_release(m, b.q.key, now_ms))
                         add_log(&b, PLAN_INFO, "clearAssignment", "otherClass", "",
                                 "the Service has a different loadBalancerClass");
-        } else if (has_foreign_status(m, b.s) && has_no_ips(m, b.q.key)) {
+        } else if (is_served_by_other(m, &b.q, b.s)) {
                 plan_foreign(&b, now_ms);
         } else {
                 plan_managed(&b, now_ms);
@@ -862,7 +887,7 @@ void plan_allocate_only(
                 return;
         /* Leave a Service with another load balancer's address to plan_service(), which reports that the
          * address is replaced. */
-        if (has_foreign_status(m, in->service) && has_no_ips(m, q.key))
+        if (is_served_by_other(m, &q, in->service))
                 return;
         ipam_claim(m, &q, ips, ips_to_claim(m, in->service, &q, ips), now_ms, NULL);
         (void)ipam_allocate(m, &q, now_ms, NULL);
@@ -956,9 +981,14 @@ void plan_claim_all(
 {
         if (n > 1)
                 qsort(v, n, sizeof(*v), age_cmp);
-        for (size_t i = 0; i < n; i++)
-                if (v[i].service->external_ips || is_other_class(conf, v[i].service))
+        for (size_t i = 0; i < n; i++) {
+                const struct service *s = v[i].service;
+                const bool may_reserve =
+                        s->external_ips || is_other_class(conf, s) || has_foreign_status(m, s);
+
+                if (may_reserve)
                         reserve_for_service(m, conf, &v[i]);
+        }
         for (size_t i = 0; i < n; i++) {
                 struct conflict_history h;
 

@@ -126,6 +126,9 @@ struct plan {
 void plan_claim_all(
         struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n, uint64_t now_ms);
 
+/* Repeats the reservation of a Service's spec.externalIPs, which depends on the pools. */
+void plan_reserve_external_ips(struct ipam *m, const struct plan_input *in);
+
 /* Plans one Service. All strings in @ret are allocated in @a or borrowed from @in, and are valid while both
  * exist. */
 void plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct plan_conf *conf,

@@ -83,12 +83,16 @@ enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct
         return check_service_selectors(p, q);
 }
 
-/* MetalLB opens a pool to all namespaces while its selectors match none, so Services may depend on that. */
+/* MetalLB opens a pool to all namespaces while its selectors match none, so Services may depend on that.
+ * Labels that were not read prove nothing, so they cost no address. */
 enum ipam_reason ipam_pool_check_may_keep(const struct ipam_pool *p, const struct request *q)
 {
         bool has_namespaces = p->spec->namespaces.n > 0 || p->spec->selects_a_namespace;
+        enum ipam_reason reason =
+                has_namespaces ? ipam_pool_check_allowed(p, q) : check_service_selectors(p, q);
+        bool is_unproven = reason == IPAM_SERVICE_NOT_SELECTED && q->lacks_labels;
 
-        return has_namespaces ? ipam_pool_check_allowed(p, q) : check_service_selectors(p, q);
+        return is_unproven ? 0 : reason;
 }
 
 bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip)

@@ -239,6 +239,7 @@ void request_init(
                 .name = s->meta.name,
                 .created_s = s->meta.created_s,
                 .labels = &s->meta.labels,
+                .lacks_labels = s->exceeded == SERVICE_LIMIT_LABELS,
                 .ns_labels = ns_labels,
                 .policy = s->ip_policy,
                 .pool = pool ? pool : "",

@@ -23,6 +23,7 @@ struct request {
         const char *ns, *name;
         int64_t created_s;
         const struct kv_list *labels; /* Labels of the Service. */
+        bool lacks_labels; /* The Service has more labels than were read. */
         /* Labels of the Service's namespace. NULL if they are unknown; no namespace selector matches then. */
         const struct kv_list *ns_labels;
         bool want4, want6; /* The families of the cluster IPs. */

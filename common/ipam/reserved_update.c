@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/fnv.h"
 #include "common/ipam/internal.h"
 
 static void reservation_free(struct ipam_reservation *reservation)
@@ -57,7 +58,7 @@ static bool reservation_equal(const struct ipam_reservation *a, const struct ipa
                 x = x->next;
                 y = y->next;
         }
-        return !x && !y && a->n_ports == b->n_ports &&
+        return !x && !y && a->external_hash == b->external_hash && a->n_ports == b->n_ports &&
                 memcmp(a->ports, b->ports, a->n_ports * sizeof(*a->ports)) == 0;
 }
 
@@ -98,13 +99,12 @@ static void reservation_unlink(struct ipam *m, struct ipam_reservation *reservat
         free(reservation);
 }
 
-/* Replaces a reservation, and returns true if that removes an earlier one. Like ipam_svc_assign(), it takes the
- * new addresses before releasing the old ones. */
-static bool set_reservation(struct ipam *m, const struct ipam_reservation_key *k, const struct ip *ips,
-        size_t n, const struct request *q)
+/* Replaces a reservation by @wanted, which may be NULL, and returns true if that removes an earlier one. Like
+ * ipam_svc_assign(), it takes the new addresses before releasing the old ones. */
+static bool replace_reservation(
+        struct ipam *m, const struct ipam_reservation_key *k, struct ipam_reservation *wanted)
 {
         struct ipam_reservation *old = ipam_reservation_find(m, k->kind, k->key);
-        struct ipam_reservation *wanted = n > 0 ? reservation_new(k, ips, n, q) : NULL;
         bool is_unchanged = old && wanted && reservation_equal(old, wanted);
 
         if (is_unchanged) {
@@ -121,20 +121,48 @@ static bool set_reservation(struct ipam *m, const struct ipam_reservation_key *k
         return true;
 }
 
+static bool set_reservation(
+        struct ipam *m, const struct ipam_reservation_key *k, const struct ip *ips, size_t n)
+{
+        return replace_reservation(m, k, n > 0 ? reservation_new(k, ips, n, NULL) : NULL);
+}
+
 bool ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n)
 {
-        return set_reservation(
-                m, &(struct ipam_reservation_key){ IPAM_KIND_PENDING_RELEASE, key }, ips, n, NULL);
+        return set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_PENDING_RELEASE, key }, ips, n);
+}
+
+static struct ipam_reservation *external_reservation_new(const struct ipam *m,
+        const struct ipam_reservation_key *k, const struct request *q, const struct ip *ips, size_t n)
+{
+        CLEANUP(freep) struct ip *allowed = xcalloc(n, sizeof(*allowed));
+        struct ipam_reservation *reservation;
+        size_t n_allowed = 0;
+        uint64_t hash = 0;
+
+        for (size_t i = 0; i < n; i++) {
+                const struct ipam_range *r = ipam_range_at(m, &ips[i]);
+                const bool may_use = r && ipam_pool_check_allowed(r->pool, q) == 0;
+
+                hash += fnv_bytes(FNV_BASIS, ips[i].b, sizeof(ips[i].b));
+                if (may_use)
+                        allowed[n_allowed++] = ips[i];
+        }
+        reservation = reservation_new(k, allowed, n_allowed, q);
+        reservation->external_hash = hash;
+        return reservation;
 }
 
 void ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n)
 {
-        (void)set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_EXTERNAL_IP, q->key }, ips, n, q);
+        const struct ipam_reservation_key k = { IPAM_KIND_EXTERNAL_IP, q->key };
+
+        (void)replace_reservation(m, &k, n > 0 ? external_reservation_new(m, &k, q, ips, n) : NULL);
 }
 
 void ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n)
 {
-        (void)set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_FOREIGN, key }, ips, n, NULL);
+        (void)set_reservation(m, &(struct ipam_reservation_key){ IPAM_KIND_FOREIGN, key }, ips, n);
 }
 
 void ipam_set_aside(struct ipam *m, const struct ip *ip, const char *mac, uint64_t until_ms)

@@ -42,6 +42,7 @@
 #include <time.h>
 
 #include "common/api/order.h"
+#include "common/api/shape.h"
 #include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
@@ -252,6 +253,7 @@ static int upsert(struct informer *inf, const cJSON *json)
                 report_bad_object(inf, ns, name, rv, err_name(r));
                 return 0;
         }
+        o->is_large = stream_is_pruned(inf->stream);
         notify_change(inf, store_put(inf->store, o), o);
         return 0;
 }
@@ -356,13 +358,16 @@ static int on_watch_item(void *ctx, const char *bytes, size_t len, bool truncate
         struct informer *inf = ctx;
         CLEANUP(json_deletep) cJSON *json = NULL;
         int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
+        bool is_passed_on;
 
         if (r < 0) {
                 on_unreadable_event(inf, bytes, len, r);
                 return cancel_if_closing(inf, 0);
         }
         r = on_event(inf, json);
-        if (r == 0 && inf->conf.on_raw_event && !inf->closer.closing)
+        is_passed_on =
+                r == 0 && inf->conf.on_raw_event && !inf->closer.closing && !stream_is_pruned(inf->stream);
+        if (is_passed_on)
                 inf->conf.on_raw_event(inf->conf.ctx, inf->rv, bytes, len);
         return cancel_if_closing(inf, r);
 }
@@ -448,6 +453,7 @@ static void prepare_request(struct informer *inf, enum informer_phase phase, str
                 watch_url(inf, url);
                 break;
         }
+        stream_set_shape(inf->stream, shape_of(inf->conf.type));
 }
 
 static int send_request(struct informer *inf)

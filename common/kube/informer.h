@@ -3,7 +3,8 @@
 /* informer - a local cache of one collection of API objects, kept up to date by list and watch.
  *
  * The informer first lists the collection and decodes each object as its bytes arrive, so a whole response is
- * never held in memory. One object may take up to conf.max_object bytes. The informer then watches with
+ * never held in memory. One object may take up to conf.max_object bytes, unless its kind has a shape
+ * (common/api/shape.h). The informer then watches with
  * bookmarks and resumes from the last resourceVersion.
  *
  * Error handling:
@@ -55,7 +56,7 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
          * object with the same resourceVersion as the cached copy is not reported. */
         void (*on_change)(void *ctx, const struct object *old, const struct object *now);
         /* Optional. Receives the JSON text of each watch event, after on_change(). @rv is the resourceVersion
-         * of the event's object. */
+         * of the event's object. Large objects are omitted. */
         void (*on_raw_event)(void *ctx, const char *rv, const char *bytes, size_t len);
         void (*on_synced)(void *ctx); /* Called once, when the first list is complete. */
         /* Optional. Called with @ok false and an error @message when list or watch starts to fail, and with

@@ -128,6 +128,8 @@ struct kube_call { /* Describes a request. kube_send() copies the contents. */
          * max_in_flight. */
         bool stream;
         bool urgent; /* The request does not count towards max_in_flight, so it waits for no other. */
+        /* If not 0, only this many bytes of the response body are kept, and a longer body is no error. */
+        size_t head_bytes;
         /* For streams only: receives the body of a 2xx response as the bytes arrive. A first call with @len 0
          * signals that the 2xx response has begun. The body of any other response is buffered and passed to
          * on_done instead. A non-zero return value ends the request with that code. The callback runs inside

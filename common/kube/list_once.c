@@ -87,6 +87,7 @@ static int start_informer(struct list_once_collection *coll, const struct list_o
                 .decode = spec->decode,
                 .query = spec->query,
                 .query_value = spec->query_value,
+                .max_object = spec->max_object,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 .ctx = coll };

@@ -13,6 +13,7 @@ struct list_once_spec { /* Describes one collection to list. See struct informer
         const char *ns;
         object_decode_fn decode;
         const char *query, *query_value;
+        size_t max_object;
 };
 
 /* Lists the @n collections in @specs and calls @done once from the event loop. @ok is true if all lists are

@@ -11,7 +11,9 @@
 #include "common/base/json.h"
 #include "common/kube/internal.h"
 
-#define RETRY_AFTER_MAX_S (6 * 3600) /* Newer versions of libcurl apply this limit themselves. */
+/* Any other result than the number of bytes received makes curl abort the transfer. */
+#define ABORT_TRANSFER(len) ((len) + 1)
+#define RETRY_AFTER_MAX_S   (6 * 3600) /* Newer versions of libcurl apply this limit themselves. */
 
 struct kube_request *kube_request_new(struct kube *k, const struct kube_call *call)
 {
@@ -77,7 +79,7 @@ size_t kube_request_receive_header(struct kube_request *r, const char *bytes, si
         int status = kube_http_status(r->easy);
 
         if (r->cancelled)
-                return len + 1;
+                return ABORT_TRANSFER(len);
         /* Wait for the blank line that ends the headers of the final response. Interim responses (RFC 9110
          * section 15.2) and trailers also end with a blank line and are ignored. */
         if (len == 0 || (bytes[0] != '\r' && bytes[0] != '\n') || status < 200 || r->headers_received)
@@ -86,24 +88,25 @@ size_t kube_request_receive_header(struct kube_request *r, const char *bytes, si
         if (!r->call.stream || !kube_status_is_2xx(status))
                 return len;
         r->deadline_ms = UINT64_MAX;
-        return deliver_stream_data(r, "", 0) ? len : len + 1;
+        return deliver_stream_data(r, "", 0) ? len : ABORT_TRANSFER(len);
 }
 
 size_t kube_request_receive_body(struct kube_request *r, const char *bytes, size_t len)
 {
         size_t room;
-        bool is_success = kube_status_is_2xx(kube_http_status(r->easy));
+        bool is_success = kube_status_is_2xx(kube_http_status(r->easy)), is_too_big;
 
         if (r->cancelled)
-                return len + 1;
+                return ABORT_TRANSFER(len);
         if (r->call.stream && is_success)
-                return len == 0 || deliver_stream_data(r, bytes, len) ? len : len + 1;
+                return len == 0 || deliver_stream_data(r, bytes, len) ? len : ABORT_TRANSFER(len);
         room = r->body.max - r->body.len;
-        if (len > room && is_success) {
+        is_too_big = len > room && is_success && r->call.head_bytes == 0;
+        if (is_too_big) {
                 r->too_big = true;
-                return len + 1;
+                return ABORT_TRANSFER(len);
         }
-        /* An oversized error body is truncated, because only the beginning matters. */
+        /* Of any other oversized body only the beginning matters. */
         buf_add(&r->body, bytes, MIN(len, room));
         return len;
 }
@@ -219,7 +222,7 @@ int kube_request_prepare(struct kube_request *r, struct kube_transport *t)
 {
         free_handle(r);
         buf_reset(&r->body);
-        r->body.max = t->max_response;
+        r->body.max = r->call.head_bytes > 0 ? r->call.head_bytes : t->max_response;
         r->headers_received = r->too_big = false;
         r->status = r->code = r->abort_code = 0;
         r->retry_after_s = 0;

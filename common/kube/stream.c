@@ -39,6 +39,7 @@ struct stream_value { /* State of the JSON value being scanned. */
         bool in_string, escaped;
         /* Number of open brackets. Cannot overflow, because each bracket takes one input byte. */
         uint64_t depth;
+        bool is_too_deep; /* The depth has exceeded JSON_DEPTH_MAX. */
 };
 
 struct stream {
@@ -56,6 +57,9 @@ struct stream {
         void *ctx;
         struct buf object, metadata;
         bool has_metadata;
+        const struct json_shape *shape; /* Of a list item or a watch event; may be NULL. */
+        struct json_shape event_shape, event_members[3];
+        struct json_pruner *pruner; /* Not NULL while the current object is being reduced. */
 };
 
 struct stream *stream_new(enum stream_mode mode, size_t max_object,
@@ -76,8 +80,51 @@ struct stream *stream_free(struct stream *s)
                 return NULL;
         buf_fini(&s->object);
         buf_fini(&s->metadata);
+        free(s->pruner);
         free(s);
         return NULL;
+}
+
+void stream_set_shape(struct stream *s, const struct json_shape *shape)
+{
+        const bool is_inside_event = shape && s->mode == STREAM_WATCH;
+
+        s->shape = shape;
+        if (!is_inside_event)
+                return;
+        s->event_members[0] = (struct json_shape){ .key = "type" };
+        s->event_members[1] = (struct json_shape){ .key = "object", .members = shape->members };
+        s->event_shape.members = s->event_members;
+        s->shape = &s->event_shape;
+}
+
+bool stream_is_pruned(const struct stream *s)
+{
+        return s->pruner != NULL;
+}
+
+static void prune(struct stream *s, const char *bytes, size_t len)
+{
+        json_prune(s->pruner, bytes, len);
+        s->truncated = !buf_ok(&s->object);
+}
+
+static bool must_start_pruning(const struct stream *s, size_t n_added)
+{
+        const bool can_prune = s->shape && s->value.capture == CAPTURE_OBJECT && !s->pruner && !s->truncated;
+
+        return can_prune && (s->object.len + n_added > STREAM_WHOLE_MAX || s->value.is_too_deep);
+}
+
+static void start_pruning(struct stream *s)
+{
+        CLEANUP(buf_fini) struct buf head = s->object;
+
+        s->object = (struct buf){ .max = STREAM_PRUNED_MAX };
+        s->pruner = xcalloc(1, sizeof(*s->pruner));
+        s->pruner->root = s->shape;
+        s->pruner->out = &s->object;
+        prune(s, head.p, head.len);
 }
 
 static bool is_whitespace(char c)
@@ -107,6 +154,12 @@ static int value_append(struct stream *s, const char *bytes, size_t len)
 
         if (s->value.capture == CAPTURE_NONE)
                 return 0;
+        if (must_start_pruning(s, len))
+                start_pruning(s);
+        if (s->pruner) {
+                prune(s, bytes, len);
+                return 0;
+        }
         assert(b->len <= max);
         room = max - b->len;
         if (len > room) {
@@ -143,7 +196,7 @@ static enum stream_value_end value_step(struct stream_value *v, char c)
         switch (c) {
         case '"': v->in_string = true; return VALUE_CONTINUES;
         case '{':
-        case '[': v->depth++; return VALUE_CONTINUES;
+        case '[': v->is_too_deep |= ++v->depth > JSON_DEPTH_MAX; return VALUE_CONTINUES;
         case '}':
         case ']':
                 if (v->depth == 0)
@@ -229,6 +282,8 @@ static int value_done(struct stream *s)
                 return 0;
         len = s->truncated ? s->object.len : strip_managed_fields(&s->object);
         r = s->on_object(s->ctx, buf_str(&s->object), len, s->truncated);
+        free(TAKE(s->pruner));
+        s->object.max = 0;
         if (s->object.cap > BUFFER_KEEP_MAX)
                 buf_fini(&s->object);
         return r;

@@ -18,7 +18,6 @@
  * PRINT_BATCH series at a time and then resumes after the label values that it printed last, so a thread that
  * creates a series never waits for a whole scrape. */
 
-#define SERIES_MAX  20000
 #define PRINT_BATCH 64
 #define NUMBER_LEN  32 /* Fits "-1.7976931348623157e+308" and the terminating NUL. */
 
@@ -46,11 +45,14 @@ struct metrics_family {
         pthread_mutex_t lock;
         struct series **table; /* Sorted by key. */
         size_t n_series, cap;
+        struct metrics *registry; /* NULL until the family is registered. */
+        atomic_bool was_full;
 };
 
 struct metrics {
         pthread_mutex_t lock;
         struct metrics_family *families;
+        void (*on_full)(struct metrics *m, const char *name, bool is_first);
 };
 
 struct metrics *metrics_new(void)
@@ -59,6 +61,11 @@ struct metrics *metrics_new(void)
 
         pthread_mutex_init(&m->lock, NULL); /* Cannot fail on Linux with default attributes. */
         return m;
+}
+
+void metrics_on_full(struct metrics *m, void (*on_full)(struct metrics *m, const char *name, bool is_first))
+{
+        m->on_full = on_full;
 }
 
 static struct metrics_family *family_free(struct metrics_family *f)
@@ -121,6 +128,7 @@ static struct metrics_family *family_insert(struct metrics *m, struct metrics_fa
         if (*at && order == 0) {
                 f = (*at)->type == f->type ? *at : NULL;
         } else {
+                f->registry = m;
                 f->next = *at;
                 *at = f;
         }
@@ -250,7 +258,7 @@ static struct series *table_get_or_insert(struct metrics_family *f, struct serie
         at = table_find(f, key_of(s), &equal);
         if (equal) {
                 s = f->table[at];
-        } else if (f->n_series >= SERIES_MAX) {
+        } else if (f->n_series >= METRIC_SERIES_MAX) {
                 s = NULL;
         } else {
                 table_make_room(f);
@@ -283,13 +291,22 @@ static struct series *series_new(struct metrics_family *f, const char *const *va
         return s;
 }
 
+static void report_full(struct metrics_family *f)
+{
+        if (f->registry->on_full)
+                f->registry->on_full(f->registry, f->name, !atomic_exchange(&f->was_full, true));
+}
+
 struct series *metrics_series(struct metrics_family *f, const char *const *values)
 {
         struct series *s = f ? series_new(f, values) : NULL,
                       *registered = s ? table_get_or_insert(f, s) : NULL;
+        const bool is_full = s && !registered;
 
         if (registered != s)
                 free(s);
+        if (is_full)
+                report_full(f);
         return registered;
 }
 

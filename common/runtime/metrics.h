@@ -20,6 +20,11 @@ struct metrics *metrics_new(void);
 struct metrics *metrics_free(struct metrics *m);
 DEFINE_CLEANUP(struct metrics, metrics_free);
 
+/* Sets a function that is called, without a lock, whenever the family @name is too full for a new series. @is_first is
+ * set once for each family. Call this before another thread uses @m. */
+void metrics_on_full(struct metrics *m, void (*on_full)(struct metrics *m, const char *name, bool is_first));
+
+#define METRIC_SERIES_MAX 20000 /* For each family. */
 #define METRIC_LABELS_MAX 4
 
 /* Registers a metric family, or returns the existing family with that name. @labels is a NULL-terminated list
@@ -52,7 +57,7 @@ struct metrics_family *metrics_counter_group(struct metrics *m, const struct met
 
 /* Returns the series with the given label values, and creates the series if needed. @values is
  * NULL-terminated, has one entry per label name, and is copied. Returns NULL if the family would exceed
- * 20,000 series, if the number of values is wrong, or if @f is NULL. */
+ * METRIC_SERIES_MAX, if the number of values is wrong, or if @f is NULL. */
 struct series *metrics_series(struct metrics_family *f, const char *const *values);
 /* Removes the series with the given label values. Does nothing if there is no such series. */
 void metrics_remove(struct metrics_family *f, const char *const *values);

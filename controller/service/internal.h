@@ -48,6 +48,7 @@ struct reconciler_item { /* The work item for one Service that the controller ma
                 struct { /* In state RECONCILER_WRITING. */
                         struct writer_job *job;
                         bool may_remove_ip; /* The write may remove an address from the status. */
+                        bool is_large_write; /* The write counts in reconciler.n_large_writes. */
                 };
                 struct { /* In state RECONCILER_WAITING. */
                         struct tree_node by_due;
@@ -96,7 +97,7 @@ struct reconciler {
         TAILQ_HEAD(reconciler_queue, reconciler_item) queue, deferred;
         /* Waiting items by @due_ms: those with RECONCILER_WAIT_RELEASE, and all others. */
         struct tree waiting_for_release, waiting;
-        size_t n_queued, n_writing;
+        size_t n_queued, n_writing, n_large_writes;
         uint64_t second; /* The current second, by reconciler_now(). */
         /* Number of plans in the current second and in the previous second. */
         unsigned n_plans, n_plans_previous;

@@ -65,7 +65,9 @@ void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_ite
                 TAILQ_REMOVE(queue_of(item), item, next);
         else if (item->state == RECONCILER_WAITING)
                 tree_remove(wait_list_of(item), &item->by_due);
-        else if (item->state == RECONCILER_IDLE)
+        else if (item->state == RECONCILER_WRITING)
+                s->n_large_writes -= item->is_large_write;
+        else
                 item->since_ms = reconciler_now(s);
         s->n_queued += (size_t)(to == RECONCILER_QUEUED) - (item->state == RECONCILER_QUEUED);
         s->n_writing += (size_t)(to == RECONCILER_WRITING) - (item->state == RECONCILER_WRITING);

@@ -89,6 +89,8 @@ static void write_plan(struct reconciler_item *item, const struct service *servi
         assert(code == 0); /* A stopped writer has no capacity, so no Service is planned. */
         reconciler_item_set_state(item, RECONCILER_WRITING);
         item->job = job;
+        item->is_large_write = service->meta.is_large;
+        item->reconciler->n_large_writes += item->is_large_write;
         item->may_remove_ip = p->ingress_differs && service->n_ingress > 0;
         item->n_written_ips = 0;
         for (size_t i = 0; i < p->n_ingress && item->n_written_ips < ARRAY_LEN(item->written_ips); i++)
@@ -476,6 +478,24 @@ void reconciler_start(struct reconciler *s)
         }
         s->started = s->check_runnable = true;
         arm_timer(s);
+}
+
+static int reserve_external_ips(void *ctx, const struct object *o)
+{
+        const struct reconciler *s = ctx;
+        const struct object *ns;
+
+        if (!service_of(o)->external_ips)
+                return 0;
+        ns = informer_get(s->conf.namespaces, "", o->ns);
+        plan_reserve_external_ips(s->conf.ipam,
+                &(struct plan_input){ .service = service_of(o), .ns_labels = ns ? &ns->labels : NULL });
+        return 0;
+}
+
+void reconciler_notify_pools_changed(struct reconciler *s)
+{
+        (void)informer_each(s->conf.services, reserve_external_ips, s); /* The callback always returns 0. */
 }
 
 bool reconciler_is_started(const struct reconciler *s)

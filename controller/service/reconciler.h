@@ -60,6 +60,8 @@ bool reconciler_is_started(const struct reconciler *s);
 void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name);
 /* Call when the labels of a namespace have changed. */
 void reconciler_enqueue_namespace(struct reconciler *s, const char *ns);
+/* Call after the allocator has got other pools, before the next plan. */
+void reconciler_notify_pools_changed(struct reconciler *s);
 /* Call when ipam_next_runnable() may have Services to return. */
 void reconciler_notify_runnable(struct reconciler *s);
 

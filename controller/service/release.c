@@ -2,14 +2,14 @@
 /* Ensures that no address appears in the statuses of two Services that may not share it. An address that a
  * Service has lost is "pending release" until that Service's status has been updated, and the write for the
  * next owner waits until then. */
+#include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "controller/service/internal.h"
 
 /* Time to wait for another Service's status update before reporting the delay. */
 #define RELEASE_WAIT_MS 10000
 #define EVENT_REPEAT_MS 600000 /* Interval between further reports of the same delay. */
-/* Maximum number of addresses tracked per status. The controller itself writes at most two. */
-#define TRACKED_IPS_MAX 4
 
 /* Sets the addresses that the Service has lost but that are still in its status. */
 void reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n)
@@ -40,13 +40,13 @@ void reconciler_release_track(
         bool may_lose_ips = service && (!p || p->ingress_differs);
         size_t n_ingress = may_lose_ips ? service->n_ingress : 0;
         size_t n_written = !p && is_write_unobserved(item) ? item->n_written_ips : 0;
-        struct ip ips[TRACKED_IPS_MAX];
+        CLEANUP(freep) struct ip *ips = xcalloc(n_ingress + n_written, sizeof(*ips));
         size_t n = 0;
 
-        for (size_t i = 0; i < n_ingress && n < TRACKED_IPS_MAX; i++)
-                if (ip_parse(&ips[n], v[i].ip) == 0 && !stays_in_status(item, p, &ips[n]))
+        for (size_t i = 0; i < n_ingress; i++)
+                if (ip_parse_lenient(&ips[n], v[i].ip) == 0 && !stays_in_status(item, p, &ips[n]))
                         n++;
-        for (size_t i = 0; i < n_written && n < TRACKED_IPS_MAX; i++)
+        for (size_t i = 0; i < n_written; i++)
                 if (!stays_in_status(item, p, &item->written_ips[i]) &&
                         !service_find_ingress(v, n_ingress, &item->written_ips[i]))
                         ips[n++] = item->written_ips[i];

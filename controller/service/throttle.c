@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Postpones a write that another client keeps reverting, or that the API server has just rejected, and reports
- * the other client. drift.c detects the reverts. */
+/* Postpones a write that another client keeps reverting, that the API server has just rejected, or that would
+ * occupy the writer with large objects. Reports the other client. drift.c detects the reverts. */
 #include <string.h>
 
 #include "common/runtime/log.h"
 #include "controller/service/internal.h"
 
-#define FIND_CLIENT "Find the client with kubectl get service --show-managed-fields -o yaml, and stop it"
+/* The API server needs up to a second to write a large Service, so the other requests are left to small ones. */
+#define LARGE_WRITES_MAX    2
+#define LARGE_WRITE_WAIT_MS 250
+#define FIND_CLIENT         "Find the client with kubectl get service --show-managed-fields -o yaml, and stop it"
 
 /* Returns the message about @conflict, allocated in @a. */
 static const char *describe_conflict(struct arena *a, const struct reconciler_item *item,
@@ -56,6 +59,15 @@ static uint64_t rejection_wait_ms(const struct reconciler_item *item, const stru
         return is_repeated ? item->retry_ms - MIN(item->retry_ms, now_ms) : 0;
 }
 
+static bool postpone_large_write(struct reconciler_item *item, const struct service *service)
+{
+        const bool must_wait = service->meta.is_large && item->reconciler->n_large_writes >= LARGE_WRITES_MAX;
+
+        if (must_wait)
+                reconciler_item_wait(item, RECONCILER_WAIT_THROTTLE, LARGE_WRITE_WAIT_MS);
+        return must_wait;
+}
+
 bool reconciler_throttle_write(
         struct reconciler_item *item, const struct service *service, struct drift_write *w)
 {
@@ -72,7 +84,7 @@ bool reconciler_throttle_write(
         }
         item->was_throttled = verdict.wait_ms > 0;
         if (!item->was_throttled)
-                return false;
+                return postpone_large_write(item, service);
         if (!was_throttled) {
                 series_add(s->metrics.writes_throttled, 1);
                 reconciler_metrics_count_result(&s->metrics, RECONCILER_REQUEUE_AFTER, 0);

@@ -28,6 +28,8 @@
 #define PATCH_DENIED_RETRY_MS (10 * 60 * 1000)
 /* How long PUT replaces PATCH while the patch permission is not yet confirmed to be missing. */
 #define PATCH_UNCONFIRMED_RETRY_MS 5000
+/* Of a written object only the resourceVersion is always needed, and it comes first. */
+#define RESPONSE_HEAD_BYTES ((size_t)128 << 10)
 /* Size of writer.resources: one element for each resource that the controller writes, such as "services", and
  * one that always stays empty. */
 #define RESOURCE_MAX 4
@@ -220,7 +222,7 @@ static void handle_response(struct writer_job *j, const struct kube_response *re
 {
         struct writer *w = j->w;
         int code = kube_response_code(res);
-        bool is_server_available = res->status > 0 && code != ERR_BUSY;
+        bool is_server_available = code == ERR_TOO_BIG || (res->status > 0 && code != ERR_BUSY);
         bool is_rbac_denial = res->status == 403 && permission_is_rbac_denial(res->error);
 
         if (is_server_available)
@@ -266,6 +268,7 @@ static int send_request(struct writer_job *j, const char *method, const char *ve
                 .body = body,
                 .body_len = len,
                 .timeout_ms = j->w->timeout_ms,
+                .head_bytes = body ? RESPONSE_HEAD_BYTES : 0,
                 .on_done = on_done,
                 .ctx = j,
                 .verb = verb,

@@ -12,7 +12,9 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
-#define INTERVAL_MS 120000
+/* Any tenant can give a Pod the labels of a controller. A real controller's Pod has about 10 KiB. */
+#define POD_SIZE_MAX ((size_t)128 << 10)
+#define INTERVAL_MS  120000
 /* Replaces INTERVAL_MS when RBAC denies listing Pods, because such a denial rarely ends. */
 #define DENIED_INTERVAL_MS (60 * 60 * 1000u)
 #define LIST_TIMEOUT_MS    30000
@@ -182,8 +184,10 @@ static void on_timer(uv_timer_t *t)
 {
         struct other_controllers *task = container_of(t, struct other_controllers, timer);
         const struct list_once_spec targets[N_LISTS] = {
-                [CHART_PODS] = { &resource_pods, NULL, pod_decode, .query = CHART_POD_QUERY },
-                [MANIFEST_PODS] = { &resource_pods, NULL, pod_decode, .query = MANIFEST_POD_QUERY },
+                [CHART_PODS] = { &resource_pods, NULL, pod_decode, .query = CHART_POD_QUERY,
+                        .max_object = POD_SIZE_MAX },
+                [MANIFEST_PODS] = { &resource_pods, NULL, pod_decode, .query = MANIFEST_POD_QUERY,
+                        .max_object = POD_SIZE_MAX },
                 [CONFIG_MAPS] = { &resource_config_maps, task->conf.ns, .decode = config_map_decode },
         };
 

@@ -7,23 +7,17 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "controller/webhook/validate.h"
 
 #define GROUP "metallb.io/"
-/* Limit on the JSON values in a review. It is high because a list of BGPPeers may be long. */
-#define JSON_VALUES_MAX 1000000u
-#define UID_MAX         128
+/* CONVERT_ANNOTATION holds a few fields. One with more JSON values is ignored, because it is parsed too. */
+#define SAVED_VALUES_MAX 100
+/* Annotations can have 256 KiB, and the rest of a BGPPeer is small. */
+#define OBJECT_MAX ((size_t)1 << 20)
+#define UID_MAX    128
 
 static const char *const only_v1beta2[] = { "connectTime", "disableMP", "dualStackAddressFamily",
         "dynamicASN", "enableGracefulRestart", "interface", "localASN", "passwordSecret", "vrf" };
-
-static bool has_too_many_values(const char *body, size_t len)
-{
-        size_t n = 0;
-
-        for (size_t i = 0; i < len; i++)
-                n += body[i] == ',' || body[i] == '[' || body[i] == '{';
-        return n > JSON_VALUES_MAX;
-}
 
 static cJSON *member(cJSON *obj, const char *key)
 {
@@ -82,7 +76,9 @@ static bool restore_from_annotation(cJSON *object, const char *text)
 {
         CLEANUP(json_deletep) cJSON *extra = NULL;
         cJSON *spec = ensure_object_member(object, "spec");
-        int r = json_parse(&extra, text, strlen(text));
+        const size_t len = strlen(text);
+        int r = json_count_values(text, len) <= SAVED_VALUES_MAX ? json_parse(&extra, text, len)
+                                                                 : ERR_TOO_BIG;
 
         if (!spec)
                 return false;
@@ -139,6 +135,22 @@ static const char *mistyped_member(const cJSON *object)
         return "metadata.annotations";
 }
 
+/* Returns about the length of @json as text, if every byte is escaped that can be. The recursion is bounded, because
+ * the parser limits the nesting depth. */
+static size_t printed_size(const cJSON *json)
+{
+        const char *const texts[] = { json->string, json->valuestring };
+        const cJSON *item;
+        size_t n = cJSON_IsNumber(json) ? 26 : 8;
+
+        for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+                for (const char *c = texts[i]; c && *c != '\0'; c++)
+                        n += (unsigned char)*c < ' ' ? 6 : 1 + (*c == '"' || *c == '\\');
+        cJSON_ArrayForEach (item, json)
+                n += printed_size(item);
+        return n;
+}
+
 static int convert_one(cJSON *object, const char *to, struct err *e)
 {
         const char *from = json_str_at(object, "apiVersion", "");
@@ -147,6 +159,9 @@ static int convert_one(cJSON *object, const char *to, struct err *e)
         if (strcmp(json_str_at(object, "kind", ""), "BGPPeer") != 0 || !is_supported_version(from))
                 return err_set(e, ERR_REJECTED, "cannot convert %.60s of %.60s",
                         json_str_at(object, "kind", ""), from);
+        if (printed_size(object) > OBJECT_MAX)
+                return err_set(
+                        e, ERR_REJECTED, "cannot convert a BGPPeer of more than %zu KiB", OBJECT_MAX >> 10);
         if (strcmp(from, to) == 0)
                 return 0;
         converted = strcmp(to, GROUP "v1beta1") == 0 ? to_v1beta1(object) : to_v1beta2(object);
@@ -172,13 +187,19 @@ static int convert_all(cJSON *objects, const char *to, struct err *e)
         return 0;
 }
 
-static void write_objects(struct buf *out, cJSON *objects)
+/* Prints one object at a time, because cJSON needs three times the size of the text. */
+static void write_objects(struct buf *out, const cJSON *objects)
 {
-        char *text = objects ? cJSON_PrintUnformatted(objects) : NULL;
+        const cJSON *item;
 
-        buf_adds(out, ",\"convertedObjects\":");
-        buf_adds(out, text ? text : "[]");
-        cJSON_free(text);
+        buf_adds(out, ",\"convertedObjects\":[");
+        cJSON_ArrayForEach (item, objects) {
+                CLEANUP(freep) char *text = cJSON_PrintUnformatted(item);
+
+                buf_adds(out, text);
+                buf_adds(out, item->next ? "," : "");
+        }
+        buf_addc(out, ']');
 }
 
 int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
@@ -189,8 +210,9 @@ int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
         const char *version, *uid;
         int r;
 
-        if (has_too_many_values(body, len))
-                return err_set(e, ERR_TOO_BIG, "the review is too large");
+        r = webhook_check_size(body, len, e);
+        if (r < 0)
+                return r;
         r = json_parse(&review, body, len);
         if (r < 0)
                 return err_set(e, r, "the body is not valid JSON");
@@ -211,12 +233,12 @@ int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
         buf_adds(out, ",\"kind\":\"ConversionReview\",\"response\":{\"uid\":");
         buf_add_json(out, uid);
         if (r == 0) {
-                write_objects(out, (cJSON *)(uintptr_t)list);
+                write_objects(out, list);
                 buf_adds(out, ",\"result\":{\"status\":\"Success\"}}}");
         } else {
                 buf_adds(out, ",\"result\":{\"status\":\"Failure\",\"message\":");
                 buf_add_json(out, failure.text);
                 buf_adds(out, "}}}");
         }
-        return 0;
+        return buf_ok(out) ? 0 : err_set(e, ERR_TOO_BIG, "the converted objects are too large");
 }

@@ -27,13 +27,16 @@
 #include "controller/webhook/cert_rotator.h"
 #include "controller/webhook/convert.h"
 
-#define CONNECTIONS_MAX 128
-#define BODIES_MAX      ((size_t)16 << 20) /* Total size of all request bodies being read. */
+#define CONNECTIONS_MAX 64
+#define BODIES_MAX      ((size_t)6 << 20) /* Total size of all requests being read and responses being sent. */
 /* Maximum number of waiting requests. Further requests are validated against the cached data only. */
 #define WAITING_MAX 16
 /* A larger request never waits, because it would tie up too much memory. */
-#define WAITING_BODY_MAX ((size_t)256 * 1024)
-#define LIST_TIMEOUT_MS  4000 /* The API server's timeout for a webhook call is 10 s. */
+#define WAITING_BODY_MAX   ((size_t)128 << 10)
+#define WAITING_VALUES_MAX 2000
+/* Each list of all Services, Nodes or Namespaces takes as much memory as their cache. */
+#define CLUSTER_LISTS_MAX 2
+#define LIST_TIMEOUT_MS   4000 /* The API server's timeout for a webhook call is 10 s. */
 /* Longest wait for the watch to deliver an admitted change. It usually takes a few milliseconds. */
 #define CACHE_WAIT_MS     300
 #define EXPECTATIONS_MAX  32
@@ -254,6 +257,26 @@ static bool must_list(const struct webhook_server *w, enum webhook_kind kind)
         return (WEBHOOK_OPTIONAL_KINDS & WEBHOOK_BIT(kind)) || !synced_informer(w, kind);
 }
 
+static bool lists_whole_cluster(const struct webhook_request *req)
+{
+        for (size_t i = 0; i < req->n_listed; i++)
+                if (!kinds[req->listed_kinds[i]].own_namespace)
+                        return true;
+        return false;
+}
+
+static bool may_list(const struct webhook_server *w, enum webhook_kind kind)
+{
+        const struct webhook_request *req;
+        unsigned n = 0;
+
+        TAILQ_FOREACH(req, &w->waiting_for_list, next)
+        {
+                n += lists_whole_cluster(req);
+        }
+        return kinds[kind].own_namespace || n < CLUSTER_LISTS_MAX;
+}
+
 /* Starts listing the required kinds that are not cached. Returns true if the request now waits for that
  * list. */
 static bool start_list(struct webhook_request *req)
@@ -269,6 +292,8 @@ static bool start_list(struct webhook_request *req)
                 if (!(required & WEBHOOK_BIT(k)))
                         continue;
                 if (!must_list(w, (enum webhook_kind)k))
+                        continue;
+                if (!may_list(w, (enum webhook_kind)k))
                         continue;
                 targets[n] = (struct list_once_spec){ .type = kinds[k].type,
                         .ns = kinds[k].own_namespace ? w->conf.ns : NULL,
@@ -336,7 +361,7 @@ static void dispatch(struct webhook_request *req, bool may_wait)
 static void handle_conversion(struct webhook_server *w, struct http_server_request *r, const char *body,
         size_t len, uint64_t started_ns)
 {
-        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        CLEANUP(buf_fini) struct buf out = { .max = BODIES_MAX };
         struct err e = { "" };
         int code = convert_review(&out, body, len, &e);
 
@@ -345,7 +370,7 @@ static void handle_conversion(struct webhook_server *w, struct http_server_reque
                 return;
         }
         observe_request(w, CONVERT_PATH, 200, started_ns);
-        http_server_reply(r, 200, JSON, buf_str(&out), out.len);
+        http_server_reply_take(r, 200, JSON, &out);
 }
 
 static void on_request(void *ctx, struct http_server_request *r)
@@ -382,7 +407,7 @@ static void on_request(void *ctx, struct http_server_request *r)
         req->http = r;
         req->started_ns = started_ns;
         http_server_set_user_data(r, req);
-        dispatch(req, len <= WAITING_BODY_MAX);
+        dispatch(req, len <= WAITING_BODY_MAX && json_count_values(body, len) <= WAITING_VALUES_MAX);
 }
 
 static void on_request_aborted(void *ctx, struct http_server_request *r)

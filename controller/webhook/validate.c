@@ -31,16 +31,15 @@ static const struct webhook_validator validators[] = {
 
 /* ---- parsing ---- */
 
-/* Estimates the number of JSON values before parsing. A malicious body of 7 MiB could hold millions of
- * values, and each one takes 64 bytes in the parsed tree. The estimate counts separators, including those
- * inside strings; a slight overestimate is harmless. */
-static bool has_too_many_values(const char *body, size_t len)
+int webhook_check_size(const char *body, size_t len, struct err *e)
 {
-        size_t n = 0;
+        const bool is_within_limits =
+                len <= WEBHOOK_BODY_MAX && json_count_values(body, len) <= WEBHOOK_JSON_VALUES_MAX;
 
-        for (size_t i = 0; i < len; i++)
-                n += body[i] == ',' || body[i] == '[' || body[i] == '{';
-        return n > WEBHOOK_JSON_VALUES_MAX;
+        if (is_within_limits)
+                return 0;
+        return err_set(e, ERR_TOO_BIG, "the review is too large: the limits are %zu MiB and %u JSON values",
+                WEBHOOK_BODY_MAX >> 20, WEBHOOK_JSON_VALUES_MAX);
 }
 
 static enum webhook_operation parse_operation(const char *text)
@@ -138,8 +137,9 @@ int webhook_review_new(
                         review->validator = &validators[i];
         if (!review->validator)
                 return err_set(e, ERR_MISSING, "there is no webhook at this path");
-        if (len > WEBHOOK_BODY_MAX || has_too_many_values(body, len))
-                return err_set(e, ERR_TOO_BIG, "the review is too large");
+        r = webhook_check_size(body, len, e);
+        if (r < 0)
+                return r;
         r = json_parse(&review->root, body, len);
         if (r < 0)
                 return err_set(e, r, "the body is not valid JSON");

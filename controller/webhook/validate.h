@@ -30,9 +30,13 @@
 #include "common/api/object.h"
 #include "common/base/buf.h"
 
-#define WEBHOOK_BODY_MAX ((size_t)7 * 1024 * 1024) /* The same limit as in controller-runtime. */
-/* Limit on the JSON values in a review, which bounds the memory of the parsed tree. */
-#define WEBHOOK_JSON_VALUES_MAX 200000u
+/* Any Pod can send a review, so these limits bound its memory. The first holds two versions of the largest object that
+ * etcd stores, and each holds a list of 1,000 BGPPeers. */
+#define WEBHOOK_BODY_MAX        ((size_t)4 << 20)
+#define WEBHOOK_JSON_VALUES_MAX 100000u
+
+/* Returns 0, or ERR_TOO_BIG with a message. */
+int webhook_check_size(const char *body, size_t len, struct err *e) MUST_CHECK;
 
 enum webhook_kind {
         WEBHOOK_POOLS, /* IPAddressPools in the installation's namespace (common/api/pool.h). */

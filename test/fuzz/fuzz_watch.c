@@ -3,11 +3,12 @@
  * first input byte selects list or watch mode and how the data is split into chunks. The second byte sets the
  * size limit of an object. The objects, the list's metadata and the result codes must not depend on the
  * chunking. Each object is also passed to peek_names() (common/kube/peek.h) and, unless it was truncated at
- * the size limit, to the JSON parser. */
+ * the size limit, to the JSON parser. Reducing a valid object to a shape (common/api/shape.h) must give valid JSON. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/shape.h"
 #include "common/base/json.h"
 #include "common/base/rng.h"
 #include "common/kube/peek.h"
@@ -30,11 +31,28 @@ static uint64_t hash_bytes(uint64_t h, const void *bytes, size_t len)
         return h;
 }
 
+static void check_pruned(const char *bytes, size_t len, bool is_valid)
+{
+        CLEANUP(buf_fini) struct buf once = BUF_INIT, twice = BUF_INIT;
+        CLEANUP(json_deletep) cJSON *tree = NULL;
+        const struct json_shape *shape = shape_of(len % 2 ? &resource_services : &resource_endpoint_slices);
+
+        json_prune(&(struct json_pruner){ .root = shape, .out = &once }, bytes, len);
+        if (!is_valid)
+                return;
+        if (json_parse(&tree, once.p, once.len) < 0)
+                abort();
+        json_prune(&(struct json_pruner){ .root = shape, .out = &twice }, once.p, once.len);
+        if (strcmp(buf_str(&once), buf_str(&twice)) != 0)
+                abort();
+}
+
 static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         struct run_result *result = ctx;
         cJSON *tree = NULL;
         struct peek p;
+        char *printed;
 
         if (len > result->max || (truncated && len != result->max))
                 /* No object may exceed the limit, and a truncated object has exactly the limit's size. */
@@ -47,8 +65,13 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
         if (!truncated && json_parse(&tree, bytes, len) == 0) {
                 if (!cJSON_IsObject(tree))
                         abort(); /* The text starts with a brace, so any valid JSON must be an object. */
+                printed = cJSON_PrintUnformatted(
+                        tree); /* cJSON accepts more than JSON, but prints only that. */
+                check_pruned(printed, strlen(printed), true);
+                free(printed);
                 cJSON_Delete(tree);
         }
+        check_pruned(bytes, len, false);
         return 0;
 }
 

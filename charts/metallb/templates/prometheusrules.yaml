@@ -231,6 +231,19 @@ spec:
           labels:
             {{- dig "certificateExpires" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
         {{- end }}
+        {{- if dig "objectTooLarge" "enabled" true $rule }}
+        {{- $unread := printf "metallb_k8s_informer_bad_objects_total{%s}" $job }}
+        - alert: MetalLBObjectTooLarge
+          annotations:
+            summary: {{ `'{{ $labels.pod }} reads an object only in part, or not at all'` }}
+            description: {{ `'Run kubectl get events -A --field-selector reason=ServiceTooLarge, or read the log of the Pod. Shrink or delete the object.'` }}
+          expr: >-
+            metallb_controller_services_oversized{ {{- $job -}} } > 0
+            or ({{ $unread }} > 0 unless {{ $unread }} == {{ $unread }} offset 1h)
+          for: 1m
+          labels:
+            {{- dig "objectTooLarge" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
+        {{- end }}
         {{- with $rule.extraAlerts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

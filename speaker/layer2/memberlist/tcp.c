@@ -142,6 +142,51 @@ static struct memberlist_conn *conn_new(struct memberlist *ml, enum memberlist_c
         return c;
 }
 
+/* ---- Sharing the limits between sources ---- */
+
+struct memberlist_source_load {
+        size_t n_conns, buffered;
+};
+
+static struct memberlist_source_load inbound_load(const struct memberlist *ml, const struct ip *ip)
+{
+        struct memberlist_source_load load = { 0 };
+
+        for (const struct memberlist_conn *c = ml->conns; c; c = c->next) {
+                const bool is_from_source = c->role == ROLE_INBOUND && ip_equal(&c->peer.ip, ip);
+
+                load.n_conns += is_from_source;
+                load.buffered += is_from_source ? c->buffered : 0;
+        }
+        return load;
+}
+
+/* Closes the oldest inbound connection of the source with the most connections or, if @by_bytes, the most buffered
+ * bytes. Returns false if no source has more than the peer of @needy. Nothing shows who has the key before a message is
+ * complete, so this is what keeps other hosts from using up the limits. */
+static bool evict_for(struct memberlist_conn *needy, bool by_bytes)
+{
+        const struct memberlist_source_load own = inbound_load(needy->ml, &needy->peer.ip);
+        size_t most = (by_bytes ? own.buffered : own.n_conns) + 1;
+        struct memberlist_conn *victim = NULL;
+
+        for (struct memberlist_conn *c = needy->ml->conns; c; c = c->next) {
+                const struct memberlist_source_load load = inbound_load(c->ml, &c->peer.ip);
+                const size_t amount = by_bytes ? load.buffered : load.n_conns;
+                const bool is_heaviest = c->role == ROLE_INBOUND && amount >= most;
+
+                if (!is_heaviest)
+                        continue;
+                most = amount;
+                victim = c;
+        }
+        if (!victim)
+                return false;
+        series_add(victim->ml->metrics.rejected_streams, 1);
+        conn_close(victim);
+        return true;
+}
+
 /* ---- Sending ---- */
 
 static void on_shutdown(uv_shutdown_t *r, int status)
@@ -167,13 +212,14 @@ static void on_written(uv_write_t *w, int status)
         memberlist_finish_callback(ml);
 }
 
-/* Accounts for @n more bytes buffered for @c. Returns false if that would exceed MEMBERLIST_BUFFERED_MAX. */
+/* Accounts for @n more bytes buffered for @c. Returns false if there is no room within MEMBERLIST_BUFFERED_MAX. */
 static bool reserve_buffer(struct memberlist_conn *c, size_t n)
 {
         /* conn_close() has already subtracted a closing connection's bytes from memberlist.buffered. */
         assert(!c->closer.closing);
-        if (c->ml->buffered + n > MEMBERLIST_BUFFERED_MAX)
-                return false;
+        while (c->ml->buffered + n > MEMBERLIST_BUFFERED_MAX)
+                if (!evict_for(c, true))
+                        return false;
         c->ml->buffered += n;
         c->buffered += n;
         return true;
@@ -351,6 +397,14 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
         *ret = uv_buf_init(c->ml->tcp_in, READ_SIZE);
 }
 
+static bool reserve_input(struct memberlist_conn *c, size_t n)
+{
+        const bool exceeds_share = c->role == ROLE_INBOUND &&
+                inbound_load(c->ml, &c->peer.ip).buffered + n > MEMBERLIST_BUFFERED_PER_IP;
+
+        return !exceeds_share && c->in.len + n <= PACKET_STREAM_MAX && reserve_buffer(c, n);
+}
+
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
         struct memberlist_conn *c = s->data;
@@ -366,7 +420,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         series_add(ml->metrics.bytes[0][1], (double)n);
         if (c->lingering)
                 return;
-        if (c->in.len + (size_t)n > PACKET_STREAM_MAX || !reserve_buffer(c, (size_t)n)) {
+        if (!reserve_input(c, (size_t)n)) {
                 reject_stream(c, NULL);
         } else {
                 buf_add(&c->in, b->base, (size_t)n);
@@ -377,15 +431,6 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 
 /* ---- Inbound connections ---- */
 
-static size_t count_inbound_from(const struct memberlist *ml, const struct ip *ip)
-{
-        size_t n = 0;
-
-        for (const struct memberlist_conn *c = ml->conns; c; c = c->next)
-                n += c->role == ROLE_INBOUND && ip_equal(&c->peer.ip, ip);
-        return n;
-}
-
 static bool may_accept(struct memberlist_conn *c)
 {
         struct sockaddr_storage sa;
@@ -393,8 +438,8 @@ static bool may_accept(struct memberlist_conn *c)
 
         return !c->ml->conf.paused && uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&sa, &len) == 0 &&
                 memberlist_addr_from_sockaddr(&c->peer, (struct sockaddr *)&sa) &&
-                c->ml->n_inbound <= MEMBERLIST_CONNS_MAX &&
-                count_inbound_from(c->ml, &c->peer.ip) <= MEMBERLIST_CONNS_PER_IP;
+                inbound_load(c->ml, &c->peer.ip).n_conns <= MEMBERLIST_CONNS_PER_IP &&
+                (c->ml->n_inbound <= MEMBERLIST_CONNS_MAX || evict_for(c, false));
 }
 
 static void accept_connection(struct memberlist *ml)

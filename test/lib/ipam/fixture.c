@@ -61,6 +61,12 @@ int ipam_fixture_set_pools(struct ipam_fixture *w)
                 v[i] = pool_of(w->pools[i].o);
         r = ipam_set_pools(w->m, v, w->n_pools, w->now_ms);
         set_namespaces(w);
+        for (size_t i = 0; i < w->n_svcs; i++) {
+                const struct service *s = ipam_fixture_service(&w->svcs[i]);
+
+                plan_reserve_external_ips(
+                        w->m, &(struct plan_input){ s, ipam_fixture_ns_labels(w, s->meta.ns) });
+        }
         return r;
 }
 
@@ -248,6 +254,7 @@ struct svc_text {
         struct buf spec, annotations, labels;
         const char *type, *families, *ip_policy;
         int64_t age;
+        bool is_oversized;
 };
 
 static void add_ports(struct buf *b, const char *text)
@@ -275,6 +282,8 @@ static void parse_svc_arg(struct svc_text *t, const char *arg)
                 t->ip_policy = "PreferDualStack";
         } else if (strcmp(arg, "require") == 0) {
                 t->ip_policy = "RequireDualStack";
+        } else if (strcmp(arg, "oversized") == 0) {
+                t->is_oversized = true;
         } else if (strcmp(arg, "local") == 0) {
                 buf_adds(&t->spec, ",'externalTrafficPolicy':'Local'");
         } else if ((v = value_of(arg, "sel"))) {
@@ -320,9 +329,19 @@ static const char *cluster_ips(const char *families)
                                                 : "'fd96::1','10.96.0.1'";
 }
 
+/* Continues a list of labels beyond its limit, and adds a member that is nested too deeply to be parsed. */
+static void add_excess(struct buf *meta)
+{
+        for (int i = 0; i < SERVICE_LABELS_MAX + 5; i++)
+                buf_addf(meta, "%s'x%d':''", meta->p[meta->len - 1] == '{' ? "" : ",", i);
+        buf_adds(meta, "},'unknown':{'a':");
+        for (int i = 0; i < 2 * JSON_DEPTH_MAX; i++)
+                buf_addc(meta, i < JSON_DEPTH_MAX ? '[' : ']');
+}
+
 static void cmd_svc(struct ipam_fixture *w, const char *key, char *args)
 {
-        struct svc_text t = { BUF_INIT, BUF_INIT, BUF_INIT, "LoadBalancer", "4", "SingleStack", 0 };
+        struct svc_text t = { BUF_INIT, BUF_INIT, BUF_INIT, "LoadBalancer", "4", "SingleStack", 0, false };
         struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
         CLEANUP(buf_fini) struct buf all = BUF_INIT;
         const char *arg;
@@ -338,7 +357,10 @@ static void cmd_svc(struct ipam_fixture *w, const char *key, char *args)
         free(s->meta);
         free(s->spec);
         free(s->annotations);
-        buf_addf(&all, "'labels':{%s}", buf_str(&t.labels));
+        buf_addf(&all, "'labels':{%s", buf_str(&t.labels));
+        if (t.is_oversized)
+                add_excess(&all);
+        buf_addc(&all, '}');
         s->meta = buf_take(&all);
         buf_addf(&all, "'type':'%s','clusterIPs':[%s],'ipFamilyPolicy':'%s'%s", t.type,
                 cluster_ips(t.families), t.ip_policy, buf_str(&t.spec));
@@ -377,9 +399,8 @@ const struct service *ipam_fixture_service(struct ipam_fixture_svc *s)
                 buf_addf(&status, "'loadBalancer':{'ingress':%s}", s->ingress);
         if (s->condition)
                 buf_addf(&status, "%s'conditions':%s", status.len ? "," : "", s->condition);
-        s->o = object_make(service_decode,
-                &(struct object_text){
-                        ns, slash + 1, s->created_s, buf_str(&meta), s->spec, buf_str(&status) });
+        s->o = object_make_listed_service(&(struct object_text){
+                ns, slash + 1, s->created_s, buf_str(&meta), s->spec, buf_str(&status) });
         return service_of(s->o);
 }
 

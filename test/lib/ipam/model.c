@@ -166,8 +166,11 @@ static bool lets_keep(const struct model *m, const struct model_pool *p, const s
 
         for (int i = 0; i < MODEL_NS; i++)
                 has_namespace |= m->ns_label[i] == p->ns_label;
-        without_selector.ns_label = MODEL_NONE;
-        return model_pool_allows(m, has_namespace ? p : &without_selector, s);
+        if (!has_namespace)
+                without_selector.ns_label = MODEL_NONE;
+        if (s->is_oversized)
+                without_selector.svc_label = MODEL_NONE;
+        return model_pool_allows(m, &without_selector, s);
 }
 
 bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bool strict)
@@ -215,19 +218,27 @@ static bool in_other_class_status(const struct model_svc *t, int ip)
         return t->exists && t->is_lb && t->is_other_class && model_has(t, ip);
 }
 
+/* True if @t has the external IP @ip, and may use its pool. */
+static bool withholds(const struct model *m, const struct model_svc *t, int ip)
+{
+        const int pool = t->exists && t->external == ip ? model_pool_of(m, ip) : MODEL_NONE;
+
+        return pool != MODEL_NONE && model_pool_allows(m, &m->pools[pool], t);
+}
+
 /* True if @ip is an external IP of @t that blocks @s. @s can get such an address only by requesting it
  * explicitly, and only for different ports. */
-static bool is_external_of(const struct model_svc *t, const struct model_svc *s, int ip)
+static bool is_external_of(
+        const struct model *m, const struct model_svc *t, const struct model_svc *s, int ip)
 {
-        return t->exists && t != s && t->external == ip && !(model_is_managed(t) && model_has(t, ip)) &&
+        return t != s && withholds(m, t, ip) && !(model_is_managed(t) && model_has(t, ip)) &&
                 (!requests(s, ip) || (t->ports & s->ports) != 0);
 }
 
 bool model_is_external(const struct model *m, int ip)
 {
         for (int i = 0; i < MODEL_SVCS; i++)
-                if ((m->svcs[i].exists && m->svcs[i].external == ip) ||
-                        in_other_class_status(&m->svcs[i], ip))
+                if (withholds(m, &m->svcs[i], ip) || in_other_class_status(&m->svcs[i], ip))
                         return true;
         return false;
 }
@@ -243,7 +254,7 @@ bool model_can_have(const struct model *m, const struct model_svc *s, int ip, bo
         for (int i = 0; i < MODEL_SVCS; i++) {
                 const struct model_svc *t = &m->svcs[i];
 
-                if (is_external_of(t, s, ip) || in_other_class_status(t, ip))
+                if (is_external_of(m, t, s, ip) || in_other_class_status(t, ip))
                         return false;
                 for (int j = 0; t->exists && t->is_lb && !t->is_other_class && t != s && j < t->n_now; j++)
                         if (t->now[j] == ip && !model_may_share(s, t))

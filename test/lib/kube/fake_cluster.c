@@ -165,9 +165,9 @@ static cJSON *store(struct fake_cluster *f, const char *resource, cJSON *json)
 
 void fake_cluster_put(struct fake_cluster *f, const char *resource, const char *text)
 {
-        cJSON *json = NULL;
+        cJSON *json = cJSON_Parse(text); /* An API server accepts deeper nesting than json_parse(). */
 
-        ck_assert_msg(json_parse(&json, text, strlen(text)) == 0, "bad JSON: %s", text);
+        ck_assert_msg(json != NULL, "bad JSON: %s", text);
         (void)store(f, resource, json);
 }
 

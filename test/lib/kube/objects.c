@@ -8,7 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/shape.h"
 #include "common/base/json.h"
+#include "common/kube/stream.h"
 
 struct object *object_from(object_decode_fn decode, const char *fmt, ...)
 {
@@ -35,14 +37,44 @@ struct object *object_from(object_decode_fn decode, const char *fmt, ...)
         return o;
 }
 
-struct object *object_make(object_decode_fn decode, const struct object_text *t)
+static void add_object(struct buf *out, const struct object_text *t)
 {
         char created[32] = "1970-01-01T00:00:00Z";
 
         if (t->created_s)
                 json_time_format(t->created_s, created);
-        return object_from(decode,
+        buf_addf(out,
                 "{'metadata':{'namespace':'%s','name':'%s','creationTimestamp':'%s'%s%s},'spec':{%s},'status':{%s}}",
                 t->ns ? t->ns : "", t->name, created, t->meta && *t->meta ? "," : "", t->meta ? t->meta : "",
                 t->spec ? t->spec : "", t->status ? t->status : "");
+}
+
+struct object *object_make(object_decode_fn decode, const struct object_text *t)
+{
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+
+        add_object(&text, t);
+        return object_from(decode, "%s", text.p);
+}
+
+static int on_service(void *ctx, const char *bytes, size_t len UNUSED, bool truncated)
+{
+        ck_assert(!truncated);
+        *(struct object **)ctx = object_from(service_decode_used, "%s", bytes);
+        return 0;
+}
+
+struct object *object_make_listed_service(const struct object_text *t)
+{
+        struct object *o = NULL;
+        CLEANUP(stream_freep) struct stream *s = stream_new(STREAM_LIST, 2 << 20, on_service, &o);
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+
+        buf_adds(&text, "{'items':[");
+        add_object(&text, t);
+        for (char *p = text.p; (p = strchr(p, '\''));)
+                *p = '"';
+        stream_set_shape(s, shape_of(&resource_services));
+        ck_assert_int_eq(stream_write(s, text.p, text.len), 0);
+        return o;
 }

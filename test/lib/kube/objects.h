@@ -15,3 +15,5 @@ struct object_text {
         const char *meta, *spec, *status;
 };
 struct object *object_make(object_decode_fn decode, const struct object_text *t);
+/* Like object_make() for a Service, with the JSON passing through a list's stream, as in an informer. */
+struct object *object_make_listed_service(const struct object_text *t);

@@ -776,7 +776,7 @@ static const struct {
         { pool_decode, "{" META("") ",\"spec\":{\"serviceAllocation\":{\"namespaces\":[", "\"n", "\"",
                 "]}}}" },
         { service_decode, "{" META("") ",\"spec\":{\"ports\":[", "{\"port\":", "}", "]}}" },
-        { service_decode, "{\"metadata\":{\"name\":\"x\",\"labels\":{", "\"l", "\":\"\"", "}}}" },
+        { metadata_decode, "{\"metadata\":{\"name\":\"x\",\"labels\":{", "\"l", "\":\"\"", "}}}" },
         { l2adv_decode, "{" META("") ",\"spec\":{\"nodeSelectors\":[", "{\"matchLabels\":{\"a\":\"", "\"}}",
                 "]}}" },
 };

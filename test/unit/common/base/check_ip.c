@@ -483,4 +483,20 @@ TEST(hash_spreads_adjacent_addresses)
         ck_assert_uint_gt(filled, 50);
 }
 
+TEST(lenient_parser_ignores_leading_zeros)
+{
+        static const char *const pairs[][2] = { { "010.000.0.0008", "10.0.0.8" },
+                { "100.20.0.0", "100.20.0.0" }, { "0000fc00:0::000a", "fc00::a" },
+                { "::ffff:01.2.3.4", "1.2.3.4" } };
+        char text[IP_TEXT_MAX];
+        struct ip ip;
+
+        for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
+                ck_assert_int_eq(ip_parse_lenient(&ip, pairs[i][0]), 0);
+                ck_assert_str_eq(ip_format(&ip, text), pairs[i][1]);
+        }
+        ck_assert_int_lt(ip_parse_lenient(&ip, ""), 0);
+        ck_assert_int_lt(ip_parse_lenient(&ip, "1111111111111111111111111111111111111111111111111"), 0);
+}
+
 UNIT_MAIN();

@@ -363,6 +363,28 @@ TEST(stalled_readers_are_evicted)
         http_handler_stop(&h);
 }
 
+TEST(unread_responses_are_limited)
+{
+        struct tcp_client slow[3];
+        struct http_handler h;
+
+        http_handler_start(&h, (struct http_server_conf){ .max_total_body = HTTP_HANDLER_BIG_SIZE * 3 / 2 });
+        for (size_t i = 0; i < ARRAY_LEN(slow); i++) {
+                int size = 4096;
+
+                tcp_client_open(&slow[i], &h.loop, http_server_port(h.s));
+                (void)setsockopt(slow[i].fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
+                tcp_client_send_text(
+                        &slow[i], GET("/big") GET("/big") GET("/big") GET("/big") GET("/big") GET("/big"));
+        }
+        for (int i = 0; i < 200; i++)
+                (void)uv_run(&h.loop, UV_RUN_NOWAIT);
+        ck_assert(http_handler_dropped(&h, "evicted") == 2);
+        for (size_t i = 0; i < ARRAY_LEN(slow); i++)
+                tcp_client_close(&slow[i]);
+        http_handler_stop(&h);
+}
+
 static unsigned n_iterations;
 
 static void count_iteration(uv_prepare_t *p UNUSED)

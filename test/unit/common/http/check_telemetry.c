@@ -224,6 +224,32 @@ TEST(checks_and_reasons_are_optional)
 
 /* ---- Metrics ---- */
 
+TEST(dropped_series_are_counted)
+{
+        CLEANUP(metrics_freep) struct metrics *reg = metrics_new();
+        struct metrics_family *full =
+                metrics_family(reg, METRIC_GAUGE, "full", "", (const char *const[]){ "n", NULL }, NULL, 0);
+        struct telemetry *t;
+        uv_loop_t loop;
+        struct err e;
+        char n[16];
+
+        ck_assert_int_eq(uv_loop_init(&loop), 0);
+        ck_assert_int_eq(telemetry_new(&t, &loop, &(struct telemetry_conf){ .reg = reg }, &e), 0);
+        for (int i = 0; i < METRIC_SERIES_MAX + 3; i++) {
+                (void)snprintf(n, sizeof(n), "%06d", i);
+                ck_assert_int_eq(metrics_with(full, n) != NULL, i < METRIC_SERIES_MAX);
+        }
+        ck_assert_double_eq(series_value(metrics_series(
+                                    metrics_family(reg, METRIC_COUNTER,
+                                            "metallb_metrics_series_dropped_total", "", NULL, NULL, 0),
+                                    NULL)),
+                3);
+        telemetry_close(t, NULL, NULL);
+        (void)uv_run(&loop, UV_RUN_DEFAULT);
+        ck_assert_int_eq(uv_loop_close(&loop), 0);
+}
+
 TEST(plain_metrics_need_no_token)
 {
         CLEANUP(freep) char *got = NULL;

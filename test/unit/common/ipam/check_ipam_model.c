@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies random operations to pools, Services, nodes and leadership. After each operation, a naive model
  * (test/lib/ipam/model.h) checks these properties:
- * - No two Services have the same address, unless they may share it.
+ * - No two Services have the same address, unless they may share it, whatever their type, class or size.
  * - Every address comes from a pool that may allocate it.
  * - No Service loses a valid address unless it requested a change.
  * - A Service is written only if it was edited, was affected by a pool change, or was not satisfied.
@@ -153,6 +153,8 @@ static void send_svc(struct run *r, int i)
                 buf_adds(&b, " type=ClusterIP");
         if (s->is_other_class)
                 buf_adds(&b, " class=z");
+        if (s->is_oversized)
+                buf_adds(&b, " oversized");
         run_command(r, "%s", buf_str(&b));
 }
 
@@ -318,6 +320,7 @@ static void op_create(struct run *r)
         *s = (struct model_svc){ .exists = true,
                 .is_lb = !chance(r, 5),
                 .is_other_class = chance(r, 8),
+                .is_oversized = chance(r, 4),
                 .age = 1 + below(r, 9),
                 .ns = i % MODEL_NS,
                 .label = below(r, 2),

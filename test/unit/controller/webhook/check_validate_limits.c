@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the cost of reviewing a pool with as many ranges as fit into one object, in a cluster with thousands
- * of Services. The time limit is generous and only catches quadratic behavior. */
+ * of Services. The time limit is generous and only catches quadratic behavior. Also tests the size limits of conversions. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +10,7 @@
 #include "common/api/service.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "controller/webhook/convert.h"
 #include "controller/webhook/validate.h"
 #include "test/lib/unit.h"
 
@@ -102,6 +103,39 @@ TEST(large_pool_review_is_not_quadratic)
         for (int i = 0; i < 2 * N + 2; i++)
                 object_free(v[i]);
         free(v);
+}
+
+#define PEER_HEAD \
+        "{\"apiVersion\":\"metallb.io/v1beta2\",\"kind\":\"BGPPeer\",\"spec\":{\"vrf\":\"red\"},\"x\":["
+
+static const struct {
+        int n_peers, n_values;
+        const char *value;
+        int result;
+        const char *text;
+} conversions[] = {
+        { 1000, 90, "\"twenty-five bytes of text\"", 0, "Success" },
+        { 1, 200000, "0", ERR_TOO_BIG, "100000 JSON values" },
+        { 1, 90000, "\"\1\1\1\1\1\1\"", 0, "more than 1024 KiB" },
+};
+
+TEST(conversion_is_limited, .rows = ARRAY_LEN(conversions))
+{
+        CLEANUP(buf_fini) struct buf in = BUF_INIT, out = BUF_INIT;
+        struct err e = { "" };
+
+        buf_adds(&in,
+                "{\"apiVersion\":\"apiextensions.k8s.io/v1\",\"kind\":\"ConversionReview\",\"request\":"
+                "{\"uid\":\"u\",\"desiredAPIVersion\":\"metallb.io/v1beta1\",\"objects\":[");
+        for (int i = 0; i < conversions[_i].n_peers; i++) {
+                buf_adds(&in, i > 0 ? "," PEER_HEAD : PEER_HEAD);
+                for (int j = 0; j < conversions[_i].n_values; j++)
+                        buf_addf(&in, "%s%s", j > 0 ? "," : "", conversions[_i].value);
+                buf_adds(&in, "]}");
+        }
+        buf_adds(&in, "]}}");
+        ck_assert_int_eq(convert_review(&out, in.p, in.len, &e), conversions[_i].result);
+        ck_assert_ptr_nonnull(strstr(conversions[_i].result < 0 ? e.text : out.p, conversions[_i].text));
 }
 
 UNIT_MAIN(.timeout_s = 120);

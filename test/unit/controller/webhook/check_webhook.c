@@ -697,6 +697,24 @@ TEST(lists_services_when_not_cached)
         fixture_fini(&r);
 }
 
+TEST(parallel_requests_start_few_lists_of_the_whole_cluster)
+{
+        struct tcp_client c[5];
+        struct fixture r;
+
+        fixture_init_ready(&r);
+        set_fault(&r, "GET", "services", FAKE_CLUSTER_DELAY_RESPONSE, 1000);
+        for (size_t i = 0; i < ARRAY_LEN(c); i++) {
+                connect_to(&r, &c[i]);
+                send_post(&c[i], POOLS, SHRINK);
+        }
+        fake_run_for(&r.loop, 1500);
+        ck_assert_uint_eq(fake_cluster_requests(r.api, "GET", "services"), 2);
+        fixture_fini(&r);
+        for (size_t i = 0; i < ARRAY_LEN(c); i++)
+                tcp_client_close(&c[i]);
+}
+
 /* While a request waits for a list, the client disconnects (case 0) or the server is closed (case 1). */
 TEST(waiting_request_can_be_aborted, .rows = 2)
 {

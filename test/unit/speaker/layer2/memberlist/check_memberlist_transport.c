@@ -486,15 +486,23 @@ TEST(interoperates_with_both_key_variants, .rows = 4)
 
 /* ---- Misbehaving peers ---- */
 
-static int dial_member(struct loopback_members *r, unsigned i)
+/* Connects from the address 127.0.0.@source. */
+static int dial_member_from(struct loopback_members *r, unsigned i, unsigned source)
 {
         struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(LOOPBACK_MEMBERS_PORT) };
+        const struct sockaddr_in from = { .sin_family = AF_INET, .sin_addr = { htonl(0x7f000000 + source) } };
         int fd = socket(AF_INET, SOCK_STREAM, 0);
 
         memcpy(&sa.sin_addr, r->m[i].at.ip.b, 4);
         ck_assert_int_ge(fd, 0);
+        ck_assert_int_eq(bind(fd, (const struct sockaddr *)&from, sizeof(from)), 0);
         ck_assert_int_eq(connect(fd, (struct sockaddr *)&sa, sizeof(sa)), 0);
         return fd;
+}
+
+static int dial_member(struct loopback_members *r, unsigned i)
+{
+        return dial_member_from(r, i, 1);
 }
 
 static bool is_closed_by_peer(struct loopback_members *r, const void *arg)
@@ -593,6 +601,55 @@ TEST(total_buffered_bytes_are_limited)
                 loopback_members_run(&r, 10);
         ck_assert_uint_eq(r.m[0].g->buffered, 0);
         free(zeros);
+        loopback_members_fini(&r);
+}
+
+/* Sends the first @size bytes of a message of 20 MiB, or fewer if the connection is closed. */
+static void send_incomplete_message(struct loopback_members *r, int fd, size_t size)
+{
+        static const char header[] = "\x0a\x01\x3f\xff\xff", zeros[1 << 18];
+
+        ck_assert_int_eq(send(fd, header, 5, 0), 5);
+        for (size_t sent = 5; sent < size;) {
+                const ssize_t n =
+                        send(fd, zeros, MIN(size - sent, sizeof(zeros)), MSG_DONTWAIT | MSG_NOSIGNAL);
+
+                if (n < 0 && errno != EAGAIN)
+                        return;
+                sent += n > 0 ? (size_t)n : 0;
+                loopback_members_run(r, 1);
+        }
+        loopback_members_run(r, 20);
+}
+
+static const struct {
+        unsigned n_sources, n_conns;
+        size_t size, buffered;
+} floods[] = {
+        { 1, 4, MEMBERLIST_BUFFERED_MAX / 4, MEMBERLIST_BUFFERED_PER_IP },
+        { 4, 4, MEMBERLIST_BUFFERED_MAX / 4, MEMBERLIST_BUFFERED_MAX },
+        { 4, MEMBERLIST_CONNS_MAX, 5, MEMBERLIST_CONNS_MAX * 5UL },
+};
+
+TEST(hosts_without_the_key_cannot_keep_a_member_out, .rows = ARRAY_LEN(floods))
+{
+        struct loopback_members r;
+        int fds[MEMBERLIST_CONNS_MAX];
+
+        loopback_members_init(&r);
+        r.keys = one_key('k');
+        r.tuning.tcp_timeout = 600000;
+        loopback_members_open(&r, 0);
+        for (unsigned i = 0; i < floods[_i].n_conns; i++) {
+                fds[i] = dial_member_from(&r, 0, 200 + i % floods[_i].n_sources);
+                send_incomplete_message(&r, fds[i], floods[_i].size);
+        }
+        ck_assert_uint_eq(r.m[0].g->buffered, floods[_i].buffered);
+        loopback_members_open(&r, 1);
+        loopback_members_peers(&r, 1, 0, 1);
+        loopback_members_until_status(&r, 0, 1, SWIM_ALIVE);
+        for (unsigned i = 0; i < floods[_i].n_conns; i++)
+                (void)close(fds[i]);
         loopback_members_fini(&r);
 }
 
