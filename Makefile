@@ -100,7 +100,7 @@ PREFIX  ?= /usr/local
 MAN1    = $(DESTDIR)$(PREFIX)/share/man/man1
 
 .PHONY: all plugin install uninstall deploy demo images images-multiarch boards chart dist publish github-release test test-all unit e2e \
-	replay fuzzers labtools sim fuzz bench lint format manifests docs site picture deps deps-all list-parts check-deps check-prefix \
+	replay fuzzers labtools sim fuzz bench lint format manifests docs site scan picture deps deps-all list-parts check-deps check-prefix \
 	check-tag help clean FORCE
 .SECONDARY:
 all: $(BINS) $(COMPILE_COMMANDS) ## build the controller, the speaker and the kubectl plugin in build/
@@ -116,13 +116,16 @@ install: check-prefix plugin ## install the kubectl plugin, its man page and its
 uninstall: check-prefix ## remove the files of make install
 	$(Q)rm -f '$(DESTDIR)$(PREFIX)/bin/kubectl-metallb' '$(DESTDIR)$(PREFIX)/bin/kubectl_complete-metallb' '$(MAN1)/kubectl-metallb.1'
 # make exports the variables of its command line, such as REGISTRY, to the scripts in packaging/.
-deploy: ## build and push the images, and install the chart in the current kubectl context; REGISTRY=registry.example/me
+deploy: ## build the images, load them into the nodes, and install the chart in the current kubectl context; REGISTRY=registry.example/me pushes them instead
 	$(Q)VERSION=$(VERSION) packaging/deploy
 images: ## build controller.tar, speaker.tar and their SBOMs in build/images, with docker, podman or buildah
 	$(Q)VERSION=$(VERSION) packaging/images $(BUILD)/images
 images-multiarch: ## build images for amd64, arm64 and ARMv7: controller.oci.tar and speaker.oci.tar in build/images
 	$(Q)VERSION=$(VERSION) packaging/images --platforms $(BUILD)/images
 boards: images-multiarch
+scan: ## check the images for fixed vulnerabilities with Trivy; REGISTRY=registry.example/me and TAG select pushed ones
+	$(Q)command -v trivy >/dev/null || test/deps --scanners
+	$(Q)PATH=$$PATH:$$(test/deps --dir) VERSION=$(VERSION) packaging/scan $(BUILD)/images
 chart: ## package the chart as build/metallb-VERSION.tgz; does not need helm
 	$(Q)VERSION=$(VERSION) charts/pack $(BUILD)
 clean: ## delete build/

@@ -58,7 +58,7 @@ LONG: dict[str, Part] = {
     "mutation": lambda: (r for subject in ("failover", "bgp") for r in stages.mutation_stage(subject)),
     "interop": lambda: stages.files_stage("test/interop/test_memberlist.py"),
     "controller": e2e("controller", "service_lifecycle", "controller_kill", "controller_leader_election", "controller_writes",
-                      "invalid_config", "controller_status", "flags", "webhook", "pool_edits", "other_load_balancers"),
+                      "invalid_config", "controller_status", "flags", "webhook", "pool_edits", "other_load_balancers", "tenants"),
     "rbac": e2e("access", "rbac_upstream", "rbac_leader_lock", "rbac_audit", "network_policies"),
     "speaker": e2e("speaker", "link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
                    "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start"),
@@ -82,7 +82,7 @@ LONG: dict[str, Part] = {
     "compilers": lambda: stages.files_stage("test/make/test_compilers.py", variants=()),
     "images": stages.images_test_stage,
     "cluster": stages.cluster_stage,
-    "release-pipeline": stages.release_pipeline_stage,
+    "release-pipeline": lambda: after_setup("--containerd", stages.release_pipeline_stage),
     "soak": stages.soak_stage,
     "platforms": stages.platforms_stage,
 }

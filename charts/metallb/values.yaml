@@ -204,6 +204,11 @@ prometheus:
       enabled: true
       labels:
         severity: warning
+    # Fires when a Service exceeds a size limit, or an object cannot be read at all.
+    objectTooLarge:
+      enabled: true
+      labels:
+        severity: warning
     # Additional alerts for the same rule group.
     extraAlerts: []
 
@@ -243,7 +248,7 @@ controller:
     # Image tag, or `tag@sha256:...`. Null means the chart's version, and `image.digest` takes precedence if set. With the default
     # repository, a `v0.x` tag means MetalLB's image and is replaced.
     tag: null
-    # Image pull policy. Null uses the default of Kubernetes.
+    # Image pull policy. Null means `Never` for the default repository, which is not published, and otherwise the default of Kubernetes.
     pullPolicy: null
   # Number of old revisions to keep for a rollback. Null means 10.
   revisionHistoryLimit: null
@@ -268,7 +273,7 @@ controller:
     runAsNonRoot: true
     runAsUser: 65534
     fsGroup: 65534
-  # Resource requests and limits. 32Mi of memory is enough.
+  # Resource requests and limits. With 100 Services, request 16Mi of memory and set a limit of 64Mi; docs/operate.md has a table.
   resources: {}
   # Node selector of the Pods.
   nodeSelector: {}
@@ -377,7 +382,7 @@ speaker:
     # Image tag, or `tag@sha256:...`. Null means the chart's version, and `image.digest` takes precedence if set. With the default
     # repository, a `v0.x` tag means MetalLB's image and is replaced.
     tag: null
-    # Image pull policy. Null uses the default of Kubernetes.
+    # Image pull policy. Null means `Never` for the default repository, which is not published, and otherwise the default of Kubernetes.
     pullPolicy: null
   # Number of old revisions to keep for a rollback. Null means 10.
   revisionHistoryLimit: null

@@ -57,7 +57,7 @@ def rebuild(directory: Path, reference: Path, *args: str, **env: str) -> None:
     labels = config["config"]["Labels"]
     epoch = int(datetime.fromisoformat(config["created"][:19] + "+00:00").timestamp())
     subprocess.run([ROOT / "packaging/images", *args, str(directory)], check=True, capture_output=True, env={
-        **os.environ, "FRESH": os.urandom(8).hex(), "SOURCE_DATE_EPOCH": str(epoch),
+        **os.environ, "FRESH": os.urandom(8).hex(), "SOURCE_DATE_EPOCH": str(epoch), "REPRODUCIBLE": "1",
         "VERSION": labels["org.opencontainers.image.version"].removeprefix("v"), **env})
 
 

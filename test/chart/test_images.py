@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the images that `make images` writes to build/images. They are small, statically linked, runnable and reproducible, and hold only
-the program, CA certificates, the SBOM and licences."""
+the program, CA certificates, the SBOM, licences and package data."""
 from __future__ import annotations
 
 import io
@@ -18,6 +18,7 @@ import pytest
 from test.chart import sbom
 from test.chart.image import Image
 from test.chart.sbom import IMAGES, LINKED
+from test.lab.lab import tool
 from test.lab.sandbox import ROOT
 
 MAX_BYTES = 12 << 20
@@ -39,7 +40,8 @@ def image(request: pytest.FixtureRequest) -> Image:
 
 
 def test_image_has_only_the_program_ca_certificates_sbom_and_licenses(image: Any) -> None:
-    assert {f for f in image.files if not f.startswith("licenses/")} == {image.name, "etc/ssl/certs/ca-certificates.crt", sbom.SBOM_FILE}
+    assert {f for f in image.files if not f.startswith(("licenses/", "var/lib/dpkg/status.d/"))} == {
+        image.name, "etc/ssl/certs/ca-certificates.crt", "etc/os-release", "etc/debian_version", sbom.SBOM_FILE}
     assert sum(f.size for f in image.files.values()) < MAX_BYTES
     assert image.files[image.name].mode & 0o555 == 0o555
     assert image.files["etc/ssl/certs/ca-certificates.crt"].mode & 0o444 == 0o444
@@ -59,6 +61,39 @@ def test_image_config(image: Any) -> None:
 def test_sbom_matches_the_program(image: Any, tmp_path: Path) -> None:
     sbom.check(image, image.name, tmp_path)
     assert (IMAGES / f"{image.name}.spdx.json").read_bytes() == image.bytes[sbom.SBOM_FILE]
+
+
+def scan(tmp_path: Path, program: str, *args: str | Path) -> Any:
+    """The scanners neither need nor get a network."""
+    r = subprocess.run(["unshare", "--map-root-user", "--net", tool(program), *args], capture_output=True, text=True,
+                       env={"HOME": str(tmp_path), "SYFT_CHECK_FOR_APP_UPDATE": "false"})
+    assert r.returncode == 0, r.stderr
+    return json.loads(r.stdout)
+
+
+def debian_packages(image: Any) -> set[tuple[str, str]]:
+    packages = {(p["name"], p["versionInfo"]) for p in json.loads(image.bytes[sbom.SBOM_FILE])["packages"] if "externalRefs" in p}
+    assert {name for name, _ in packages} > LINKED[image.name]
+    return packages
+
+
+def test_syft_finds_the_distribution_and_every_library(image: Any, tmp_path: Path) -> None:
+    found = scan(tmp_path, "syft", f"docker-archive:{tar_of(image.name)}", "-o", "json")
+    assert (found["distro"]["id"], found["distro"]["versionID"].split(".")[0]) == ("debian", "13")
+    assert {(a["name"], a["version"]) for a in found["artifacts"] if a["type"] == "deb"} == debian_packages(image)
+
+
+@pytest.mark.parametrize("source", ["image", "sbom"])
+def test_trivy_finds_the_distribution_and_every_library(image: Any, source: str, tmp_path: Path) -> None:
+    what = ["--input", tar_of(image.name)] if source == "image" else [IMAGES / f"{image.name}.spdx.json"]
+    found = scan(tmp_path, "trivy", source, "--scanners=license", "--format=cyclonedx", *what)["components"]
+    assert [(c["name"], c["version"].split(".")[0]) for c in found if c["type"] == "operating-system"] == [("debian", "13")]
+    assert {(c["name"], c["version"]) for c in found if "distro=debian-13" in c.get("purl", "")} == debian_packages(image)
+
+
+def test_every_library_is_checked_for_updates(image: Any) -> None:
+    checked = (Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "metallb-c-lab/libraries").read_text().split()
+    assert {line.split("=")[0] for line in checked} >= {name for name, _ in debian_packages(image)}
 
 
 def test_image_is_built_on_debian_13(image: Any) -> None:
@@ -134,6 +169,7 @@ def add(tar: tarfile.TarFile, name: str, data: bytes) -> None:
 
 DOCKER = """#!/bin/sh
 echo "$*" >>"$CALLS"
+case "$*" in *Dockerfile.libraries*) echo "#5 1.2 library:openssl=$OPENSSL" ;; esac
 [ "$1" != save ] || cp "$SAVED" "$3"
 """
 
@@ -148,13 +184,25 @@ def test_build_with_docker(tmp_path: Path) -> None:
         add(tar, "manifest.json", b'[{"Layers":["a/layer.tar"]}]')
     (tmp_path / "docker").write_text(DOCKER)
     (tmp_path / "docker").chmod(0o755)
-    subprocess.run([ROOT / "packaging/images", tmp_path / "out"], check=True, stdout=subprocess.DEVNULL, env={
-        **os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "XDG_CACHE_HOME": str(tmp_path), "VERSION": "1.2.3",
-        "SOURCE_DATE_EPOCH": "7", "FRESH": "", "CONTAINER_TOOL": "", "PREFIX": "here/lb", "CALLS": f"{tmp_path}/log", "SAVED": str(image)})
-    calls = re.sub(r"--platform linux/\S+ ", "", (tmp_path / "log").read_text()).split("\n")
-    base = "docker.io/library/debian:trixie-slim"
-    assert calls == ["version", "build --help", f"inspect --type image {base}", *(line for name in ("controller", "speaker") for line in (
-        "build --network host --build-arg VERSION=1.2.3 --build-arg SOURCE_DATE_EPOCH=7 --build-arg FRESH= "
-        f"-t here/lb/{name}:v1.2.3 -f Dockerfile.{name} .",
-        f"save -o {tmp_path}/out/{name}.tar here/lb/{name}:v1.2.3")), ""]
+
+    def build(openssl: str, reproducible: str = "") -> tuple[str, list[str], set[str]]:
+        """Returns the output, the calls, and the values of the argument that selects the cached layers."""
+        (tmp_path / "log").write_text("")
+        output = subprocess.run([ROOT / "packaging/images", tmp_path / "out"], check=True, stdout=subprocess.PIPE, text=True, env={
+            **os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "XDG_CACHE_HOME": str(tmp_path), "VERSION": "1.2.3",
+            "SOURCE_DATE_EPOCH": "7", "FRESH": "", "CONTAINER_TOOL": "", "PREFIX": "here/lb", "CALLS": f"{tmp_path}/log",
+            "SAVED": str(image), "OPENSSL": openssl, "REPRODUCIBLE": reproducible}).stdout
+        log = (tmp_path / "log").read_text()
+        return output, re.sub(r"--platform linux/\S+ |(?<=LIBRARIES=)\d+", "", log).split("\n"), set(re.findall(r"LIBRARIES=(\d+)", log))
+
+    output, calls, first = build("3.5.1-1")
+    assert "Libraries: openssl 3.5.1-1" in output and len(first) == 1
+    assert build("3.5.1-1")[2] == build("3.5.1-2", reproducible="1")[2] == first != build("3.5.1-2")[2]
+    base, probe = "docker.io/library/debian:trixie-slim", "localhost/metallb-c-libraries"
+    assert calls == ["version", "build --help", f"inspect --type image {base}",
+                     f"build --network host --progress plain --no-cache -t {probe} -f packaging/Dockerfile.libraries .", f"rmi {probe}",
+                     *(line for name in ("controller", "speaker") for line in (
+                         "build --network host --build-arg VERSION=1.2.3 --build-arg SOURCE_DATE_EPOCH=7 --build-arg FRESH= "
+                         f"--build-arg LIBRARIES= -t here/lb/{name}:v1.2.3 -f Dockerfile.{name} .",
+                         f"save -o {tmp_path}/out/{name}.tar here/lb/{name}:v1.2.3")), ""]
     assert (tmp_path / "out/speaker.spdx.json").read_bytes() == b"what is linked"

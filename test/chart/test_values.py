@@ -110,6 +110,13 @@ def test_a_chart_of_another_version(tmp_path: Path) -> None:
             pack(tmp_path, f"VERSION={wrong}")
 
 
+@pytest.mark.parametrize("image,policy", [
+    ({}, "Never"), ({"tag": "mine"}, "Never"), ({"repository": "quay.io/metallb/speaker", "pullPolicy": "Always"}, "Never"),
+    ({"pullPolicy": "IfNotPresent"}, "IfNotPresent"), ({"registry": "r.example"}, None), ({"repository": "r.example/speaker"}, None)])
+def test_the_unpublished_default_image_is_never_pulled(image: dict[str, str], policy: str | None) -> None:
+    assert render({"speaker": {"image": image}}).container("DaemonSet").get("imagePullPolicy") == policy
+
+
 @pytest.mark.parametrize("version", UPSTREAM_VERSIONS)
 def test_default_values_of_an_upstream_version(version: str) -> None:
     found = render(CHART_TESTS / f"values/{version}.yaml")
@@ -459,7 +466,8 @@ def test_alerts() -> None:
         "MetalLBTakeoversFrequent": "warning", "MetalLBSpeakerWithoutPeers": "warning",
         "MetalLBBGPSessionDown": "critical", "MetalLBBGPSessionFlapping": "warning", "MetalLBBGPRoutesPending": "warning",
         "MetalLBBFDSessionDown": "warning",
-        "MetalLBAPIWritesFailing": "warning", "MetalLBCertificateExpires": "warning", "Mine": None}
+        "MetalLBAPIWritesFailing": "warning", "MetalLBCertificateExpires": "warning",
+        "MetalLBObjectTooLarge": "warning", "Mine": None}
     assert 'pool!~"lab-.*"' in rules["MetalLBAddressPoolExhausted"]["expr"]
     assert "{{ $labels.pool }}" in rules["MetalLBAddressPoolExhausted"]["annotations"]["summary"]
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from test.chart.chart import pack
-from test.cluster.node import PAUSE, Machine
+from test.cluster.node import PAUSE, Machine, Runtime
 from test.lab import network
 from test.lab.lab import API_PORT, NAMESPACE, Lab, Node, tool
 from test.lab.process import NotYet, Process
@@ -34,15 +34,16 @@ def images() -> list[Path]:
     return [directory / "controller.tar", directory / "speaker.tar"]
 
 
-def write_image(tar: Path, name: str, program: Path) -> None:
-    """Writes an image that holds one program, in the format of `docker save`."""
+def write_image(tar: Path, name: str, program: Path, files: dict[str, Path] | None = None) -> None:
+    """Writes an image that holds one program, and these files by their paths, in the format of `docker save`."""
     def add(to: tarfile.TarFile, path: str, data: bytes, mode: int = 0o644) -> None:
         info = tarfile.TarInfo(path)
         info.size, info.mode = len(data), mode
         to.addfile(info, io.BytesIO(data))
     layer = io.BytesIO()
     with tarfile.open(fileobj=layer, mode="w") as t:
-        add(t, program.name, program.read_bytes(), 0o755)
+        for path, source in {program.name: program, **(files or {})}.items():
+            add(t, path, source.read_bytes(), 0o755)
     digest = hashlib.sha256(layer.getvalue()).hexdigest()
     config = {"architecture": os.uname().machine.replace("x86_64", "amd64").replace("aarch64", "arm64"), "os": "linux",
               "config": {"Entrypoint": [f"/{program.name}"]}, "rootfs": {"type": "layers", "diff_ids": [f"sha256:{digest}"]}}
@@ -60,10 +61,10 @@ DEFAULT_TOLERATIONS = [{"key": f"node.kubernetes.io/{state}", "operator": "Exist
 class Cluster(Lab):
     extra_users = {f"kubelet-node{n}": (f"system:node:node{n}", ["system:nodes"]) for n in (1, 2, 3)}
 
-    def __init__(self, grace_s: int = 10, load_images: bool = True) -> None:
+    def __init__(self, grace_s: int = 10, load_images: bool = True, runtimes: dict[str, Runtime] | None = None) -> None:
         """grace_s: seconds without a heartbeat after which a node and its Pods become not ready. The Kubernetes default is 50 s.
         load_images: imports the images of `make images` on every node. Otherwise the nodes must pull them."""
-        self.grace_s = grace_s
+        self.grace_s, self.runtimes = grace_s, runtimes or {}
         self.machines: dict[str, Machine] = {}
         self.tars, self.chart = images() if load_images else [], pack()
         self.audit_start = 0  # audit log position at the start of the current test
@@ -106,7 +107,7 @@ class Cluster(Lab):
             write_image(self.pod_tar, PAUSE, self.build / "cluster/pod")
             for n in self.nodes:
                 self.machines[n.name] = Machine(self.sandbox, n.host, (f"https://{self.cp.ip}:{API_PORT}", self.ca), self.tokens,
-                                                self.build / "cluster/pod")
+                                                self.build / "cluster/pod", self.runtimes.get(n.name, Runtime()))
             with ThreadPoolExecutor(3) as pool:
                 list(pool.map(self.power_on, self.machines.values()))
         proxy = self.machines[netns].kube_proxy

@@ -7,6 +7,7 @@ import json
 import os
 import signal
 import subprocess
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -48,6 +49,12 @@ exec "$POD"
 """
 
 
+@dataclass(frozen=True)
+class Runtime:
+    version: str = ""  # of containerd: "newest", or "" for this machine's package
+    socket: str = "/run/containerd/containerd.sock"
+
+
 class NodeProcess(Process):
     """A process on a node. The direct child is nsenter, so signals go to nsenter's child."""
 
@@ -72,13 +79,14 @@ class Machine:
     """One node. boot() creates the namespaces, start() runs the daemons, and `files` is the configuration directory."""
 
     def __init__(self, sandbox: Sandbox, host: network.Host, api: tuple[str, Path], tokens: pki.Tokens,
-                 pod: Path) -> None:
+                 pod: Path, runtime: Runtime) -> None:
+        self.runtime = runtime
         self.sandbox, self.host, self.name, self.pod = sandbox, host, host.name, pod
         self.path = f"{tools_dir()}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
         self.files = sandbox.dir / "nodes" / host.name
         self.server, self.ca, self.token = *api, tokens[f"kubelet-{host.name}"]
         self.cgroup = f"{sandbox.dir.name}/{host.name}"
-        self.containerd = self._process("containerd", [tool("containerd"), "--config", f"{self.files}/containerd.toml"])
+        self.containerd = self._process("containerd", [tool("containerd", runtime.version), "--config", f"{self.files}/containerd.toml"])
         self.kubelet = self._process("kubelet", [
             tool("kubelet"), f"--config={self.files}/kubelet.json", f"--kubeconfig={self.files}/kubeconfig",
             f"--hostname-override={self.name}", f"--node-ip={host.ip},{host.ip6}", "--root-dir=/var/lib/kubelet"])
@@ -104,7 +112,7 @@ class Machine:
                 "--wd", "--"]
 
     def run(self, *argv: str, **kw: Any) -> str:
-        return self.sandbox.run([*self.enter_argv(), *argv], env={"PATH": self.path}, **kw).stdout
+        return self.sandbox.run([*self.enter_argv(), *argv], env={"PATH": self.path, "CONTAINERD_ADDRESS": self.runtime.socket}, **kw).stdout
 
     def trust_registry(self, url: str, ca: Path) -> None:
         """Lets containerd pull from this registry, from the next pull on."""
@@ -118,6 +126,14 @@ class Machine:
         keep = next(row[2] for row in rows if row[0] == PAUSE)
         if names := [row[0] for row in rows if row[2] != keep]:
             self.run("ctr", "-n", "k8s.io", "images", "remove", "--sync", *names)
+
+    def restart_kubelet(self, **settings: Any) -> None:
+        """Applies these fields of the KubeletConfiguration until the next call."""
+        path = self.files / "kubelet.json"
+        self.kubelet.stop()
+        self._write_files()
+        path.write_text(json.dumps(json.loads(path.read_text()) | settings))
+        self._start(self.kubelet)
 
     def kill(self) -> None:
         """Simulates a power loss."""
@@ -180,7 +196,7 @@ class Machine:
 disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.zfs",
                     "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.aufs"]
 [grpc]
-address = "/run/containerd/containerd.sock"
+address = "{self.runtime.socket}"
 [{cri}]
 sandbox_image = "{PAUSE}"
 restrict_oom_score_adj = true
@@ -195,7 +211,7 @@ conf_dir = "{cni}"
 """)
         (self.files / "kubelet.json").write_text(json.dumps({
             "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
-            "containerRuntimeEndpoint": "unix:///run/containerd/containerd.sock",
+            "containerRuntimeEndpoint": f"unix://{self.runtime.socket}",
             "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
             "authorization": {"mode": "AlwaysAllow"}, "cgroupDriver": "cgroupfs", "cgroupRoot": f"/{self.cgroup}",
             "failCgroupV1": False, "failSwapOn": False, "oomScoreAdj": 0, "makeIPTablesUtilChains": False,

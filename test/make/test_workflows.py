@@ -14,7 +14,7 @@ from test import run
 from test.lab.lab import tool
 from test.lab.sandbox import ROOT
 
-WORKFLOWS = [ROOT / f".github/workflows/{name}.yml" for name in ("test", "nightly", "release", "site")]
+WORKFLOWS = [ROOT / f".github/workflows/{name}.yml" for name in ("test", "nightly", "release", "site", "scan")]
 MAKE_CALL = re.compile(r'(?:sudo )?make (?P<target>[a-z-]+)(?: [A-Z_]+=[\w"$./]+)*(?: >>"\$GITHUB_OUTPUT")?')
 
 

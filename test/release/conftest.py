@@ -9,7 +9,10 @@ import pytest
 
 from test.cluster.cluster import Cluster
 from test.cluster.conftest import pytest_runtest_makereport  # noqa: F401 - adds the cluster's state to a failure report
+from test.cluster.node import Runtime
 from test.release.workstation import Workstation, clone, make_dist, start_registries
+
+K3S_SOCKET = "/run/k3s/containerd/containerd.sock"
 
 
 @pytest.fixture(scope="session")
@@ -19,13 +22,18 @@ def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def shared_cluster() -> Iterator[Cluster]:
-    with Cluster(grace_s=50, load_images=False) as c:
-        start_registries(c)
+    runtimes = {"node1": Runtime("newest"), "node2": Runtime("newest"), "node3": Runtime("newest", K3S_SOCKET)}
+    with Cluster(grace_s=50, load_images=False, runtimes=runtimes) as c:
         yield c
 
 
 @pytest.fixture(scope="session")
-def user(dist: Path, shared_cluster: Cluster) -> Workstation:
+def registries(shared_cluster: Cluster) -> None:
+    start_registries(shared_cluster)
+
+
+@pytest.fixture(scope="session")
+def user(dist: Path, shared_cluster: Cluster, registries: None) -> Workstation:
     """Depends on `dist` for the layer cache."""
     return Workstation(shared_cluster, clone(shared_cluster.dir / "clone"))
 

@@ -62,7 +62,7 @@ class Offline:
     def __init__(self, sandbox: Sandbox, cleanup: contextlib.ExitStack) -> None:
         self.sandbox, self.cleanup = sandbox, cleanup
         self.home, self.checkout, self.cache = (sandbox.dir / name for name in ("home", "checkout", "cache"))
-        self.env = {"PATH": f"{self.home}/bin", "XDG_CACHE_HOME": str(self.cache), "COSIGN_PASSWORD": "test"}
+        self.env = {"PATH": f"{self.home}/bin", "XDG_CACHE_HOME": str(self.cache), "COSIGN_PASSWORD": "test", "REPRODUCIBLE": "1"}
         (self.home / "bin").mkdir(parents=True)
         for name in (*BASIC_TOOLS, "nsenter", "iptables", "sha256sum"):  # podman 3 looks for the first two
             self.install(name)

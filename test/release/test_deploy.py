@@ -27,7 +27,6 @@ WARM_LIMIT_S = 60
 
 
 @pytest.mark.parametrize("args,tools,message", [
-    ((), BUILDAH, "REGISTRY is not set; run: make deploy REGISTRY="),
     ((f"REGISTRY=https://{TRUSTED}",), BUILDAH, "without a scheme"),
     ((f"REGISTRY={TRUSTED}", "TIMEOUT=5m"), BUILDAH, "give a number of seconds"),
     ((f"REGISTRY={TRUSTED}",), ("helm", "buildah"), "kubectl is not installed"),

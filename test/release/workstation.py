@@ -58,7 +58,8 @@ class Workstation:
         self.cluster, self.checkout = cluster, checkout
         self.home = cluster.dir / "home"
         self.env = {"KUBECONFIG": str(cluster.kubeconfig), "SSL_CERT_FILE": str(cluster.ca), "XDG_CACHE_HOME": str(CACHE),
-                    "HELM_CACHE_HOME": str(self.home / "helm"), "COSIGN_PASSWORD": "test", **containers_settings(self.home, CACHE)}
+                    "HELM_CACHE_HOME": str(self.home / "helm"), "COSIGN_PASSWORD": "test", "REPRODUCIBLE": "1",
+                    **containers_settings(self.home, CACHE)}
 
     def run(self, *argv: str, check: bool = True, input: str | None = None, **env: str) -> subprocess.CompletedProcess[str]:
         """Runs a command in the home directory, outside the checkout."""

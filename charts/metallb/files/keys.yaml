@@ -276,6 +276,12 @@ prometheus.prometheusRule.certificateExpires.labels: {}
 prometheus.prometheusRule.certificateExpires.excludePools: {}
 prometheus.prometheusRule.certificateExpires.excludeReasons: {}
 prometheus.prometheusRule.certificateExpires.spans: {"min": 1, "max": 12, "optional": false}
+prometheus.prometheusRule.objectTooLarge: {}
+prometheus.prometheusRule.objectTooLarge.enabled: {}
+prometheus.prometheusRule.objectTooLarge.labels: {}
+prometheus.prometheusRule.objectTooLarge.excludePools: {}
+prometheus.prometheusRule.objectTooLarge.excludeReasons: {}
+prometheus.prometheusRule.objectTooLarge.spans: {"min": 1, "max": 12, "optional": false}
 prometheus.prometheusRule.extraAlerts: {}
 prometheus.grafanaDashboard: {}
 prometheus.grafanaDashboard.enabled: {}

@@ -88,9 +88,11 @@ global.imageRegistry is ignored, as in MetalLB: other charts of the release may 
 {{- end }}
 {{- end }}
 
-{{/* A pull policy for MetalLB's image is dropped with that image, because the replacement may exist only on the nodes. */}}
+{{/* A pull policy for MetalLB's image is dropped with that image, because the replacement may exist only on the nodes. The default
+name is never pulled by default, because this project does not own it in any public registry. */}}
 {{- define "metallb.pullPolicy" -}}
-{{- if not (include "metallb.upstreamImage" .) }}{{ default "" (index (index . 0).Values (index . 1)).image.pullPolicy }}{{ end }}
+{{- $policy := ternary "" (index (index . 0).Values (index . 1)).image.pullPolicy (eq (include "metallb.upstreamImage" .) "yes") }}
+{{- default (ternary "Never" "" (hasPrefix "metallb-c/" (include "metallb.image" .))) $policy }}
 {{- end }}
 
 {{/* The image pull Secrets from all three keys. Other charts also allow plain names, or a single name. */}}
