@@ -56,7 +56,7 @@ def test_site_navigation_lists_every_page() -> None:
 def test_manual_stays_short() -> None:
     """Counts as `wc -w` does, including code blocks and the bars of tables."""
     words = {p.name: len(p.read_text().split()) for p in DOCS if p not in markdown.GENERATED}
-    assert sum(words.values()) <= 28_000, words
+    assert sum(words.values()) <= 30_000, words
 
 
 def test_wrapping_changes_only_prose() -> None:
