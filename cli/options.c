@@ -543,8 +543,7 @@ void cli_options_complete_objects(
 {
         const char *slash = what == CLI_COMPLETE_SERVICES ? strchr(word, '/') : NULL;
 
-        SNAPSHOT_FOREACH(o, s, what == CLI_COMPLETE_NAMESPACES ? SNAP_NAMESPACE : SNAP_SERVICE)
-        {
+        SNAPSHOT_FOREACH (o, s, what == CLI_COMPLETE_NAMESPACES ? SNAP_NAMESPACE : SNAP_SERVICE) {
                 if (what == CLI_COMPLETE_NAMESPACES)
                         add_object_candidate(out, word, 0, o->name);
                 else if (what == CLI_COMPLETE_IPS)

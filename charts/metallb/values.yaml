@@ -20,12 +20,23 @@ loadBalancerClass: ""
 ipAddressPools: []
 # L2Advertisements to create with the release, in the same form as `ipAddressPools`.
 l2Advertisements: []
+# BGPPeers to create with the release, in the same form: `{name: router, myASN: 64500, peerASN: 64501, peerAddress: 10.0.0.1}`.
+bgpPeers: []
+# BGPAdvertisements to create with the release, in the same form.
+bgpAdvertisements: []
+# BFDProfiles to create with the release, in the same form.
+bfdProfiles: []
+# Community objects to create with the release, in the same form: `{name: all, communities: [{name: local, value: "65535:65281"}]}`.
+communities: []
 
 rbac:
   # Create the roles and bindings. If you create your own, `helm template` shows the required permissions.
   create: true
   # Let the controller list Pods in all namespaces, so that it can detect a second MetalLB controller.
   findOthers: true
+  # Add the permissions that MetalLB's Pods need during a migration. `null` adds them while Helm finds such a Pod. Argo CD cannot look,
+  # so set `true` there until the migration is complete.
+  keepMetalLB: null
 
 # TLS for metrics and webhooks. If `minVersion` and `cipherSuites` are both empty, the controller uses `controller.tlsMinVersion`
 # and `controller.tlsCipherSuites` of MetalLB 0.14 and 0.15.

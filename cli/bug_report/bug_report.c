@@ -432,8 +432,7 @@ static void collect_events(struct bug_report *b)
 
 static void collect_node_reports(struct bug_report *b)
 {
-        SNAPSHOT_FOREACH(o, &b->kept, SNAP_CONFSTATE)
-        {
+        SNAPSHOT_FOREACH (o, &b->kept, SNAP_CONFSTATE) {
                 const char *report = kv_get(&o->annotations, NODEREPORT_ANNOTATION),
                            *node = announced_state_node_name(o);
 
@@ -511,8 +510,7 @@ static void write_manifest(struct buf *out, const struct bug_report *b, enum cli
         encode_string(&d, "plugin", VERSION);
         encode_string(&d, "kubernetes", b->server_version);
         encode_open(&d, "pods", '[');
-        SNAPSHOT_FOREACH(o, &b->kept, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, &b->kept, SNAP_POD) {
                 encode_open(&d, NULL, '{');
                 encode_string(&d, "name", o->name);
                 encode_string(&d, "node", pod_of(o)->node);

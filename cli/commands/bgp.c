@@ -108,10 +108,14 @@ void cli_print_bgp_nodes(struct cli_output *out, struct model *m, const struct d
                 return;
         cli_table_add_row(&table);
         cli_table_add_cell(&table, CLI_COLOR_DIM, "NODE");
+        cli_table_add_cell(&table, CLI_COLOR_DIM, "SELECTED BY");
         cli_table_add_cell(&table, CLI_COLOR_DIM, "BGP FOR %s", a->text);
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const char *advs = diagnose_bgp_selecting_advs(m, a->claim, i);
+
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", m->speakers[i].node);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", advs ? advs : "-");
                 cli_table_add_cell(&table,
                         a->bgp.nodes[i].state == DIAGNOSE_BGP_SENT ? CLI_COLOR_GOOD : CLI_COLOR_NONE, "%s",
                         diagnose_bgp_describe_node(m, a, i));

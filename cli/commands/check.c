@@ -6,6 +6,7 @@
  * Anything that the API cannot show is reported as unknown and is never guessed. */
 #include <string.h>
 
+#include "cli/commands/check_metallb.h"
 #include "cli/commands/check_migration.h"
 #include "cli/commands/internal.h"
 #include "common/base/flags.h"
@@ -25,8 +26,7 @@ static const char *append_name(struct check_report *c, const char *list, const c
 /* True if a controller Pod has the flag --mark-dead-pods. */
 static bool marks_dead_pods(const struct check_report *c)
 {
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_POD) {
                 const char *flag = pods_flag_value(pod_of(o), "mark-dead-pods");
                 bool is_on = false;
 
@@ -115,8 +115,7 @@ static void check_images(struct check_report *c)
         const char *nodes = "";
         size_t n = 0;
 
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_POD) {
                 const struct pod *p = pod_of(o);
                 const bool is_stuck = p->lacks_image && (pods_is_speaker(p) || pods_is_controller(p));
 
@@ -146,8 +145,7 @@ static void check_pods(struct check_report *c)
                 check_add_row(c, CHECK_UNKNOWN, "pods", "Pods in %s could not be read", c->model->snap->ns);
                 return;
         }
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_POD) {
                 controllers += pods_is_controller(pod_of(o)) && pod_of(o)->ready;
                 speakers += pods_is_speaker(pod_of(o));
                 n_ready += pods_is_speaker(pod_of(o)) && pod_of(o)->ready;
@@ -203,17 +201,17 @@ static bool check_webhooks(struct check_report *c)
                 check_add_row(c, CHECK_UNKNOWN, "webhook", "webhook configurations could not be read");
                 return true;
         }
-        SNAPSHOT_FOREACH(o, s, SNAP_WEBHOOK)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_WEBHOOK) {
                 const char *to = snapshot_summary_of(o)->text, *slash = strchr(to, '/');
                 bool usable = false;
 
                 if (!slash || (size_t)(slash - to) != strlen(s->ns) || strncmp(to, s->ns, strlen(s->ns)) != 0)
                         continue;
                 n++;
-                SNAPSHOT_FOREACH(e, s, SNAP_ENDPOINTSLICE)
-                usable |= strcmp(e->ns, s->ns) == 0 && strcmp(endpointslice_of(e)->service, slash + 1) == 0 &&
-                        eligibility_count_endpoints(endpointslice_of(e), NULL) > 0;
+                SNAPSHOT_FOREACH (e, s, SNAP_ENDPOINTSLICE)
+                        usable |= strcmp(e->ns, s->ns) == 0 &&
+                                strcmp(endpointslice_of(e)->service, slash + 1) == 0 &&
+                                eligibility_count_endpoints(endpointslice_of(e), NULL) > 0;
                 if (!snapshot_summary_of(o)->is_ok)
                         check_add_row(c, CHECK_FAIL, "webhook",
                                 "%s has no caBundle, so pools cannot be changed. Check the controller's log",
@@ -308,8 +306,7 @@ static void check_other_load_balancers(struct check_report *c)
                         "Deployments and DaemonSets could not be read");
                 return;
         }
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_WORKLOAD)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_WORKLOAD) {
                 for (size_t i = 0; i < ARRAY_LEN(balancers); i++) {
                         if (!strstr(snapshot_summary_of(o)->text, balancers[i].image) ||
                                 (is_in_install_namespace(c, o) && strcmp(balancers[i].name, "MetalLB") == 0))
@@ -405,13 +402,11 @@ static int check_advertisements(struct check_report *c)
         if (announced_collect_speakers_from_model(&speakers, m) < 0)
                 return ERR_TOO_BIG;
         model_load_ipam(m);
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_POOL) {
                 diagnose_l2adv_pool(&result, &input, pool_of(o));
                 n_advertised += result.ok;
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_POOL) {
                 struct ipam_pool_info info;
                 bool is_used = ipam_pool_get(m->ipam, o->name, &info) && info.n_services > 0;
 
@@ -432,8 +427,7 @@ static void check_exclude_label(struct check_report *c)
         const char *names = "";
         size_t n = 0;
 
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_NODE)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_NODE) {
                 if (!node_of(o)->excluded)
                         continue;
                 n++;
@@ -456,8 +450,7 @@ static void check_memberlist_port(struct check_report *c)
 {
         size_t n = 0;
 
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_WORKLOAD)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_WORKLOAD) {
                 if (snapshot_summary_of(o)->is_ok ||
                         (is_in_install_namespace(c, o) &&
                                 (strstr(o->name, "speaker") ||
@@ -546,8 +539,7 @@ static void check_dead_nodes(struct check_report *c)
                         "their Pods get new connections for about 50 s. Set the chart value controller.markDeadPods=true, or use externalTrafficPolicy: Local");
                 return;
         }
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_NODE)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_NODE) {
                 if (!node_of(o)->unready && count_watchers(c->model, o->name) < MIN(n_nodes - 1, (size_t)2) &&
                         n_unwatched++ < 5)
                         names = append_name(c, names, o->name);
@@ -589,6 +581,7 @@ static int check_announcements(struct check_report *c)
                 check_ip_conflicts(c);
         check_bgp(c);
         check_migration(c);
+        check_metallb_return(c);
         return model_lacks_bgp_advertisements(c->model) ? 0 : check_advertisements(c);
 }
 
@@ -604,6 +597,7 @@ int cli_cmd_check(
                 check_add_row(&c, CHECK_OK, "installation", "not installed yet; checking the prerequisites");
         } else {
                 check_permissions(&c, probes);
+                check_metallb_permissions(&c, probes);
                 check_pods(&c);
                 check_admission(&c, probes, check_webhooks(&c));
         }

@@ -49,8 +49,7 @@ static bool is_written_by_speaker(const struct snapshot *s, const struct object 
 
 static void check_own_frr_configurations(struct check_report *c)
 {
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_FRRCONFIG)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_FRRCONFIG) {
                 if (!is_written_by_speaker(c->model->snap, o))
                         check_add_row(c, CHECK_FAIL, TOPIC,
                                 "FRRConfiguration %s/%s needs FRR-K8s, which metallb-c does not use. Replace it with BGPPeers and BGPAdvertisements, and delete it. metallb-c cannot import routes",
@@ -84,8 +83,7 @@ static void check_frrk8s_peer(
 
 static bool advertises_family(const struct snapshot *s, const struct bgpadv *adv, enum ip_family family)
 {
-        SNAPSHOT_FOREACH(o, s, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_POOL) {
                 if (!bgpadv_selects_pool(adv, o))
                         continue;
                 for (size_t i = 0; i < pool_of(o)->n_ranges; i++)
@@ -97,8 +95,7 @@ static bool advertises_family(const struct snapshot *s, const struct bgpadv *adv
 
 static bool is_offered_family(const struct snapshot *s, const struct bgppeer *peer, enum ip_family family)
 {
-        SNAPSHOT_FOREACH(o, s, SNAP_BGPADV)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_BGPADV) {
                 if (!bgpadv_selects_peer(bgpadv_of(o), peer->meta.name))
                         continue;
                 if (advertises_family(s, bgpadv_of(o), family))
@@ -136,8 +133,7 @@ static void check_0_14_peer(
 
 static void check_peers(struct check_report *c, const struct migration_source *from)
 {
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_BGPPEER)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_BGPPEER) {
                 if (from->mode == BGP_MODE_FRR_K8S)
                         check_frrk8s_peer(c, from, bgppeer_of(o));
                 if (from->is_0_14)
@@ -219,8 +215,7 @@ static void check_before(struct check_report *c, const struct migration_source *
 
 static void check_after(struct check_report *c)
 {
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_FRRCONFIG)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_FRRCONFIG) {
                 if (!is_written_by_speaker(c->model->snap, o))
                         continue;
                 check_add_row(c, CHECK_WARN, TOPIC,
@@ -243,7 +238,7 @@ static void check_frr_features(struct check_report *c, const struct migration_so
 
 void check_migration(struct check_report *c)
 {
-        const struct migration_source from = migration_source_of(c->model->snap);
+        const struct migration_source from = migration_source_of(c->model);
         bool has_peers = c->model->snap->lists[SNAP_BGPPEER].n > 0 && !pods_bgp_disabled(c->model->snap);
 
         if (from.is_metallb)

@@ -9,8 +9,7 @@
 
 static const struct snapshot_summary *find_daemonset(const struct snapshot *s, const char *component)
 {
-        SNAPSHOT_FOREACH(o, s, SNAP_WORKLOAD)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_WORKLOAD) {
                 bool is_installed_here = strcmp(o->ns, s->ns) == 0;
 
                 if (is_installed_here && strcmp(pods_component(o), component) == 0)
@@ -44,13 +43,23 @@ static void read_image(struct migration_source *from, const char *images, const 
                 from->mode = BGP_MODE_NATIVE;
 }
 
-static void read_pod(struct migration_source *from, const struct pod *p)
+/* metallb-c's image under MetalLB's manifests has MetalLB's flags. */
+static bool shows_metallb_c(const struct model *m, const struct pod *p)
+{
+        const struct model_speaker *s = model_find_speaker(m, p->node);
+
+        return strstr(p->image, "metallb-c") || (s && s->report);
+}
+
+/* A running speaker that does not show itself as metallb-c is MetalLB's, whatever its image is called. */
+static void read_pod(struct migration_source *from, const struct model *m, const struct pod *p)
 {
         const char *passthrough = pods_flag_value(p, "frrk8s-secret-passthrough");
 
         if (pods_flag_value(p, "metrics-plain-http")) /* MetalLB does not have this flag. */
                 return;
         read_image(from, p->image, p->bgp_type);
+        from->is_metallb |= p->ready && !shows_metallb_c(m, p);
         from->external_ns = pods_flag_value(p, "frrk8s-namespace");
         from->passes_secrets = passthrough && strcmp(passthrough, "false") != 0;
 }
@@ -64,18 +73,18 @@ static const char *external_ns_of(const struct snapshot_summary *speakers)
         return is_other ? ns : NULL;
 }
 
-struct migration_source migration_source_of(const struct snapshot *s)
+struct migration_source migration_source_of(const struct model *m)
 {
+        const struct snapshot *s = m->snap;
         struct migration_source from = { .speakers = find_daemonset(s, "speaker"),
                 .frrk8s = find_daemonset(s, "frr-k8s") };
         bool has_pod = false;
 
-        SNAPSHOT_FOREACH(o, s, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_POD) {
                 if (!pods_is_speaker(pod_of(o)))
                         continue;
                 has_pod = true;
-                read_pod(&from, pod_of(o));
+                read_pod(&from, m, pod_of(o));
                 if (from.is_metallb)
                         break;
         }

@@ -3,7 +3,7 @@
 /* check_migration_source - recognizes the MetalLB installation from which a migration starts. Pure: no I/O, clock or
  * logging. */
 #include "common/bgp/mode.h"
-#include "common/diagnose/snapshot.h"
+#include "common/diagnose/model.h"
 
 struct migration_source {
         /* The DaemonSets of the speakers and of FRR-K8s in the install namespace. NULL if not found. */
@@ -15,5 +15,5 @@ struct migration_source {
         bool passes_secrets; /* With --frrk8s-secret-passthrough, the Secrets are in the namespace of FRR-K8s. */
 };
 
-/* The result borrows from @s. */
-struct migration_source migration_source_of(const struct snapshot *s);
+/* The result borrows from @m. */
+struct migration_source migration_source_of(const struct model *m);

@@ -80,8 +80,8 @@ static void add_cluster_networks(struct used_range_list *used)
                 add_prefix_list(used, POD_NET, json_str_at(conf, "networking.podSubnet", ""));
                 add_prefix_list(used, SERVICE_NET, json_str_at(conf, "networking.serviceSubnet", ""));
         }
-        SNAPSHOT_FOREACH(cidr, s, SNAP_CIDR)
-        add_prefix_list(used, SERVICE_NET, snapshot_summary_of(cidr)->text);
+        SNAPSHOT_FOREACH (cidr, s, SNAP_CIDR)
+                add_prefix_list(used, SERVICE_NET, snapshot_summary_of(cidr)->text);
 }
 
 static void add_node_ranges(struct used_range_list *used, const struct object *o)
@@ -109,16 +109,16 @@ static void collect_used_ranges(struct used_range_list *used)
         const struct snapshot *s = used->c->model->snap;
 
         used->cap = 64; /* Room for the cluster-wide Pod and Service networks. */
-        SNAPSHOT_FOREACH(o, s, SNAP_NODE)
-        used->cap += node_of(o)->n_addresses + node_of(o)->n_pod_cidrs;
-        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
-        used->cap += service_of(o)->cluster_ips.n;
+        SNAPSHOT_FOREACH (o, s, SNAP_NODE)
+                used->cap += node_of(o)->n_addresses + node_of(o)->n_pod_cidrs;
+        SNAPSHOT_FOREACH (o, s, SNAP_SERVICE)
+                used->cap += service_of(o)->cluster_ips.n;
         used->v = xcalloc(used->cap, sizeof(*used->v));
         add_cluster_networks(used);
-        SNAPSHOT_FOREACH(o, s, SNAP_NODE)
-        add_node_ranges(used, o);
-        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
-        add_cluster_ips(used, o);
+        SNAPSHOT_FOREACH (o, s, SNAP_NODE)
+                add_node_ranges(used, o);
+        SNAPSHOT_FOREACH (o, s, SNAP_SERVICE)
+                add_cluster_ips(used, o);
 }
 
 /* ---- Messages ---- */
@@ -211,8 +211,7 @@ static size_t add_warnings(struct check_report *c, const char *topic,
 {
         size_t total = 0;
 
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_POOL) {
                 struct cli_pool_warnings w = { .n = 0 };
 
                 warn(&w, c->model, pool_of(o));
@@ -263,8 +262,7 @@ void check_ranges(struct check_report *c)
         (void)add_warnings(c, "annotations", cli_warn_annotation);
         /* Host bits come first, because they are the usual cause of an overlap with the nodes. */
         (void)add_warnings(c, "ranges", cli_warn_entries);
-        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_POOL) {
                 struct check_pool_rows rows = { c, pool_of(o), "ranges", 0 };
 
                 for (size_t i = 0; i < rows.pool->n_ranges; i++)

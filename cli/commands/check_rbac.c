@@ -17,7 +17,7 @@
 #define NO_ROUTES       "it announces nothing with BGP"
 #define NO_BGPSTATUS    "it cannot report which Services it announces with BGP"
 
-const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
+const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_PROBES] = {
         { "controller", "list watch", "", "services", NULL, false, NULL },
         { "controller", "list watch", "", "namespaces", NULL, false, NULL },
         { "controller", "list watch", "", "nodes", NULL, false, "it may assign the IP of a node" },
@@ -84,6 +84,7 @@ const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
         { "speaker", "patch", METALLB_GROUP, "servicebgpstatuses/status", NULL, true, NO_BGPSTATUS },
         { "controller", "patch", "", "pods/status", NULL, false, NO_MARKS },
         { "controller", "list watch", "coordination.k8s.io", "leases", NULL, false, NO_MARKS },
+        [CHECK_RBAC_METALLB_PROBE] = { "speaker", "list", "", "namespaces", NULL, false, NULL },
 };
 
 bool check_rbac_is_bgp(const struct check_rbac_rule *r)

@@ -18,7 +18,10 @@ struct check_rbac_rule {
 #define CHECK_RBAC_N_RULES 48
 /* Number of rules that always apply. The rules after them apply only with --mark-dead-pods. */
 #define CHECK_RBAC_N_DEFAULT_RULES 46
-extern const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES];
+/* One more entry follows the rules: a permission that only MetalLB's speakers need. */
+#define CHECK_RBAC_METALLB_PROBE CHECK_RBAC_N_RULES
+#define CHECK_RBAC_N_PROBES      (CHECK_RBAC_N_RULES + 1)
+extern const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_PROBES];
 
 /* Returns true if the permission is not needed with --bgp=false. */
 bool check_rbac_is_bgp(const struct check_rbac_rule *r);

@@ -46,7 +46,7 @@ struct cli_check_probes {
          * rule. */
         struct {
                 unsigned known, allowed;
-        } permissions[CHECK_RBAC_N_RULES];
+        } permissions[CHECK_RBAC_N_PROBES];
         /* HTTP status of the dry run that creates an invalid pool (nothing is stored); 0 if there was no
          * response, -1 if the request was not sent. */
         int dry_run_status;

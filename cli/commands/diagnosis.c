@@ -30,20 +30,23 @@ void cli_print_candidates(struct cli_output *out, struct model *m, const struct 
         cli_table_add_cell(&table, CLI_COLOR_DIM, "RANK");
         cli_table_add_cell(&table, CLI_COLOR_DIM, "NODE");
         cli_table_add_cell(&table, CLI_COLOR_DIM, "FITNESS");
+        cli_table_add_cell(&table, CLI_COLOR_DIM, "SELECTED BY");
         cli_table_add_cell(&table, CLI_COLOR_DIM, "ROLE FOR %s", a->text);
         /* The last iteration lists the nodes that have no rank. */
         for (uint32_t rank = 1; rank <= n + 1; rank++)
                 for (size_t i = 0; i < n; i++) {
-                        const char *fitness;
+                        const char *fitness, *l2advs;
 
                         if (node_results[i].rank != (rank <= n ? rank : 0))
                                 continue;
                         fitness = diagnose_fitness_name(m, a, i);
+                        l2advs = diagnose_selecting_l2advs(m, a, i);
                         cli_table_add_row(&table);
                         cli_table_add_cell(&table, CLI_COLOR_NONE, node_results[i].rank ? "%u" : "-",
                                 node_results[i].rank);
                         cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", m->tables->nodes[i].name);
                         cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", fitness ? fitness : "-");
+                        cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", l2advs ? l2advs : "-");
                         cli_table_add_cell(&table,
                                 strcmp(a->l2.announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD
                                                                                        : CLI_COLOR_NONE,
@@ -177,8 +180,7 @@ static void add_warning(struct cli_pool_warnings *w, struct model *m, const char
 
 static bool may_be_routed_by_bgp(const struct model *m, const struct pool *p)
 {
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_BGPADV)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_BGPADV) {
                 if (bgpadv_selects_pool(bgpadv_of(o), &p->meta))
                         return true;
         }

@@ -7,9 +7,9 @@
 
 static bool any_service_has_ip(const struct snapshot *s)
 {
-        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
-        if (service_of(o)->n_ingress > 0)
-                return true;
+        SNAPSHOT_FOREACH (o, s, SNAP_SERVICE)
+                if (service_of(o)->n_ingress > 0)
+                        return true;
         return false;
 }
 

@@ -93,8 +93,7 @@ static void set_new_pools(struct cli_plan *c)
         for (size_t i = 0; i < l->n; i++)
                 pools[i] = pool_of(l->v[i]);
         ipam_set_pools(c->old_model.ipam, pools, l->n, 0);
-        SNAPSHOT_FOREACH(o, c->current, SNAP_SERVICE)
-        {
+        SNAPSHOT_FOREACH (o, c->current, SNAP_SERVICE) {
                 const struct object *ns = snapshot_find(c->current, SNAP_NAMESPACE, "", o->ns);
 
                 plan_reserve_external_ips(
@@ -429,8 +428,7 @@ static void compare_routes(
 /* Adds the warnings about the pools in the files. */
 static void warn_about_pools(struct cli_plan *c)
 {
-        SNAPSHOT_FOREACH(o, &c->proposed, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, &c->proposed, SNAP_POOL) {
                 struct cli_pool_warnings w = { .n = 0 };
 
                 if (!plan_apply_files_contain(&c->files, SNAP_POOL, o->name))

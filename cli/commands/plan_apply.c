@@ -158,8 +158,7 @@ static void merge_groups(struct plan_apply_name *a, struct plan_apply_name *b)
 static size_t collect_ranges(
         const struct plan_apply *apply, const struct snapshot *s, struct plan_apply_range *v, size_t n)
 {
-        SNAPSHOT_FOREACH(o, s, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_POOL) {
                 struct plan_apply_name *name = find_name(apply, SNAP_POOL, o->name);
 
                 for (size_t i = 0; v && i < pool_of(o)->n_ranges; i++)
@@ -211,8 +210,7 @@ static const char *ordering_hint(const struct plan_apply *apply, const struct ob
 {
         bool later = false;
 
-        SNAPSHOT_FOREACH(f, apply->files, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (f, apply->files, SNAP_POOL) {
                 if (later && other && strcmp(f->name, other) == 0)
                         return bounded_printf(apply->arena, " (apply \"%s\" first)", other);
                 later |= f == o;
@@ -432,8 +430,7 @@ static int apply_spread_groups(struct plan_apply *apply, struct snapshot_list *l
         for (size_t i = 0; i < l->n; i++)
                 v[i] = l->v[i];
         l->v = v;
-        SNAPSHOT_FOREACH(o, apply->files, SNAP_SERVICE)
-        {
+        SNAPSHOT_FOREACH (o, apply->files, SNAP_SERVICE) {
                 const char *group = spread_group_name(service_of(o));
                 size_t at = find_service(l, o);
                 bool was_in_group = at != SIZE_MAX && spread_group_name(service_of(v[at]));
@@ -463,16 +460,14 @@ void plan_apply_warn(
 
         /* The pools in the files have no conditions that could show this. */
         input.speakers_disabled = pods_speakers_disabled(apply->current);
-        SNAPSHOT_FOREACH(o, proposed, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, proposed, SNAP_POOL) {
                 if (!plan_apply_files_contain(apply, SNAP_POOL, o->name))
                         continue;
                 diagnose_l2adv_pool(&result, &input, pool_of(o));
                 if (!result.ok)
                         plan_apply_add_note(apply, "IPAddressPool %s: %s", o->name, result.message);
         }
-        SNAPSHOT_FOREACH(o, proposed, SNAP_L2ADV)
-        {
+        SNAPSHOT_FOREACH (o, proposed, SNAP_L2ADV) {
                 if (!plan_apply_files_contain(apply, SNAP_L2ADV, o->name))
                         continue;
                 diagnose_l2adv(&result, &input, l2adv_of(o));

@@ -78,6 +78,8 @@ static void add_facts(void *ctx, const struct diagnose_bgp_route *r)
         add_fact(ctx, fnv_bytes(h, &local_pref, sizeof(local_pref)));
         if (adv->link_bandwidth)
                 add_fact(ctx, fnv_text(h, "link bandwidth"));
+        if (adv->prepends > 0 && !bgppeer_is_internal(r->peer))
+                add_fact(ctx, fnv_byte(fnv_text(h, "prepends"), adv->prepends));
         for (size_t i = 0; i < entry->adv.n_communities; i++) {
                 const struct community_value *c = &entry->adv.communities[i];
 
@@ -151,6 +153,8 @@ static void describe_attributes(struct buf *text, const struct bgpconf_entry *en
                 buf_addf(text, " (localPref %" PRIu32 ")", adv->local_pref);
         if (adv->link_bandwidth)
                 buf_adds(text, " (link bandwidth)");
+        if (adv->prepends > 0)
+                buf_addf(text, " (asPathPrepend %u)", adv->prepends);
         if (entry->adv.n_communities == 0)
                 return;
         buf_adds(text, " (communities");
@@ -203,7 +207,7 @@ static uint64_t hash_settings(const struct bgpconf_entry *entry, bool with_passw
         const struct bgppeer *p = bgppeer_of(entry->active);
         const uint32_t numbers[] = { p->my_asn, p->peer_asn, p->local_asn, p->dynamic_asn, p->port,
                 p->has_hold_time, p->hold_time_s, p->keepalive_s, p->connect_time_s, p->has_password,
-                p->graceful_restart, p->multihop, p->dual_stack };
+                p->graceful_restart, p->multihop, p->dual_stack, bgppeer_gateway_family(p) };
         const struct ip addresses[] = { p->address, p->source, p->router_id };
         const char *const texts[] = { p->interface, p->vrf, p->secret, p->bfd_profile,
                 with_password ? p->password : "" };
@@ -274,10 +278,9 @@ const struct plan_bgp_session_change *plan_bgp_compare_sessions(
         struct plan_bgp_session_change head = { .next = NULL }, *last = &head;
 
         assert(before->tables->n_nodes == after->tables->n_nodes);
-        SNAPSHOT_FOREACH(o, before->snap, SNAP_BGPPEER)
-        last = compare_peer(before, after, o->name, last);
-        SNAPSHOT_FOREACH(o, after->snap, SNAP_BGPPEER)
-        {
+        SNAPSHOT_FOREACH (o, before->snap, SNAP_BGPPEER)
+                last = compare_peer(before, after, o->name, last);
+        SNAPSHOT_FOREACH (o, after->snap, SNAP_BGPPEER) {
                 if (!bgpconf_find(before->bgp.conf, BGPCONF_PEERS, o->name))
                         last = compare_peer(before, after, o->name, last);
         }

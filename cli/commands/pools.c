@@ -25,8 +25,7 @@ static const char *format_advertisements(struct model *m, const struct object *p
         const struct bgpconf_entries *bgp = &m->bgp.conf->lists[BGPCONF_ADVS];
         CLEANUP(buf_fini) struct buf names = BUF_INIT;
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_L2ADV) {
                 if (l2adv_selects_pool(l2adv_of(o), pool))
                         buf_addf(&names, "%s%s%s", names.len > 0 ? "," : "", o->name,
                                 l2adv_of(o)->error ? "(invalid)" : "");
@@ -59,9 +58,9 @@ static void encode_pool_spec(struct encode_doc *d, const struct model *m, const 
                 encode_string(d, NULL, pool_of(pool)->addresses.v[i]);
         encode_close(d, ']');
         encode_open(d, "advertisedBy", '[');
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        if (!l2adv_of(o)->error && l2adv_selects_pool(l2adv_of(o), pool))
-                encode_string(d, NULL, o->name);
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_L2ADV)
+                if (!l2adv_of(o)->error && l2adv_selects_pool(l2adv_of(o), pool))
+                        encode_string(d, NULL, o->name);
         encode_close(d, ']');
         if (m->bgp.is_used)
                 encode_bgp_advertisements(d, m, pool);
@@ -141,8 +140,8 @@ static void print_notes(struct cli_output *out, struct model *m)
         for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
                 if (info.error)
                         cli_print_line(out, CLI_COLOR_BAD, "pool %s is invalid: %s", info.name, info.error);
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
-        list_set_aside(out, NULL, m, o);
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_POOL)
+                list_set_aside(out, NULL, m, o);
 }
 
 int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)

@@ -127,8 +127,7 @@ static void diagnose_pools(struct cli_status *s)
                                         info.counts.assigned[0] + info.counts.assigned[1],
                                         info.counts.capacity[0] + info.counts.capacity[1]));
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_L2ADV) {
                 struct diagnose_l2adv_result result;
 
                 diagnose_l2adv(&result, &s->l2adv_input, l2adv_of(o));
@@ -142,8 +141,7 @@ static void diagnose_controller(struct cli_status *s)
 {
         struct model *m = s->model;
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_POD) {
                 s->controllers += pods_is_controller(pod_of(o));
                 s->controllers_ready += pods_is_controller(pod_of(o)) && pod_of(o)->ready;
         }
@@ -191,8 +189,7 @@ static bool is_current(const struct model *m, const struct object *state)
 
 static void diagnose_config_states(struct cli_status *s)
 {
-        SNAPSHOT_FOREACH(o, s->model->snap, SNAP_CONFSTATE)
-        {
+        SNAPSHOT_FOREACH (o, s->model->snap, SNAP_CONFSTATE) {
                 bool is_invalid = strcmp(confstate_of(o)->result, "Invalid") == 0 && is_current(s->model, o);
 
                 if (is_invalid)

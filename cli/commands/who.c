@@ -42,9 +42,9 @@ static void print_unclaimed_ip(
 {
         const struct cluster_pool *pool = cluster_pool_of(m->cluster, ip);
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
-        if (is_ip_of_node(o, ip))
-                cli_print_line(out, CLI_COLOR_WARN, "%s is the IP of node %s", text, o->name);
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE)
+                if (is_ip_of_node(o, ip))
+                        cli_print_line(out, CLI_COLOR_WARN, "%s is the IP of node %s", text, o->name);
         for (const struct model_service *s = m->services; s; s = s->hh.next)
                 if (is_in_external_ips(s, ip))
                         cli_print_line(out, CLI_COLOR_WARN, "%s is in spec.externalIPs of %s", text, s->key);
@@ -96,9 +96,9 @@ static int print_document(struct cli_output *out, struct model *m, const struct 
                 is_reserved |= ip_range_has(&pool_of(*pool->object)->reserved[i], ip);
         encode_bool(&d, "reserved", is_reserved);
         encode_open(&d, "nodeIPOf", '[');
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
-        if (is_ip_of_node(o, ip))
-                encode_string(&d, NULL, o->name);
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE)
+                if (is_ip_of_node(o, ip))
+                        encode_string(&d, NULL, o->name);
         encode_close(&d, ']');
         encode_open(&d, "externalIPOf", '[');
         for (const struct model_service *s = m->services; s; s = s->hh.next)

@@ -79,7 +79,10 @@ static void print_endpoints(struct cli_output *out, const struct diagnose_result
                         const struct endpointslice_node *n = &e->eps->nodes[i];
 
                         cli_print(out, CLI_COLOR_NONE, "%s%s: %u ready", sep,
-                                n->node[0] ? n->node : "(no node)", n->usable);
+                                n->node[0] ? n->node : "(no node)", n->ready);
+                        if (n->usable > n->ready)
+                                cli_print(out, CLI_COLOR_NONE, " and %u terminating but serving",
+                                        n->usable - n->ready);
                         if (n->not_usable > 0)
                                 cli_print(out, CLI_COLOR_NONE, " and %u not ready", n->not_usable);
                         sep = ", ";
@@ -309,8 +312,7 @@ static void print_events(struct cli_output *out, struct model *m, const struct s
         char age[CLI_AGE_MAX];
         size_t n = 0;
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_EVENT)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_EVENT) {
                 const struct event *e = event_of(o);
 
                 if (strcmp(e->involved_kind, "Service") == 0 && strcmp(e->involved_ns, s->meta.ns) == 0 &&

@@ -65,7 +65,7 @@ struct fetch_state {
         struct kube *kube;
         struct fetch_list lists[SNAP_KINDS + 1]; /* One per kind. The last entry is for Deployments. */
         const char *service_ns; /* Namespace of the target Service. */
-        struct fetch_access_review reviews[CHECK_RBAC_N_RULES][VERBS_MAX];
+        struct fetch_access_review reviews[CHECK_RBAC_N_PROBES][VERBS_MAX];
         size_t n_in_flight; /* Requests that were sent and have not completed. */
         size_t next_round; /* Index of the next round to start. */
         int result; /* The first error that ended the fetch, or 0. */
@@ -285,11 +285,10 @@ static bool is_component(const struct pod *p, const char *component)
  * the release. */
 static const char *find_service_account(const struct snapshot *s, const char *component)
 {
-        SNAPSHOT_FOREACH(o, s, SNAP_POD)
-        if (is_component(pod_of(o), component))
-                return pod_of(o)->service_account;
-        SNAPSHOT_FOREACH(o, s, SNAP_WORKLOAD)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_POD)
+                if (is_component(pod_of(o), component))
+                        return pod_of(o)->service_account;
+        SNAPSHOT_FOREACH (o, s, SNAP_WORKLOAD) {
                 const struct pod p = { .meta = *o,
                         .service_account = snapshot_summary_of(o)->service_account,
                         .image = snapshot_summary_of(o)->text };
@@ -551,8 +550,8 @@ static bool needs_bgp_statuses(const struct fetch_state *f)
                 return false;
         if (f->conf->service_name)
                 return true;
-        SNAPSHOT_FOREACH(o, f->snap, SNAP_SERVICE)
-        n_services += service_of(o)->n_ingress > 0;
+        SNAPSHOT_FOREACH (o, f->snap, SNAP_SERVICE)
+                n_services += service_of(o)->n_ingress > 0;
         return n_services * f->snap->lists[SNAP_NODE].n <= BGP_STATUSES_MAX;
 }
 
@@ -584,7 +583,7 @@ static int round_probes(struct fetch_state *f)
         if (!f->conf->probes || f->snap->lists[SNAP_POOL].state != SNAP_KNOWN)
                 return 0;
         r = dry_run_invalid_pool(f);
-        for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
+        for (size_t i = 0; i < CHECK_RBAC_N_PROBES; i++) {
                 const char *account = find_service_account(f->snap, check_rbac_rules[i].component);
 
                 for (unsigned k = 0; r == 0 && account && check_rbac_verb(&check_rbac_rules[i], k, &len);

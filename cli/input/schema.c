@@ -27,6 +27,9 @@ struct schema_field {
         bool allows_unknown; /* For an OBJECT: fields that are not in children are allowed. */
         const struct schema_field *children; /* For an OBJECT: its fields. */
         int max; /* For an INT: the valid range is 1 to max; 0 allows any value. */
+        /* A valid value, for a field whose form matters. Quotes alone would then not correct a wrong type. */
+        const char *example;
+        bool needs_v1beta2;
 };
 
 #define END \
@@ -51,7 +54,7 @@ static const struct schema_field metadata[] = {
 };
 static const struct schema_field expression[] = {
         { .name = "key", .required = true },
-        { .name = "operator", .required = true },
+        { .name = "operator", .example = "In", .required = true },
         { .name = "values", .is_list = true },
         END,
 };
@@ -73,7 +76,7 @@ static const struct schema_field allocation[] = {
         END,
 };
 static const struct schema_field pool_spec[] = {
-        { .name = "addresses", .is_list = true, .required = true },
+        { .name = "addresses", .example = "192.0.2.0/28", .is_list = true, .required = true },
         { .name = "autoAssign", .type = BOOL },
         { .name = "avoidBuggyIPs", .type = BOOL },
         { .name = "serviceAllocation", .type = OBJECT, .children = allocation },
@@ -98,25 +101,25 @@ static const struct schema_field secret_reference[] = {
 static const struct schema_field bgppeer_spec[] = {
         { .name = "myASN", .type = INT, .required = true },
         { .name = "peerASN", .type = INT },
-        { .name = "dynamicASN" },
-        { .name = "localASN", .type = INT },
-        { .name = "peerAddress" },
-        { .name = "interface" },
-        { .name = "sourceAddress" },
+        { .name = "dynamicASN", .needs_v1beta2 = true, .example = "external" },
+        { .name = "localASN", .needs_v1beta2 = true, .type = INT },
+        { .name = "peerAddress", .example = "192.0.2.1" },
+        { .name = "interface", .needs_v1beta2 = true },
+        { .name = "sourceAddress", .example = "192.0.2.10" },
         { .name = "peerPort", .type = INT },
-        { .name = "holdTime" },
-        { .name = "keepaliveTime" },
-        { .name = "connectTime" },
-        { .name = "routerID" },
+        { .name = "holdTime", .example = "90s" },
+        { .name = "keepaliveTime", .example = "30s" },
+        { .name = "connectTime", .needs_v1beta2 = true, .example = "10s" },
+        { .name = "routerID", .example = "192.0.2.10" },
         { .name = "nodeSelectors", .type = OBJECT, .is_list = true, .children = selector },
         { .name = "password" },
-        { .name = "passwordSecret", .type = OBJECT, .children = secret_reference },
+        { .name = "passwordSecret", .needs_v1beta2 = true, .type = OBJECT, .children = secret_reference },
         { .name = "bfdProfile" },
-        { .name = "enableGracefulRestart", .type = BOOL },
+        { .name = "enableGracefulRestart", .needs_v1beta2 = true, .type = BOOL },
         { .name = "ebgpMultiHop", .type = BOOL },
-        { .name = "vrf" },
-        { .name = "dualStackAddressFamily", .type = BOOL },
-        { .name = "disableMP", .type = BOOL },
+        { .name = "vrf", .needs_v1beta2 = true },
+        { .name = "dualStackAddressFamily", .needs_v1beta2 = true, .type = BOOL },
+        { .name = "disableMP", .needs_v1beta2 = true, .type = BOOL },
         END,
 };
 static const struct schema_field bgpadv_spec[] = {
@@ -128,23 +131,23 @@ static const struct schema_field bgpadv_spec[] = {
         { .name = "aggregationLength", .type = INT },
         { .name = "aggregationLengthV6", .type = INT },
         { .name = "localPref", .type = INT },
-        { .name = "communities", .is_list = true },
+        { .name = "communities", .is_list = true, .example = "64512:10" },
         { .name = "asPathPrepend", .type = INT },
         END,
 };
 static const struct schema_field bfdprofile_spec[] = {
-        { .name = "receiveInterval", .type = INT },
-        { .name = "transmitInterval", .type = INT },
+        { .name = "receiveInterval", .example = "300 for 300 ms", .type = INT },
+        { .name = "transmitInterval", .example = "300 for 300 ms", .type = INT },
         { .name = "detectMultiplier", .type = INT },
         { .name = "echoMode", .type = BOOL },
-        { .name = "echoInterval", .type = INT },
+        { .name = "echoInterval", .example = "50 for 50 ms", .type = INT },
         { .name = "passiveMode", .type = BOOL },
         { .name = "minimumTtl", .type = INT },
         END,
 };
 static const struct schema_field alias[] = {
         { .name = "name" },
-        { .name = "value" },
+        { .name = "value", .example = "64512:10" },
         END,
 };
 static const struct schema_field community_spec[] = {
@@ -193,6 +196,7 @@ static void consider_suggestion(struct schema_suggestion *suggestion, const char
 struct schema_validator {
         struct err *e;
         const char *kind, *name;
+        bool is_v1beta2;
         char path[FIELD_PATH_MAX]; /* Path of the field that is being validated. */
 };
 
@@ -264,10 +268,40 @@ static int check_string_map(struct schema_validator *c, const cJSON *json)
         return r;
 }
 
+static bool is_quoted_integer(const cJSON *json)
+{
+        const char *text = cJSON_IsString(json) ? json->valuestring : "";
+
+        text += text[0] == '-';
+        return text[0] != '\0' && text[strspn(text, "0123456789")] == '\0';
+}
+
+static int check_bool(const struct schema_validator *c, const cJSON *json)
+{
+        const char *text = cJSON_IsString(json) ? json->valuestring : "";
+        const bool is_quoted = strcasecmp(text, "true") == 0 || strcasecmp(text, "false") == 0;
+
+        return cJSON_IsBool(json)
+                ? 0
+                : reject(c, "%s must be true or false%s", c->path, is_quoted ? ", without quotes" : "");
+}
+
+static int check_text(const struct schema_validator *c, const cJSON *json, const struct schema_field *f)
+{
+        if (!f->example || cJSON_IsString(json))
+                return check_string(c, json);
+        return reject(c, "%s must be a string such as \"%s\"", c->path, f->example);
+}
+
 static int check_int(const struct schema_validator *c, const cJSON *json, const struct schema_field *f)
 {
-        if (!cJSON_IsNumber(json) || json->valuedouble != floor(json->valuedouble))
+        const bool is_integer = cJSON_IsNumber(json) && json->valuedouble == floor(json->valuedouble);
+
+        if (is_quoted_integer(json))
                 return reject(c, "%s must be an integer, without quotes", c->path);
+        if (!is_integer)
+                return reject(c, "%s must be an integer%s%s", c->path, f->example ? ", such as " : "",
+                        f->example ? f->example : "");
         if (f->max > 0 && (json->valuedouble < 1 || json->valuedouble > f->max))
                 return reject(c, "%s must be from 1 to %d", c->path, f->max);
         return 0;
@@ -276,11 +310,9 @@ static int check_int(const struct schema_validator *c, const cJSON *json, const 
 static int check_value(struct schema_validator *c, const cJSON *json, const struct schema_field *f)
 {
         switch (f->type) {
-        case STRING: return check_string(c, json);
+        case STRING: return check_text(c, json, f);
         case NAME: return check_name(c, json);
-        case BOOL:
-                return cJSON_IsBool(json) ? 0
-                                          : reject(c, "%s must be true or false, without quotes", c->path);
+        case BOOL: return check_bool(c, json);
         case INT: return check_int(c, json, f);
         case STRING_MAP: return check_string_map(c, json);
         case OBJECT: return check_object(c, json, f);
@@ -296,6 +328,8 @@ static int check_field(struct schema_validator *c, const cJSON *json, const stru
 
         if (!json || cJSON_IsNull(json))
                 r = f->required ? reject(c, "%s is missing", c->path) : 0;
+        else if (f->needs_v1beta2 && !c->is_v1beta2)
+                r = reject(c, "%s does not exist in v1beta1: set apiVersion to " GROUP "v1beta2", c->path);
         else if (!f->is_list)
                 r = check_value(c, json, f);
         else if (!cJSON_IsArray(json))
@@ -322,13 +356,22 @@ static int check_known(struct schema_validator *c, const cJSON *member, const st
                 suggestion.word ? suggestion.word : "", suggestion.word ? "?)" : "");
 }
 
+/* The objects in lists all have at least two fields. */
+static int reject_non_object(const struct schema_validator *c, const struct schema_field *f)
+{
+        if (!f->is_list)
+                return reject(c, "%s must be an object", c->path);
+        return reject(c, "each item of %s must be an object with the fields %s and %s", c->path,
+                f->children[0].name, f->children[1].name);
+}
+
 static int check_object(struct schema_validator *c, const cJSON *json, const struct schema_field *f)
 {
         const cJSON *item;
         int r = 0;
 
         if (!cJSON_IsObject(json))
-                return reject(c, "%s must be an object", c->path);
+                return reject_non_object(c, f);
         /* Check for unknown fields first, because a misspelled required field would otherwise be reported as
          * missing. */
         if (!f->allows_unknown)
@@ -373,7 +416,10 @@ static int reject_without_kind(const cJSON *json, struct err *e)
 static int check_one(const cJSON *json, struct err *e)
 {
         const char *version = json_str_at(json, "apiVersion", ""), *kind = json_str_at(json, "kind", "");
-        struct schema_validator c = { .e = e, .kind = kind, .name = json_str_at(json, "metadata.name", "") };
+        struct schema_validator c = { .e = e,
+                .kind = kind,
+                .name = json_str_at(json, "metadata.name", ""),
+                .is_v1beta2 = strcmp(version, GROUP "v1beta2") == 0 };
         struct schema_suggestion suggestion = { NULL, 0 };
 
         if (is_needed_but_encrypted(json, version, kind))

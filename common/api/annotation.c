@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/api/service.h"
+#include "common/base/alloc.h"
 #include "common/base/typo.h"
 
 static const struct {
@@ -20,6 +21,11 @@ static const struct {
         { ANNOTATION_OF_POOL, POOL_RESERVED_ANNOTATION },
         { ANNOTATION_OF_POOL, POOL_ROUTED_ANNOTATION },
         { ANNOTATION_OF_BGPADV, BGPADV_BANDWIDTH_ANNOTATION },
+        { ANNOTATION_OF_BGPADV, ADV_TAINTS_ANNOTATION },
+        { ANNOTATION_OF_L2ADV, ADV_TAINTS_ANNOTATION },
+        { ANNOTATION_OF_BGPPEER, BGPPEER_ADDRESS_ANNOTATION },
+        { ANNOTATION_OF_BGPPEER, BGPPEER_MY_ASN_ANNOTATION },
+        { ANNOTATION_OF_BGPPEER, BGPPEER_PEER_ASN_ANNOTATION },
 };
 
 /* Converts @name to lower case and removes its separators. The result is cut to TYPO_LEN_MAX characters. */
@@ -66,4 +72,41 @@ bool annotation_find_typo(
                 return true;
         }
         return false;
+}
+
+void annotation_warn_about_typo(const char **warning, enum annotation_kind kind, const struct object *o)
+{
+        char typo[ANNOTATION_TYPO_MAX];
+
+        if (annotation_find_typo(typo, kind, o))
+                object_set_error(warning, o->arena, "%s", typo);
+}
+
+struct str_list annotation_taints(const struct object *adv, const char **warning)
+{
+        static const char separators[] = ", \t\r\n";
+        const char *text = service_annotation(adv, ADV_TAINTS_ANNOTATION);
+        struct str_list keys = { .n = 0 };
+        CLEANUP(freep) char *copy = NULL;
+        char *rest, *key;
+
+        if (!text)
+                return keys;
+        keys.v = arena_calloc(adv->arena, ADV_TAINTS_MAX, sizeof(*keys.v));
+        copy = xstrdup(text);
+        for (key = strtok_r(copy, separators, &rest); key; key = strtok_r(NULL, separators, &rest)) {
+                if (!selector_is_label_key(key))
+                        object_set_error(warning, adv->arena,
+                                "annotation " ADV_TAINTS_ANNOTATION
+                                ": \"%.60s\" is ignored, because it is no taint key; leave out the value and the effect",
+                                key);
+                else if (keys.n == ADV_TAINTS_MAX)
+                        object_set_error(warning, adv->arena,
+                                "annotation " ADV_TAINTS_ANNOTATION
+                                ": only the first %d keys apply; remove the others",
+                                ADV_TAINTS_MAX);
+                else
+                        keys.v[keys.n++] = arena_dup(adv->arena, key);
+        }
+        return keys;
 }

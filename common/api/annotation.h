@@ -18,8 +18,22 @@
 #define POOL_ROUTED_ANNOTATION "routed"
 /* The value "true" makes a BGPAdvertisement weight each node's routes by its ready endpoints. */
 #define BGPADV_BANDWIDTH_ANNOTATION "link-bandwidth"
+/* Lists taint keys, separated by commas or white space. A node with one of them leaves the IPs of the L2Advertisement
+ * or BGPAdvertisement to the other nodes. */
+#define ADV_TAINTS_ANNOTATION "avoid-taints"
+#define ADV_TAINTS_MAX        32
+/* Each makes a BGPPeer take one setting from the node, and overrides the spec; see struct bgppeer_source. */
+#define BGPPEER_ADDRESS_ANNOTATION  "peer-address-from"
+#define BGPPEER_MY_ASN_ANNOTATION   "my-asn-from"
+#define BGPPEER_PEER_ASN_ANNOTATION "peer-asn-from"
 
-enum annotation_kind { ANNOTATION_OF_SERVICE, ANNOTATION_OF_POOL, ANNOTATION_OF_BGPADV };
+enum annotation_kind {
+        ANNOTATION_OF_SERVICE,
+        ANNOTATION_OF_POOL,
+        ANNOTATION_OF_L2ADV,
+        ANNOTATION_OF_BGPADV,
+        ANNOTATION_OF_BGPPEER,
+};
 
 #define ANNOTATION_TYPO_MAX 160
 
@@ -30,3 +44,8 @@ const char *annotation_suggest(enum annotation_kind kind, const char *name);
 /* Returns true, and writes a message to @out, if @o has a misspelled annotation and lacks the correct one. */
 bool annotation_find_typo(
         char out[static ANNOTATION_TYPO_MAX], enum annotation_kind kind, const struct object *o);
+/* Like annotation_find_typo(), but makes the message the warning of a decoder, unless that already has one. */
+void annotation_warn_about_typo(const char **warning, enum annotation_kind kind, const struct object *o);
+
+/* Returns the taint keys in ADV_TAINTS_ANNOTATION. An entry that is no key is left out, with a warning. */
+struct str_list annotation_taints(const struct object *adv, const char **warning);

@@ -18,16 +18,14 @@ static void fill_aggregation(struct bgpadv *adv, const struct spec_reader *r)
         if (!aggregates)
                 return;
         if (adv->service_selectors.n > 0)
-                SPEC_FAIL(r, "serviceSelectors and a shorter aggregationLength are mutually exclusive");
+                SPEC_FAIL(r,
+                        "serviceSelectors and aggregationLength are mutually exclusive; remove one of them");
 }
 
 static void fill_link_bandwidth(struct bgpadv *adv)
 {
         const char *value = service_annotation(&adv->meta, BGPADV_BANDWIDTH_ANNOTATION);
-        char typo[ANNOTATION_TYPO_MAX];
 
-        if (annotation_find_typo(typo, ANNOTATION_OF_BGPADV, &adv->meta))
-                object_set_error(&adv->warning, adv->meta.arena, "%s", typo);
         if (!value)
                 return;
         if (strcmp(value, "true") == 0)
@@ -51,10 +49,10 @@ static void fill_adv(struct object *o, const cJSON *json)
         adv->service_selectors = spec_selectors(&r, "serviceSelectors");
         adv->local_pref = spec_uint(&r, "localPref", 0, UINT32_MAX, 0);
         fill_aggregation(adv, &r);
+        adv->prepends = (uint8_t)spec_uint(&r, "asPathPrepend", 1, BGPADV_PREPENDS_MAX, 0);
+        annotation_warn_about_typo(&adv->warning, ANNOTATION_OF_BGPADV, o);
         fill_link_bandwidth(adv);
-        if (json_at(r.json, "asPathPrepend"))
-                object_set_error(&adv->warning, o->arena,
-                        "asPathPrepend has no effect; prepend on the router instead");
+        adv->avoided_taints = annotation_taints(o, &adv->warning);
 }
 
 int bgpadv_decode(struct object **ret, const cJSON *json)

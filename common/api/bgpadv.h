@@ -4,6 +4,8 @@
  * common/bgp/config.h. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
+#define BGPADV_PREPENDS_MAX 10 /* The limit of the CRD. */
+
 struct bgpadv {
         struct object meta;
         struct str_list pools; /* spec.ipAddressPools. */
@@ -13,6 +15,8 @@ struct bgpadv {
         struct str_list communities; /* Aliases and values, unparsed. */
         uint8_t length4, length6; /* spec.aggregationLength and aggregationLengthV6; 32 and 128 if absent. */
         uint32_t local_pref; /* 0 if absent. */
+        uint8_t prepends; /* spec.asPathPrepend; 0 if absent. */
+        struct str_list avoided_taints; /* From ADV_TAINTS_ANNOTATION. */
         bool link_bandwidth; /* BGPADV_BANDWIDTH_ANNOTATION is "true". */
         const char *error; /* Why the BGPAdvertisement is invalid; NULL if it is valid by itself. */
         const char *warning; /* Why a field or an annotation is ignored, or NULL. */

@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "common/api/annotation.h"
+#include "common/api/service.h"
 #include "common/api/spec.h"
 #include "common/base/base64.h"
 #include "common/base/duration.h"
@@ -35,6 +37,70 @@ static void require_one_of(const struct spec_reader *r, const char *a, bool has_
                 SPEC_FAIL(r, "%s and %s are mutually exclusive", a, b);
         else
                 SPEC_FAIL(r, "the peer has neither %s nor %s", a, b);
+}
+
+/* ---- settings that come from the node ---- */
+
+/* Returns the key that follows @prefix in @text, or NULL. */
+static const char *key_after(const char *text, const char *prefix)
+{
+        if (strncmp(text, prefix, strlen(prefix)) != 0)
+                return NULL;
+        text += strlen(prefix);
+        return selector_is_label_key(text) ? text : NULL;
+}
+
+static struct bgppeer_source parse_source(const char *text)
+{
+        const char *label = key_after(text, "label:"), *annotation = key_after(text, "annotation:");
+
+        if (label)
+                return (struct bgppeer_source){ BGPPEER_FROM_LABEL, label };
+        if (annotation)
+                return (struct bgppeer_source){ BGPPEER_FROM_ANNOTATION, annotation };
+        if (strcmp(text, "default-gateway") == 0)
+                return (struct bgppeer_source){ BGPPEER_FROM_GATEWAY4, "" };
+        if (strcmp(text, "default-gateway-ipv6") == 0)
+                return (struct bgppeer_source){ BGPPEER_FROM_GATEWAY6, "" };
+        return (struct bgppeer_source){ BGPPEER_FROM_SPEC, "" };
+}
+
+static struct bgppeer_source read_source(
+        const struct bgppeer *p, const struct spec_reader *r, const char *name)
+{
+        const bool allows_gateway = strcmp(name, BGPPEER_ADDRESS_ANNOTATION) == 0;
+        const char *text = service_annotation(&p->meta, name);
+        const struct bgppeer_source source = parse_source(text ? text : "");
+        const bool is_valid = *source.key != '\0' || (allows_gateway && source.origin != BGPPEER_FROM_SPEC);
+
+        if (!text)
+                return source;
+        if (!is_valid)
+                SPEC_FAIL(r, "annotation %s cannot be \"%.60s\"; use %slabel:KEY or annotation:KEY", name,
+                        text, allows_gateway ? "default-gateway, default-gateway-ipv6, " : "");
+        return source;
+}
+
+static void fill_sources(struct bgppeer *p, const struct spec_reader *r)
+{
+        p->address_from = read_source(p, r, BGPPEER_ADDRESS_ANNOTATION);
+        p->my_asn_from = read_source(p, r, BGPPEER_MY_ASN_ANNOTATION);
+        p->peer_asn_from = read_source(p, r, BGPPEER_PEER_ASN_ANNOTATION);
+        annotation_warn_about_typo(&p->warning, ANNOTATION_OF_BGPPEER, &p->meta);
+}
+
+/* spec.peerAddress may stay in the object, because MetalLB's webhook requires it. */
+static void override_address(struct bgppeer *p, const struct spec_reader *r)
+{
+        const bool is_gateway_in_vrf = bgppeer_gateway_family(p) != IP_NONE && *p->vrf != '\0';
+
+        p->address = (struct ip){ .family = IP_NONE };
+        if (*p->interface != '\0')
+                SPEC_FAIL(r,
+                        "the annotation " BGPPEER_ADDRESS_ANNOTATION " and interface are mutually exclusive");
+        if (is_gateway_in_vrf)
+                SPEC_FAIL(r,
+                        "the default gateway of a vrf is not supported; take the address from a label or an annotation");
 }
 
 /* ---- addresses ---- */
@@ -75,7 +141,11 @@ static void fill_connection(struct bgppeer *p, const struct spec_reader *r)
         p->port = (uint16_t)spec_uint(r, "peerPort", 0, PORT_MAX, 0);
         if (p->port == 0)
                 p->port = DEFAULT_PORT;
-        require_one_of(r, "peerAddress", p->address.family != IP_NONE, "interface", *p->interface != '\0');
+        if (p->address_from.origin == BGPPEER_FROM_SPEC)
+                require_one_of(
+                        r, "peerAddress", p->address.family != IP_NONE, "interface", *p->interface != '\0');
+        else
+                override_address(p, r);
         mixes_families = p->source.family != IP_NONE && p->address.family != IP_NONE &&
                 p->source.family != p->address.family;
         if (mixes_families)
@@ -88,6 +158,8 @@ static void fill_connection(struct bgppeer *p, const struct spec_reader *r)
 static void fill_asns(struct bgppeer *p, const struct spec_reader *r)
 {
         const char *dynamic = spec_text(r, "dynamicASN");
+        const bool node_has_peer_asn = p->peer_asn_from.origin != BGPPEER_FROM_SPEC;
+        const bool are_in_spec = !node_has_peer_asn && p->my_asn_from.origin == BGPPEER_FROM_SPEC;
         bool is_internal_multihop;
 
         p->my_asn = spec_uint(r, "myASN", 0, UINT32_MAX, 0);
@@ -102,8 +174,8 @@ static void fill_asns(struct bgppeer *p, const struct spec_reader *r)
                 p->dynamic_asn = BGPPEER_ASN_EXTERNAL;
         else if (*dynamic != '\0')
                 SPEC_FAIL(r, "dynamicASN must be internal or external");
-        require_one_of(r, "peerASN", p->peer_asn != 0, "dynamicASN", *dynamic != '\0');
-        is_internal_multihop = p->multihop && p->peer_asn == p->my_asn;
+        require_one_of(r, "peerASN", p->peer_asn != 0 || node_has_peer_asn, "dynamicASN", *dynamic != '\0');
+        is_internal_multihop = are_in_spec && p->multihop && p->peer_asn == p->my_asn;
         if (is_internal_multihop)
                 SPEC_FAIL(r, "ebgpMultiHop cannot be set if peerASN equals myASN");
 }
@@ -197,6 +269,7 @@ static void fill_peer(struct object *o, const cJSON *json)
         struct bgppeer *p = (struct bgppeer *)o;
         const struct spec_reader r = { json_at(json, "spec"), o->arena, &p->error };
 
+        fill_sources(p, &r);
         fill_connection(p, &r);
         fill_router_id(p, &r);
         fill_timers(p, &r);
@@ -238,9 +311,25 @@ bool bgppeer_is_internal(const struct bgppeer *p)
         return p->dynamic_asn == BGPPEER_ASN_INTERNAL || p->peer_asn == p->my_asn;
 }
 
+bool bgppeer_depends_on_node(const struct bgppeer *p)
+{
+        return p->address_from.origin != BGPPEER_FROM_SPEC || p->my_asn_from.origin != BGPPEER_FROM_SPEC ||
+                p->peer_asn_from.origin != BGPPEER_FROM_SPEC;
+}
+
+enum ip_family bgppeer_gateway_family(const struct bgppeer *p)
+{
+        if (p->address_from.origin == BGPPEER_FROM_GATEWAY4)
+                return IP_V4;
+        return p->address_from.origin == BGPPEER_FROM_GATEWAY6 ? IP_V6 : IP_NONE;
+}
+
 bool bgppeer_has_family(const struct bgppeer *p, enum ip_family family)
 {
-        return p->dual_stack || *p->interface != '\0' || p->address.family == family;
+        const bool is_unknown = p->address.family == IP_NONE && *p->address_from.key != '\0';
+        const bool has_both = p->dual_stack || *p->interface != '\0';
+
+        return is_unknown || has_both || p->address.family == family || bgppeer_gateway_family(p) == family;
 }
 
 /* ---- the Secret ---- */

@@ -20,11 +20,26 @@ struct bgppeer_word bgppeer_word_of(const char *text);
 enum bgppeer_dynamic_asn { BGPPEER_ASN_FIXED, BGPPEER_ASN_INTERNAL, BGPPEER_ASN_EXTERNAL };
 enum bgppeer_restart { BGPPEER_RESTART_UNSET, BGPPEER_RESTART_ON, BGPPEER_RESTART_OFF };
 
+enum bgppeer_origin {
+        BGPPEER_FROM_SPEC,
+        BGPPEER_FROM_LABEL, /* "label:KEY" */
+        BGPPEER_FROM_ANNOTATION, /* "annotation:KEY" */
+        BGPPEER_FROM_GATEWAY4, /* "default-gateway" */
+        BGPPEER_FROM_GATEWAY6, /* "default-gateway-ipv6" */
+};
+
+struct bgppeer_source { /* Where a node finds one setting of the peer; see common/bgp/node_peer.h. */
+        enum bgppeer_origin origin;
+        const char *key; /* Of the Node's label or annotation; otherwise "". */
+};
+
 struct bgppeer { /* An absent string is "", an absent address has the family IP_NONE, and an absent number is 0. */
         struct object meta;
         uint32_t my_asn, peer_asn, local_asn;
         enum bgppeer_dynamic_asn dynamic_asn;
         struct ip address, source; /* spec.peerAddress and spec.sourceAddress. */
+        /* With an address_from, `address` is absent except in the copy that is made for one node. */
+        struct bgppeer_source address_from, my_asn_from, peer_asn_from;
         struct ip router_id; /* Absent, or an IPv4 address other than 0.0.0.0. */
         uint16_t port; /* 179 if absent. */
         /* Names of devices, of any length. The VRF "default" is read as "". */
@@ -54,7 +69,11 @@ static inline const struct bgppeer *bgppeer_of(const struct object *o)
 }
 /* True if spec.peerASN or spec.dynamicASN puts the router into the AS spec.myASN. */
 bool bgppeer_is_internal(const struct bgppeer *p);
-/* True if the session is configured to carry routes of @family. */
+/* True if an annotation makes the peer take a setting from the node. */
+bool bgppeer_depends_on_node(const struct bgppeer *p);
+/* Returns the family of the default gateway that is the router, or IP_NONE. */
+enum ip_family bgppeer_gateway_family(const struct bgppeer *p);
+/* True if the session is configured to carry routes of @family, or may be on some node. */
 bool bgppeer_has_family(const struct bgppeer *p, enum ip_family family);
 
 struct bgppeer_secret { /* A Secret of the type kubernetes.io/basic-auth. */

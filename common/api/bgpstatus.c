@@ -2,6 +2,8 @@
 /* Implements bgpstatus.h. Pure: no I/O, clock or logging. */
 #include "common/api/bgpstatus.h"
 
+#include "common/api/misc.h"
+
 static void fill(struct object *o, const cJSON *json)
 {
         struct bgpstatus *s = (struct bgpstatus *)o;
@@ -10,6 +12,7 @@ static void fill(struct object *o, const cJSON *json)
         s->node = object_text(o->arena, status, "node");
         s->service_name = object_text(o->arena, status, "serviceName");
         s->service_ns = object_text(o->arena, status, "serviceNamespace");
+        s->service_uid = status_service_uid(o->arena, json);
         s->peers = str_list_from(o->arena, json_at(status, "peers"));
 }
 

@@ -7,6 +7,7 @@
 struct bgpstatus {
         struct object meta;
         const char *node, *service_name, *service_ns; /* "" until the speaker has written the status. */
+        const char *service_uid; /* See status_service_uid(). */
         struct str_list peers; /* The names of BGPPeers. */
 };
 

@@ -51,8 +51,15 @@ int community_value_parse(struct community_value *ret, const char *text, struct 
                 return 0;
         if (parse_large(ret, text))
                 return 0;
+        /* Scripts look for MetalLB's opening words. */
+        if (strchr(text, ':') != strrchr(text, ':'))
+                return err_set(e, ERR_MALFORMED,
+                        "invalid community value: %sexpected community to be of format large:1:2:3, but it is \"%.60s\"",
+                        strncmp(text, LARGE_PREFIX, strlen(LARGE_PREFIX)) == 0 ? "invalid section; " : "",
+                        text);
         return err_set(e, ERR_MALFORMED,
-                "invalid community value: \"%.60s\" is neither 1234:5678 nor large:1:2:3", text);
+                "invalid community value: invalid section in \"%.60s\"; use two numbers up to 65535, such as 1234:5678, or large:1:2:3",
+                text);
 }
 
 int community_value_cmp(const struct community_value *a, const struct community_value *b)

@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "common/api/annotation.h"
+
 static void fill_selectors(struct selector_list *ret, struct l2adv *l, const cJSON *spec, const char *field)
 {
         const cJSON *list = cJSON_GetObjectItemCaseSensitive(spec, field);
@@ -89,6 +91,8 @@ static void fill_l2adv(struct object *o, const cJSON *json)
         sort_unique(&l->interfaces, o->arena);
         l->conditions = condition_list_from(o->arena, json_at(json, "status.conditions"));
         fill_preferences(l, spec);
+        l->avoided_taints = annotation_taints(o, &l->warning);
+        annotation_warn_about_typo(&l->warning, ANNOTATION_OF_L2ADV, o);
 }
 
 int l2adv_decode(struct object **ret, const cJSON *json)

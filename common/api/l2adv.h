@@ -19,6 +19,7 @@ struct l2adv {
         struct str_list interfaces; /* Sorted, without duplicates. An empty list means all interfaces. */
         struct l2adv_preference *preferences;
         size_t n_preferences;
+        struct str_list avoided_taints; /* From ADV_TAINTS_ANNOTATION. */
         /* Why the L2Advertisement is invalid and must not be used; NULL if it is usable. */
         const char *error;
         /* A problem that leaves the L2Advertisement usable, or NULL. The valid parts of the spec are decoded

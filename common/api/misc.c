@@ -153,6 +153,16 @@ int pod_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
+const char *status_service_uid(struct arena *a, const cJSON *json)
+{
+        return object_text(a, json_at(json, "metadata.annotations"), STATUS_SERVICE_UID);
+}
+
+bool status_is_for(const char *uid, const struct object *service)
+{
+        return uid[0] == '\0' || strcmp(uid, service->uid) == 0;
+}
+
 static void fill_l2status(struct object *o, const cJSON *json)
 {
         struct l2status *s = (struct l2status *)o;
@@ -161,6 +171,7 @@ static void fill_l2status(struct object *o, const cJSON *json)
         s->node = object_text(o->arena, status, "node");
         s->service_name = object_text(o->arena, status, "serviceName");
         s->service_ns = object_text(o->arena, status, "serviceNamespace");
+        s->service_uid = status_service_uid(o->arena, json);
         if (s->service_name[0] == '\0') {
                 /* The CRD of MetalLB 0.14 has no status fields for the Service's name and namespace, so read
                  * them from the labels of the ServiceL2Status. */

@@ -41,12 +41,21 @@ static inline const struct pod *pod_of(const struct object *o)
         return (const struct pod *)o;
 }
 
+/* On a ServiceL2Status or ServiceBGPStatus. It tells the Service from a deleted one of the same name. */
+#define STATUS_SERVICE_UID "metallb.io/service-uid"
+
+/* Returns the value of STATUS_SERVICE_UID in @json, or "". MetalLB and versions before 1.2.0 do not write it. */
+const char *status_service_uid(struct arena *a, const cJSON *json);
+/* True unless @uid, from status_service_uid(), shows that the status is that of another Service. */
+bool status_is_for(const char *uid, const struct object *service);
+
 /* A metallb.io/v1beta1 ServiceL2Status, which records the node that announces a Service. */
 struct l2status {
         struct object meta;
         /* From the status; "" if absent. The Service's name and namespace fall back to the labels of the
          * ServiceL2Status. */
         const char *node, *service_name, *service_ns;
+        const char *service_uid;
         struct str_list interfaces; /* status.interfaces[].name. An empty list means all interfaces. */
 };
 

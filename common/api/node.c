@@ -9,20 +9,50 @@ static bool is_true(const cJSON *condition)
         return strcmp(json_str_at(condition, "status", ""), "True") == 0;
 }
 
-static void fill_addresses(struct node *n, const cJSON *list)
+static void add_addresses(struct node *n, const cJSON *list, const char *type)
 {
         const cJSON *item;
 
+        cJSON_ArrayForEach (item, list) {
+                if (strcmp(json_str_at(item, "type", ""), type) != 0)
+                        continue;
+                if (ip_parse(&n->addresses[n->n_addresses], json_str_at(item, "address", "")) == 0)
+                        n->n_addresses++;
+        }
+}
+
+static void fill_addresses(struct node *n, const cJSON *list)
+{
         if (!cJSON_IsArray(list))
                 return;
         n->addresses = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*n->addresses));
-        cJSON_ArrayForEach (item, list) {
-                const char *type = json_str_at(item, "type", "");
+        add_addresses(n, list, "InternalIP");
+        n->n_internal = n->n_addresses;
+        add_addresses(n, list, "ExternalIP");
+}
 
-                if ((strcmp(type, "InternalIP") == 0 || strcmp(type, "ExternalIP") == 0) &&
-                        ip_parse(&n->addresses[n->n_addresses], json_str_at(item, "address", "")) == 0)
-                        n->n_addresses++;
-        }
+static bool is_address_or_number(const cJSON *item)
+{
+        const char *text = cJSON_IsString(item) ? item->valuestring : "";
+        const size_t digits = strspn(text, "0123456789");
+        struct ip ip;
+
+        if (text[digits] == '\0')
+                return digits > 0 && digits <= strlen("4294967295");
+        return ip_parse(&ip, text) == 0;
+}
+
+static void fill_values(struct node *n, const cJSON *annotations)
+{
+        CLEANUP(json_deletep) cJSON *kept = cJSON_CreateObject();
+        const cJSON *item;
+
+        if (!cJSON_IsObject(annotations))
+                return;
+        cJSON_ArrayForEach (item, annotations)
+                if (is_address_or_number(item))
+                        (void)cJSON_AddStringToObject(kept, item->string, item->valuestring);
+        n->values = kv_list_from(n->meta.arena, kept);
 }
 
 static void fill_pod_cidrs(struct node *n, const cJSON *list)
@@ -48,13 +78,19 @@ static void fill_taints(struct node *n, const cJSON *list)
         struct str_list *evicting = &n->evicting_taints;
         const cJSON *item;
 
+        n->taints.v = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list) + 1, sizeof(*n->taints.v));
+        if (n->unschedulable)
+                n->taints.v[n->taints.n++] = NODE_CORDON_TAINT;
         if (!cJSON_IsArray(list))
                 return;
         evicting->v = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*evicting->v));
         cJSON_ArrayForEach (item, list) {
-                n->is_being_removed |= str_list_has(&removal, json_str_at(item, "key", ""));
+                const char *key = object_text(n->meta.arena, item, "key");
+
+                n->is_being_removed |= str_list_has(&removal, key);
+                n->taints.v[n->taints.n++] = key;
                 if (strcmp(json_str_at(item, "effect", ""), "NoExecute") == 0)
-                        evicting->v[evicting->n++] = object_text(n->meta.arena, item, "key");
+                        evicting->v[evicting->n++] = key;
         }
 }
 
@@ -79,6 +115,7 @@ static void fill_node(struct object *o, const cJSON *json)
         fill_taints(n, json_at(json, "spec.taints"));
         fill_addresses(n, json_at(json, "status.addresses"));
         fill_pod_cidrs(n, json_at(json, "spec.podCIDRs"));
+        fill_values(n, json_at(json, "metadata.annotations"));
 }
 
 int node_decode(struct object **ret, const cJSON *json)

@@ -7,6 +7,7 @@
 /* A node with this label does not announce VIPs, whatever the label's value, unless the speakers run with
  * --ignore-exclude-lb. */
 #define NODE_EXCLUDE_LABEL "node.kubernetes.io/exclude-from-external-load-balancers"
+#define NODE_CORDON_TAINT  "node.kubernetes.io/unschedulable"
 
 struct node {
         struct object meta;
@@ -18,9 +19,14 @@ struct node {
         bool excluded; /* The node has NODE_EXCLUDE_LABEL. */
         struct ip *addresses; /* The valid InternalIP and ExternalIP entries of status.addresses. */
         size_t n_addresses;
+        size_t n_internal; /* The InternalIP entries, which come first in `addresses`. */
         struct ip_prefix *pod_cidrs; /* The valid entries of spec.podCIDRs. */
         size_t n_pod_cidrs;
         struct str_list evicting_taints; /* The keys of the taints with the effect NoExecute. */
+        /* The keys of all taints. A cordoned node has its taint here even before Kubernetes has added it. */
+        struct str_list taints;
+        /* The annotations whose value is an IP address or a number, because a BGPPeer can use no others. */
+        struct kv_list values;
 };
 
 int node_decode(struct object **ret, const cJSON *json) MUST_CHECK;

@@ -82,7 +82,7 @@ bool selector_is_object_name(const char *name)
         return is_subdomain(name, strlen(name));
 }
 
-static bool is_label_key(const char *key)
+bool selector_is_label_key(const char *key)
 {
         const char *slash = strchr(key, '/');
 
@@ -127,7 +127,7 @@ static const char *join_unique(struct arena *a, const char *const *texts, size_t
 
 static int add_label(struct selector_requirement *req, struct arena *a, const cJSON *item, struct err *e)
 {
-        if (!is_label_key(item->string))
+        if (!selector_is_label_key(item->string))
                 return err_set(e, -EINVAL, "matchLabels: \"%.100s\" is not a valid label key", item->string);
         if (!cJSON_IsString(item) || !is_label_value(item->valuestring))
                 return err_set(e, -EINVAL, "matchLabels: the value of \"%.100s\" is not a valid label value",
@@ -173,7 +173,7 @@ static int read_expression(
         (void)json_str(json, "operator", &op);
         if (json_arr(json, "values", &values) == -EPROTOTYPE)
                 return err_set(e, -EINVAL, "values is not a list");
-        if (!is_label_key(key))
+        if (!selector_is_label_key(key))
                 return err_set(e, -EINVAL, "key \"%.100s\" is not a valid label key", key);
         *req = (struct selector_requirement){ .key = arena_dup(a, key) };
         for (size_t i = 0; i < ARRAY_LEN(ops); i++) {

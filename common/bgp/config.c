@@ -228,6 +228,23 @@ static bool is_advertised(const struct bgpconf_entries *advs, const struct objec
         return false;
 }
 
+static void find_dependencies(struct bgpconf *conf)
+{
+        const struct bgpconf_entries *advs = &conf->lists[BGPCONF_ADVS], *peers = &conf->lists[BGPCONF_PEERS];
+
+        for (size_t i = 0; i < advs->n; i++)
+                if (advs->v[i].active)
+                        conf->reads_node_state |= bgpadv_of(advs->v[i].active)->avoided_taints.n > 0;
+        for (size_t i = 0; i < peers->n; i++) {
+                const struct bgppeer *p = bgppeer_of(peers->v[i].active);
+
+                if (!p)
+                        continue;
+                conf->reads_node_state |= bgppeer_depends_on_node(p);
+                conf->uses_gateway |= bgppeer_gateway_family(p) != IP_NONE;
+        }
+}
+
 struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf *previous)
 {
         const size_t n_pools = in->inventory->n_pools + in->inventory->n_old_pools;
@@ -242,6 +259,7 @@ struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf
                 keep_deleted(conf, in, previous, BGPCONF_ADVS);
                 keep_deleted(conf, in, previous, BGPCONF_PEERS);
         }
+        find_dependencies(conf);
         conf->advertised = arena_calloc(a, n_pools + 1, sizeof(*conf->advertised));
         for (size_t i = 0; i < n_pools; i++)
                 conf->advertised[i] =

@@ -15,6 +15,8 @@ static const struct {
 } reasons[BGPCONF_N_REASONS] = {
         [BGPCONF_ANNOUNCED] = { "announced", "the node announces the IP" },
         [BGPCONF_NO_POOL] = { "ipNotAllowed", "the IP is not in any pool" },
+        [BGPCONF_OTHER_NODES_IP] = { "otherNodesIP",
+                "the IP is the address of another node, and only that node may announce it" },
         [BGPCONF_NODE_NOT_SELECTED] = { "notOwner", "no BGPAdvertisement of the pool selects the node" },
         [BGPCONF_SERVICE_NOT_SELECTED] = { "noMatchingAdvertisement",
                 "no BGPAdvertisement of the pool selects both the node and the Service" },
@@ -27,6 +29,7 @@ static const struct {
         [BGPCONF_NO_LOCAL_ENDPOINTS] = { "noLocalEndpoints",
                 "externalTrafficPolicy is Local and the node has no ready endpoint" },
         [BGPCONF_NO_ENDPOINTS] = { "noEndpoints", "the Service has no ready endpoint" },
+        [BGPCONF_NODE_TAINTED] = { "nodeTainted", "the node has a taint that a BGPAdvertisement avoids" },
 };
 
 const char *bgpconf_reason_name(enum bgpconf_reason r)
@@ -106,8 +109,41 @@ static void limit_peers(struct bgpconf_node *node)
         qsort(node->peers, node->n_peers, sizeof(*node->peers), by_name);
 }
 
-void bgpconf_node_init(
-        struct bgpconf_node *ret, const struct bgpconf *conf, const struct inventory_node *node)
+static void adapt_peers(struct bgpconf_node *ret, const struct bgpconf *conf,
+        const struct inventory_node *node, const struct bgpconf_gateways *gateways)
+{
+        const size_t n = ret->n_peers;
+
+        ret->n_peers = 0;
+        for (size_t i = 0; i < n; i++) {
+                const struct bgpconf_entry *peer = bgpconf_peer_on_node(conf, ret->peers[i], node, gateways);
+
+                if (peer->active) {
+                        ret->peers[ret->n_peers++] = peer;
+                        continue;
+                }
+                if (!ret->lacking_peers)
+                        ret->lacking_peers = xcalloc(n, sizeof(*ret->lacking_peers));
+                ret->lacking_peers[ret->n_lacking_peers++] = peer;
+        }
+}
+
+static void find_taints(struct bgpconf_node *ret, const struct inventory_node *node)
+{
+        for (size_t i = 0; i < ret->n_advs; i++) {
+                const char *taint =
+                        eligibility_avoided_taint(node, &bgpadv_of(ret->advs[i]->active)->avoided_taints);
+
+                if (!taint)
+                        continue;
+                if (!ret->taints)
+                        ret->taints = xcalloc(ret->n_advs, sizeof(*ret->taints));
+                ret->taints[i] = taint;
+        }
+}
+
+void bgpconf_node_init(struct bgpconf_node *ret, const struct bgpconf *conf,
+        const struct inventory_node *node, const struct bgpconf_gateways *gateways)
 {
         *ret = (struct bgpconf_node){ 0 };
         if (!node)
@@ -116,13 +152,17 @@ void bgpconf_node_init(
         ret->excluded = node->excluded;
         ret->advs = select_entries(conf, BGPCONF_ADVS, node, &ret->n_advs);
         ret->peers = select_entries(conf, BGPCONF_PEERS, node, &ret->n_peers);
+        adapt_peers(ret, conf, node, gateways);
         limit_peers(ret);
+        find_taints(ret, node);
         select_unusable_advs(ret, conf, node);
 }
 
 void bgpconf_node_fini(struct bgpconf_node *node)
 {
         free(node->peers);
+        free(node->lacking_peers);
+        free(node->taints);
         free(node->advs);
         free(node->unusable_advs);
         *node = (struct bgpconf_node){ 0 };
@@ -213,18 +253,35 @@ static enum bgpconf_reason collect_routes(const struct bgpconf_node *node, const
         return find_conflict(routes, *n, claim->pool) ? BGPCONF_CONFLICTING_ADVS : BGPCONF_ANNOUNCED;
 }
 
+const char *bgpconf_avoided_taint(const struct bgpconf_node *node, const struct bgpconf_claim *claim)
+{
+        for (size_t i = 0; node->taints && i < node->n_advs; i++) {
+                const bool applies = node->taints[i] && covers(node->advs[i], claim) &&
+                        selects_service(bgpadv_of(node->advs[i]->active), claim);
+
+                if (applies)
+                        return node->taints[i];
+        }
+        return NULL;
+}
+
 static enum bgpconf_reason check_eligibility(
         const struct bgpconf_node *node, const struct bgpconf_claim *claim)
 {
         const enum elect_node_status status = eligibility_of_node(node->network_unavailable, node->excluded);
+        const bool has_endpoint = claim->service->local_policy ? claim->local_endpoint : claim->any_endpoint;
 
+        if (claim->is_other_nodes_ip)
+                return BGPCONF_OTHER_NODES_IP;
         if (status == ELECT_NETWORK_UNAVAILABLE)
                 return BGPCONF_NETWORK_UNAVAILABLE;
         if (status == ELECT_EXCLUDED)
                 return BGPCONF_NODE_EXCLUDED;
-        if (claim->service->local_policy)
-                return claim->local_endpoint ? BGPCONF_ANNOUNCED : BGPCONF_NO_LOCAL_ENDPOINTS;
-        return claim->any_endpoint ? BGPCONF_ANNOUNCED : BGPCONF_NO_ENDPOINTS;
+        if (!has_endpoint)
+                return claim->service->local_policy ? BGPCONF_NO_LOCAL_ENDPOINTS : BGPCONF_NO_ENDPOINTS;
+        if (!claim->has_replacement)
+                return BGPCONF_ANNOUNCED;
+        return bgpconf_avoided_taint(node, claim) ? BGPCONF_NODE_TAINTED : BGPCONF_ANNOUNCED;
 }
 
 enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
@@ -237,6 +294,34 @@ enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct
                 reason = check_eligibility(node, claim);
         *ret_n = reason == BGPCONF_ANNOUNCED ? n : 0;
         return reason;
+}
+
+static bool has_recipient(const struct bgpconf_node *node, const struct bgpconf_route *route)
+{
+        for (size_t i = 0; i < node->n_peers; i++) {
+                const struct bgppeer *peer = bgppeer_of(node->peers[i]->active);
+
+                if (!bgppeer_has_family(peer, route->prefix.ip.family))
+                        continue;
+                if (bgpadv_selects_peer(bgpadv_of(route->adv->active), peer->meta.name))
+                        return true;
+        }
+        return false;
+}
+
+bool bgpconf_can_replace(
+        const struct bgpconf_node *node, const struct bgpconf_claim *claim, struct bgpconf_route *routes)
+{
+        size_t n;
+
+        if (bgpconf_decide(node, claim, routes, &n) != BGPCONF_ANNOUNCED)
+                return false;
+        if (bgpconf_avoided_taint(node, claim))
+                return false;
+        for (size_t i = 0; i < n; i++)
+                if (has_recipient(node, &routes[i]))
+                        return true;
+        return false;
 }
 
 /* ---- advertisements that cannot be used ---- */

@@ -4,7 +4,7 @@
  * no election: each node decides for itself. The speaker and the diagnosis share this code. Pure: no I/O, clock or
  * logging. */
 #include "common/api/service.h"
-#include "common/bgp/config.h"
+#include "common/bgp/node_peer.h"
 
 #define BGPCONF_NODE_PEERS_MAX \
         64 /* The BGPPeers that one node connects to. The cluster may have any number. */
@@ -14,22 +14,29 @@ struct bgpconf_node { /* The entries that are in effect and select one node. */
          * ignored because of BGPCONF_NODE_PEERS_MAX. The caller reports those. */
         const struct bgpconf_entry **peers;
         size_t n_peers, n_excess;
+        const struct bgpconf_entry *
+                *lacking_peers; /* Those for which the node lacks a value; see node_peer.h. */
+        size_t n_lacking_peers;
         const struct bgpconf_entry **advs; /* Sorted by name. */
         size_t n_advs;
         /* The advertisements whose latest version selects the node, but is not in effect. */
         const struct bgpconf_entry **unusable_advs;
         size_t n_unusable_advs;
         bool network_unavailable, excluded;
+        /* Parallel to `advs`: a taint of the node that each avoids, or NULL. The array is NULL if there is none. */
+        const char **taints;
 };
 
-/* The result borrows from @conf, but not from @node. If the Node is unknown, @node is NULL and nothing selects it. */
-void bgpconf_node_init(
-        struct bgpconf_node *ret, const struct bgpconf *conf, const struct inventory_node *node);
+/* The result borrows from @conf, but not from @node. If the Node is unknown, @node is NULL and nothing selects it.
+ * bgpconf_peer_on_node() describes @gateways. */
+void bgpconf_node_init(struct bgpconf_node *ret, const struct bgpconf *conf,
+        const struct inventory_node *node, const struct bgpconf_gateways *gateways);
 void bgpconf_node_fini(struct bgpconf_node *node); /* Idempotent; usable with CLEANUP(). */
 
 enum bgpconf_reason { /* The first reason that applies is returned, as in MetalLB. */
         BGPCONF_ANNOUNCED,
         BGPCONF_NO_POOL,
+        BGPCONF_OTHER_NODES_IP,
         BGPCONF_NODE_NOT_SELECTED, /* No advertisement of the pool selects the node. */
         BGPCONF_SERVICE_NOT_SELECTED, /* None of those selects the Service. */
         BGPCONF_CONFLICTING_ADVS, /* Two of those give one route different local preferences. */
@@ -37,6 +44,7 @@ enum bgpconf_reason { /* The first reason that applies is returned, as in MetalL
         BGPCONF_NODE_EXCLUDED,
         BGPCONF_NO_LOCAL_ENDPOINTS,
         BGPCONF_NO_ENDPOINTS,
+        BGPCONF_NODE_TAINTED,
         BGPCONF_N_REASONS,
 };
 const char *bgpconf_reason_name(enum bgpconf_reason r); /* As MetalLB logs it, such as "noLocalEndpoints". */
@@ -46,8 +54,11 @@ struct bgpconf_claim { /* One IP of one Service, as one node sees it. */
         const struct service *service;
         struct ip ip;
         const struct pool *pool; /* From eligibility_pool_of(); NULL if there is none. */
-        bool any_endpoint,
-                local_endpoint; /* The Service has a usable endpoint: anywhere, and on this node. */
+        /* The Service has a usable endpoint: anywhere, and on this node. */
+        bool any_endpoint, local_endpoint;
+        bool is_other_nodes_ip; /* See inventory_owner_of(). */
+        /* bgpconf_can_replace() holds for some node. Otherwise taints are ignored, so that the IP keeps a route. */
+        bool has_replacement;
 };
 
 /* What one advertisement makes of one IP. The route is meant for each peer of the node for which
@@ -69,6 +80,13 @@ bool bgpconf_route_blocks(const struct bgpconf_route *route);
  * the two advertisements. */
 enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
         struct bgpconf_route *routes, size_t *ret_n) MUST_CHECK;
+/* Returns a taint of @node that an advertisement of @claim avoids, or NULL. One advertisement is enough to stop all
+ * routes of the claim, because the others alone might send the prefix without its communities. */
+const char *bgpconf_avoided_taint(const struct bgpconf_node *node, const struct bgpconf_claim *claim);
+/* True if @node has no such taint, and is configured to send a route for @claim to one of its peers. The caller must
+ * also have a reason to believe that a speaker runs there. @routes is as for bgpconf_decide(). */
+bool bgpconf_can_replace(
+        const struct bgpconf_node *node, const struct bgpconf_claim *claim, struct bgpconf_route *routes);
 /* Writes the unusable routes of @claim to @routes, which must have room for node->n_unusable_advs entries. Returns their
  * number. */
 size_t bgpconf_unusable_routes(

@@ -115,6 +115,16 @@ static struct bgpconf_pools select_pools(const struct bgpconf_resolver *r, const
         return pools;
 }
 
+/* Returns the length of the shortest prefix that lies within @range. */
+static unsigned widest_prefix(const struct ip_range *range)
+{
+        struct bgpadv trial = { .length4 = 0, .length6 = 0 };
+
+        while (!bgpconf_aggregate_fits(&trial, range))
+                trial.length6 = ++trial.length4;
+        return trial.length4;
+}
+
 static void check_aggregation(
         const struct bgpconf_resolver *r, const struct bgpadv *adv, const struct pool *pool)
 {
@@ -128,8 +138,9 @@ static void check_aggregation(
                         r->entry->adv.ranges[r->entry->adv.n_ranges++] = *range;
                 else
                         bgpconf_fail(r, BGPCONF_INVALID,
-                                "invalid aggregation length %u: %.80s of IPAddressPool %.60s contains no whole /%u; increase %s",
-                                length, pool->addresses.v[i], pool->meta.name, length,
+                                "invalid aggregation length %u: prefix %u in this pool is more specific than the aggregation length "
+                                "for addresses %.80s (IPAddressPool %.40s); increase %s",
+                                length, widest_prefix(range), pool->addresses.v[i], pool->meta.name,
                                 range->first.family == IP_V4 ? "aggregationLength" : "aggregationLengthV6");
         }
 }

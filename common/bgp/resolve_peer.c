@@ -60,8 +60,12 @@ static void resolve_bfd(const struct bgpconf_resolver *r, const struct bgppeer *
 
 static bool has_same_addresses(const struct bgppeer *a, const struct bgppeer *b)
 {
-        return ip_equal(&a->address, &b->address) && a->port == b->port && ip_equal(&a->source, &b->source) &&
-                strcmp(a->interface, b->interface) == 0 && strcmp(a->vrf, b->vrf) == 0;
+        const bool has_same_origin = a->address_from.origin == b->address_from.origin &&
+                strcmp(a->address_from.key, b->address_from.key) == 0;
+
+        return has_same_origin && ip_equal(&a->address, &b->address) && a->port == b->port &&
+                ip_equal(&a->source, &b->source) && strcmp(a->interface, b->interface) == 0 &&
+                strcmp(a->vrf, b->vrf) == 0;
 }
 
 const struct bgppeer *bgpconf_find_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)

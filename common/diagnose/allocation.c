@@ -66,8 +66,7 @@ static const char *describe_controller_state(struct diagnose_context *ctx)
         ctx->fix =
                 bounded_printf(m->arena, "Check the controller's Pod and log in namespace %s", m->snap->ns);
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_POD) {
                 if (!pods_is_controller(pod_of(o)))
                         continue;
                 any = true;

@@ -11,14 +11,14 @@ static struct announcement_status read_l2status(const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
 
-        return (struct announcement_status){ s->node, s->service_ns, s->service_name };
+        return (struct announcement_status){ s->node, s->service_ns, s->service_name, s->service_uid };
 }
 
 static struct announcement_status read_bgpstatus(const struct object *o)
 {
         const struct bgpstatus *s = bgpstatus_of(o);
 
-        return (struct announcement_status){ s->node, s->service_ns, s->service_name };
+        return (struct announcement_status){ s->node, s->service_ns, s->service_name, s->service_uid };
 }
 
 static const struct {
@@ -44,13 +44,12 @@ struct announcement_status announcement_read(enum announcement_protocol protocol
 static bool names_node_for(struct announcement_status status, const struct object *service)
 {
         return status.node[0] != '\0' && strcmp(status.service_name, service->name) == 0 &&
-                strcmp(status.service_ns, service->ns) == 0;
+                strcmp(status.service_ns, service->ns) == 0 && status_is_for(status.service_uid, service);
 }
 
 bool announcement_is_reported(const struct snapshot *s, const struct object *service)
 {
-        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
-        {
+        ANNOUNCEMENT_FOREACH_PROTOCOL (p) {
                 const struct snapshot_list *l = &s->lists[protocols[p].status_kind];
 
                 for (size_t i = 0; i < l->n; i++)
@@ -81,8 +80,7 @@ bool announcement_add_node(struct announcement_nodes *nodes, struct arena *a,
 
 const char *announcement_first_node(const struct announcement_nodes *nodes)
 {
-        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
-        {
+        ANNOUNCEMENT_FOREACH_PROTOCOL (p) {
                 if (nodes->by[p].n > 0)
                         return nodes->by[p].v[0];
         }

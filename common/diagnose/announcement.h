@@ -13,7 +13,7 @@ enum announcement_protocol { ANNOUNCEMENT_LAYER2, ANNOUNCEMENT_BGP, ANNOUNCEMENT
 
 struct announcement_status { /* What one status object says. The strings are borrowed from that object. */
         const char *node; /* "" until the speaker has written the status. */
-        const char *service_ns, *service_name;
+        const char *service_ns, *service_name, *service_uid;
 };
 
 /* Returns the list of a snapshot that holds the status objects of @protocol. */

@@ -53,8 +53,7 @@ int completeness_check_cluster(const struct snapshot *s, unsigned kinds, const c
 
 int completeness_check_pools(const struct snapshot *s, struct err *e)
 {
-        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_SERVICE) {
                 const char *pool = service_annotation(o, "ip-allocated-from-pool");
 
                 if (pool && completeness_files_lack(s, SNAP_POOL))
@@ -70,12 +69,12 @@ int completeness_check_namespace_labels(const struct snapshot *s, struct err *e)
 {
         if (snapshot_knows(s, SNAP_NAMESPACE))
                 return 0;
-        SNAPSHOT_FOREACH(o, s, SNAP_POOL)
-        if (pool_of(o)->ns_selectors.n > 0)
-                return err_set(e, ERR_MISSING,
-                        "IPAddressPool %s has namespaceSelectors, but the Namespace labels are unknown: %s",
-                        o->name,
-                        s->from_files ? "include namespaces when you save the cluster"
-                                      : s->lists[SNAP_NAMESPACE].error);
+        SNAPSHOT_FOREACH (o, s, SNAP_POOL)
+                if (pool_of(o)->ns_selectors.n > 0)
+                        return err_set(e, ERR_MISSING,
+                                "IPAddressPool %s has namespaceSelectors, but the Namespace labels are unknown: %s",
+                                o->name,
+                                s->from_files ? "include namespaces when you save the cluster"
+                                              : s->lists[SNAP_NAMESPACE].error);
         return 0;
 }

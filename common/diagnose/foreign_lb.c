@@ -58,10 +58,10 @@ static bool is_node_ip(const struct snapshot *s, const char *text)
 
         if (ip_parse(&ip, text) < 0)
                 return false;
-        SNAPSHOT_FOREACH(o, s, SNAP_NODE)
-        for (size_t i = 0; i < node_of(o)->n_addresses; i++)
-                if (ip_equal(&node_of(o)->addresses[i], &ip))
-                        return true;
+        SNAPSHOT_FOREACH (o, s, SNAP_NODE)
+                for (size_t i = 0; i < node_of(o)->n_addresses; i++)
+                        if (ip_equal(&node_of(o)->addresses[i], &ip))
+                                return true;
         return false;
 }
 

@@ -179,8 +179,11 @@ static bool is_in_failback_delay(const struct model *m, size_t node)
 
 bool link_rank_is_held(const struct model *m, const struct model_election *e, size_t node)
 {
-        return e->owner != SIZE_MAX && e->owner != node && !m->speakers[e->owner].is_legacy &&
-                is_in_failback_delay(m, node);
+        if (e->owner == SIZE_MAX || e->owner == node)
+                return false;
+        if (m->speakers[e->owner].is_legacy || e->node_results[e->owner].is_fallback)
+                return false;
+        return is_in_failback_delay(m, node);
 }
 
 /* Returns the fitness that decides the order. With --forwarding-check=warn, a failed check moves no IP. */

@@ -111,24 +111,22 @@ bool model_has_endpoints(const struct model *m, const struct model_service *s)
 
 static void read_announcers(struct model *m, enum announcement_protocol protocol)
 {
-        SNAPSHOT_FOREACH(o, m->snap, announcement_status_kind(protocol))
-        {
+        SNAPSHOT_FOREACH (o, m->snap, announcement_status_kind(protocol)) {
                 const struct announcement_status status = announcement_read(protocol, o);
                 struct model_service *s = model_find_service(m, status.service_ns, status.service_name);
 
-                if (s && status.node[0] != '\0')
+                if (s && status.node[0] != '\0' && status_is_for(status.service_uid, &s->object->meta))
                         (void)announcement_add_node(&s->announcers, m->arena, protocol, status.node);
         }
 }
 
 static void index_bgp_statuses(struct model *m)
 {
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_BGPSTATUS)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_BGPSTATUS) {
                 const struct bgpstatus *status = bgpstatus_of(o);
                 struct model_service *s = model_find_service(m, status->service_ns, status->service_name);
 
-                if (s)
+                if (s && status_is_for(status->service_uid, &s->object->meta))
                         model_add_bgp_status(m, s, status);
         }
 }
@@ -153,8 +151,7 @@ static void parse_l2_announcers(struct model *m, struct model_service *s, const 
 
 static void find_assigned_events(struct model *m)
 {
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_EVENT)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_EVENT) {
                 const struct event *e = event_of(o);
                 bool is_l2_assignment =
                         strcmp(e->reason, "nodeAssigned") == 0 && strstr(e->message, "\"layer2\"");
@@ -219,8 +216,7 @@ const char *model_announcer(const struct model *m, const struct model_service *s
 
 bool model_is_announced(const struct model *m, const struct model_service *s)
 {
-        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
-        {
+        ANNOUNCEMENT_FOREACH_PROTOCOL (p) {
                 if (model_announcer(m, s, p, "")[0] != '\0')
                         return true;
         }
@@ -233,16 +229,14 @@ static int add_services(struct model *m)
 {
         struct model_service *s;
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_SERVICE)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_SERVICE) {
                 if (bounded_is_full(m->arena))
                         return ERR_TOO_BIG;
                 s = add_service(m, o);
                 add_claims(m, s);
                 spread_groups_update(&m->own_groups, NULL, s->object, m->snap->lb_class);
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_ENDPOINTSLICE)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_ENDPOINTSLICE) {
                 struct model_endpoints *e;
 
                 s = model_find_service(m, o->ns, endpointslice_of(o)->service);
@@ -253,8 +247,7 @@ static int add_services(struct model *m)
                 s->endpointslices = e;
                 s->any_endpoint |= eligibility_count_endpoints(e->eps, NULL) > 0;
         }
-        ANNOUNCEMENT_FOREACH_PROTOCOL(p)
-        {
+        ANNOUNCEMENT_FOREACH_PROTOCOL (p) {
                 read_announcers(m, p);
         }
         index_bgp_statuses(m);
@@ -270,16 +263,13 @@ static int build(struct model *m)
         m->elect = elect_new();
         m->inventory = inventory_new("", false, 0);
         m->cluster = cluster_new(m->inventory, 0, &m->members);
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE) {
                 inventory_update_node(m->inventory, NULL, o, 0);
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_POOL) {
                 inventory_update_pool(m->inventory, NULL, o, 0);
         }
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_L2ADV) {
                 cluster_update_l2adv(m->cluster, NULL, o, 0);
         }
         cluster_build(m->cluster);

@@ -45,13 +45,24 @@ static void find_first_error(struct model_bgp *bgp)
         }
 }
 
+/* Returns an upper bound of the memory that the selected objects take for one node. */
+static uint64_t bytes_per_node(const struct snapshot *s)
+{
+        uint64_t bytes = ((uint64_t)s->lists[SNAP_BGPPEER].n + s->lists[SNAP_BGPADV].n) * sizeof(void *);
+
+        SNAPSHOT_FOREACH (o, s, SNAP_BGPPEER)
+                if (bgppeer_depends_on_node(bgppeer_of(o)))
+                        bytes += sizeof(struct bgppeer) + sizeof(struct bgpconf_entry) + sizeof(struct err);
+        return bytes;
+}
+
 int model_resolve_bgp(struct model *m, const struct bgpconf *previous)
 {
         struct bgpconf_input in = { .inventory = inventory_tables(m->inventory) };
         uint64_t n_objects = (uint64_t)m->snap->lists[SNAP_BGPPEER].n + m->snap->lists[SNAP_BGPADV].n;
 
         model_fini_bgp(m);
-        if (n_objects * in.inventory->n_nodes * sizeof(void *) > BOUNDED_ARENA_MAX)
+        if (bytes_per_node(m->snap) * in.inventory->n_nodes > BOUNDED_ARENA_MAX)
                 return ERR_TOO_BIG;
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++) {
                 const struct snapshot_list *l = &m->snap->lists[model_bgp_kind(kind)];
@@ -65,7 +76,7 @@ int model_resolve_bgp(struct model *m, const struct bgpconf *previous)
         find_first_error(&m->bgp);
         m->bgp.nodes = arena_calloc(m->arena, in.inventory->n_nodes, sizeof(*m->bgp.nodes));
         for (size_t i = 0; i < in.inventory->n_nodes && n_objects > 0; i++) {
-                bgpconf_node_init(&m->bgp.nodes[i], m->bgp.conf, in.inventory->nodes[i]);
+                bgpconf_node_init(&m->bgp.nodes[i], m->bgp.conf, in.inventory->nodes[i], NULL);
                 m->bgp.nodes[i].excluded &= !m->ignore_exclude;
         }
         return 0;

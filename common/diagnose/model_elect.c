@@ -36,7 +36,9 @@ static int fill_claims(struct model *m, const struct model_address *address, con
 int model_elect(struct model *m, const struct model_address *address, const struct model_service *service,
         struct model_election *ret)
 {
-        struct elect_input in = { .nodes = m->tables->nodes, .n_nodes = m->tables->n_nodes };
+        struct elect_input in = { .nodes = m->tables->nodes,
+                .n_nodes = m->tables->n_nodes,
+                .ip_owner = cluster_owner_of(m->cluster, &address->ip) };
         struct elect_node_result *node_results;
         struct elect_claim *claims;
         char text[IP_TEXT_MAX];

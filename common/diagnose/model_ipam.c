@@ -14,14 +14,14 @@ static void fill_ipam(struct model *m)
         size_t n = 0, capacity = 1;
         CLEANUP(freep) struct ip *ips = NULL;
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
-        capacity += node_of(o)->n_addresses;
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE)
+                capacity += node_of(o)->n_addresses;
         ips = xcalloc(capacity, sizeof(*ips));
         for (size_t i = 0; i < l->n; i++)
                 pools[i] = pool_of(l->v[i]);
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
-        for (size_t i = 0; i < node_of(o)->n_addresses; i++)
-                ips[n++] = node_of(o)->addresses[i];
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE)
+                for (size_t i = 0; i < node_of(o)->n_addresses; i++)
+                        ips[n++] = node_of(o)->addresses[i];
         ipam_set_pools(m->ipam, pools, l->n, 0);
         ipam_set_namespaces(m->ipam, namespaces->v, namespaces->n);
         ipam_set_nodes(m->ipam, ips, n);

@@ -154,8 +154,8 @@ static void mark_running_speakers(struct model *m, bool pods_known)
 {
         size_t n_unready = 0;
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
-        n_unready += node_of(o)->unready;
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE)
+                n_unready += node_of(o)->unready;
         m->all_nodes_unready = n_unready == m->tables->n_nodes;
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 struct model_speaker *s = &m->speakers[i];
@@ -209,8 +209,7 @@ static bool read_pods(struct model *m)
 {
         bool any = false;
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_POD) {
                 struct model_speaker *s;
 
                 if (!pods_is_speaker(pod_of(o)))
@@ -229,8 +228,7 @@ static int read_states(struct model *m)
 {
         if (m->speakers_disabled) /* The ConfigurationStates are those of former speakers. */
                 return 0;
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_CONFSTATE) {
                 struct model_speaker *s =
                         strncmp(o->name, "speaker-", 8) == 0 ? speaker_at(m, o->name + 8) : NULL;
 

@@ -106,21 +106,19 @@ bool pods_speakers_disabled(const struct snapshot *s)
 {
         bool is_disabled = false;
 
-        SNAPSHOT_FOREACH(o, s, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_POD) {
                 if (pods_is_speaker(pod_of(o)))
                         return false;
                 is_disabled |= is_controller_without(pod_of(o), "speakers");
         }
-        SNAPSHOT_FOREACH(o, s, SNAP_POOL)
-        is_disabled |= shows_disabled_speakers(pool_of(o));
+        SNAPSHOT_FOREACH (o, s, SNAP_POOL)
+                is_disabled |= shows_disabled_speakers(pool_of(o));
         return is_disabled;
 }
 
 bool pods_bgp_disabled(const struct snapshot *s)
 {
-        SNAPSHOT_FOREACH(o, s, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_POD) {
                 if (is_controller_without(pod_of(o), "bgp"))
                         return true;
         }
@@ -133,8 +131,7 @@ static const char *class_from_pods(const struct snapshot *s)
 {
         const char *class = NULL;
 
-        SNAPSHOT_FOREACH(o, s, SNAP_POD)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_POD) {
                 const struct pod *p = pod_of(o);
 
                 if (!pods_is_speaker(p) && !pods_is_controller(p))
@@ -152,8 +149,7 @@ static const char *class_from_services(const struct snapshot *s, bool *any_has_c
 {
         const char *class = NULL;
 
-        SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_SERVICE) {
                 const char *service_class = service_of(o)->lb_class ? service_of(o)->lb_class : "";
 
                 *any_has_class |= service_of(o)->is_load_balancer && service_class[0] != '\0';

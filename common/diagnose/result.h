@@ -44,6 +44,7 @@ struct diagnose_bgp_node {
         enum diagnose_bgp_state state : 8; /* The furthest state of the node's peers. */
         enum bgpconf_reason reason : 8;
         unsigned n_sent; /* The peers that get the route. */
+        const char *taint; /* A taint of the node that an advertisement avoids, or NULL. */
 };
 
 struct diagnose_bgp_result { /* What BGP does with one IP. */

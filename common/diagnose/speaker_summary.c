@@ -165,8 +165,8 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
                 .arena = arena_new(1024),
                 .ifaces_hash = FNV_BASIS };
 
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
-        s.any_reported |= announced_state_node_name(o) != NULL;
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_CONFSTATE)
+                s.any_reported |= announced_state_node_name(o) != NULL;
         /* These two come first, because their arrays are limited only by the size of the model. */
         collect_conflicts(&s, m);
         collect_selftest_failures(&s, m);

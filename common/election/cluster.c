@@ -7,6 +7,7 @@
 
 #include "common/base/alloc.h"
 #include "common/base/table.h"
+#include "common/eligibility/eligibility.h"
 
 struct cluster_entry { /* An L2Advertisement. */
         UT_hash_handle hh; /* Keyed by name. */
@@ -25,8 +26,8 @@ struct cluster {
         uint32_t grace_ms;
         struct cluster_entry *l2advs;
         bool changed; /* The L2Advertisements or the members differ from the tables. */
-        uint64_t version,
-                readiness_version; /* The state of the inventory from which the tables were built. */
+        uint64_t version, state_version; /* Of the inventory from which the tables were built. */
+        bool avoids_taints; /* An L2Advertisement in the tables does. */
         struct cluster_tables tables;
 };
 
@@ -138,7 +139,8 @@ void cluster_update_l2adv(
                         entry_delete(c, entry, now_ms);
                 return;
         }
-        c->changed |= !old || !inventory_is_same_spec(old, cur);
+        c->changed |= !old || !inventory_is_same_spec(old, cur) ||
+                !kv_list_equal(&old->annotations, &cur->annotations);
         if (entry)
                 entry_replace(entry, cur);
         else
@@ -160,7 +162,8 @@ bool cluster_is_changed(const struct cluster *c)
 {
         if (c->changed || c->version != inventory_version(c->inventory))
                 return true;
-        return uses_readiness(c) && c->readiness_version != inventory_readiness_version(c->inventory);
+        return (uses_readiness(c) || c->avoids_taints) &&
+                c->state_version != inventory_state_version(c->inventory);
 }
 
 uint64_t cluster_deadline(const struct cluster *c)
@@ -212,6 +215,9 @@ static struct elect_l2adv select_nodes(
         struct arena *a, const struct inventory_tables *from, const struct l2adv *l2adv)
 {
         uint64_t *selected = arena_calloc(a, ELECT_BITMAP_WORDS(from->n_nodes) + 1, sizeof(*selected));
+        uint64_t *tainted = l2adv->avoided_taints.n > 0
+                ? arena_calloc(a, ELECT_BITMAP_WORDS(from->n_nodes) + 1, sizeof(*tainted))
+                : NULL;
         int64_t *scores =
                 l2adv->n_preferences > 0 ? arena_calloc(a, from->n_nodes + 1, sizeof(*scores)) : NULL;
 
@@ -219,10 +225,12 @@ static struct elect_l2adv select_nodes(
                 if (!selector_list_matches(&l2adv->node_selectors, &from->nodes[i]->labels))
                         continue;
                 elect_set_bit(selected, i);
+                if (tainted && eligibility_avoided_taint(from->nodes[i], &l2adv->avoided_taints))
+                        elect_set_bit(tainted, i);
                 if (scores)
                         scores[i] = score_of(l2adv, &from->nodes[i]->labels);
         }
-        return (struct elect_l2adv){ .selected_nodes = selected, .scores = scores };
+        return (struct elect_l2adv){ .selected_nodes = selected, .tainted_nodes = tainted, .scores = scores };
 }
 
 static int by_name(const void *a, const void *b)
@@ -240,9 +248,11 @@ static const struct cluster_l2adv *build_l2advs(
         struct cluster_l2adv *l2advs = arena_calloc(a, HASH_COUNT(c->l2advs) + 1, sizeof(*l2advs));
         size_t n = 0;
 
+        c->avoids_taints = false;
         for (const struct cluster_entry *entry = c->l2advs; entry; entry = entry->hh.next) {
                 const struct l2adv *l2adv = l2adv_of(entry->effective);
 
+                c->avoids_taints |= l2adv->avoided_taints.n > 0;
                 if (!l2adv->error)
                         l2advs[n++] =
                                 (struct cluster_l2adv){ select_nodes(a, from, l2adv), &entry->effective };
@@ -284,7 +294,7 @@ void cluster_build(struct cluster *c)
         build_pools(c, inventory_tables(c->inventory));
         c->changed = false;
         c->version = inventory_version(c->inventory);
-        c->readiness_version = inventory_readiness_version(c->inventory);
+        c->state_version = inventory_state_version(c->inventory);
 }
 
 const struct cluster_tables *cluster_tables(const struct cluster *c)
@@ -297,4 +307,11 @@ const struct cluster_pool *cluster_pool_of(const struct cluster *c, const struct
         size_t index = inventory_pool_of(c->inventory, c->tables.advertised, ip);
 
         return index == SIZE_MAX ? NULL : &c->tables.pools[index];
+}
+
+const struct elect_node *cluster_owner_of(const struct cluster *c, const struct ip *ip)
+{
+        size_t index = inventory_owner_of(c->inventory, ip);
+
+        return index == SIZE_MAX ? NULL : &c->tables.nodes[index];
 }

@@ -57,3 +57,5 @@ void cluster_build(struct cluster *c);
 const struct cluster_tables *cluster_tables(const struct cluster *c);
 /* Returns the pool that contains @ip, or NULL. */
 const struct cluster_pool *cluster_pool_of(const struct cluster *c, const struct ip *ip);
+/* Returns the value for elect_input.ip_owner. */
+const struct elect_node *cluster_owner_of(const struct cluster *c, const struct ip *ip);

@@ -70,6 +70,17 @@ static enum elect_node_status evaluate_claim_on_node(
         return ELECT_ELIGIBLE;
 }
 
+static bool is_tainted_for(const struct elect_claim *c, size_t i)
+{
+        for (size_t a = 0; a < c->n_l2advs; a++) {
+                const uint64_t *tainted = c->l2advs[a]->tainted_nodes;
+
+                if (tainted && elect_bit(tainted, i))
+                        return true;
+        }
+        return false;
+}
+
 enum elect_node_status elect_node_eligibility(const struct elect_node *node)
 {
         return eligibility_of_node(node->network_unavailable, node->excluded);
@@ -80,6 +91,7 @@ enum elect_node_status elect_node_eligibility(const struct elect_node *node)
 static struct elect_node_result evaluate_node(const struct elect_input *in, size_t i, size_t n_active_claims)
 {
         const struct elect_node *node = &in->nodes[i];
+        const bool is_other_nodes_ip = in->ip_owner && in->ip_owner != node;
         struct elect_node_result p = { .score = INT64_MIN };
         enum elect_node_status claim_status = ELECT_NOT_COVERED, node_status = elect_node_eligibility(node);
 
@@ -92,6 +104,7 @@ static struct elect_node_result evaluate_node(const struct elect_input *in, size
                 status = evaluate_claim_on_node(&in->claims[c], i, &score);
                 if (status == ELECT_ELIGIBLE) {
                         p.n_served++;
+                        p.is_tainted |= is_tainted_for(&in->claims[c], i);
                         p.score = MAX(p.score, score);
                 } else {
                         /* If claims fail for different reasons, report the one with the highest enum
@@ -101,7 +114,9 @@ static struct elect_node_result evaluate_node(const struct elect_input *in, size
         }
         if (p.n_served == 0)
                 p.score = 0;
-        if (!node->has_speaker)
+        if (is_other_nodes_ip)
+                p.status = ELECT_OTHER_NODES_IP;
+        else if (!node->has_speaker)
                 p.status = ELECT_NO_SPEAKER;
         else if (node_status != ELECT_ELIGIBLE)
                 p.status = node_status;
@@ -151,51 +166,55 @@ static void exclude_last_resort_nodes(const struct elect_input *in, struct elect
                         node_results[i].status = ELECT_NOT_READY;
 }
 
-/* Keeps only the eligible nodes that serve the most claims, and returns their number. Also returns the
- * highest score and the number of candidates that have it. */
-static size_t narrow_candidates(
-        struct elect_node_result *node_results, size_t n, int64_t *ret_score, size_t *ret_n_best)
+/* Compares what makes a node a fallback. A taint counts less than a claim, which would have no node otherwise. */
+static int compare_suitability(const struct elect_node_result *x, const struct elect_node_result *y)
 {
-        size_t n_candidates = 0;
-        uint32_t max_served = 0;
+        if (x->n_served != y->n_served)
+                return x->n_served > y->n_served ? -1 : 1;
+        return (int)x->is_tainted - (int)y->is_tainted;
+}
 
-        for (size_t i = 0; i < n; i++)
-                if (node_results[i].status == ELECT_ELIGIBLE)
-                        max_served = MAX(max_served, node_results[i].n_served);
-        *ret_n_best = 0;
-        for (size_t i = 0; i < n; i++) {
-                if (node_results[i].status != ELECT_ELIGIBLE)
-                        continue;
-                if (node_results[i].n_served < max_served) {
-                        node_results[i].status = ELECT_SERVES_FEWER;
-                        continue;
-                }
-                n_candidates++;
-                if (*ret_n_best == 0 || node_results[i].score > *ret_score) {
-                        *ret_score = node_results[i].score;
-                        *ret_n_best = 0;
-                }
-                *ret_n_best += node_results[i].score == *ret_score;
-        }
-        return n_candidates;
+/* Compares two candidates as far as that needs no hash. */
+static int compare_merit(const struct elect_node_result *x, const struct elect_node_result *y)
+{
+        const int order = compare_suitability(x, y);
+
+        if (order != 0)
+                return order;
+        return (x->score < y->score) - (x->score > y->score);
 }
 
 static int compare_candidates(const struct elect_node_result *x, const struct elect_node_result *y)
 {
+        const int order = compare_merit(x, y);
+
         assert(x->hashed && y->hashed);
-        if (x->score != y->score)
-                return x->score > y->score ? -1 : 1;
+        if (order != 0)
+                return order;
         if (x->spread_priority != y->spread_priority)
                 return x->spread_priority > y->spread_priority ? -1 : 1;
         return memcmp(x->digest, y->digest, sizeof(x->digest));
+}
+
+/* Returns the first of the eligible nodes with the highest merit, or SIZE_MAX. */
+static size_t find_best(const struct elect_node_result *node_results, size_t n)
+{
+        size_t best = SIZE_MAX;
+
+        for (size_t i = 0; i < n; i++) {
+                if (node_results[i].status != ELECT_ELIGIBLE)
+                        continue;
+                if (best == SIZE_MAX || compare_merit(&node_results[i], &node_results[best]) < 0)
+                        best = i;
+        }
+        return best;
 }
 
 void elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
         struct elect_node_result *node_results)
 {
         struct elect_result res = { .reason = ELECT_NO_CANDIDATE, .chosen = SIZE_MAX };
-        size_t n_active_claims = 0, n_best;
-        int64_t score = 0;
+        size_t n_active_claims = 0;
 
         for (size_t c = 0; c < in->n_claims; c++)
                 n_active_claims += elect_claim_reason(&in->claims[c]) == ELECT_ANNOUNCED;
@@ -204,14 +223,19 @@ void elect_run(struct elect_result *ret, struct elect *e, const struct elect_inp
         for (size_t i = 0; i < in->spread.n; i++)
                 node_results[in->spread.nodes[i]].spread_priority = (uint8_t)(in->spread.n - i);
         exclude_last_resort_nodes(in, node_results);
-        res.n_candidates = narrow_candidates(node_results, in->n_nodes, &score, &n_best);
+        res.chosen = find_best(node_results, in->n_nodes);
         for (size_t i = 0; i < in->n_nodes; i++) {
-                if (node_results[i].status != ELECT_ELIGIBLE || node_results[i].score != score)
+                struct elect_node_result *p = &node_results[i];
+
+                if (p->status != ELECT_ELIGIBLE)
                         continue;
-                if (n_best > 1) /* A node that alone has the highest score wins without hashing. */
-                        hash_node(e, in, i, &node_results[i]);
-                if (res.chosen == SIZE_MAX ||
-                        compare_candidates(&node_results[i], &node_results[res.chosen]) < 0)
+                res.n_candidates++;
+                p->is_fallback = compare_suitability(p, &node_results[res.chosen]) > 0;
+                if (i == res.chosen || compare_merit(p, &node_results[res.chosen]) > 0)
+                        continue; /* A node that alone has the highest merit wins without hashing. */
+                hash_node(e, in, res.chosen, &node_results[res.chosen]);
+                hash_node(e, in, i, p);
+                if (compare_candidates(p, &node_results[res.chosen]) < 0)
                         res.chosen = i;
         }
         assert((res.chosen != SIZE_MAX) == (res.n_candidates > 0));
@@ -244,7 +268,7 @@ size_t elect_candidate_list(struct elect *e, const struct elect_input *in,
 
                 if (p->status != ELECT_ELIGIBLE && p->status != ELECT_CHOSEN)
                         continue;
-                if (n == max && p->score < node_results[ret_list[n - 1]].score)
+                if (n == max && compare_merit(p, &node_results[ret_list[n - 1]]) > 0)
                         continue;
                 hash_node(e, in, i, p);
                 for (; at > 0 && compare_candidates(p, &node_results[ret_list[at - 1]]) < 0; at--)

@@ -10,8 +10,9 @@
  * descending, then by the SHA-256 of "<node>#<address>" ascending. With one claim, or with claims that allow
  * the same nodes and give them the same scores, the candidates and the winner are the same as in MetalLB. If
  * the claims differ (because different L2Advertisements select their Services, or because of their endpoints
- * under externalTrafficPolicy Local), the candidates are the nodes that can serve the most claims. If no node
- * can serve them all, the IP is still announced, as in MetalLB.
+ * under externalTrafficPolicy Local), the nodes that can serve more claims come first. If no node can serve them
+ * all, the IP is still announced, as in MetalLB. Among nodes that serve equally many, those with a taint that an
+ * L2Advertisement avoids come last.
  * For a member of a spread group, elect_input.spread takes precedence over the hash.
  *
  * Events, status, metrics, logs and the CLI all use the same result. The result does not depend on the order
@@ -50,6 +51,7 @@ static inline void elect_set_bit(uint64_t *map, size_t i)
 
 struct elect_l2adv { /* An L2Advertisement that selects the pool of the IP. */
         const uint64_t *selected_nodes; /* Bitmap of the nodes that match its nodeSelectors. */
+        const uint64_t *tainted_nodes; /* Bitmap of the nodes with a taint that it avoids. May be NULL. */
         /* Score of each node from preferredNodeSelectors, or NULL if there are no preferences. Scores of
          * nodes that are not in selected_nodes are ignored. */
         const int64_t *scores;
@@ -77,6 +79,7 @@ struct elect_input {
         const char *key;
         const struct elect_node *nodes;
         size_t n_nodes;
+        const struct elect_node *ip_owner; /* The element of `nodes` whose own address the IP is, or NULL. */
         const struct elect_claim *claims;
         size_t n_claims;
         /* Among candidates with the same score, these nodes come first, in this order; see spread.h. */
@@ -91,6 +94,9 @@ struct elect_node_result {
         uint32_t rank;
         int64_t score;
         uint32_t n_served; /* Number of claims that this node could serve. */
+        bool is_tainted; /* The node has a taint that one of those claims avoids. */
+        /* Because of n_served or is_tainted, this candidate may have the IP only while the better ones cannot. */
+        bool is_fallback;
         uint8_t spread_priority; /* Higher for an earlier position in elect_input.spread; 0 for none. */
         bool hashed;
         uint8_t digest[32]; /* Valid only if hashed is set. */

@@ -121,6 +121,8 @@ static void rank_nodes(struct elect_node_result *results, const struct spread_me
                 claim_fill(&claim, m->service, true, pool, l2advs, NULL);
         claim.local_policy = false;
         elect_run(&unused, e, &in, results);
+        for (size_t i = 0; i < in.n_nodes; i++)
+                results[i].is_tainted = false; /* Taints come and go with maintenance. */
         elect_rank(e, &in, results);
 }
 

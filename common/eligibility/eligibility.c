@@ -54,6 +54,14 @@ enum elect_node_status eligibility_of_node(bool network_unavailable, bool exclud
         return excluded ? ELECT_EXCLUDED : ELECT_ELIGIBLE;
 }
 
+const char *eligibility_avoided_taint(const struct inventory_node *node, const struct str_list *avoided)
+{
+        for (size_t i = 0; i < avoided->n; i++)
+                if (str_list_has(&node->taints, avoided->v[i]))
+                        return avoided->v[i];
+        return NULL;
+}
+
 size_t eligibility_pool_of(const struct inventory *inv, const bool *advertised, const struct ip *ip,
         const struct service *(*next)(void *ctx), void *ctx)
 {

@@ -23,6 +23,10 @@ size_t eligibility_count_endpoints(const struct endpointslice *eps, const char *
  * or ELECT_ELIGIBLE. */
 enum elect_node_status eligibility_of_node(bool network_unavailable, bool excluded);
 
+/* Returns the first of the keys that an advertisement avoids with which @node is tainted, or NULL. A node with such a
+ * taint announces none of the advertisement's IPs, unless that would leave the IP without a node. */
+const char *eligibility_avoided_taint(const struct inventory_node *node, const struct str_list *avoided);
+
 /* Returns the index of the pool whose advertisements apply to @ip, or SIZE_MAX. inventory_pool_of() describes
  * @advertised. @next iterates over the Services that claim @ip and returns NULL at the end. Two special cases
  * exist:

@@ -22,10 +22,10 @@
 /* A Node. The entry owns copies of all its data, because it outlives the Node object by the grace period. */
 struct inventory_node_entry {
         UT_hash_handle hh;
-        struct arena *arena;
+        struct arena *arena, *state_arena;
         struct inventory_node node;
         struct ip *addresses;
-        size_t n_addresses;
+        size_t n_addresses, n_internal;
         bool deleted; /* The Node was deleted from the API server. */
         uint64_t expires_ms; /* Time at which a deleted Node is removed from the tables. */
         size_t index; /* Index in inventory_tables.nodes. */
@@ -50,11 +50,16 @@ struct inventory_range {
         size_t pool;
 };
 
+struct inventory_node_ip {
+        struct ip ip; /* Must be the first member. */
+        size_t owner; /* See inventory_owner_of(). */
+};
+
 struct inventory {
         char *self;
         uint32_t grace_ms;
         bool ignore_exclude;
-        uint64_t version, readiness_version, built_version;
+        uint64_t version, state_version, built_version;
         struct inventory_node_entry *nodes;
         struct inventory_node_entry
                 *last_self; /* The entry of the local node that was dropped last, or NULL. */
@@ -67,7 +72,7 @@ struct inventory {
         struct inventory_tables tables;
         struct inventory_range *ranges; /* Sorted by their first IP. */
         size_t n_ranges;
-        struct ip *node_ips; /* The IPs of all nodes, sorted. */
+        struct inventory_node_ip *node_ips; /* The IPs of all nodes, sorted, each once. */
         size_t n_node_ips;
 };
 
@@ -85,8 +90,10 @@ struct inventory *inventory_new(const char *self, bool ignore_exclude, uint32_t 
 
 static void free_node(struct inventory_node_entry *n)
 {
-        if (n)
-                (void)arena_free(n->arena);
+        if (!n)
+                return;
+        (void)arena_free(n->arena);
+        (void)arena_free(n->state_arena);
         free(n);
 }
 
@@ -151,21 +158,11 @@ struct inventory *inventory_free(struct inventory *inv)
 
 /* ---- applying updates ---- */
 
-static bool labels_equal(const struct kv_list *a, const struct kv_list *b)
-{
-        if (a->n != b->n)
-                return false;
-        for (size_t i = 0; i < a->n; i++)
-                if (strcmp(a->v[i].key, b->v[i].key) != 0 || strcmp(a->v[i].value, b->v[i].value) != 0)
-                        return false;
-        return true;
-}
-
 /* metadata.generation changes with the spec but not with the labels, so the labels are compared separately. */
 bool inventory_is_same_spec(const struct object *a, const struct object *b)
 {
         return a->generation != 0 && a->generation == b->generation && strcmp(a->uid, b->uid) == 0 &&
-                labels_equal(&a->labels, &b->labels);
+                kv_list_equal(&a->labels, &b->labels);
 }
 
 /* Keeps the previous version of a pool for OLD_POOL_GRACE_MS. Its Services keep their IPs until another pool
@@ -211,23 +208,51 @@ void inventory_update_pool(
                 inv->version++;
 }
 
+static struct kv_list copy_map(struct arena *a, const struct kv_list *from)
+{
+        struct kv_list to = { .v = arena_calloc(a, from->n, sizeof(*to.v)), .n = from->n };
+
+        for (size_t i = 0; i < from->n; i++)
+                to.v[i] = (struct kv){ arena_dup(a, from->v[i].key), arena_dup(a, from->v[i].value) };
+        return to;
+}
+
+static void set_state(struct inventory_node_entry *n, const struct node *from)
+{
+        struct str_list *taints = &n->node.taints;
+
+        (void)arena_free(n->state_arena);
+        n->state_arena = arena_new(128);
+        n->node.unready = from->unready;
+        n->node.values = copy_map(n->state_arena, &from->values);
+        taints->v = arena_calloc(n->state_arena, from->taints.n, sizeof(*taints->v));
+        for (taints->n = 0; taints->n < from->taints.n; taints->n++)
+                taints->v[taints->n] = arena_dup(n->state_arena, from->taints.v[taints->n]);
+}
+
+static bool state_is_same(const struct inventory_node *n, const struct node *cur)
+{
+        bool same = n->unready == cur->unready && n->taints.n == cur->taints.n;
+
+        for (size_t i = 0; same && i < n->taints.n; i++)
+                same = strcmp(n->taints.v[i], cur->taints.v[i]) == 0;
+        return same && kv_list_equal(&n->values, &cur->values);
+}
+
 static void add_node(struct inventory *inv, const struct node *from)
 {
         struct inventory_node_entry *n = xcalloc(1, sizeof(*n));
-        const struct kv_list *labels = &from->meta.labels;
         struct arena *a = arena_new(1024);
 
         n->arena = a;
         n->node = (struct inventory_node){ .name = arena_dup(a, from->meta.name),
-                .labels = { .v = arena_calloc(a, labels->n, sizeof(*labels->v)), .n = labels->n },
+                .labels = copy_map(a, &from->meta.labels),
                 .network_unavailable = from->network_unavailable,
-                .excluded = from->excluded && !inv->ignore_exclude,
-                .unready = from->unready };
-        for (size_t i = 0; i < labels->n; i++)
-                n->node.labels.v[i] =
-                        (struct kv){ arena_dup(a, labels->v[i].key), arena_dup(a, labels->v[i].value) };
+                .excluded = from->excluded && !inv->ignore_exclude };
+        set_state(n, from);
         n->addresses = arena_calloc(a, from->n_addresses, sizeof(*n->addresses));
         n->n_addresses = from->n_addresses;
+        n->n_internal = from->n_internal;
         for (size_t i = 0; i < from->n_addresses; i++)
                 n->addresses[i] = from->addresses[i];
         HASH_ADD_KEYPTR(hh, inv->nodes, n->node.name, strlen(n->node.name), n);
@@ -236,18 +261,18 @@ static void add_node(struct inventory *inv, const struct node *from)
 
 static bool addresses_equal(const struct inventory_node_entry *n, const struct node *cur)
 {
-        bool same = n->n_addresses == cur->n_addresses;
+        bool same = n->n_addresses == cur->n_addresses && n->n_internal == cur->n_internal;
 
         for (size_t i = 0; same && i < n->n_addresses; i++)
                 same = ip_equal(&n->addresses[i], &cur->addresses[i]);
         return same;
 }
 
-/* Ignores the Ready condition, which has its own version. */
+/* Ignores the state, which has its own version. */
 static bool node_is_same(const struct inventory_node_entry *n, const struct node *cur)
 {
         return n->node.network_unavailable == cur->network_unavailable &&
-                labels_equal(&n->node.labels, &cur->meta.labels) && addresses_equal(n, cur);
+                kv_list_equal(&n->node.labels, &cur->meta.labels) && addresses_equal(n, cur);
 }
 
 void inventory_update_node(
@@ -267,8 +292,10 @@ void inventory_update_node(
         }
         if (n && node_is_same(n, node_of(cur))) {
                 n->deleted = false;
-                inv->readiness_version += n->node.unready != node_of(cur)->unready;
-                n->node.unready = node_of(cur)->unready;
+                if (state_is_same(&n->node, node_of(cur)))
+                        return;
+                set_state(n, node_of(cur));
+                inv->state_version++;
                 return;
         }
         if (n)
@@ -302,9 +329,9 @@ uint64_t inventory_version(const struct inventory *inv)
         return inv->version;
 }
 
-uint64_t inventory_readiness_version(const struct inventory *inv)
+uint64_t inventory_state_version(const struct inventory *inv)
 {
-        return inv->readiness_version;
+        return inv->state_version;
 }
 
 /* ---- building the tables ---- */
@@ -340,6 +367,26 @@ static int compare_ips(const void *a, const void *b)
         return ip_cmp(a, b);
 }
 
+/* Merges the entries for one IP. A node may list an IP twice, as its InternalIP and as its ExternalIP. */
+static void merge_node_ips(struct inventory *inv)
+{
+        struct inventory_node_ip *v = inv->node_ips;
+        size_t n = 0;
+
+        for (size_t first = 0, end; first < inv->n_node_ips; first = end) {
+                size_t lowest = SIZE_MAX, highest = 0;
+
+                for (end = first; end < inv->n_node_ips && ip_equal(&v[end].ip, &v[first].ip); end++) {
+                        if (v[end].owner == SIZE_MAX)
+                                continue;
+                        lowest = MIN(lowest, v[end].owner);
+                        highest = MAX(highest, v[end].owner);
+                }
+                v[n++] = (struct inventory_node_ip){ v[first].ip, lowest == highest ? lowest : SIZE_MAX };
+        }
+        inv->n_node_ips = n;
+}
+
 static void build_node_ips(struct inventory *inv)
 {
         size_t total = 0;
@@ -350,8 +397,10 @@ static void build_node_ips(struct inventory *inv)
         inv->n_node_ips = 0;
         for (const struct inventory_node_entry *n = inv->nodes; n; n = n->hh.next)
                 for (size_t k = 0; k < n->n_addresses; k++)
-                        inv->node_ips[inv->n_node_ips++] = n->addresses[k];
+                        inv->node_ips[inv->n_node_ips++] = (struct inventory_node_ip){ n->addresses[k],
+                                k < n->n_internal ? n->index : SIZE_MAX };
         qsort(inv->node_ips, inv->n_node_ips, sizeof(*inv->node_ips), compare_ips);
+        merge_node_ips(inv);
 }
 
 static int by_age(const void *a, const void *b)
@@ -454,9 +503,23 @@ bool inventory_selects_own_node(const struct inventory *inv, const struct select
         return node && selector_list_matches(selectors, &node->labels);
 }
 
+static const struct inventory_node_ip *find_node_ip(const struct inventory *inv, const struct ip *ip)
+{
+        if (inv->n_node_ips == 0)
+                return NULL;
+        return bsearch(ip, inv->node_ips, inv->n_node_ips, sizeof(*inv->node_ips), compare_ips);
+}
+
 bool inventory_is_node_ip(const struct inventory *inv, const struct ip *ip)
 {
-        return inv->n_node_ips > 0 && bsearch(ip, inv->node_ips, inv->n_node_ips, sizeof(*ip), compare_ips);
+        return find_node_ip(inv, ip) != NULL;
+}
+
+size_t inventory_owner_of(const struct inventory *inv, const struct ip *ip)
+{
+        const struct inventory_node_ip *found = find_node_ip(inv, ip);
+
+        return found ? found->owner : SIZE_MAX;
 }
 
 static bool takes_precedence(const struct inventory *inv, const bool *advertised,

@@ -16,7 +16,11 @@ struct inventory_node {
         struct kv_list labels;
         bool network_unavailable;
         bool excluded; /* The Node has NODE_EXCLUDE_LABEL. Always false with --ignore-exclude-lb. */
+
+        /* The node's state, which changes more often than the rest; see inventory_state_version(). */
         bool unready; /* The Ready condition is present but not "True". */
+        struct str_list taints;
+        struct kv_list values; /* See node.values. */
 };
 
 struct inventory_pool {
@@ -48,11 +52,12 @@ void inventory_update_pool(
 uint64_t inventory_deadline(const struct inventory *inv);
 void inventory_expire(struct inventory *inv, uint64_t now_ms);
 
-/* Returns a number that is never 0, and that grows with each change of the tables other than of
- * inventory_node.unready. Whatever was derived from an earlier version must be built again. */
+/* Returns a number that is never 0, and that grows with each change of the tables other than of a node's state.
+ * Whatever was derived from an earlier version must be built again. */
 uint64_t inventory_version(const struct inventory *inv);
-/* Returns a number that grows with each change of an inventory_node.unready, which the tables show at once. */
-uint64_t inventory_readiness_version(const struct inventory *inv);
+/* Returns a number that grows with each change of a node's state, which the tables show at once. Only some
+ * configurations read that state, so the others need not be built again. */
+uint64_t inventory_state_version(const struct inventory *inv);
 
 /* Brings the tables up to date. The lookups below require that. */
 void inventory_build(struct inventory *inv);
@@ -65,6 +70,9 @@ const struct inventory_node *inventory_own_node(const struct inventory *inv);
 /* True if the local node is known, and @selectors are empty or match it. */
 bool inventory_selects_own_node(const struct inventory *inv, const struct selector_list *selectors);
 bool inventory_is_node_ip(const struct inventory *inv, const struct ip *ip);
+/* Returns the index of the node that has @ip as an InternalIP, or SIZE_MAX if none or several have it. An ExternalIP
+ * does not count, because it may be a floating address that is on no interface. */
+size_t inventory_owner_of(const struct inventory *inv, const struct ip *ip);
 /* Returns the index of the pool that contains @ip, or SIZE_MAX. Of several pools the oldest wins, with ties broken
  * by name. If two current pools have an identical range, as they do while a pool is being renamed, an advertised
  * one wins. @advertised has a flag for each entry of inventory_tables.pools: the caller's protocol advertises it. */

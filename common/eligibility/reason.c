@@ -34,12 +34,12 @@ static const struct {
 static const char *const node_status_messages[ELECT_N_NODE_STATUSES] = {
         [ELECT_CHOSEN] = "announces it",
         [ELECT_ELIGIBLE] = "eligible, on standby",
+        [ELECT_OTHER_NODES_IP] = "the IP is the address of another node, and only that node may announce it",
         [ELECT_NO_SPEAKER] = "it has no running speaker",
         [ELECT_NETWORK_UNAVAILABLE] = "its condition NetworkUnavailable is True",
         [ELECT_EXCLUDED] = "it has the label node.kubernetes.io/exclude-from-external-load-balancers",
         [ELECT_NOT_COVERED] = "no matching L2Advertisement selects it",
         [ELECT_NO_LOCAL_ENDPOINT] = "externalTrafficPolicy is Local and it has no ready endpoint",
-        [ELECT_SERVES_FEWER] = "other nodes are eligible for more of the Services that share the IP",
         [ELECT_NOT_READY] = "it is not Ready, and memberlist is disabled",
         [ELECT_IP_NOT_ANNOUNCED] = "eligible, but the IP is not announced",
 };

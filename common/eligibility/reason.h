@@ -38,12 +38,12 @@ const char *elect_reason_message(enum elect_reason r);
 enum elect_node_status {
         ELECT_CHOSEN,
         ELECT_ELIGIBLE, /* The node could announce the IP but ranks below the chosen node. */
+        ELECT_OTHER_NODES_IP, /* The IP is the InternalIP of another node. */
         ELECT_NO_SPEAKER, /* No live speaker is known on the node. */
         ELECT_NETWORK_UNAVAILABLE, /* The Node condition NetworkUnavailable is True. */
         ELECT_EXCLUDED, /* The node has the label node.kubernetes.io/exclude-from-external-load-balancers. */
         ELECT_NOT_COVERED, /* No L2Advertisement for the IP selects the node. */
         ELECT_NO_LOCAL_ENDPOINT, /* externalTrafficPolicy is Local and the node has no usable endpoint. */
-        ELECT_SERVES_FEWER, /* Other nodes can serve more of the Services that share the IP. */
         ELECT_NOT_READY, /* elect_node.last_resort is set and other nodes are eligible. */
         /* Nothing disqualifies the node, but no claim takes part in the election; see elect_result.reason. */
         ELECT_IP_NOT_ANNOUNCED,

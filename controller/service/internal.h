@@ -93,8 +93,9 @@ struct reconciler {
         struct reconciler_conf conf;
         uv_timer_t timer;
         struct tree items;
-        /* The items in state RECONCILER_QUEUED. Those in @deferred are planned only while @queue is empty. */
+        /* The items in state RECONCILER_QUEUED. Those in @deferred are planned while @queue is empty, or when they are overdue. */
         TAILQ_HEAD(reconciler_queue, reconciler_item) queue, deferred;
+        bool took_deferred; /* The last item came from @deferred. */
         /* Waiting items by @due_ms: those with RECONCILER_WAIT_RELEASE, and all others. */
         struct tree waiting_for_release, waiting;
         size_t n_queued, n_writing, n_large_writes;

@@ -21,6 +21,8 @@
 #define NAMESPACE_WAIT_MS 3000
 /* Delay between a change of the Service and the retry of its rejected write. */
 #define CHANGED_RETRY_MS 1000
+/* Time after which a deferred write no longer waits for the queue to become empty. */
+#define DEFER_MAX_MS 2000
 
 static void run_batch(struct reconciler *s);
 
@@ -308,6 +310,18 @@ static bool may_plan_runnable(const struct reconciler_item *item)
                 reconciler_item_waits_for(item, RECONCILER_WAIT_RELEASE);
 }
 
+/* An overdue write gets only every second turn, so that thousands of them at most halve the pace of the queue. */
+static bool is_deferred_next(const struct reconciler *s)
+{
+        const struct reconciler_item *oldest = TAILQ_FIRST(&s->deferred);
+
+        if (!oldest)
+                return false;
+        if (TAILQ_EMPTY(&s->queue))
+                return true;
+        return !s->took_deferred && reconciler_now(s) - oldest->queued_ms >= DEFER_MAX_MS;
+}
+
 /* Returns the next item to plan. Services that wait for an address which is now free come before the
  * queue. */
 static struct reconciler_item *next_item(struct reconciler *s)
@@ -323,7 +337,8 @@ static struct reconciler_item *next_item(struct reconciler *s)
                 else if (item)
                         allocate_only(item);
         }
-        return TAILQ_EMPTY(&s->queue) ? TAILQ_FIRST(&s->deferred) : TAILQ_FIRST(&s->queue);
+        s->took_deferred = is_deferred_next(s);
+        return TAILQ_FIRST(s->took_deferred ? &s->deferred : &s->queue);
 }
 
 /* Batches watch reads from HIGH_RATE_PLANS plans per second upwards; the higher the rate, the more this

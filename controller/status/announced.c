@@ -299,10 +299,14 @@ static bool speaker_is_dead(const struct announced_status *a, const char *node)
 /* Updates is_dead of the entry's refs. Returns true if it changed for any of them. */
 static bool update_liveness(const struct announced_status *a, struct announced_entry *entry)
 {
+        const struct object *service =
+                entry->refs ? informer_get(a->conf.services, entry->ns, entry->name) : NULL;
         bool changed = false;
 
         for (struct announced_ref *ref = entry->refs; ref; ref = ref->next) {
-                bool is_dead = speaker_is_dead(a, l2status_of(ref->o)->node);
+                const bool is_namesakes =
+                        service && !status_is_for(l2status_of(ref->o)->service_uid, service);
+                const bool is_dead = is_namesakes || speaker_is_dead(a, l2status_of(ref->o)->node);
 
                 changed |= ref->is_dead != is_dead;
                 ref->is_dead = is_dead;

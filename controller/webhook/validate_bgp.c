@@ -190,6 +190,6 @@ void webhook_validate_bfd(struct webhook_review *review, const struct webhook_sn
         for (size_t i = 0; i < peers->n; i++)
                 if (strcmp(bgppeer_of(peers->v[i])->bfd_profile, review->name) == 0)
                         webhook_deny(review,
-                                "BGPPeer \"%.80s\" uses this BFDProfile; remove its spec.bfdProfile first",
-                                peers->v[i]->name);
+                                "failed to delete BFDProfile %.60s: BGPPeer \"%.80s\" uses it; remove its spec.bfdProfile first",
+                                review->name, peers->v[i]->name);
 }

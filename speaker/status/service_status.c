@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "common/api/label.h"
+#include "common/api/misc.h"
 #include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/tree.h"
@@ -34,6 +35,7 @@
 #include "speaker/status/status_object.h"
 #include "speaker/status/status_sweep.h"
 
+#define UID_SIZE           37
 #define IN_FLIGHT          8
 #define OBSERVE_TIMEOUT_MS 30000
 #define LOG_INTERVAL_MS    3600000
@@ -71,6 +73,7 @@ struct service_status_entry { /* The state of one Service. Keep it small: there 
         bool was_announced; /* This process has announced the Service at some time. */
         /* This process has written the status. Fields that are still missing are not in the installed CRD. */
         bool status_written;
+        char service_uid[UID_SIZE]; /* Empty if it is unknown or too long. */
         char ns[]; /* The Service's namespace, followed by its name; see service_name(). */
 };
 TAILQ_HEAD(service_status_entry_list, service_status_entry);
@@ -141,6 +144,7 @@ static struct status_object_desired desired_of(const struct service_status_entry
                 .node = e->w->node,
                 .service_ns = e->ns,
                 .service_name = service_name(e),
+                .service_uid = e->service_uid,
                 .names = (const char *const *)e->names,
                 .n_names = e->n_names };
 }
@@ -216,6 +220,8 @@ static enum service_status_action repair_action(const struct service_status_entr
         const struct status_object *cached = status_object_of(e->cached);
         const struct service_status_writer *w = e->w;
 
+        if (!status_is_for(cached->service_uid, &(struct object){ .uid = e->service_uid }))
+                return ACTION_DELETE;
         /* status.node, serviceName and serviceNamespace are immutable, so the object is deleted and recreated. */
         if (cached->has_status &&
                 cached->identity_hash != status_object_hash_identity(w->node, e->ns, service_name(e)))
@@ -905,10 +911,12 @@ void service_status_set_owner(struct service_status_writer *w, const char *pod, 
 }
 
 void service_status_announce(
-        struct service_status_writer *w, const char *ns, const char *name, const char *const *names, size_t n)
+        struct service_status_writer *w, const struct object *service, const char *const *names, size_t n)
 {
-        struct service_status_entry *e = entry_get_or_create(w, ns, name);
+        struct service_status_entry *e = entry_get_or_create(w, service->ns, service->name);
+        const char *uid = strlen(service->uid) < UID_SIZE ? service->uid : "";
 
+        memcpy(e->service_uid, uid, strlen(uid) + 1);
         free(e->names);
         e->names = status_object_copy_names(names, n);
         e->n_names = (unsigned)n;
@@ -927,17 +935,18 @@ bool service_status_is_synced(const struct service_status_writer *w)
         return w->synced;
 }
 
-bool service_status_exists(
-        const struct service_status_writer *w, const char *ns, const char *name, int64_t created_s)
+bool service_status_exists(const struct service_status_writer *w, const struct object *service)
 {
-        const struct service_status_entry *e = entry_find(w, ns, name);
+        const struct service_status_entry *e = entry_find(w, service->ns, service->name);
         bool has_status = e && e->cached && status_object_of(e->cached)->has_status;
 
         if (!has_status)
                 return false;
+        if (!status_is_for(status_object_of(e->cached)->service_uid, service))
+                return false;
         if (e->announced)
                 return true;
-        return !e->was_announced && e->cached->created_s >= created_s;
+        return !e->was_announced && e->cached->created_s >= service->created_s;
 }
 
 void service_status_withdraw(struct service_status_writer *w, const char *ns, const char *name)

@@ -52,8 +52,8 @@ void service_status_close(struct service_status_writer *w, void (*closed)(void *
 void service_status_set_owner(struct service_status_writer *w, const char *pod, const char *uid);
 /* Declares that this node announces the Service. @names is the list in the status, and must be sorted. Repeating
  * the call causes no extra write. */
-void service_status_announce(struct service_status_writer *w, const char *ns, const char *name,
-        const char *const *names, size_t n);
+void service_status_announce(
+        struct service_status_writer *w, const struct object *service, const char *const *names, size_t n);
 /* Declares that this node no longer announces the Service. */
 void service_status_withdraw(struct service_status_writer *w, const char *ns, const char *name);
 /* False until the initial list has completed or failed permanently. Until then service_status_exists() is not
@@ -61,9 +61,8 @@ void service_status_withdraw(struct service_status_writer *w, const char *ns, co
  * wait ends. */
 bool service_status_is_synced(const struct service_status_writer *w);
 /* True if the API has an object from this node with a status for the Service. This means that the node
- * announced the Service earlier and has not withdrawn it. @created_s is the Service's creation time: an older
- * object of an earlier speaker belongs to a deleted Service of the same name. */
-bool service_status_exists(
-        const struct service_status_writer *w, const char *ns, const char *name, int64_t created_s);
+ * announced the Service earlier and has not withdrawn it. An object of a deleted Service of the same name does
+ * not count. It has another UID or, if it has none, is older than the Service. */
+bool service_status_exists(const struct service_status_writer *w, const struct object *service);
 /* Enables writes and deletions. Call this after all currently announced Services have been declared. */
 void service_status_start(struct service_status_writer *w);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/api/label.h"
+#include "common/api/misc.h"
 #include "common/base/alloc.h"
 #include "common/base/fnv.h"
 
@@ -59,6 +60,7 @@ static void fill(struct object *o, const cJSON *json)
 
         s->service_ns = object_text(o->arena, labels, "metallb.io/service-namespace");
         s->service_name = object_text(o->arena, labels, "metallb.io/service-name");
+        s->service_uid = status_service_uid(o->arena, json);
         s->has_status = json_str_at(status, "node", NULL) != NULL;
         s->status_names_service = json_str_at(status, "serviceName", NULL) != NULL;
         s->identity_hash = status_object_hash_identity(json_str_at(status, "node", ""),
@@ -121,6 +123,8 @@ void status_object_create_body(
         buf_add_json(b, label_value(value, desired->service_name));
         buf_adds(b, ",\"metallb.io/service-namespace\":");
         buf_add_json(b, label_value(value, desired->service_ns));
+        buf_adds(b, "},\"annotations\":{\"" STATUS_SERVICE_UID "\":");
+        buf_add_json(b, desired->service_uid);
         buf_adds(b, "}");
         if (pod) {
                 buf_adds(b, ",");

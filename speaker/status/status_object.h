@@ -21,6 +21,7 @@ struct status_object_kind {
 struct status_object { /* A stored object. The label list and the strings of the status are not kept. */
         struct object meta;
         const char *service_ns, *service_name; /* Taken from the labels; "" if absent. */
+        const char *service_uid; /* See status_service_uid(). */
         /* Hash of status.node, serviceName and serviceNamespace, which are immutable once set. */
         uint64_t identity_hash;
         uint64_t names_hash; /* Order-independent hash of the list. */
@@ -43,7 +44,7 @@ static inline const struct status_object *status_object_of(const struct object *
 
 struct status_object_desired { /* The desired content of an object. All pointers are borrowed. */
         const struct status_object_kind *kind;
-        const char *node, *service_ns, *service_name;
+        const char *node, *service_ns, *service_name, *service_uid;
         const char *const *names; /* Sorted. */
         size_t n_names;
 };

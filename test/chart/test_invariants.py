@@ -267,8 +267,9 @@ def test_upstream_controller_may_still_update_service_status(mode: str) -> None:
 
 def test_manifests_match_the_chart() -> None:
     import runpy
-    generated = runpy.run_path(str(ROOT / "manifests/generate"))["generate"]()
-    assert generated == (ROOT / "manifests/metallb.yaml").read_text(), "run `make manifests`"
+    script = runpy.run_path(str(ROOT / "manifests/generate"))
+    assert script["generate"]() == (ROOT / "manifests/metallb.yaml").read_text(), "run `make manifests`"
+    assert script["generate_migration"]() == (ROOT / "manifests/migration/rbac.yaml").read_text(), "run `make manifests`"
 
 
 def test_docs_and_chart_agree_on_the_minimum_kubernetes() -> None:

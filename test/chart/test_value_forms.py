@@ -20,7 +20,8 @@ NUMBERS = {path: rules for path, rules in KEYS.items() if rules}
 # Values with which every number is rendered.
 ENABLED: dict[str, Any] = {
     "prometheus.prometheusRule.enabled": True, "prometheus.podMonitor.enabled": True, "prometheus.rbacPrometheus": False,
-    "networkpolicies.enabled": True, "ipAddressPools[].name": "a", "l2Advertisements[].name": "a"}
+    "networkpolicies.enabled": True, "ipAddressPools[].name": "a", "l2Advertisements[].name": "a", "bgpPeers[].name": "a",
+    "bgpAdvertisements[].name": "a", "bfdProfiles[].name": "a"}
 
 
 def nested(flat: dict[str, Any]) -> dict[str, Any]:

@@ -610,10 +610,25 @@ def test_pools_and_advertisements_of_the_values() -> None:
             assert o["metadata"]["annotations"] == {"argocd.argoproj.io/sync-options": "SkipDryRunOnMissingResource=true"}
 
 
-@pytest.mark.parametrize("key,plural", [("ipAddressPools", "ipaddresspools"), ("l2Advertisements", "l2advertisements")])
-def test_unknown_pool_or_l2advertisement_field_is_rejected(key: str, plural: str) -> None:
+BGP_VALUES = {
+    "bgpPeers": [{"name": "a", "myASN": 4200000001, "peerASN": 64501, "peerAddress": "10.0.0.1", "enableGracefulRestart": False}],
+    "bgpAdvertisements": [{"name": "a", "localPref": 0, "communities": ["64512:10"]}], "bfdProfiles": [{"name": "a", "receiveInterval": 100}],
+    "communities": [{"name": "a", "communities": [{"name": "local", "value": "65535:65281"}]}]}
+
+
+def test_bgp_objects_of_the_values() -> None:
+    found = render(BGP_VALUES)
+    for kind, (entry,) in zip(("BGPPeer", "BGPAdvertisement", "BFDProfile", "Community"), BGP_VALUES.values()):
+        (o,) = found.of(kind)
+        assert {"name": o["metadata"]["name"], **o["spec"]} == entry
+        assert o["apiVersion"] == ("metallb.io/v1beta2" if kind == "BGPPeer" else "metallb.io/v1beta1")
+    assert isinstance(found.of("BGPPeer")[0]["spec"]["myASN"], int)
+
+
+@pytest.mark.parametrize("key", ["ipAddressPools", "l2Advertisements", *BGP_VALUES])
+def test_unknown_field_of_an_object_is_rejected(key: str) -> None:
     """The API server would drop the unknown field, so a misspelt restriction would make the object apply to everything."""
-    schema = render().get("CustomResourceDefinition", f"{plural}.metallb.io")["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    schema = render().get("CustomResourceDefinition", f"{key.lower()}.metallb.io")["spec"]["versions"][-1]["schema"]["openAPIV3Schema"]
     output = render_error({key: [{"name": "a", "protocol": "layer2"}]})
     assert f"{key}[0].protocol: " in output
     assert set(output.split("Use one of ")[1].split(".")[0].split(", ")) == set(schema["properties"]["spec"]["properties"])

@@ -51,6 +51,7 @@ class KernelLab(Lab):
         self.network: Network | None = None
         self.ips: list[str] = []
         self._used: set[str] = set()
+        self._bond_macs: dict[str, str] = {}  # A balance-alb bond replies with the MAC address of any of its ports.
         super().__init__(nodes=0)
 
     def _start(self) -> None:
@@ -111,6 +112,8 @@ class KernelLab(Lab):
         if not same_proxies:
             self._start_pod()
         self.client = Client(self.sandbox, net.client)
+        self._bond_macs = {mac: node.mac for node in self.nodes if net.bond == "balance-alb"
+                           for mac in re.findall(r"link/ether (\S+)", node.exec("ip", "link", "show", "master", "bond0"))}
 
     def _reset_nodes(self) -> None:
         """Replaces the nodes' namespaces, so that no rule of an earlier kube-proxy remains."""
@@ -214,7 +217,7 @@ class KernelLab(Lab):
     def replies(self, ip: str) -> list[str]:
         """Sends one request, and returns the MAC address in each reply."""
         with socket_for(self.sandbox, ip, self.client.host) as s:
-            return sorted(reply.mac for reply in s.replies(ip, 0.5))
+            return sorted(self._bond_macs.get(reply.mac, reply.mac) for reply in s.replies(ip, 0.5))
 
     def kernels_reply_for(self, ip: str) -> bool:
         """IPVS adds the IP to an interface of every node. Only ARP, and not NDP, answers for the addresses of other interfaces."""
@@ -242,7 +245,8 @@ class KernelLab(Lab):
         finally:
             probe.terminate()
         targets = json.loads(probe.communicate(timeout=SLOW_S)[0])["targets"]
-        seen = {t["address"]: Replies(set(t["macs"]), t["longest_silence_ms"] / 1000) for t in targets}
+        seen = {t["address"]: Replies({self._bond_macs.get(mac, mac) for mac in t["macs"]}, t["longest_silence_ms"] / 1000)
+                for t in targets}
         print(seen)
         return seen
 

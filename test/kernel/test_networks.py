@@ -16,6 +16,8 @@ NETWORKS = {
     "vlan_no_address": Network(vlan="nothing"),
     "bond_active_backup": Network(bond="active-backup"),
     "bond_lacp": Network(bond="802.3ad"),
+    "bond_alb": Network(bond="balance-alb"),
+    "bond_tlb": Network(bond="balance-tlb"),
     "bridge_on_vlan_on_bond": Network(bond="active-backup", vlan="address", master="bridge"),
     "vrf": Network(vlan="address", master="vrf"),
     "ipvlan": Network(ipvlan=True),
@@ -46,6 +48,23 @@ def test_a_bond_changes_its_active_port_without_a_move(lab: KernelLab) -> None:
         assert replies.gap < MAX_GAP_S
     assert lab.owner.exec("cat", "/sys/class/net/bond0/bonding/active_slave").strip() != active
     lab.wait_served_by(lab.owner)
+    assert lab.moves() == []
+
+
+@pytest.mark.parametrize("network", ["bond_alb", "bond_tlb"])
+def test_a_balancing_bond_survives_the_loss_of_each_port(lab: KernelLab, network: str) -> None:
+    """The client keeps its neighbor entries, which may have the MAC address of either port."""
+    serve(lab, NETWORKS[network])
+    for nic in 2 * lab.network.nics():
+        for ip in (*lab.ips, lab.owner.ip):  # The bond remembers only the last of its addresses that a client has asked for.
+            lab.client.flush_neighbour(ip)
+            lab.client.tcp(ip)
+        lab.guest.shell(f"ip link set {lab.owner.name}-{nic} down")
+        time.sleep(4)
+        unreachable = [ip for ip in lab.ips if not lab.client.tcp(ip, timeout=3)]
+        assert not unreachable, (nic, lab.client.run("ip", "neigh").stdout, lab.owner.exec("ip", "-br", "link"), lab.moves())
+        lab.guest.shell(f"ip link set {lab.owner.name}-{nic} up")
+        time.sleep(4)
     assert lab.moves() == []
 
 

@@ -65,6 +65,7 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "speaker/options.h": (f"{L2}/failover/failover.h",),
     "speaker/options.c": (f"{L2}/net/frame_limit.h",),
     "speaker/control": NEUTRAL,
+    "speaker/net": (),
     "speaker/status": (*CORE, *KUBE),
     "speaker/view": (*CORE, "common/eligibility"),
 
@@ -77,18 +78,19 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     f"{L2}/dataplane": (*CORE, f"{L2}/shared", f"{L2}/failover", f"{L2}/net", *MEMBERLIST),
     f"{L2}/failover": (*CORE, "common/election/fitness.h", f"{L2}/shared"),
     f"{L2}/shared": (*CORE, "common/election/fitness.h"),
-    f"{L2}/net": CORE,
+    f"{L2}/net": (*CORE, "speaker/net"),
     f"{L2}/memberlist": (*CORE, *MEMBERLIST),
     f"{L2}/memberlist/swim": (*CORE, f"{L2}/memberlist/wire"),
     f"{L2}/memberlist/wire": CORE,
 
-    f"{BGP}/control": (*NEUTRAL, *ANNOUNCER_API, "common/bgp", f"{BGP}/shared", f"{BGP}/status", TRANSPORT_API),
+    f"{BGP}/control": (*NEUTRAL, *ANNOUNCER_API, "common/bgp", f"{BGP}/shared", f"{BGP}/status", TRANSPORT_API,
+                       f"{BGP}/net/gateways.h"),
     f"{BGP}/status": (*NEUTRAL, "common/bgp", f"{BGP}/shared"),
     f"{BGP}/transport": (*CORE, f"{BGP}/shared", f"{BGP}/session", f"{BGP}/wire", f"{BGP}/bfd", f"{BGP}/net"),
     f"{BGP}/session": (*CORE, f"{BGP}/shared", f"{BGP}/wire"),
     f"{BGP}/wire": (*CORE, f"{BGP}/shared"),
     f"{BGP}/bfd": (*CORE, f"{BGP}/shared", f"{BGP}/net"),
-    f"{BGP}/net": CORE,
+    f"{BGP}/net": (*CORE, "speaker/net", "common/bgp/node_peer.h"),
     f"{BGP}/shared": CORE,
 }
 

@@ -125,9 +125,112 @@ l2Advertisements[].preferredNodeSelectors: {}
 l2Advertisements[].preferredNodeSelectors[].weight: {"min": -1000000000000, "max": 1000000000000, "optional": true}
 l2Advertisements[].ipAddressPools: {}
 l2Advertisements[].interfaces: {}
+bgpPeers: {}
+bgpPeers[].name: {}
+bgpPeers[].labels: {}
+bgpPeers[].annotations: {}
+bgpPeers[].spec: {}
+bgpPeers[].spec.name: {}
+bgpPeers[].spec.labels: {}
+bgpPeers[].spec.annotations: {}
+bgpPeers[].spec.myASN: {"min": 1, "max": 4294967295, "optional": true}
+bgpPeers[].spec.peerASN: {"min": 0, "max": 4294967295, "optional": true}
+bgpPeers[].spec.localASN: {"min": 1, "max": 4294967295, "optional": true}
+bgpPeers[].spec.peerPort: {"min": 0, "max": 16384, "optional": true}
+bgpPeers[].spec.holdTime: {}
+bgpPeers[].spec.keepaliveTime: {}
+bgpPeers[].spec.connectTime: {}
+bgpPeers[].spec.password: {}
+bgpPeers[].spec.nodeSelectors: {}
+bgpPeers[].spec.nodeSelectors[].matchLabels: {}
+bgpPeers[].spec.nodeSelectors[].matchExpressions: {}
+bgpPeers[].myASN: {"min": 1, "max": 4294967295, "optional": true}
+bgpPeers[].peerASN: {"min": 0, "max": 4294967295, "optional": true}
+bgpPeers[].localASN: {"min": 1, "max": 4294967295, "optional": true}
+bgpPeers[].peerPort: {"min": 0, "max": 16384, "optional": true}
+bgpPeers[].holdTime: {}
+bgpPeers[].keepaliveTime: {}
+bgpPeers[].connectTime: {}
+bgpPeers[].password: {}
+bgpPeers[].nodeSelectors: {}
+bgpPeers[].nodeSelectors[].matchLabels: {}
+bgpPeers[].nodeSelectors[].matchExpressions: {}
+bgpAdvertisements: {}
+bgpAdvertisements[].name: {}
+bgpAdvertisements[].labels: {}
+bgpAdvertisements[].annotations: {}
+bgpAdvertisements[].spec: {}
+bgpAdvertisements[].spec.name: {}
+bgpAdvertisements[].spec.labels: {}
+bgpAdvertisements[].spec.annotations: {}
+bgpAdvertisements[].spec.aggregationLength: {"min": 1, "max": 32, "optional": true}
+bgpAdvertisements[].spec.aggregationLengthV6: {"min": 0, "max": 128, "optional": true}
+bgpAdvertisements[].spec.localPref: {"min": 0, "max": 4294967295, "optional": true}
+bgpAdvertisements[].spec.asPathPrepend: {"min": 1, "max": 10, "optional": true}
+bgpAdvertisements[].spec.communities: {}
+bgpAdvertisements[].spec.peers: {}
+bgpAdvertisements[].spec.ipAddressPools: {}
+bgpAdvertisements[].spec.ipAddressPoolSelectors: {}
+bgpAdvertisements[].spec.ipAddressPoolSelectors[].matchLabels: {}
+bgpAdvertisements[].spec.ipAddressPoolSelectors[].matchExpressions: {}
+bgpAdvertisements[].spec.nodeSelectors: {}
+bgpAdvertisements[].spec.nodeSelectors[].matchLabels: {}
+bgpAdvertisements[].spec.nodeSelectors[].matchExpressions: {}
+bgpAdvertisements[].spec.serviceSelectors: {}
+bgpAdvertisements[].spec.serviceSelectors[].matchLabels: {}
+bgpAdvertisements[].spec.serviceSelectors[].matchExpressions: {}
+bgpAdvertisements[].aggregationLength: {"min": 1, "max": 32, "optional": true}
+bgpAdvertisements[].aggregationLengthV6: {"min": 0, "max": 128, "optional": true}
+bgpAdvertisements[].localPref: {"min": 0, "max": 4294967295, "optional": true}
+bgpAdvertisements[].asPathPrepend: {"min": 1, "max": 10, "optional": true}
+bgpAdvertisements[].communities: {}
+bgpAdvertisements[].peers: {}
+bgpAdvertisements[].ipAddressPools: {}
+bgpAdvertisements[].ipAddressPoolSelectors: {}
+bgpAdvertisements[].ipAddressPoolSelectors[].matchLabels: {}
+bgpAdvertisements[].ipAddressPoolSelectors[].matchExpressions: {}
+bgpAdvertisements[].nodeSelectors: {}
+bgpAdvertisements[].nodeSelectors[].matchLabels: {}
+bgpAdvertisements[].nodeSelectors[].matchExpressions: {}
+bgpAdvertisements[].serviceSelectors: {}
+bgpAdvertisements[].serviceSelectors[].matchLabels: {}
+bgpAdvertisements[].serviceSelectors[].matchExpressions: {}
+bfdProfiles: {}
+bfdProfiles[].name: {}
+bfdProfiles[].labels: {}
+bfdProfiles[].annotations: {}
+bfdProfiles[].spec: {}
+bfdProfiles[].spec.name: {}
+bfdProfiles[].spec.labels: {}
+bfdProfiles[].spec.annotations: {}
+bfdProfiles[].spec.receiveInterval: {"min": 10, "max": 60000, "optional": true, "unit": "ms"}
+bfdProfiles[].spec.transmitInterval: {"min": 10, "max": 60000, "optional": true, "unit": "ms"}
+bfdProfiles[].spec.echoInterval: {"min": 10, "max": 60000, "optional": true, "unit": "ms"}
+bfdProfiles[].spec.detectMultiplier: {"min": 2, "max": 255, "optional": true}
+bfdProfiles[].spec.minimumTtl: {"min": 1, "max": 254, "optional": true}
+bfdProfiles[].receiveInterval: {"min": 10, "max": 60000, "optional": true, "unit": "ms"}
+bfdProfiles[].transmitInterval: {"min": 10, "max": 60000, "optional": true, "unit": "ms"}
+bfdProfiles[].echoInterval: {"min": 10, "max": 60000, "optional": true, "unit": "ms"}
+bfdProfiles[].detectMultiplier: {"min": 2, "max": 255, "optional": true}
+bfdProfiles[].minimumTtl: {"min": 1, "max": 254, "optional": true}
+communities: {}
+communities[].name: {}
+communities[].labels: {}
+communities[].annotations: {}
+communities[].spec: {}
+communities[].spec.name: {}
+communities[].spec.labels: {}
+communities[].spec.annotations: {}
+communities[].spec.communities: {}
+communities[].spec.communities[].name: {}
+communities[].spec.communities[].value: {}
+communities[].communities: {}
+communities[].communities[].name: {}
+communities[].communities[].value: {}
 rbac: {}
 rbac.create: {}
 rbac.findOthers: {}
+rbac.keepMetalLB: {}
 tls: {}
 tls.minVersion: {}
 tls.cipherSuites: {}

@@ -301,3 +301,19 @@ if the chart creates RBAC roles, because the user then has the permission to lis
 {{- end }}
 {{- printf "%s%d-%s%d" $prefix $start $prefix (add $start 10) }}
 {{- end }}
+
+{{/* "yes" if the release has a workload or a Pod of MetalLB, which lacks a flag of metallb.portArgs. Helm must be connected. */}}
+{{- define "metallb.hasMetalLBPods" -}}
+{{- $found := (include "metallb.runningSpeakers" . | fromYaml).isMetalLB }}
+{{- if .Release.IsUpgrade }}
+{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- $labels := default dict .metadata.labels }}
+{{- $isOwn := eq (get $labels "app.kubernetes.io/instance") $.Release.Name }}
+{{- range .spec.containers }}
+{{- $isProgram := and (has .name (list "controller" "speaker")) (eq (get $labels "app.kubernetes.io/name") (include "metallb.name" $)) }}
+{{- if and $isOwn $isProgram (not (contains "--metrics-plain-http" (toJson .args))) }}{{ $found = true }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if $found }}yes{{ end }}
+{{- end }}

@@ -1,11 +1,19 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
-{{/* Renders the pools and advertisements from the values. Fields are copied one by one, because `default`, `with` and `merge` drop
-false and 0. They have no Argo CD sync wave: a later wave waits for LoadBalancer Services, which wait for the pools. */}}
+{{/* Renders the pools, advertisements and BGP objects from the values. Fields are copied one by one, because `default`, `with` and
+`merge` drop false and 0. They have no Argo CD sync wave: a later wave waits for LoadBalancer Services, which wait for the pools. */}}
 {{- include "metallb.readValues" . }}
 {{- $fields := dict
       "IPAddressPool" (list "addresses" "autoAssign" "avoidBuggyIPs" "serviceAllocation")
-      "L2Advertisement" (list "ipAddressPools" "ipAddressPoolSelectors" "nodeSelectors" "interfaces" "serviceSelectors" "preferredNodeSelectors") }}
-{{- range $key, $kind := dict "ipAddressPools" "IPAddressPool" "l2Advertisements" "L2Advertisement" }}
+      "L2Advertisement" (list "ipAddressPools" "ipAddressPoolSelectors" "nodeSelectors" "interfaces" "serviceSelectors" "preferredNodeSelectors")
+      "BGPPeer" (list "myASN" "peerASN" "dynamicASN" "localASN" "peerAddress" "interface" "sourceAddress" "peerPort" "holdTime"
+        "keepaliveTime" "connectTime" "routerID" "nodeSelectors" "password" "passwordSecret" "bfdProfile" "enableGracefulRestart"
+        "ebgpMultiHop" "vrf" "dualStackAddressFamily" "disableMP")
+      "BGPAdvertisement" (list "ipAddressPools" "ipAddressPoolSelectors" "nodeSelectors" "serviceSelectors" "peers" "aggregationLength"
+        "aggregationLengthV6" "localPref" "communities" "asPathPrepend")
+      "BFDProfile" (list "receiveInterval" "transmitInterval" "detectMultiplier" "echoMode" "echoInterval" "passiveMode" "minimumTtl")
+      "Community" (list "communities") }}
+{{- range $key, $kind := dict "ipAddressPools" "IPAddressPool" "l2Advertisements" "L2Advertisement" "bgpPeers" "BGPPeer"
+      "bgpAdvertisements" "BGPAdvertisement" "bfdProfiles" "BFDProfile" "communities" "Community" }}
 {{- $names := list }}
 {{- range $n, $entry := index $.Values $key }}
 {{- if not $entry.name }}
@@ -25,7 +33,7 @@ false and 0. They have no Argo CD sync wave: a later wave waits for LoadBalancer
 {{- end }}
 {{- $argo := dict "argocd.argoproj.io/sync-options" "SkipDryRunOnMissingResource=true" }}
 ---
-apiVersion: metallb.io/v1beta1
+apiVersion: metallb.io/{{ ternary "v1beta2" "v1beta1" (eq $kind "BGPPeer") }}
 kind: {{ $kind }}
 metadata:
   name: {{ $entry.name | quote }}

@@ -39,6 +39,8 @@ webhooks:
   ValidatingAdmissionPolicy (1.30) has matchConditions; the version number is no proof, because `helm template` invents one. */}}
   {{- $split := and (eq $policy "Fail") (.Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy") }}
   {{- $byArgo := "request.operation == 'CREATE' && has(request.options.fieldManager) && request.options.fieldManager == 'argocd-controller'" }}
+  {{- $mayComeFirst := dict "ipaddresspool" true "l2advertisement" true "bgppeer" .Values.bgpPeers
+        "bgpadvertisement" .Values.bgpAdvertisements "community" .Values.communities }}
   {{- range list
         (dict "kind" "bgppeer" "plural" "bgppeers" "version" "v1beta2" "second" "UPDATE")
         (dict "kind" "ipaddresspool" "plural" "ipaddresspools" "version" "v1beta1" "second" "UPDATE")
@@ -48,7 +50,10 @@ webhooks:
         (dict "kind" "l2advertisement" "plural" "l2advertisements" "version" "v1beta1" "second" "UPDATE") }}
   {{- $hook := . }}
   {{- $entries := list (dict "prefix" "" "policy" $policy) }}
-  {{- if and $split (has .kind (list "ipaddresspool" "l2advertisement")) }}
+  {{- if and (eq .kind "bfdprofile") $.Values.bfdProfiles }}
+  {{- /* The release also deletes its profiles while the controller does not run. The CRD checks all their fields. */}}
+  {{- $entries = list (dict "prefix" "" "policy" "Ignore") }}
+  {{- else if and $split (get $mayComeFirst .kind) }}
   {{- $entries = list
         (dict "prefix" "" "policy" $policy "condition" (dict "name" "not-created-by-argo-cd" "expression" (printf "!(%s)" $byArgo)))
         (dict "prefix" "argocd." "policy" "Ignore" "condition" (dict "name" "created-by-argo-cd" "expression" $byArgo)) }}

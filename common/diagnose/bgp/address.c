@@ -8,9 +8,12 @@
 
 static const char *describe_sent(struct model *m, const struct diagnose_bgp_node *n)
 {
-        if (n->n_sent == 1)
-                return bounded_printf(m->arena, "announces it to %s", n->peer);
-        return bounded_printf(m->arena, "announces it to %s and %u more", n->peer, n->n_sent - 1);
+        const char *more = n->n_sent == 1 ? "" : bounded_printf(m->arena, " and %u more", n->n_sent - 1);
+        const char *taint = n->taint
+                ? bounded_printf(m->arena, " despite the taint %s, because no other node can", n->taint)
+                : "";
+
+        return bounded_printf(m->arena, "announces it to %s%s%s", n->peer, more, taint);
 }
 
 static const char *describe_missing_status(struct model *m, size_t node)
@@ -22,17 +25,38 @@ static const char *describe_missing_status(struct model *m, size_t node)
         return bounded_printf(m->arena, "the speaker has not reported the route: %s", bgp->problems[0]);
 }
 
+static const char *describe_ineligible(struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        const struct diagnose_bgp_node *n = &a->bgp.nodes[node];
+        const bool owns_ip = inventory_owner_of(m->inventory, &a->claim->ip) == node;
+
+        if (n->reason == BGPCONF_NODE_TAINTED)
+                return bounded_printf(
+                        m->arena, "the node has the taint %s, which a BGPAdvertisement avoids", n->taint);
+        if (owns_ip)
+                return bounded_printf(m->arena, "%s, and no other node may announce this node's own address",
+                        bgpconf_reason_message(n->reason));
+        return bgpconf_reason_message(n->reason);
+}
+
+static const char *describe_missing_peer(struct model *m, const struct bgpconf_node *node)
+{
+        if (node->n_lacking_peers > 0)
+                return bounded_printf(m->arena, "BGPPeer %s: %s", node->lacking_peers[0]->latest->name,
+                        node->lacking_peers[0]->error);
+        if (node->n_peers == 0)
+                return "no valid BGPPeer selects the node";
+        return "the BGPAdvertisements name none of the node's BGPPeers";
+}
+
 const char *diagnose_bgp_describe_node(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         const struct diagnose_bgp_node *n = &a->bgp.nodes[node];
         int family = a->claim->ip.family;
 
         switch (n->state) {
-        case DIAGNOSE_BGP_NOT_ELIGIBLE: return bgpconf_reason_message(n->reason);
-        case DIAGNOSE_BGP_NO_PEER:
-                return m->bgp.nodes[node].n_peers == 0
-                        ? "no valid BGPPeer selects the node"
-                        : "the BGPAdvertisements name none of the node's BGPPeers";
+        case DIAGNOSE_BGP_NOT_ELIGIBLE: return describe_ineligible(m, a, node);
+        case DIAGNOSE_BGP_NO_PEER: return describe_missing_peer(m, &m->bgp.nodes[node]);
         case DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED:
                 return bounded_printf(
                         m->arena, "BGPPeer %s is not configured for IPv%d routes", n->peer, family);
@@ -165,6 +189,27 @@ static const char *describe_announced(struct model *m, struct diagnose_address_r
                 diagnose_names_text(&nodes));
 }
 
+/* Hosts on that subnet ask for the IP with ARP or NDP, and never use the router. */
+static void warn_about_node_subnet(struct diagnose_context *ctx, const struct diagnose_address_result *a)
+{
+        struct model *m = ctx->model;
+        char text[IP_TEXT_MAX];
+
+        if (a->uses_l2 || inventory_is_node_ip(m->inventory, &a->claim->ip))
+                return;
+        for (size_t i = 0; i < m->subnets.n; i++) {
+                const struct ip_prefix *subnet = &m->subnets.v[i].prefix;
+
+                if (!ip_prefix_has(subnet, &a->claim->ip))
+                        continue;
+                diagnose_add_finding(ctx, DIAGNOSE_WARNING,
+                        bounded_printf(m->arena,
+                                "%s lies in the nodes' subnet %s/%u, whose hosts cannot reach it, because only BGP announces it. Add an L2Advertisement, or use a range outside that subnet",
+                                a->text, ip_format(&subnet->ip, text), subnet->len));
+                return;
+        }
+}
+
 static void diagnose_announced(struct diagnose_context *ctx, struct diagnose_address_result *a)
 {
         struct model *m = ctx->model;
@@ -179,6 +224,7 @@ static void diagnose_announced(struct diagnose_context *ctx, struct diagnose_add
                 diagnose_add_finding(ctx, DIAGNOSE_WARNING,
                         bounded_printf(m->arena, "%s keeps its BGP route only until the speakers restart: %s",
                                 a->text, describe_invalid(m, kind, invalid)));
+        warn_about_node_subnet(ctx, a);
         if (a->bgp.n_sessions_down > 0)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         bounded_printf(m->arena, "%zu of the sessions for %s %s down, and " SEE_SESSIONS,

@@ -16,6 +16,8 @@ void diagnose_bgp_evaluate(struct model *m, struct diagnose_address_result *a);
 void diagnose_bgp_address(struct diagnose_context *ctx, struct diagnose_address_result *a);
 /* Describes what @node does with the IP, such as "announces it to router". a->bgp.nodes must be set. */
 const char *diagnose_bgp_describe_node(struct model *m, const struct diagnose_address_result *a, size_t node);
+/* Names the BGPAdvertisements that give @node a route for @c. Returns NULL if it has none. */
+const char *diagnose_bgp_selecting_advs(struct model *m, const struct model_claim *c, size_t node);
 
 struct diagnose_bgp_route { /* A route that the configuration makes one node send to one peer. */
         size_t node;

@@ -12,21 +12,41 @@ static void warn(
 static void check_node_selectors(struct diagnose_bgp_problems *l, enum bgpconf_kind kind,
         const struct object *o, const struct selector_list *selectors)
 {
-        SNAPSHOT_FOREACH(node, l->model->snap, SNAP_NODE)
-        {
+        SNAPSHOT_FOREACH (node, l->model->snap, SNAP_NODE) {
                 if (selector_list_matches(selectors, &node->labels))
                         return;
         }
         warn(l, kind, o, "no node is selected. Label a node to match, or correct nodeSelectors");
 }
 
+/* Warns once, with the first cause and all nodes that lack a value. */
+static void check_node_values(struct diagnose_bgp_problems *l, const struct bgppeer *peer)
+{
+        struct model *m = l->model;
+        struct diagnose_name_list nodes = { .model = m };
+        const char *cause = NULL;
+
+        for (size_t node = 0; node < m->tables->n_nodes; node++)
+                for (size_t i = 0; i < m->bgp.nodes[node].n_lacking_peers; i++) {
+                        const struct bgpconf_entry *entry = m->bgp.nodes[node].lacking_peers[i];
+
+                        if (entry->latest != &peer->meta || !diagnose_bgp_has_speaker(m, node))
+                                continue;
+                        diagnose_add_name(&nodes, m->speakers[node].node);
+                        cause = cause ? cause : entry->error;
+                }
+        if (cause)
+                warn(l, BGPCONF_PEERS, &peer->meta,
+                        bounded_printf(m->arena, "on %s: %s", diagnose_names_text(&nodes), cause));
+}
+
 static void check_peer(struct diagnose_bgp_problems *l, const struct bgppeer *peer)
 {
         check_node_selectors(l, BGPCONF_PEERS, &peer->meta, &peer->node_selectors);
+        check_node_values(l, peer);
         if (!l->model->bgp.advs_known)
                 return;
-        SNAPSHOT_FOREACH(o, l->model->snap, SNAP_BGPADV)
-        {
+        SNAPSHOT_FOREACH (o, l->model->snap, SNAP_BGPADV) {
                 if (bgpadv_selects_peer(bgpadv_of(o), peer->meta.name))
                         return;
         }
@@ -53,8 +73,7 @@ static bool check_names(struct diagnose_bgp_problems *l, const struct bgpadv *ad
 
 static bool selects_range_of(const struct snapshot *s, const struct bgpadv *adv, enum ip_family family)
 {
-        SNAPSHOT_FOREACH(o, s, SNAP_POOL)
-        {
+        SNAPSHOT_FOREACH (o, s, SNAP_POOL) {
                 if (!bgpadv_selects_pool(adv, o))
                         continue;
                 for (size_t i = 0; i < pool_of(o)->n_ranges; i++)
@@ -80,8 +99,7 @@ static void check_family(struct diagnose_bgp_problems *l, const struct bgpadv *a
 {
         if (!selects_range_of(l->model->snap, adv, family))
                 return;
-        SNAPSHOT_FOREACH(o, l->model->snap, SNAP_BGPPEER)
-        {
+        SNAPSHOT_FOREACH (o, l->model->snap, SNAP_BGPPEER) {
                 bool may_carry = bgppeer_of(o)->error || bgppeer_has_family(bgppeer_of(o), family);
                 bool gets_routes = may_carry && bgpadv_selects_peer(adv, o->name);
 

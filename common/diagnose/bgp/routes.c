@@ -12,18 +12,8 @@ struct diagnose_bgp_decision { /* The speaker's decision for one IP, repeated fo
         struct bgpconf_claim claim;
         struct bgpconf_route *routes; /* The n_routes usable ones are followed by the unusable ones. */
         size_t n_routes, n_unusable;
+        size_t ip_owner; /* See inventory_owner_of(). */
 };
-
-static struct diagnose_bgp_decision decision_for(const struct model *m, const struct model_claim *c)
-{
-        return (struct diagnose_bgp_decision){ .model = m,
-                .service = c->service,
-                .claim = { .service = c->service->object,
-                        .ip = c->ip,
-                        .pool = model_find_bgp_pool(m, c->address),
-                        .any_endpoint = model_has_endpoints(m, c->service) },
-                .routes = xcalloc(2 * m->bgp.conf->lists[BGPCONF_ADVS].n + 1, sizeof(struct bgpconf_route)) };
-}
 
 static void decision_fini(struct diagnose_bgp_decision *d)
 {
@@ -39,10 +29,46 @@ static bool has_local_endpoint(const struct model *m, const struct model_service
         return !snapshot_knows(m->snap, SNAP_ENDPOINTSLICE);
 }
 
-static enum bgpconf_reason decide(struct diagnose_bgp_decision *d, size_t node)
+static void look_from(struct diagnose_bgp_decision *d, size_t node)
 {
         d->claim.local_endpoint =
                 d->claim.service->local_policy && has_local_endpoint(d->model, d->service, node);
+        d->claim.is_other_nodes_ip = d->ip_owner != SIZE_MAX && d->ip_owner != node;
+}
+
+static bool has_replacement(struct diagnose_bgp_decision *d)
+{
+        const struct model *m = d->model;
+
+        for (size_t node = 0; m->bgp.conf->reads_node_state && node < m->tables->n_nodes; node++) {
+                const bool is_ready = m->tables->nodes[node].has_speaker &&
+                        !inventory_tables(m->inventory)->nodes[node]->unready;
+
+                look_from(d, node);
+                if (is_ready && bgpconf_can_replace(&m->bgp.nodes[node], &d->claim, d->routes))
+                        return true;
+        }
+        return false;
+}
+
+static struct diagnose_bgp_decision decision_for(const struct model *m, const struct model_claim *c)
+{
+        struct diagnose_bgp_decision d = { .model = m,
+                .service = c->service,
+                .claim = { .service = c->service->object,
+                        .ip = c->ip,
+                        .pool = model_find_bgp_pool(m, c->address),
+                        .any_endpoint = model_has_endpoints(m, c->service) },
+                .routes = xcalloc(2 * m->bgp.conf->lists[BGPCONF_ADVS].n + 1, sizeof(struct bgpconf_route)),
+                .ip_owner = inventory_owner_of(m->inventory, &c->ip) };
+
+        d.claim.has_replacement = has_replacement(&d);
+        return d;
+}
+
+static enum bgpconf_reason decide(struct diagnose_bgp_decision *d, size_t node)
+{
+        look_from(d, node);
         return bgpconf_decide(&d->model->bgp.nodes[node], &d->claim, d->routes, &d->n_routes);
 }
 
@@ -69,6 +95,24 @@ void diagnose_bgp_each_route(const struct model *m, const struct model_claim *c,
                                         fn(ctx, &(struct diagnose_bgp_route){ node, peer, &d.routes[k] });
                 }
         }
+}
+
+const char *diagnose_bgp_selecting_advs(struct model *m, const struct model_claim *c, size_t node)
+{
+        CLEANUP(decision_fini) struct diagnose_bgp_decision d = decision_for(m, c);
+        struct diagnose_name_list names = { .model = m };
+
+        if (decide(&d, node) != BGPCONF_ANNOUNCED)
+                return NULL;
+        for (size_t i = 0; i < d.n_routes; i++) {
+                const struct bgpadv *adv = bgpconf_route_spec(&d.routes[i]);
+
+                diagnose_add_name(&names,
+                        adv->prepends == 0 ? adv->meta.name
+                                           : bounded_printf(m->arena, "%s (asPathPrepend %u)", adv->meta.name,
+                                                     adv->prepends));
+        }
+        return diagnose_names_text(&names);
 }
 
 /* ---- The state of each node ---- */
@@ -158,6 +202,7 @@ static void evaluate_node(struct diagnose_bgp_result *result, struct diagnose_bg
         const struct bgpconf_node *configured = &d->model->bgp.nodes[node];
 
         result->nodes[node].reason = decide(d, node);
+        result->nodes[node].taint = bgpconf_avoided_taint(configured, &d->claim);
         if (result->nodes[node].reason != BGPCONF_ANNOUNCED)
                 return;
         result->nodes[node].state = DIAGNOSE_BGP_NO_PEER;

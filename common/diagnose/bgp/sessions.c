@@ -115,10 +115,21 @@ const char *diagnose_bgp_describe_session(const struct model *m, size_t node, co
 
 /* ---- The list of all sessions ---- */
 
-static const char *configured_address(struct model *m, const char *name)
+/* Returns the peer with the settings of @node, or else its latest version, or NULL. */
+static const struct bgppeer *find_peer(const struct model *m, size_t node, const char *name)
 {
         const struct bgpconf_entry *entry = bgpconf_find(m->bgp.conf, BGPCONF_PEERS, name);
-        const struct bgppeer *peer = entry ? bgppeer_of(entry->latest) : NULL;
+        const struct bgpconf_node *configured = &m->bgp.nodes[node];
+
+        for (size_t i = 0; i < configured->n_peers; i++)
+                if (strcmp(configured->peers[i]->latest->name, name) == 0)
+                        return bgppeer_of(configured->peers[i]->active);
+        return entry ? bgppeer_of(entry->latest) : NULL;
+}
+
+static const char *configured_address(struct model *m, size_t node, const char *name)
+{
+        const struct bgppeer *peer = find_peer(m, node, name);
         char text[IP_TEXT_MAX];
 
         if (!peer)
@@ -146,7 +157,7 @@ static struct diagnose_bgp_session *new_session(struct model *m, size_t node, co
 
         *s = (struct diagnose_bgp_session){ .node = m->speakers[node].node,
                 .peer = peer,
-                .address = report ? report->address : configured_address(m, peer),
+                .address = report ? report->address : configured_address(m, node, peer),
                 .report = report,
                 .level = level_of(m, diagnose_bgp_session_state(m, node, peer)),
                 .error = report ? report->error : diagnose_bgp_describe_session(m, node, peer) };

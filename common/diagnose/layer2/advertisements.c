@@ -8,8 +8,7 @@
 
 const char *l2_describe_invalid_l2adv(struct model *m, const struct cluster_pool *pool)
 {
-        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2ADV)
-        {
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_L2ADV) {
                 const struct l2adv *l = l2adv_of(o);
 
                 if ((l->error || l->has_invalid_selector) &&

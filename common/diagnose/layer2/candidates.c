@@ -25,6 +25,7 @@ static const char *describe_ineligible(
         bool one = l->n == 1;
 
         switch (status) {
+        case ELECT_OTHER_NODES_IP: return "the IP is a node's own address, which no other node may announce";
         case ELECT_NO_SPEAKER: return bounded_printf(m->arena, "no running speaker on %s", names);
         case ELECT_NETWORK_UNAVAILABLE:
                 return bounded_printf(
@@ -65,7 +66,8 @@ const char *l2_describe_no_candidate(
                 return snapshot_knows(m->snap, SNAP_NODE) ? "the cluster has no node" : "no node is known";
         if (m->speakers_known && m->n_alive_speakers == 0)
                 return diagnose_no_speaker(m);
-        for (enum elect_node_status status = ELECT_NO_SPEAKER; status < ELECT_IP_NOT_ANNOUNCED; status++) {
+        for (enum elect_node_status status = ELECT_OTHER_NODES_IP; status < ELECT_IP_NOT_ANNOUNCED;
+                status++) {
                 struct diagnose_name_list l = nodes_with_status(m, node_results, status);
 
                 if (l.n == 0)
@@ -135,11 +137,22 @@ static const char *describe_unranked(struct model *m, const struct diagnose_addr
         return l2_describe_fault(m, a, node);
 }
 
+static const char *describe_role(const struct elect_node_result *p)
+{
+        if (p->is_fallback)
+                return p->is_tainted
+                        ? "last resort, because an L2Advertisement avoids its taint"
+                        : "last resort, because other nodes can serve more of the Services that share the IP";
+        if (p->is_tainted)
+                return "eligible despite its taint, because no better node is";
+        return p->rank == 1 ? "first choice" : "standby";
+}
+
 static const char *describe_ranked(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         const struct elect_node_result *p = &a->l2.election.node_results[node];
         const struct model_speaker *s = &m->speakers[node];
-        const char *text = with_weight(m, p->rank == 1 ? "first choice" : "standby", p);
+        const char *text = with_weight(m, describe_role(p), p);
         const char *fault = l2_describe_fault(m, a, node);
 
         if (s->is_restarting)
@@ -170,4 +183,20 @@ const char *diagnose_fitness_name(const struct model *m, const struct diagnose_a
         if (!m->speakers[node].report || m->speakers[node].is_legacy)
                 return "unknown";
         return fitness_name(link_rank_fitness(m, &a->l2.election, &a->claim->ip, node));
+}
+
+const char *diagnose_selecting_l2advs(struct model *m, const struct diagnose_address_result *a, size_t node)
+{
+        struct diagnose_name_list names = { .model = m };
+
+        for (size_t i = 0; a->pool && i < a->pool->n_l2advs; i++) {
+                const struct cluster_l2adv *l2adv = a->pool->l2advs[i];
+                const bool selects_service =
+                        selector_list_matches(&l2adv_of(*l2adv->object)->service_selectors,
+                                &a->claim->service->object->meta.labels);
+
+                if (selects_service && elect_bit(l2adv->elect.selected_nodes, node))
+                        diagnose_add_name(&names, (*l2adv->object)->name);
+        }
+        return names.n > 0 ? diagnose_names_text(&names) : NULL;
 }

@@ -60,3 +60,5 @@ const char *diagnose_isolation(struct model *m, const struct model_speaker *s, c
 /* Advice for a pool without an advertisement. Its arguments are diagnose_advertisement_kinds(), the install namespace
  * and the result of spare_pool_advice(). */
 #define DIAGNOSE_CREATE_L2ADV_FORMAT "Create an %s for the pool in namespace %s%s"
+/* Names the L2Advertisements that select both the Service and @node. Returns NULL if there is none. */
+const char *diagnose_selecting_l2advs(struct model *m, const struct diagnose_address_result *a, size_t node);

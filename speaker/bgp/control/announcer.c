@@ -13,10 +13,13 @@
 #include "speaker/bgp/control/rollout_guard.h"
 #include "speaker/bgp/control/routes.h"
 #include "speaker/bgp/control/sources.h"
+#include "speaker/bgp/control/speaker_pods.h"
+#include "speaker/bgp/net/gateways.h"
 #include "speaker/bgp/status/config_problems.h"
 #include "speaker/bgp/status/services.h"
 
 #define THREAD_RETRY_MS 5000
+#define GATEWAY_POLL_MS 2000
 
 struct bgp_announcer {
         struct bgp_options options;
@@ -25,7 +28,9 @@ struct bgp_announcer {
         enum bgp_sources_state state; /* As of the last batch. */
         struct buf unreadable; /* See bgp_sources_report_problem(). */
         struct bgpconf *conf; /* NULL until a BGPPeer has been seen and the lists have been answered. */
-        uint64_t inventory_version; /* That of `conf`. */
+        uint64_t inventory_version, state_version; /* Those of `conf`. */
+        uint64_t gateway_poll_ms; /* When to read the default gateways again, or UINT64_MAX. */
+        struct bgp_speaker_pods speaker_pods;
         /* When to configure again, because a deletion takes effect or the thread did not start; or UINT64_MAX. */
         uint64_t retry_ms;
         struct bgp_routes routes;
@@ -188,19 +193,61 @@ static void update_read_batching(const struct bgp_announcer *b)
         kube_set_read_batching(b->host->kube, !may_announce);
 }
 
+/* Returns true if a gateway has changed. After an error, the previous ones stay. */
+static bool poll_gateways(struct bgp_announcer *b)
+{
+        const struct bgpconf_gateways before = b->routes.gateways;
+        int r;
+
+        b->gateway_poll_ms = UINT64_MAX;
+        if (!b->conf->uses_gateway)
+                return false;
+        b->gateway_poll_ms = uv_now(b->host->loop) + GATEWAY_POLL_MS;
+        r = gateways_read(&b->routes.gateways);
+        if (r < 0)
+                log_debug("cannot read the routing table", F_STR("error", err_name(r)));
+        return !gateways_equal(&before, &b->routes.gateways);
+}
+
+static void find_other_speakers(struct bgp_announcer *b)
+{
+        CLEANUP(freep) bool *has_speaker = NULL;
+
+        b->speaker_pods.has_changed = false;
+        if (!b->routes.node.taints) {
+                bgp_speaker_pods_stop(&b->speaker_pods);
+                return;
+        }
+        has_speaker = xcalloc(inventory_tables(b->routes.inventory)->n_nodes + 1, sizeof(*has_speaker));
+        bgp_speaker_pods_mark(&b->speaker_pods, has_speaker);
+        bgp_routes_set_speakers(&b->routes, has_speaker);
+}
+
 static void configure(struct bgp_announcer *b)
 {
         CLEANUP(bgpconf_freep) struct bgpconf *previous = b->conf;
 
         b->conf = bgp_sources_resolve(&b->sources, previous);
         b->inventory_version = inventory_version(b->routes.inventory);
+        b->state_version = inventory_state_version(b->routes.inventory);
+        (void)poll_gateways(b); /* A change takes effect below. */
         bgp_config_problems_log(b->conf, previous, b->routes.inventory);
         bgp_routes_configure(&b->routes, b->conf);
+        find_other_speakers(b);
         b->retry_ms = b->conf->deadline_ms;
         if (!bgp_peers_configure(&b->peers, b->conf, &b->routes.node))
                 b->retry_ms = MIN(b->retry_ms, uv_now(b->host->loop) + THREAD_RETRY_MS);
         view_present_all(b->host->view);
         control_config_changed(b->host->control);
+}
+
+/* The view runs no batch for such a change. */
+static bool has_node_state_changed(const struct bgp_announcer *b)
+{
+        if (!b->conf || !b->conf->reads_node_state)
+                return false;
+        return b->speaker_pods.has_changed ||
+                b->state_version != inventory_state_version(b->routes.inventory);
 }
 
 static bool is_outdated(const struct bgp_announcer *b)
@@ -210,6 +257,8 @@ static bool is_outdated(const struct bgp_announcer *b)
         if (!b->conf)
                 return false;
         if (b->retry_ms <= uv_now(b->host->loop))
+                return true;
+        if (has_node_state_changed(b))
                 return true;
         return b->inventory_version != inventory_version(b->routes.inventory);
 }
@@ -221,6 +270,8 @@ static void prepare(void *self)
 
         if (b->is_leaving)
                 return;
+        if (b->gateway_poll_ms <= uv_now(b->host->loop))
+                b->sources.has_changed |= poll_gateways(b);
         if (!is_outdated(b))
                 return;
         b->sources.has_changed = false;
@@ -308,12 +359,13 @@ static uint64_t deadline(const void *self)
         const struct bgp_announcer *b = self;
         const uint64_t table_ms = bgp_prefixes_deadline(&b->routes.table),
                        readiness_ms = readiness_deadline(b), report_ms = bgp_report_deadline(&b->report);
+        const uint64_t configure_ms = MIN(b->retry_ms, b->gateway_poll_ms);
 
         if (b->is_leaving)
                 return UINT64_MAX;
-        if (b->sources.has_changed)
+        if (b->sources.has_changed || has_node_state_changed(b))
                 return 0;
-        return MIN(MIN(table_ms, b->retry_ms), MIN(readiness_ms, report_ms));
+        return MIN(MIN(table_ms, configure_ms), MIN(readiness_ms, report_ms));
 }
 
 /* ---- shutdown ---- */
@@ -352,6 +404,7 @@ static void close_announcer(void *self, struct closer *owner UNUSED)
         bgp_peers_close(&b->peers);
         bgp_services_close(&b->services);
         bgp_sources_close(&b->sources);
+        bgp_speaker_pods_stop(&b->speaker_pods);
         bgp_rollout_guard_stop(&b->guard);
         bgp_routes_fini(&b->routes);
         b->conf = bgpconf_free(b->conf);
@@ -369,7 +422,7 @@ static int open_announcer(void *self, const struct control_host *h)
         struct bgp_announcer *b = self;
 
         b->host = h;
-        b->guard.host = h;
+        b->guard.host = b->speaker_pods.host = h;
         b->peers.conf = (struct bgp_peers_conf){
                 .host = h, .options = b->options, .on_status = on_status_changed, .on_left = on_left, .ctx = b
         };
@@ -420,7 +473,7 @@ struct bgp_announcer *bgp_announcer_new(const struct bgp_options *options)
         struct bgp_announcer *b = xcalloc(1, sizeof(*b));
 
         b->options = *options;
-        b->retry_ms = UINT64_MAX;
+        b->retry_ms = b->gateway_poll_ms = UINT64_MAX;
         return b;
 }
 

@@ -54,6 +54,8 @@ void bgp_merge_add(struct bgp_merge *m, const struct bgpconf_entry *adv, uint32_
 {
         const struct bgpadv *spec = bgpadv_of(adv->active);
 
+        m->attributes.prepends =
+                m->n_advs == 0 ? spec->prepends : MIN(m->attributes.prepends, spec->prepends);
         m->n_advs++;
         m->attributes.local_pref = MAX(m->attributes.local_pref, spec->local_pref);
         if (spec->link_bandwidth)

@@ -20,6 +20,7 @@ struct bgp_peer {
         struct bgp_peer_events events;
         struct bgp_peer_metrics metrics;
         bool is_selected; /* By the configuration that is being applied. */
+        bool lacks_node_value; /* A restart does not change that, so readiness does not wait for the peer. */
 };
 
 static struct bgp_peer *peer_at(struct tree_node *node)
@@ -124,6 +125,7 @@ static struct bgp_peer *select_peer(struct bgp_peers *ps, const struct bgpconf_e
         struct bgp_peer *p = node ? peer_at(node) : xcalloc(1, sizeof(*p));
 
         p->is_selected = true;
+        p->lacks_node_value = false;
         p->state.entry = entry;
         p->state.refusal.text[0] = '\0';
         if (!node)
@@ -146,6 +148,12 @@ static void select_ignored_peers(
                 (void)err_set(&p->state.refusal, ERR_FULL,
                         "the node has reached its limit of %d BGPPeers; narrow their nodeSelectors",
                         BGPCONF_NODE_PEERS_MAX);
+                end_session(p);
+        }
+        for (size_t i = 0; i < node->n_lacking_peers; i++) {
+                struct bgp_peer *p = select_peer(ps, node->lacking_peers[i]);
+
+                p->lacks_node_value = true;
                 end_session(p);
         }
         for (size_t i = 0; i < entries->n; i++) {
@@ -245,8 +253,9 @@ bool bgp_peers_is_alive(const struct bgp_peers *ps)
 
 void bgp_peers_count(const struct bgp_peers *ps, struct bgp_readiness *readiness)
 {
-        readiness->n_peers = ps->all.n;
-        readiness->n_served = 0;
+        readiness->n_peers = readiness->n_served = 0;
+        TREE_FOREACH (node, &ps->all)
+                readiness->n_peers += !peer_at(node)->lacks_node_value;
         for (size_t i = 0; i < ps->n_active; i++)
                 readiness->n_served += ps->active[i]->state.session.end_of_rib_sent;
 }
@@ -260,7 +269,7 @@ void bgp_peers_describe_lack(const struct bgp_peers *ps, struct buf *out)
                 const struct bgp_peer *p = peer_at(node);
                 const char *why = bgp_peer_state_why_ignored(&p->state);
 
-                if (p->session)
+                if (p->session || p->lacks_node_value)
                         continue;
                 buf_addf(out, "it cannot use BGPPeer %.63s: %s", name_of(p),
                         why ? why : "its Secret has not been read");

@@ -36,6 +36,8 @@ int bgp_attributes_cmp(const struct bgp_attributes *a, const struct bgp_attribut
                 return a->local_pref < b->local_pref ? -1 : 1;
         if (a->weight != b->weight)
                 return a->weight < b->weight ? -1 : 1;
+        if (a->prepends != b->prepends)
+                return a->prepends < b->prepends ? -1 : 1;
         order = cmp_numbers(a->communities, a->n_communities, b->communities, b->n_communities);
         if (order != 0)
                 return order;

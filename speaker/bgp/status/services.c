@@ -154,11 +154,11 @@ void bgp_services_report_peers(struct bgp_services *s, const struct view_service
                 return;
         /* An existing status shows that the event has been recorded. Until that is known, the writer defers it. */
         needs_event = has_new_ip && service_status_is_synced(s->writer) &&
-                !service_status_exists(s->writer, ns, name, service->o->meta.created_s);
+                !service_status_exists(s->writer, &service->o->meta);
         if (needs_event)
                 record_assigned(s, ns, name);
         if (n > 0)
-                service_status_announce(s->writer, ns, name, names, n);
+                service_status_announce(s->writer, &service->o->meta, names, n);
         else
                 service_status_withdraw(s->writer, ns, name);
 }

@@ -38,12 +38,14 @@ static void put_attribute_header(struct buf *out, uint8_t flags, uint8_t type, s
         bgp_put(out, is_long ? 2 : 1, len);
 }
 
-static void put_as_path(struct buf *out, uint8_t flags, uint8_t type, size_t as_octets, uint32_t asn)
+static void put_as_path(struct buf *out, uint8_t type, size_t as_octets, uint32_t asn, size_t length)
 {
-        put_attribute_header(out, flags, type, 2 + as_octets);
+        put_attribute_header(
+                out, type == AS_PATH ? TRANSITIVE : OPTIONAL | TRANSITIVE, type, 2 + length * as_octets);
         bgp_put(out, 1, AS_SEQUENCE);
-        bgp_put(out, 1, 1);
-        bgp_put(out, as_octets, asn);
+        bgp_put(out, 1, length);
+        for (size_t i = 0; i < length; i++)
+                bgp_put(out, as_octets, asn);
 }
 
 static void put_communities(struct buf *out, uint8_t type, const uint32_t *numbers, size_t n)
@@ -71,15 +73,16 @@ static void put_link_bandwidth(struct buf *out, uint32_t asn, uint32_t weight)
 static void put_attributes(struct buf *out, const struct bgp_path *path, const struct bgp_attributes *a)
 {
         bool needs_as4_path = !path->is_internal && !path->four_octet_as && path->asn > UINT16_MAX;
+        const size_t path_length = 1 + (size_t)a->prepends;
 
         put_attribute_header(out, TRANSITIVE, ORIGIN, 1);
         bgp_put(out, 1, ORIGIN_IGP);
         if (path->is_internal)
                 put_attribute_header(out, TRANSITIVE, AS_PATH, 0);
         else if (path->four_octet_as)
-                put_as_path(out, TRANSITIVE, AS_PATH, 4, path->asn);
+                put_as_path(out, AS_PATH, 4, path->asn, path_length);
         else
-                put_as_path(out, TRANSITIVE, AS_PATH, 2, bgp_two_octet_as(path->asn));
+                put_as_path(out, AS_PATH, 2, bgp_two_octet_as(path->asn), path_length);
         if (path->next_hop.address.family == IP_V4) {
                 put_attribute_header(out, TRANSITIVE, NEXT_HOP, 4);
                 buf_add(out, path->next_hop.address.b, 4);
@@ -96,7 +99,7 @@ static void put_attributes(struct buf *out, const struct bgp_path *path, const s
         if (a->weight > 0)
                 put_link_bandwidth(out, path->asn, a->weight);
         if (needs_as4_path)
-                put_as_path(out, OPTIONAL | TRANSITIVE, AS4_PATH, 4, path->asn);
+                put_as_path(out, AS4_PATH, 4, path->asn, path_length);
         put_communities(out, LARGE_COMMUNITY, a->large_communities, 3 * a->n_large_communities);
 }
 

@@ -70,14 +70,12 @@ static void on_view_change(void *ctx, const struct l2view_change *change)
         /* If the existing ServiceL2Status objects have not been listed yet, on_new_status() records the
          * nodeAssigned event later. */
         known = announced && change->service &&
-                (!service_status_is_synced(status) ||
-                        service_status_exists(
-                                status, change->ns, change->name, change->service->meta.created_s));
+                (!service_status_is_synced(status) || service_status_exists(status, &change->service->meta));
         warm_start_mark_dirty(l->warm_start);
         service_events_report_change(&l->reports.services, change, known);
-        if (announced)
+        if (announced && change->service)
                 service_status_announce(
-                        status, change->ns, change->name, announced->interfaces, announced->n_interfaces);
+                        status, &change->service->meta, announced->interfaces, announced->n_interfaces);
         else
                 service_status_withdraw(status, change->ns, change->name);
 }
@@ -394,6 +392,7 @@ static int open_announcer(void *self, const struct control_host *h)
                 .reachability_ctx = &l->speakers.alive });
         service_events_init(&l->reports.services, h->announcements, h->reg);
         failover_events_init(&l->reports.failover, h->node, h->reg);
+        l->reports.failover.lacks_memberlist = !l->conf.use_memberlist;
         l->reports.failover.events = h->events;
         l->reports.node = l2report_new(&(struct l2report_conf){ .loop = h->loop,
                 .reporter = h->node_reporter,

@@ -75,12 +75,13 @@ void node_addresses_update(struct node_addresses *a, const struct informer *node
         struct l2members *members)
 {
         CLEANUP(builder_fini) struct node_addresses_builder b = { .members = members };
-        const struct informer *pods = peers_informer(peers);
+        const struct informer *pods = peers ? peers_informer(peers) : NULL;
 
-        if (!informer_is_synced(pods))
+        if (pods && !informer_is_synced(pods))
                 return;
-        b.running = xcalloc(informer_count(pods) + 1, sizeof(*b.running));
-        (void)informer_each(pods, add_pod, &b); /* add_pod() never fails. */
+        b.running = xcalloc(pods ? informer_count(pods) + 1 : 1, sizeof(*b.running));
+        if (pods)
+                (void)informer_each(pods, add_pod, &b); /* add_pod() never fails. */
         qsort(b.running, b.n_running, sizeof(*b.running), by_name);
         (void)informer_each(nodes, add_node, &b); /* add_node() never fails. */
         if (b.n_without_speaker == 0)

@@ -48,7 +48,7 @@ void speakers_run(struct speakers *s)
         const char *absent[NODEREPORT_ABSENT_MAX];
         size_t n;
 
-        if (s->addresses_dirty && s->peers)
+        if (s->addresses_dirty)
                 node_addresses_update(&s->addresses, s->host->nodes, s->peers, &s->alive);
         s->addresses_dirty = false;
         if (!speaker_nodes_run(&s->nodes, uv_now(s->host->loop)))
@@ -128,10 +128,10 @@ int speakers_open(struct speakers *s)
                         .on_change = report_watched,
                         .ctx = s });
         s->alive.known = !conf->use_memberlist;
+        s->addresses = (struct node_addresses){ .on_change = conf->on_nodes, .ctx = conf->ctx };
         if (!conf->use_memberlist)
                 return 0;
         s->members = (struct members){ l2members_has, &s->alive, speaker_nodes_has, &s->nodes };
-        s->addresses = (struct node_addresses){ .on_change = conf->on_nodes, .ctx = conf->ctx };
         return peers_new(&s->peers,
                 &(struct peers_conf){ .kube = h->kube,
                         .ns = h->ns,

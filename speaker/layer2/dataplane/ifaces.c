@@ -13,6 +13,8 @@
 /* An interface with a smaller MTU has no IPv6 and no multicast groups (RFC 8200 section 5). */
 #define MTU_MIN 1280
 
+#define MAIN_IFACES_MAX 8
+
 /* ---- interfaces that share a LAN ---- */
 
 static void update_shared_flags(struct dataplane_ifaces *t)
@@ -63,10 +65,25 @@ static void on_socket_state(void *ctx, bool open, const char *message)
         t->on_socket(t->ctx);
 }
 
-/* Returns the capture buffer size for a new socket. The total over all sockets is limited: with few
- * interfaces each socket gets enough room for a flood, and with hundreds each gets little. */
-static uint32_t ring_buffer_bytes(const struct dataplane_ifaces *t)
+/* True if @iface is one of the few on which clients are to be expected. */
+static bool is_main_iface(const struct dataplane_iface *iface)
 {
+        const struct dataplane_ifaces *t = iface->table;
+        size_t n = 0;
+
+        for (size_t i = 0; i < t->n; i++)
+                n += linktab_has_own_subnet(t->v[i]->link);
+        return linktab_has_own_subnet(iface->link) && n <= MAIN_IFACES_MAX;
+}
+
+/* Returns the capture buffer size for a new socket. A main interface holds over 1,000 requests, which may arrive while
+ * the process is paused. The total for the others is limited: with hundreds of interfaces, each gets little. */
+static uint32_t ring_buffer_bytes(const struct dataplane_iface *iface, unsigned f)
+{
+        const struct dataplane_ifaces *t = iface->table;
+
+        if (is_main_iface(iface))
+                return f == FAMILY_V6 ? 640 << 10 : 160 << 10;
         if (t->n <= 8)
                 return 128 << 10;
         if (t->n <= 32)
@@ -83,7 +100,7 @@ static void open_socket(struct dataplane_iface *iface, unsigned f, const struct 
                 .name = iface->name,
                 .ifindex = iface->index,
                 .family = family_at(f),
-                .buffer_bytes = ring_buffer_bytes(t),
+                .buffer_bytes = ring_buffer_bytes(iface, f),
                 .filter = &filter->program,
                 .on_frame = on_frame,
                 .on_state = on_socket_state,

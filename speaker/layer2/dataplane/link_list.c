@@ -39,15 +39,6 @@ static size_t copy_subnets(struct ip_prefix *to, const struct linktab_link *l)
         return n;
 }
 
-static bool has_own_subnet(const struct linktab_link *l)
-{
-        size_t i = 0;
-
-        while (i < l->n_addrs && ip_is_link_local(&l->addrs[i].ip))
-                i++;
-        return i < l->n_addrs;
-}
-
 static void fill_link_state(
         struct link_state_iface *out, const struct dataplane_iface *iface, struct ip_prefix **subnet_buf)
 {
@@ -80,7 +71,7 @@ struct dataplane_link_list *link_list_new(const struct dataplane_ifaces *t)
         next = (struct ip_prefix *)(void *)((char *)list + size);
         for (int own = 1; own >= 0; own--)
                 for (size_t i = 0; i < t->n; i++)
-                        if (has_own_subnet(t->v[i]->link) == own)
+                        if (linktab_has_own_subnet(t->v[i]->link) == own)
                                 fill_link_state(&list->v[list->n++], t->v[i], &next);
         list->n_all = list->n;
         for (size_t i = 0; tab && i < linktab_count(tab); i++)

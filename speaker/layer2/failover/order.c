@@ -52,12 +52,14 @@ static bool is_self_held(const struct failover *fo, const struct failover_vip *v
 static bool owner_is_departing(const struct failover *fo, const struct failover_vip *v)
 {
         const struct failover_slot *owner = failover_slot_find(v, v->owner);
+        const struct candidate_list_entry *entry = owner ? failover_slot_entry(fo, v, owner) : NULL;
+        const bool is_wanted = entry && !entry->is_fallback;
         /* The owner may not know that yet. Nor may other standbys, which must agree on the order once it is silent. */
-        const bool is_removed = !failover_is_listed(v, owner) && v->owner->status == FAILOVER_PEER_ALIVE &&
-                v->owner->contact == CONTACT_OK;
+        const bool is_removed =
+                !is_wanted && v->owner->status == FAILOVER_PEER_ALIVE && v->owner->contact == CONTACT_OK;
 
         if (v->owner == fo->self)
-                return v->fitness >= FITNESS_LEAVING;
+                return v->fitness >= FITNESS_LEAVING || (entry && entry->is_fallback);
         if (is_removed)
                 return true;
         return v->owner->flags & OWNERSHIP_RESTARTING ||

@@ -3,16 +3,17 @@
  * or logging. */
 #include "speaker/layer2/net/linktab.h"
 
+#include <errno.h>
 #include <linux/if.h>
 #include <linux/if_arp.h>
 #include <linux/if_link.h>
-#include <linux/rtnetlink.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/alloc.h"
 #include "common/base/array.h"
 #include "speaker/layer2/net/eth.h"
+#include "speaker/net/rtnl_parse.h"
 
 struct linktab {
         struct linktab_link **v; /* owned entries, sorted by ifindex */
@@ -122,6 +123,14 @@ const struct linktab_link *linktab_by_mac(const struct linktab *t, const uint8_t
         return NULL;
 }
 
+bool linktab_has_own_subnet(const struct linktab_link *l)
+{
+        for (size_t i = 0; i < l->n_addrs; i++)
+                if (!ip_is_link_local(&l->addrs[i].ip))
+                        return true;
+        return false;
+}
+
 bool linktab_bond_may_use_mac(const struct linktab *t, const struct linktab_link *l)
 {
         const struct linktab_link *bond = l->in_bond ? find(t, l->master) : NULL;
@@ -147,52 +156,17 @@ static void remove_at(struct linktab *t, size_t at)
         memmove(t->v + at, t->v + at + 1, (t->n - at) * sizeof(struct linktab_link *));
 }
 
-struct linktab_attr {
-        unsigned type;
-        const uint8_t *p;
-        size_t len;
-};
-
-/* Parses the next attribute and advances *@p and *@left. Returns false at the end of the input or at a
- * truncated attribute. */
-static bool attr_next(struct linktab_attr *ret, const uint8_t **p, size_t *left)
-{
-        struct rtattr head;
-        size_t step;
-
-        if (*left < sizeof(head))
-                return false;
-        memcpy(&head, *p, sizeof(head));
-        if (head.rta_len < sizeof(head) || head.rta_len > *left)
-                return false;
-        ret->type = head.rta_type & NLA_TYPE_MASK;
-        ret->p = *p + sizeof(head);
-        ret->len = head.rta_len - sizeof(head);
-        step = MIN((size_t)RTA_ALIGN(head.rta_len), *left);
-        *p += step;
-        *left -= step;
-        return true;
-}
-
-static bool attr_is(const struct linktab_attr *a, const char *text)
+static bool attr_is(const struct rtnl_attribute *a, const char *text)
 {
         size_t len = strlen(text);
 
-        return a->len >= len && memcmp(a->p, text, len) == 0 && (a->len == len || a->p[len] == '\0');
+        return a->value.len >= len && memcmp(a->value.p, text, len) == 0 &&
+                (a->value.len == len || a->value.p[len] == '\0');
 }
 
-static unsigned attr_u32(const struct linktab_attr *a)
+static bool is_notify_event(const struct rtnl_attribute *event)
 {
-        uint32_t v = 0;
-
-        if (a->len == sizeof(v))
-                memcpy(&v, a->p, sizeof(v));
-        return v;
-}
-
-static bool is_notify_event(const struct linktab_attr *event)
-{
-        unsigned v = attr_u32(event);
+        unsigned v = rtnl_u32(event->value);
 
         return v == IFLA_EVENT_NOTIFY_PEERS || v == IFLA_EVENT_BONDING_FAILOVER;
 }
@@ -205,27 +179,25 @@ struct linktab_kind_info {
         unsigned vlan;
 };
 
-static unsigned vlan_parse(const struct linktab_attr *data)
+static unsigned vlan_parse(const struct rtnl_attribute *data)
 {
-        const uint8_t *p = data->p;
-        size_t left = data->len;
+        struct rtnl_span s = data->value;
         uint16_t id = 0;
-        struct linktab_attr a;
+        struct rtnl_attribute a;
 
-        while (attr_next(&a, &p, &left))
-                if (a.type == IFLA_VLAN_ID && a.len == sizeof(id))
-                        memcpy(&id, a.p, sizeof(id));
+        while (rtnl_next_attribute(&a, &s))
+                if (a.type == IFLA_VLAN_ID && a.value.len == sizeof(id))
+                        memcpy(&id, a.value.p, sizeof(id));
         return id;
 }
 
-static void kinds_parse(struct linktab_kind_info *ret, const struct linktab_attr *info)
+static void kinds_parse(struct linktab_kind_info *ret, const struct rtnl_attribute *info)
 {
-        const uint8_t *p = info->p;
-        size_t left = info->len;
+        struct rtnl_span s = info->value;
         bool is_vlan = false;
-        struct linktab_attr a;
+        struct rtnl_attribute a;
 
-        while (attr_next(&a, &p, &left)) {
+        while (rtnl_next_attribute(&a, &s)) {
                 if (a.type == IFLA_INFO_KIND) {
                         ret->shares_lan =
                                 attr_is(&a, "macvlan") || attr_is(&a, "macvtap") || attr_is(&a, "ipvlan");
@@ -243,17 +215,16 @@ static void kinds_parse(struct linktab_kind_info *ret, const struct linktab_attr
 
 /* Parses a link message into @l, which fills everything but the addresses. Returns false if the message must
  * be ignored. */
-static bool link_parse(struct linktab_link *l, const uint8_t *p, size_t left)
+static bool link_parse(struct linktab_link *l, struct rtnl_span s)
 {
         struct linktab_kind_info kinds = { .shares_lan = false };
         struct ifinfomsg head;
         bool other_netns = false;
         unsigned lower = 0;
-        struct linktab_attr a;
+        struct rtnl_attribute a;
 
-        if (left < sizeof(head))
+        if (!rtnl_take(&head, sizeof(head), &s))
                 return false;
-        memcpy(&head, p, sizeof(head));
         /* A bridge reports its members with family AF_BRIDGE. Ignore those messages: removing a member does
          * not delete the interface. */
         if (head.ifi_family != 0 || head.ifi_index <= 0)
@@ -261,23 +232,21 @@ static bool link_parse(struct linktab_link *l, const uint8_t *p, size_t left)
         l->index = (unsigned)head.ifi_index;
         l->flags = head.ifi_flags;
         l->type = head.ifi_type;
-        p += NLMSG_ALIGN(sizeof(head));
-        left -= NLMSG_ALIGN(sizeof(head));
-        while (attr_next(&a, &p, &left)) {
+        while (rtnl_next_attribute(&a, &s)) {
                 switch (a.type) {
                 case IFLA_IFNAME:
-                        if (a.len > 0 && memchr(a.p, 0, MIN(a.len, sizeof(l->name))))
-                                memcpy(l->name, a.p, strnlen((const char *)a.p, a.len) + 1);
+                        if (a.value.len > 0 && memchr(a.value.p, 0, MIN(a.value.len, sizeof(l->name))))
+                                memcpy(l->name, a.value.p, strnlen((const char *)a.value.p, a.value.len) + 1);
                         break;
                 case IFLA_ADDRESS:
-                        if (a.len == sizeof(l->mac))
-                                memcpy(l->mac, a.p, sizeof(l->mac));
+                        if (a.value.len == sizeof(l->mac))
+                                memcpy(l->mac, a.value.p, sizeof(l->mac));
                         break;
-                case IFLA_MTU: l->mtu = attr_u32(&a); break;
-                case IFLA_MASTER: l->master = attr_u32(&a); break;
-                case IFLA_CARRIER_UP_COUNT: l->carrier_ups = attr_u32(&a); break;
+                case IFLA_MTU: l->mtu = rtnl_u32(a.value); break;
+                case IFLA_MASTER: l->master = rtnl_u32(a.value); break;
+                case IFLA_CARRIER_UP_COUNT: l->carrier_ups = rtnl_u32(a.value); break;
                 case IFLA_EVENT: l->notify_seq = is_notify_event(&a); break;
-                case IFLA_LINK: lower = attr_u32(&a); break;
+                case IFLA_LINK: lower = rtnl_u32(a.value); break;
                 case IFLA_LINK_NETNSID: other_netns = true; break;
                 case IFLA_LINKINFO: kinds_parse(&kinds, &a); break;
                 /* A wireless event lacks the MAC and the other attributes. */
@@ -345,12 +314,23 @@ void linktab_propagate_notify(struct linktab *t)
         }
 }
 
-static void new_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+/* A balance-alb bond gives some clients the MAC of a member, and reports no failover when that member is lost. It corrects
+ * only the last address that each client has asked for, so the IPs must be announced again. */
+static void notice_lost_member(
+        struct linktab *t, const struct linktab_link *old, const struct linktab_link *now)
+{
+        const bool is_lost = linktab_link_is_running(old) && !linktab_link_is_running(now);
+
+        if (is_lost && linktab_bond_may_use_mac(t, old))
+                find(t, old->master)->notify_pending = true;
+}
+
+static void new_link(struct linktab *t, struct rtnl_span s, struct linktab_result *result)
 {
         CLEANUP(link_freep) struct linktab_link *updated = xcalloc(1, sizeof(*updated));
         struct linktab_link *old;
 
-        if (!link_parse(updated, p, len))
+        if (!link_parse(updated, s))
                 return;
         mark_master_pending(t, updated);
         old = find(t, updated->index);
@@ -359,6 +339,7 @@ static void new_link(struct linktab *t, const uint8_t *p, size_t len, struct lin
                 result->changed = true;
                 return;
         }
+        notice_lost_member(t, old, updated);
         updated->notify_seq += old->notify_seq + (updated->carrier_ups != old->carrier_ups);
         if (links_equal(old, updated)) {
                 old->stale = false;
@@ -378,12 +359,12 @@ static void new_link(struct linktab *t, const uint8_t *p, size_t len, struct lin
         result->changed = true;
 }
 
-static void del_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+static void del_link(struct linktab *t, struct rtnl_span s, struct linktab_result *result)
 {
         struct linktab_link deleted = { .index = 0 };
         size_t at;
 
-        if (!link_parse(&deleted, p, len))
+        if (!link_parse(&deleted, s))
                 return;
         at = position(t, deleted.index);
         if (at < t->n && t->v[at]->index == deleted.index) {
@@ -392,24 +373,15 @@ static void del_link(struct linktab *t, const uint8_t *p, size_t len, struct lin
         }
 }
 
-static bool ip_from_attr(struct ip *ret, unsigned family, const struct linktab_attr *a)
+static bool ip_from_attr(struct ip *ret, unsigned family, const struct rtnl_attribute *a)
 {
         size_t want = family == IP_V4 ? 4 : 16;
 
-        if (a->len != want)
+        if (a->value.len != want)
                 return false;
         *ret = (struct ip){ .family = (uint8_t)family };
-        memcpy(ret->b, a->p, want);
+        memcpy(ret->b, a->value.p, want);
         return true;
-}
-
-static struct ip_prefix prefix_of(const struct ip *ip, unsigned len)
-{
-        struct ip_prefix p = { .ip = *ip, .len = (uint8_t)len };
-
-        for (unsigned bit = len; bit < ip_bits(ip); bit++)
-                p.ip.b[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
-        return p;
 }
 
 /* AF_INET and AF_INET6 are written as numbers, because a pure file must not include <sys/socket.h>. */
@@ -422,22 +394,19 @@ static enum ip_family family_of(const struct ifaddrmsg *head)
         }
 }
 
-static bool addr_parse(struct linktab_addr *ret, unsigned *ret_index, const uint8_t *p, size_t left)
+static bool addr_parse(struct linktab_addr *ret, unsigned *ret_index, struct rtnl_span s)
 {
         struct ip local = { .family = IP_NONE }, address = { .family = IP_NONE };
         struct ifaddrmsg head;
         unsigned family;
-        struct linktab_attr a;
+        struct rtnl_attribute a;
 
-        if (left < sizeof(head))
+        if (!rtnl_take(&head, sizeof(head), &s))
                 return false;
-        memcpy(&head, p, sizeof(head));
         family = family_of(&head);
         if (family == IP_NONE || head.ifa_prefixlen > (family == IP_V4 ? 32 : 128))
                 return false;
-        p += NLMSG_ALIGN(sizeof(head));
-        left -= NLMSG_ALIGN(sizeof(head));
-        while (attr_next(&a, &p, &left)) {
+        while (rtnl_next_attribute(&a, &s)) {
                 if (a.type == IFA_LOCAL && !ip_from_attr(&local, family, &a))
                         return false;
                 if (a.type == IFA_ADDRESS && !ip_from_attr(&address, family, &a))
@@ -446,7 +415,7 @@ static bool addr_parse(struct linktab_addr *ret, unsigned *ret_index, const uint
         if (address.family == IP_NONE)
                 return false;
         ret->ip = local.family != IP_NONE ? local : address;
-        ret->subnet = prefix_of(&address, head.ifa_prefixlen);
+        ret->subnet = ip_prefix_of(&address, head.ifa_prefixlen);
         ret->stale = false;
         *ret_index = head.ifa_index;
         return true;
@@ -461,13 +430,13 @@ static struct linktab_addr *find_addr(struct linktab_link *l, const struct linkt
         return NULL;
 }
 
-static void new_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+static void new_addr(struct linktab *t, struct rtnl_span s, struct linktab_result *result)
 {
         struct linktab_addr a, *old;
         struct linktab_link *l;
         unsigned index;
 
-        if (!addr_parse(&a, &index, p, len))
+        if (!addr_parse(&a, &index, s))
                 return;
         l = find(t, index);
         if (!l || !linktab_link_can_announce(l))
@@ -484,13 +453,13 @@ static void new_addr(struct linktab *t, const uint8_t *p, size_t len, struct lin
         result->changed = true;
 }
 
-static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
+static void del_addr(struct linktab *t, struct rtnl_span s, struct linktab_result *result)
 {
         struct linktab_addr a, *old;
         struct linktab_link *l;
         unsigned index;
 
-        if (!addr_parse(&a, &index, p, len))
+        if (!addr_parse(&a, &index, s))
                 return;
         l = find(t, index);
         old = l ? find_addr(l, &a) : NULL;
@@ -503,78 +472,45 @@ static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct lin
         result->changed = true;
 }
 
-static void apply_message(struct linktab *t, const struct nlmsghdr *h, const uint8_t *p, size_t len,
-        struct linktab_result *result)
+static void apply_message(struct linktab *t, const struct rtnl_message *m, struct linktab_result *result)
 {
-        if (h->nlmsg_flags & NLM_F_DUMP_INTR)
-                result->needs_dump = true;
-        switch (h->nlmsg_type) {
-        case NLMSG_ERROR:
-        case NLMSG_DONE: {
-                int code = 0;
+        const int r = rtnl_result(m);
 
-                if (len >= sizeof(code))
-                        memcpy(&code, p, sizeof(code));
-                if (code < 0 && code > -4096)
-                        result->error = code;
-                else if (h->nlmsg_type == NLMSG_DONE)
-                        result->dump_done = true;
-                break;
-        }
+        result->dump_done |= r > 0;
+        if (r < 0 && r != -EPROTO) /* That is an acknowledgement. */
+                result->error = r;
+        if (m->header.nlmsg_flags & NLM_F_DUMP_INTR)
+                result->needs_dump = true;
+        switch (m->header.nlmsg_type) {
         case NLMSG_OVERRUN: result->needs_dump = true; break;
-        case RTM_NEWLINK: new_link(t, p, len, result); break;
-        case RTM_DELLINK: del_link(t, p, len, result); break;
-        case RTM_NEWADDR: new_addr(t, p, len, result); break;
-        case RTM_DELADDR: del_addr(t, p, len, result); break;
+        case RTM_NEWLINK: new_link(t, m->body, result); break;
+        case RTM_DELLINK: del_link(t, m->body, result); break;
+        case RTM_NEWADDR: new_addr(t, m->body, result); break;
+        case RTM_DELADDR: del_addr(t, m->body, result); break;
         default: break;
         }
 }
 
-/* Parses the next message header, locates its body and advances *@p and *@left. Returns false at the end of
- * the input or at a truncated message. */
-static bool message_next(struct nlmsghdr *ret, const uint8_t **ret_body, const uint8_t **p, size_t *left)
-{
-        size_t step;
-
-        if (*left < sizeof(*ret))
-                return false;
-        memcpy(ret, *p, sizeof(*ret));
-        if (ret->nlmsg_len < sizeof(*ret) || ret->nlmsg_len > *left)
-                return false;
-        *ret_body = *p + sizeof(*ret);
-        step = MIN((size_t)NLMSG_ALIGN(ret->nlmsg_len), *left);
-        *p += step;
-        *left -= step;
-        return true;
-}
-
 void linktab_apply(struct linktab *t, const void *bytes, size_t len, struct linktab_result *result)
 {
-        const uint8_t *p = bytes, *body;
-        struct nlmsghdr h;
+        struct rtnl_span s = { bytes, len };
 
         *result = (struct linktab_result){ .changed = false };
-        while (message_next(&h, &body, &p, &len))
-                apply_message(t, &h, body, h.nlmsg_len - sizeof(h), result);
+        for (struct rtnl_message m; rtnl_next_message(&m, &s);)
+                apply_message(t, &m, result);
 }
 
 unsigned linktab_local_route(const void *bytes, size_t len)
 {
-        const uint8_t *p = bytes, *body;
-        struct nlmsghdr h;
+        struct rtnl_span s = { bytes, len };
+        struct rtnl_message m;
         struct rtmsg head;
-        struct linktab_attr a;
 
-        if (!message_next(&h, &body, &p, &len) || h.nlmsg_type != RTM_NEWROUTE ||
-                h.nlmsg_len < sizeof(h) + sizeof(head))
+        if (!rtnl_next_message(&m, &s) || m.header.nlmsg_type != RTM_NEWROUTE)
                 return 0;
-        memcpy(&head, body, sizeof(head));
-        body += NLMSG_ALIGN(sizeof(head));
-        len = h.nlmsg_len - sizeof(h) - NLMSG_ALIGN(sizeof(head));
-        while (head.rtm_type == RTN_LOCAL && attr_next(&a, &body, &len))
-                if (a.type == RTA_OIF)
-                        return attr_u32(&a);
-        return 0;
+        if (!rtnl_take(&head, sizeof(head), &m.body) || head.rtm_type != RTN_LOCAL)
+                return 0;
+        return rtnl_u32(rtnl_find(m.body, RTA_OIF));
 }
 
 void linktab_mark(struct linktab *t)

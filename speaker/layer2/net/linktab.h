@@ -83,6 +83,8 @@ const struct linktab_link *linktab_at(const struct linktab *t, size_t i); /* ent
 const struct linktab_link *linktab_find(const struct linktab *t, unsigned index); /* NULL: not found */
 /* Returns an interface with this MAC, or NULL. */
 const struct linktab_link *linktab_by_mac(const struct linktab *t, const uint8_t mac[static 6]);
+/* False if @l has only link-local addresses, as the interfaces of containers and virtual machines do. */
+bool linktab_has_own_subnet(const struct linktab_link *l);
 /* True if @l is a bond member whose MAC differs from the bond's. In balance-alb mode, the kernel may put that
  * MAC into frames that the bond sends. */
 bool linktab_bond_may_use_mac(const struct linktab *t, const struct linktab_link *l);

@@ -2,7 +2,17 @@
 #pragma once
 /* neigh - reads IP-to-MAC mappings from the kernel's neighbor table. They are needed because MetalLB's Go
  * speakers do not publish their MACs through memberlist. */
-#include "common/base/ip.h"
+#include "speaker/net/rtnl_parse.h"
+
+struct neigh_entry {
+        struct ip ip;
+        const uint8_t *mac; /* Points into the message. */
+        unsigned ifindex;
+        uint32_t age; /* Clock ticks since the kernel last confirmed that the neighbor is reachable. */
+};
+
+/* Returns false unless @m is a resolved entry. */
+bool neigh_parse_entry(struct neigh_entry *ret, const struct rtnl_message *m) MUST_CHECK;
 
 typedef void (*neigh_cb)(void *ctx, const struct ip *ip, const uint8_t mac[static 6]);
 

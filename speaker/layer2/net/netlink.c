@@ -18,6 +18,7 @@
 
 #include "common/base/alloc.h"
 #include "common/runtime/closer.h"
+#include "speaker/net/rtnl_dump.h"
 
 #define RETRY_MS 100
 /* Datagrams read before returning to the loop. This is more than the socket buffer holds. */
@@ -26,7 +27,6 @@
  * relevant. */
 #define BATCH_ADDRS       16
 #define BATCH_TIME_MAX_MS 20 /* Time limit of one batch, because the kernel may delay each read. */
-#define DATAGRAM_MAX      32768 /* the largest datagram that the kernel sends in a dump */
 
 enum netlink_dump_phase { DUMP_NONE, DUMP_LINKS, DUMP_ADDRS };
 
@@ -41,7 +41,7 @@ struct netlink_monitor {
         void (*on_change)(void *ctx);
         void *ctx;
         struct closer closer;
-        uint8_t bytes[DATAGRAM_MAX];
+        uint8_t bytes[RTNL_DATAGRAM_MAX];
 };
 
 const struct linktab *netlink_monitor_table(const struct netlink_monitor *l)

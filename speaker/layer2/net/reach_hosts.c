@@ -2,56 +2,15 @@
 /* Dumps the routes and neighbors of one interface over rtnetlink. */
 #include "speaker/layer2/net/reach_hosts.h"
 
-#include <errno.h>
-#include <linux/neighbour.h>
-#include <linux/rtnetlink.h>
+#include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "speaker/layer2/net/eth.h"
+#include "speaker/layer2/net/neigh.h"
+#include "speaker/net/rtnl_dump.h"
 
-#define DATAGRAM_MAX 32768 /* the largest datagram that the kernel sends in a dump */
 /* Datagrams read per dump, so that a full BGP table cannot stall the loop. This is about 8,000 entries. */
 #define DATAGRAMS_MAX 16
-#define USABLE_STATES (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT)
-
-struct span {
-        const uint8_t *p;
-        size_t n;
-};
-
-/* Returns the bytes of @s after the first @n, rounded up to the netlink alignment. */
-static struct span skip(struct span s, size_t n)
-{
-        n = MIN((size_t)RTA_ALIGN(n), s.n);
-        return (struct span){ s.p + n, s.n - n };
-}
-
-/* Copies the first @n bytes of @s. Returns false if @s is shorter. */
-static bool peek(void *ret, struct span s, size_t n)
-{
-        if (s.n < n)
-                return false;
-        memcpy(ret, s.p, n);
-        return true;
-}
-
-/* Returns the payload of the first attribute of @type, which is empty if there is none. */
-static struct span attribute(struct span s, unsigned type)
-{
-        struct rtattr a;
-
-        for (; peek(&a, s, sizeof(a)) && a.rta_len >= sizeof(a) && a.rta_len <= s.n; s = skip(s, a.rta_len))
-                if ((a.rta_type & NLA_TYPE_MASK) == (int)type)
-                        return (struct span){ s.p + sizeof(a), a.rta_len - sizeof(a) };
-        return (struct span){ s.p, 0 };
-}
-
-static bool parse_ip(struct ip *ret, struct span s)
-{
-        *ret = (struct ip){ .family = s.n == 4 ? IP_V4 : IP_V6 };
-        return (s.n == 4 || s.n == 16) && peek(ret->b, s, s.n);
-}
 
 struct reach_host *reach_hosts_gateway(struct reach_hosts *h, const struct ip *ip)
 {
@@ -61,33 +20,25 @@ struct reach_host *reach_hosts_gateway(struct reach_hosts *h, const struct ip *i
         return NULL;
 }
 
-static void add_gateway(struct reach_hosts *h, struct span attributes)
+static void add_gateway(void *ctx, const struct rtnl_next_hop *hop)
 {
-        struct span address = attribute(attributes, RTA_GATEWAY), via = attribute(attributes, RTA_VIA);
-        struct ip ip;
+        struct reach_hosts *h = ctx;
+        const bool is_wanted = hop->ifindex == h->ifindex && hop->gateway.family != IP_NONE;
 
-        if (via.n > sizeof(struct rtvia)) /* an IPv4 route with an IPv6 next hop */
-                address = (struct span){ via.p + sizeof(struct rtvia), via.n - sizeof(struct rtvia) };
-        if (parse_ip(&ip, address) && !reach_hosts_gateway(h, &ip) && h->n_gateways < REACH_GATEWAYS_MAX)
-                h->gateways[h->n_gateways++] = (struct reach_host){ .ip = ip };
+        if (!is_wanted || reach_hosts_gateway(h, &hop->gateway))
+                return;
+        if (h->n_gateways < REACH_GATEWAYS_MAX)
+                h->gateways[h->n_gateways++] = (struct reach_host){ .ip = hop->gateway };
 }
 
-static void parse_route(struct reach_hosts *h, struct span s)
+static void parse_route(struct reach_hosts *h, struct rtnl_span s)
 {
-        struct rtnexthop hop;
         struct rtmsg m;
-        uint32_t ifindex;
 
-        if (!peek(&m, s, sizeof(m)) || m.rtm_dst_len != 0 || m.rtm_type != RTN_UNICAST)
+        if (!rtnl_take(&m, sizeof(m), &s))
                 return;
-        s = skip(s, sizeof(m));
-        if (peek(&ifindex, attribute(s, RTA_OIF), sizeof(ifindex)) && ifindex == h->ifindex)
-                add_gateway(h, s);
-        for (s = attribute(s, RTA_MULTIPATH);
-                peek(&hop, s, sizeof(hop)) && hop.rtnh_len >= sizeof(hop) && hop.rtnh_len <= s.n;
-                s = skip(s, hop.rtnh_len))
-                if ((unsigned)hop.rtnh_ifindex == h->ifindex)
-                        add_gateway(h, skip((struct span){ s.p, hop.rtnh_len }, sizeof(hop)));
+        if (m.rtm_dst_len == 0 && m.rtm_type == RTN_UNICAST)
+                rtnl_each_next_hop(s, add_gateway, h);
 }
 
 static void add_neighbor(struct reach_hosts *h, const struct reach_host *host)
@@ -103,23 +54,13 @@ static void add_neighbor(struct reach_hosts *h, const struct reach_host *host)
         h->neighbors[at] = *host;
 }
 
-static void parse_neighbor(struct reach_hosts *h, struct span s)
+static void parse_neighbor(struct reach_hosts *h, const struct neigh_entry *entry)
 {
-        struct reach_host host = { .age = UINT32_MAX }, *gateway;
-        struct nda_cacheinfo times;
-        struct span mac;
-        struct ndmsg m;
+        struct reach_host host = { .ip = entry->ip, .age = entry->age }, *gateway;
 
-        if (!peek(&m, s, sizeof(m)) || (unsigned)m.ndm_ifindex != h->ifindex ||
-                !(m.ndm_state & USABLE_STATES))
+        if (entry->ifindex != h->ifindex || !eth_mac_is_unicast(entry->mac))
                 return;
-        s = skip(s, sizeof(m));
-        mac = attribute(s, NDA_LLADDR);
-        if (mac.n != 6 || !eth_mac_is_unicast(mac.p) || !parse_ip(&host.ip, attribute(s, NDA_DST)))
-                return;
-        memcpy(host.mac, mac.p, 6);
-        if (peek(&times, attribute(s, NDA_CACHEINFO), sizeof(times)))
-                host.age = times.ndm_confirmed;
+        memcpy(host.mac, entry->mac, 6);
         gateway = reach_hosts_gateway(h, &host.ip);
         if (gateway)
                 *gateway = host;
@@ -127,57 +68,28 @@ static void parse_neighbor(struct reach_hosts *h, struct span s)
                 add_neighbor(h, &host);
 }
 
-bool reach_hosts_parse(struct reach_hosts *h, const void *bytes, size_t len)
+static void on_message(void *ctx, const struct rtnl_message *m)
 {
-        struct nlmsghdr m;
+        struct neigh_entry entry;
 
-        for (struct span s = { bytes, len };
-                peek(&m, s, sizeof(m)) && m.nlmsg_len >= sizeof(m) && m.nlmsg_len <= s.n;
-                s = skip(s, m.nlmsg_len)) {
-                const struct span body = { s.p + sizeof(m), m.nlmsg_len - sizeof(m) };
-
-                if (m.nlmsg_type == NLMSG_DONE || m.nlmsg_type == NLMSG_ERROR)
-                        return true;
-                if (m.nlmsg_type == RTM_NEWROUTE)
-                        parse_route(h, body);
-                else if (m.nlmsg_type == RTM_NEWNEIGH)
-                        parse_neighbor(h, body);
-        }
-        return false;
+        if (m->header.nlmsg_type == RTM_NEWROUTE)
+                parse_route(ctx, m->body);
+        else if (neigh_parse_entry(&entry, m))
+                parse_neighbor(ctx, &entry);
 }
 
-/* Runs one dump on its own socket, because a dump that is not read to its end blocks the next one. */
+bool reach_hosts_parse(struct reach_hosts *h, const void *bytes, size_t len)
+{
+        return rtnl_dump_apply(&(struct rtnl_dump){ .on_message = on_message, .ctx = h }, bytes, len) != 0;
+}
+
+/* A kernel may lack IPv6, which leaves the other tables usable. */
 static int dump(struct reach_hosts *h, uint16_t type, uint8_t family)
 {
-        const struct {
-                struct nlmsghdr h;
-                struct rtmsg body; /* struct ndmsg has the same size and also starts with the family */
-                struct rtattr filter;
-                uint32_t ifindex;
-        } request = { { .nlmsg_len = sizeof(request),
-                              .nlmsg_type = type,
-                              .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP },
-                { .rtm_family = family },
-                { RTA_LENGTH(sizeof(uint32_t)), type == RTM_GETROUTE ? RTA_OIF : NDA_IFINDEX }, h->ifindex };
-        const struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
-        int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE), on = 1, r = 0;
-        uint8_t bytes[DATAGRAM_MAX];
+        const int r =
+                rtnl_dump(&(struct rtnl_dump){ type, family, h->ifindex, DATAGRAMS_MAX, on_message, h });
 
-        if (fd < 0)
-                return -errno;
-        /* This option makes the kernel filter routes by interface. The parser also filters, for older kernels. */
-        (void)setsockopt(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
-        /* A connected socket accepts messages from the kernel only. */
-        if (connect(fd, (const struct sockaddr *)&kernel, sizeof(kernel)) < 0 ||
-                send(fd, &request, sizeof(request), 0) < 0)
-                r = -errno;
-        for (unsigned i = 0; i < DATAGRAMS_MAX && r == 0; i++) {
-                ssize_t len = recv(fd, bytes, sizeof(bytes), 0);
-
-                r = len < 0 ? -errno : reach_hosts_parse(h, bytes, (size_t)len);
-        }
-        (void)close(fd); /* a failure cannot be handled */
-        return MIN(r, 0);
+        return family == AF_INET6 ? 0 : r;
 }
 
 int reach_hosts_read(struct reach_hosts *ret, unsigned ifindex)

@@ -16,7 +16,7 @@ struct interned_list {
         UT_hash_handle hh; /* Accessed only by the thread that owns the table. */
         atomic_uint refs;
         /* Length of the hash key, which is stored after the entries. The key consists of all names with their
-         * terminators, plus an empty string, the score and `draining` after each entry. */
+         * terminators, plus an empty string, the score and the two flags after each entry. */
         size_t key_len;
         struct candidate_list pub; /* Must be last, because it ends in a flexible array. */
 };
@@ -62,12 +62,13 @@ static struct interned_list *list_new(const struct candidate_list_entry *entries
         l->key_len = key_len;
         for (size_t i = 0; i < n; i++) {
                 l->pub.entries[i] = (struct candidate_list_entry){ append_string(&at, entries[i].node), names,
-                        entries[i].n_interfaces, entries[i].score, entries[i].draining };
+                        entries[i].n_interfaces, entries[i].score, entries[i].draining,
+                        entries[i].is_fallback };
                 for (size_t k = 0; k < entries[i].n_interfaces; k++)
                         *names++ = append_string(&at, entries[i].interfaces[k]);
                 (void)append_string(&at, "");
                 at = mempcpy(at, &entries[i].score, sizeof(entries[i].score));
-                *at++ = (char)entries[i].draining;
+                *at++ = (char)(entries[i].draining | entries[i].is_fallback << 1);
         }
         l->pub.digest = fnv_bytes(FNV_BASIS, at - key_len, key_len);
         return l;

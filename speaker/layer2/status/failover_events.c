@@ -171,6 +171,12 @@ static void report_node_answers(
         char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
         struct failover_warning warning = { fe, "strictARP", message };
 
+        if (fe->lacks_memberlist) {
+                log_info(
+                        "another node answers for an IP too; if this lasts, check that its speaker reaches the API server",
+                        F_STR("ip", ip_format(&ev->ip, ip)), F_STR("node", node));
+                return;
+        }
         (void)snprintf(message, sizeof(message),
                 "node \"%s\" (MAC %s) runs no speaker, but its kernel answers for %s. The IP is announced all the "
                 "same, but clients may reach that node. If kube-proxy uses IPVS, set strictARP: true in its "

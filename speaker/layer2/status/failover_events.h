@@ -18,6 +18,7 @@
 
 struct failover_events {
         const char *node; /* Name of this node; borrowed. */
+        bool lacks_memberlist; /* May be set after initialization. */
         /* Borrowed, and may be set after initialization. If NULL, no events are recorded. */
         struct events *events;
         struct metrics_family *acquired, *lost, *blocked; /* Counters labeled by cause. */

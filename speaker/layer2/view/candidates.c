@@ -157,7 +157,7 @@ void l2view_build_candidates(
                 interfaces[i] = l2view_interfaces_of(v, in, chosen[i]);
                 entries[i] = (struct candidate_list_entry){ t->nodes[chosen[i]].name,
                         ifset_names(interfaces[i]), ifset_count(interfaces[i]), ranks[chosen[i]].score,
-                        l2view_is_draining(v, t->nodes[chosen[i]].name) };
+                        l2view_is_draining(v, t->nodes[chosen[i]].name), ranks[chosen[i]].is_fallback };
         }
         list = candidate_list_get(&v->candidate_lists, entries, n);
         for (size_t i = 0; i < n; i++) {

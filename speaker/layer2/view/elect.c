@@ -37,9 +37,11 @@ static void fill_input(struct l2view *v, const struct l2view_vip *vip, const str
                 if (n == 0 || ip_cmp(&c->s->claims->ip, key) < 0)
                         *key = c->s->claims->ip;
         }
-        *in = (struct elect_input){
-                .nodes = t->nodes, .n_nodes = t->n_nodes, .claims = claims, .n_claims = n
-        };
+        *in = (struct elect_input){ .nodes = t->nodes,
+                .n_nodes = t->n_nodes,
+                .ip_owner = cluster_owner_of(v->cluster, &vip->ip),
+                .claims = claims,
+                .n_claims = n };
 }
 
 /* Returns ELECT_ANNOUNCED if this node was elected for the claim, or else the reason why this node does not

@@ -67,6 +67,9 @@ def test_layer2_and_bgp_together(lab: Lab, router: Router, ip: str) -> None:
     router.kill()
     lab.wait_for("the condition names only layer 2", lambda: "BGP" not in wait_condition(lab, "Announced"))
     wait_why(lab, "is not announced by BGP")
+    # A deleted L2Advertisement stays in effect for a while, and would announce the Service of the next test.
+    lab.remove("l2advertisements", "l2")
+    wait_condition(lab, "NoSession", timeout=45)
 
 
 def test_last_valid_version_is_pointed_out(lab: Lab, router: Router, ip: str) -> None:

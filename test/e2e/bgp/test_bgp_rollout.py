@@ -58,6 +58,9 @@ def serve_with_secret(s: BgpScenario) -> None:
 @pytest.mark.parametrize("args", [[], NO_MEMBERLIST], ids=["memberlist", "no-memberlist"])
 def test_a_pruned_secret_stops_the_update_until_it_is_back(s: BgpScenario, block: str, args: list[str]) -> None:
     lab = s.lab
+    for speaker in lab.speakers.values() if args else []:
+        speaker.restart(args=args)
+        lab.after_test.append(speaker.restart)
     serve_with_secret(s)
     prune_secret(lab)
     update_first_node(s, args)

@@ -238,7 +238,7 @@ def test_bgp_objects_are_validated(lab: Lab) -> None:
     apply(lab, obj("BGPPeer", "router", {"myASN": 64512, "peerASN": 64513, "peerAddress": "10.0.0.1",
                                          "bfdProfile": "fast"}, "v1beta2"))
     output = lab.kubectl("-n", NAMESPACE, "delete", "bfdprofile", "fast", check=False)
-    assert 'BGPPeer "router" uses this BFDProfile' in output
+    assert "failed to delete BFDProfile" in output and 'BGPPeer "router" uses it' in output
     assert "is not an IP address" in denied(lab, "bgppeers", obj("BGPPeer", "x", {"myASN": 1, "peerASN": 2, "peerAddress": "x"},
                                                        "v1beta2"), version="v1beta2")
     assert "neither" in denied(lab, "communities", obj("Community", "x", {"communities": [

@@ -289,9 +289,9 @@ endpoints   node1: 1 ready, node2: 1 ready
 POOL   ADDRESSES             IN USE   FOR THIS SERVICE
 lan    10.4.8.70-10.4.8.71   1 of 2   assigned the IP
 
-RANK   NODE    FITNESS   ROLE FOR 10.4.8.70
-1      A   fit       active; first choice
-2      B   fit       standby
+RANK   NODE    FITNESS   SELECTED BY   ROLE FOR 10.4.8.70
+1      A   fit       ad            active; first choice
+2      B   fit       ad            standby
 
 LAST EVENTS
 """

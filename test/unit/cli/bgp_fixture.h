@@ -55,8 +55,8 @@ static inline void bgp_fixture_build(struct snapshot *s, const char *objects)
 static inline void bgp_fixture_empty_list(
         struct snapshot *s, enum snapshot_kind kind, enum snapshot_list_state state)
 {
-        SNAPSHOT_FOREACH(o, s, kind)
-        (void)arena_free(o->arena);
+        SNAPSHOT_FOREACH (o, s, kind)
+                (void)arena_free(o->arena);
         s->lists[kind].n = 0;
         s->lists[kind].state = state;
 }

@@ -45,8 +45,8 @@ TEST(install_namespace_is_detected, .rows = ARRAY_LEN(namespace_cases))
         namespace_set(&s, namespace_detect(&s));
         namespace_filter(&s);
         ck_assert_str_eq(s.ns, namespace_cases[_i].ns);
-        SNAPSHOT_FOREACH(o, &s, SNAP_POOL)
-        ck_assert_str_eq(o->ns, namespace_cases[_i].ns);
+        SNAPSHOT_FOREACH (o, &s, SNAP_POOL)
+                ck_assert_str_eq(o->ns, namespace_cases[_i].ns);
         snapshot_fini(&s);
 }
 

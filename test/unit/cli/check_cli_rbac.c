@@ -38,12 +38,13 @@ static bool is_checked(const struct granted *g)
         return false;
 }
 
-/* Returns true for a permission that `check` does not probe. The names of Secrets and Deployments depend on
+/* Returns true for a permission that `check` does not probe. The names of Secrets and workloads depend on
  * the installation. "update" on services/status is granted for MetalLB's Go controller, until this controller
  * is ready. */
 static bool is_exempt(const struct granted *g)
 {
         return strcmp(g->resource, "secrets") == 0 || strcmp(g->resource, "deployments") == 0 ||
+                strcmp(g->resource, "daemonsets") == 0 ||
                 (strcmp(g->resource, "services/status") == 0 && strcmp(g->verb, "update") == 0);
 }
 

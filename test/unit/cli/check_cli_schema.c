@@ -16,6 +16,7 @@
 #define L2ADV(spec) \
         OBJECT_HEADER("L2Advertisement") \
         "spec: {" spec "}\n"
+#define BGP(kind, spec) OBJECT_HEADER(kind) "spec: {" spec "}\n"
 
 static const struct {
         /* message is the text after "KIND NAME would be rejected: ", or NULL if the object is accepted. */
@@ -55,6 +56,15 @@ static const struct {
         { "apiVersion: metalb.io/v1beta1\nkind: BGPPeer\nmetadata: {name: a}\n",
                 "its apiVersion must be metallb.io/v1beta2" },
         { OBJECT_HEADER("IPAdressPool"), "unknown kind (IPAddressPool?)" },
+        { BGP("BGPPeer", "myASN: 1, vrf: red"),
+                "spec.vrf does not exist in v1beta1: set apiVersion to metallb.io/v1beta2" },
+        { BGP("BGPPeer", "myASN: 1, holdTime: 90"), "spec.holdTime must be a string such as \"90s\"" },
+        { BGP("BGPPeer", "myASN: 1.5"), "spec.myASN must be an integer" },
+        { BGP("BGPPeer", "myASN: 1, ebgpMultiHop: 1"), "spec.ebgpMultiHop must be true or false" },
+        { BGP("BFDProfile", "receiveInterval: 300ms"),
+                "spec.receiveInterval must be an integer, such as 300 for 300 ms" },
+        { BGP("Community", "communities: ['64512:10']"),
+                "each item of spec.communities must be an object with the fields name and value" },
         { OBJECT_HEADER("Something"), "unknown kind" },
 };
 

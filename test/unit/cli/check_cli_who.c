@@ -35,8 +35,8 @@ static const struct {
         { "the other is not", DUAL_STACK L2ADV("ad", "ipAddressPools: [six]"), "192.168.1.240",
                 "shop/web: 192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\". Create an L2Advertisement for the pool in namespace metallb-system\n"
                 "  " OFF_SUBNET_NOTE "\n  fd00::1 is announced by n1\n\n"
-                "RANK   NODE   FITNESS   ROLE FOR 192.168.1.240\n"
-                "-      n1     -         eligible, but the IP is not announced\n" },
+                "RANK   NODE   FITNESS   SELECTED BY   ROLE FOR 192.168.1.240\n"
+                "-      n1     -         -             eligible, but the IP is not announced\n" },
         { "a Service of another class",
                 "---\napiVersion: v1\nkind: Service\nmetadata: {name: x, namespace: a}\n"
                 "spec: {type: LoadBalancer, loadBalancerClass: p/q}\n" INGRESS_IP("192.168.1.241"),

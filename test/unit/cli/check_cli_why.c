@@ -562,35 +562,36 @@ static const struct {
         const char *name, *objects, *table;
 } table_cases[] = {
         { "all nodes are fit", "",
-                CANDIDATES "   ROLE FOR 192.168.1.240\n"
-                           "1      n1     fit       active; first choice\n"
-                           "2      n2     fit       standby\n" },
+                CANDIDATES "   SELECTED BY   ROLE FOR 192.168.1.240\n"
+                           "1      n1     fit       ad            active; first choice\n"
+                           "2      n2     fit       ad            standby\n" },
         { "a silent node has a ready endpoint", N2_IS_SILENT,
                 "n2: 1 ready\n            n2 does not answer, but its Pods still get connections" },
         { "the Pods of a silent node are marked",
                 N2_IS_SILENT ENDPOINTSLICE("{nodeName: n1}, {nodeName: n2, conditions: {ready: false}}"),
                 "1 not ready\n            n2 does not answer, and its Pods get no connections\n" },
         { "a watched node answers", REPORT_WITH("1", "\"watched\":[{\"n\":\"n2\"}],"), "n2: 1 ready\n\n" },
-        { "a node without a report", SPEAKER("n2", ""), "2      n2     unknown   standby\n" },
-        { "a node that is not a candidate", EXCLUDED("n2"), "-      n2     -         excluded by label" },
+        { "a node without a report", SPEAKER("n2", ""), "2      n2     unknown   ad            standby\n" },
+        { "a node that is not a candidate", EXCLUDED("n2"),
+                "-      n2     -         ad            excluded by label" },
         { "a node without a link", N1_DOWN L2STATUS("n2"),
-                "1      n2     fit       active; first choice\n"
-                "-      n1     noLink    interface eth0 of node n1 is down\n" },
+                "1      n2     fit       ad            active; first choice\n"
+                "-      n1     noLink    ad            interface eth0 of node n1 is down\n" },
         { "a node on another subnet", N1_OFF_SUBNET(""), "2      n1     offSubnet   " },
         { "a node that does not forward", REPORT_WITH("1", UNFIT("notForwarding")) L2STATUS("n2"),
-                "2      n1     notForwarding   standby, but node n1 does not forward traffic\n" },
+                "2      n1     notForwarding   ad            standby, but node n1 does not forward traffic\n" },
         { "--forwarding-check=warn keeps the order",
                 REPORT_WITH("1", "\"fwdcheck\":\"warn\"," UNFIT("notForwarding")),
-                "1      n1     notForwarding   active; first choice, but node n1 does not forward traffic\n" },
+                "1      n1     notForwarding   ad            active; first choice, but node n1 does not forward traffic\n" },
         { "failback delay", REPORT_WITH("1", FAILBACK_AT("1800000020")) L2STATUS("n2"),
-                "1      n2     fit       active; first choice\n"
-                "2      n1     fit       standby, failback delay ends in 20s\n" },
+                "1      n2     fit       ad            active; first choice\n"
+                "2      n1     fit       ad            standby, failback delay ends in 20s\n" },
         { "the failback delay does not apply without an owner", REPORT_WITH("1", NO_FAILBACK) L2STATUS("''"),
-                "1      n1     fit       first choice\n" },
+                "1      n1     fit       ad            first choice\n" },
         { "graceful restart", N1_RESTARTS,
-                "1      n1     fit       active; first choice, its speaker is restarting\n" },
+                "1      n1     fit       ad            active; first choice, its speaker is restarting\n" },
         { "a legacy speaker that is not first", N1_SEES("alive"),
-                "-      n2     unknown   runs MetalLB's speaker, which announces only if it wins the election\n" },
+                "-      n2     unknown   ad            runs MetalLB's speaker, which announces only if it wins the election\n" },
         { "moves are merged, newest first", MOVES_OF_TWO_NODES,
                 "LAST MOVES\n"
                 "AGE    IP              FROM   TO   CAUSE\n"

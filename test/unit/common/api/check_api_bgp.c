@@ -173,7 +173,7 @@ static const struct {
         { "'metallb.io/link-bandwidth':'false'", "", false, NULL },
         { "'metallb.io/link-bandwidth':'10G'", "", false, "is ignored" },
         { "'metallb.io/link-bandwith':'true'", "", false, "did you mean" },
-        { "", "'asPathPrepend':2", false, "has no effect" },
+        { "", "'asPathPrepend':2", false, NULL },
 };
 
 TEST(advertisement_warns_about_what_it_ignores, .rows = ARRAY_LEN(advs))

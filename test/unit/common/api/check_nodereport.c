@@ -83,7 +83,7 @@ TEST(encodes_all_fields)
                 .n_links = 2 };
 
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report(a, 4));
+        ck_assert_str_eq(buf_str(&b), full_report(a, 5));
 }
 
 /* A report in format 1 decodes without loss. */
@@ -109,7 +109,7 @@ TEST(decode_and_encode_round_trip)
         ck_assert_str_eq(r.anomalies[0].node, "n2");
         ck_assert(r.links[0].up && r.links[0].n_subnets == 2 && !r.links[1].up);
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report(a, 4));
+        ck_assert_str_eq(buf_str(&b), full_report(a, 5));
 }
 
 TEST(format2_keys_round_trip)

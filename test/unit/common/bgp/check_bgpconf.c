@@ -178,7 +178,7 @@ static const char *decide(const char *ip, unsigned flags)
 
         a.network_unavailable = flags & UNAVAILABLE;
         a.excluded = flags & EXCLUDED;
-        bgpconf_node_init(&node, f.conf, &a);
+        bgpconf_node_init(&node, f.conf, &a, NULL);
         ck_assert_int_eq(ip_parse(&claim.ip, ip), 0);
         reason = bgpconf_decide(&node, &claim, routes, &n);
         if (flags & UNUSABLE)
@@ -355,7 +355,7 @@ TEST(last_good_version_keeps_its_aggregate_but_gets_no_oversized_one)
         put(BGPCONF_ADVS, "x", "'aggregationLength':24");
         set_pool("'10.0.0.0/28','10.0.1.0/28','10.0.2.0/24'");
         rebuild();
-        expect(BGPCONF_ADVS, "x", BGPCONF_INVALID, "10.0.0.0/28 of IPAddressPool main");
+        expect(BGPCONF_ADVS, "x", BGPCONF_INVALID, "10.0.0.0/28 (IPAddressPool main)");
         ck_assert_str_eq(decide("10.0.0.1", 0), "x=10.0.0.0/24;");
         ck_assert_str_eq(decide("10.0.1.1", 0), "notOwner");
         ck_assert_str_eq(decide("10.0.2.1", 0), "x=10.0.2.0/24;");
@@ -648,9 +648,9 @@ TEST(node_keeps_its_oldest_peers)
                 (void)snprintf(name, sizeof(name), "p%02d", i);
                 put(BGPCONF_PEERS, name, PEER);
         }
-        bgpconf_node_init(&node, f.conf, NULL);
+        bgpconf_node_init(&node, f.conf, NULL, NULL);
         ck_assert_uint_eq(node.n_peers, 0);
-        bgpconf_node_init(&node, f.conf, f.in.inventory->nodes[0]);
+        bgpconf_node_init(&node, f.conf, f.in.inventory->nodes[0], NULL);
         ck_assert(node.n_peers == BGPCONF_NODE_PEERS_MAX && node.n_excess == 1);
         ck_assert_str_eq(node.peers[0]->active->name, "p01");
         ck_assert_str_eq(node.peers[node.n_peers]->active->name, "p00");

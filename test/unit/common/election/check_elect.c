@@ -101,9 +101,10 @@ TEST(ranks_match_known_vectors, .rows = ARRAY_LEN(vectors))
  *   e            the Service has endpoints
  *   lMASK        externalTrafficPolicy Local, with endpoints on these nodes
  *   aMASK        an L2Advertisement that selects these nodes, optionally followed by:
+ *   tMASK        the L2Advertisement avoids a taint of these nodes
  *   +NODE=SCORE  the L2Advertisement prefers this node */
 struct test_l2adv {
-        uint64_t covers[1];
+        uint64_t covers[1], tainted[1];
         int64_t scores[8];
         struct elect_l2adv l2adv;
 };
@@ -143,6 +144,10 @@ static void build_claim(struct test_claims *b, size_t c, const char *text)
                         b->list[c][claim->n_l2advs++] = &l2adv->l2adv;
                         p = read_mask(p, l2adv->covers);
                         break;
+                case 't':
+                        l2adv->l2adv.tainted_nodes = l2adv->tainted;
+                        p = read_mask(p, l2adv->tainted);
+                        break;
                 case '+':
                         l2adv->l2adv.scores = l2adv->scores;
                         l2adv->scores[*p - '0'] = strtoll(p + 2, &end, 10);
@@ -153,15 +158,15 @@ static void build_claim(struct test_claims *b, size_t c, const char *text)
         }
 }
 
-/* One letter per elect_node_status: C chosen, r eligible (runner-up), s no speaker, u network unavailable, x
- * excluded, c not covered, l no local endpoint, f serves fewer claims, n not ready, - the IP is not announced
- * at all. */
-static const char status_letters[] = "Crsuxclfn-";
+/* One letter per elect_node_status: C chosen, r eligible (runner-up), o another node's IP, s no speaker, u network
+ * unavailable, x excluded, c not covered, l no local endpoint, n not ready, - the IP is not announced at all. An
+ * eligible node that is a fallback has f. */
+static const char status_letters[] = "Crosuxcln-";
 
 static const struct {
         const char *name;
         /* One character per node: "." is healthy; s, u, x and n are as in status_letters; S means both s and
-         * x. */
+         * x. The IP is the address of the node with I, or with X, which is also excluded. */
         const char *nodes;
         const char *claims[4];
         enum elect_reason reason;
@@ -205,6 +210,13 @@ static const struct {
         { "local beside cluster", ".....", { "el12 a01234", "e a01234" }, ELECT_ANNOUNCED, "fCrff" },
         { "who serves all but is unable", ".s...", { "el12 a01234", "el1 a01234" }, ELECT_ANNOUNCED,
                 "lsCll" },
+        { "a node's own address", "..I..", { "e a01234" }, ELECT_ANNOUNCED, "ooCoo" },
+        { "the address of an excluded node", "..X..", { "e a01234" }, ELECT_NO_CANDIDATE, "ooxoo" },
+        { "a taint outweighs a preference", ".....", { "e a01234t02+2=9" }, ELECT_ANNOUNCED, "frfrC" },
+        { "one advertisement's taint is enough", ".....", { "e a01234 a0t0" }, ELECT_ANNOUNCED, "frrrC" },
+        { "all nodes are tainted", ".....", { "e a01234t01234" }, ELECT_ANNOUNCED, "Crrrr" },
+        { "only a tainted node serves all", ".....", { "e a01234t1", "el1 a01234" }, ELECT_ANNOUNCED,
+                "fCfff" },
         { "both refused for different reasons", ".....", { "e", "" }, ELECT_NO_ADVERTISEMENT, "-----" },
 };
 
@@ -218,7 +230,9 @@ static void build_case(size_t row, struct test_claims *b, struct elect_node *nod
                 char c = cases[row].nodes[i];
 
                 nodes[i] = (struct elect_node){ five_nodes[i], c != 's' && c != 'S', c == 'u',
-                        c == 'x' || c == 'S', c == 'n', false, false };
+                        c == 'x' || c == 'S' || c == 'X', c == 'n', false, false };
+                if (c == 'I' || c == 'X')
+                        in->ip_owner = &nodes[i];
         }
         for (; in->n_claims < 4 && cases[row].claims[in->n_claims]; in->n_claims++)
                 build_claim(b, in->n_claims, cases[row].claims[in->n_claims]);
@@ -227,7 +241,7 @@ static void build_case(size_t row, struct test_claims *b, struct elect_node *nod
 static void format_statuses(char out[static 8], const struct elect_node_result *node_results, size_t n)
 {
         for (size_t i = 0; i < n; i++)
-                out[i] = status_letters[node_results[i].status];
+                out[i] = (char)(node_results[i].is_fallback ? 'f' : status_letters[node_results[i].status]);
         out[n] = '\0';
 }
 
@@ -301,7 +315,9 @@ static void make_random_input(struct random_input *w, struct rng *rng)
                                 elect_set_bit(w->local[c], i);
         }
         for (size_t a = 0; a < 3; a++)
-                w->l2advs[a] = (struct elect_l2adv){ w->covers[a], rng_below(rng, 2) ? w->scores[a] : NULL };
+                w->l2advs[a] = (struct elect_l2adv){ .selected_nodes = w->covers[a],
+                        .tainted_nodes = a == 0 ? w->local[1] : NULL,
+                        .scores = rng_below(rng, 2) ? w->scores[a] : NULL };
         for (size_t c = 0; c < 2; c++) {
                 w->claims[c] = (struct elect_claim){ .any_endpoint = rng_below(rng, 8) > 0,
                         .local_policy = rng_below(rng, 2) > 0,

@@ -150,10 +150,10 @@ TEST(restart_of_the_only_speaker_causes_no_write)
         replace_pod(&s);
         put_pod(&s, "True");
         put_report(&s, CONNECTING);
-        fake_run_for(&s.loop, 6000);
+        fake_run_for(&s.loop, 2000);
         put_report(&s, UP);
         put(&s, "servicebgpstatuses", "bgp-b", "\"spec\":{}");
-        fake_run_for(&s.loop, 6000);
+        fake_run_for(&s.loop, 3000);
         put(&s, "servicebgpstatuses", "bgp-b", STATUS);
         EXPECT_AFTER(&s, 60, "Announced");
         ck_assert_uint_eq(writes(&s), before);

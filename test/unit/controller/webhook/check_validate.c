@@ -412,10 +412,11 @@ static const struct row bgp_rows[] = {
                 "'communities':[{'name':'a','value':'1:2'},{'name':'b','value':'large:1:2:3'}]", NULL, NULL,
                 NULL, 0 },
         { "community", COMMUNITIES, "Community", "CREATE", NULL,
-                "'communities':[{'name':'a','value':'1:2:3'}]", NULL, "invalid community value: \"", NULL,
-                0 },
+                "'communities':[{'name':'a','value':'1:2:3'}]", NULL,
+                "expected community to be of format large", NULL, 0 },
         { "community, too many digits", COMMUNITIES, "Community", "CREATE", NULL,
-                "'communities':[{'name':'a','value':'00000000001:1'}]", NULL, "neither", NULL, 0 },
+                "'communities':[{'name':'a','value':'00000000001:1'}]", NULL,
+                "invalid community value: invalid section", NULL, 0 },
         { "community twice", COMMUNITIES, "Community", "UPDATE", NULL,
                 "'communities':[{'name':'a','value':'1:2'},{'name':'a','value':'1:3'}]", "", "duplicate",
                 NULL, 0 },
@@ -463,7 +464,9 @@ static void bgp_fixture_init(struct fixture *w)
 
 static const struct row bgp_cross_rows[] = {
         { "aggregate larger than a pool", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
-                "'aggregationLength':27", NULL, "10.0.0.0/28 of IPAddressPool gold", NULL, 0 },
+                "'aggregationLength':27", NULL,
+                "invalid aggregation length 27: prefix 28 in this pool is more specific than the aggregation length for addresses 10.0.0.0/28",
+                NULL, 0 },
         { "another localPref", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL, "'aggregationLength':28", NULL,
                 "BGPAdvertisement stored sets 5", NULL, 0 },
         { "another localPref on a node", BGP_ADVS, "BGPAdvertisement", "CREATE", NULL,
@@ -576,7 +579,7 @@ TEST(validates_without_cluster_state, .rows = ARRAY_LEN(pool_rows))
 TEST(denies_deleting_used_bfd_profile)
 {
         const struct row row = { "", BFD, "BFDProfile", "DELETE", NULL, NULL, "{'metadata':{'name':'used'}}",
-                "BGPPeer \"peer\" uses this BFDProfile; remove its spec.bfdProfile first", NULL, 0 };
+                "BGPPeer \"peer\" uses it; remove its spec.bfdProfile first", NULL, 0 };
         CLEANUP(freep) char *text = build_review(&row), *at = NULL;
         CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -592,8 +595,8 @@ TEST(denies_deleting_used_bfd_profile)
         ck_assert_uint_eq(webhook_review_required_kinds(a), 1u << WEBHOOK_BGP_PEERS);
         webhook_review_respond(a, &w.snapshot, &out);
         ck_assert_ptr_nonnull(webhook_review_denial(a));
-        ck_assert_ptr_nonnull(strstr(webhook_review_denial(a),
-                "BGPPeer \"peer\" uses this BFDProfile; remove its spec.bfdProfile first"));
+        ck_assert_ptr_nonnull(strstr(
+                webhook_review_denial(a), "BGPPeer \"peer\" uses it; remove its spec.bfdProfile first"));
         fixture_fini(&w);
 }
 

@@ -17,6 +17,9 @@
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
 
+#define SERVICE(service, created) \
+        (&(struct object){ .ns = "default", .name = (service), .uid = "uid-1", .created_s = (created) })
+
 #define L2STATUSES "/apis/metallb.io/v1beta1/namespaces/lb/servicel2statuses"
 #define POST       "POST servicel2statuses; "
 #define PATCH      "PATCH servicel2statuses/status; "
@@ -165,7 +168,7 @@ static const char *label(struct fixture *r, size_t i, const char *key)
 
 static void announce(struct fixture *r, const char *name, const char *interface)
 {
-        service_status_announce(r->writer, "default", name, &interface, interface ? 1 : 0);
+        service_status_announce(r->writer, SERVICE(name, 0), &interface, interface ? 1 : 0);
 }
 
 static void put_l2status(
@@ -203,7 +206,7 @@ TEST(one_object_for_each_service)
         ck_assert_str_eq(status(&r, 0, "status.serviceNamespace"), "default");
         ck_assert_ptr_null(json_at(fake_kube_at(r.api, L2STATUSES, 0), "status.interfaces"));
         ck_assert_str_eq(label(&r, 0, "metallb.io/node"), "n1");
-        ck_assert(service_status_exists(r.writer, "default", "web", 0));
+        ck_assert(service_status_exists(r.writer, SERVICE("web", 0)));
         announce(&r, "web", NULL);
         expect_writes(&r, "");
 
@@ -220,10 +223,10 @@ TEST(one_object_for_each_service)
 
         service_status_withdraw(r.writer, "default", "web");
         /* This holds even before the object has been deleted. */
-        ck_assert(!service_status_exists(r.writer, "default", "web", 0));
+        ck_assert(!service_status_exists(r.writer, SERVICE("web", 0)));
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert_uint_eq(fake_kube_count(r.api, L2STATUSES), 0);
-        ck_assert(!service_status_exists(r.writer, "default", "web", 0));
+        ck_assert(!service_status_exists(r.writer, SERVICE("web", 0)));
         service_status_withdraw(r.writer, "default", "never");
         expect_writes(&r, "");
         fixture_fini(&r);
@@ -243,8 +246,8 @@ TEST(adopts_objects_after_restart)
         announce(&r, "web", NULL);
         announce(&r, "old", NULL);
         fake_run_for(&r.loop, 100);
-        ck_assert(service_status_exists(r.writer, "default", "web", 0));
-        ck_assert(!service_status_exists(r.writer, "default", "other", 0));
+        ck_assert(service_status_exists(r.writer, SERVICE("web", 0)));
+        ck_assert(!service_status_exists(r.writer, SERVICE("other", 0)));
         service_status_start(r.writer);
         expect_writes(&r, "DELETE servicel2statuses; ");
         service_status_set_owner(r.writer, "speaker-y", "new-pod");
@@ -327,7 +330,7 @@ TEST(retains_earlier_objects_during_startup)
         /* A Service that this process withdraws has its object deleted immediately. */
         service_status_withdraw(r.writer, "default", "moved");
         expect_writes(&r, "DELETE servicel2statuses; ");
-        ck_assert(service_status_exists(r.writer, "default", "web", 0));
+        ck_assert(service_status_exists(r.writer, SERVICE("web", 0)));
         ck_assert_ptr_nonnull(fake_kube_get(r.api, L2STATUSES, "l2-b"));
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert_ptr_null(fake_kube_get(r.api, L2STATUSES, "l2-b"));
@@ -585,7 +588,7 @@ TEST(long_node_names)
         announce(&r, "web", NULL);
         service_status_start(r.writer);
         expect_writes(&r, "");
-        ck_assert(service_status_exists(r.writer, "default", "web", 0));
+        ck_assert(service_status_exists(r.writer, SERVICE("web", 0)));
         fixture_fini(&r);
 }
 
@@ -780,10 +783,10 @@ TEST(object_of_a_deleted_service_does_not_count_for_its_successor)
         put_l2status(&r, "l2-a", "n1", "web", STATUS("n1", "web"));
         fixture_start(&r);
         ck_assert(fake_run_until(&r.loop, is_synced, &r));
-        ck_assert(service_status_exists(r.writer, "default", "web", 0));
-        ck_assert(!service_status_exists(r.writer, "default", "web", INT64_MAX));
+        ck_assert(service_status_exists(r.writer, SERVICE("web", 0)));
+        ck_assert(!service_status_exists(r.writer, SERVICE("web", INT64_MAX)));
         announce(&r, "web", NULL);
-        ck_assert(service_status_exists(r.writer, "default", "web", INT64_MAX));
+        ck_assert(service_status_exists(r.writer, SERVICE("web", INT64_MAX)));
         fixture_fini(&r);
 }
 

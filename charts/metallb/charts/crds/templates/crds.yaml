@@ -450,7 +450,7 @@ spec:
                   default: 128
                 asPathPrepend:
                   type: integer
-                  description: Has no effect. The AS path contains the local AS number once.
+                  description: Repeats the local AS number this many more times in the AS path, over eBGP only, so that routers prefer other paths.
                   minimum: 1
                   maximum: 10
                 communities:

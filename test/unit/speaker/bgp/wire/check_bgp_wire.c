@@ -187,12 +187,17 @@ static const struct {
                 "0000 0012" ORIGIN "400204 0201ffff" NEXT_HOP "090a80" },
         { "AS4_PATH", "10.0.0.0/8", { 65536, VIA_V4 }, { 0 },
                 "0000 001b" ORIGIN "400204 02015ba0" NEXT_HOP "c01106 020100010000 080a" },
+        { "prepended", "10.0.0.0/8", { 65536, .four_octet_as = true, VIA_V4 }, { .prepends = 1 },
+                "0000 0018" ORIGIN "40020a 0202 00010000 00010000" NEXT_HOP "080a" },
+        { "prepended, for a router with two-octet AS numbers", "10.0.0.0/8", { 65536, VIA_V4 },
+                { .prepends = 1 },
+                "0000 0021" ORIGIN "400206 0202 5ba0 5ba0" NEXT_HOP "c0110a 0202 00010000 00010000 080a" },
         { "native iBGP", "10.0.0.0/8", { 65536, .is_internal = true, VIA_V4 }, { 0 },
                 "0000 0015" ORIGIN "400200" NEXT_HOP "40050400000000 080a" },
         { "FRR's iBGP", "10.0.0.0/8", { 1, true, .has_med = true, .default_local_pref = 100, VIA_V4 }, { 0 },
                 "0000 001c" ORIGIN "400200" NEXT_HOP "80040400000000 40050400000064 080a" },
         { "all attributes", "10.0.0.0/8", { 65536, true, .default_local_pref = 100, VIA_V4 },
-                { 5, 8, numbers, 1, numbers, 1 },
+                { 5, 8, 3, numbers, 1, numbers, 1 },
                 "0000 0036" ORIGIN "400200" NEXT_HOP "40050400000005 c00804ffffff01 c01008 00045ba049742400"
                 "c0200c ffffff010000000200000003 080a" },
         { "IPv6", "fd01::/16", { 1, VIA_V6 }, { 0 },
@@ -238,7 +243,7 @@ TEST(encodes_a_withdrawal_or_end_of_rib, .rows = ARRAY_LEN(withdrawals))
 
 TEST(fills_an_update_with_the_largest_attributes_to_the_last_octet)
 {
-        const struct bgp_attributes largest = { 1, 1, numbers, BGP_ATTRIBUTES_COMMUNITIES_MAX, numbers,
+        const struct bgp_attributes largest = { 1, 1, 10, numbers, BGP_ATTRIBUTES_COMMUNITIES_MAX, numbers,
                 BGP_ATTRIBUTES_LARGE_COMMUNITIES_MAX };
         const struct bgp_path path = { 65536, .has_med = true, VIA_V6, VIA_LOCAL };
         struct ip_prefix one_octet = bgp_test_prefix("::/0");
@@ -251,7 +256,7 @@ TEST(fills_an_update_with_the_largest_attributes_to_the_last_octet)
                 n++;
         bgp_update_end(&u, &out);
         ck_assert_uint_eq(out.len, BGP_MESSAGE_MAX);
-        ck_assert_uint_gt(n, 500);
+        ck_assert_uint_gt(n, 450);
         bgp_trace_add(&trace, out.p, out.len);
         ck_assert_uint_eq(trace.announced, n);
         buf_fini(&trace.text);

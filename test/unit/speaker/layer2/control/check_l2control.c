@@ -129,7 +129,7 @@ static void put_service(struct fixture *r, const char *name, const char *ip)
         char json[512];
 
         (void)snprintf(json, sizeof(json),
-                "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"default\"},\"spec\":{\"type\":\"LoadBalancer\"},"
+                "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"default\",\"uid\":\"u\"},\"spec\":{\"type\":\"LoadBalancer\"},"
                 "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"%s\"}]}}}",
                 name, ip);
         fake_kube_put(r->api, SERVICE_C, json);
@@ -440,6 +440,17 @@ TEST(no_op_updates_and_restarts_report_nothing)
         fake_run_for(&r.loop, 2500);
         ck_assert_str_eq(fake_kube_writes(r.api), "");
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 1);
+
+        /* The status object of a Service is not taken for that of a new one with its name. */
+        fixture_stop(&r);
+        fake_kube_put(r.api, SERVICE_C,
+                "{\"metadata\":{\"name\":\"web\",\"namespace\":\"default\",\"uid\":\"other\"},"
+                "\"spec\":{\"type\":\"LoadBalancer\"},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.168.1.200\"}]}}}");
+        fixture_start(&r);
+        ck_assert(fake_run_until(&r.loop, is_ready, &r));
+        fake_run_for(&r.loop, 500);
+        ck_assert_ptr_nonnull(
+                strstr(fake_kube_writes(r.api), "DELETE servicel2statuses; POST servicel2statuses; "));
         fixture_fini(&r);
 }
 

@@ -352,6 +352,31 @@ TEST(classifies_link_kinds, .rows = ARRAY_LEN(kind_cases))
         (void)linktab_free(t);
 }
 
+TEST(bond_announces_again_if_a_member_with_its_own_mac_is_lost, .rows = 2)
+{
+        struct iface slave = { .index = 2,
+                .name = "eth0",
+                .flags = UP | IFF_RUNNING,
+                .master = 9,
+                .slave_kind = "bond",
+                .mac_last = _i ? 4 : 3 };
+        struct linktab *t = new_table();
+        struct nl_builder n = { .len = 0 };
+
+        put_link(&n, RTM_NEWLINK, (struct iface){ .index = 9, .name = "bond0", .flags = UP, .mac_last = 3 });
+        put_link(&n, RTM_NEWLINK, slave);
+        put_link(&n, RTM_NEWLINK, slave);
+        (void)apply(t, &n);
+        linktab_propagate_notify(t);
+        ck_assert_uint_eq(linktab_find(t, 9)->notify_seq, 0);
+        slave.flags &= ~(unsigned)IFF_RUNNING;
+        put_link(&n, RTM_NEWLINK, slave);
+        (void)apply(t, &n);
+        linktab_propagate_notify(t);
+        ck_assert_uint_eq(linktab_find(t, 9)->notify_seq, _i);
+        (void)linktab_free(t);
+}
+
 /* In balance-alb mode, a bond sends each reply with the MAC of the member that transmits it. */
 TEST(detects_bond_member_with_own_mac)
 {

@@ -125,7 +125,7 @@ TEST(digest_changes_with_any_difference)
 {
         static const char *const eth0[] = { "eth0" };
         const struct candidate_list_entry n1 = { .node = "n1" }, n2 = { .node = "n2" },
-                                          n1_eth0 = { "n1", eth0, 1, 0, false };
+                                          n1_eth0 = { "n1", eth0, 1, 0, false, false };
         const uint64_t one = digest_of("192.0.2.1", "192.0.2.2", "", n1, false);
 
         /* The order of insertion does not matter. */

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements node_peer.h. */
+#include "common/bgp/node_peer.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct bgpconf_peer_copy {
+        struct bgpconf_entry entry;
+        struct bgppeer spec; /* Borrows all its texts and lists. */
+};
+
+struct bgpconf_node_reader {
+        const struct inventory_node *node;
+        struct arena *arena;
+        const char **error;
+};
+
+/* Returns "" if the Node lacks the value. */
+static const char *value_of(const struct bgpconf_node_reader *r, const struct bgppeer_source *from)
+{
+        const char *text =
+                kv_get(from->origin == BGPPEER_FROM_LABEL ? &r->node->labels : &r->node->values, from->key);
+
+        return text ? text : "";
+}
+
+static void report_missing(
+        const struct bgpconf_node_reader *r, const struct bgppeer_source *from, const char *what)
+{
+        object_set_error(r->error, r->arena,
+                "the Node has no %s %.100s with %s, so it has no session; set that, or leave the node out with nodeSelectors",
+                from->origin == BGPPEER_FROM_LABEL ? "label" : "annotation", from->key, what);
+}
+
+static void read_asn(uint32_t *asn, const struct bgpconf_node_reader *r, const struct bgppeer_source *from)
+{
+        const char *text = value_of(r, from);
+        const unsigned long long value = strtoull(text, NULL, 10);
+        const bool is_asn = text[strspn(text, "0123456789")] == '\0' && value >= 1 && value <= UINT32_MAX;
+
+        if (from->origin == BGPPEER_FROM_SPEC)
+                return;
+        if (is_asn)
+                *asn = (uint32_t)value;
+        else
+                report_missing(r, from, "an AS number");
+}
+
+static void read_gateway(
+        struct bgppeer *p, const struct bgpconf_node_reader *r, const struct bgpconf_gateways *gateways)
+{
+        const enum ip_family family = bgppeer_gateway_family(p);
+        const struct bgpconf_gateway *gateway = family == IP_V4 ? &gateways->v4 : &gateways->v6;
+
+        if (gateway->ip.family == IP_NONE)
+                object_set_error(r->error, r->arena,
+                        "the node has no IPv%d default gateway, so it has no session; add the route, or leave the node out with nodeSelectors",
+                        (int)family);
+        else if (gateway->interface[0] != '\0')
+                p->interface = arena_dup(r->arena, gateway->interface);
+        else
+                p->address = gateway->ip;
+}
+
+static void read_address(
+        struct bgppeer *p, const struct bgpconf_node_reader *r, const struct bgpconf_gateways *gateways)
+{
+        struct ip ip;
+
+        if (p->address_from.origin == BGPPEER_FROM_SPEC)
+                return;
+        if (bgppeer_gateway_family(p) != IP_NONE) {
+                if (gateways)
+                        read_gateway(p, r, gateways);
+                return;
+        }
+        if (ip_parse(&ip, value_of(r, &p->address_from)) == 0)
+                p->address = ip;
+        else
+                report_missing(r, &p->address_from, "an IP address");
+}
+
+const struct bgpconf_entry *bgpconf_peer_on_node(const struct bgpconf *conf, const struct bgpconf_entry *peer,
+        const struct inventory_node *node, const struct bgpconf_gateways *gateways)
+{
+        const char *error = NULL;
+        const struct bgpconf_node_reader r = { node, conf->arena, &error };
+        struct bgpconf_peer_copy *copy;
+
+        if (!bgppeer_depends_on_node(bgppeer_of(peer->active)))
+                return peer;
+        copy = arena_calloc(conf->arena, 1, sizeof(*copy));
+        *copy = (struct bgpconf_peer_copy){ *peer, *bgppeer_of(peer->active) };
+        read_address(&copy->spec, &r, gateways);
+        read_asn(&copy->spec.my_asn, &r, &copy->spec.my_asn_from);
+        read_asn(&copy->spec.peer_asn, &r, &copy->spec.peer_asn_from);
+        copy->entry.active = &copy->spec.meta;
+        if (error)
+                copy->entry = (struct bgpconf_entry){
+                        .latest = peer->latest, .state = BGPCONF_UNRESOLVED, .error = error
+                };
+        return &copy->entry;
+}

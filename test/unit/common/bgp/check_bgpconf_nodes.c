@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the rules of common/bgp that read a Node's taints, addresses, labels and annotations. */
+#include <string.h>
+
+#include "common/api/l2adv.h"
+#include "common/base/buf.h"
+#include "common/bgp/decide.h"
+#include "test/lib/kube/objects.h"
+#include "test/lib/unit.h"
+
+#define FROM(what, source) "'metallb.io/" what "-from':'" source "'"
+#define AVOID(keys)        "'metallb.io/avoid-taints':'" keys "'"
+#define ASNS               "'myASN':1,'peerASN':2"
+#define ROUTER             ASNS ",'peerAddress':'10.0.0.1'"
+#define TAINT(key)         "'spec':{'taints':[{'key':'" key "','effect':'NoSchedule'}]}"
+#define ADDRESS(type, ip)  "{'type':'" type "','address':'" ip "'}"
+
+static struct {
+        struct object *peer, *adv, *pool;
+        struct inventory *inventory;
+        struct bgpconf *conf;
+        struct bgpconf_node node;
+        struct buf text;
+} f;
+
+static void set_node(const char *name, const char *metadata, const char *rest)
+{
+        CLEANUP(object_freep)
+        struct object *o = object_from(node_decode, "{'metadata':{'name':'%s',%s},%s}", name, metadata, rest);
+
+        inventory_update_node(f.inventory, NULL, o, 0);
+        inventory_build(f.inventory);
+}
+
+static void setup(void)
+{
+        memset(&f, 0, sizeof(f));
+        f.inventory = inventory_new("a", false, 0);
+        f.pool = object_from(pool_decode, "{'metadata':{'name':'p'},'spec':{'addresses':['10.1.0.0/24']}}");
+        inventory_update_pool(f.inventory, NULL, f.pool, 0);
+}
+
+static void teardown(void)
+{
+        bgpconf_node_fini(&f.node);
+        bgpconf_free(f.conf);
+        inventory_free(f.inventory);
+        object_free(f.peer);
+        object_free(f.adv);
+        object_free(f.pool);
+        buf_fini(&f.text);
+}
+
+static struct object *make(object_decode_fn decode, const char *annotations, const char *spec)
+{
+        return object_from(
+                decode, "{'metadata':{'name':'x','annotations':{%s}},'spec':{%s}}", annotations, spec);
+}
+
+static void resolve(const struct bgpconf_gateways *gateways)
+{
+        struct bgpconf_input in = { .inventory = inventory_tables(f.inventory) };
+
+        in.lists[BGPCONF_PEERS] = (struct bgpconf_objects){ (const struct object *const *)&f.peer, 1, false };
+        in.lists[BGPCONF_ADVS] =
+                (struct bgpconf_objects){ (const struct object *const *)&f.adv, f.adv != NULL, false };
+        f.conf = bgpconf_new(&in, NULL);
+        bgpconf_node_init(&f.node, f.conf, in.inventory->nodes[0], gateways);
+}
+
+/* ---- settings from the node ---- */
+
+static const struct {
+        const char *annotations, *spec;
+        const char *want; /* "ADDRESS MY_ASN PEER_ASN FAMILIES", or a part of the error. */
+} peers[] = {
+        { "", ROUTER, "10.0.0.1 1 2 4" },
+        { FROM("peer-address", "label:router"), ASNS, "10.0.0.2 1 2 4" },
+        { FROM("peer-address", "annotation:router"), ROUTER, "fd00::2 1 2 6" },
+        { FROM("peer-address", "default-gateway"), ASNS, "10.0.0.254 1 2 4" },
+        { FROM("peer-address", "default-gateway-ipv6"), ASNS, "eth0 1 2 46" },
+        { FROM("my-asn", "label:asn"), ROUTER, "10.0.0.1 4294967295 2 4" },
+        { FROM("peer-asn", "annotation:asn"), "'myASN':1,'peerAddress':'10.0.0.1'", "10.0.0.1 1 7 4" },
+        { FROM("my-asn", "annotation:asn"),
+                "'myASN':1,'peerASN':1,'ebgpMultiHop':true,'peerAddress':'10.0.0.1'", "10.0.0.1 7 1 4" },
+        { FROM("peer-address", "label:asn"), ASNS, "no label asn with an IP address" },
+        { FROM("my-asn", "label:router"), ROUTER, "no label router with an AS number" },
+        { FROM("my-asn", "label:large"), ROUTER, "no label large with an AS number" },
+        { FROM("my-asn", "annotation:zero"), ROUTER, "no annotation zero with an AS number" },
+        { FROM("peer-asn", "annotation:absent"), ROUTER, "no annotation absent with an AS number" },
+        { FROM("my-asn", "default-gateway"), ROUTER, "use label:KEY or annotation:KEY" },
+        { FROM("peer-address", "label:a b"), ROUTER, "use default-gateway, " },
+        { FROM("peer-address", "label:router"), ASNS ",'interface':'eth0'", "mutually exclusive" },
+        { FROM("peer-address", "default-gateway"), ASNS ",'vrf':'red'", "of a vrf is not supported" },
+};
+
+static const char *describe_peer(void)
+{
+        const struct bgppeer *p;
+        char text[IP_TEXT_MAX];
+
+        if (f.node.n_lacking_peers > 0)
+                return f.node.lacking_peers[0]->error;
+        if (f.node.n_peers == 0)
+                return bgppeer_of(f.peer)->error;
+        p = bgppeer_of(f.node.peers[0]->active);
+        buf_addf(&f.text, "%s %u %u %s%s", *p->interface ? p->interface : ip_format(&p->address, text),
+                p->my_asn, p->peer_asn, bgppeer_has_family(p, IP_V4) ? "4" : "",
+                bgppeer_has_family(p, IP_V6) ? "6" : "");
+        return buf_str(&f.text);
+}
+
+TEST(peer_takes_settings_from_the_node, .rows = ARRAY_LEN(peers))
+{
+        const struct bgpconf_gateways gateways = { .v4.ip = { .family = IP_V4, .b = { 10, 0, 0, 254 } },
+                .v6 = { { .family = IP_V6, .b = { 0xfe, 0x80, 1 } }, "eth0" } };
+        const char *got;
+
+        set_node("a",
+                "'labels':{'router':'10.0.0.2','asn':'4294967295','large':'4294967296'},"
+                "'annotations':{'router':'fd00::2','asn':'7','zero':'0'}",
+                "'spec':{}");
+        f.peer = make(bgppeer_decode, peers[_i].annotations, peers[_i].spec);
+        resolve(&gateways);
+        got = describe_peer();
+        ck_assert_msg(
+                f.node.n_peers > 0 ? strcmp(got, peers[_i].want) == 0 : strstr(got, peers[_i].want) != NULL,
+                "%s", got);
+        if (f.node.n_peers > 0)
+                ck_assert_int_eq(f.conf->reads_node_state, _i > 0);
+}
+
+TEST(only_a_speaker_knows_that_a_gateway_is_missing, .rows = 2)
+{
+        static const struct bgpconf_gateways none;
+
+        set_node("a", "'uid':'a'", "'spec':{}");
+        f.peer = make(bgppeer_decode, FROM("peer-address", "default-gateway"), ASNS);
+        resolve(_i ? &none : NULL);
+        ck_assert(f.conf->uses_gateway);
+        ck_assert_uint_eq(f.node.n_lacking_peers, _i);
+        ck_assert(_i || bgppeer_has_family(bgppeer_of(f.node.peers[0]->active), IP_V4));
+}
+
+/* ---- taints ---- */
+
+static const struct {
+        const char *annotations, *adv, *peer, *node;
+        bool has_replacement;
+        enum bgpconf_reason reason;
+        bool can_replace;
+} taints[] = {
+        { AVOID("a, b"), "", ROUTER, TAINT("b"), true, BGPCONF_NODE_TAINTED, false },
+        { AVOID("b"), "", ROUTER, TAINT("b"), false, BGPCONF_ANNOUNCED, false },
+        { AVOID("b"), "", ROUTER, TAINT("c"), true, BGPCONF_ANNOUNCED, true },
+        { "", "", ROUTER, TAINT("b"), true, BGPCONF_ANNOUNCED, true },
+        { AVOID(NODE_CORDON_TAINT), "", ROUTER, "'spec':{'unschedulable':true}", true, BGPCONF_NODE_TAINTED,
+                false },
+        { "", "'peers':['other']", ROUTER, "'spec':{}", false, BGPCONF_ANNOUNCED, false },
+        { "", "", ASNS ",'peerAddress':'fd00::1'", "'spec':{}", false, BGPCONF_ANNOUNCED, false },
+        { "", "'ipAddressPools':['other']", ROUTER, "'spec':{}", false, BGPCONF_NODE_NOT_SELECTED, false },
+};
+
+TEST(tainted_node_stops_only_for_a_replacement, .rows = ARRAY_LEN(taints))
+{
+        struct bgpconf_claim claim = { .service = &(struct service){ .local_policy = false },
+                .ip = { .family = IP_V4, .b = { 10, 1, 0, 1 } },
+                .pool = pool_of(f.pool),
+                .any_endpoint = true,
+                .has_replacement = taints[_i].has_replacement };
+        struct bgpconf_route route;
+        size_t n;
+
+        set_node("a", "'uid':'a'", taints[_i].node);
+        f.peer = make(bgppeer_decode, "", taints[_i].peer);
+        f.adv = make(bgpadv_decode, taints[_i].annotations, taints[_i].adv);
+        resolve(NULL);
+        ck_assert_int_eq(bgpconf_decide(&f.node, &claim, &route, &n), taints[_i].reason);
+        ck_assert_int_eq(bgpconf_can_replace(&f.node, &claim, &route), taints[_i].can_replace);
+        claim.is_other_nodes_ip = true;
+        ck_assert_int_ne(bgpconf_decide(&f.node, &claim, &route, &n), BGPCONF_ANNOUNCED);
+}
+
+TEST(entry_that_is_no_taint_key_causes_a_warning)
+{
+        f.adv = make(l2adv_decode, AVOID("a=b:NoSchedule\\nexample.com/c"), "");
+        ck_assert_uint_eq(l2adv_of(f.adv)->avoided_taints.n, 1);
+        ck_assert_str_eq(l2adv_of(f.adv)->avoided_taints.v[0], "example.com/c");
+        ck_assert_ptr_nonnull(strstr(l2adv_of(f.adv)->warning, "is no taint key"));
+}
+
+TEST(taint_changes_only_the_state_of_a_node)
+{
+        uint64_t version, state;
+
+        set_node("a", "'uid':'a'", TAINT("a"));
+        version = inventory_version(f.inventory);
+        state = inventory_state_version(f.inventory);
+        set_node("a", "'annotations':{'note':'text'}", TAINT("a"));
+        ck_assert_uint_eq(inventory_state_version(f.inventory), state);
+        set_node("a", "'uid':'a'", TAINT("b"));
+        set_node("a", "'annotations':{'asn':'1'}", TAINT("b"));
+        ck_assert_uint_eq(inventory_state_version(f.inventory), state + 2);
+        ck_assert_uint_eq(inventory_version(f.inventory), version);
+}
+
+/* ---- a node's own address ---- */
+
+TEST(only_a_unique_internal_ip_has_an_owner)
+{
+        static const size_t owners[] = { SIZE_MAX, 1, SIZE_MAX, SIZE_MAX };
+
+        set_node("a", "'uid':'a'",
+                "'status':{'addresses':[" ADDRESS("ExternalIP", "10.0.0.2") "," ADDRESS(
+                        "InternalIP", "10.0.0.3") "]}");
+        set_node("b", "'uid':'b'",
+                "'status':{'addresses':[" ADDRESS("ExternalIP", "10.0.0.1") "," ADDRESS(
+                        "InternalIP", "10.0.0.1") "," ADDRESS("InternalIP", "10.0.0.3") "]}");
+        for (size_t i = 0; i < ARRAY_LEN(owners); i++)
+                ck_assert_uint_eq(inventory_owner_of(f.inventory,
+                                          &(struct ip){ .family = IP_V4, .b = { 10, 0, 0, (uint8_t)i } }),
+                        owners[i]);
+}
+
+UNIT_MAIN(.setup = setup, .teardown = teardown);
