@@ -11,7 +11,7 @@
 #include "cli/commands/internal.h"
 #include "common/base/flags.h"
 #include "common/base/yaml.h"
-#include "common/diagnose/l2adv.h"
+#include "common/diagnose/layer2/l2adv.h"
 
 #define CONFLICTS_MAX      5 /* Maximum number of IP conflicts that are listed. */
 #define MISSING_IMAGES_MAX 5 /* Likewise, of Pods without their image. */

@@ -130,15 +130,15 @@ static void encode_bgp_nodes(struct encode_doc *d, const struct diagnose_address
 }
 
 /* As for layer 2, the reason says whether some node may announce the IP. */
-static enum elect_reason reason_of(const struct model *m, const struct diagnose_address_result *a)
+static enum announce_reason reason_of(const struct model *m, const struct diagnose_address_result *a)
 {
         if (a->uses_l2)
                 return a->l2.reason;
         if (!model_has_endpoints(m, a->claim->service))
-                return ELECT_NO_ENDPOINTS;
+                return REASON_NO_ENDPOINTS;
         if (a->bgp.state >= DIAGNOSE_BGP_UNREPORTED)
-                return ELECT_ANNOUNCED;
-        return a->bgp.covers_service ? ELECT_NO_CANDIDATE : ELECT_NO_ADVERTISEMENT;
+                return REASON_ANNOUNCED;
+        return a->bgp.covers_service ? REASON_NO_CANDIDATE : REASON_NO_ADVERTISEMENT;
 }
 
 void cli_encode_service(struct encode_doc *d, struct model *m, const struct diagnose_result *result)
@@ -159,7 +159,7 @@ void cli_encode_service(struct encode_doc *d, struct model *m, const struct diag
                 encode_string(d, "pool", a->pool ? (*a->pool->object)->name : NULL);
                 encode_string(d, "elected", a->l2.elected[0] ? a->l2.elected : NULL);
                 encode_string(d, "announcedBy", announcement_first_node(&a->announcers));
-                encode_string(d, "reason", elect_reason_name(reason_of(m, a)));
+                encode_string(d, "reason", announce_reason_name(reason_of(m, a)));
                 encode_bgp_nodes(d, a);
                 if (!m->spread_off && a->pool && spread_groups_find(m->groups, &a->l2.election.key, &group))
                         encode_string(d, "spreadGroup", group.name);

@@ -12,7 +12,7 @@
 #include "cli/commands/internal.h"
 #include "cli/commands/plan_bgp.h"
 #include "common/diagnose/completeness.h"
-#include "common/diagnose/link_rank.h"
+#include "common/diagnose/layer2/link_rank.h"
 
 enum cli_change_kind {
         RENUMBERED,
@@ -297,7 +297,7 @@ static int first_usable_candidate(struct model *m, const struct model_claim *c, 
         int r = model_elect(m, c->address, NULL, &e);
 
         *ret = NULL;
-        if (r < 0 || model_claim_reason(&e, c) != ELECT_ANNOUNCED)
+        if (r < 0 || model_claim_reason(&e, c) != REASON_ANNOUNCED)
                 return r;
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 uint32_t rank = e.node_results[i].rank;

@@ -12,7 +12,7 @@
 #include "common/api/order.h"
 #include "common/base/alloc.h"
 #include "common/diagnose/bounded.h"
-#include "common/diagnose/l2adv.h"
+#include "common/diagnose/layer2/l2adv.h"
 #include "common/diagnose/namespace.h"
 #include "common/election/spread_group.h"
 #include "common/ipam/overlap.h"

@@ -7,7 +7,7 @@
 
 #include "cli/commands/internal.h"
 #include "common/api/event.h"
-#include "common/diagnose/l2adv.h"
+#include "common/diagnose/layer2/l2adv.h"
 
 #define SERVICES_MAX 25 /* Maximum number of Services shown without -o wide. */
 #define PROBLEMS_MAX 25
@@ -63,10 +63,10 @@ static int diagnose_services(struct cli_status *s)
         for (x = s->model->services; x && r == 0; x = x->hh.next) {
                 struct diagnose_result *result = &s->results[s->n];
 
-                if (x->reason == ELECT_NOT_LOAD_BALANCER ||
+                if (x->reason == REASON_NOT_LOAD_BALANCER ||
                         (s->service_ns && strcmp(x->object->meta.ns, s->service_ns) != 0))
                         continue;
-                if (x->reason == ELECT_OTHER_CLASS) {
+                if (x->reason == REASON_OTHER_CLASS) {
                         s->n_other_class++;
                         s->n_other_class_pending += x->object->n_ingress == 0;
                         continue;

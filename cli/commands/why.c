@@ -349,8 +349,8 @@ static void print_diagnosis(struct cli_output *out, struct model *m, const struc
 
         request_init(&q, a, result->service->object, ns ? &ns->labels : NULL);
         print_summary(out, m, result);
-        if (result->service->reason == ELECT_NOT_LOAD_BALANCER ||
-                result->service->reason == ELECT_OTHER_CLASS)
+        if (result->service->reason == REASON_NOT_LOAD_BALANCER ||
+                result->service->reason == REASON_OTHER_CLASS)
                 return;
         buf_addc(out->buf, '\n');
         print_address(out, result, &q);
@@ -380,7 +380,7 @@ static void diagnose_from_conditions(
         const bool is_only_assigned = allocated && !announced && *ip; /* As with --speakers=false. */
         struct diagnose_finding f = { .level = DIAGNOSE_WARNING, .reason = "Unknown" };
 
-        if (s->reason == ELECT_NOT_LOAD_BALANCER) {
+        if (s->reason == REASON_NOT_LOAD_BALANCER) {
                 f.level = DIAGNOSE_ERROR;
                 f.text = "not of type LoadBalancer, so it gets no external IP. Set spec.type to LoadBalancer";
         } else if (allocated && strcmp(allocated->status, "True") != 0) {

@@ -268,14 +268,14 @@ const char *bgpconf_avoided_taint(const struct bgpconf_node *node, const struct 
 static enum bgpconf_reason check_eligibility(
         const struct bgpconf_node *node, const struct bgpconf_claim *claim)
 {
-        const enum elect_node_status status = eligibility_of_node(node->network_unavailable, node->excluded);
+        const enum eligibility_status status = eligibility_of_node(node->network_unavailable, node->excluded);
         const bool has_endpoint = claim->service->local_policy ? claim->local_endpoint : claim->any_endpoint;
 
         if (claim->is_other_nodes_ip)
                 return BGPCONF_OTHER_NODES_IP;
-        if (status == ELECT_NETWORK_UNAVAILABLE)
+        if (status == NODE_NETWORK_UNAVAILABLE)
                 return BGPCONF_NETWORK_UNAVAILABLE;
-        if (status == ELECT_EXCLUDED)
+        if (status == NODE_EXCLUDED)
                 return BGPCONF_NODE_EXCLUDED;
         if (!has_endpoint)
                 return claim->service->local_policy ? BGPCONF_NO_LOCAL_ENDPOINTS : BGPCONF_NO_ENDPOINTS;

@@ -42,8 +42,8 @@ struct model_service {
         const char *key; /* "namespace/name". */
         const struct service *object;
         struct model_endpoints *endpointslices;
-        /* ELECT_ANNOUNCED if the Service claims IPs, otherwise the reason why it does not. */
-        enum elect_reason reason;
+        /* REASON_ANNOUNCED if the Service claims IPs, otherwise the reason why it does not. */
+        enum announce_reason reason;
         struct model_claim *claims;
         size_t n_claims;
         bool any_endpoint;
@@ -184,9 +184,9 @@ struct model_election { /* The layer 2 election for one IP. */
  * allocated in the model's arena. Returns 0 or ERR_TOO_BIG. */
 int model_elect(struct model *m, const struct model_address *address, const struct model_service *service,
         struct model_election *ret) MUST_CHECK;
-/* Returns the result of the election for one claim: ELECT_ANNOUNCED, or the reason why no node announces
+/* Returns the result of the election for one claim: REASON_ANNOUNCED, or the reason why no node announces
  * it. */
-enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c);
+enum announce_reason model_claim_reason(const struct model_election *e, const struct model_claim *c);
 
 /* Loads the IPs from every Service's status into m->ipam, as the controller does at startup. Calling it again
  * resets m->ipam. The IPs of Services that are missing from the snapshot count as free. */

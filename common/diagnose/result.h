@@ -17,7 +17,7 @@ struct diagnose_finding {
 
 struct diagnose_l2_result { /* What layer 2 does with one IP. */
         struct model_election election;
-        enum elect_reason reason; /* The election result for this Service's claim. */
+        enum announce_reason reason; /* The election result for this Service's claim. */
         const char *elected; /* Name of the elected node, or "". */
         const char *announcer; /* Name of the node that reports announcing the IP, or "". */
 };

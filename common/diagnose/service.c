@@ -13,7 +13,9 @@
 #include "common/diagnose/layer2/layer2.h"
 #include "common/diagnose/namespace.h"
 
-static const char *describe_no_endpoints(struct diagnose_context *ctx)
+/* Each function that is named explain_* returns a cause, and sets ctx->fix. */
+
+static const char *explain_no_endpoints(struct diagnose_context *ctx)
 {
         size_t not_usable = 0;
 
@@ -33,7 +35,7 @@ static const char *describe_no_endpoints(struct diagnose_context *ctx)
         return "the Service has no endpoints: no running Pod matches its selector";
 }
 
-static const char *describe_no_pool(struct diagnose_context *ctx, const struct ip *ip)
+static const char *explain_no_pool(struct diagnose_context *ctx, const struct ip *ip)
 {
         struct model *m = ctx->model;
 
@@ -84,7 +86,7 @@ static void diagnose_protocols(struct diagnose_context *ctx, struct diagnose_add
         ctx->is_announced = bgp_may_work;
         if (a->uses_l2)
                 diagnose_l2_address(ctx, a);
-        ctx->is_announced = !bgp_may_work && a->l2.reason == ELECT_ANNOUNCED;
+        ctx->is_announced = !bgp_may_work && a->l2.reason == REASON_ANNOUNCED;
         if (a->uses_bgp)
                 diagnose_bgp_address(ctx, a);
         ctx->protocol = NULL;
@@ -112,9 +114,9 @@ static int diagnose_address(
         if (m->speakers_disabled)
                 diagnose_add_finding(ctx, DIAGNOSE_OK, bounded_printf(m->arena, "%s is assigned", a->text));
         else if (!a->pool)
-                diagnose_add_not_announced(ctx, a, describe_no_pool(ctx, &c->ip));
+                diagnose_add_not_announced(ctx, a, explain_no_pool(ctx, &c->ip));
         else if (!model_has_endpoints(m, c->service))
-                diagnose_add_not_announced(ctx, a, describe_no_endpoints(ctx));
+                diagnose_add_not_announced(ctx, a, explain_no_endpoints(ctx));
         else
                 diagnose_protocols(ctx, a);
         ctx->claim = NULL;
@@ -192,21 +194,21 @@ static void diagnose_type_and_status(struct diagnose_context *ctx)
         const struct model_service *s = ctx->result->service;
         struct model *m = ctx->model;
 
-        if (s->reason == ELECT_NOT_LOAD_BALANCER) {
+        if (s->reason == REASON_NOT_LOAD_BALANCER) {
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                         "not of type LoadBalancer, so it gets no external IP. Set spec.type to LoadBalancer");
                 return;
         }
-        if (s->reason == ELECT_OTHER_CLASS) {
+        if (s->reason == REASON_OTHER_CLASS) {
                 diagnose_other_class(ctx);
                 return;
         }
         if (check_foreign_lb(ctx))
                 return;
-        if (s->reason == ELECT_NO_IP) {
+        if (s->reason == REASON_NO_IP) {
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR,
                         bounded_printf(m->arena, "no external IP: %s", allocation_describe_pending(ctx)));
-        } else if (s->reason == ELECT_INVALID_IP) {
+        } else if (s->reason == REASON_INVALID_IP) {
                 ctx->reason = "InvalidIP";
                 ctx->fix = "Check which controller writes the status of this Service";
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR,

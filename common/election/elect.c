@@ -39,17 +39,17 @@ struct elect *elect_free(struct elect *e)
         return NULL;
 }
 
-enum elect_reason elect_claim_reason(const struct elect_claim *c)
+enum announce_reason elect_claim_reason(const struct elect_claim *c)
 {
         if (!c->any_endpoint)
-                return ELECT_NO_ENDPOINTS;
-        return c->n_l2advs > 0 ? ELECT_ANNOUNCED : ELECT_NO_ADVERTISEMENT;
+                return REASON_NO_ENDPOINTS;
+        return c->n_l2advs > 0 ? REASON_ANNOUNCED : REASON_NO_ADVERTISEMENT;
 }
 
 /* Returns the status that prevents node @i from serving the claim (one Service that has the IP), or
- * ELECT_ELIGIBLE, and computes the node's score. The score wraps around on overflow, as it does in
+ * NODE_ELIGIBLE, and computes the node's score. The score wraps around on overflow, as it does in
  * MetalLB. */
-static enum elect_node_status evaluate_claim_on_node(
+static enum eligibility_status evaluate_claim_on_node(
         const struct elect_claim *c, size_t i, int64_t *ret_score)
 {
         bool covered = false;
@@ -64,10 +64,10 @@ static enum elect_node_status evaluate_claim_on_node(
         }
         *ret_score = (int64_t)score;
         if (!covered)
-                return ELECT_NOT_COVERED;
+                return NODE_NOT_COVERED;
         if (c->local_policy && !elect_bit(c->local_endpoints, i))
-                return ELECT_NO_LOCAL_ENDPOINT;
-        return ELECT_ELIGIBLE;
+                return NODE_NO_LOCAL_ENDPOINT;
+        return NODE_ELIGIBLE;
 }
 
 static bool is_tainted_for(const struct elect_claim *c, size_t i)
@@ -81,7 +81,7 @@ static bool is_tainted_for(const struct elect_claim *c, size_t i)
         return false;
 }
 
-enum elect_node_status elect_node_eligibility(const struct elect_node *node)
+enum eligibility_status elect_node_eligibility(const struct elect_node *node)
 {
         return eligibility_of_node(node->network_unavailable, node->excluded);
 }
@@ -93,16 +93,16 @@ static struct elect_node_result evaluate_node(const struct elect_input *in, size
         const struct elect_node *node = &in->nodes[i];
         const bool is_other_nodes_ip = in->ip_owner && in->ip_owner != node;
         struct elect_node_result p = { .score = INT64_MIN };
-        enum elect_node_status claim_status = ELECT_NOT_COVERED, node_status = elect_node_eligibility(node);
+        enum eligibility_status claim_status = NODE_NOT_COVERED, node_status = elect_node_eligibility(node);
 
         for (size_t c = 0; c < in->n_claims; c++) {
-                enum elect_node_status status;
+                enum eligibility_status status;
                 int64_t score;
 
-                if (elect_claim_reason(&in->claims[c]) != ELECT_ANNOUNCED)
+                if (elect_claim_reason(&in->claims[c]) != REASON_ANNOUNCED)
                         continue;
                 status = evaluate_claim_on_node(&in->claims[c], i, &score);
-                if (status == ELECT_ELIGIBLE) {
+                if (status == NODE_ELIGIBLE) {
                         p.n_served++;
                         p.is_tainted |= is_tainted_for(&in->claims[c], i);
                         p.score = MAX(p.score, score);
@@ -115,17 +115,17 @@ static struct elect_node_result evaluate_node(const struct elect_input *in, size
         if (p.n_served == 0)
                 p.score = 0;
         if (is_other_nodes_ip)
-                p.status = ELECT_OTHER_NODES_IP;
+                p.status = NODE_OTHER_NODES_IP;
         else if (!node->has_speaker)
-                p.status = ELECT_NO_SPEAKER;
-        else if (node_status != ELECT_ELIGIBLE)
+                p.status = NODE_NO_SPEAKER;
+        else if (node_status != NODE_ELIGIBLE)
                 p.status = node_status;
         else if (n_active_claims == 0)
-                p.status = ELECT_IP_NOT_ANNOUNCED;
+                p.status = NODE_IP_NOT_ANNOUNCED;
         else if (p.n_served == 0)
                 p.status = claim_status;
         else
-                p.status = ELECT_ELIGIBLE;
+                p.status = NODE_ELIGIBLE;
         return p;
 }
 
@@ -145,25 +145,25 @@ static void hash_node(struct elect *e, const struct elect_input *in, size_t i, s
 
 /* Returns the reason to report when no claim takes part in the election. Taking the highest enum value makes
  * the result independent of the order of the claims. */
-static enum elect_reason combined_claim_reason(const struct elect_input *in)
+static enum announce_reason combined_claim_reason(const struct elect_input *in)
 {
-        enum elect_reason r = ELECT_ANNOUNCED;
+        enum announce_reason r = REASON_ANNOUNCED;
 
         for (size_t c = 0; c < in->n_claims; c++)
                 r = MAX(r, elect_claim_reason(&in->claims[c]));
-        return r == ELECT_ANNOUNCED ? ELECT_NO_IP : r;
+        return r == REASON_ANNOUNCED ? REASON_NO_IP : r;
 }
 
-/* Marks the nodes that have elect_node.last_resort set as ELECT_NOT_READY if any other node is eligible. */
+/* Marks the nodes that have elect_node.last_resort set as NODE_NOT_READY if any other node is eligible. */
 static void exclude_last_resort_nodes(const struct elect_input *in, struct elect_node_result *node_results)
 {
         bool others = false;
 
         for (size_t i = 0; i < in->n_nodes; i++)
-                others |= node_results[i].status == ELECT_ELIGIBLE && !in->nodes[i].last_resort;
+                others |= node_results[i].status == NODE_ELIGIBLE && !in->nodes[i].last_resort;
         for (size_t i = 0; others && i < in->n_nodes; i++)
-                if (node_results[i].status == ELECT_ELIGIBLE && in->nodes[i].last_resort)
-                        node_results[i].status = ELECT_NOT_READY;
+                if (node_results[i].status == NODE_ELIGIBLE && in->nodes[i].last_resort)
+                        node_results[i].status = NODE_NOT_READY;
 }
 
 /* Compares what makes a node a fallback. A taint counts less than a claim, which would have no node otherwise. */
@@ -202,7 +202,7 @@ static size_t find_best(const struct elect_node_result *node_results, size_t n)
         size_t best = SIZE_MAX;
 
         for (size_t i = 0; i < n; i++) {
-                if (node_results[i].status != ELECT_ELIGIBLE)
+                if (node_results[i].status != NODE_ELIGIBLE)
                         continue;
                 if (best == SIZE_MAX || compare_merit(&node_results[i], &node_results[best]) < 0)
                         best = i;
@@ -213,11 +213,11 @@ static size_t find_best(const struct elect_node_result *node_results, size_t n)
 void elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
         struct elect_node_result *node_results)
 {
-        struct elect_result res = { .reason = ELECT_NO_CANDIDATE, .chosen = SIZE_MAX };
+        struct elect_result res = { .reason = REASON_NO_CANDIDATE, .chosen = SIZE_MAX };
         size_t n_active_claims = 0;
 
         for (size_t c = 0; c < in->n_claims; c++)
-                n_active_claims += elect_claim_reason(&in->claims[c]) == ELECT_ANNOUNCED;
+                n_active_claims += elect_claim_reason(&in->claims[c]) == REASON_ANNOUNCED;
         for (size_t i = 0; i < in->n_nodes; i++)
                 node_results[i] = evaluate_node(in, i, n_active_claims);
         for (size_t i = 0; i < in->spread.n; i++)
@@ -227,7 +227,7 @@ void elect_run(struct elect_result *ret, struct elect *e, const struct elect_inp
         for (size_t i = 0; i < in->n_nodes; i++) {
                 struct elect_node_result *p = &node_results[i];
 
-                if (p->status != ELECT_ELIGIBLE)
+                if (p->status != NODE_ELIGIBLE)
                         continue;
                 res.n_candidates++;
                 p->is_fallback = compare_suitability(p, &node_results[res.chosen]) > 0;
@@ -242,8 +242,8 @@ void elect_run(struct elect_result *ret, struct elect *e, const struct elect_inp
         if (n_active_claims == 0)
                 res.reason = combined_claim_reason(in);
         if (res.chosen != SIZE_MAX) {
-                res.reason = ELECT_ANNOUNCED;
-                node_results[res.chosen].status = ELECT_CHOSEN;
+                res.reason = REASON_ANNOUNCED;
+                node_results[res.chosen].status = NODE_CHOSEN;
         }
 
         *ret = res;
@@ -266,7 +266,7 @@ size_t elect_candidate_list(struct elect *e, const struct elect_input *in,
                 struct elect_node_result *p = &node_results[i];
                 size_t at = n;
 
-                if (p->status != ELECT_ELIGIBLE && p->status != ELECT_CHOSEN)
+                if (p->status != NODE_ELIGIBLE && p->status != NODE_CHOSEN)
                         continue;
                 if (n == max && compare_merit(p, &node_results[ret_list[n - 1]]) > 0)
                         continue;
@@ -288,7 +288,7 @@ void elect_rank(struct elect *e, const struct elect_input *in, struct elect_node
         size_t n = 0;
 
         for (size_t i = 0; i < in->n_nodes; i++) {
-                if (node_results[i].status != ELECT_CHOSEN && node_results[i].status != ELECT_ELIGIBLE)
+                if (node_results[i].status != NODE_CHOSEN && node_results[i].status != NODE_ELIGIBLE)
                         continue;
                 hash_node(e, in, i, &node_results[i]);
                 order[n++] = &node_results[i];

@@ -35,8 +35,8 @@ struct elect_node { /* Node properties that are the same for every IP. Node name
 };
 
 /* Checks the Node's conditions and labels, which apply to every IP. Returns the status that disqualifies the
- * node, or ELECT_ELIGIBLE. */
-enum elect_node_status elect_node_eligibility(const struct elect_node *node);
+ * node, or NODE_ELIGIBLE. */
+enum eligibility_status elect_node_eligibility(const struct elect_node *node);
 
 /* Number of 64-bit words in a bitmap of nodes. Node i is bit i % 64 of word i / 64. */
 #define ELECT_BITMAP_WORDS(n_nodes) (((n_nodes) + 63) / 64)
@@ -88,7 +88,7 @@ struct elect_input {
 
 /* The result for one node. Arrays of this type are parallel to elect_input.nodes. */
 struct elect_node_result {
-        enum elect_node_status status;
+        enum eligibility_status status;
         /* Set by elect_rank(): 1 for the chosen node, 2 for its successor, and so on; 0 if the node is not a
          * candidate. */
         uint32_t rank;
@@ -103,7 +103,7 @@ struct elect_node_result {
 };
 
 struct elect_result {
-        enum elect_reason reason; /* ELECT_ANNOUNCED if nodes[chosen] announces the IP. */
+        enum announce_reason reason; /* REASON_ANNOUNCED if nodes[chosen] announces the IP. */
         size_t chosen; /* Index of the elected node; SIZE_MAX if there is none. */
         size_t n_candidates;
 };
@@ -124,6 +124,6 @@ void elect_rank(struct elect *e, const struct elect_input *in, struct elect_node
  * elect_run() produced. Returns their number, which is at most ELECT_CANDIDATES_MAX. */
 size_t elect_candidate_list(struct elect *e, const struct elect_input *in,
         struct elect_node_result *node_results, size_t max, size_t *ret_list);
-/* Returns ELECT_ANNOUNCED if the claim takes part in the election, otherwise the reason why it does not. The
- * checks run in the same order as in MetalLB. ELECT_NO_ADVERTISEMENT says nothing about other protocols. */
-enum elect_reason elect_claim_reason(const struct elect_claim *c);
+/* Returns REASON_ANNOUNCED if the claim takes part in the election, otherwise the reason why it does not. The
+ * checks run in the same order as in MetalLB. REASON_NO_ADVERTISEMENT says nothing about other protocols. */
+enum announce_reason elect_claim_reason(const struct elect_claim *c);

@@ -4,23 +4,23 @@
 
 #include <string.h>
 
-static enum elect_reason service_reason(const struct service *s, const char *lb_class)
+static enum announce_reason service_reason(const struct service *s, const char *lb_class)
 {
         if (!s)
-                return ELECT_SERVICE_DELETED;
+                return REASON_SERVICE_DELETED;
         if (!s->is_load_balancer)
-                return ELECT_NOT_LOAD_BALANCER;
-        return service_class_matches(s, lb_class) ? ELECT_ANNOUNCED : ELECT_OTHER_CLASS;
+                return REASON_NOT_LOAD_BALANCER;
+        return service_class_matches(s, lb_class) ? REASON_ANNOUNCED : REASON_OTHER_CLASS;
 }
 
-enum elect_reason eligibility_addresses(
+enum announce_reason eligibility_addresses(
         const struct service *s, const char *lb_class, struct ip *ips, size_t *ret_n)
 {
-        enum elect_reason r = service_reason(s, lb_class);
+        enum announce_reason r = service_reason(s, lb_class);
         size_t n = 0;
 
         *ret_n = 0;
-        if (r != ELECT_ANNOUNCED)
+        if (r != REASON_ANNOUNCED)
                 return r;
         for (size_t i = 0; i < s->n_ingress; i++) {
                 bool seen = false;
@@ -28,13 +28,13 @@ enum elect_reason eligibility_addresses(
                 if (!*s->ingress[i].ip) /* An entry with only a hostname belongs to another load balancer. */
                         continue;
                 if (ip_parse(&ips[n], s->ingress[i].ip) < 0)
-                        return ELECT_INVALID_IP;
+                        return REASON_INVALID_IP;
                 for (size_t k = 0; k < n; k++)
                         seen |= ip_equal(&ips[k], &ips[n]);
                 n += !seen;
         }
         *ret_n = n;
-        return n > 0 ? ELECT_ANNOUNCED : ELECT_NO_IP;
+        return n > 0 ? REASON_ANNOUNCED : REASON_NO_IP;
 }
 
 size_t eligibility_count_endpoints(const struct endpointslice *eps, const char *node)
@@ -47,11 +47,11 @@ size_t eligibility_count_endpoints(const struct endpointslice *eps, const char *
         return n;
 }
 
-enum elect_node_status eligibility_of_node(bool network_unavailable, bool excluded)
+enum eligibility_status eligibility_of_node(bool network_unavailable, bool excluded)
 {
         if (network_unavailable)
-                return ELECT_NETWORK_UNAVAILABLE;
-        return excluded ? ELECT_EXCLUDED : ELECT_ELIGIBLE;
+                return NODE_NETWORK_UNAVAILABLE;
+        return excluded ? NODE_EXCLUDED : NODE_ELIGIBLE;
 }
 
 const char *eligibility_avoided_taint(const struct inventory_node *node, const struct str_list *avoided)

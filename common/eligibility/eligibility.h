@@ -11,17 +11,17 @@
 #include "common/eligibility/reason.h"
 
 /* Copies the IPs in the status of @s to @ips, in order and without duplicates. @ips must have room for
- * s->n_ingress entries. @s is NULL for a deleted Service. Returns ELECT_ANNOUNCED if the Service claims at
+ * s->n_ingress entries. @s is NULL for a deleted Service. Returns REASON_ANNOUNCED if the Service claims at
  * least one IP, otherwise the reason why it claims none. */
-enum elect_reason eligibility_addresses(
+enum announce_reason eligibility_addresses(
         const struct service *s, const char *lb_class, struct ip *ips, size_t *ret_n) MUST_CHECK;
 
 /* Counts the usable (ready or serving) endpoints of @eps on @node, or anywhere if @node is NULL. */
 size_t eligibility_count_endpoints(const struct endpointslice *eps, const char *node);
 
 /* Checks a Node's conditions and labels, which apply to every IP. Returns the status that disqualifies the node,
- * or ELECT_ELIGIBLE. */
-enum elect_node_status eligibility_of_node(bool network_unavailable, bool excluded);
+ * or NODE_ELIGIBLE. */
+enum eligibility_status eligibility_of_node(bool network_unavailable, bool excluded);
 
 /* Returns the first of the keys that an advertisement avoids with which @node is tainted, or NULL. A node with such a
  * taint announces none of the advertisement's IPs, unless that would leave the IP without a node. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements l2adv.h. cr_sync schedules the writes, and common/diagnose/l2adv.h evaluates each object against
+/* Implements l2adv.h. cr_sync schedules the writes, and common/diagnose/layer2/l2adv.h evaluates each object against
  * a snapshot of the informer caches. A snapshot lasts for one batch: the evaluations that run before control
  * returns to the event loop. */
 #include "controller/status/l2adv.h"

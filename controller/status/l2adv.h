@@ -5,7 +5,7 @@
  * The condition metallb.io/Valid shows whether an L2Advertisement is usable, and metallb.io/Effective shows
  * whether every part of its spec has an effect. This module also evaluates whether a pool is advertised. Each
  * problem is logged once. */
-#include "common/diagnose/l2adv.h"
+#include "common/diagnose/layer2/l2adv.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
 #include "controller/status/bgp_cache.h"

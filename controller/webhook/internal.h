@@ -63,7 +63,7 @@ void webhook_bad_request(struct webhook_review *review, const char *fmt, ...) PR
 /* Adds an admission warning. A text that is too long for one warning continues in the next. Warnings beyond
  * WEBHOOK_WARNINGS_MAX are dropped. */
 void webhook_warn(struct webhook_review *review, const char *fmt, ...) PRINTF_LIKE(2, 3);
-/* Returns the objects of @list sorted by name, as common/diagnose/l2adv.h requires. The caller frees the
+/* Returns the objects of @list sorted by name, as common/diagnose/layer2/l2adv.h requires. The caller frees the
  * array but not the objects. */
 const struct object **webhook_sort_by_name(const struct webhook_object_list *list);
 

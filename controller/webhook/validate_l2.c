@@ -8,7 +8,7 @@
 
 #include "common/api/pool_lint.h"
 #include "common/diagnose/condition.h"
-#include "common/diagnose/l2adv.h"
+#include "common/diagnose/layer2/l2adv.h"
 #include "common/ipam/overlap.h"
 #include "controller/webhook/internal.h"
 

@@ -336,8 +336,8 @@ static struct view_change refresh_claims(struct view *v, struct view_service *s)
 
         ARRAY_RESERVE(v->ips, v->cap_ips, s->o ? s->o->n_ingress : 0);
         change.reason = eligibility_addresses(s->o, v->lb_class, v->ips, &n);
-        if (change.reason == ELECT_ANNOUNCED)
-                change.reason = ELECT_IP_CHANGED;
+        if (change.reason == REASON_ANNOUNCED)
+                change.reason = REASON_IP_CHANGED;
         for (size_t i = 0; i < n; i++) {
                 *tail = take_claim(v, &change.lost, &v->ips[i]);
                 tail = &(*tail)->next;

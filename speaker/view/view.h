@@ -64,8 +64,8 @@ struct view_service {
 struct view_change { /* A Service that is presented. Valid only during the callback. */
         struct view_service *service;
         struct view_claim *lost; /* The claims that the Service has lost since it was last presented. */
-        /* Why the Service has no claim, or ELECT_IP_CHANGED if it has one. This is also the reason for `lost`. */
-        enum elect_reason reason;
+        /* Why the Service has no claim, or REASON_IP_CHANGED if it has one. This is also the reason for `lost`. */
+        enum announce_reason reason;
 };
 
 struct view *view_new(const struct view_conf *conf);

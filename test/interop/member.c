@@ -126,7 +126,7 @@ static int append_winner(struct program *p, const char *ip, struct buf *b)
                 if (m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT)
                         nodes[in.n_nodes++] = (struct elect_node){ .name = m.name, .has_speaker = true };
         elect_run(&r, e, &in, candidates);
-        if (r.reason != ELECT_ANNOUNCED)
+        if (r.reason != REASON_ANNOUNCED)
                 return -EINVAL;
         buf_adds(b, "\"winner\":");
         buf_add_json(b, nodes[r.chosen].name);

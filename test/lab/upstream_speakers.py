@@ -28,7 +28,7 @@ class UpstreamSpeakers:
 
     def speaker(self, node: Node, peers: list[Node], legacy_key: bool = False) -> Member:
         """Starts a speaker on a node. The speaker announces after it has joined `peers`. `legacy_key` selects the key derivation of
-        releases before 0.16.2."""
+        releases up to 0.16.1."""
         key = (legacy_key_of if legacy_key else key_of)(self.secret)
         m = Member(self, "go", node.name, node.ip, netns=node.name, key=key, **{"usual-timing": "true"})
         self.started.append(m)

@@ -3,6 +3,9 @@
 #include "test/lib/files.h"
 
 #include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "common/base/yaml.h"
 #include "test/lib/unit.h"
@@ -56,4 +59,27 @@ cJSON *files_read_manifests(void)
         ck_assert_int_eq(fclose(f), 0);
         ck_assert_int_eq(yaml_parse_all(&objects, text, n, NULL), 0);
         return objects;
+}
+
+void files_expect_golden(const char *path, const char *got)
+{
+        static char text[1 << 20];
+        const char *update = getenv("UPDATE_GOLDEN"), *want = text;
+        FILE *file;
+
+        if (update && strcmp(update, "1") == 0)
+                files_replace(path, got);
+        file = fopen(path, "re");
+        ck_assert_msg(file, "cannot read %s", path);
+        text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
+        ck_assert_int_eq(fclose(file), 0);
+        for (int number = 1; *want || *got; number++) {
+                const size_t n = strcspn(want, "\n"), step = n + (want[n] == '\n');
+
+                ck_assert_msg(strncmp(want, got, n + 1) == 0,
+                        "\n%s:%d:\n-%.*s\n+%.*s\nIf the change is intended, run the test with UPDATE_GOLDEN=1 and review the diff.",
+                        path, number, (int)n, want, (int)strcspn(got, "\n"), got);
+                want += step;
+                got += step;
+        }
 }

@@ -10,3 +10,5 @@ void files_replace(const char *path, const char *text);
 void files_replace_in(const char *dir, const char *name, const char *text);
 /* Returns an array of the objects in manifests/metallb.yaml. The caller deletes the array. */
 cJSON *files_read_manifests(void);
+/* Fails at the first line in which @got differs from the file. UPDATE_GOLDEN=1 replaces the file instead. */
+void files_expect_golden(const char *path, const char *got);

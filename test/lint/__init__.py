@@ -19,6 +19,7 @@ CHECKS = [
     structure.check_folder_sizes,
     structure.check_file_headers,
     structure.check_type_names,
+    structure.check_loop_macros,
     structure.check_unit_test_names,
     structure.check_parts,
     tools.check_shell,

@@ -9,13 +9,15 @@ from pathlib import Path, PurePosixPath
 from test.lint.files import ROOT, code_of, rel, sources
 
 FOLDER_FILES = 45
+LOOP_MACRO = re.compile(r"^#define (\w+)\([^)]*\)[\s\\]+for \(", re.M)
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 TYPE_DEFINITION = re.compile(r"\b(?:struct|union|enum) (\w+) \{|\b(?:TAILQ|STAILQ|LIST|SLIST)_HEAD\((\w+),")
 TOP_COMMENT = re.compile(r"/\* SPDX.*\n(#pragma once\n)?/\* ")
 
 CORE = ("common/runtime", "common/api")
 KUBE = ("common/kube", "common/kube/config")
-COMMON = (*CORE, *KUBE, "common/http", "common/ipam", "common/eligibility", "common/election", "common/bgp", "common/diagnose")
+COMMON = (*CORE, *KUBE, "common/http", "common/ipam", "common/eligibility", "common/election", "common/bgp", "common/diagnose",
+          "common/diagnose/layer2/l2adv.h", "common/diagnose/layer2/spare_pool.h")
 CONTROLLER = ("controller/service", "controller/status", "controller/webhook", "controller/leader", "controller/tasks",
               "controller/deadnode")
 L2 = "speaker/layer2"
@@ -71,7 +73,7 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
 
     L2: (*CORE, *ANNOUNCER_API, "speaker/options.h", f"{L2}/control/l2control.h", DATAPLANE_API, f"{L2}/net", *MEMBERLIST),
     f"{L2}/control": (*NEUTRAL, *ANNOUNCER_API, "common/election", "common/diagnose", f"{L2}/status", f"{L2}/view",
-                      f"{L2}/shared", f"{L2}/failover", DATAPLANE_API),
+                      "common/diagnose/layer2/l2adv.h", f"{L2}/shared", f"{L2}/failover", DATAPLANE_API),
     f"{L2}/status": (*NEUTRAL, f"{L2}/view", f"{L2}/shared", f"{L2}/failover", f"{L2}/net", DATAPLANE_API),
     f"{L2}/view": (*CORE, "common/eligibility", "common/election", "speaker/view", f"{L2}/shared"),
 
@@ -150,6 +152,13 @@ def check_type_names() -> list[str]:
         for m in TYPE_DEFINITION.finditer(code_of(p.read_text())):
             files[m.group(1) or m.group(2)].append(rel(p))
     return [f"type {name} is defined in {' and '.join(where)}; add a module prefix" for name, where in files.items() if len(where) > 1]
+
+
+def check_loop_macros() -> list[str]:
+    """clang-format indents the body of a loop macro only if it knows the name."""
+    known = (ROOT / ".clang-format").read_text()
+    return [f"{rel(p)}: {name} is a loop; add it to ForEachMacros in .clang-format" for p in sources(".c", ".h")
+            for name in LOOP_MACRO.findall(p.read_text()) if f"'{name}'" not in known]
 
 
 def check_unit_test_names() -> list[str]:

@@ -235,7 +235,7 @@ static bool is_standby(const struct sim_failover *cluster, unsigned k, unsigned 
         const int index = sim_failover_index(cluster, k, vip);
 
         return index < 0 ||
-                failover_get_state(cluster->members[k]->failover, (size_t)index) == FAILOVER_BACKUP;
+                failover_get_state(cluster->members[k]->failover, (size_t)index) == FAILOVER_STANDBY;
 }
 
 /* True if exactly the right node answers for the VIP. Without failback, that may be any node. */

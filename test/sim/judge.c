@@ -110,7 +110,7 @@ static bool is_probing(const struct sim_failover *cluster, unsigned vip)
         for (unsigned k = 0; k < cluster->n; k++) {
                 const int index = sim_failover_index(cluster, k, vip);
                 const enum failover_state state = index < 0
-                        ? FAILOVER_BACKUP
+                        ? FAILOVER_STANDBY
                         : failover_get_state(cluster->members[k]->failover, (size_t)index);
 
                 if (state == FAILOVER_PROBING || state == FAILOVER_VERIFYING)

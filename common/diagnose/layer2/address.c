@@ -18,7 +18,7 @@ int diagnose_l2_elect(struct model *m, struct diagnose_address_result *a)
                 l2->elected = m->tables->nodes[l2->election.result.chosen].name;
         /* Announcers are reported per Service, not per IP. If no node is elected for this IP, any reported
          * node is taken to announce another IP of the Service. */
-        if (l2->reason == ELECT_ANNOUNCED)
+        if (l2->reason == REASON_ANNOUNCED)
                 l2->announcer = model_announcer(m, c->service, ANNOUNCEMENT_LAYER2, l2->elected);
         return 0;
 }
@@ -27,9 +27,9 @@ const char *diagnose_l2_condition_reason(const struct model *m, const struct dia
 {
         if (a->l2.announcer[0] != '\0')
                 return "Announced";
-        if (a->l2.reason == ELECT_ANNOUNCED)
+        if (a->l2.reason == REASON_ANNOUNCED)
                 return l2_owner_is_restarting(m, &a->l2.election) ? "SpeakerRestarting" : "NotTaken";
-        if (a->l2.reason == ELECT_NO_ADVERTISEMENT)
+        if (a->l2.reason == REASON_NO_ADVERTISEMENT)
                 return "NoAdvertisement";
         return m->speakers_known && m->n_alive_speakers == 0 ? "NoSpeaker" : "NoNode";
 }
@@ -42,11 +42,11 @@ static void diagnose_not_elected(struct diagnose_context *ctx, struct diagnose_a
         const char *invalid = l2_describe_invalid_l2adv(m, a->pool), *cause;
         const bool has_invalid_l2adv = invalid[0] != '\0';
 
-        if (a->l2.reason == ELECT_NO_ADVERTISEMENT)
-                cause = l2_describe_no_l2adv(ctx, a->pool);
+        if (a->l2.reason == REASON_NO_ADVERTISEMENT)
+                cause = l2_explain_no_l2adv(ctx, a->pool);
         else
-                cause = bounded_printf(m->arena, "%s%s",
-                        l2_describe_no_candidate(ctx, a->l2.election.node_results), invalid);
+                cause = bounded_printf(
+                        m->arena, "%s%s", l2_explain_no_candidate(ctx, a->l2.election.node_results), invalid);
         if (has_invalid_l2adv)
                 ctx->fix = "Correct that L2Advertisement";
         if (has_invalid_l2adv && ctx->result->service->n_claims == 1)
@@ -68,7 +68,7 @@ static void note_unserved_sharers(struct diagnose_context *ctx, const struct dia
         size_t n_served = e->node_results[e->result.chosen].n_served, n_active = 0;
 
         for (size_t i = 0; i < e->n_claims; i++)
-                n_active += elect_claim_reason(&e->claims[i]) == ELECT_ANNOUNCED;
+                n_active += elect_claim_reason(&e->claims[i]) == REASON_ANNOUNCED;
         if (n_served < n_active)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         bounded_printf(ctx->model->arena,
@@ -104,7 +104,7 @@ static void add_notes(struct diagnose_context *ctx, const struct diagnose_addres
 
 void diagnose_l2_address(struct diagnose_context *ctx, struct diagnose_address_result *a)
 {
-        if (a->l2.reason == ELECT_ANNOUNCED) {
+        if (a->l2.reason == REASON_ANNOUNCED) {
                 l2_diagnose_elected(ctx, a);
                 add_notes(ctx, a);
         } else {

@@ -3,8 +3,8 @@
 
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/layer2/internal.h"
+#include "common/diagnose/layer2/spare_pool.h"
 #include "common/diagnose/namespace.h"
-#include "common/diagnose/spare_pool.h"
 
 const char *l2_describe_invalid_l2adv(struct model *m, const struct cluster_pool *pool)
 {
@@ -19,7 +19,7 @@ const char *l2_describe_invalid_l2adv(struct model *m, const struct cluster_pool
         return "";
 }
 
-const char *l2_describe_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool)
+const char *l2_explain_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool)
 {
         struct diagnose_name_list other = { .model = ctx->model };
         const struct snapshot_list *lists = ctx->model->snap->lists;

@@ -4,10 +4,10 @@
 #include <inttypes.h>
 
 #include "common/diagnose/layer2/internal.h"
-#include "common/diagnose/link_rank.h"
+#include "common/diagnose/layer2/link_rank.h"
 
 static struct diagnose_name_list nodes_with_status(
-        struct model *m, const struct elect_node_result *node_results, enum elect_node_status status)
+        struct model *m, const struct elect_node_result *node_results, enum eligibility_status status)
 {
         struct diagnose_name_list l = { .model = m };
 
@@ -19,44 +19,44 @@ static struct diagnose_name_list nodes_with_status(
 
 /* Returns a clause that explains why the nodes in @l are not candidates. */
 static const char *describe_ineligible(
-        struct model *m, enum elect_node_status status, const struct diagnose_name_list *l)
+        struct model *m, enum eligibility_status status, const struct diagnose_name_list *l)
 {
         const char *names = diagnose_names_text(l);
         bool one = l->n == 1;
 
         switch (status) {
-        case ELECT_OTHER_NODES_IP: return "the IP is a node's own address, which no other node may announce";
-        case ELECT_NO_SPEAKER: return bounded_printf(m->arena, "no running speaker on %s", names);
-        case ELECT_NETWORK_UNAVAILABLE:
+        case NODE_OTHER_NODES_IP: return "the IP is a node's own address, which no other node may announce";
+        case NODE_NO_SPEAKER: return bounded_printf(m->arena, "no running speaker on %s", names);
+        case NODE_NETWORK_UNAVAILABLE:
                 return bounded_printf(
                         m->arena, "%s %s the condition NetworkUnavailable", names, one ? "has" : "have");
-        case ELECT_EXCLUDED:
+        case NODE_EXCLUDED:
                 return bounded_printf(
                         m->arena, "%s %s the label " NODE_EXCLUDE_LABEL, names, one ? "has" : "have");
-        case ELECT_NOT_COVERED:
+        case NODE_NOT_COVERED:
                 return bounded_printf(m->arena, "no L2Advertisement of the pool selects %s", names);
-        case ELECT_NO_LOCAL_ENDPOINT:
+        case NODE_NO_LOCAL_ENDPOINT:
                 return bounded_printf(
                         m->arena, "externalTrafficPolicy is Local and no ready endpoint is on %s", names);
-        default: return bounded_printf(m->arena, "%s: %s", names, elect_node_status_message(status));
+        default: return bounded_printf(m->arena, "%s: %s", names, eligibility_status_message(status));
         }
 }
 
 /* Returns the advice that makes nodes with this status eligible, or NULL. */
-static const char *fix_ineligible(struct model *m, enum elect_node_status status)
+static const char *fix_ineligible(struct model *m, enum eligibility_status status)
 {
         switch (status) {
-        case ELECT_NO_SPEAKER: return bounded_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
-        case ELECT_NETWORK_UNAVAILABLE: return "Check the network plugin (CNI) on those nodes";
-        case ELECT_EXCLUDED: return "Remove the label, or set the chart value speaker.ignoreExcludeLB=true";
-        case ELECT_NOT_COVERED: return "Correct the nodeSelectors of the L2Advertisement";
-        case ELECT_NO_LOCAL_ENDPOINT:
+        case NODE_NO_SPEAKER: return bounded_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
+        case NODE_NETWORK_UNAVAILABLE: return "Check the network plugin (CNI) on those nodes";
+        case NODE_EXCLUDED: return "Remove the label, or set the chart value speaker.ignoreExcludeLB=true";
+        case NODE_NOT_COVERED: return "Correct the nodeSelectors of the L2Advertisement";
+        case NODE_NO_LOCAL_ENDPOINT:
                 return "Run a Pod on an eligible node, or set externalTrafficPolicy to Cluster";
         default: return NULL;
         }
 }
 
-const char *l2_describe_no_candidate(
+const char *l2_explain_no_candidate(
         struct diagnose_context *ctx, const struct elect_node_result *node_results)
 {
         struct model *m = ctx->model;
@@ -66,8 +66,7 @@ const char *l2_describe_no_candidate(
                 return snapshot_knows(m->snap, SNAP_NODE) ? "the cluster has no node" : "no node is known";
         if (m->speakers_known && m->n_alive_speakers == 0)
                 return diagnose_no_speaker(m);
-        for (enum elect_node_status status = ELECT_OTHER_NODES_IP; status < ELECT_IP_NOT_ANNOUNCED;
-                status++) {
+        for (enum eligibility_status status = NODE_OTHER_NODES_IP; status < NODE_IP_NOT_ANNOUNCED; status++) {
                 struct diagnose_name_list l = nodes_with_status(m, node_results, status);
 
                 if (l.n == 0)
@@ -83,8 +82,8 @@ const char *l2_describe_no_candidate(
 
 void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
-        static const enum elect_node_status statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE,
-                ELECT_NO_SPEAKER };
+        static const enum eligibility_status statuses[] = { NODE_EXCLUDED, NODE_NETWORK_UNAVAILABLE,
+                NODE_NO_SPEAKER };
         struct model *m = ctx->model;
         struct diagnose_name_list without_link = { .model = m }, unfit = { .model = m };
         const char *link = NULL, *fault = NULL;
@@ -99,7 +98,7 @@ void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_
                 const struct elect_node_result *p = &a->l2.election.node_results[i];
                 const char *text;
 
-                if (p->status != ELECT_ELIGIBLE || i == a->l2.election.owner ||
+                if (p->status != NODE_ELIGIBLE || i == a->l2.election.owner ||
                         link_rank_classify(m, &a->l2.election, &a->claim->ip, i) == LINK_RANK_NO_IFACE)
                         continue;
                 text = l2_describe_link_problem(m, a, i);
@@ -167,18 +166,18 @@ const char *diagnose_describe_candidate(struct model *m, const struct diagnose_a
 {
         const struct elect_node_result *p = &a->l2.election.node_results[node];
 
-        if (p->status == ELECT_IP_NOT_ANNOUNCED)
+        if (p->status == NODE_IP_NOT_ANNOUNCED)
                 return "eligible, but the IP is not announced";
-        if (p->status == ELECT_EXCLUDED)
+        if (p->status == NODE_EXCLUDED)
                 return "excluded by label " NODE_EXCLUDE_LABEL;
-        if (p->status > ELECT_ELIGIBLE)
-                return with_weight(m, elect_node_status_message(p->status), p);
+        if (p->status > NODE_ELIGIBLE)
+                return with_weight(m, eligibility_status_message(p->status), p);
         return p->rank == 0 ? describe_unranked(m, a, node) : describe_ranked(m, a, node);
 }
 
 const char *diagnose_fitness_name(const struct model *m, const struct diagnose_address_result *a, size_t node)
 {
-        if (a->l2.election.node_results[node].status > ELECT_ELIGIBLE)
+        if (a->l2.election.node_results[node].status > NODE_ELIGIBLE)
                 return NULL;
         if (!m->speakers[node].report || m->speakers[node].is_legacy)
                 return "unknown";

@@ -9,7 +9,7 @@
 #include "common/api/pool.h"
 #include "common/diagnose/describe.h"
 #include "common/diagnose/layer2/layer2.h"
-#include "common/diagnose/spare_pool.h"
+#include "common/diagnose/layer2/spare_pool.h"
 
 /* ---- Missing L2Advertisements ---- */
 

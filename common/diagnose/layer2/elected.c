@@ -3,7 +3,7 @@
  * for the elected node. Pure: no I/O, clock or logging. */
 
 #include "common/diagnose/layer2/internal.h"
-#include "common/diagnose/link_rank.h"
+#include "common/diagnose/layer2/link_rank.h"
 
 /* Uses the elected speaker's report to explain why it does not announce @ip yet. */
 static const char *describe_delay(struct model *m, const struct nodereport *r, const struct ip *ip)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/diagnose/layer2/internal.h"
-#include "common/diagnose/link_rank.h"
+#include "common/diagnose/layer2/link_rank.h"
 
 /* Returns a clause saying that the candidates have none of the allowed interfaces. */
 static const char *describe_no_interface(struct model *m, const struct diagnose_address_result *a)
@@ -13,7 +13,7 @@ static const char *describe_no_interface(struct model *m, const struct diagnose_
         struct diagnose_name_list l = { .model = m };
 
         for (size_t i = 0; i < m->tables->n_nodes; i++)
-                if (a->l2.election.node_results[i].status <= ELECT_ELIGIBLE)
+                if (a->l2.election.node_results[i].status <= NODE_ELIGIBLE)
                         diagnose_add_name(&l, m->tables->nodes[i].name);
         if (allowed[0] == '\0')
                 lack = "no interface to announce on";
@@ -26,7 +26,7 @@ static const char *describe_no_interface(struct model *m, const struct diagnose_
 static bool has_legacy_candidate(const struct model *m, const struct model_election *e)
 {
         for (size_t i = 0; i < m->tables->n_nodes; i++)
-                if (m->speakers[i].is_legacy && e->node_results[i].status <= ELECT_ELIGIBLE)
+                if (m->speakers[i].is_legacy && e->node_results[i].status <= NODE_ELIGIBLE)
                         return true;
         return false;
 }

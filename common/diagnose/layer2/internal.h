@@ -18,12 +18,12 @@ bool l2_owner_is_restarting(const struct model *m, const struct model_election *
  * there is none. */
 const char *l2_describe_invalid_l2adv(struct model *m, const struct cluster_pool *pool);
 /* Returns why no L2Advertisement selects both @pool and the Service, and sets the advice in ctx->fix. */
-const char *l2_describe_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool);
+const char *l2_explain_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool);
 
 /* ---- candidates.c ---- */
 
 /* Returns why no node is eligible, and sets the advice in ctx->fix. */
-const char *l2_describe_no_candidate(
+const char *l2_explain_no_candidate(
         struct diagnose_context *ctx, const struct elect_node_result *node_results);
 /* Adds notes about nodes that would be candidates if they were not excluded, down or unfit. */
 void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a);

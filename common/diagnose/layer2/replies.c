@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/diagnose/layer2/internal.h"
-#include "common/diagnose/link_rank.h"
+#include "common/diagnose/layer2/link_rank.h"
 
 /* Returns the speaker whose node has the MAC address, or NULL if it belongs to another host. */
 static const struct model_speaker *find_mac(const struct model *m, const uint8_t mac[static 6])

@@ -296,8 +296,8 @@ static void check_config(void *self, struct buf *errors)
 
 static void remove_lost_claims(struct bgp_announcer *b, const struct view_change *change)
 {
-        const struct bgp_outcome lost = { VIEW_NOT_ROUTED, .reason = elect_reason_metallb(change->reason),
-                .message = elect_reason_message(change->reason) };
+        const struct bgp_outcome lost = { VIEW_NOT_ROUTED, .reason = announce_reason_metallb(change->reason),
+                .message = announce_reason_message(change->reason) };
 
         for (const struct view_claim *claim = change->lost; claim; claim = claim->next) {
                 bgp_prefixes_remove(&b->routes.table, claim);

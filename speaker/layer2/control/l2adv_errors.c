@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
-#include "common/diagnose/l2adv.h"
+#include "common/diagnose/layer2/l2adv.h"
 #include "common/runtime/log.h"
 
 #define CHECKED_L2ADVS_MAX 1024 /* Maximum number of L2Advertisements that are checked against the pools. */

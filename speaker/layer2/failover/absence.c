@@ -1,6 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The states CHECKING_OWNER and PROXYING, in which the owner's speaker is silent, is restarting, or has not resumed
- * the VIP yet. Pure: no I/O, clock or logging. */
+ * the VIP yet. Pure: no I/O, clock or logging.
+ *
+ * The times, in the order in which they occur:
+ *
+ *   since_ms     The last sign of the owner's speaker. A later sign moves it forward.
+ *   noticed_ms   This node begins to ping the owner's node.
+ *   + at most 300 ms
+ *                If the node answers, the first standby that reaches it replies on its behalf (should_proxy()).
+ *   due_ms       due_move() finds a cause. That is the first of:
+ *                  the node has been silent for T                    nodeDown
+ *                  noticed_ms + T, after a failed forwarding check   notForwarding
+ *                  since_ms + the stay, but T after noticed_ms       speakerDown, shutdown or ineligible
+ *                The stay is the restart grace with proof of a restart, 0 after a stop, and otherwise M. A proxy that
+ *                knows better decides instead, up to since_ms + the longest stay + FAILOVER_API_DELAY_MS.
+ *   start_ms     With a witness, due_ms, or when the witness was found. Without one, at least M + 2T/3 after the last
+ *                sign. Without proof and without the API server, at least since_ms + M + FAILOVER_NO_API_WAIT_MS.
+ *   takeover     start_ms + T/3 for each better candidate. */
 #include "speaker/layer2/failover/internal.h"
 
 #define UNRANKED \
@@ -42,8 +58,8 @@ static bool is_unexplained(const struct failover_peer *p)
 static bool has_mute_candidate(const struct failover *fo, const struct failover_vip *v)
 {
         for (const struct failover_slot *s = v->slots; failover_is_listed(v, s); s++) {
-                const bool is_mute =
-                        !s->peer->speaks && s->peer != fo->self && failover_peer_is_member(fo, s->peer);
+                const bool is_mute = !s->peer->uses_messages && s->peer != fo->self &&
+                        failover_peer_is_member(fo, s->peer);
 
                 if (is_mute)
                         return true;
@@ -66,7 +82,7 @@ static enum failover_restart judge_restart(
         const struct candidate_list_entry *entry = failover_slot_entry(fo, v, owner);
         const struct failover_absence *a = &v->in.absence;
         /* The control loop needs a moment to put an awaited owner back into the candidate list. */
-        const bool eligible = entry || !failover_is_due(fo, v, a->noticed_ms + FAILOVER_RETRY_MS, now_ms);
+        const bool eligible = entry || !failover_wait_until(fo, v, a->noticed_ms + FAILOVER_RETRY_MS, now_ms);
 
         return failover_restart_proof(&(struct failover_absence_evidence){ .stopped = has_stopped(owner),
                 .announced = owner->peer->flags & OWNERSHIP_RESTARTING,
@@ -157,7 +173,8 @@ static bool defers_to_proxy(
         const bool knows_better = is_proxy_ahead(s) || (s->proxy && !s->reached);
 
         return knows_better &&
-                !failover_is_due(fo, v, v->in.absence.since_ms + longest_ms + FAILOVER_SKEW_MS, now_ms);
+                !failover_wait_until(
+                        fo, v, v->in.absence.since_ms + longest_ms + FAILOVER_API_DELAY_MS, now_ms);
 }
 
 static enum failover_move move_after_stay(const struct failover_vip *v, const struct failover_situation *s)
@@ -173,7 +190,7 @@ static enum failover_move move_after_stay(const struct failover_vip *v, const st
 static bool acts_on_failed_check(
         struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
 {
-        return s->has_failed && failover_is_due(fo, v, v->in.absence.noticed_ms + fo->ms.t, now_ms);
+        return s->has_failed && failover_wait_until(fo, v, v->in.absence.noticed_ms + fo->ms.t, now_ms);
 }
 
 /* Returns why the VIP must move now, or FAILOVER_MOVE_NONE. */
@@ -200,13 +217,13 @@ static enum failover_move due_move(
         if (s->liveness == LIVENESS_DOWN)
                 return FAILOVER_MOVE_NODE_DOWN;
         if (may_be_down) {
-                (void)failover_is_due(
+                (void)failover_wait_until(
                         fo, v, failover_down_ms(&v->owner->node, s->silent_ms, &fo->ms), now_ms);
                 return FAILOVER_MOVE_NONE;
         }
         if (acts_on_failed_check(fo, v, s, now_ms))
                 return FAILOVER_MOVE_NOT_FORWARDING;
-        if (failover_is_due(fo, v, stay_until_ms, now_ms))
+        if (failover_wait_until(fo, v, stay_until_ms, now_ms))
                 return move_after_stay(v, s);
         return FAILOVER_MOVE_NONE;
 }
@@ -272,9 +289,10 @@ static uint64_t wait_without_api_ms(struct failover *fo, const struct failover_v
 
         if (has_proof)
                 return 0;
-        if (now_ms + FAILOVER_SKEW_MS < due_ms) /* The result is not needed yet. */
+        if (now_ms + FAILOVER_API_CHECK_MS < due_ms) /* The result is not needed yet. */
                 return 0;
-        return failover_api_is(fo, false, FAILOVER_SKEW_MS, now_ms) ? due_ms + FAILOVER_NO_API_WAIT_MS : 0;
+        return failover_poll_api(fo, false, FAILOVER_API_CHECK_MS, now_ms) ? due_ms + FAILOVER_NO_API_WAIT_MS
+                                                                           : 0;
 }
 
 /* Rule "Witness": a standby without one lets the others go first, and waits for M. Returns true after a takeover. */
@@ -299,7 +317,7 @@ static bool try_takeover(
                 /* All standbys may have found their witness at the same moment. */
                 start_ms = MAX(a->due_ms, a->unwitnessed_ms);
         }
-        if (!failover_is_due(fo, v, MAX(start_ms, earliest_ms) + rank * fo->ms.stagger, now_ms))
+        if (!failover_wait_until(fo, v, MAX(start_ms, earliest_ms) + rank * fo->ms.stagger, now_ms))
                 return false;
         take_over(fo, v, s, move, witness, now_ms);
         return true;
@@ -322,7 +340,7 @@ static bool should_proxy(
                 return false;
         if (is_proxy_ahead(s))
                 return false;
-        return failover_is_due(fo, v, start_ms + s->order->ahead * FAILOVER_PROBE_GAP_MS, now_ms);
+        return failover_wait_until(fo, v, start_ms + s->order->ahead * FAILOVER_PROBE_GAP_MS, now_ms);
 }
 
 void failover_step_absence(struct failover *fo, struct failover_vip *v, const struct failover_order *o,
@@ -331,7 +349,7 @@ void failover_step_absence(struct failover *fo, struct failover_vip *v, const st
         struct failover_situation s;
         bool is_calm;
 
-        if (v->state == FAILOVER_BACKUP)
+        if (v->state == FAILOVER_STANDBY)
                 begin(fo, v, o, now_ms);
         s = assess(fo, v, o, has_failed, now_ms);
         v->owner->awaited = true;

@@ -92,7 +92,7 @@ static bool is_involved(const struct failover *fo, const struct failover_vip *v,
                 return false;
         if (s->peer == v->owner)
                 return true;
-        if (!s->peer->speaks)
+        if (!s->peer->uses_messages)
                 return false;
         if (s->peer->contact == CONTACT_LOST)
                 return s->role == OWNERSHIP_OWNER && now_ms - s->peer->silent_ms < FAILOVER_FORGET_MS;
@@ -229,7 +229,7 @@ bool failover_is_confirmed(const struct failover *fo, const struct failover_vip 
 {
         for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
                 const bool will_confirm =
-                        s->dirty && s->peer->speaks && failover_peer_is_reachable(fo, s->peer);
+                        s->dirty && s->peer->uses_messages && failover_peer_is_reachable(fo, s->peer);
 
                 if (will_confirm)
                         return false;

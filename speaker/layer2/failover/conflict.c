@@ -10,7 +10,7 @@
 static void back_off(struct failover *fo, struct failover_vip *v, struct failover_peer *by, uint64_t now_ms)
 {
         const bool is_foreign = v->rival.foreign || (!by && !failover_has_mute_peers(fo, now_ms));
-        const bool will_state = failover_peer_speaks(by);
+        const bool will_state = failover_peer_uses_messages(by);
         struct failover_slot *s = by ? failover_slot_get(fo, v, by) : NULL;
         uint8_t mac[6];
 
@@ -73,9 +73,9 @@ static void step_without_messages(
 {
         const bool replied = v->in.active.replied;
         const bool is_foreign = !by && (replied || !failover_has_mute_peers(fo, now_ms));
-        const bool loses = by && replied && (!by->speaks || strcmp(by->name, fo->self->name) < 0);
+        const bool loses = by && replied && (!by->uses_messages || strcmp(by->name, fo->self->name) < 0);
         /* What looks like a reply may be an announcement of a peer that hears no probe. */
-        const bool asks_again = loses && by->speaks && !v->in.active.replied_before;
+        const bool asks_again = loses && by->uses_messages && !v->in.active.replied_before;
         const bool probes = !v->in.active.probed || asks_again;
 
         v->in.active.decide_ms = 0;
@@ -103,20 +103,20 @@ void failover_step_conflict(struct failover *fo, struct failover_vip *v, uint64_
         if (v->in.active.decide_ms == 0)
                 return;
         by = failover_peer_by_mac(fo, v->rival.mac);
-        if (failover_peer_talks(by))
+        if (failover_peer_is_in_contact(by))
                 step_with_peer(fo, v, by, now_ms);
-        else if (failover_is_due(fo, v, v->in.active.decide_ms, now_ms))
+        else if (failover_wait_until(fo, v, v->in.active.decide_ms, now_ms))
                 step_without_messages(fo, v, by, now_ms);
 }
 
 /* Returns how long the host has to state its claim, to stop, or to say that it is a speaker. */
 static uint64_t patience_ms(const struct failover *fo, const struct failover_peer *by, uint64_t now_ms)
 {
-        const bool speaks = failover_peer_speaks(by);
+        const bool speaks = failover_peer_uses_messages(by);
 
         if (speaks)
                 return fo->ms.t;
-        return by || failover_has_mute_peers(fo, now_ms) ? FAILOVER_SKEW_MS : FAILOVER_VERIFY_GAP_MS;
+        return by || failover_has_mute_peers(fo, now_ms) ? FAILOVER_API_DELAY_MS : FAILOVER_VERIFY_GAP_MS;
 }
 
 static void set_rival(struct failover_vip *v, const uint8_t mac[static 6])
@@ -128,7 +128,8 @@ static void set_rival(struct failover_vip *v, const uint8_t mac[static 6])
 /* True if the peer is heard but hears nothing. It takes all others for dead, and cannot serve the clients that follow it. */
 static bool sends_but_does_not_receive(const struct failover_peer *by, uint64_t now_ms)
 {
-        return by && by->contact == CONTACT_LOST && is_within(by->stale_request_ms, FAILOVER_SKEW_MS, now_ms);
+        return by && by->contact == CONTACT_LOST &&
+                is_within(by->stale_request_ms, FAILOVER_RECENT_MS, now_ms);
 }
 
 static void on_claim_while_active(struct failover *fo, struct failover_vip *v, const struct failover_peer *by,
@@ -156,7 +157,7 @@ static void on_claim_while_yielding(struct failover *fo, struct failover_vip *v,
 {
         const bool is_known_foreign = v->rival.foreign && mac_equal(v->rival.mac, mac);
         const bool may_be_successor = failover_peer_is_mute(failover_successor(v)) &&
-                !failover_peer_speaks(by) && !is_known_foreign;
+                !failover_peer_uses_messages(by) && !is_known_foreign;
 
         if (may_be_successor)
                 failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, failover_successor(v), now_ms);
@@ -168,7 +169,7 @@ static void on_claim_while_rechecking(struct failover *fo, struct failover_vip *
         set_rival(v, mac);
         if (v->rival.foreign)
                 return;
-        if (!failover_peer_talks(by))
+        if (!failover_peer_is_in_contact(by))
                 back_off(fo, v, by, now_ms);
 }
 
@@ -193,7 +194,7 @@ static bool is_on_other_subnet(const struct failover *fo, const struct failover_
 void failover_owner_on_claim(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms)
 {
-        const bool speaks = failover_peer_speaks(by);
+        const bool speaks = failover_peer_uses_messages(by);
         const bool only_peer_can_tell =
                 speaks && by->contact == CONTACT_LOST && failover_peer_is_impersonated(by);
         const bool is_elsewhere = speaks && is_on_other_subnet(fo, v, by, mac);

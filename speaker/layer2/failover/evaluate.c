@@ -14,7 +14,7 @@ static bool beats(const struct failover_slot *s, uint32_t epoch, const struct fa
 
 static bool is_current(const struct failover_slot *s)
 {
-        return s->known && failover_peer_talks(s->peer);
+        return s->known && failover_peer_is_in_contact(s->peer);
 }
 
 /* Returns the peer with the best claim to own the VIP, or NULL. */
@@ -65,7 +65,7 @@ static void settle_as_owner(
 {
         const bool handed = v->state == FAILOVER_YIELDING || claim->offered;
         /* A provisional epoch must stay below that of the old owner. */
-        const bool wins_final_tie = claim->epoch == v->epoch && v->epoch % 2 == 1;
+        const bool wins_final_tie = claim->epoch == v->epoch && epoch_is_final(v->epoch);
 
         if (beats(claim, v->epoch, fo->self)) {
                 v->epoch = claim->epoch;
@@ -81,7 +81,7 @@ static void settle_as_owner(
 static void settle_as_standby(
         struct failover *fo, struct failover_vip *v, const struct failover_slot *claim, uint64_t now_ms)
 {
-        const bool follows = !failover_peer_talks(v->owner) || beats(claim, v->epoch, v->owner);
+        const bool follows = !failover_peer_is_in_contact(v->owner) || beats(claim, v->epoch, v->owner);
 
         if (v->owner == claim->peer) {
                 v->epoch = MAX(v->epoch, claim->epoch);
@@ -111,13 +111,13 @@ static bool proxies_for_starting_legacy(struct failover *fo, struct failover_vip
 {
         return v->state == FAILOVER_PROXYING && failover_peer_is_legacy(v->owner) &&
                 failover_peer_is_reachable(fo, v->owner) &&
-                !failover_is_due(fo, v, v->owner->status_ms + FAILOVER_SKEW_MS, now_ms);
+                !failover_wait_until(fo, v, v->owner->status_ms + FAILOVER_API_DELAY_MS, now_ms);
 }
 
 /* An upgrade or a rollback can change the kind of the owner's speaker. The states of the other kind then end. */
 static void step(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        const bool has_stating_owner = failover_peer_speaks(v->owner);
+        const bool has_stating_owner = failover_peer_uses_messages(v->owner);
 
         if (v->owner == fo->self) {
                 failover_step_owner(fo, v, now_ms);
@@ -152,7 +152,7 @@ void failover_evaluate(struct failover *fo, struct failover_vip *v, uint64_t now
 {
         v->due_ms = NEVER;
         /* Evaluating one VIP can only raise the watch levels. */
-        fo->sweep_ms = MIN(fo->sweep_ms, now_ms + FAILOVER_SKEW_MS);
+        fo->sweep_ms = MIN(fo->sweep_ms, now_ms + FAILOVER_SWEEP_MS);
         if (!failover_refresh(fo, v, now_ms)) {
                 failover_wake_vip(fo, v, now_ms + FAILOVER_RETRY_MS);
                 return;

@@ -6,7 +6,7 @@
 #include "common/election/fitness.h"
 
 enum failover_state { /* docs/failover-protocol.md has the state diagram. */
-        FAILOVER_BACKUP, /* Another node owns the VIP, or is about to. This node does not answer. */
+        FAILOVER_STANDBY, /* Another node owns the VIP, or is about to. This node does not answer. */
         FAILOVER_CHECKING_OWNER, /* The owner's speaker is away, and this node checks the owner's node. */
         FAILOVER_PROXYING, /* This node answers with the owner's MAC address while its speaker is away. */
         FAILOVER_PROBING, /* This node probes before first use, in case another host has the address. */

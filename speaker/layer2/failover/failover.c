@@ -71,8 +71,8 @@ static void set_meta(struct failover *fo, struct failover_peer *p, struct node_m
 {
         const bool lists_all_links = meta->n_links > 0 && !meta->truncated;
 
-        if (p->speaks != meta->ownership) {
-                p->speaks = meta->ownership;
+        if (p->uses_messages != meta->ownership) {
+                p->uses_messages = meta->ownership;
                 p->silent_ms = 0;
                 p->flags = 0;
                 p->gossip_cut = false;
@@ -94,7 +94,7 @@ static void set_status(
         p->status = status;
         p->status_ms = now_ms;
         p->urgent = p->n_slots > 0 || may_own_saved_vip || status == FAILOVER_PEER_DEAD;
-        if (!p->speaks)
+        if (!p->uses_messages)
                 p->silent_ms = 0;
 }
 
@@ -161,7 +161,7 @@ void failover_on_links(struct failover *fo)
 /* This node was not listening, so the peer's silence so far says nothing. */
 static void restart_peer_checks(struct failover_peer *p)
 {
-        const bool was_lost = p->contact == CONTACT_LOST && p->speaks;
+        const bool was_lost = p->contact == CONTACT_LOST && p->uses_messages;
 
         if (!was_lost)
                 p->silent_ms = 0;
@@ -202,8 +202,8 @@ void failover_on_stall(struct failover *fo, uint64_t now_ms)
 static bool has_mute_candidates(const struct failover *fo)
 {
         for (const struct failover_peer *p = fo->peers; p; p = p->hh.next) {
-                const bool is_mute_candidate =
-                        p != fo->self && !p->speaks && p->n_slots > 0 && failover_peer_is_member(fo, p);
+                const bool is_mute_candidate = p != fo->self && !p->uses_messages && p->n_slots > 0 &&
+                        failover_peer_is_member(fo, p);
 
                 if (is_mute_candidate)
                         return true;
@@ -226,9 +226,9 @@ void failover_leave(struct failover *fo, bool has_successor, uint64_t now_ms)
 static void update_cut_off(struct failover *fo, uint64_t now_ms)
 {
         const bool only_on_lan =
-                fo->lan_ms > fo->udp_ms && now_ms - fo->lan_ms < 2 * fo->ms.t + FAILOVER_SKEW_MS;
+                fo->lan_ms > fo->udp_ms && now_ms - fo->lan_ms < 2 * fo->ms.t + FAILOVER_RECENT_MS;
         const bool gossip_lost = only_on_lan && now_ms - fo->udp_ms >= fo->ms.m;
-        const bool cut_off = gossip_lost && failover_api_is(fo, false, FAILOVER_SKEW_MS, now_ms);
+        const bool cut_off = gossip_lost && failover_poll_api(fo, false, FAILOVER_API_CHECK_MS, now_ms);
 
         fo->dirty |= cut_off != fo->cut_off;
         fo->cut_off = cut_off;
@@ -293,7 +293,7 @@ static void evaluate_all(struct failover *fo, uint64_t now_ms)
         evaluate_blocks(fo, NEVER, now_ms);
         for (struct failover_peer *p = fo->peers; p; p = p->hh.next)
                 failover_drop_unused_paths(p);
-        fo->sweep_ms = fo->vips_due_ms == NEVER ? NEVER : now_ms + FAILOVER_SKEW_MS;
+        fo->sweep_ms = fo->vips_due_ms == NEVER ? NEVER : now_ms + FAILOVER_SWEEP_MS;
 }
 
 void failover_tick(struct failover *fo, uint64_t now_ms)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rules for a VIP that no peer has stated to own, because it is new or because a mute speaker has it: the
- * states BACKUP, PROBING, VERIFYING and BLOCKED. Only the LAN can tell whether another host answers for such
+ * states STANDBY, PROBING, VERIFYING and BLOCKED. Only the LAN can tell whether another host answers for such
  * a VIP (RFC 5227 section 2.1.1; RFC 4862 section 5.4). Pure: no I/O, clock or logging. */
 #include "speaker/layer2/failover/internal.h"
 
@@ -32,7 +32,7 @@ static bool is_stopping(const struct failover *fo, const struct failover_peer *p
                 return false;
         if (failover_peer_is_reachable(fo, p))
                 return true;
-        return p->status == FAILOVER_PEER_LEFT && now_ms - p->status_ms < FAILOVER_SKEW_MS;
+        return p->status == FAILOVER_PEER_LEFT && now_ms - p->status_ms < FAILOVER_API_DELAY_MS;
 }
 
 static bool is_unaware(const struct failover_slot *s)
@@ -44,7 +44,7 @@ static bool is_unaware(const struct failover_slot *s)
 static bool is_busy(struct failover *fo, struct failover_vip *v, const struct failover_slot *s, bool ahead,
         uint64_t now_ms)
 {
-        const bool starts = v->state == FAILOVER_BACKUP;
+        const bool starts = v->state == FAILOVER_STANDBY;
         const bool goes_first = ahead && s->role == OWNERSHIP_CLAIMING;
         const bool has_dropped_it = starts && is_unaware(s) && s->peer == v->last_owner;
 
@@ -55,9 +55,9 @@ static bool is_busy(struct failover *fo, struct failover_vip *v, const struct fa
         if (!has_dropped_it)
                 return starts && !s->known;
         /* The former owner's news is probably better, unless this node is up to date. */
-        failover_wake_vip(fo, v, now_ms + FAILOVER_SKEW_MS);
-        return !failover_is_due(fo, v, v->unowned_ms + FAILOVER_SKEW_MS, now_ms) ||
-                !failover_api_is(fo, true, FAILOVER_SKEW_MS, now_ms);
+        failover_wake_vip(fo, v, now_ms + FAILOVER_API_DELAY_MS);
+        return !failover_wait_until(fo, v, v->unowned_ms + FAILOVER_API_DELAY_MS, now_ms) ||
+                !failover_poll_api(fo, true, FAILOVER_API_CHECK_MS, now_ms);
 }
 
 /* True if the peer ranks higher, and will probably learn of the new VIP in a moment. */
@@ -77,7 +77,7 @@ static bool must_wait(
         bool behind = o->self > 0, busy = false;
 
         for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
-                const bool counts = s->peer->speaks && failover_peer_is_reachable(fo, s->peer);
+                const bool counts = s->peer->uses_messages && failover_peer_is_reachable(fo, s->peer);
                 const bool ahead = failover_position(o, s) < o->self;
                 const bool is_waited_for = ahead || s->role > OWNERSHIP_CLAIMING;
 
@@ -91,7 +91,7 @@ static bool must_wait(
         if (busy)
                 return true;
         return behind &&
-                !failover_is_due(
+                !failover_wait_until(
                         fo, v, v->unowned_ms + FAILOVER_API_TIMEOUT_MS + o->self * fo->ms.stagger, now_ms);
 }
 
@@ -257,7 +257,7 @@ static void step_probing(struct failover *fo, struct failover_vip *v, uint64_t n
         const struct failover_probe_plan plan = plan_probes(fo, v, now_ms);
         bool goes_on;
 
-        if (!failover_is_due(fo, v, v->in.probing.next_ms, now_ms))
+        if (!failover_wait_until(fo, v, v->in.probing.next_ms, now_ms))
                 return;
         goes_on = v->in.probing.sent < plan.n && send_next_probe(fo, v, &plan, now_ms);
         if (goes_on)
@@ -281,7 +281,7 @@ static void on_peer_claim(struct failover *fo, struct failover_vip *v, struct fa
 
         if (!cannot_be_asked)
                 failover_slot_mark(fo, v, s);
-        if (v->state == FAILOVER_BACKUP)
+        if (v->state == FAILOVER_STANDBY)
                 return;
         if (!cannot_be_asked) {
                 failover_enter(fo, v, FAILOVER_PROBING, now_ms);
@@ -298,7 +298,7 @@ static void on_answered_probe(struct failover *fo, struct failover_vip *v, const
 {
         const struct failover_rival *r = &v->rival;
         const uint64_t age_ms = now_ms - r->blocked_ms;
-        const bool is_recent = age_ms < FAILOVER_SKEW_MS;
+        const bool is_recent = age_ms < FAILOVER_API_DELAY_MS;
         const bool is_predecessor =
                 !v->probe_first && is_stopping(fo, mute_predecessor(fo, v), now_ms) && (by || is_recent);
         const bool may_be_stopping = !v->probe_first && !r->foreign && !fo->conf.use_memberlist && is_recent;
@@ -324,11 +324,11 @@ void failover_first_use_on_claim(struct failover *fo, struct failover_vip *v, st
 {
         const bool same = v->rival.blocked_ms != 0 && mac_equal(v->rival.mac, mac);
         const bool is_verify_reply = v->state == FAILOVER_VERIFYING && same && v->in.verifying.round > 0;
-        const bool has_no_rival = v->state == FAILOVER_BACKUP || v->state == FAILOVER_PROBING;
+        const bool has_no_rival = v->state == FAILOVER_STANDBY || v->state == FAILOVER_PROBING;
         struct failover_slot *s;
         bool may_be_peer;
 
-        if (failover_peer_speaks(by)) {
+        if (failover_peer_uses_messages(by)) {
                 if (has_no_rival)
                         on_peer_claim(fo, v, by, mac, now_ms);
                 return;
@@ -358,7 +358,7 @@ void failover_first_use_on_claim(struct failover *fo, struct failover_vip *v, st
 /* Returns the best candidate if it is mute. Such a speaker starts answering by itself, and says nothing. */
 static struct failover_peer *best_if_mute(const struct failover_order *o)
 {
-        const bool is_mute = o->n > 0 && o->self != 0 && !o->v[0]->peer->speaks;
+        const bool is_mute = o->n > 0 && o->self != 0 && !o->v[0]->peer->uses_messages;
 
         return is_mute ? o->v[0]->peer : NULL;
 }
@@ -386,7 +386,7 @@ static void follow_mute_owner(
 static void step_claiming(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         struct failover_peer *by = v->rival.blocked_ms != 0 ? failover_peer_by_mac(fo, v->rival.mac) : NULL;
-        const bool rival_is_peer = by && by->speaks && v->state != FAILOVER_PROBING;
+        const bool rival_is_peer = by && by->uses_messages && v->state != FAILOVER_PROBING;
         enum failover_host host;
 
         if (rival_is_peer) {
@@ -403,7 +403,7 @@ static void step_claiming(struct failover *fo, struct failover_vip *v, uint64_t 
                         failover_enter(fo, v, FAILOVER_PROBING, now_ms);
                 break;
         case FAILOVER_BLOCKED:
-                if (failover_is_due(fo, v, v->in.blocked.until_ms, now_ms))
+                if (failover_wait_until(fo, v, v->in.blocked.until_ms, now_ms))
                         failover_enter(fo, v, FAILOVER_PROBING, now_ms);
                 break;
         default: failover_enter(fo, v, FAILOVER_PROBING, now_ms);
@@ -422,6 +422,6 @@ void failover_step_first_use(struct failover *fo, struct failover_vip *v, uint64
         claims = may_claim && !must_wait(fo, v, &o, now_ms);
         if (claims)
                 step_claiming(fo, v, now_ms);
-        else if (v->state != FAILOVER_BACKUP)
+        else if (v->state != FAILOVER_STANDBY)
                 failover_stand_down(fo, v, FAILOVER_CAUSE_PEER_ELECTED, v->owner, now_ms);
 }

@@ -3,6 +3,12 @@
 /* internal - types and functions shared by the files of the failover state machine (failover.h). No other
  * code may include this header. Pure: no I/O, clock or logging.
  *
+ * docs/failover-protocol.md defines most terms. The code has three more:
+ *
+ *   statement  what one ownership message says about one VIP
+ *   tenure     the time for which this node owns a VIP without a break
+ *   decoy      a probe that is sent to a MAC address that nobody has, so that only a proxy can answer it
+ *
  * Evidence is recorded in the structs below, judge.h says what it proves, and the files of the states act on
  * that. Each file calls only files that are listed above it:
  *
@@ -128,7 +134,7 @@ struct failover_peer {
         struct node_meta *meta; /* NULL if no metadata was received. */
         struct failover_peer_mac *macs;
         unsigned n_macs;
-        bool speaks; /* The peer uses ownership messages; otherwise it is mute. */
+        bool uses_messages; /* The peer uses ownership messages; otherwise it is mute. */
         struct failover_route route; /* The memberlist address and the LAN address, as far as known. */
         unsigned n_slots, n_dirty; /* Number of slots that refer to the peer, and of dirty ones. */
         size_t dirty_cursor, refresh_cursor;
@@ -254,7 +260,7 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         struct failover_slot *slots;
         uint8_t n_slots, n_listed, n_dirty;
         uint8_t state;
-        uint32_t epoch; /* Grows with each move. An even epoch is provisional; see failover_acquire(). */
+        uint32_t epoch; /* Grows with each move; see epoch_is_final(). */
         struct failover_peer *owner; /* NULL if unknown. */
         struct failover_peer *last_owner; /* Like `owner`, but stays set while the VIP has none. */
         uint64_t list_digest; /* Identifies the candidate list that the slots were built from. */
@@ -272,7 +278,8 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         struct failover_link link;
         unsigned link_gen; /* `link` is current if this equals failover.link_gen. */
         uint16_t endpoints_digest;
-        uint16_t demands; /* The flags that this node states only to the owner, such as OWNERSHIP_WANTED. */
+        uint16_t
+                flags_for_owner; /* The flags that this node states only to the owner, such as OWNERSHIP_WANTED. */
         uint8_t fitness; /* This node's own fitness; FITNESS_N before the first evaluation. */
         uint8_t stated_flags; /* OWNERSHIP_HELD and OWNERSHIP_NO_PROXY, as last stated. */
         uint8_t syns; /* Number of forwarding checks that began with this VIP, up to UNCHECKED_SYNS. */
@@ -376,6 +383,23 @@ static inline void track_since(uint64_t *since_ms, bool holds, uint64_t now_ms)
                 *since_ms = now_ms;
 }
 
+/* An epoch is a number that orders the claims to a VIP. Final epochs are odd, and each move adds two. A provisional
+ * epoch is the even number below the previous owner's, so that it loses to that owner if the two meet. */
+static inline bool epoch_is_final(uint32_t epoch)
+{
+        return epoch % 2 == 1;
+}
+
+static inline uint32_t epoch_next_final(uint32_t highest)
+{
+        return (highest | 1) + 2;
+}
+
+static inline uint32_t epoch_provisional(uint32_t highest)
+{
+        return MAX(highest & ~1u, 2u);
+}
+
 static inline void failover_wake(struct failover *fo, uint64_t at_ms)
 {
         fo->due_ms = MIN(fo->due_ms, at_ms);
@@ -403,8 +427,8 @@ static inline void failover_wake_vip(struct failover *fo, struct failover_vip *v
         failover_wake(fo, at_ms);
 }
 
-/* True if @at_ms has come. Otherwise has the VIP evaluated again at that time. */
-static inline bool failover_is_due(
+/* Has the VIP evaluated again at @at_ms, unless that time has come. Returns true if the wait is over. */
+static inline bool failover_wait_until(
         struct failover *fo, struct failover_vip *v, uint64_t at_ms, uint64_t now_ms)
 {
         if (now_ms < at_ms)
@@ -458,11 +482,11 @@ struct failover_peer *failover_peer_by_mac(const struct failover *fo, const uint
 bool failover_peer_is_member(const struct failover *fo, const struct failover_peer *p);
 bool failover_peer_is_legacy(const struct failover_peer *p);
 /* True if @p is not NULL and uses ownership messages. */
-bool failover_peer_speaks(const struct failover_peer *p);
+bool failover_peer_uses_messages(const struct failover_peer *p);
 /* True if @p is not NULL and does not use ownership messages. */
 bool failover_peer_is_mute(const struct failover_peer *p);
 /* True if @p is not NULL, uses ownership messages, and has not been lost. */
-bool failover_peer_talks(const struct failover_peer *p);
+bool failover_peer_is_in_contact(const struct failover_peer *p);
 /* True if the peer's speaker is running and answers, as far as this node knows. */
 bool failover_peer_is_reachable(const struct failover *fo, const struct failover_peer *p);
 /* True if the network or a kernel answers probes with the peer's MAC address, whether or not its speaker runs. */
@@ -479,9 +503,9 @@ bool failover_has_mute_peers(const struct failover *fo, uint64_t now_ms);
  * VIPs if @v is NULL. */
 void failover_recover(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 void failover_on_connected(struct failover *fo, uint64_t now_ms); /* Another host has answered. */
-/* True if a recent check of the API server had the result @reachable. Starts a check if the last one is older than
- * @max_age_ms. */
-bool failover_api_is(struct failover *fo, bool reachable, uint64_t max_age_ms, uint64_t now_ms);
+/* Starts a check of the API server if the last one is older than @max_age_ms. Returns true if a recent check had the
+ * result @reachable. */
+bool failover_poll_api(struct failover *fo, bool reachable, uint64_t max_age_ms, uint64_t now_ms);
 
 /* ---- candidates.c ---- */
 struct failover_slot *failover_slot_find(const struct failover_vip *v, const struct failover_peer *p);
@@ -525,7 +549,7 @@ void failover_acquire(struct failover *fo, struct failover_vip *v, struct failov
         uint64_t now_ms);
 /* Emits the move of a provisional takeover, unless that has been done. */
 void failover_report_move(struct failover *fo, struct failover_vip *v);
-/* Enters BACKUP from any state, with @to as the owner (NULL if unknown). */
+/* Enters STANDBY from any state, with @to as the owner (NULL if unknown). */
 void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failover_cause why,
         struct failover_peer *to, uint64_t now_ms);
 /* Returns why the VIP leaves its last owner, which is still running. */

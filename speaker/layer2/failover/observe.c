@@ -56,7 +56,7 @@ static void on_claim_as_standby(
         }
         if (by->id == decoy->standby_id)
                 decoy->kernels_answer |= is_within(decoy->standby_ms, FAILOVER_REPLY_MS, now_ms);
-        if (by->speaks) {
+        if (by->uses_messages) {
                 failover_slot_mark(fo, v, failover_slot_get(fo, v, by));
                 failover_peer_ask_now(fo, by);
         } else if (failover_state_is_absence(v->state)) { /* A mute peer has taken over. */
@@ -88,7 +88,7 @@ void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static
                 failover_decoy_on_claim(by);
         if (v->owner == fo->self) {
                 failover_owner_on_claim(fo, v, by, mac, now_ms);
-        } else if (failover_peer_speaks(v->owner)) {
+        } else if (failover_peer_uses_messages(v->owner)) {
                 on_claim_as_standby(fo, v, by, now_ms);
                 return;
         } else {

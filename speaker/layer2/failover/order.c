@@ -4,7 +4,7 @@
 
 static bool has_statement(const struct failover_slot *s)
 {
-        return s->known && s->peer->speaks;
+        return s->known && s->peer->uses_messages;
 }
 
 static enum fitness fitness_of_meta(
@@ -41,7 +41,7 @@ enum fitness failover_slot_fitness(
 /* A mute owner knows this node's failback delay only from the metadata, where it applies to all VIPs. */
 static bool is_self_held(const struct failover *fo, const struct failover_vip *v)
 {
-        const bool has_mute_owner = v->owner != fo->self && !v->owner->speaks;
+        const bool has_mute_owner = v->owner != fo->self && !v->owner->uses_messages;
 
         if (has_mute_owner)
                 return fo->failback_until_ms != 0;

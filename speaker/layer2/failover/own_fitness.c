@@ -35,7 +35,7 @@ static enum fitness link_fitness(struct failover *fo, struct failover_vip *v, ui
 {
         const struct failover_tenure *t = &v->tenure;
         const bool may_come_back =
-                t->link_lost_ms != 0 && !failover_is_due(fo, v, t->link_lost_ms + fo->ms.t, now_ms);
+                t->link_lost_ms != 0 && !failover_wait_until(fo, v, t->link_lost_ms + fo->ms.t, now_ms);
 
         return may_come_back ? t->link_fitness : v->link.fitness;
 }
@@ -55,7 +55,8 @@ static bool keeps_through_restart(struct failover *fo, struct failover_vip *v, u
 
         if (!may_keep)
                 return false;
-        return failover_find_proxy(fo, v) || !failover_is_due(fo, v, fo->leaving_ms + PROXY_WAIT_MS, now_ms);
+        return failover_find_proxy(fo, v) ||
+                !failover_wait_until(fo, v, fo->leaving_ms + PROXY_WAIT_MS, now_ms);
 }
 
 /* True if the flags of some peer's statement, as far as they are in @mask, equal @flags. */
@@ -77,7 +78,7 @@ static bool misses_api_change(struct failover *fo, struct failover_vip *v, uint6
         if (claimant->flags & OWNERSHIP_REMOVED)
                 return true;
         failover_wake_vip(fo, v, now_ms + FAILOVER_RETRY_MS);
-        return failover_api_is(fo, false, FAILOVER_SKEW_MS, now_ms);
+        return failover_poll_api(fo, false, FAILOVER_API_CHECK_MS, now_ms);
 }
 
 static enum fitness own_fitness(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
@@ -121,7 +122,7 @@ static void update_stated_flags(struct failover *fo, struct failover_vip *v, uin
         bool is_held;
 
         v->held &= fo->failback_until_ms != 0;
-        if (failover_is_due(fo, v, v->recovering_until_ms, now_ms))
+        if (failover_wait_until(fo, v, v->recovering_until_ms, now_ms))
                 v->recovering_until_ms = 0;
         is_held = v->held || v->recovering_until_ms != 0;
         if (is_held)

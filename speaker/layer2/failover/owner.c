@@ -30,7 +30,7 @@ static bool all_candidates_talk(const struct failover *fo, const struct failover
 {
         for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
                 const bool talks = s->peer == fo->self ||
-                        (s->peer->speaks && s->peer->contact == CONTACT_OK && s->epoch <= v->epoch);
+                        (s->peer->uses_messages && s->peer->contact == CONTACT_OK && s->epoch <= v->epoch);
 
                 if (!talks)
                         return false;
@@ -44,7 +44,8 @@ static bool probe_for_successor(
 {
         uint64_t gap_ms = FAILOVER_QUICK_GAP_MS;
 
-        if (!failover_is_due(fo, v, v->in.rechecking.next_ms ? v->in.rechecking.next_ms : start_ms, now_ms))
+        if (!failover_wait_until(
+                    fo, v, v->in.rechecking.next_ms ? v->in.rechecking.next_ms : start_ms, now_ms))
                 return false;
         if (v->in.rechecking.sent >= FAILOVER_CONFLICT_PROBES)
                 return true;
@@ -82,12 +83,13 @@ static void step_provisional(struct failover *fo, struct failover_vip *v, uint64
         const struct failover_lan_evidence *lan = failover_lan_evidence(fo, v->link.lan);
         const uint64_t answered_ms = failover_best_witness_ms(lan);
         /* While announcements are repeated, this node must notice at once that a partition has healed. */
-        const bool is_urgent = is_within(answered_ms, FAILOVER_SKEW_MS, now_ms) ||
+        const bool is_urgent = is_within(answered_ms, FAILOVER_RECENT_MS, now_ms) ||
                 is_within(v->tenure.began_ms, 2 * fo->ms.m, now_ms);
         const uint64_t interval_ms = is_urgent ? fo->ms.round : FAILOVER_RETRY_MS;
         struct failover_tenure *t = &v->tenure;
         const bool reaches_clients = failover_witness(lan, &fo->ms, now_ms) == WITNESS_FINAL;
-        const bool quiet_ends = t->quiet_until_ms != 0 && failover_is_due(fo, v, t->quiet_until_ms, now_ms);
+        const bool quiet_ends =
+                t->quiet_until_ms != 0 && failover_wait_until(fo, v, t->quiet_until_ms, now_ms);
         const bool announces = reaches_clients || quiet_ends;
         const bool hears_lan = t->seen || failover_replies_are_steady(&lan->any_host, &fo->ms, now_ms);
 
@@ -167,8 +169,8 @@ static bool may_move_by_rank(
         struct failover *fo, struct failover_vip *v, const struct failover_order *o, uint64_t now_ms)
 {
         /* The previous owner may have had a newer candidate list. */
-        const bool list_may_be_stale =
-                v->tenure.outranked && !failover_is_due(fo, v, v->tenure.began_ms + FAILOVER_SKEW_MS, now_ms);
+        const bool list_may_be_stale = v->tenure.outranked &&
+                !failover_wait_until(fo, v, v->tenure.began_ms + FAILOVER_API_DELAY_MS, now_ms);
         const bool waits = !o->v[0]->known || fo->leaving_ms != 0 || is_detour(fo, o) || list_may_be_stale;
 
         return !waits && !awaits_better_node(fo, v, o->v[0], now_ms) &&
@@ -194,8 +196,8 @@ static const struct failover_slot *best_candidate(const struct failover *fo, con
 static bool may_move_to(struct failover *fo, struct failover_vip *v, const struct failover_order *o,
         const struct failover_slot *best, uint64_t now_ms)
 {
-        const bool is_decided =
-                !best->peer->speaks || best->peer == failover_successor(v) || best->flags & OWNERSHIP_BETTER;
+        const bool is_decided = !best->peer->uses_messages || best->peer == failover_successor(v) ||
+                best->flags & OWNERSHIP_BETTER;
 
         if (is_decided)
                 return true;
@@ -263,11 +265,11 @@ static void report_delayed_handover(struct failover *fo, struct failover_vip *v)
 /* A mute successor's announcement usually arrives before the first probe. Later the probes become rare. */
 static void probe_mute_successor(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        if (!failover_is_due(fo, v, MAX(v->in.yielding.probe_ms, v->since_ms + RECHECK_GAP_MS), now_ms))
+        if (!failover_wait_until(fo, v, MAX(v->in.yielding.probe_ms, v->since_ms + RECHECK_GAP_MS), now_ms))
                 return;
         (void)failover_send_probe(fo, v, NULL, now_ms);
         v->in.yielding.probe_ms =
-                now_ms + MIN(MAX((now_ms - v->since_ms) / 4, RECHECK_GAP_MS), FAILOVER_SKEW_MS);
+                now_ms + MIN(MAX((now_ms - v->since_ms) / 4, RECHECK_GAP_MS), FAILOVER_IDLE_PING_MS);
         failover_wake_vip(fo, v, v->in.yielding.probe_ms);
 }
 
@@ -277,7 +279,7 @@ static void step_yielding(struct failover *fo, struct failover_vip *v, uint64_t 
 {
         struct failover_peer *successor = failover_successor(v);
         const bool is_mute = failover_peer_is_mute(successor);
-        const bool is_overdue = failover_is_due(fo, v, v->since_ms + FAILOVER_METALLB_MS, now_ms);
+        const bool is_overdue = failover_wait_until(fo, v, v->since_ms + FAILOVER_METALLB_MS, now_ms);
         const bool gives_up = is_overdue && is_mute &&
                 (failover_peer_is_legacy(successor) || v->fitness == FITNESS_INELIGIBLE);
 
@@ -303,7 +305,7 @@ static void yield_to(
                 failover_slot_mark(fo, v, failover_slot_find(v, successor));
         }
         if (successor) {
-                failover_slot_find(v, successor)->offered = successor->speaks;
+                failover_slot_find(v, successor)->offered = successor->uses_messages;
                 failover_watch(fo, successor, WATCH_SECOND);
         }
         step_yielding(fo, v, now_ms);

@@ -103,29 +103,29 @@ bool failover_peer_is_member(const struct failover *fo, const struct failover_pe
 
 bool failover_peer_is_legacy(const struct failover_peer *p)
 {
-        return !p->speaks && p->meta && !p->meta->native;
+        return !p->uses_messages && p->meta && !p->meta->native;
 }
 
-bool failover_peer_speaks(const struct failover_peer *p)
+bool failover_peer_uses_messages(const struct failover_peer *p)
 {
-        return p && p->speaks;
+        return p && p->uses_messages;
 }
 
 bool failover_peer_is_mute(const struct failover_peer *p)
 {
-        return p && !p->speaks;
+        return p && !p->uses_messages;
 }
 
-bool failover_peer_talks(const struct failover_peer *p)
+bool failover_peer_is_in_contact(const struct failover_peer *p)
 {
-        return p && p->speaks && p->contact != CONTACT_LOST;
+        return p && p->uses_messages && p->contact != CONTACT_LOST;
 }
 
 bool failover_peer_is_reachable(const struct failover *fo, const struct failover_peer *p)
 {
         if (p->contact == CONTACT_LOST)
                 return false;
-        return p->speaks ? !(p->flags & OWNERSHIP_RESTARTING) : failover_peer_is_member(fo, p);
+        return p->uses_messages ? !(p->flags & OWNERSHIP_RESTARTING) : failover_peer_is_member(fo, p);
 }
 
 bool failover_peer_is_impersonated(const struct failover_peer *p)
@@ -141,8 +141,8 @@ bool failover_peer_has_failed(const struct failover_peer *p, uint64_t now_ms)
 /* Memberlist reports every missed fast ping, but no recovery once it stops pinging the peer. */
 static void expire_missed_pings(struct failover *fo, struct failover_peer *p, uint64_t now_ms)
 {
-        if (is_within(p->missed_ms, FAILOVER_SKEW_MS, now_ms))
-                failover_wake(fo, p->missed_ms + FAILOVER_SKEW_MS);
+        if (is_within(p->missed_ms, FAILOVER_RECENT_MS, now_ms))
+                failover_wake(fo, p->missed_ms + FAILOVER_RECENT_MS);
         else
                 p->silent_ms = 0;
 }
@@ -152,7 +152,7 @@ static enum failover_contact contact_of(struct failover *fo, const struct failov
         const uint64_t late_ms = p->silent_ms + fo->ms.heartbeat;
         /* A mute owner is replaced as soon as it is lost, so it gets the whole failover time. */
         const uint64_t lost_ms =
-                p->silent_ms + (p->speaks ? MIN(fo->ms.witness, FAILOVER_RETRY_MS) : fo->ms.t);
+                p->silent_ms + (p->uses_messages ? MIN(fo->ms.witness, FAILOVER_RETRY_MS) : fo->ms.t);
 
         if (p->silent_ms == 0)
                 return CONTACT_OK;
@@ -171,7 +171,7 @@ void failover_peer_update_contact(struct failover *fo, struct failover_peer *p, 
 {
         const enum failover_contact was = p->contact;
 
-        if (!p->speaks)
+        if (!p->uses_messages)
                 expire_missed_pings(fo, p, now_ms);
         p->contact = contact_of(fo, p, now_ms);
         if (p->contact != was)
@@ -199,8 +199,8 @@ bool failover_has_mute_peers(const struct failover *fo, uint64_t now_ms)
 {
         for (const struct failover_peer *p = fo->peers; p; p = p->hh.next) {
                 const bool may_run =
-                        p->status == FAILOVER_PEER_ALIVE || now_ms - p->status_ms < FAILOVER_SKEW_MS;
-                const bool runs_mute = !p->speaks && p->meta && may_run;
+                        p->status == FAILOVER_PEER_ALIVE || now_ms - p->status_ms < FAILOVER_API_DELAY_MS;
+                const bool runs_mute = !p->uses_messages && p->meta && may_run;
 
                 if (runs_mute)
                         return true;
@@ -251,7 +251,7 @@ void failover_on_connected(struct failover *fo, uint64_t now_ms)
         fo->isolated = false;
 }
 
-bool failover_api_is(struct failover *fo, bool reachable, uint64_t max_age_ms, uint64_t now_ms)
+bool failover_poll_api(struct failover *fo, bool reachable, uint64_t max_age_ms, uint64_t now_ms)
 {
         const bool pending = is_within(fo->api_asked_ms, FAILOVER_API_TIMEOUT_MS, now_ms);
         const bool needs_check = !pending && !is_within(fo->api_ms, max_age_ms, now_ms);

@@ -126,7 +126,8 @@ void failover_ping_on_reply(struct failover *fo, struct failover_peer *p, uint32
 /* True if a reply to a probe could change a decision, because it would show that a silent speaker still runs. */
 static bool needs_probe(const struct failover_peer *p, const struct failover_vip *v)
 {
-        const bool unexplained = p->speaks && p->contact != CONTACT_OK && !(p->flags & OWNERSHIP_RESTARTING);
+        const bool unexplained =
+                p->uses_messages && p->contact != CONTACT_OK && !(p->flags & OWNERSHIP_RESTARTING);
         const bool node_answers = p->node.ping_ms > p->silent_ms && p->node.rounds < FAILOVER_ROUNDS_MIN;
         const bool pings_may_miss =
                 p->node.ping_ms == 0 || v->link.ambiguous || p->node.contested_ms > p->silent_ms;
@@ -208,7 +209,7 @@ void failover_decoy_on_claim(struct failover_peer *p)
 static bool explore_path(struct failover *fo, struct failover_peer *p, struct failover_path *path,
         const struct failover_vip *v, uint64_t now_ms)
 {
-        const bool needs_ping = p->speaks && path->replies.last_ms == 0;
+        const bool needs_ping = p->uses_messages && path->replies.last_ms == 0;
         const bool needs_gateway = failover_lan_evidence(fo, path->to.lan)->gateway.last_ms == 0;
 
         if (needs_gateway)
@@ -259,7 +260,7 @@ static uint64_t next_ping_ms(const struct failover *fo, const struct failover_pe
                 return 0;
         if (p->watch == WATCH_CHECK)
                 return p->pinged_ms + (p->node.rounds > 0 ? fo->ms.round : fo->ms.heartbeat);
-        return p->explored ? NEVER : p->pinged_ms + FAILOVER_SKEW_MS;
+        return p->explored ? NEVER : p->pinged_ms + FAILOVER_IDLE_PING_MS;
 }
 
 void failover_ping_tick(struct failover *fo, struct failover_peer *p, uint64_t now_ms)

@@ -102,8 +102,8 @@ bool failover_should_selftest(const struct failover *fo, size_t vip, const char 
 {
         const struct failover_vip *v = &fo->vips[vip];
         const struct failover_slot *owner = failover_slot_find(v, v->owner);
-        const bool follows_owner =
-                v->state == FAILOVER_BACKUP && v->next_in_line && owner && owner->peer->contact == CONTACT_OK;
+        const bool follows_owner = v->state == FAILOVER_STANDBY && v->next_in_line && owner &&
+                owner->peer->contact == CONTACT_OK;
         bool is_on_another_lan;
 
         if (!follows_owner)
@@ -154,7 +154,7 @@ static bool needs_fast_pings(const struct failover_peer *p)
 {
         const bool dead = p->status == FAILOVER_PEER_DEAD;
 
-        if (p->speaks)
+        if (p->uses_messages)
                 return dead && p->contact == CONTACT_OK && p->udp_ms > p->status_ms;
         return p->watch >= WATCH_FAST || (p->meta && (dead || p->contact != CONTACT_OK));
 }
@@ -164,7 +164,8 @@ static bool is_listed(const struct failover_peer *p, enum failover_peer_list lis
         switch (list) {
         case FAILOVER_LIST_AWAITED:
                 return p->awaited && (p->status == FAILOVER_PEER_DEAD || p->status == FAILOVER_PEER_LEFT);
-        case FAILOVER_LIST_MUTE: return !p->speaks && p->n_slots > 0 && p->status == FAILOVER_PEER_ALIVE;
+        case FAILOVER_LIST_MUTE:
+                return !p->uses_messages && p->n_slots > 0 && p->status == FAILOVER_PEER_ALIVE;
         default: return needs_fast_pings(p);
         }
 }

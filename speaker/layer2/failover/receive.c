@@ -41,7 +41,7 @@ static void begin_session(struct failover *fo, struct failover_peer *p, uint64_t
                 forget_statements(fo, p);
         p->session = session;
         p->stamp = p->udp_stamp = 0;
-        p->speaks = true;
+        p->uses_messages = true;
         p->urgent = true; /* The peer has not accepted a message of this node yet. */
         p->restarted_ms = now_ms;
         failover_wake_all(fo);
@@ -114,7 +114,7 @@ static bool accept_message(struct failover *fo, struct failover_peer *p, const s
 {
         const bool is_old_session = m->session != p->session && m->echo <= p->echo;
         const bool changes_peer =
-                !p->speaks || (p->flags ^ m->flags) & (OWNERSHIP_STARTING | OWNERSHIP_RESTARTING);
+                !p->uses_messages || (p->flags ^ m->flags) & (OWNERSHIP_STARTING | OWNERSHIP_RESTARTING);
 
         if (is_old_session)
                 return false;
@@ -128,7 +128,7 @@ static bool accept_message(struct failover *fo, struct failover_peer *p, const s
                 return false;
         if (changes_peer)
                 failover_wake_all(fo);
-        p->speaks = true;
+        p->uses_messages = true;
         p->stamp = m->stamp;
         p->flags = m->flags;
         if (m->echo > p->echo)
@@ -146,7 +146,7 @@ static struct failover_peer *find_subject(const struct failover *fo, uint64_t ab
 
         while (p && p->id != about)
                 p = p->hh.next;
-        return p && p->speaks ? p : NULL;
+        return p && p->uses_messages ? p : NULL;
 }
 
 /* Returns how long ago this node heard @p. Asks @p too, so that the next answer is fresh. */
@@ -243,7 +243,7 @@ static void introduce_owner(
                 p->route.ip = o->ip;
                 p->route.port = o->port;
         }
-        p->speaks = true;
+        p->uses_messages = true;
         if (o->flags & OWNERSHIP_OWNER_ANNOUNCED)
                 p->flags |= OWNERSHIP_RESTARTING;
         if (o->flags & OWNERSHIP_OWNER_RESTARTED)

@@ -58,7 +58,7 @@ void failover_add_entry(struct failover *fo, struct ownership_message *m, const 
 
         memcpy(e.mac, v->link.mac, 6);
         if (v->owner == p)
-                e.flags |= OWNERSHIP_YOURS | v->demands;
+                e.flags |= OWNERSHIP_YOURS | v->flags_for_owner;
         if (failover_successor(v) == p)
                 e.flags |= OWNERSHIP_OFFER;
         if (v->state == FAILOVER_PROXYING)
@@ -148,7 +148,7 @@ static uint64_t next_silent_owner(struct failover *fo, const struct failover_pee
         size_t n = 0;
 
         for (const struct failover_peer *p = fo->peers; p && n < ARRAY_LEN(ids); p = p->hh.next) {
-                const bool is_silent_owner = p->watch == WATCH_CHECK && p->speaks && p != to;
+                const bool is_silent_owner = p->watch == WATCH_CHECK && p->uses_messages && p != to;
 
                 if (is_silent_owner)
                         ids[n++] = p->id;
@@ -254,7 +254,7 @@ static void update_gossip_cut(struct failover *fo, struct failover_peer *p, uint
 
 void failover_send_due(struct failover *fo, struct failover_peer *p, uint64_t now_ms)
 {
-        if (!p->speaks)
+        if (!p->uses_messages)
                 return;
         update_gossip_cut(fo, p, now_ms);
         if (now_ms >= next_request_ms(fo, p, now_ms))

@@ -57,8 +57,8 @@ static bool accepts_offer(struct failover *fo, struct failover_vip *v, const str
         if (o->self != 0) /* The owner's list is stale, and the best node will ask for the VIP. */
                 return false;
         /* If the API server is down for everyone, a move gains nothing. */
-        failover_wake_vip(fo, v, now_ms + FAILOVER_SKEW_MS);
-        return failover_api_is(fo, true, FAILOVER_REPLY_MS, now_ms);
+        failover_wake_vip(fo, v, now_ms + FAILOVER_API_DELAY_MS);
+        return failover_poll_api(fo, true, FAILOVER_REPLY_MS, now_ms);
 }
 
 static void accept_offer(
@@ -76,7 +76,7 @@ static void accept_offer(
 static bool was_removed(const struct failover_vip *v, const struct failover_slot *owner, uint64_t now_ms)
 {
         const bool is_steady_member = owner->peer->status == FAILOVER_PEER_ALIVE &&
-                now_ms - owner->peer->status_ms >= FAILOVER_SKEW_MS;
+                now_ms - owner->peer->status_ms >= FAILOVER_API_DELAY_MS;
 
         return v->list_is_newer && !failover_is_listed(v, owner) && is_steady_member;
 }
@@ -91,19 +91,19 @@ static uint16_t demands_by_api(struct failover *fo, struct failover_vip *v, cons
         bool is_overdue, insists;
 
         track_since(&v->best_ms, outranks, now_ms);
-        is_overdue = outranks && failover_is_due(fo, v, v->best_ms + FAILOVER_REPLY_MS, now_ms);
+        is_overdue = outranks && failover_wait_until(fo, v, v->best_ms + FAILOVER_REPLY_MS, now_ms);
         if (!is_overdue)
                 return 0;
         failover_wake_vip(fo, v, now_ms + FAILOVER_RETRY_MS);
-        if (!failover_api_is(fo, true, FAILOVER_SKEW_MS, now_ms))
+        if (!failover_poll_api(fo, true, FAILOVER_API_CHECK_MS, now_ms))
                 return 0;
         insists = was_removed(v, owner, now_ms) &&
-                failover_is_due(fo, v, v->best_ms + 2 * FAILOVER_REPLY_MS, now_ms);
+                failover_wait_until(fo, v, v->best_ms + 2 * FAILOVER_REPLY_MS, now_ms);
         return OWNERSHIP_WANTED | (insists ? OWNERSHIP_REMOVED : 0);
 }
 
 /* Rule "Failback": every delay ends if a Service works only through the node that has returned. */
-static uint16_t demands_by_comparison(struct failover *fo, struct failover_vip *v,
+static uint16_t wants_after_comparison(struct failover *fo, struct failover_vip *v,
         const struct failover_slot *owner, const struct failover_order *o, uint64_t now_ms)
 {
         const bool ranks_higher =
@@ -126,13 +126,13 @@ static uint16_t demands_by_comparison(struct failover *fo, struct failover_vip *
 static void update_demands(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
         const struct failover_order *o, uint64_t now_ms)
 {
-        const uint16_t unconfirmed = owner->dirty ? v->demands & OWNERSHIP_STOOD_DOWN : 0;
+        const uint16_t unconfirmed = owner->dirty ? v->flags_for_owner & OWNERSHIP_STOOD_DOWN : 0;
         const uint16_t demands = unconfirmed | demands_by_api(fo, v, owner, o, now_ms) |
-                demands_by_comparison(fo, v, owner, o, now_ms);
+                wants_after_comparison(fo, v, owner, o, now_ms);
 
-        if (demands != v->demands)
+        if (demands != v->flags_for_owner)
                 failover_slot_mark(fo, v, failover_slot_find(v, v->owner));
-        v->demands = demands;
+        v->flags_for_owner = demands;
 }
 
 static void report_gossip_cut(
@@ -183,7 +183,7 @@ static void follow_owner(struct failover *fo, struct failover_vip *v, const stru
                 failover_step_absence(fo, v, o, has_failed, now_ms);
                 return;
         }
-        failover_enter(fo, v, FAILOVER_BACKUP, now_ms);
+        failover_enter(fo, v, FAILOVER_STANDBY, now_ms);
         update_demands(fo, v, owner, o, now_ms);
 }
 
@@ -193,7 +193,7 @@ void failover_step_standby(struct failover *fo, struct failover_vip *v, uint64_t
         const struct failover_slot *owner = failover_slot_find(v, p);
         const struct failover_order o = failover_get_order(fo, v);
 
-        assert(owner && p->speaks);
+        assert(owner && p->uses_messages);
         track_since(&v->owner_unfit_ms, owner->fitness != FITNESS_FIT, now_ms);
         if (has_released(v, owner)) {
                 failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);

@@ -14,7 +14,15 @@
 /* Interval at which a question is repeated while no client waits for the answer. */
 #define FAILOVER_RETRY_MS 1000
 /* All speakers normally learn of a change in the API within this time. */
-#define FAILOVER_SKEW_MS 2000
+#define FAILOVER_API_DELAY_MS 2000
+/* A check of the API server is repeated when its result is this old. */
+#define FAILOVER_API_CHECK_MS 2000
+/* A message, a reply or a missed ping counts as recent for this long. */
+#define FAILOVER_RECENT_MS 2000
+/* Interval at which all VIPs are evaluated, so that peers that no longer matter are watched less. */
+#define FAILOVER_SWEEP_MS 2000
+/* Interval between the pings and probes for which no client waits. */
+#define FAILOVER_IDLE_PING_MS 2000
 /* A node that has not acted on a change in the API within this time is no longer waited for. */
 #define FAILOVER_API_TIMEOUT_MS 3000
 /* A fault counts against a node for this long, because some faults return with the load. */

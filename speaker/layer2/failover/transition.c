@@ -5,13 +5,13 @@
 
 #define TO(state) (1u << FAILOVER_##state)
 
-/* The names appear in logs. Any state may go to BACKUP. */
+/* The names appear in logs, and are released, so they differ from those of the states. Any state may go to STANDBY. */
 static const struct {
         const char *name;
         enum ownership_role role;
         unsigned next;
 } states[FAILOVER_N_STATES] = {
-        [FAILOVER_BACKUP] = { "silent", OWNERSHIP_STANDBY,
+        [FAILOVER_STANDBY] = { "silent", OWNERSHIP_STANDBY,
                 TO(CHECKING_OWNER) | TO(PROBING) | TO(ACTIVE) | TO(RECHECKING) },
         [FAILOVER_CHECKING_OWNER] = { "asking", OWNERSHIP_STANDBY, TO(PROXYING) | TO(ACTIVE) },
         [FAILOVER_PROXYING] = { "proxying", OWNERSHIP_PROXY, TO(CHECKING_OWNER) | TO(ACTIVE) },
@@ -56,7 +56,7 @@ void failover_enter(struct failover *fo, struct failover_vip *v, enum failover_s
 
         if (state == was)
                 return;
-        assert(state == FAILOVER_BACKUP || states[was].next & 1u << state);
+        assert(state == FAILOVER_STANDBY || states[was].next & 1u << state);
         assert((v->owner == fo->self) == (role == OWNERSHIP_OWNER || role == OWNERSHIP_RECHECKING));
         failover_slot_mark(fo, v, failover_slot_find(v, failover_successor(v))); /* Withdraws the offer. */
         v->state = (uint8_t)state;
@@ -94,12 +94,11 @@ void failover_announce(struct failover *fo, const struct failover_vip *v)
         fo->conf.announce(fo->conf.ctx, failover_index(fo, v));
 }
 
-/* Epochs are odd, and each move adds two. A provisional epoch is one less than the previous owner's. */
 static void begin_tenure(struct failover_vip *v, bool provisional, uint64_t now_ms)
 {
         for (size_t i = 0; i < v->n_slots; i++)
                 v->epoch = MAX(v->epoch, v->slots[i].epoch);
-        v->epoch = provisional ? MAX(v->epoch & ~1u, 2u) : (v->epoch | 1) + 2;
+        v->epoch = provisional ? epoch_provisional(v->epoch) : epoch_next_final(v->epoch);
         v->tenure = (struct failover_tenure){ .began_ms = now_ms, .provisional = provisional };
 }
 
@@ -122,7 +121,7 @@ void failover_acquire(struct failover *fo, struct failover_vip *v, struct failov
         }
         v->owner = v->last_owner = fo->self;
         v->unowned_ms = 0;
-        v->demands = 0;
+        v->flags_for_owner = 0;
         v->held = false;
         failover_enter(fo, v, FAILOVER_ACTIVE, now_ms);
         failover_emit(fo, v, ev);
@@ -176,8 +175,8 @@ void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failo
         const bool report = reports_standing_down(fo, v, to);
         const bool has_moved = to && v->last_owner && to != v->last_owner;
         /* The other node took this one for dead, or the reverse. */
-        const bool lost_conflict =
-                v->owner == fo->self && why == FAILOVER_CAUSE_PEER_CONFLICT && failover_peer_speaks(to);
+        const bool lost_conflict = v->owner == fo->self && why == FAILOVER_CAUSE_PEER_CONFLICT &&
+                failover_peer_uses_messages(to);
 
         if (lost_conflict)
                 failover_recover(fo, v, now_ms);
@@ -187,9 +186,9 @@ void failover_stand_down(struct failover *fo, struct failover_vip *v, enum failo
         if (to)
                 v->last_owner = to;
         v->unowned_ms = v->best_ms = v->owner_unfit_ms = 0;
-        v->demands = lost_conflict ? OWNERSHIP_STOOD_DOWN : 0;
+        v->flags_for_owner = lost_conflict ? OWNERSHIP_STOOD_DOWN : 0;
         v->tenure = (struct failover_tenure){ 0 };
-        failover_enter(fo, v, FAILOVER_BACKUP, now_ms);
+        failover_enter(fo, v, FAILOVER_STANDBY, now_ms);
         if (report)
                 failover_emit(fo, v, ev);
 }

@@ -89,7 +89,7 @@ enum failover_host failover_verify(struct failover *fo, struct failover_vip *v, 
 {
         const unsigned round = v->in.verifying.round;
 
-        if (!failover_is_due(fo, v, v->in.verifying.next_ms, now_ms))
+        if (!failover_wait_until(fo, v, v->in.verifying.next_ms, now_ms))
                 return HOST_UNDECIDED;
         if (failover_recognize_node(fo, v, v->rival.mac, now_ms))
                 return HOST_NOT_REAL;

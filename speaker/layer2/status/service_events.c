@@ -103,13 +103,13 @@ static void report_announced(
 static const char *reason_detail(const struct l2view_address *a)
 {
         /* A foreign host has the address. This node was not the elected node, but had been announcing it. */
-        if (a->reason == ELECT_NOT_OWNER && a->foreign_owner)
-                return elect_reason_message(ELECT_CONFLICT);
-        if (a->local_reason == ELECT_NETWORK_UNAVAILABLE)
+        if (a->reason == REASON_NOT_OWNER && a->foreign_owner)
+                return announce_reason_message(REASON_CONFLICT);
+        if (a->local_reason == NODE_NETWORK_UNAVAILABLE)
                 return "speaker's node has NodeNetworkUnavailable condition";
-        if (a->local_reason == ELECT_EXCLUDED)
+        if (a->local_reason == NODE_EXCLUDED)
                 return "speaker's node has labeled '" NODE_EXCLUDE_LABEL "'";
-        return elect_reason_message(a->reason);
+        return announce_reason_message(a->reason);
 }
 
 static void log_withdrawn(const struct l2view_address *a, const char *service)
@@ -120,7 +120,7 @@ static void log_withdrawn(const struct l2view_address *a, const char *service)
         buf_adds(&ips, "]"); /* Upstream MetalLB logs this field as a list. */
         log_info("withdrawing service announcement", F_STR("event", "serviceWithdrawn"),
                 F_STR("service", service), F_JSON("ip", buf_str(&ips)), F_STR("protocol", PROTOCOL),
-                F_STR("reason", elect_reason_metallb(a->reason)), F_STR("why", reason_detail(a)),
+                F_STR("reason", announce_reason_metallb(a->reason)), F_STR("why", reason_detail(a)),
                 F_STR("announcer", a->winner ? a->winner : ""));
 }
 
@@ -136,7 +136,7 @@ static void format_failure(struct buf *b, const struct service_events *se, const
                         ip, se->shared->node);
         else
                 buf_addf(b, "LB IP \"%s\" is not announced from assigned node \"%s\": %s", ip,
-                        se->shared->node, elect_reason_message(a->reason));
+                        se->shared->node, announce_reason_message(a->reason));
         for (size_t i = 0; i < a->n_interfaces; i++)
                 buf_addf(b, "%s%s", i == 0 ? ": " : ", ", a->interfaces[i]);
 }
@@ -145,7 +145,7 @@ static void report_failed(const struct service_events *se, const struct l2view_c
         const struct l2view_address *a, const char *service)
 {
         CLEANUP(buf_fini) struct buf interfaces = BUF_INIT, message = BUF_INIT;
-        bool missing = a->reason == ELECT_NO_INTERFACE && a->n_interfaces > 0;
+        bool missing = a->reason == REASON_NO_INTERFACE && a->n_interfaces > 0;
         char ip[IP_TEXT_MAX];
 
         (void)ip_format(&a->ip, ip);
@@ -160,7 +160,7 @@ static void report_failed(const struct service_events *se, const struct l2view_c
                 log_warn("this node has no usable interface to announce the IP on",
                         F_STR("event", "announceFailed"), F_STR("service", service), F_STR("ip", ip),
                         F_STR("node", se->shared->node), F_STR("protocol", PROTOCOL),
-                        F_STR("reason", elect_reason_message(a->reason)),
+                        F_STR("reason", announce_reason_message(a->reason)),
                         F_JSON("interfaces", buf_str(&interfaces)));
         if (se->shared->events && c->service)
                 events_record(se->shared->events,
@@ -170,13 +170,13 @@ static void report_failed(const struct service_events *se, const struct l2view_c
 
 /* Returns the message for not announcing. Upstream MetalLB's text is used where one exists, because users
  * search for it. */
-static const char *skip_message(enum elect_reason reason)
+static const char *skip_message(enum announce_reason reason)
 {
         switch (reason) {
-        case ELECT_NO_ADVERTISEMENT:
-        case ELECT_NOT_COVERED_HERE: return "no advertisement matching service on my node";
-        case ELECT_NO_CANDIDATE: return "no available nodes";
-        default: return elect_reason_message(reason);
+        case REASON_NO_ADVERTISEMENT:
+        case REASON_NOT_COVERED_HERE: return "no advertisement matching service on my node";
+        case REASON_NO_CANDIDATE: return "no available nodes";
+        default: return announce_reason_message(reason);
         }
 }
 
@@ -186,15 +186,15 @@ static void log_not_announced(
         char ip[IP_TEXT_MAX];
 
         (void)ip_format(&a->ip, ip);
-        if (a->reason == ELECT_IP_NOT_ALLOWED)
+        if (a->reason == REASON_IP_NOT_ALLOWED)
                 log_error("IP allocated by controller not allowed by config", F_STR("service", service),
                         F_STR("ip", ip), F_STR("protocol", PROTOCOL),
                         F_STR("reason", skip_message(a->reason)));
-        else if (a->reason == ELECT_NOT_OWNER && !a->winner)
+        else if (a->reason == REASON_NOT_OWNER && !a->winner)
                 log_debug("this node is elected for the IP, but does not announce it yet",
                         F_STR("event", "shouldannounce"), F_STR("service", service), F_STR("ip", ip),
                         F_STR("node", se->shared->node));
-        else if (a->reason == ELECT_NOT_OWNER)
+        else if (a->reason == REASON_NOT_OWNER)
                 log_debug("another node is elected for the IP", F_STR("event", "shouldannounce"),
                         F_STR("service", service), F_STR("ip", ip), F_STR("node", se->shared->node),
                         F_STR("announcer", a->winner ? a->winner : ""));
@@ -209,10 +209,10 @@ void service_events_report_reasons(const struct service_events *se, const struct
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
         buf_addf(&name, "%s/%s", c->ns, c->name);
-        if (c->no_address_reason == ELECT_INVALID_IP)
+        if (c->no_address_reason == REASON_INVALID_IP)
                 log_error("invalid IP allocated by controller", F_STR("service", buf_str(&name)),
                         F_STR("protocol", PROTOCOL),
-                        F_STR("reason", elect_reason_message(c->no_address_reason)));
+                        F_STR("reason", announce_reason_message(c->no_address_reason)));
         for (size_t i = 0; i < c->n; i++) {
                 const struct l2view_address *a = &c->addresses[i];
 
@@ -242,7 +242,7 @@ void service_events_report_change(
                         continue;
                 announcements_set_gauge(se->shared, PROTOCOL, service, &a->ip, a->now == L2VIEW_ANNOUNCED);
                 if (a->was == L2VIEW_ANNOUNCED) {
-                        series_add(metrics_with(se->withdrawn, elect_reason_name(a->reason)), 1);
+                        series_add(metrics_with(se->withdrawn, announce_reason_name(a->reason)), 1);
                         log_withdrawn(a, service);
                 }
                 if (a->now == L2VIEW_FAILED)
@@ -255,8 +255,8 @@ void service_events_set_counts(struct service_events *se, const struct l2view_co
 {
         static const char *const eligible_buckets[] = { "0", "1", "2", "3+" };
 
-        for (int i = 0; i < ELECT_N_REASONS; i++) {
-                const char *name = elect_reason_name((enum elect_reason)i);
+        for (int i = 0; i < N_REASONS; i++) {
+                const char *name = announce_reason_name((enum announce_reason)i);
 
                 if (c->reasons[i] > 0)
                         series_set(metrics_with(se->addresses, name), (double)c->reasons[i]);

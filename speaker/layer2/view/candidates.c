@@ -21,7 +21,7 @@ struct ifset *l2view_interfaces_of(struct l2view *v, const struct elect_input *i
         size_t n = 0;
 
         for (size_t c = 0; c < in->n_claims; c++) {
-                if (elect_claim_reason(&in->claims[c]) != ELECT_ANNOUNCED)
+                if (elect_claim_reason(&in->claims[c]) != REASON_ANNOUNCED)
                         continue;
                 for (size_t a = 0; a < in->claims[c].n_l2advs; a++) {
                         /* The elect_l2adv is the first member of its cluster_l2adv. */

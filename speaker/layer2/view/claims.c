@@ -41,7 +41,7 @@ static void detach(struct l2view *v, struct l2view_claim *c)
         c->vip = NULL;
 }
 
-static void lose(struct l2view *v, struct view_claim *claim, enum elect_reason why)
+static void lose(struct l2view *v, struct view_claim *claim, enum announce_reason why)
 {
         struct l2view_claim *c = l2view_claim_of(v, claim);
         struct l2view_service *service = l2view_service_of(v, c->s);
@@ -56,16 +56,16 @@ static void lose(struct l2view *v, struct view_claim *claim, enum elect_reason w
 }
 
 /* A Service without an address is counted only if it is one of this load balancer. */
-static enum elect_reason counted_as(enum elect_reason why)
+static enum announce_reason counted_as(enum announce_reason why)
 {
-        return why == ELECT_NO_IP || why == ELECT_INVALID_IP ? why : L2VIEW_UNCOUNTED;
+        return why == REASON_NO_IP || why == REASON_INVALID_IP ? why : L2VIEW_UNCOUNTED;
 }
 
 void l2view_update_claims(struct l2view *v, const struct view_change *change)
 {
         struct view_service *s = change->service;
         struct l2view_service *service = l2view_service_of(v, s);
-        const enum elect_reason counted = counted_as(change->reason);
+        const enum announce_reason counted = counted_as(change->reason);
 
         for (struct view_claim *claim = s->claims; claim; claim = claim->next) {
                 if (!l2view_claim_of(v, claim)->vip)
@@ -76,7 +76,7 @@ void l2view_update_claims(struct l2view *v, const struct view_change *change)
                 if (l2view_claim_of(v, claim)->vip)
                         lose(v, claim, change->reason);
         l2view_count_reason(v, counted_as(service->no_address_reason), counted);
-        service->no_address_reason = counted == L2VIEW_UNCOUNTED ? ELECT_ANNOUNCED : counted;
+        service->no_address_reason = counted == L2VIEW_UNCOUNTED ? REASON_ANNOUNCED : counted;
         l2view_mark_report(v, s);
 }
 

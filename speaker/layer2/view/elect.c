@@ -44,21 +44,21 @@ static void fill_input(struct l2view *v, const struct l2view_vip *vip, const str
                 .n_claims = n };
 }
 
-/* Returns ELECT_ANNOUNCED if this node was elected for the claim, or else the reason why this node does not
+/* Returns REASON_ANNOUNCED if this node was elected for the claim, or else the reason why this node does not
  * announce it. */
-static enum elect_reason claim_outcome(const struct l2view *v, const struct elect_claim *c,
+static enum announce_reason claim_outcome(const struct l2view *v, const struct elect_claim *c,
         const struct elect_result *res, const struct elect_node_result *ranks)
 {
         size_t self = cluster_tables(v->cluster)->self_index;
-        enum elect_reason r = elect_claim_reason(c);
+        enum announce_reason r = elect_claim_reason(c);
 
-        if (r != ELECT_ANNOUNCED)
+        if (r != REASON_ANNOUNCED)
                 return r;
-        if (self == SIZE_MAX || ranks[self].status == ELECT_NOT_COVERED)
-                return ELECT_NOT_COVERED_HERE;
+        if (self == SIZE_MAX || ranks[self].status == NODE_NOT_COVERED)
+                return REASON_NOT_COVERED_HERE;
         if (res->chosen == self)
-                return ELECT_ANNOUNCED;
-        return res->chosen == SIZE_MAX ? ELECT_NO_CANDIDATE : ELECT_NOT_OWNER;
+                return REASON_ANNOUNCED;
+        return res->chosen == SIZE_MAX ? REASON_NO_CANDIDATE : REASON_NOT_OWNER;
 }
 
 static void store_result(
@@ -118,7 +118,7 @@ size_t l2view_elect_vip(struct l2view *v, struct l2view_vip *vip)
 {
         const struct cluster_pool *pool = l2view_pool_of(v, vip);
         const size_t self = cluster_tables(v->cluster)->self_index;
-        struct elect_result res = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX };
+        struct elect_result res = { .reason = REASON_IP_NOT_ALLOWED, .chosen = SIZE_MAX };
         struct ifset *interfaces;
         struct elect_input in = { 0 };
         char text[IP_TEXT_MAX];
@@ -137,7 +137,7 @@ size_t l2view_elect_vip(struct l2view *v, struct l2view_vip *vip)
         }
         interfaces = build_entry(v, vip, &in, &res);
         for (struct l2view_claim *c = vip->claims; c; c = c->next_in_vip, n++) {
-                c->reason = pool ? claim_outcome(v, &in.claims[n], &res, v->ranks.p) : ELECT_IP_NOT_ALLOWED;
+                c->reason = pool ? claim_outcome(v, &in.claims[n], &res, v->ranks.p) : REASON_IP_NOT_ALLOWED;
                 c->has_l2adv = pool && in.claims[n].n_l2advs > 0;
         }
         store_result(v, vip, &res, interfaces);

@@ -61,7 +61,7 @@ void l2view_update_forwarding_check(struct l2view *v, struct l2view_vip *vip, co
         for (size_t i = 0; i < in->n_claims; i++, c = c->next_in_vip) {
                 const struct l2view_check_target t = target_of(c->s);
 
-                if (elect_claim_reason(&in->claims[i]) != ELECT_ANNOUNCED)
+                if (elect_claim_reason(&in->claims[i]) != REASON_ANNOUNCED)
                         continue;
                 if (is_better(&t, &best))
                         best = t;

@@ -27,7 +27,7 @@
 #include "speaker/layer2/shared/ifset.h"
 #include "speaker/layer2/view/l2view.h"
 
-#define L2VIEW_UNCOUNTED      ELECT_N_REASONS /* In place of a reason: not counted in l2view_counts.reasons. */
+#define L2VIEW_UNCOUNTED      N_REASONS /* In place of a reason: not counted in l2view_counts.reasons. */
 #define L2VIEW_CANDIDATES_MAX 3 /* l2view_counts.candidates does not distinguish larger numbers. */
 #define L2VIEW_NOT_ELECTED    UINT8_MAX /* In place of a number of candidates: the VIP has no election result. */
 
@@ -38,11 +38,12 @@ struct l2view_claim { /* The slot of a view_claim. */
         /* The interfaces last reported to on_change, the callback of l2view_run(). */
         struct ifset *reported_interfaces;
         enum l2view_state state : 8; /* The state last reported to on_change. */
-        enum elect_reason reason : 8; /* The result of the election, or why the claim was lost. */
-        enum elect_reason reported_reason : 8; /* The reason last reported to on_change. */
-        enum elect_reason counted : 8; /* The reason under which l2view_counts.reasons counts this claim. */
+        enum announce_reason reason : 8; /* The result of the election, or why the claim was lost. */
+        enum announce_reason reported_reason : 8; /* The reason last reported to on_change. */
+        enum announce_reason
+                counted : 8; /* The reason under which l2view_counts.reasons counts this claim. */
         /* The value of l2view_address.local_reason last reported to on_change. */
-        enum elect_node_status local_reason : 8;
+        enum eligibility_status local_reason : 8;
         bool has_l2adv; /* An L2Advertisement selects the pool and the Service, as of the last election. */
 };
 
@@ -57,7 +58,7 @@ struct l2view_service { /* The slot of a view_service. */
         struct view_service *next_report;
         bool needs_report; /* The Service is on the list for step 3, which holds its entry. */
         /* See l2view_change.no_address_reason: its current value, and the value last reported to on_change. */
-        enum elect_reason no_address_reason : 8, reported_reason : 8;
+        enum announce_reason no_address_reason : 8, reported_reason : 8;
 };
 
 /* Who answers for a VIP, as the dataplane thread has reported it. The control loop has no other record of that. */
@@ -80,7 +81,7 @@ struct l2view_vip {
         bool probe_only : 1; /* The VIP is part of the desired set with desired_vip.probe_only. */
         bool was_announced : 1; /* Some node has been elected for the VIP, or this node has answered for it. */
         /* Whether this node was a candidate in the election, and if not, why. */
-        enum elect_node_status local_reason : 8;
+        enum eligibility_status local_reason : 8;
         uint8_t n_candidates; /* Number of eligible nodes, up to L2VIEW_CANDIDATES_MAX; or L2VIEW_NOT_ELECTED. */
         uint16_t tcp_port, endpoints_digest; /* See desired_vip. */
         /* Set only with l2view_conf.use_candidate_lists, and only if `published` is set. */
@@ -165,7 +166,7 @@ void *l2view_scratch_reserve(struct l2view_scratch *s, size_t n, size_t size);
 void l2view_mark_vip(struct l2view *v, struct l2view_vip *vip);
 void l2view_mark_report(struct l2view *v, struct view_service *s);
 /* Moves one item from the counter for the reason @old to that for @now. L2VIEW_UNCOUNTED has no counter. */
-void l2view_count_reason(struct l2view *v, enum elect_reason old, enum elect_reason now);
+void l2view_count_reason(struct l2view *v, enum announce_reason old, enum announce_reason now);
 /* True if routers are meant to learn the VIP, and no L2Advertisement applies to it. */
 bool l2view_is_only_routed(const struct l2view *v, const struct l2view_vip *vip);
 /* Sets the VIP's number of eligible nodes and updates l2view_counts.candidates. SIZE_MAX is not counted. */

@@ -246,7 +246,7 @@ static void update_node_eligibility(struct l2view *v)
         const struct cluster_tables *t = cluster_tables(v->cluster);
         bool ineligible = v->use_candidate_lists &&
                 (t->self_index == SIZE_MAX ||
-                        elect_node_eligibility(&t->nodes[t->self_index]) != ELECT_ELIGIBLE);
+                        elect_node_eligibility(&t->nodes[t->self_index]) != NODE_ELIGIBLE);
 
         v->desired_changed |= ineligible != v->node_ineligible;
         v->node_ineligible = ineligible;
@@ -329,8 +329,8 @@ void l2view_each_active_vip(
                 for (const struct l2view_claim *c = vip->claims; c; c = c->next_in_vip) {
                         active.ns = c->s->ns;
                         active.name = view_service_name(c->s);
-                        if (c->reason == ELECT_ANNOUNCED ||
-                                (v->use_candidate_lists && c->reason == ELECT_NOT_OWNER))
+                        if (c->reason == REASON_ANNOUNCED ||
+                                (v->use_candidate_lists && c->reason == REASON_NOT_OWNER))
                                 fn(ctx, &active);
                 }
         }

@@ -77,10 +77,10 @@ enum l2view_state {
 struct l2view_address { /* The state of one IP address of a Service. */
         struct ip ip;
         enum l2view_state was, now; /* The state in the previous report, and the current state. */
-        /* ELECT_ANNOUNCED, or the reason why this node does not announce the address. */
-        enum elect_reason reason;
-        /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
-        enum elect_node_status local_reason;
+        /* REASON_ANNOUNCED, or the reason why this node does not announce the address. */
+        enum announce_reason reason;
+        /* With REASON_NO_CANDIDATE, the reason why this node is not a candidate. */
+        enum eligibility_status local_reason;
         bool reason_changed; /* reason or local_reason differs from the last report. */
         /* The elected node, or the node that owns the address instead; NULL if there is none. */
         const char *winner;
@@ -98,9 +98,9 @@ struct l2view_change { /* A change to one Service. All pointers are valid only d
         /* In the order of the Service's status, followed by the addresses that the Service has just lost. */
         const struct l2view_address *addresses;
         size_t n;
-        /* The reason why the Service has no address to announce; ELECT_ANNOUNCED if the Service has an
+        /* The reason why the Service has no address to announce; REASON_ANNOUNCED if the Service has an
          * address. */
-        enum elect_reason no_address_reason;
+        enum announce_reason no_address_reason;
         bool reasons_only; /* Only reasons have changed, not states or interfaces. */
 };
 
@@ -150,9 +150,9 @@ void l2view_each_service_of(struct l2view *v, const struct ip *ip,
         void (*fn)(void *ctx, const struct l2view_service_ref *service), void *ctx);
 
 struct l2view_counts {
-        /* Number of Service addresses for each enum elect_reason. A Service without an address counts
+        /* Number of Service addresses for each enum announce_reason. A Service without an address counts
          * once. */
-        size_t reasons[ELECT_N_REASONS];
+        size_t reasons[N_REASONS];
         size_t candidates[4]; /* Number of addresses with 0, 1, 2, and 3 or more eligible nodes. */
         size_t services, nodes, addresses, announced;
 };

@@ -20,9 +20,9 @@ static bool cannot_become_active(
 static void apply_link_state(
         const struct l2view_claim *c, enum link_state link_state, struct l2view_address *a)
 {
-        static const enum elect_reason why[] = { [LINK_STATE_DOWN] = ELECT_NO_INTERFACE,
-                [LINK_STATE_NO_CARRIER] = ELECT_NO_CARRIER,
-                [LINK_STATE_NO_SOCKET] = ELECT_NO_SOCKET };
+        static const enum announce_reason why[] = { [LINK_STATE_DOWN] = REASON_NO_INTERFACE,
+                [LINK_STATE_NO_CARRIER] = REASON_NO_CARRIER,
+                [LINK_STATE_NO_SOCKET] = REASON_NO_SOCKET };
 
         if (link_state < LINK_STATE_UNKNOWN) {
                 a->now = L2VIEW_FAILED;
@@ -51,7 +51,7 @@ static void apply_owner(const struct l2view *v, const struct l2view_claim *c, st
         if (l2view_is_active(vip) || cannot_become_active(v, vip, link_state))
                 apply_link_state(c, link_state, a);
         else
-                a->reason = a->foreign_owner ? ELECT_CONFLICT : ELECT_NOT_OWNER;
+                a->reason = a->foreign_owner ? REASON_CONFLICT : REASON_NOT_OWNER;
 }
 
 static const char *winner_of(const struct l2view *v, const struct l2view_vip *vip)
@@ -78,13 +78,13 @@ static struct l2view_address address_of(const struct l2view *v, const struct l2v
                 .pool = pool_name(l2view_pool_of(v, vip)) };
         /* Higher-ranked nodes could not take the VIP, so this node did. */
         const bool has_taken_over =
-                v->use_candidate_lists && l2view_is_active(vip) && c->reason == ELECT_NOT_OWNER;
+                v->use_candidate_lists && l2view_is_active(vip) && c->reason == REASON_NOT_OWNER;
 
-        if (a.reason == ELECT_NO_CANDIDATE)
+        if (a.reason == REASON_NO_CANDIDATE)
                 a.local_reason = vip->local_reason;
         if (has_taken_over)
-                a.reason = ELECT_ANNOUNCED;
-        if (a.reason == ELECT_ANNOUNCED)
+                a.reason = REASON_ANNOUNCED;
+        if (a.reason == REASON_ANNOUNCED)
                 apply_owner(v, c, &a);
         a.reason_changed = c->reported_reason != a.reason || c->local_reason != a.local_reason;
         return a;
@@ -105,19 +105,19 @@ static bool is_different(const struct l2view_claim *c, const struct l2view_addre
 }
 
 /* An IP that is routed needs no L2Advertisement, so the lack of one is not counted as a failure. */
-static enum elect_reason reason_to_count(enum elect_reason reason, enum view_routing routing)
+static enum announce_reason reason_to_count(enum announce_reason reason, enum view_routing routing)
 {
-        if (reason != ELECT_NO_ADVERTISEMENT)
+        if (reason != REASON_NO_ADVERTISEMENT)
                 return reason;
         if (routing == VIEW_NOT_ROUTED)
                 return reason;
-        return routing == VIEW_ROUTED_HERE ? ELECT_ANNOUNCED : ELECT_NOT_OWNER;
+        return routing == VIEW_ROUTED_HERE ? REASON_ANNOUNCED : REASON_NOT_OWNER;
 }
 
 static void record_reported(struct l2view *v, struct l2view_claim *c, const struct l2view_address *a)
 {
         struct ifset *interfaces = a->now != L2VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
-        const enum elect_reason counted =
+        const enum announce_reason counted =
                 reason_to_count(a->reason, view_claim_of_slot(v->slots, c)->routing);
 
         ifset_ref(interfaces);

@@ -59,7 +59,7 @@ void l2view_mark_vip(struct l2view *v, struct l2view_vip *vip)
         v->dirty_vips = vip;
 }
 
-void l2view_count_reason(struct l2view *v, enum elect_reason old, enum elect_reason now)
+void l2view_count_reason(struct l2view *v, enum announce_reason old, enum announce_reason now)
 {
         assert(old == L2VIEW_UNCOUNTED || v->counts.reasons[old] > 0);
         if (old != L2VIEW_UNCOUNTED)

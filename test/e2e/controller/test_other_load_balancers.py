@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from test.e2e.docs.test_cli import plugin_output
+from test.e2e.plugin.test_cli import plugin_output
 from test.lab.allocation_checker import ips_of
 from test.lab.api import ApiError
 from test.lab.churn import SERVICES_PATH

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""End-to-end tests of the manual, the demo, the plugin and the metrics."""
+"""End-to-end tests of the manual, the demo and the metrics."""

@@ -134,7 +134,7 @@ def test_upstream_owner_keeps_its_ips_when_its_gossip_is_cut(lab_and_ips: tuple[
 
 
 def test_memberlist_key_rotation_moves_no_ip(lab_and_ips: tuple[Lab, list[str]], upstream: UpstreamSpeakers) -> None:
-    """The new Secret reaches the nodes one at a time; the Go member, a release before 0.16.2, gets its keys by command. No speaker restarts
+    """The new Secret reaches the nodes one at a time; the Go member, a release up to 0.16.1, gets its keys by command. No speaker restarts
     or leaves the cluster, and no IP moves."""
     lab, ips = lab_and_ips
     new = b"another secret of 22 b"

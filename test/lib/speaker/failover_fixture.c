@@ -438,17 +438,17 @@ void failover_fixture_terminate(struct failover_fixture *w, size_t i)
 
 /* ---- Advancing the clock ---- */
 
-/* Returns the state of the VIP on a node that a client on @lan can hear; otherwise FAILOVER_BACKUP. */
+/* Returns the state of the VIP on a node that a client on @lan can hear; otherwise FAILOVER_STANDBY. */
 static enum failover_state state_on(const struct failover_fixture_node *n, const struct ip *ip, int lan)
 {
         const struct desired_vip *v = n->set && !n->stopped ? desired_find(n->set, ip) : NULL;
         size_t vip = v ? (size_t)(v - n->set->vips) : 0;
 
         if (!v || !failover_network_is_up(n->w, (int)(n - n->w->nodes), lan))
-                return FAILOVER_BACKUP;
+                return FAILOVER_STANDBY;
         if (failover_network_is_mute(n))
                 return vip < FAILOVER_FIXTURE_VIPS && n->mute[vip].answering ? FAILOVER_ACTIVE
-                                                                             : FAILOVER_BACKUP;
+                                                                             : FAILOVER_STANDBY;
         return failover_get_state(n->failover, vip);
 }
 

@@ -577,7 +577,7 @@ static inline void start_as_standby(const char *lists)
         t.hosts[0].says.epoch = 3;
         start(lists);
         run(M_MS);
-        ck_assert(state() == FAILOVER_BACKUP && owner() == 0);
+        ck_assert(state() == FAILOVER_STANDBY && owner() == 0);
         forget();
 }
 

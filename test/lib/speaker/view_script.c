@@ -357,8 +357,8 @@ static void on_change(void *ctx, const struct l2view_change *c)
                                 a->interfaces[k], k + 1 == a->n_interfaces ? "]" : "");
                 if (a->now == L2VIEW_NOT_ANNOUNCED)
                         (void)snprintf(line, sizeof(line), "-%s %s %s%s%s; ", c->name,
-                                ip_format(&a->ip, text), elect_reason_name(a->reason), a->winner ? " " : "",
-                                a->winner ? a->winner : "");
+                                ip_format(&a->ip, text), announce_reason_name(a->reason),
+                                a->winner ? " " : "", a->winner ? a->winner : "");
                 else
                         (void)snprintf(line, sizeof(line), "%s%s %s@%s%s; ",
                                 a->now == L2VIEW_FAILED    ? "!"

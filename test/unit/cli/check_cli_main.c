@@ -187,28 +187,12 @@ TEST(too_many_objects_are_an_error, .timeout_s = 60)
 #define PROMPT  "$ kubectl metallb "
 #define ANSWERS "test/unit/golden/answers.txt"
 
-/* Fails the test at the first line in which @got differs from @want. */
-static void expect_same_lines(const char *want, const char *got)
-{
-        for (int number = 1; *want || *got; number++) {
-                const size_t n = strcspn(want, "\n"), step = n + (want[n] == '\n');
-
-                ck_assert_msg(strncmp(want, got, n + 1) == 0,
-                        "\n" ANSWERS ":%d:\n-%.*s\n+%.*s\n"
-                        "If the change is intended, run the test with UPDATE_GOLDEN=1 and review the diff.",
-                        number, (int)n, want, (int)strcspn(got, "\n"), got);
-                want += step;
-                got += step;
-        }
-}
-
 /* Runs every command in test/unit/golden/answers.txt on the recorded cluster and compares the output. With
  * UPDATE_GOLDEN=1 in the environment, the file is replaced with the actual output. */
 TEST(output_matches_golden_file)
 {
         static char want[OUT_MAX], out[OUT_MAX];
         CLEANUP(buf_fini) struct buf got = BUF_INIT;
-        const char *update = getenv("UPDATE_GOLDEN");
         int back = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd;
         size_t n = 0;
 
@@ -229,10 +213,7 @@ TEST(output_matches_golden_file)
         }
         ck_assert(fchdir(back) == 0 && close(back) == 0);
         ck_assert_uint_ge(n, 10);
-        if (update && strcmp(update, "1") == 0)
-                files_replace(ANSWERS, buf_str(&got));
-        else
-                expect_same_lines(want, buf_str(&got));
+        files_expect_golden(ANSWERS, buf_str(&got));
 }
 
 UNIT_MAIN();

@@ -7,15 +7,12 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/plan_apply.h"
 #include "common/diagnose/namespace.h"
+#include "test/lib/files.h"
 #include "test/unit/cli/fixture.h"
 
 #define MISPLACED_POOL(name) \
         "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: " name \
         ", namespace: other}\nspec: {addresses: [10.1.0.0/24]}\n"
-#define OFF_SUBNET_NOTE(pool) "warning: IPAddressPool " pool ": 10.0.0.0/24 " OFF_SUBNET "\n"
-#define NO_IPV6_NOTE(pool, range) \
-        "warning: IPAddressPool " pool ": " range \
-        " is outside every node's subnet (no node has an IPv6 subnet), so clients need a route to it. Remove the range, or annotate a routed pool with metallb.io/routed=true\n"
 #define NEWER_POOL(name, range) \
         "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: " name \
         ", namespace: metallb-system, creationTimestamp: '2026-02-01T00:00:00Z'}\nspec: {addresses: [" range \
@@ -24,135 +21,84 @@
 static const struct {
         const char *name, *current, *files;
         bool prune;
-        int code;
-        const char *text;
 } plans[] = {
-        { "an unchanged pool", "", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]"), false, 0,
-                "no Service would change\n" },
-        { "a new pool", "", POOL("more", "addresses: [10.0.0.0/24]"), false, 0,
-                OFF_SUBNET_NOTE("more") "IPAddressPool more is new\n"
-                                        "no Service would change\n" },
-        { "a routed pool", "", ROUTED_POOL("more", "10.0.0.0/24"), false, 0,
-                "IPAddressPool more is new\nno Service would change\n" },
-        { "host bits", "", POOL("lan", "addresses: [192.168.1.240/24]"), false, 0,
-                "warning: IPAddressPool lan: " HOST_BITS
-                ". To start at that IP, write 192.168.1.240-192.168.1.254; otherwise write 192.168.1.0/24\nno Service would change\n" },
-        { "renumbered", "", POOL("lan", "addresses: [192.168.1.250/32]"), false, 2,
-                "shop/web   renumbered   192.168.1.240 (lan) -> 192.168.1.250 (lan)\n1 renumbered\n" },
-        { "released", "", POOL("lan", "addresses: ['fd00::/120']"), false, 2,
-                NO_IPV6_NOTE("lan",
-                        "fd00::/120") "shop/web   released   192.168.1.240 (lan): pool \"lan\" has no IPv4 range\n"
-                                      "1 released\n" },
-        { "no longer announced", "", L2ADV("ad", "ipAddressPools: [x]"), false, 2,
-                "L2Advertisement ad: no IPAddressPool is selected; IPAddressPool not found: \"x\". Create the pool, or correct ipAddressPools or ipAddressPoolSelectors\n"
-                "shop/web   no longer announced   192.168.1.240 is not announced: no L2Advertisement covers pool "
-                "\"lan\". Create an L2Advertisement for the pool in namespace metallb-system\n1 no longer announced\n" },
-        { "announced", L2ADV("ad", "ipAddressPools: [x]"), L2ADV("ad", ""), false, 2,
-                "shop/web   announced   192.168.1.240 by n1\n1 announced\n" },
+        { "an unchanged pool", "", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]"), false },
+        { "a new pool", "", POOL("more", "addresses: [10.0.0.0/24]"), false },
+        { "a routed pool", "", ROUTED_POOL("more", "10.0.0.0/24"), false },
+        { "host bits", "", POOL("lan", "addresses: [192.168.1.240/24]"), false },
+        { "renumbered", "", POOL("lan", "addresses: [192.168.1.250/32]"), false },
+        { "released", "", POOL("lan", "addresses: ['fd00::/120']"), false },
+        { "no longer announced", "", L2ADV("ad", "ipAddressPools: [x]"), false },
+        { "announced", L2ADV("ad", "ipAddressPools: [x]"), L2ADV("ad", ""), false },
         { "moved", "",
                 L2ADV("ad",
                         "preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {a: b}}}]") "---\napiVersion: v1\nkind: Node\nmetadata: {name: n2, labels: {a: b}}\n",
-                false, 0, "1 object of other kinds in the files: ignored\nno Service would change\n" },
+                false },
         { "moved, preferred", NODE("metadata: {name: n2, labels: {a: b}}\n"),
                 L2ADV("ad", "preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {a: b}}}]"),
-                false, 2, "shop/web   moved   192.168.1.240: n1 -> n2\n1 moved\n" },
+                false },
         { "the IP moves to a pool without an advertisement", L2ADV("ad", "ipAddressPools: [lan]"),
                 POOL("lan", "addresses: [192.168.1.250/32], autoAssign: false")
                         POOL("more", "addresses: [192.168.1.240/32]"),
-                false, 2,
-                "IPAddressPool more is new\n"
-                "IPAddressPool more: no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace\n"
-                "shop/web   no longer announced   192.168.1.240 is not announced: no L2Advertisement covers pool "
-                "\"more\". Create an L2Advertisement for the pool in namespace metallb-system\n1 no longer announced\n" },
+                false },
         { "renumbered into a pool without an advertisement", L2ADV("ad", "ipAddressPools: [lan]"),
                 POOL("lan", "addresses: [192.168.1.250/32], autoAssign: false")
                         POOL("more", "addresses: [192.168.1.251/32]"),
-                false, 2,
-                "IPAddressPool more is new\n"
-                "IPAddressPool more: no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace\n"
-                "shop/web   renumbered            192.168.1.240 (lan) -> 192.168.1.251 (more)\n"
-                "shop/web   no longer announced   192.168.1.251 is not announced: no L2Advertisement covers pool "
-                "\"more\". Create an L2Advertisement for the pool in namespace metallb-system\n1 renumbered, 1 no longer announced\n" },
-        { "an interface that no node has", "", L2ADV("ad", "interfaces: [eth7]"), false, 2,
-                "L2Advertisement ad: no selected node has a usable interface named \"eth7\". Correct spec.interfaces; `kubectl metallb speakers` lists the interfaces\n"
-                "shop/web   no longer announced   192.168.1.240 is not announced: no eligible node: n1, n2 have no interface "
-                "eth7. Correct spec.interfaces of the L2Advertisement\n1 no longer announced\n" },
+                false },
+        { "an interface that no node has", "", L2ADV("ad", "interfaces: [eth7]"), false },
         { "an interface that one node has", SPEAKER("n2", TWO_LINKS), L2ADV("ad", "interfaces: [eth1]"),
-                false, 2, "shop/web   moved   192.168.1.240: n1 -> n2\n1 moved\n" },
+                false },
         { "an interface that only the owner has", SPEAKER("n2", TWO_LINKS) L2STATUS("n2"),
-                L2ADV("ad", "interfaces: [eth1]"), false, 0, "no Service would change\n" },
+                L2ADV("ad", "interfaces: [eth1]"), false },
         { "an unknown interface is removed", L2ADV("ad", "interfaces: [eth7]") L2STATUS("''"),
-                L2ADV("ad", ""), false, 2, "shop/web   announced   192.168.1.240 by n1\n1 announced\n" },
+                L2ADV("ad", ""), false },
         { "a move starts at the actual owner",
                 L2STATUS("n2") NODE("metadata: {name: n3, labels: {a: b}}\n")
                         SPEAKER("n3", HEALTHY_REPORT("02:00:00:00:00:03")),
-                L2ADV("ad", "nodeSelectors: [{matchLabels: {a: b}}]"), false, 2,
-                "shop/web   moved   192.168.1.240: n2 -> n3\n1 moved\n" },
-        { "an owner that does not rank first keeps the IP", L2STATUS("n2"), L2ADV("ad", ""), false, 0,
-                "no Service would change\n" },
+                L2ADV("ad", "nodeSelectors: [{matchLabels: {a: b}}]"), false },
+        { "an owner that does not rank first keeps the IP", L2STATUS("n2"), L2ADV("ad", ""), false },
         { "assigned", SERVICE("late", "", ", loadBalancerIP: 10.0.0.1"),
-                POOL("more", "addresses: [10.0.0.0/24]"), false, 2,
-                OFF_SUBNET_NOTE("more") "IPAddressPool more is new\n"
-                                        "shop/late   assigned   10.0.0.1 (more)\n1 assigned\n" },
+                POOL("more", "addresses: [10.0.0.0/24]"), false },
         { "assigned without renumbering", SERVICE("late", "", ""),
-                POOL("lan", "addresses: [192.168.1.240/32, 192.168.1.250/32]"), false, 2,
-                "shop/late   assigned   192.168.1.250 (lan)\n1 assigned\n" },
+                POOL("lan", "addresses: [192.168.1.240/32, 192.168.1.250/32]"), false },
         { "a second IP is assigned",
                 SERVICE("two", INGRESS_IP("192.168.1.241"),
                         ", clusterIPs: [10.96.0.5, 'fd00::5'], ipFamilyPolicy: RequireDualStack"),
-                POOL("six", "addresses: ['fd00::/127']"), false, 2,
-                NO_IPV6_NOTE("six", "fd00::/127") "IPAddressPool six is new\n"
-                                                  "shop/two   assigned   fd00:: (six)\n1 assigned\n" },
-        { "a pending assignment is not a change", SERVICE("late", "", ""), L2ADV("ad", ""), false, 0,
-                "no Service would change\n" },
-        { "pruned", "", L2ADV("ad", ""), true, 2,
-                "IPAddressPool lan would be deleted\nL2Advertisement ad: no IPAddressPool is selected. Create the pool, or correct ipAddressPools or ipAddressPoolSelectors\nshop/web   released   192.168.1.240 (lan): there is no address pool\n1 released\n" },
+                POOL("six", "addresses: ['fd00::/127']"), false },
+        { "a pending assignment is not a change", SERVICE("late", "", ""), L2ADV("ad", ""), false },
+        { "pruned", "", L2ADV("ad", ""), true },
         { "a pool in another namespace", "", POOL("lan", "addresses: [10.0.0.0/24]") MISPLACED_POOL("x"),
-                false, -EINVAL,
-                "IPAddressPool x would be rejected: it must be in namespace metallb-system, where MetalLB runs, not in "
-                "other" },
+                false },
         { "an advertisement in another namespace", "",
                 "---\napiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: x, namespace: other}\n",
-                false, -EINVAL,
-                "L2Advertisement x would be rejected: it must be in namespace metallb-system" },
-        { "a bad range", "", POOL("lan", "addresses: [10.0.0.0/33]"), false, -EINVAL,
-                "IPAddressPool lan would be rejected: invalid CIDR \"10.0.0.0/33\"" },
-        { "a pool twice", "", L2ADV("ad", "ipAddressPools: [lan, lan]"), false, -EINVAL,
-                "L2Advertisement ad would be rejected: duplicate definition of ipAddressPools \"lan\"" },
-        { "an overlap", "", POOL("more", "addresses: [192.168.1.0/24]"), false, -EINVAL,
-                "IPAddressPool more would be rejected: " },
+                false },
+        { "a bad range", "", POOL("lan", "addresses: [10.0.0.0/33]"), false },
+        { "a pool twice", "", L2ADV("ad", "ipAddressPools: [lan, lan]"), false },
+        { "an overlap", "", POOL("more", "addresses: [192.168.1.0/24]"), false },
         { "overlap with a newer pool", NEWER_POOL("lab", "192.168.1.250/32"),
-                POOL("lan", "addresses: [192.168.1.240-192.168.1.250]"), false, -EINVAL,
-                "IPAddressPool lan would be rejected: \"lab\" could no longer be used: " },
+                POOL("lan", "addresses: [192.168.1.240-192.168.1.250]"), false },
         { "overlap with a pool that shrinks later", "",
                 POOL("more", "addresses: [192.168.1.240-192.168.1.242]")
                         POOL("lan", "addresses: [192.168.1.250/32]"),
-                false, -EINVAL, "IPAddressPool more would be rejected: " },
+                false },
         { "an IP moves to a new pool, added first", "",
                 POOL("more", "addresses: [192.168.1.240/32]") POOL("lan", "addresses: [192.168.1.241/32]"),
-                false, 0, "IPAddressPool more is new\nno Service would change\n" },
+                false },
         { "an IP moves to a new pool, removed first", "",
                 POOL("lan", "addresses: [192.168.1.241/32]") POOL("more", "addresses: [192.168.1.240/32]"),
-                false, 0, "IPAddressPool more is new\nno Service would change\n" },
+                false },
         { "a new pool contains an IP of another pool", "", POOL("more", "addresses: [192.168.1.240/32]"),
-                false, 0,
-                "IPAddressPool more is new\n"
-                "IPAddressPool more assigns no IPs while it overlaps lan. Remove the overlap from one of them\nno Service would change\n" },
+                false },
         { "a renamed pool", "", POOL("home", "addresses: [192.168.1.240-192.168.1.241]") L2ADV("ad", ""),
-                true, 0,
-                "IPAddressPool home is new\nIPAddressPool lan would be deleted\nno Service would change\n" },
+                true },
         { "a range that another pool gave up", "",
                 POOL("lan", "addresses: [192.168.1.240/32]") POOL("more", "addresses: [192.168.1.241/32]"),
-                false, 0, "IPAddressPool more is new\nno Service would change\n" },
+                false },
         { "two new pools overlap", "",
-                POOL("b", "addresses: [10.0.0.0/24]") POOL("a", "addresses: [10.0.0.0/25]"), false, -EINVAL,
-                "IPAddressPool a would be rejected: CIDR" },
+                POOL("b", "addresses: [10.0.0.0/24]") POOL("a", "addresses: [10.0.0.0/25]"), false },
         { "an existing overlap is unchanged", NEWER_POOL("lab", "192.168.1.240/32"),
-                NEWER_POOL("lab", "192.168.1.240/32"), false, 0,
-                "IPAddressPool lab assigns no IPs while it overlaps lan. Remove the overlap from one of them\n"
-                "no Service would change\n" },
-        { "no MetalLB objects", "", NODE(META("n7")), false, -EINVAL,
-                "no IPAddressPool and no L2Advertisement in the files, and no BGP object" },
+                NEWER_POOL("lab", "192.168.1.240/32"), false },
+        { "no MetalLB objects", "", NODE(META("n7")), false },
 };
 
 static int run_plan_as(struct buf *out, const struct snapshot *current, const char *files, bool prune,
@@ -174,23 +120,25 @@ static int run_plan(
         return run_plan_as(out, current, files, prune, CLI_FORMAT_TEXT, e);
 }
 
-TEST(plan_reports_changes, .rows = ARRAY_LEN(plans))
+TEST(plan_reports_changes)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct err e = { "" };
-        struct snapshot s;
-        int r;
 
-        fixture_build(&s, plans[_i].current);
-        r = run_plan(&out, &s, plans[_i].files, plans[_i].prune, &e);
-        ck_assert_msg(r == plans[_i].code, "%s: %d %s\n%s", plans[_i].name, r, e.text, buf_str(&out));
-        if (r < 0)
-                ck_assert_msg(strncmp(e.text, plans[_i].text, strlen(plans[_i].text)) == 0, "%s: %s",
-                        plans[_i].name, e.text);
-        else
-                ck_assert_msg(
-                        strcmp(buf_str(&out), plans[_i].text) == 0, "%s:\n%s", plans[_i].name, buf_str(&out));
-        snapshot_fini(&s);
+        for (size_t i = 0; i < ARRAY_LEN(plans); i++) {
+                struct err e = { "" };
+                struct snapshot s;
+                int r;
+
+                fixture_build(&s, plans[i].current);
+                buf_addf(&out, "%s== %s\n", i > 0 ? "\n" : "", plans[i].name);
+                r = run_plan(&out, &s, plans[i].files, plans[i].prune, &e);
+                if (r < 0)
+                        buf_addf(&out, "error (%s): %s\n", err_name(r), e.text);
+                else
+                        buf_addf(&out, "(exit code %d)\n", r);
+                snapshot_fini(&s);
+        }
+        files_expect_golden("test/unit/golden/plans.txt", buf_str(&out));
 }
 
 /* If a pool already exists in another namespace, files that contain the same pool are accepted with a

@@ -138,7 +138,7 @@ static const struct {
 } refresh_cases[] = {
         { "speaker", 0, 30 },
         { "speaker --refresh-interval=5", 0, 5 },
-        { "speaker --gratuitous-arp-interval=60", 0, 60 }, /* As passed by the chart of 0.16.2. */
+        { "speaker --gratuitous-arp-interval=60", 0, 60 }, /* As passed by the chart after 0.16.1. */
         { "speaker --gratuitous-arp-interval=60 --refresh-interval=5", 0, 60 },
         { "speaker --gratuitous-arp-interval=0", 0, 30 },
         { "speaker --gratuitous-arp-interval=0 --refresh-interval=0", 0, 0 },

@@ -2,5 +2,5 @@ apiVersion: v2
 name: crds
 description: The CRDs of metallb.io. They are ordinary templates, so that `helm upgrade` updates them.
 type: application
-version: 1.1.0
-appVersion: v1.1.0
+version: 1.2.0
+appVersion: v1.2.0

@@ -11,8 +11,8 @@
 struct keyring_key {
         uint8_t bytes[32];
         size_t n; /* key length in bytes: 16, 24 or 32 */
-        /* sha256 holds a second, 32-byte key derived from the same secret, which MetalLB's speakers use since
-         * 0.16.2. */
+        /* sha256 holds a second, 32-byte key derived from the same secret, which MetalLB uses after
+         * 0.16.1. */
         bool has_sha256;
         uint8_t sha256[32];
 };
@@ -34,7 +34,7 @@ enum {
 
 /* Derives a key from a secret as MetalLB does. The default variant is the first 32 bytes of secret ||
  * SHA-256(""), which all MetalLB releases up to 0.16.1 use, as do metallb-c speakers among themselves. The
- * other variant is SHA-256(secret), used since 0.16.2. Returns 0, -EINVAL if @n is 0, or -EIO if OpenSSL
+ * other variant is SHA-256(secret), used after 0.16.1. Returns 0, -EINVAL if @n is 0, or -EIO if OpenSSL
  * fails. */
 int keyring_derive(struct keyring_key *ret, const uint8_t *secret, size_t n) MUST_CHECK;
 /* These functions return -EINVAL for an invalid key length, and the first two return -ENOSPC if the keyring

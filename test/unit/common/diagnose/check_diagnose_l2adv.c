@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests for common/diagnose/l2adv.h: the reasons and messages for L2Advertisements and pools. */
-#include "common/diagnose/l2adv.h"
+/* Tests for common/diagnose/layer2/l2adv.h: the reasons and messages for L2Advertisements and pools. */
+#include "common/diagnose/layer2/l2adv.h"
 
 #include <string.h>
 

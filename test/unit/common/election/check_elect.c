@@ -85,7 +85,7 @@ TEST(ranks_match_known_vectors, .rows = ARRAY_LEN(vectors))
                         for (size_t b = 0; b < bytes; b++)
                                 at += (size_t)snprintf(digests + at, sizeof(digests) - at, "%02x",
                                         node_results[i].digest[b]);
-                        ck_assert_int_eq(node_results[i].status, rank == 1 ? ELECT_CHOSEN : ELECT_ELIGIBLE);
+                        ck_assert_int_eq(node_results[i].status, rank == 1 ? NODE_CHOSEN : NODE_ELIGIBLE);
                         ck_assert(rank > 1 || res.chosen == i);
                 }
         }
@@ -158,7 +158,7 @@ static void build_claim(struct test_claims *b, size_t c, const char *text)
         }
 }
 
-/* One letter per elect_node_status: C chosen, r eligible (runner-up), o another node's IP, s no speaker, u network
+/* One letter per eligibility_status: C chosen, r eligible (runner-up), o another node's IP, s no speaker, u network
  * unavailable, x excluded, c not covered, l no local endpoint, n not ready, - the IP is not announced at all. An
  * eligible node that is a fallback has f. */
 static const char status_letters[] = "Crosuxcln-";
@@ -169,55 +169,55 @@ static const struct {
          * x. The IP is the address of the node with I, or with X, which is also excluded. */
         const char *nodes;
         const char *claims[4];
-        enum elect_reason reason;
+        enum announce_reason reason;
         const char *statuses;
 } cases[] = {
-        { "all able", ".....", { "e a01234" }, ELECT_ANNOUNCED, "Crrrr" },
-        { "no speaker", "s....", { "e a01234" }, ELECT_ANNOUNCED, "srrrC" },
-        { "network unavailable", "u....", { "e a01234" }, ELECT_ANNOUNCED, "urrrC" },
-        { "excluded", "x....", { "e a01234" }, ELECT_ANNOUNCED, "xrrrC" },
-        { "speaker is asked first", "S....", { "e a01234" }, ELECT_ANNOUNCED, "srrrC" },
-        { "not ready", "n...n", { "e a01234" }, ELECT_ANNOUNCED, "nrrCn" },
-        { "not ready, and nobody else", "n...n", { "e a04" }, ELECT_ANNOUNCED, "Ccccr" },
-        { "nobody left", "suxsu", { "e a01234" }, ELECT_NO_CANDIDATE, "suxsu" },
-        { "advertisement of two nodes", ".....", { "e a12" }, ELECT_ANNOUNCED, "cCrcc" },
-        { "two advertisements add up", ".....", { "e a1 a4" }, ELECT_ANNOUNCED, "crccC" },
-        { "advertisement of no node", ".....", { "e a" }, ELECT_NO_CANDIDATE, "ccccc" },
-        { "no advertisement", ".....", { "e" }, ELECT_NO_ADVERTISEMENT, "-----" },
-        { "no endpoint", ".....", { "a01234" }, ELECT_NO_ENDPOINTS, "-----" },
-        { "no endpoint comes before no advertisement", "s....", { "" }, ELECT_NO_ENDPOINTS, "s----" },
-        { "preferred", ".....", { "e a01234+2=10" }, ELECT_ANNOUNCED, "rrCrr" },
-        { "equal scores go by hash", ".....", { "e a01234+2=10+3=10" }, ELECT_ANNOUNCED, "rrrCr" },
+        { "all able", ".....", { "e a01234" }, REASON_ANNOUNCED, "Crrrr" },
+        { "no speaker", "s....", { "e a01234" }, REASON_ANNOUNCED, "srrrC" },
+        { "network unavailable", "u....", { "e a01234" }, REASON_ANNOUNCED, "urrrC" },
+        { "excluded", "x....", { "e a01234" }, REASON_ANNOUNCED, "xrrrC" },
+        { "speaker is asked first", "S....", { "e a01234" }, REASON_ANNOUNCED, "srrrC" },
+        { "not ready", "n...n", { "e a01234" }, REASON_ANNOUNCED, "nrrCn" },
+        { "not ready, and nobody else", "n...n", { "e a04" }, REASON_ANNOUNCED, "Ccccr" },
+        { "nobody left", "suxsu", { "e a01234" }, REASON_NO_CANDIDATE, "suxsu" },
+        { "advertisement of two nodes", ".....", { "e a12" }, REASON_ANNOUNCED, "cCrcc" },
+        { "two advertisements add up", ".....", { "e a1 a4" }, REASON_ANNOUNCED, "crccC" },
+        { "advertisement of no node", ".....", { "e a" }, REASON_NO_CANDIDATE, "ccccc" },
+        { "no advertisement", ".....", { "e" }, REASON_NO_ADVERTISEMENT, "-----" },
+        { "no endpoint", ".....", { "a01234" }, REASON_NO_ENDPOINTS, "-----" },
+        { "no endpoint comes before no advertisement", "s....", { "" }, REASON_NO_ENDPOINTS, "s----" },
+        { "preferred", ".....", { "e a01234+2=10" }, REASON_ANNOUNCED, "rrCrr" },
+        { "equal scores go by hash", ".....", { "e a01234+2=10+3=10" }, REASON_ANNOUNCED, "rrrCr" },
         { "scores add up over advertisements", ".....", { "e a01234+2=10 a01234+3=6 a3+3=5" },
-                ELECT_ANNOUNCED, "rrrCr" },
-        { "score of a node not covered is nothing", ".....", { "e a01234+2=1 a34+1=90" }, ELECT_ANNOUNCED,
+                REASON_ANNOUNCED, "rrrCr" },
+        { "score of a node not covered is nothing", ".....", { "e a01234+2=1 a34+1=90" }, REASON_ANNOUNCED,
                 "rrCrr" },
-        { "negative score", ".....", { "e a01234+0=-1" }, ELECT_ANNOUNCED, "rrrrC" },
-        { "preferred but excluded", "..x..", { "e a01234+2=10+1=5" }, ELECT_ANNOUNCED, "rCxrr" },
-        { "local", ".....", { "el23 a01234" }, ELECT_ANNOUNCED, "llrCl" },
-        { "local outside the advertisement", ".....", { "el23 a014" }, ELECT_NO_CANDIDATE, "llccl" },
-        { "local without a node name", ".....", { "el a01234" }, ELECT_NO_CANDIDATE, "lllll" },
-        { "cluster ignores where endpoints are", ".....", { "e a01234" }, ELECT_ANNOUNCED, "Crrrr" },
-        { "two alike", ".....", { "e a01234", "e a01234" }, ELECT_ANNOUNCED, "Crrrr" },
-        { "one without endpoints takes no part", ".....", { "e a01234", "l a1" }, ELECT_ANNOUNCED, "Crrrr" },
-        { "different local sets meet", ".....", { "el012 a01234", "el123 a01234" }, ELECT_ANNOUNCED,
+        { "negative score", ".....", { "e a01234+0=-1" }, REASON_ANNOUNCED, "rrrrC" },
+        { "preferred but excluded", "..x..", { "e a01234+2=10+1=5" }, REASON_ANNOUNCED, "rCxrr" },
+        { "local", ".....", { "el23 a01234" }, REASON_ANNOUNCED, "llrCl" },
+        { "local outside the advertisement", ".....", { "el23 a014" }, REASON_NO_CANDIDATE, "llccl" },
+        { "local without a node name", ".....", { "el a01234" }, REASON_NO_CANDIDATE, "lllll" },
+        { "cluster ignores where endpoints are", ".....", { "e a01234" }, REASON_ANNOUNCED, "Crrrr" },
+        { "two alike", ".....", { "e a01234", "e a01234" }, REASON_ANNOUNCED, "Crrrr" },
+        { "one without endpoints takes no part", ".....", { "e a01234", "l a1" }, REASON_ANNOUNCED, "Crrrr" },
+        { "different local sets meet", ".....", { "el012 a01234", "el123 a01234" }, REASON_ANNOUNCED,
                 "fCrfl" },
-        { "disjoint local sets: one is served", ".....", { "el1 a01234", "el2 a01234" }, ELECT_ANNOUNCED,
+        { "disjoint local sets: one is served", ".....", { "el1 a01234", "el2 a01234" }, REASON_ANNOUNCED,
                 "lCrll" },
-        { "different advertisements meet", ".....", { "e a012", "e a123" }, ELECT_ANNOUNCED, "fCrfc" },
-        { "disjoint advertisements: one node announces", ".....", { "e a1", "e a2" }, ELECT_ANNOUNCED,
+        { "different advertisements meet", ".....", { "e a012", "e a123" }, REASON_ANNOUNCED, "fCrfc" },
+        { "disjoint advertisements: one node announces", ".....", { "e a1", "e a2" }, REASON_ANNOUNCED,
                 "cCrcc" },
-        { "local beside cluster", ".....", { "el12 a01234", "e a01234" }, ELECT_ANNOUNCED, "fCrff" },
-        { "who serves all but is unable", ".s...", { "el12 a01234", "el1 a01234" }, ELECT_ANNOUNCED,
+        { "local beside cluster", ".....", { "el12 a01234", "e a01234" }, REASON_ANNOUNCED, "fCrff" },
+        { "who serves all but is unable", ".s...", { "el12 a01234", "el1 a01234" }, REASON_ANNOUNCED,
                 "lsCll" },
-        { "a node's own address", "..I..", { "e a01234" }, ELECT_ANNOUNCED, "ooCoo" },
-        { "the address of an excluded node", "..X..", { "e a01234" }, ELECT_NO_CANDIDATE, "ooxoo" },
-        { "a taint outweighs a preference", ".....", { "e a01234t02+2=9" }, ELECT_ANNOUNCED, "frfrC" },
-        { "one advertisement's taint is enough", ".....", { "e a01234 a0t0" }, ELECT_ANNOUNCED, "frrrC" },
-        { "all nodes are tainted", ".....", { "e a01234t01234" }, ELECT_ANNOUNCED, "Crrrr" },
-        { "only a tainted node serves all", ".....", { "e a01234t1", "el1 a01234" }, ELECT_ANNOUNCED,
+        { "a node's own address", "..I..", { "e a01234" }, REASON_ANNOUNCED, "ooCoo" },
+        { "the address of an excluded node", "..X..", { "e a01234" }, REASON_NO_CANDIDATE, "ooxoo" },
+        { "a taint outweighs a preference", ".....", { "e a01234t02+2=9" }, REASON_ANNOUNCED, "frfrC" },
+        { "one advertisement's taint is enough", ".....", { "e a01234 a0t0" }, REASON_ANNOUNCED, "frrrC" },
+        { "all nodes are tainted", ".....", { "e a01234t01234" }, REASON_ANNOUNCED, "Crrrr" },
+        { "only a tainted node serves all", ".....", { "e a01234t1", "el1 a01234" }, REASON_ANNOUNCED,
                 "fCfff" },
-        { "both refused for different reasons", ".....", { "e", "" }, ELECT_NO_ADVERTISEMENT, "-----" },
+        { "both refused for different reasons", ".....", { "e", "" }, REASON_NO_ADVERTISEMENT, "-----" },
 };
 
 static void build_case(size_t row, struct test_claims *b, struct elect_node *nodes, struct elect_input *in)
@@ -260,7 +260,7 @@ TEST(assigns_status_to_every_node, .rows = ARRAY_LEN(cases))
         elect_run(&res, e, &in, node_results);
         format_statuses(got, node_results, 5);
         ck_assert_msg(
-                res.reason == cases[_i].reason, "%s: %s", cases[_i].name, elect_reason_name(res.reason));
+                res.reason == cases[_i].reason, "%s: %s", cases[_i].name, announce_reason_name(res.reason));
         ck_assert_msg(strcmp(got, cases[_i].statuses) == 0, "%s: %s, not %s", cases[_i].name, got,
                 cases[_i].statuses);
         ck_assert((res.chosen == SIZE_MAX) == (strchr(got, 'C') == NULL));
@@ -405,8 +405,8 @@ TEST(rank_agrees_with_run)
                 elect_rank(e, &w.in, node_results);
                 for (size_t i = 0; i < w.in.n_nodes; i++) {
                         ranked += node_results[i].rank > 0;
-                        ck_assert_int_eq(node_results[i].rank == 1, node_results[i].status == ELECT_CHOSEN);
-                        ck_assert_int_eq(node_results[i].rank > 1, node_results[i].status == ELECT_ELIGIBLE);
+                        ck_assert_int_eq(node_results[i].rank == 1, node_results[i].status == NODE_CHOSEN);
+                        ck_assert_int_eq(node_results[i].rank > 1, node_results[i].status == NODE_ELIGIBLE);
                 }
                 ck_assert_uint_eq(ranked, res.n_candidates);
         }
@@ -441,22 +441,23 @@ TEST(empty_input_elects_no_node)
         struct elect_result res;
 
         elect_run(&res, e, &in, NULL);
-        ck_assert_int_eq(res.reason, ELECT_NO_IP);
+        ck_assert_int_eq(res.reason, REASON_NO_IP);
         ck_assert_uint_eq(res.chosen, SIZE_MAX);
         elect_rank(e, &in, NULL);
 }
 
 TEST(every_code_has_a_message)
 {
-        for (int r = 0; r < ELECT_N_REASONS; r++) {
-                ck_assert_uint_gt(strlen(elect_reason_name((enum elect_reason)r)), 0);
-                ck_assert_uint_gt(strlen(elect_reason_message((enum elect_reason)r)), 0);
-                ck_assert(r == ELECT_ANNOUNCED || strlen(elect_reason_metallb((enum elect_reason)r)) > 0);
+        for (int r = 0; r < N_REASONS; r++) {
+                ck_assert_uint_gt(strlen(announce_reason_name((enum announce_reason)r)), 0);
+                ck_assert_uint_gt(strlen(announce_reason_message((enum announce_reason)r)), 0);
+                ck_assert(r == REASON_ANNOUNCED ||
+                        strlen(announce_reason_metallb((enum announce_reason)r)) > 0);
         }
-        for (int w = 0; w < ELECT_N_NODE_STATUSES; w++)
-                ck_assert_uint_gt(strlen(elect_node_status_message((enum elect_node_status)w)), 0);
-        ck_assert_str_eq(elect_reason_metallb(ELECT_NO_ENDPOINTS), "notOwner");
-        ck_assert_str_eq(elect_reason_metallb(ELECT_NOT_COVERED_HERE), "noMatchingAdvertisement");
+        for (int w = 0; w < N_NODE_STATUSES; w++)
+                ck_assert_uint_gt(strlen(eligibility_status_message((enum eligibility_status)w)), 0);
+        ck_assert_str_eq(announce_reason_metallb(REASON_NO_ENDPOINTS), "notOwner");
+        ck_assert_str_eq(announce_reason_metallb(REASON_NOT_COVERED_HERE), "noMatchingAdvertisement");
 }
 
 UNIT_MAIN();

@@ -63,7 +63,7 @@ static void update(void *self UNUSED, const struct view_change *c)
 
 static void withdraw(void *self UNUSED, const struct view_change *c)
 {
-        buf_addf(&f.calls, "withdraw %s lost=%d;", elect_reason_name(c->reason), c->lost != NULL);
+        buf_addf(&f.calls, "withdraw %s lost=%d;", announce_reason_name(c->reason), c->lost != NULL);
 }
 
 static void ignore(void *self UNUSED)

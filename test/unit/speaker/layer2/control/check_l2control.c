@@ -66,7 +66,7 @@ static void send_failover_event(
         struct fixture *r, const struct ip *ip, enum failover_event_type type, enum failover_cause cause)
 {
         const enum failover_state state =
-                type == FAILOVER_EVENT_CONFLICT ? FAILOVER_BLOCKED : FAILOVER_BACKUP;
+                type == FAILOVER_EVENT_CONFLICT ? FAILOVER_BLOCKED : FAILOVER_STANDBY;
         const struct failover_event failover = { .type = type, .ip = *ip, .cause = cause, .state = state };
 
         l2control_on_dataplane_event(

@@ -262,7 +262,7 @@ TEST(proxy_covers_a_starting_legacy_speaker_for_a_moment, .rows = 3)
         run(1);
         EXPECT_EQ(state() == FAILOVER_PROXYING, _i == 0);
         if (_i == 0)
-                EXPECT_NEAR(run_until(FAILOVER_BACKUP, 5000), FAILOVER_SKEW_MS, 2);
+                EXPECT_NEAR(run_until(FAILOVER_STANDBY, 5000), FAILOVER_API_DELAY_MS, 2);
 }
 
 TEST(proxy_answers_everyone_but_the_owner)
@@ -369,8 +369,8 @@ TEST(grace_needs_a_standby_that_reaches_the_owner, .rows = 2)
 
 TEST(standby_defers_to_a_proxy_with_better_evidence_for_a_limited_time, .rows = 3)
 {
-        static const uint64_t stays_ms[] = { GRACE_MS + FAILOVER_SKEW_MS + STAGGER_MS,
-                GRACE_MS + FAILOVER_SKEW_MS, M_MS };
+        static const uint64_t stays_ms[] = { GRACE_MS + FAILOVER_API_DELAY_MS + STAGGER_MS,
+                GRACE_MS + FAILOVER_API_DELAY_MS, M_MS };
 
         start_with_short_grace(_i == 0 ? SECOND : FIRST);
         say(2, OWNERSHIP_PROXY, 3, 0);

@@ -76,7 +76,7 @@ TEST(speaker_resumes_a_vip_that_a_peer_attributes_to_it, .rows = 3)
         t.links[0].fitness = _i == 2 ? FITNESS_NO_LINK : FITNESS_FIT;
         start(FOLLOWED);
         say(2, OWNERSHIP_STANDBY, 7, _i ? OWNERSHIP_YOURS : 0);
-        EXPECT_EQ(state(), _i == 1 ? FAILOVER_RECHECKING : FAILOVER_BACKUP);
+        EXPECT_EQ(state(), _i == 1 ? FAILOVER_RECHECKING : FAILOVER_STANDBY);
 }
 
 TEST(owner_adopts_a_higher_epoch_that_is_attributed_to_it_without_a_gap)
@@ -135,7 +135,7 @@ TEST(claiming_ends_when_the_mute_owner_turns_out_to_make_statements)
         t.hosts[0].says.role = OWNERSHIP_OWNER;
         set_status(0, FAILOVER_PEER_ALIVE);
         run(10);
-        EXPECT_EQ(state(), FAILOVER_BACKUP);
+        EXPECT_EQ(state(), FAILOVER_STANDBY);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], 1);
 }
 
@@ -223,8 +223,8 @@ static const struct {
         { 0, SPEAKER_CURRENT, true, true, T_MS },
         { 2, SPEAKER_CURRENT, true, false, T_MS },
         { 0, SPEAKER_CURRENT, false, false, T_MS },
-        { 2, SPEAKER_EARLIER, true, true, FAILOVER_SKEW_MS },
-        { 2, SPEAKER_EARLIER, false, false, FAILOVER_SKEW_MS },
+        { 2, SPEAKER_EARLIER, true, true, FAILOVER_API_DELAY_MS },
+        { 2, SPEAKER_EARLIER, false, false, FAILOVER_API_DELAY_MS },
 };
 
 TEST(without_messages_a_persistent_claim_wins_if_the_peer_is_mute_or_has_the_lower_name,
@@ -258,10 +258,10 @@ TEST(mute_peer_that_is_no_longer_a_member_gets_the_same_time)
         t.hosts[2].speaker = SPEAKER_EARLIER;
         start_as_owner(OWNED);
         set_status(2, FAILOVER_PEER_DEAD);
-        run(FAILOVER_SKEW_MS);
+        run(FAILOVER_API_DELAY_MS);
         forget();
         claim(2);
-        run(FAILOVER_SKEW_MS - 1);
+        run(FAILOVER_API_DELAY_MS - 1);
         EXPECT_EQ(t.seen.probes + t.seen.frames[2], 0);
 }
 
@@ -270,7 +270,7 @@ TEST(reply_of_another_host_does_not_confirm_a_claim)
         t.hosts[2].speaker = SPEAKER_EARLIER;
         start_as_owner(OWNED);
         claim(2);
-        run(FAILOVER_SKEW_MS + 10);
+        run(FAILOVER_API_DELAY_MS + 10);
         claim(FOREIGN);
         run(1000);
         EXPECT_EQ(state(), FAILOVER_ACTIVE);
@@ -314,7 +314,7 @@ TEST(unknown_host_may_be_a_mute_speaker_until_it_persists, .rows = 2)
         start_as_owner(OWNED);
         t.hosts[FOREIGN].claims = _i;
         claim(FOREIGN);
-        run(FAILOVER_SKEW_MS - 1);
+        run(FAILOVER_API_DELAY_MS - 1);
         ck_assert(!failover_is_foreign_host(t.fo, 0, t.hosts[FOREIGN].mac, t.now_ms));
         run(1);
         ck_assert(failover_is_foreign_host(t.fo, 0, t.hosts[FOREIGN].mac, t.now_ms));
@@ -371,7 +371,7 @@ TEST(only_a_mute_successor_takes_the_vip_by_a_claim, .rows = 6)
         memcpy(vip()->rival.mac, t.hosts[FOREIGN].mac, 6);
         vip()->rival.foreign = rows[_i].met_foreign_host;
         claim(rows[_i].by);
-        EXPECT_EQ(state(), rows[_i].ends ? FAILOVER_BACKUP : FAILOVER_YIELDING);
+        EXPECT_EQ(state(), rows[_i].ends ? FAILOVER_STANDBY : FAILOVER_YIELDING);
 }
 
 TEST(rechecking_owner_gives_way_to_a_claim_that_no_message_will_settle, .rows = 5)
@@ -465,7 +465,7 @@ TEST(one_reply_to_a_probe_wins_a_conflict_only_for_a_mute_peer, .rows = 2)
         start_as_owner(OWNED);
         lose(0);
         claim(0);
-        run(mute ? FAILOVER_SKEW_MS : T_MS);
+        run(mute ? FAILOVER_API_DELAY_MS : T_MS);
         EXPECT_EQ(t.seen.probes, 1);
         claim(0);
         run(FAILOVER_REPLY_MS + 10);
@@ -678,7 +678,7 @@ TEST(standby_insists_only_if_the_api_has_removed_the_owner_since_the_vip_moved, 
         }
         if (by_memberlist) {
                 set_status(0, FAILOVER_PEER_DEAD);
-                run(FAILOVER_SKEW_MS);
+                run(FAILOVER_API_DELAY_MS);
         }
         if (_i == JUST_JOINED)
                 set_status(0, FAILOVER_PEER_ALIVE);

@@ -548,7 +548,7 @@ TEST(other_candidates_are_asked_about_a_silent_owner_that_makes_statements, .row
         power_off(0);
         run(400);
         EXPECT_EQ(t.seen.message[0].about, 0);
-        peer(0)->speaks = _i;
+        peer(0)->uses_messages = _i;
         failover_peer_ask_now(t.fo, peer(2));
         failover_send_due(t.fo, peer(2), t.now_ms);
         ck_assert(t.seen.message[2].about == (_i ? peer(0)->id : 0));

@@ -482,7 +482,7 @@ TEST(node_that_accepted_a_vip_against_its_own_list_passes_it_on_later, .rows = 2
         say(0, OWNERSHIP_OWNER, 3, OWNERSHIP_OFFER);
         say(0, OWNERSHIP_STANDBY, 5, 0);
         set_fitness(2, FITNESS_FIT);
-        EXPECT_NEAR(run_until(FAILOVER_YIELDING, M_MS), _i ? FAILOVER_SKEW_MS : 0, 5);
+        EXPECT_NEAR(run_until(FAILOVER_YIELDING, M_MS), _i ? FAILOVER_API_DELAY_MS : 0, 5);
 }
 
 TEST(unfit_owner_and_open_offer_need_no_comparison, .rows = 2)
@@ -786,13 +786,13 @@ TEST(cut_off_node_checks_the_api_server_even_if_it_watches_nobody)
 TEST(api_server_is_asked_once_at_a_time_and_an_old_answer_does_not_count)
 {
         start("");
-        ck_assert(!failover_api_is(t.fo, true, 100, t.now_ms));
-        ck_assert(!failover_api_is(t.fo, true, 100, t.now_ms));
+        ck_assert(!failover_poll_api(t.fo, true, 100, t.now_ms));
+        ck_assert(!failover_poll_api(t.fo, true, 100, t.now_ms));
         run(99);
-        ck_assert(failover_api_is(t.fo, true, 100, t.now_ms));
+        ck_assert(failover_poll_api(t.fo, true, 100, t.now_ms));
         EXPECT_EQ(t.seen.api_checks, 1);
         run(200);
-        ck_assert(!failover_api_is(t.fo, true, 100, t.now_ms));
+        ck_assert(!failover_poll_api(t.fo, true, 100, t.now_ms));
         EXPECT_EQ(t.seen.api_checks, 2);
 }
 

@@ -209,7 +209,7 @@ TEST(owner_is_probed_only_if_a_reply_would_show_that_its_silent_speaker_runs, .r
 
         forget();
         if (rows[_i % 6].mute) {
-                peer(0)->speaks = false;
+                peer(0)->uses_messages = false;
                 failover_ping_tick(t.fo, peer(0), t.now_ms + T_MS);
         } else
                 run(_i == 6 ? 200 : 460);

@@ -19,7 +19,7 @@ static void start_blocked_by(int host, const char *lists)
 {
         t.hosts[host].claims = true;
         start(lists);
-        run(FAILOVER_SKEW_MS + 500);
+        run(FAILOVER_API_DELAY_MS + 500);
         ck_assert(run_until(FAILOVER_BLOCKED, 2000) < 2000);
 }
 
@@ -100,7 +100,7 @@ TEST(probing_ends_for_a_better_node_and_is_reported_only_if_this_one_was_blocked
         run(WAIT_MS + 100);
         t.hosts[0].says.fitness = FITNESS_FIT;
         say(0, OWNERSHIP_CLAIMING, 0, 0);
-        EXPECT_EQ(state(), FAILOVER_BACKUP);
+        EXPECT_EQ(state(), FAILOVER_STANDBY);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_REASSIGNED], _i);
 }
 
@@ -121,7 +121,11 @@ TEST(vip_that_its_owner_has_dropped_is_taken_only_by_a_node_that_is_up_to_date, 
         t.no_api = _i == 1;
         t.hosts[0].says.fitness = _i == 2 ? FITNESS_INELIGIBLE : FITNESS_UNKNOWN_VIP;
         say(0, OWNERSHIP_STANDBY, 3, 0);
-        EXPECT_NEAR(run_until(FAILOVER_PROBING, M_MS), _i == 0 ? FAILOVER_SKEW_MS : _i == 1 ? M_MS : 0, 5);
+        EXPECT_NEAR(run_until(FAILOVER_PROBING, M_MS),
+                _i == 0           ? FAILOVER_API_DELAY_MS
+                        : _i == 1 ? M_MS
+                                  : 0,
+                5);
         t.no_api = true;
         failover_on_api_result(t.fo, false, t.now_ms);
         if (_i == 1)
@@ -137,7 +141,7 @@ TEST(former_owner_that_restarts_is_waited_for_until_it_states_again)
         start_as_standby(BEST);
         t.hosts[0].says.fitness = FITNESS_UNKNOWN_VIP;
         say(0, OWNERSHIP_STANDBY, 0, 0);
-        run(FAILOVER_SKEW_MS - 100);
+        run(FAILOVER_API_DELAY_MS - 100);
         t.hosts[0].session++;
         m = request_from(0);
         m.n_entries = 0;
@@ -185,7 +189,7 @@ TEST(mute_owner_that_is_gone_is_replaced_with_the_right_cause, .rows = 3)
         start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
         set_status(0, left ? FAILOVER_PEER_LEFT : FAILOVER_PEER_DEAD);
         if (_i == 2)
-                peer(0)->status_ms -= FAILOVER_SKEW_MS;
+                peer(0)->status_ms -= FAILOVER_API_DELAY_MS;
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), _i == 1 ? QUICK_MS : MUTE_MS, 3);
         EXPECT_EQ(t.seen.event.cause, left ? FAILOVER_CAUSE_OWNER_LEFT : FAILOVER_CAUSE_OWNER_DIED);
         EXPECT_EQ(t.seen.event.move, left ? FAILOVER_MOVE_SHUTDOWN : FAILOVER_MOVE_NODE_DOWN);
@@ -317,7 +321,7 @@ TEST(missed_fast_ping_counts_until_it_is_answered_or_expires, .rows = 3)
         if (_i == 0)
                 failover_on_fast_ping(t.fo, "n0", true, t.now_ms);
         if (_i == 1)
-                run(FAILOVER_SKEW_MS);
+                run(FAILOVER_API_DELAY_MS);
         if (_i == 2)
                 set_status(0, FAILOVER_PEER_LEFT);
         EXPECT_EQ(peer(0)->contact, CONTACT_OK);
@@ -333,7 +337,7 @@ TEST(better_mute_candidate_ends_the_probing_and_becomes_the_owner, .rows = 2)
                 start_probing(BEST);
         set_lists(SECOND);
         run(1);
-        EXPECT_EQ(state(), FAILOVER_BACKUP);
+        EXPECT_EQ(state(), FAILOVER_STANDBY);
         EXPECT_EQ(owner(), 0);
         set_lists("n2,n0,n1");
         run(1);
@@ -345,7 +349,7 @@ TEST(node_that_cannot_announce_stops_probing)
         start_probing(BEST);
         set_link(0, FITNESS_NO_LINK);
         run(2 * WAIT_MS);
-        EXPECT_EQ(state(), FAILOVER_BACKUP);
+        EXPECT_EQ(state(), FAILOVER_STANDBY);
 }
 
 TEST(mute_owner_that_still_answers_is_reported_after_a_while, .rows = 4)
@@ -360,7 +364,7 @@ TEST(mute_owner_that_still_answers_is_reported_after_a_while, .rows = 4)
                 set_status(0, seems_down ? FAILOVER_PEER_DEAD : FAILOVER_PEER_LEFT);
         run(200);
         EXPECT_EQ(t.seen.n_events, seems_down);
-        run(FAILOVER_SKEW_MS + 200);
+        run(FAILOVER_API_DELAY_MS + 200);
         EXPECT_EQ(t.seen.n_events, 1);
         EXPECT_EQ(t.seen.event.type, _i == 3 ? FAILOVER_EVENT_CONFLICT : FAILOVER_EVENT_BLOCKED);
         EXPECT_EQ(t.seen.event.cause,
@@ -382,7 +386,7 @@ TEST(unknown_host_is_foreign_if_the_mute_owner_runs)
         start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
         t.hosts[FOREIGN].claims = true;
         set_lists(BEST);
-        run(FAILOVER_SKEW_MS + 500);
+        run(FAILOVER_API_DELAY_MS + 500);
         EXPECT_EQ(t.seen.event.type, FAILOVER_EVENT_CONFLICT);
 }
 
@@ -441,7 +445,7 @@ TEST(mute_owner_that_is_about_to_stop_gets_no_self_test)
         t.hosts[2].silent = true;
         set_lists(BEST);
         run(10);
-        EXPECT_EQ(state(), FAILOVER_BACKUP);
+        EXPECT_EQ(state(), FAILOVER_STANDBY);
         ck_assert(!failover_should_selftest(t.fo, 0, &name));
 }
 
@@ -481,7 +485,7 @@ TEST(vip_that_is_only_probed_reports_no_conflict_with_the_policy_warn)
         t.vips[0].probe_only = t.hosts[FOREIGN].claims = true;
         start(NO_LIST);
         run(3000);
-        EXPECT_EQ(state(), FAILOVER_BACKUP);
+        EXPECT_EQ(state(), FAILOVER_STANDBY);
         EXPECT_EQ(t.seen.n_events, 0);
 }
 
@@ -547,7 +551,7 @@ TEST(peer_that_claims_a_new_vip_is_asked_or_else_believed, .rows = 4)
         claim(3);
         EXPECT_EQ(slot(3)->known, false);
         EXPECT_EQ(owner(), lost && probing ? 3 : -1);
-        EXPECT_EQ(state(), probing && !lost ? FAILOVER_PROBING : FAILOVER_BACKUP);
+        EXPECT_EQ(state(), probing && !lost ? FAILOVER_PROBING : FAILOVER_STANDBY);
         EXPECT_EQ(mac_is_set(slot(3)->mac), lost && probing);
 }
 
@@ -579,7 +583,7 @@ TEST(rival_that_turns_out_to_be_a_peer_is_no_conflict, .rows = 3)
         if (_i == 1)
                 return;
         run(USUAL_MS + 10);
-        EXPECT_EQ(state(), _i ? FAILOVER_BACKUP : FAILOVER_ACTIVE);
+        EXPECT_EQ(state(), _i ? FAILOVER_STANDBY : FAILOVER_ACTIVE);
 }
 
 TEST(claim_for_a_vip_that_was_just_added_is_not_lost)
@@ -656,7 +660,7 @@ TEST(host_that_blocked_the_vip_earlier_is_judged_anew)
         run(10);
         forget();
         set_link(LAN, FITNESS_FIT);
-        run(FAILOVER_SKEW_MS - 100);
+        run(FAILOVER_API_DELAY_MS - 100);
         EXPECT_EQ(t.seen.n_events, 0);
 }
 

@@ -175,7 +175,7 @@ TEST(false_syn_acks_fail_no_owner, .rows = 3)
 
 /* One row for each state, with an x for each state that may follow. */
 static const char *const transitions[FAILOVER_N_STATES] = {
-        [FAILOVER_BACKUP] = "xx.x..x.x",
+        [FAILOVER_STANDBY] = "xx.x..x.x",
         [FAILOVER_CHECKING_OWNER] = "xxx...x..",
         [FAILOVER_PROXYING] = "xxx...x..",
         [FAILOVER_PROBING] = "x..xxxx..",
@@ -205,10 +205,10 @@ static void watch_states(uint64_t ms)
                 for (size_t i = 0; i < 3; i++) {
                         enum failover_state state = w.nodes[i].failover
                                 ? failover_get_state(w.nodes[i].failover, 0)
-                                : FAILOVER_BACKUP;
+                                : FAILOVER_STANDBY;
 
                         if (!can_reach(seen[i], state,
-                                    seen[i] == FAILOVER_BACKUP || seen[i] == FAILOVER_BLOCKED ? 2 : 1))
+                                    seen[i] == FAILOVER_STANDBY || seen[i] == FAILOVER_BLOCKED ? 2 : 1))
                                 ck_abort_msg("n%zu: %s to %s", i, failover_state_name(seen[i]),
                                         failover_state_name(state));
                         seen[i] = state;

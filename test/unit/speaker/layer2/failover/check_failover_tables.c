@@ -142,7 +142,7 @@ TEST(mute_speaker_may_run_until_shortly_after_it_has_gone, .rows = 4)
                 set_status(3, FAILOVER_PEER_LEFT);
         if (_i == 3)
                 set_status(7, FAILOVER_PEER_DEAD); /* Nothing is known about its speaker. */
-        run(_i == 2 ? FAILOVER_SKEW_MS : 1);
+        run(_i == 2 ? FAILOVER_API_DELAY_MS : 1);
         EXPECT_EQ(failover_has_mute_peers(t.fo, t.now_ms), _i < 2);
 }
 
@@ -327,14 +327,14 @@ TEST(watch_ends_soon_after_its_reason, .rows = 2)
         start_as_standby(FIRST);
         if (_i)
                 fall_silent(0);
-        run(FAILOVER_SKEW_MS);
+        run(FAILOVER_API_DELAY_MS);
         if (_i) {
-                ck_assert(t.fo->sweep_ms <= t.now_ms + FAILOVER_SKEW_MS);
+                ck_assert(t.fo->sweep_ms <= t.now_ms + FAILOVER_SWEEP_MS);
                 return;
         }
 
         say(2, OWNERSHIP_OWNER, 5, 0);
-        run(FAILOVER_SKEW_MS + 1);
+        run(FAILOVER_API_DELAY_MS + 1);
         EXPECT_EQ(peer(0)->watch, WATCH_NONE);
 }
 

@@ -440,7 +440,7 @@ TEST(member_joins_during_key_rotation, .rows = 2)
         loopback_members_fini(&r);
 }
 
-/* Since 0.16.2, MetalLB derives a different key from the same secret. Whichever variant a peer uses and
+/* After 0.16.1, MetalLB derives a different key from the same secret. Whichever variant a peer uses and
  * whichever side dials, both stay members. Once the peer has sent a message, it can decrypt everything that
  * it receives. */
 TEST(interoperates_with_both_key_variants, .rows = 4)

@@ -622,12 +622,12 @@ TEST(counts_by_reason)
         ck_assert_uint_eq(c.addresses, 4);
         ck_assert_uint_eq(c.nodes, 3);
         ck_assert_uint_eq(c.services, 7);
-        ck_assert_uint_eq(c.reasons[ELECT_ANNOUNCED], 1);
-        ck_assert_uint_eq(c.reasons[ELECT_NOT_OWNER], 1);
-        ck_assert_uint_eq(c.reasons[ELECT_NO_IP], 1);
-        ck_assert_uint_eq(c.reasons[ELECT_INVALID_IP], 1);
-        ck_assert_uint_eq(c.reasons[ELECT_NO_ENDPOINTS], 1);
-        ck_assert_uint_eq(c.reasons[ELECT_IP_NOT_ALLOWED], 1);
+        ck_assert_uint_eq(c.reasons[REASON_ANNOUNCED], 1);
+        ck_assert_uint_eq(c.reasons[REASON_NOT_OWNER], 1);
+        ck_assert_uint_eq(c.reasons[REASON_NO_IP], 1);
+        ck_assert_uint_eq(c.reasons[REASON_INVALID_IP], 1);
+        ck_assert_uint_eq(c.reasons[REASON_NO_ENDPOINTS], 1);
+        ck_assert_uint_eq(c.reasons[REASON_IP_NOT_ALLOWED], 1);
         ck_assert_uint_eq(c.candidates[0], 2);
         ck_assert_uint_eq(c.candidates[3], 2);
         for (const char *p = "abcdefg"; *p; p++)
@@ -636,7 +636,7 @@ TEST(counts_by_reason)
         view_script_exec(&w, "slice- sb", "");
         view_script_run(&w);
         l2view_count(w.view, &c);
-        for (size_t i = 0; i < ELECT_N_REASONS; i++)
+        for (size_t i = 0; i < N_REASONS; i++)
                 ck_assert_uint_eq(c.reasons[i], 0);
         ck_assert_uint_eq(c.services + c.addresses + c.announced, 0);
         ck_assert_uint_eq(c.candidates[0] + c.candidates[1] + c.candidates[2] + c.candidates[3], 0);

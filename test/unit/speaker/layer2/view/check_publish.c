@@ -440,10 +440,10 @@ TEST(conflict_of_a_probed_vip_is_forgotten_with_the_first_endpoint)
         l2view_set_inactive(w.view, &ip, NULL, true);
         view_script_run(&w);
         l2view_count(w.view, &counts);
-        ck_assert_uint_eq(counts.reasons[ELECT_NO_ENDPOINTS], 1);
+        ck_assert_uint_eq(counts.reasons[REASON_NO_ENDPOINTS], 1);
         (void)desired_free(published_after(&w, "slice a a n1=ready"));
         l2view_count(w.view, &counts);
-        ck_assert_uint_eq(counts.reasons[ELECT_NOT_OWNER], 1);
+        ck_assert_uint_eq(counts.reasons[REASON_NOT_OWNER], 1);
         view_script_fini(&w);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements spare_pool.h. Pure: no I/O, clock or logging. */
-#include "common/diagnose/spare_pool.h"
+#include "common/diagnose/layer2/spare_pool.h"
 
 #include "common/api/l2adv.h"
 

@@ -2,7 +2,7 @@
 /* The part of model.h that runs the speaker's election for one IP. Pure: no I/O, clock or logging. */
 #include <string.h>
 
-#include "common/diagnose/link_rank.h"
+#include "common/diagnose/layer2/link_rank.h"
 #include "common/diagnose/model.h"
 
 static int fill_claims(struct model *m, const struct model_address *address, const struct cluster_pool *pool,
@@ -48,7 +48,7 @@ int model_elect(struct model *m, const struct model_address *address, const stru
 
         *ret = (struct model_election){
                 .pool = model_find_pool(m, address),
-                .result = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX },
+                .result = { .reason = REASON_IP_NOT_ALLOWED, .chosen = SIZE_MAX },
                 .first = SIZE_MAX,
                 .owner = SIZE_MAX,
         };
@@ -79,18 +79,18 @@ int model_elect(struct model *m, const struct model_address *address, const stru
         return 0;
 }
 
-enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c)
+enum announce_reason model_claim_reason(const struct model_election *e, const struct model_claim *c)
 {
-        enum elect_reason r;
+        enum announce_reason r;
         size_t i = 0;
 
         if (!e->pool)
-                return ELECT_IP_NOT_ALLOWED;
+                return REASON_IP_NOT_ALLOWED;
         for (const struct model_claim *x = c->address->claims; x && x != c; x = x->next)
                 i++;
         assert(i < e->n_claims); /* @e is the election for the IP of @c. */
         r = elect_claim_reason(&e->claims[i]);
-        if (r != ELECT_ANNOUNCED)
+        if (r != REASON_ANNOUNCED)
                 return r;
-        return e->result.chosen == SIZE_MAX ? ELECT_NO_CANDIDATE : ELECT_ANNOUNCED;
+        return e->result.chosen == SIZE_MAX ? REASON_NO_CANDIDATE : REASON_ANNOUNCED;
 }

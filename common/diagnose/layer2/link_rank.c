@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements link_rank.h. A node may use the interfaces of every L2Advertisement that takes part in the
  * election and selects that node. */
-#include "common/diagnose/link_rank.h"
+#include "common/diagnose/layer2/link_rank.h"
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 
@@ -20,7 +20,7 @@ static bool iface_is_allowed(const struct model_election *e, size_t node, const 
         bool any = false;
 
         for (size_t c = 0; c < e->n_claims; c++) {
-                if (elect_claim_reason(&e->claims[c]) != ELECT_ANNOUNCED)
+                if (elect_claim_reason(&e->claims[c]) != REASON_ANNOUNCED)
                         continue;
                 for (size_t i = 0; i < e->claims[c].n_l2advs; i++) {
                         const struct elect_l2adv *l2adv = e->claims[c].l2advs[i];
@@ -247,9 +247,9 @@ void link_rank_reorder(struct model *m, struct model_election *e, struct elect_n
                         .reachable = true,
                         .legacy = m->speakers[nodes[i]].is_legacy };
         if (fitness_order(candidates, n, SIZE_MAX, order) > 0) {
-                node_results[e->result.chosen].status = ELECT_ELIGIBLE;
+                node_results[e->result.chosen].status = NODE_ELIGIBLE;
                 e->result.chosen = nodes[order[0]];
-                node_results[e->result.chosen].status = ELECT_CHOSEN;
+                node_results[e->result.chosen].status = NODE_CHOSEN;
         }
 
         for (size_t i = 0; i < n; i++)

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements l2adv.h. Pure: no I/O, clock or logging. */
-#include "common/diagnose/l2adv.h"
+#include "common/diagnose/layer2/l2adv.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/diagnose/describe.h"
-#include "common/diagnose/spare_pool.h"
+#include "common/diagnose/layer2/spare_pool.h"
 
 /* Maximum number of names in one list. The list must be limited because a Kubernetes name can have 253
  * bytes. */
