@@ -217,7 +217,8 @@ class KernelLab(Lab):
     def replies(self, ip: str) -> list[str]:
         """Sends one request, and returns the MAC address in each reply."""
         with socket_for(self.sandbox, ip, self.client.host) as s:
-            return sorted(self._bond_macs.get(reply.mac, reply.mac) for reply in s.replies(ip, 0.5))
+            macs = [self._bond_macs.get(reply.mac, reply.mac) for reply in s.replies(ip, 0.5)]
+        return sorted(set(macs) if self._bond_macs else macs)  # Such a bond also repeats replies by itself.
 
     def kernels_reply_for(self, ip: str) -> bool:
         """IPVS adds the IP to an interface of every node. Only ARP, and not NDP, answers for the addresses of other interfaces."""

@@ -314,15 +314,18 @@ void linktab_propagate_notify(struct linktab *t)
         }
 }
 
-/* A balance-alb bond gives some clients the MAC of a member, and reports no failover when that member is lost. It corrects
- * only the last address that each client has asked for, so the IPs must be announced again. */
-static void notice_lost_member(
-        struct linktab *t, const struct linktab_link *old, const struct linktab_link *now)
+static bool has_unreachable_mac(const struct linktab *t, const struct linktab_link *member)
 {
-        const bool is_lost = linktab_link_is_running(old) && !linktab_link_is_running(now);
+        return !linktab_link_is_running(member) && linktab_bond_may_use_mac(t, member);
+}
 
-        if (is_lost && linktab_bond_may_use_mac(t, old))
-                find(t, old->master)->notify_pending = true;
+/* A balance-alb bond gives some clients the MAC of a member. That MAC becomes unreachable if the member fails, or if the
+ * primary member fails and the two swap their MACs. The bond reports no failover, and corrects only the last address that
+ * each client has asked for. So the IPs must be announced again. */
+static void notice_lost_mac(struct linktab *t, const struct linktab_link *old, const struct linktab_link *now)
+{
+        if (has_unreachable_mac(t, now) && !has_unreachable_mac(t, old))
+                find(t, now->master)->notify_pending = true;
 }
 
 static void new_link(struct linktab *t, struct rtnl_span s, struct linktab_result *result)
@@ -339,7 +342,7 @@ static void new_link(struct linktab *t, struct rtnl_span s, struct linktab_resul
                 result->changed = true;
                 return;
         }
-        notice_lost_member(t, old, updated);
+        notice_lost_mac(t, old, updated);
         updated->notify_seq += old->notify_seq + (updated->carrier_ups != old->carrier_ups);
         if (links_equal(old, updated)) {
                 old->stale = false;

@@ -374,6 +374,11 @@ TEST(bond_announces_again_if_a_member_with_its_own_mac_is_lost, .rows = 2)
         (void)apply(t, &n);
         linktab_propagate_notify(t);
         ck_assert_uint_eq(linktab_find(t, 9)->notify_seq, _i);
+        slave.mac_last = 4; /* A primary member gets the other MAC only after it has failed. */
+        put_link(&n, RTM_NEWLINK, slave);
+        (void)apply(t, &n);
+        linktab_propagate_notify(t);
+        ck_assert_uint_eq(linktab_find(t, 9)->notify_seq, 1);
         (void)linktab_free(t);
 }
 
