@@ -55,6 +55,12 @@ def test_page_is_rendered_from_the_sites_own_files(site: str, browser: Browser, 
     assert not list(filter(UNRENDERED.search, browser.evaluate("all('article p, article li').map(e => e.textContent)")))
 
 
+def test_descriptions_of_helm_values_need_no_scrolling_on_a_phone(site: str, browser: Browser) -> None:
+    browser.open(site + "charts/metallb/")
+    edges = browser.evaluate("all('article td:nth-child(3)').map(cell => cell.getBoundingClientRect().right)")
+    assert len(edges) > 100 and (max(edges) <= browser.width or not is_phone(browser))
+
+
 def test_search_for_pending_leads_to_the_fix(site: str, browser: Browser) -> None:
     browser.open(site)
     browser.element(".md-search-result__meta", "Type to start")
