@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from test.chart.chart import render
 from test.e2e.bgp.diagnosis import plugin
 from test.e2e.bgp.test_bgp_diagnosis import manifest
 from test.lab import bgp
@@ -154,3 +155,14 @@ def test_why_warns_about_a_routed_pool_in_the_subnet_of_the_nodes(s: BgpScenario
     s.lab.service("lan", s.lab.web, annotations={"metallb.io/address-pool": "lan"})
     s.routers[0].wait_paths(s.lab.wait_address("lan"))
     s.lab.wait_for("`why` warns", lambda: "only BGP announces it" in plugin(s.lab, "why", "lan"), 20, 1)
+
+
+def test_helm_values_configure_a_session(s: BgpScenario) -> None:
+    router = s.routers[0]
+    router.configure(bfd=True, asn=LARGE_ASN)
+    found = render({"bgpPeers": [{"name": "router", "myASN": LARGE_ASN, "peerASN": router.asn, "peerAddress": router.ip, "bfdProfile": "quick"}],
+                    "bfdProfiles": [{"name": "quick", "receiveInterval": "300ms"}], "bgpAdvertisements": [{"name": "all", "communities": ["own"]}],
+                    "communities": [{"name": "all", "communities": [{"name": "own", "value": "64500:1"}]}]}, namespace=s.lab.namespace)
+    s.lab.apply([o for o in found if o["kind"] in bgp.PLURALS])
+    assert router.wait_paths(serve_web(s.lab))["node1"].communities == {"64500:1"}
+    router.wait_bfd()

@@ -134,6 +134,15 @@ def test_first_sync_with_a_load_balancer_service(empty: Lab, name: str, pools_in
     assert not [s for s in states if s["failed"]]
 
 
+def test_first_sync_with_bgp_objects_in_the_values(empty: Lab) -> None:
+    values = {"ipAddressPools": [{"name": "routed", "addresses": ["192.0.2.240/28"]}], "bfdProfiles": [{"name": "quick"}],
+              "bgpPeers": [{"name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "10.4.0.201", "bfdProfile": "quick"}],
+              "bgpAdvertisements": [{"name": "routed", "communities": ["local"]}],
+              "communities": [{"name": "own", "communities": [{"name": "local", "value": "65535:65281"}]}]}
+    found = tracked(Objects([*render(values, namespace=NS, apis=cluster_kinds(empty)), Lab.service_object("ingress", namespace=NS)]), 3)
+    assert not [s for s in first_sync(empty, found, "-managed-namespace") if s["failed"]]
+
+
 @pytest.mark.parametrize("flags", [[], ["-server-side"]], ids=["client-side", "server-side"])
 def test_first_sync_retries_a_rejected_pool(empty: Lab, flags: list[str]) -> None:
     """Rendered without the cluster's kinds, as for the plain manifests, the webhook rejects the pool. The chart has no waves, so the sync

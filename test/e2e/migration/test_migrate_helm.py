@@ -211,12 +211,21 @@ def test_stalled_migration_keeps_ips_served_and_rolls_back(lab: Lab, namespace: 
         speakers.stop(replaced)
         lab.wait_for("the remaining speaker announces every IP", lambda: all(responders(lab, ip) == [other.mac] for ip in ips))
         wait_served()
+        assert not denied_permissions(lab, release)
+        helm(lab, "upgrade", "metallb", str(CHART), "--reuse-values")  # Helm now finds neither a workload nor a Pod of MetalLB.
         lab.wait_for("the roles are narrower", lambda: ("speaker", "list", "configmaps") in denied_permissions(lab, release))
         needed = {("controller", "update", "services/status"),
                   *((c, v, r) for c in ("controller", "speaker") for v in ("list", "watch")
                     for r in ("services", "nodes", "endpointslices", "pods", "ipaddresspools", "l2advertisements", "bgppeers",
                               "bgpadvertisements", "bfdprofiles", "communities"))}
         assert not needed & denied_permissions(lab, release)
+
+        lab.api.create(f"/api/v1/namespaces/{NAMESPACE}/pods", {"metadata": {"name": "old", "labels": {
+            "app.kubernetes.io/name": "metallb", "app.kubernetes.io/instance": "metallb"}},
+            "spec": {"containers": [{"name": "speaker", "image": "mirror.example/speaker"}]}})
+        helm(lab, "upgrade", "metallb", str(CHART), "--reuse-values")
+        lab.wait_for("the remaining Pod has its permissions", lambda: not denied_permissions(lab, release))
+        lab.api.delete(f"/api/v1/namespaces/{NAMESPACE}/pods/old")
 
         helm(lab, "rollback", "metallb", "1")
         assert speaker_image() == images["speaker"]
