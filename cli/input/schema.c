@@ -281,9 +281,9 @@ static int check_bool(const struct schema_validator *c, const cJSON *json)
         const char *text = cJSON_IsString(json) ? json->valuestring : "";
         const bool is_quoted = strcasecmp(text, "true") == 0 || strcasecmp(text, "false") == 0;
 
-        return cJSON_IsBool(json)
-                ? 0
-                : reject(c, "%s must be true or false%s", c->path, is_quoted ? ", without quotes" : "");
+        if (cJSON_IsBool(json))
+                return 0;
+        return reject(c, "%s must be true or false%s", c->path, is_quoted ? ", without quotes" : "");
 }
 
 static int check_text(const struct schema_validator *c, const cJSON *json, const struct schema_field *f)

@@ -3,13 +3,13 @@
 /* internal - declarations that the files of common/diagnose share. Pure: no I/O, clock or logging.
  *
  * The layers, from the top. A file calls only files that are listed after it.
- *   1. condition.c, l2adv.c, speaker_summary.c: the conditions of Services, pools and L2Advertisements.
+ *   1. condition.c, layer2/l2adv.c, speaker_summary.c: the conditions of Services, pools and L2Advertisements.
  *   2. service.c: the diagnosis of one Service.
- *   3. layer2/, bgp/, allocation.c, foreign_lb.c, spare_pool.c: the parts of that diagnosis.
+ *   3. layer2/, bgp/, allocation.c, foreign_lb.c: the parts of that diagnosis.
  *   4. result.c, describe.c: findings and shared parts of messages.
- *   5. model_elect.c, link_rank.c, model_ipam.c: the election and the allocator, run on the model.
- *   6. model.c, model_bgp.c, model_speakers.c, model_spread.c: the model, which indexes a snapshot.
- *   7. announcement.c, completeness.c, namespace.c, pods.c: queries, checks and filters on a snapshot.
+ *   5. layer2/model_elect.c, layer2/link_rank.c, model_ipam.c: the election and the allocator, run on the model.
+ *   6. model.c, model_bgp.c, model_speakers.c, layer2/model_spread.c: the model, which indexes a snapshot.
+ *   7. announcement.c, completeness.c, namespace.c, pods.c, pool_lint.c: queries, checks and filters on a snapshot.
  *   8. snapshot.c, snapshot_summary.c, bounded.c: the decoded objects, and the limit on memory. */
 #include "common/diagnose/model.h"
 
@@ -22,13 +22,6 @@ void model_fini_bgp(struct model *m); /* Idempotent. */
 /* Fills m->speakers and m->reachable, which must be allocated, and stores each node's liveness in
  * m->tables->nodes for the election. Returns 0 or ERR_TOO_BIG. */
 int model_read_speakers(struct model *m) MUST_CHECK;
-
-/* ---- model_spread.c ---- */
-
-/* Returns the value of model.spread_off. Speakers whose reports cannot be read are assumed to use spread groups. */
-const char *model_why_spread_is_off(struct model *m);
-/* Sets elect_node.outside_spread in m->tables->nodes as the speakers do (speaker/layer2/control/speaker_nodes.h). */
-void model_mark_spread_nodes(struct model *m);
 
 /* ---- snapshot_summary.c ---- */
 

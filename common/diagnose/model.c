@@ -9,6 +9,7 @@
 #include "common/api/event.h"
 #include "common/diagnose/condition.h"
 #include "common/diagnose/internal.h"
+#include "common/diagnose/layer2/model_spread.h"
 
 /* ---- Indexing Services and IPs ---- */
 

@@ -13,7 +13,7 @@
  *
  * These requests are allowed with a warning:
  * - Changes that would take addresses away from Services.
- * - Ranges outside the nodes' subnets, and CIDRs with host bits set (common/api/pool_lint.h).
+ * - Ranges outside the nodes' subnets, and CIDRs with host bits set (common/diagnose/pool_lint.h).
  * - Pools with a misspelled annotation.
  * - Updates of pools that no advertisement selects. Creating one causes no warning, because its
  *   advertisement usually follows in the same `kubectl apply`. If none follows, the pool's Advertised

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/api/pool_lint.h"
 #include "common/diagnose/condition.h"
 #include "common/diagnose/layer2/l2adv.h"
+#include "common/diagnose/pool_lint.h"
 #include "common/ipam/overlap.h"
 #include "controller/webhook/internal.h"
 

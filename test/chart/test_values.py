@@ -612,7 +612,8 @@ def test_pools_and_advertisements_of_the_values() -> None:
 
 BGP_VALUES = {
     "bgpPeers": [{"name": "a", "myASN": 4200000001, "peerASN": 64501, "peerAddress": "10.0.0.1", "enableGracefulRestart": False}],
-    "bgpAdvertisements": [{"name": "a", "localPref": 0, "communities": ["64512:10"]}], "bfdProfiles": [{"name": "a", "receiveInterval": 100}],
+    "bgpAdvertisements": [{"name": "a", "localPref": 0, "communities": ["64512:10"]}],
+    "bfdProfiles": [{"name": "a", "receiveInterval": 100}],
     "communities": [{"name": "a", "communities": [{"name": "local", "value": "65535:65281"}]}]}
 
 

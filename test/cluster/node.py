@@ -112,7 +112,8 @@ class Machine:
                 "--wd", "--"]
 
     def run(self, *argv: str, **kw: Any) -> str:
-        return self.sandbox.run([*self.enter_argv(), *argv], env={"PATH": self.path, "CONTAINERD_ADDRESS": self.runtime.socket}, **kw).stdout
+        env = {"PATH": self.path, "CONTAINERD_ADDRESS": self.runtime.socket}
+        return self.sandbox.run([*self.enter_argv(), *argv], env=env, **kw).stdout
 
     def trust_registry(self, url: str, ca: Path) -> None:
         """Lets containerd pull from this registry, from the next pull on."""

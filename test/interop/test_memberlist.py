@@ -84,8 +84,8 @@ def test_join(cluster: MemberlistCluster, mode: str, direction: str) -> None:
 @pytest.mark.parametrize("key_format", ["before", "now"])
 @pytest.mark.parametrize("direction", ["we-join", "they-join"])
 def test_both_key_derivations_of_a_secret(cluster: MemberlistCluster, key_format: str, direction: str) -> None:
-    """After 0.16.1, MetalLB changed how the key is derived from the secret. A peer with the other derivation rejects the C member's first message
-    and accepts the second."""
+    """After 0.16.1, MetalLB changed how the key is derived from the secret. A peer with the other derivation rejects the C member's
+    first message and accepts the second."""
     secret = "AAECAwQFBgcICQoLDA0ODw"
     key = METALLB_KEY if key_format == "before" else hashlib.sha256(secret.encode()).hexdigest()
     c, go = pair(cluster, {"c": {"key": f"secret:{secret}"}, "go": {"key": key}})

@@ -45,13 +45,14 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "common/election": (*CORE, "common/eligibility"),
     "common/bgp": (*CORE, "common/eligibility"),
     "common/diagnose": (*CORE, "common/ipam", "common/eligibility", "common/election", "common/bgp", DIAGNOSE_L2_API, DIAGNOSE_BGP_API),
+    "common/diagnose/model.c": ("common/diagnose/layer2/model_spread.h",),
     "common/diagnose/bgp": (*CORE, "common/ipam", "common/eligibility", "common/bgp", "common/diagnose"),
     "common/diagnose/layer2": (*CORE, "common/ipam", "common/eligibility", "common/election", "common/diagnose"),
 
     "cli": (*COMMON, "cli/commands", "cli/input", "cli/bug_report"),
     "cli/input": (*COMMON, "cli/commands", "cli/bug_report"),
     "cli/bug_report": (*COMMON, "cli/commands"),
-    "cli/commands": (*COMMON, DIAGNOSE_L2_API, DIAGNOSE_BGP_API),
+    "cli/commands": (*COMMON, DIAGNOSE_L2_API, "common/diagnose/layer2/link_rank.h", DIAGNOSE_BGP_API),
 
     "controller": (*COMMON, *CONTROLLER),
     "controller/main.c": ("cli/cli.h",),

@@ -114,7 +114,8 @@ def test_install_upgrade_collect_garbage_and_roll_back(user: Workstation, cluste
         machine.restart_kubelet(imageGCHighThresholdPercent=1, imageGCLowThresholdPercent=0, imageMinimumGCAge="1ms")
     for machine in cluster.machines.values():
         # An ended container still uses its image, and the kubelet collects images only every five minutes after its start.
-        cluster.wait_for("the oldest images are collected", lambda m=machine: oldest not in stored_tags(m) or NotYet(stored_tags(m)), 330, 1)
+        cluster.wait_for("the oldest images are collected",
+                         lambda m=machine: oldest not in stored_tags(m) or NotYet(stored_tags(m)), 330, 1)
         assert stored_tags(machine) == sorted(2 * tags[1:])
         machine.restart_kubelet()
     cluster.helm("rollback", "metallb", "-n", NAMESPACE, "--wait")
@@ -199,10 +200,12 @@ def test_a_policy_that_forbids_the_pods_is_named(user: Workstation, cluster: Clu
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
     head = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "no-pods"}}
     cluster.apply([{**head, "kind": "ValidatingAdmissionPolicy",
-                    "spec": {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "false", "message": "not here"}]}},
+                    "spec": {"matchConstraints": {"resourceRules": [rule]},
+                             "validations": [{"expression": "false", "message": "not here"}]}},
                    {**head, "kind": "ValidatingAdmissionPolicyBinding", "spec": {"policyName": "no-pods", "validationActions": ["Deny"]}}])
     try:
-        cluster.wait_for("the policy applies", lambda: "not here" in cluster.kubectl("run", "x", "--image=x", "--dry-run=server", check=False))
+        cluster.wait_for("the policy applies",
+                         lambda: "not here" in cluster.kubectl("run", "x", "--image=x", "--dry-run=server", check=False))
         assert re.search("refuses the privileged Pods.*not here", refusal(user))
     finally:
         cluster.kubectl("delete", "validatingadmissionpolicybinding,validatingadmissionpolicy", "no-pods")

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The part of model.h that finds out whether the speakers use spread groups, and on which nodes. Pure: no I/O,
  * clock or logging. */
-#include "common/diagnose/internal.h"
+#include "common/diagnose/layer2/model_spread.h"
 
 /* Returns why @s keeps spread groups off, or NULL. */
 static const char *describe_speaker(struct model *m, const struct model_speaker *s)

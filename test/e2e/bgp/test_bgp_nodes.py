@@ -128,10 +128,12 @@ def test_a_standby_site_gets_traffic_only_without_the_main_site(s: BgpScenario, 
     bgp.advertisement(lab, "standby", asPathPrepend=3)
     ip = serve_web(lab)
     for router in s.routers:
-        assert {name: p.as_path for name, p in router.wait_paths(ip).items()} == {"node1": (LARGE_ASN,), **dict.fromkeys(s.others, 4 * (LARGE_ASN,))}
+        as_paths = {name: p.as_path for name, p in router.wait_paths(ip).items()}
+        assert as_paths == {"node1": (LARGE_ASN,), **dict.fromkeys(s.others, 4 * (LARGE_ASN,))}
         router.wait_next_hops(ip, ["node1"])
     assert "standby (asPathPrepend 3)" in plugin(lab, "why", "web")
-    assert "(asPathPrepend 5)" in plugin(lab, "plan", "-f", "-", input=manifest(lab, "BGPAdvertisement", "standby", asPathPrepend=5), code=2)
+    longer = manifest(lab, "BGPAdvertisement", "standby", asPathPrepend=5)
+    assert "(asPathPrepend 5)" in plugin(lab, "plan", "-f", "-", input=longer, code=2)
     set_metadata(s, s.node, "labels", "node.kubernetes.io/exclude-from-external-load-balancers", "")
     for router in s.routers:
         router.wait_next_hops(ip, s.others)
@@ -160,8 +162,10 @@ def test_why_warns_about_a_routed_pool_in_the_subnet_of_the_nodes(s: BgpScenario
 def test_helm_values_configure_a_session(s: BgpScenario) -> None:
     router = s.routers[0]
     router.configure(bfd=True, asn=LARGE_ASN)
-    found = render({"bgpPeers": [{"name": "router", "myASN": LARGE_ASN, "peerASN": router.asn, "peerAddress": router.ip, "bfdProfile": "quick"}],
-                    "bfdProfiles": [{"name": "quick", "receiveInterval": "300ms"}], "bgpAdvertisements": [{"name": "all", "communities": ["own"]}],
+    found = render({"bgpPeers": [{"name": "router", "myASN": LARGE_ASN, "peerASN": router.asn, "peerAddress": router.ip,
+                                  "bfdProfile": "quick"}],
+                    "bfdProfiles": [{"name": "quick", "receiveInterval": "300ms"}],
+                    "bgpAdvertisements": [{"name": "all", "communities": ["own"]}],
                     "communities": [{"name": "all", "communities": [{"name": "own", "value": "64500:1"}]}]}, namespace=s.lab.namespace)
     s.lab.apply([o for o in found if o["kind"] in bgp.PLURALS])
     assert router.wait_paths(serve_web(s.lab))["node1"].communities == {"64500:1"}

@@ -24,7 +24,8 @@ def cordon(s: Scenario, node: Node) -> None:
 
 def avoid_cordoned_nodes(s: Scenario) -> None:
     def annotate(value: str | None) -> None:
-        s.lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad", {"metadata": {"annotations": {"metallb.io/avoid-taints": value}}})
+        s.lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad",
+                        {"metadata": {"annotations": {"metallb.io/avoid-taints": value}}})
     annotate("node.kubernetes.io/unschedulable")
     s.undo.callback(annotate, None)
 

@@ -46,10 +46,20 @@
 #define NOT_COMPARABLE_ROW        "note      forwarding          no Service can show that a node does not forward."
 #define FORWARDING_OK_ROW         "ok        forwarding          no speaker reports a failed forwarding check\n"
 
+#define POD_WITHOUT_IMAGE(component) \
+        "---\napiVersion: v1\nkind: Pod\nmetadata: {name: late, namespace: metallb-system, labels: {component: " component \
+        "}}\nspec: {nodeName: n3, containers: [{name: speaker, image: 'metallb-c/speaker:1'}]}\n" \
+        "status: {containerStatuses: [{name: speaker, state: {waiting: {reason: ErrImageNeverPull}}}]}\n"
+
 static const struct {
         const char *name, *objects, *row;
         int code;
 } cases[] = {
+        { "a new node lacks the image", POD_WITHOUT_IMAGE("speaker"),
+                "FAIL      images              the image was never loaded for late on node n3,",
+                CLI_EXIT_FINDINGS },
+        { "another Pod lacks its image", POD_WITHOUT_IMAGE("other"),
+                "ok        speakers            2 of 2 ready", CLI_EXIT_OK },
         { "forwarding is checked", REPORT_WITH("1", JOINED), FORWARDING_OK_ROW, CLI_EXIT_OK },
         { "dead Pods are not marked", "", DEAD_NODES_OFF_ROW, CLI_EXIT_OK },
         { "marking is turned off", MARKING_CONTROLLER("=false"), DEAD_NODES_OFF_ROW, CLI_EXIT_OK },

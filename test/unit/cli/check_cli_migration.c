@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests what `check` reports about BGP before and after a migration from MetalLB. */
+#include "cli/commands/check_metallb.h"
 #include "cli/commands/check_migration.h"
 #include "test/unit/cli/fixture.h"
 
@@ -15,8 +16,12 @@
         ", namespace: metallb-system, labels: {component: speaker}}\nspec: {" CONTAINER( \
                 image, MODE(mode), args) "}\n"
 #define RUNS(image, mode) POD("s1", image, mode, "")
-#define EXTERNAL          POD("s1", V16, "frr-k8s", "--frrk8s-namespace=frr")
-#define DAEMONSET         "---\napiVersion: apps/v1\nkind: DaemonSet\n"
+#define READY             "status: {conditions: [{type: Ready, status: 'True'}]}\n"
+#define ON_NODE(node, image) \
+        "---\napiVersion: v1\nkind: Pod\nmetadata: {name: s1, namespace: metallb-system, labels: {component: speaker}}\n" \
+        "spec: {nodeName: " node ", " CONTAINER(image, "", "") "}\n"
+#define EXTERNAL  POD("s1", V16, "frr-k8s", "--frrk8s-namespace=frr")
+#define DAEMONSET "---\napiVersion: apps/v1\nkind: DaemonSet\n"
 #define SPEAKERS(spec) \
         DAEMONSET \
         "metadata: {name: speaker, namespace: metallb-system, labels: {component: speaker}}\nspec: {" spec \
@@ -54,6 +59,10 @@ static const struct {
         { RUNS("quay.io/metallb/speaker:main", "other") TOR, CHECK_NOTE, "mode native" },
         { RUNS(V16, "frr") POD("s2", OWN, "native", "") TEMPLATE(OWN, "") TOR, CHECK_NOTE, "mode frr." },
         { TEMPLATE("mirror/speaker:v0.16.1", MODE("frr")) TOR, CHECK_NOTE, "mode frr." },
+        { ON_NODE("n3", "mirror/lb-speaker:stable") READY TOR, CHECK_NOTE, "mode native" },
+        { ON_NODE("n3", "mirror/lb-speaker:stable") TOR, CHECK_OK, "" },
+        { ON_NODE("n1", "mirror/lb-speaker:stable") READY TOR, CHECK_OK, "" }, /* n1 has a node report. */
+        { ON_NODE("n3", OWN) READY TOR, CHECK_OK, "" },
         { RUNS(OWN, "frr") TOR EXTRAS("router bgp 1"), CHECK_OK, "" },
         { POD("s1", "mine/speaker:v0.16.1", "", "--metrics-plain-http=false") TOR, CHECK_OK, "" },
         { RUNS(V16, "frr-k8s") FRRK8S("metallb-system", "Helm", "") STRATEGY("RollingUpdate", "100%", "3"),
@@ -139,16 +148,22 @@ static void stop(void)
         snapshot_fini(&snap);
 }
 
+static void expect_rows(const struct check_report *report, enum check_level worst, const char *text)
+{
+        CLEANUP(buf_fini) struct buf rows = BUF_INIT;
+
+        for (const struct check_row *row = report->first; row; row = row->next)
+                buf_addf(&rows, "%s\n", row->text);
+        ck_assert_msg(report->worst == worst && strstr(buf_str(&rows), text), "%d: %s", (int)report->worst,
+                buf_str(&rows));
+}
+
 static void expect(enum check_level worst, const char *text)
 {
         struct check_report report = { .model = &model };
-        CLEANUP(buf_fini) struct buf rows = BUF_INIT;
 
         check_migration(&report);
-        for (const struct check_row *row = report.first; row; row = row->next)
-                buf_addf(&rows, "%s\n", row->text);
-        ck_assert_msg(report.worst == worst && strstr(buf_str(&rows), text), "%d: %s", (int)report.worst,
-                buf_str(&rows));
+        expect_rows(&report, worst, text);
 }
 
 TEST(findings, .rows = ARRAY_LEN(cases))
@@ -172,6 +187,59 @@ TEST(denied_list_is_unknown, .rows = ARRAY_LEN(denials))
         start(denials[_i].objects);
         snap.lists[denials[_i].denied].state = SNAP_DENIED;
         expect(denials[_i].worst, "could not be read");
+}
+
+static const struct {
+        const char *objects;
+        bool is_known, is_allowed;
+        enum check_level worst;
+        const char *text;
+} permissions[] = {
+        { RUNS(V16, ""), true, false, CHECK_WARN, "have lost their permissions" },
+        { RUNS(V16, ""), true, true, CHECK_OK, "" }, { RUNS(V16, ""), false, false, CHECK_OK, "" },
+        { RUNS(OWN, ""), true, true, CHECK_NOTE, "its permissions can be removed" },
+        { RUNS(OWN, ""), true, false, CHECK_OK, "" },
+        { "", true, true, CHECK_OK, "" }, /* The Pods are unknown. */
+};
+
+TEST(metallb_needs_its_permissions_while_it_runs, .rows = ARRAY_LEN(permissions))
+{
+        struct check_report report = { .model = &model };
+        struct cli_check_probes probes = { .dry_run_status = -1 };
+
+        start(permissions[_i].objects);
+        probes.permissions[CHECK_RBAC_METALLB_PROBE].known = permissions[_i].is_known;
+        probes.permissions[CHECK_RBAC_METALLB_PROBE].allowed = permissions[_i].is_allowed;
+        check_metallb_permissions(&report, &probes);
+        expect_rows(&report, permissions[_i].worst, permissions[_i].text);
+}
+
+#define ANNOTATED(version, kind, annotation, spec) \
+        "---\napiVersion: metallb.io/" version "\nkind: " kind \
+        "\nmetadata: {name: x, namespace: metallb-system, annotations: {metallb.io/" annotation \
+        "}}\nspec: {" spec "}\n"
+
+static const struct {
+        const char *objects, *text;
+} returns[] = {
+        { TOR ADV(""), "" },
+        { ANNOTATED("v1beta1", "L2Advertisement", "avoid-taints: a", ""),
+                "L2Advertisement x: MetalLB ignores" },
+        { ANNOTATED("v1beta1", "BGPAdvertisement", "avoid-taints: a", ""),
+                "BGPAdvertisement x: MetalLB ignores" },
+        { ADV("asPathPrepend: 2"), "BGPAdvertisement a: MetalLB may ignore asPathPrepend" },
+        { ANNOTATED("v1beta2", "BGPPeer", "my-asn-from: 'label:asn'",
+                  "myASN: 1, peerASN: 2, peerAddress: 10.0.0.1"),
+                "BGPPeer x: MetalLB takes no setting from a node" },
+};
+
+TEST(settings_that_metallb_lacks_are_listed, .rows = ARRAY_LEN(returns))
+{
+        struct check_report report = { .model = &model };
+
+        start(returns[_i].objects);
+        check_metallb_return(&report);
+        expect_rows(&report, returns[_i].text[0] ? CHECK_NOTE : CHECK_OK, returns[_i].text);
 }
 
 UNIT_MAIN(.teardown = stop);

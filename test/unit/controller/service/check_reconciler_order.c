@@ -99,6 +99,27 @@ TEST(changed_service_does_not_wait_with_its_announced_condition)
         finish_backlog(&s, SERVICES - 1);
 }
 
+TEST(overdue_conditions_take_turns_with_new_services)
+{
+        struct controller_fixture s;
+        unsigned n_before;
+        char name[16];
+
+        start_with_backlog(&s);
+        for (unsigned i = 0; i < 50; i++) {
+                (void)snprintf(name, sizeof(name), "new%u", i);
+                controller_fixture_put_service(&s, name, "LoadBalancer", "{}");
+        }
+        fake_run_for(&s.loop, 3000);
+        n_before = count_without_advertisement(&s);
+        answer_writes(&s, 2);
+        /* The first round answers the writes that were in flight already. */
+        ck_assert_uint_gt(count_without_advertisement(&s), n_before + WRITER_IN_FLIGHT);
+        ck_assert_str_ne(service_ip(&s, "new0"), "");
+        ck_assert_str_eq(service_ip(&s, "new49"), "");
+        finish_backlog(&s, SERVICES);
+}
+
 static unsigned long read_counter(const struct controller_fixture *s, const char *line_start)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;

@@ -113,7 +113,8 @@ static bool read_some(struct router *r)
 
 static void expect(struct router *r, const char *text)
 {
-        RUN_UNTIL(!read_some(r) || r->trace.text.len >= strlen(text));
+        RUN_UNTIL (!read_some(r) || r->trace.text.len >= strlen(text))
+                ;
         ck_assert_str_eq(buf_str(&r->trace.text), text);
         buf_reset(&r->trace.text);
 }
@@ -136,7 +137,8 @@ static void accept_next(struct router *r)
         if (!r->peer)
                 add_peer(r);
         hang_up(r);
-        RUN_UNTIL((r->fd = accept(r->listener, NULL, NULL)) >= 0);
+        RUN_UNTIL ((r->fd = accept(r->listener, NULL, NULL)) >= 0)
+                ;
 }
 
 static void establish(struct router *r)
@@ -151,7 +153,8 @@ static void establish(struct router *r)
         expect(r, "OPEN KEEPALIVE");
         bgp_keepalive_encode(&data);
         send_and_free(r, &data);
-        RUN_UNTIL(r->status.times_established > before);
+        RUN_UNTIL (r->status.times_established > before)
+                ;
 }
 
 static void set_route(struct router *r, unsigned number, bool is_announced)
@@ -170,7 +173,8 @@ TEST(applies_the_changes_of_a_commit_together)
         bgp_thread_set_complete(a->peer);
         bgp_thread_commit(thread);
         expect(a, "+10.0.0.1/32+10.0.0.2/32 EOR4");
-        RUN_UNTIL(a->status.end_of_rib_sent);
+        RUN_UNTIL (a->status.end_of_rib_sent)
+                ;
         ck_assert(a->status.prefixes_sent == 2 && a->status.since > 0 && bgp_thread_is_alive(thread));
         ck_assert_uint_eq(a->trace.open.identifier, 0x7f000001);
 
@@ -191,7 +195,8 @@ TEST(loses_no_change_when_commits_overtake_the_thread)
                         bgp_thread_set_complete(a->peer);
                 bgp_thread_commit(thread);
         }
-        RUN_UNTIL(read_some(a) && a->trace.announced == 2000 && a->status.end_of_rib_sent);
+        RUN_UNTIL (read_some(a) && a->trace.announced == 2000 && a->status.end_of_rib_sent)
+                ;
 }
 
 TEST(sends_keepalives_while_the_control_loop_is_blocked)
@@ -203,7 +208,8 @@ TEST(sends_keepalives_while_the_control_loop_is_blocked)
         bgp_thread_commit(thread);
         while (read_some(a) && !strstr(buf_str(&a->trace.text), "KEEPALIVE KEEPALIVE"))
                 uv_sleep(10);
-        RUN_UNTIL(a->status.sent.keepalives >= 2);
+        RUN_UNTIL (a->status.sent.keepalives >= 2)
+                ;
 }
 
 TEST(resets_only_the_peer_that_changed)
@@ -228,12 +234,14 @@ TEST(delivers_a_cease_behind_unsent_updates_and_despite_input)
         for (unsigned i = 0; i < 20000; i++)
                 set_route(a, i, true);
         bgp_thread_commit(thread);
-        RUN_UNTIL(a->status.prefixes_sent > 0);
+        RUN_UNTIL (a->status.prefixes_sent > 0)
+                ;
         bgp_thread_remove_peer(TAKE(a->peer));
         establish(b); /* The thread handles the peers in order, so it has now removed the first. */
         bgp_keepalive_encode(&data);
         send_and_free(a, &data);
-        RUN_UNTIL(!read_some(a));
+        RUN_UNTIL (!read_some(a))
+                ;
         ck_assert_int_eq(a->trace.notification.code, BGP_CEASE_PEER_DECONFIGURED);
         ck_assert_uint_lt(a->trace.announced, 10000);
 }
@@ -248,8 +256,10 @@ TEST(leaves_even_if_the_router_never_closes, .rows = 2)
         set_route(a, 2, true);
         bgp_thread_remove_peer(TAKE(a->peer));
         bgp_thread_commit(thread);
-        RUN_UNTIL(times_left == 1);
-        RUN_UNTIL(!read_some(a));
+        RUN_UNTIL (times_left == 1)
+                ;
+        RUN_UNTIL (!read_some(a))
+                ;
         expect(a, being_replaced ? "+10.0.0.1/32" : "+10.0.0.1/32 NOTIFICATION(6/2)");
 }
 
@@ -260,7 +270,8 @@ TEST(closes_with_a_cease_only_for_removed_peers)
         bgp_thread_remove_peer(TAKE(a->peer));
         bgp_thread_close(TAKE(thread), count, &times_closed);
         expect(a, "NOTIFICATION(6/3)");
-        RUN_UNTIL(!read_some(b));
+        RUN_UNTIL (!read_some(b))
+                ;
         expect(b, "");
 }
 
@@ -279,7 +290,8 @@ static void expect_failure_with(const struct bgp_settings *settings, const char 
 {
         bgp_thread_update_peer(a->peer, settings);
         bgp_thread_commit(thread);
-        RUN_UNTIL(strstr(a->status.last_failure.text, text));
+        RUN_UNTIL (strstr(a->status.last_failure.text, text))
+                ;
 }
 
 TEST(reports_why_it_cannot_connect_and_retries)
@@ -306,7 +318,8 @@ TEST(reads_a_notification_that_a_reset_follows)
         bgp_notification_encode(&data, &cease);
         send_and_free(a, &data);
         hang_up(a);
-        RUN_UNTIL(a->status.failures > 0);
+        RUN_UNTIL (a->status.failures > 0)
+                ;
         ck_assert_ptr_nonnull(strstr(a->status.last_failure.text, "\"maintenance\""));
 }
 
@@ -319,7 +332,8 @@ TEST(waits_for_another_session_with_the_router_to_end)
         ck_assert_int_ge(dup2(a->listener, b->listener), 0);
         accept_next(b);
         hang_up(b);
-        RUN_UNTIL(b->status.last_failure.kind == BGP_FAILURE_OTHER_DAEMON);
+        RUN_UNTIL (b->status.last_failure.kind == BGP_FAILURE_OTHER_DAEMON)
+                ;
         bgp_thread_remove_peer(TAKE(a->peer));
         bgp_thread_commit(thread);
         removed_at = time(NULL);

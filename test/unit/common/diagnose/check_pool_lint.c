@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for the warnings about pool entries that are valid but probably wrong. */
-#include "common/api/pool_lint.h"
+#include "common/diagnose/pool_lint.h"
 
 #include <string.h>
 

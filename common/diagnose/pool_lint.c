@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements pool_lint.h. Pure: no I/O, clock or logging. */
-#include "common/api/pool_lint.h"
+#include "common/diagnose/pool_lint.h"
 
 #include <stdio.h>
 #include <stdlib.h>
