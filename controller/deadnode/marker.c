@@ -319,8 +319,11 @@ static void on_listed(void *ctx, bool ok)
 static void start_lists(struct dead_marker *m)
 {
         const struct list_once_spec specs[N_LISTS] = {
-                [LEASES] = { &resource_leases, "kube-node-lease", metadata_decode, INFORMER_BY_NAME,
-                        m->attempt.node->name },
+                [LEASES] = { .type = &resource_leases,
+                        .ns = "kube-node-lease",
+                        .decode = metadata_decode,
+                        .query = INFORMER_BY_NAME,
+                        .query_value = m->attempt.node->name },
                 [SLICES] = { .type = &resource_endpoint_slices, .decode = endpointslice_pods_decode },
         };
 

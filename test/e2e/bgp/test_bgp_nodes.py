@@ -51,12 +51,13 @@ def serve_avoiding_cordoned_nodes(s: BgpScenario) -> str:
     return s.ips[0]
 
 
-def test_a_cordoned_node_leaves_before_it_loses_power(s: BgpScenario) -> None:
+def test_a_drained_node_leaves_before_it_loses_power(s: BgpScenario) -> None:
     ip, router = serve_avoiding_cordoned_nodes(s), s.routers[0]
     router.wait_reachable(ip)
     prober = TcpProber(s.lab.sandbox, ip, host=router.client.host, interval=0.02)
     try:
-        cordon(s, s.node.name)
+        s.undo.callback(s.lab.kubectl, "uncordon", s.node.name)
+        s.lab.kubectl("drain", s.node.name, "--ignore-daemonsets")
         for each in s.routers:
             each.wait_next_hops(ip, s.others, timeout=5)
         assert "has the taint node.kubernetes.io/unschedulable" in plugin(s.lab, "why", "web")

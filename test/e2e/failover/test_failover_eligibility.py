@@ -17,7 +17,6 @@ SO_RCVBUFFORCE = 33
 
 
 def cordon(s: Scenario, node: Node) -> None:
-    """This is the step of `kubectl drain` that the speakers see."""
     s.lab.kubectl("cordon", node.name)
     s.undo.callback(s.lab.kubectl, "uncordon", node.name)
 
@@ -49,13 +48,14 @@ def test_a_node_that_serves_one_of_two_sharers_takes_over_and_gives_back(labs: L
     s.wait_owner(s.owner, timeout=15)  # Its failback delay would leave the second Service without a node for 30 s.
 
 
-def test_a_cordoned_node_leaves_before_it_loses_power(labs: Labs) -> None:
+def test_a_drained_node_leaves_before_it_loses_power(labs: Labs) -> None:
     s = labs.scenario()
     avoid_cordoned_nodes(s)
     s.serve()
 
     def drain_and_power_off() -> None:
-        cordon(s, s.owner)
+        s.undo.callback(s.lab.kubectl, "uncordon", s.owner.name)
+        s.lab.kubectl("drain", s.owner.name, "--ignore-daemonsets")
         time.sleep(2)
         s.power_off(s.owner)
     assert_moved_once(s.measure(drain_and_power_off, 2), 0)

@@ -89,6 +89,14 @@ def create_webhook_endpoint(lab: Lab) -> None:
             "endpoints": [{"addresses": [lab.cp.ip], "conditions": {"ready": True}}]})
 
 
+def start_installed_programs(lab: Lab) -> None:
+    """Starts the programs from the current release. uninstall() has deleted the Pods of the previous one."""
+    for p in lab.programs() if lab.controller else []:
+        p.reload()
+        p.create_pod()
+    lab.start_programs()
+
+
 @pytest.fixture
 def lab(shared_lab: Lab) -> Lab:
     """Overrides the conftest.py fixture, whose cleanup needs the CRDs. Each test here cleans up after itself."""
@@ -111,11 +119,7 @@ def test_helm_upgrade_and_rollback_keep_services_unchanged(lab: Lab, namespace: 
 
     helm(lab, "upgrade", "metallb", str(CHART), "-f", str(CHART_TESTS / f"values/{version}.yaml"), "--set", "speaker.frr.enabled=false")
     create_webhook_endpoint(lab)
-    if not lab.controller:
-        lab.prepare_programs()
-    for p in lab.programs():
-        p.reload()
-    lab.start_programs()
+    start_installed_programs(lab)
     statuses = f"{METALLB}/servicel2statuses"
 
     def one_status_each() -> bool | NotYet:
@@ -155,6 +159,7 @@ def uninstall(lab: Lab) -> None:
         lab.delete_service(name)
     lab.kubectl("delete", "ipaddresspools,l2advertisements,servicel2statuses", "--all", "-n", NAMESPACE)
     helm(lab, "uninstall", "metallb")
+    lab.kubectl("delete", "pods", "--all", "--force", "-n", NAMESPACE)  # The lab has no garbage collector.
     lab.kubectl("delete", "secret", "metallb-memberlist", "-n", NAMESPACE)
     lab.wait_for("the CRDs are deleted", lambda: not lab.api.items("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"))
 
@@ -250,9 +255,7 @@ def test_leftover_upstream_controller_is_reported(lab: Lab, namespace: None) -> 
         "spec": {"automountServiceAccountToken": False,
                  "containers": [{"name": "controller", "image": "quay.io/metallb/controller:v0.14.5"}]}})
     lab.api.patch("/api/v1/namespaces/old/pods/controller-5f784ff8c7-x/status", {"status": {"phase": "Running"}})
-    for p in lab.programs():
-        p.reload()
-    lab.start_programs()
+    start_installed_programs(lab)
     assert lab.controller
     lab.wait_for("the controller logs the other controller", lambda: lab.controller.lines(level="warn", whose="MetalLB", namespace="old"),
                  30)
