@@ -59,7 +59,9 @@ static void fill_maps(struct object *o, const cJSON *json)
         struct service *s = (struct service *)o;
 
         o->labels = decode_labels(s, json_at(json, "metadata.labels"), SERVICE_LIMIT_LABELS);
-        if (!fill_annotations(o, json, object_annotation_prefixes, SERVICE_ANNOTATIONS_MAX))
+        s->lacks_annotations =
+                !fill_annotations(o, json, object_annotation_prefixes, SERVICE_ANNOTATIONS_MAX);
+        if (s->lacks_annotations)
                 note_limit(s, SERVICE_LIMIT_ANNOTATIONS);
 }
 

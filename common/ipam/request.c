@@ -72,8 +72,7 @@ static bool is_space(char c)
         return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-/* Splits @text at commas and trims white space. At most two addresses are parsed, so a list of 10,000 entries
- * costs nothing extra. */
+/* Splits @text at commas and trims white space. At most two addresses are parsed. */
 static void read_ip_list(struct request *q, struct arena *a, const char *text)
 {
         const char *end;
@@ -143,6 +142,11 @@ static void read_ips(struct request *q, struct arena *a, const struct service *s
 {
         const char *list = service_annotation(&s->meta, REQUEST_IPS_SUFFIX);
 
+        /* The missing annotation may name the IP or the pool, so any other choice could expose the Service. */
+        if (s->lacks_annotations) {
+                set_error(q, REQUEST_BAD_IPS, service_describe_limit(SERVICE_LIMIT_ANNOTATIONS));
+                return;
+        }
         if (list && *list && *s->lb_ip) {
                 set_error(q, REQUEST_BAD_IPS,
                         "addresses are requested by both spec.loadBalancerIP and annotation loadBalancerIPs");

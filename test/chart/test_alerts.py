@@ -286,7 +286,7 @@ def test_no_alert_about_announcing_without_speakers() -> None:
     rules = group({**RULE, "speaker": {"enabled": False}})[0]["rules"]
     assert not [r["alert"] for r in rules if re.search("metallb_(speaker|layer2|memberlist)_", r["expr"])]
     assert {r["alert"] for r in rules} == {*FULL, "MetalLBAddressPoolExhaustionPredicted", "MetalLBStaleConfig", "MetalLBConfigNotLoaded",
-                                           "MetalLBAPIWritesFailing", "MetalLBCertificateExpires"}
+                                           "MetalLBAPIWritesFailing", "MetalLBCertificateExpires", "MetalLBObjectTooLarge"}
 
 
 @pytest.mark.parametrize("values", [

@@ -904,7 +904,7 @@ def test_password_secrets_narrow_the_role(names: list[str] | None, rules: list[t
 
 def test_bgp_restart_time_and_rollout_protection_are_passed_only_when_set() -> None:
     flags = {"--bgp-restart-time=45", "--bgp-protect-rollout=false"}
-    assert flags <= set(args(render("speaker.bgp.restartTime=45", "speaker.bgp.protectRollout=false"), "DaemonSet"))
+    assert flags <= set(args(render(["speaker.bgp.restartTime=45", "speaker.bgp.protectRollout=false"]), "DaemonSet"))
     assert not [a for a in args(render(), "DaemonSet") if a.startswith(("--bgp-restart-time", "--bgp-protect-rollout"))]
 
 

@@ -69,9 +69,13 @@ static void check_routes(const struct bgpconf *conf, const struct pool *pool)
         static const struct service service;
         CLEANUP(bgpconf_node_fini) struct bgpconf_node node = { 0 };
 
-        bgpconf_node_init(&node, conf, &(struct inventory_node){ .name = "n" });
+        bgpconf_node_init(&node, conf, &(struct inventory_node){ .name = "n" }, NULL);
         for (size_t i = 0; i < pool->n_ranges; i++) {
-                const struct bgpconf_claim claim = { &service, pool->ranges[i].last, pool, true, true };
+                const struct bgpconf_claim claim = { .service = &service,
+                        .ip = pool->ranges[i].last,
+                        .pool = pool,
+                        .any_endpoint = true,
+                        .local_endpoint = true };
                 struct bgpconf_route routes[PLACES];
                 size_t n;
                 const enum bgpconf_reason reason = bgpconf_decide(&node, &claim, routes, &n);

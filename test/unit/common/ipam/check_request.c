@@ -172,21 +172,31 @@ TEST(parses_requests, .rows = ARRAY_LEN(cases))
 }
 
 /* Parsing stops at the third address. */
-TEST(rejects_long_address_list)
+static const struct {
+        const char *annotation;
+        int n_addresses;
+        const char *message;
+} long_lists[] = {
+        { "loadBalancerIPs", 100, "more than two addresses are requested" },
+        { "loadBalancerIPs", 10000, "annotations of up to 1024 bytes are read" },
+        { "address-pool", 10000, "annotations of up to 1024 bytes are read" },
+};
+
+TEST(rejects_long_address_list, .rows = ARRAY_LEN(long_lists))
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(object_freep) struct object *o = NULL;
         struct request q;
 
-        buf_adds(&b, "'annotations':{'metallb.io/loadBalancerIPs':'10.0.0.1");
-        for (int i = 0; i < 10000; i++)
+        buf_addf(&b, "'annotations':{'metallb.io/%s':'10.0.0.1", long_lists[_i].annotation);
+        for (int i = 1; i < long_lists[_i].n_addresses; i++)
                 buf_adds(&b, ",10.0.0.1");
         buf_adds(&b, "'}");
         o = object_make(service_decode, &(struct object_text){ "ns", "web", 1, buf_str(&b), V4, NULL });
         request_init(&q, a, service_of(o), NULL);
         ck_assert_int_eq(q.error, REQUEST_BAD_IPS);
-        ck_assert_str_eq(q.error_message, "more than two addresses are requested");
+        ck_assert_ptr_nonnull(strstr(q.error_message, long_lists[_i].message));
         ck_assert_uint_eq(q.n_ips, 0);
 }
 
