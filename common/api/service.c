@@ -54,15 +54,31 @@ static bool fill_annotations(struct object *o, const cJSON *json, const char *co
         return !filter.is_exceeded;
 }
 
+/* True if an annotation that selects the IP is in @json, but was not read. */
+static bool lacks_request(const struct object *o, const cJSON *json)
+{
+        static const char *const keys[] = { "metallb.io/loadBalancerIPs", "metallb.io/address-pool",
+                "metallb.universe.tf/loadBalancerIPs", "metallb.universe.tf/address-pool" };
+
+        for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+                const bool is_set =
+                        cJSON_GetObjectItemCaseSensitive(json_at(json, "metadata.annotations"), keys[i]);
+
+                if (is_set && !kv_get(&o->annotations, keys[i]))
+                        return true;
+        }
+        return false;
+}
+
 static void fill_maps(struct object *o, const cJSON *json)
 {
         struct service *s = (struct service *)o;
 
         o->labels = decode_labels(s, json_at(json, "metadata.labels"), SERVICE_LIMIT_LABELS);
-        s->lacks_annotations =
-                !fill_annotations(o, json, object_annotation_prefixes, SERVICE_ANNOTATIONS_MAX);
-        if (s->lacks_annotations)
-                note_limit(s, SERVICE_LIMIT_ANNOTATIONS);
+        if (fill_annotations(o, json, object_annotation_prefixes, SERVICE_ANNOTATIONS_MAX))
+                return;
+        note_limit(s, SERVICE_LIMIT_ANNOTATIONS);
+        s->lacks_request = lacks_request(o, json);
 }
 
 static void fill_maps_if_load_balancer(struct object *o, const cJSON *json)

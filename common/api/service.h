@@ -46,7 +46,7 @@ struct service {
         enum service_ip_policy ip_policy : 4;
         enum service_limit
                 exceeded : 4; /* The first limit that the Service exceeds, starting with the labels. */
-        bool lacks_annotations : 1; /* One of its MetalLB annotations exceeds a limit and was not read. */
+        bool lacks_request : 1; /* An annotation that names the IP or the pool exceeds a limit. */
         uint16_t tcp_port; /* The lowest TCP port in spec.ports; 0 if there is none. */
         const char *lb_class; /* spec.loadBalancerClass; NULL if absent. */
         const char *lb_ip; /* spec.loadBalancerIP; "" if absent. */

@@ -142,8 +142,8 @@ static void read_ips(struct request *q, struct arena *a, const struct service *s
 {
         const char *list = service_annotation(&s->meta, REQUEST_IPS_SUFFIX);
 
-        /* The missing annotation may name the IP or the pool, so any other choice could expose the Service. */
-        if (s->lacks_annotations) {
+        /* An IP that the user did not ask for could expose the Service. */
+        if (s->lacks_request) {
                 set_error(q, REQUEST_BAD_IPS, service_describe_limit(SERVICE_LIMIT_ANNOTATIONS));
                 return;
         }

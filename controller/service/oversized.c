@@ -2,6 +2,7 @@
 /* Implements oversized.h. */
 #include "controller/service/oversized.h"
 
+#include "common/base/buf.h"
 #include "common/runtime/log.h"
 
 void oversized_init(
@@ -30,14 +31,16 @@ static enum service_limit exceeded_limit(const struct oversized_services *o, con
 void oversized_on_service(struct oversized_services *o, const struct object *old, const struct object *now)
 {
         const enum service_limit before = exceeded_limit(o, old), after = exceeded_limit(o, now);
+        CLEANUP(buf_fini) struct buf key = BUF_INIT;
 
         if (after == before)
                 return;
         series_add(o->gauge, (after != SERVICE_WITHIN_LIMITS) - (before != SERVICE_WITHIN_LIMITS));
         if (after == SERVICE_WITHIN_LIMITS)
                 return;
-        log_warn("a Service is too large, and is read only in part", F_STR("namespace", now->ns),
-                F_STR("name", now->name), F_STR("error", service_describe_limit(after)));
+        buf_addf(&key, "%s/%s", now->ns, now->name);
+        log_warn("a Service is too large, and is read only in part", F_STR("service", buf_str(&key)),
+                F_STR("error", service_describe_limit(after)));
         events_record(o->events, &(struct event_object){ "v1", "Service", now->ns, now->name, now->uid },
                 EVENT_WARNING, "ServiceTooLarge", "the Service is too large: %s",
                 service_describe_limit(after));

@@ -96,7 +96,7 @@ SERVICES: dict[str, tuple[dict[str, str], dict[str, Any], str]] = {  # annotatio
     "long-key": ({KEY: "k" * 200000}, {}, "10.20.50."),
     "no-ip": ({IPS: "10.20.50.300"}, {}, "not an IP address"), "name": ({IPS: "host.example"}, {}, "not an IP address"),
     "empty-entry": ({IPS: "10.20.50.1,,"}, {}, "empty entry"), "three": ({IPS: "10.20.50.1,fd00::1,10.20.50.2"}, {}, "more than two"),
-    "many": ({IPS: ",".join(["10.20.50.1"] * 10000)}, {}, "more than two"),
+    "many": ({IPS: ",".join(["10.20.50.1"] * 10000)}, {}, "up to 1024 bytes"),
     "zone": ({IPS: "fe80::1%eth0"}, V6, "not an IP address"), "same-family": ({IPS: "10.20.50.1,10.20.50.2"}, DUAL, "same family"),
     "other-family": ({IPS: "fd00:50::1"}, {}, "IPv6"), "half-of-two": ({IPS: "10.20.50.1"}, DUAL, "dual-stack"),
     "both-ways": ({IPS: "10.20.50.3"}, {"loadBalancerIP": "10.20.50.3"}, "both"),
@@ -106,7 +106,7 @@ SERVICES: dict[str, tuple[dict[str, str], dict[str, Any], str]] = {  # annotatio
     "under-a-bad-pool": ({IPS: "10.20.51.1"}, {}, "invalid"), "nobody": ({IPS: "0.0.0.0"}, {}, "invalid"),
     "mapped-zero": ({IPS: "::ffff:0:0"}, {}, "invalid"),
     "binary": ({IPS: "\x01é\n"}, {}, "not an IP address"), "quotes": ({POOL: '"\\<nil>%s%n'}, {}, "does not exist"),
-    "too-much": ({IPS: "9" * 200000}, {}, "not an IP address"),
+    "too-much": ({IPS: "9" * 200000}, {}, "up to 1024 bytes"),
 }
 
 
@@ -212,7 +212,7 @@ def test_every_service_gets_an_ip_or_a_reason(stored: Lab) -> None:
     for name, (_, _, want) in SERVICES.items():
         if not want.startswith("10.20.50."):
             events = stored.wait_for(f"an event on {name}", lambda name=name: [
-                e for e in stored.events(name) if e["type"] == "Warning"], 40)
+                e for e in stored.events(name) if e["type"] == "Warning" and e["reason"] != "ServiceTooLarge"], 40)
             assert len(events) == 1 and events[0].get("count", 1) == 1, [
                 (e["reason"], e["message"], e.get("count"), e["firstTimestamp"], e["lastTimestamp"]) for e in events]
 
