@@ -34,9 +34,13 @@ def peak_mib(program: Program) -> float:
     return int(re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{program.pid}/status").read_text())[0]) / 1024
 
 
+@pytest.fixture(scope="module", autouse=True)
+def webhook_is_routed(shared_lab: Lab) -> None:
+    shared_lab.webhook_endpoints()
+
+
 @pytest.fixture(autouse=True)
 def within_limits(lab: Lab) -> Iterator[None]:
-    lab.webhook_endpoints()
     yield
     peaks = peak_mib(lab.controller), peak_mib(lab.speakers["node1"])
     print("peak MiB of the controller and the speaker:", peaks)

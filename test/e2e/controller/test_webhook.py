@@ -241,7 +241,7 @@ def test_bgp_objects_are_validated(lab: Lab) -> None:
     assert "failed to delete BFDProfile" in output and 'BGPPeer "router" uses it' in output
     assert "is not an IP address" in denied(lab, "bgppeers", obj("BGPPeer", "x", {"myASN": 1, "peerASN": 2, "peerAddress": "x"},
                                                        "v1beta2"), version="v1beta2")
-    assert "neither" in denied(lab, "communities", obj("Community", "x", {"communities": [
+    assert "expected community to be of format large" in denied(lab, "communities", obj("Community", "x", {"communities": [
         {"name": "a", "value": "1:2:3"}]}))
     lab.kubectl("-n", NAMESPACE, "delete", "bgppeer", "router")
     lab.kubectl("-n", NAMESPACE, "delete", "bfdprofile", "fast")
