@@ -83,7 +83,7 @@ def test_navigation_leads_to_another_section(site: str, browser: Browser) -> Non
 
 
 @pytest.mark.parametrize("language,copied", [
-    ("sh", "make deploy REGISTRY=registry.example/me"),
+    ("sh", "make deploy"),
     ("console", r"(kubectl .*\n){3}curl \S+")], ids=["sh", "console"])
 def test_copy_button_copies_only_commands(site: str, browser: Browser, language: str, copied: str) -> None:
     browser.open(site)
