@@ -11,6 +11,7 @@
 #define RTO_MAX_LOWEST_MS  1000u /* The range that Linux accepts. */
 #define RTO_MAX_HIGHEST_MS 120000u
 #define RTOS_PER_HOLD_TIME 9
+#define LOSS_TO_SURVIVE_MS 5000u
 
 bool bgp_policy_is_unnumbered(const struct bgp_settings *s)
 {
@@ -203,13 +204,23 @@ uint32_t bgp_policy_send_hold_ms(const struct bgp_settings *s, const struct bgp_
         return 2 * bgp_policy_hold_ms(s, n);
 }
 
+/* The longest interval with which a session survives LOSS_TO_SURVIVE_MS of packet loss. BIRD shortens its hold timer
+ * by up to a quarter at random, and the KEEPALIVE arrives up to one retransmission timeout after the loss has ended. */
+static uint32_t keepalive_ms_for_loss(uint16_t hold_time_s)
+{
+        const uint32_t shortest_hold_ms = 750u * hold_time_s;
+        const uint32_t delay_ms = LOSS_TO_SURVIVE_MS + bgp_policy_rto_max_ms(hold_time_s);
+
+        return MAX(shortest_hold_ms, delay_ms + BGP_KEEPALIVE_MIN_MS) - delay_ms;
+}
+
 uint32_t bgp_policy_keepalive_ms(const struct bgp_settings *s, const struct bgp_negotiated *n)
 {
-        uint32_t third = 1000u * n->hold_time_s / 3;
+        const uint32_t third = 1000u * n->hold_time_s / 3;
+        const uint32_t wanted =
+                s->keepalive_time_s > 0 ? 1000u * s->keepalive_time_s : keepalive_ms_for_loss(n->hold_time_s);
 
-        if (s->keepalive_time_s == 0)
-                return third;
-        return MIN(third, 1000u * s->keepalive_time_s);
+        return MIN(third, wanted);
 }
 
 /* After packet loss, TCP's backoff can delay a KEEPALIVE for as long again as the loss has lasted. The limit grows

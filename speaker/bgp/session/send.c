@@ -2,8 +2,7 @@
 /* Produces a session's messages at the moment when the connection can take them. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/session/internal.h"
 
-#define OUTPUT_BATCH     32768 /* Limits the work of one call, and what a KEEPALIVE or a Cease has to wait for. */
-#define KEEPALIVE_MIN_MS 1000u /* RFC 4271 section 4.4 */
+#define OUTPUT_BATCH 32768 /* Limits the work of one call, and what a KEEPALIVE or a Cease has to wait for. */
 
 void bgp_message_counts_add(struct bgp_message_counts *counts, enum bgp_message_type type)
 {
@@ -25,7 +24,7 @@ void bgp_session_send_keepalive(struct bgp_session *s, uint64_t now)
         if (interval == 0)
                 return;
         interval -= rng_below(&s->rng, interval / 4); /* RFC 4271 section 10 */
-        s->keepalive_timer = now + MAX(interval, KEEPALIVE_MIN_MS);
+        s->keepalive_timer = now + MAX(interval, BGP_KEEPALIVE_MIN_MS);
 }
 
 static void choose_next_hop(struct bgp_session *s, enum bgp_afi afi)
