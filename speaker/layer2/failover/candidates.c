@@ -66,6 +66,7 @@ void failover_free_slots(struct failover_vip *v)
 {
         while (v->n_slots > 0)
                 slot_fini(v, &v->slots[--v->n_slots]);
+        v->n_listed = 0;
         free(TAKE(v->slots));
 }
 
@@ -190,7 +191,7 @@ bool failover_refresh(struct failover *fo, struct failover_vip *v, uint64_t now_
         const bool changed = v->list_digest != (list ? list->digest : 0);
         bool is_current;
 
-        if (!v->slots)
+        if (v->n_listed == 0)
                 return relist(fo, v, list);
         is_current = !changed || change_list(fo, v, list);
         if (!is_current)
@@ -227,7 +228,7 @@ bool failover_may_be_replaced(const struct failover *fo, const struct failover_v
 
 bool failover_is_confirmed(const struct failover *fo, const struct failover_vip *v)
 {
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool will_confirm =
                         s->dirty && s->peer->uses_messages && failover_peer_is_reachable(fo, s->peer);
 
@@ -239,7 +240,7 @@ bool failover_is_confirmed(const struct failover *fo, const struct failover_vip 
 
 const struct failover_slot *failover_find_proxy(const struct failover *fo, const struct failover_vip *v)
 {
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool proxies = s->role == OWNERSHIP_PROXY && failover_peer_is_reachable(fo, s->peer);
 
                 if (proxies)
@@ -250,7 +251,7 @@ const struct failover_slot *failover_find_proxy(const struct failover *fo, const
 
 const struct failover_slot *failover_find_claimant(const struct failover *fo, const struct failover_vip *v)
 {
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool wants = s->flags & OWNERSHIP_WANTED && failover_peer_is_reachable(fo, s->peer);
 
                 if (wants)

@@ -42,6 +42,7 @@ static void forget_unused_peers(struct failover *fo, uint64_t now_ms)
 static struct failover_vip new_vip(const struct failover *fo, uint64_t now_ms)
 {
         return (struct failover_vip){ .fitness = FITNESS_N,
+                .slots = xcalloc(0, sizeof(struct failover_slot)),
                 .since_ms = now_ms,
                 .endpoints_ms = now_ms,
                 .held = fo->starting,
@@ -76,8 +77,6 @@ void failover_set_desired(struct failover *fo, const struct desired *set, uint64
 {
         struct failover_vip *vips = xcalloc(set->n + 1, sizeof(*vips));
 
-        for (size_t i = 0; i < set->n; i++)
-                vips[i] = new_vip(fo, now_ms);
         for (size_t i = 0; i < fo->set->n; i++) {
                 const struct desired_vip *kept = desired_find(set, &fo->set->vips[i].ip);
                 const bool keeps_state = kept && kept->probe_only == fo->vips[i].probe_only;
@@ -87,6 +86,9 @@ void failover_set_desired(struct failover *fo, const struct desired *set, uint64
                 else
                         withdraw(fo, &fo->vips[i], now_ms);
         }
+        for (size_t i = 0; i < set->n; i++)
+                if (!vips[i].slots)
+                        vips[i] = new_vip(fo, now_ms);
         free(fo->vips);
         fo->vips = vips;
         fo->set = set;

@@ -22,7 +22,7 @@ static const struct failover_slot *best_claim(const struct failover_vip *v)
 {
         const struct failover_slot *best = NULL;
 
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool is_better = is_current(s) && s->role == OWNERSHIP_OWNER &&
                         (!best || beats(s, best->epoch, best->peer));
 
@@ -37,7 +37,7 @@ static uint32_t epoch_attributed_to_self(const struct failover_vip *v)
 {
         uint32_t epoch = 0;
 
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool attributes = is_current(s) && s->flags & OWNERSHIP_YOURS;
 
                 if (attributes)

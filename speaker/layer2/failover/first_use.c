@@ -76,7 +76,7 @@ static bool must_wait(
 {
         bool behind = o->self > 0, busy = false;
 
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool counts = s->peer->uses_messages && failover_peer_is_reachable(fo, s->peer);
                 const bool ahead = failover_position(o, s) < o->self;
                 const bool is_waited_for = ahead || s->role > OWNERSHIP_CLAIMING;

@@ -256,7 +256,8 @@ union failover_state_data { /* Zeroed when a state is entered. */
 
 struct failover_vip { /* The state of the VIP at the same index in the desired set. */
         uint64_t due_ms; /* When the VIP must be evaluated; NEVER if nothing is due. */
-        /* The candidate list (n_listed slots), followed by unlisted nodes that have a part in the VIP. */
+        /* The candidate list (n_listed slots), followed by unlisted nodes that have a part in the VIP. Never NULL,
+         * because loops compute the end of the array. n_listed is 0 until the list has been read. */
         struct failover_slot *slots;
         uint8_t n_slots, n_listed, n_dirty;
         uint8_t state;
@@ -453,12 +454,6 @@ static inline struct failover_vip *failover_find_vip(const struct failover *fo, 
 static inline bool failover_is_listed(const struct failover_vip *v, const struct failover_slot *s)
 {
         return s && s < v->slots + v->n_listed;
-}
-
-/* The condition of a loop over all slots. A new VIP has no array yet, and C forbids adding even 0 to NULL. */
-static inline bool failover_has_slot(const struct failover_vip *v, const struct failover_slot *s)
-{
-        return s && s < v->slots + v->n_slots;
 }
 
 static inline struct failover_peer *failover_successor(const struct failover_vip *v)

@@ -76,7 +76,7 @@ void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static
 
         if (is_new)
                 failover_evaluate(fo, v, now_ms);
-        if (!v->slots) /* The table of peers is full. */
+        if (v->n_listed == 0) /* The table of peers is full. */
                 return;
         if (is_indirect(fo, v, by, mac, eth_src))
                 return;

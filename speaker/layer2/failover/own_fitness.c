@@ -62,7 +62,7 @@ static bool keeps_through_restart(struct failover *fo, struct failover_vip *v, u
 /* True if the flags of some peer's statement, as far as they are in @mask, equal @flags. */
 static bool has_flags(const struct failover_vip *v, unsigned mask, unsigned flags)
 {
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++)
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++)
                 if ((s->flags & mask) == flags)
                         return true;
         return false;

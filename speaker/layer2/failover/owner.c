@@ -16,7 +16,7 @@ static bool has_lost_link_and_peers(const struct failover *fo, const struct fail
 
         if (!lost_link)
                 return false;
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool is_in_touch = s->peer != fo->self && failover_peer_is_reachable(fo, s->peer);
 
                 if (is_in_touch)
@@ -28,7 +28,7 @@ static bool has_lost_link_and_peers(const struct failover *fo, const struct fail
 /* True if the candidates' statements will show whether another node has taken over. */
 static bool all_candidates_talk(const struct failover *fo, const struct failover_vip *v)
 {
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool talks = s->peer == fo->self ||
                         (s->peer->uses_messages && s->peer->contact == CONTACT_OK && s->epoch <= v->epoch);
 
@@ -230,7 +230,7 @@ static struct failover_peer *choose_successor(struct failover *fo, struct failov
 static bool has_other_offer(
         const struct failover *fo, const struct failover_vip *v, const struct failover_peer *to)
 {
-        for (const struct failover_slot *s = v->slots; failover_has_slot(v, s); s++) {
+        for (const struct failover_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
                 const bool is_open = s->offered && s->peer != to && failover_peer_is_reachable(fo, s->peer);
 
                 if (is_open)

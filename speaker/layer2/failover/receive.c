@@ -278,7 +278,7 @@ static void handle_entry(struct failover *fo, struct failover_vip *v, struct fai
 
         if (v->due_ms <= now_ms)
                 failover_evaluate(fo, v, now_ms);
-        if (!v->slots) /* The table of peers is full. */
+        if (v->n_listed == 0) /* The table of peers is full. */
                 return;
         s = involved ? failover_slot_get(fo, v, p) : failover_slot_find(v, p);
         failover_peer_add_mac(fo, p, e->mac);

@@ -215,7 +215,7 @@ TEST(input_for_a_vip_whose_candidates_do_not_fit_is_ignored, .rows = 2)
                 claim(3);
         else
                 say(2, OWNERSHIP_OWNER, 3, 0);
-        ck_assert(!vip()->slots);
+        ck_assert_uint_eq(vip()->n_slots, 0);
 }
 
 TEST(unchanged_list_keeps_its_slots, .rows = 2)
