@@ -181,6 +181,8 @@ def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
         events = [e for e in lab.events(name) if e["reason"] == "StatusConflict"]
         assert len(events) == 1, "expected exactly one StatusConflict event"
         assert (POOL_ANNOTATION in events[0]["message"]) == (name == "stripped"), events[0]["message"]
+    # The pool's status follows the last change by up to 2 s, and may still count the IP that "torn" has left.
+    lab.wait_for("the pool counts only the IPs in use", lambda: lab.pool_status("pool")["availableIPv4"] == 256 - len(COMPETING_WRITERS), 5)
     since = lab.audit.mark()
     time.sleep(2)
     assert not writes(lab, since), "quiet afterwards"
