@@ -16,11 +16,12 @@
 #define ADDRESS(type, ip)  "{'type':'" type "','address':'" ip "'}"
 
 static struct {
-        struct object *peer, *adv, *pool;
+        struct object *peers[2], *advs[2], *pool; /* Unused elements are NULL. */
         struct inventory *inventory;
         struct bgpconf *conf;
         struct bgpconf_node node;
         struct buf text;
+        unsigned n_made;
 } f;
 
 static void set_node(const char *name, const char *metadata, const char *rest)
@@ -45,25 +46,32 @@ static void teardown(void)
         bgpconf_node_fini(&f.node);
         bgpconf_free(f.conf);
         inventory_free(f.inventory);
-        object_free(f.peer);
-        object_free(f.adv);
+        for (size_t i = 0; i < 2; i++) {
+                object_free(f.peers[i]);
+                object_free(f.advs[i]);
+        }
         object_free(f.pool);
         buf_fini(&f.text);
 }
 
 static struct object *make(object_decode_fn decode, const char *annotations, const char *spec)
 {
-        return object_from(
-                decode, "{'metadata':{'name':'x','annotations':{%s}},'spec':{%s}}", annotations, spec);
+        return object_from(decode, "{'metadata':{'name':'x%u','annotations':{%s}},'spec':{%s}}", f.n_made++,
+                annotations, spec);
+}
+
+static struct bgpconf_objects list_of(struct object *const v[static 2])
+{
+        return (struct bgpconf_objects){ (const struct object *const *)v, (v[0] != NULL) + (v[1] != NULL),
+                false };
 }
 
 static void resolve(const struct bgpconf_gateways *gateways)
 {
         struct bgpconf_input in = { .inventory = inventory_tables(f.inventory) };
 
-        in.lists[BGPCONF_PEERS] = (struct bgpconf_objects){ (const struct object *const *)&f.peer, 1, false };
-        in.lists[BGPCONF_ADVS] =
-                (struct bgpconf_objects){ (const struct object *const *)&f.adv, f.adv != NULL, false };
+        in.lists[BGPCONF_PEERS] = list_of(f.peers);
+        in.lists[BGPCONF_ADVS] = list_of(f.advs);
         f.conf = bgpconf_new(&in, NULL);
         bgpconf_node_init(&f.node, f.conf, in.inventory->nodes[0], gateways);
 }
@@ -102,7 +110,7 @@ static const char *describe_peer(void)
         if (f.node.n_lacking_peers > 0)
                 return f.node.lacking_peers[0]->error;
         if (f.node.n_peers == 0)
-                return bgppeer_of(f.peer)->error;
+                return bgppeer_of(f.peers[0])->error;
         p = bgppeer_of(f.node.peers[0]->active);
         buf_addf(&f.text, "%s %u %u %s%s", *p->interface ? p->interface : ip_format(&p->address, text),
                 p->my_asn, p->peer_asn, bgppeer_has_family(p, IP_V4) ? "4" : "",
@@ -120,7 +128,7 @@ TEST(peer_takes_settings_from_the_node, .rows = ARRAY_LEN(peers))
                 "'labels':{'router':'10.0.0.2','asn':'4294967295','large':'4294967296'},"
                 "'annotations':{'router':'fd00::2','asn':'7','zero':'0'}",
                 "'spec':{}");
-        f.peer = make(bgppeer_decode, peers[_i].annotations, peers[_i].spec);
+        f.peers[0] = make(bgppeer_decode, peers[_i].annotations, peers[_i].spec);
         resolve(&gateways);
         got = describe_peer();
         ck_assert_msg(
@@ -135,11 +143,34 @@ TEST(only_a_speaker_knows_that_a_gateway_is_missing, .rows = 2)
         static const struct bgpconf_gateways none;
 
         set_node("a", "'uid':'a'", "'spec':{}");
-        f.peer = make(bgppeer_decode, FROM("peer-address", "default-gateway"), ASNS);
+        f.peers[0] = make(bgppeer_decode, FROM("peer-address", "default-gateway"), ASNS);
         resolve(_i ? &none : NULL);
         ck_assert(f.conf->uses_gateway);
         ck_assert_uint_eq(f.node.n_lacking_peers, _i);
         ck_assert(_i || bgppeer_has_family(bgppeer_of(f.node.peers[0]->active), IP_V4));
+}
+
+TEST(node_lists_every_peer_for_which_it_lacks_a_value)
+{
+        set_node("a", "'uid':'a'", "'spec':{}");
+        f.peers[0] = make(bgppeer_decode, FROM("peer-address", "label:first"), ASNS);
+        f.peers[1] = make(bgppeer_decode, FROM("peer-address", "label:second"), ASNS);
+        resolve(NULL);
+        ck_assert_uint_eq(f.node.n_lacking_peers, 2);
+        for (size_t i = 0; i < 2; i++)
+                ck_assert_ptr_eq(f.node.lacking_peers[i]->latest, f.peers[i]);
+}
+
+TEST(peers_are_duplicates_only_if_their_addresses_have_the_same_source, .rows = 3)
+{
+        static const char *const sources[] = { FROM("peer-address", "label:a"),
+                FROM("peer-address", "label:b"), FROM("peer-address", "annotation:a") };
+
+        set_node("a", "'uid':'a'", "'spec':{}");
+        f.peers[0] = make(bgppeer_decode, sources[0], ASNS);
+        f.peers[1] = make(bgppeer_decode, sources[_i], ASNS);
+        resolve(NULL);
+        ck_assert_int_eq(f.conf->lists[BGPCONF_PEERS].v[1].warning != NULL, _i == 0);
 }
 
 /* ---- taints ---- */
@@ -161,32 +192,85 @@ static const struct {
         { "", "'ipAddressPools':['other']", ROUTER, "'spec':{}", false, BGPCONF_NODE_NOT_SELECTED, false },
 };
 
-TEST(tainted_node_stops_only_for_a_replacement, .rows = ARRAY_LEN(taints))
+static struct bgpconf_claim claim_of(const struct service *service)
 {
-        struct bgpconf_claim claim = { .service = &(struct service){ .local_policy = false },
+        return (struct bgpconf_claim){ .service = service,
                 .ip = { .family = IP_V4, .b = { 10, 1, 0, 1 } },
                 .pool = pool_of(f.pool),
-                .any_endpoint = true,
-                .has_replacement = taints[_i].has_replacement };
+                .any_endpoint = true };
+}
+
+TEST(tainted_node_stops_only_for_a_replacement, .rows = ARRAY_LEN(taints))
+{
+        const struct service service = { .local_policy = false };
+        struct bgpconf_claim claim = claim_of(&service);
         struct bgpconf_route route;
         size_t n;
 
         set_node("a", "'uid':'a'", taints[_i].node);
-        f.peer = make(bgppeer_decode, "", taints[_i].peer);
-        f.adv = make(bgpadv_decode, taints[_i].annotations, taints[_i].adv);
+        f.peers[0] = make(bgppeer_decode, "", taints[_i].peer);
+        f.advs[0] = make(bgpadv_decode, taints[_i].annotations, taints[_i].adv);
         resolve(NULL);
+        ck_assert_int_eq(f.conf->reads_node_state, taints[_i].annotations[0] != '\0');
+        claim.has_replacement = taints[_i].has_replacement;
         ck_assert_int_eq(bgpconf_decide(&f.node, &claim, &route, &n), taints[_i].reason);
         ck_assert_int_eq(bgpconf_can_replace(&f.node, &claim, &route), taints[_i].can_replace);
         claim.is_other_nodes_ip = true;
         ck_assert_int_ne(bgpconf_decide(&f.node, &claim, &route, &n), BGPCONF_ANNOUNCED);
 }
 
+static const struct {
+        const char *first, *first_spec, *second, *second_spec; /* Two advertisements. */
+        const char *taint;
+} pairs[] = {
+        { "", "", AVOID("b"), "", "b" },
+        { AVOID("b"), "", AVOID("b"), "'ipAddressPools':['other']", "b" },
+        { "", "", AVOID("b"), "'ipAddressPools':['other']", NULL },
+        { "", "", AVOID("b"), "'serviceSelectors':[{'matchLabels':{'app':'other'}}]", NULL },
+};
+
+TEST(taint_counts_if_any_advertisement_of_the_service_avoids_it, .rows = ARRAY_LEN(pairs))
+{
+        const struct service service = { .local_policy = false };
+        const struct bgpconf_claim claim = claim_of(&service);
+
+        set_node("a", "'uid':'a'", TAINT("b"));
+        f.advs[0] = make(bgpadv_decode, pairs[_i].first, pairs[_i].first_spec);
+        f.advs[1] = make(bgpadv_decode, pairs[_i].second, pairs[_i].second_spec);
+        resolve(NULL);
+        ck_assert_pstr_eq(bgpconf_avoided_taint(&f.node, &claim), pairs[_i].taint);
+}
+
+/* The speaker watches the other speakers' Pods only while the node has such a taint. */
+TEST(node_without_an_avoided_taint_has_no_list_of_taints)
+{
+        set_node("a", "'uid':'a'", TAINT("c"));
+        f.advs[0] = make(bgpadv_decode, AVOID("b"), "");
+        resolve(NULL);
+        ck_assert_ptr_null(f.node.taints);
+}
+
+TEST(node_without_a_local_endpoint_is_no_replacement)
+{
+        const struct service service = { .local_policy = true };
+        const struct bgpconf_claim claim = claim_of(&service);
+        struct bgpconf_route route;
+        size_t n;
+
+        set_node("a", "'uid':'a'", "'spec':{}");
+        f.peers[0] = make(bgppeer_decode, "", ROUTER);
+        f.advs[0] = make(bgpadv_decode, "", "");
+        resolve(NULL);
+        ck_assert_int_eq(bgpconf_decide(&f.node, &claim, &route, &n), BGPCONF_NO_LOCAL_ENDPOINTS);
+        ck_assert(!bgpconf_can_replace(&f.node, &claim, &route));
+}
+
 TEST(entry_that_is_no_taint_key_causes_a_warning)
 {
-        f.adv = make(l2adv_decode, AVOID("a=b:NoSchedule\\nexample.com/c"), "");
-        ck_assert_uint_eq(l2adv_of(f.adv)->avoided_taints.n, 1);
-        ck_assert_str_eq(l2adv_of(f.adv)->avoided_taints.v[0], "example.com/c");
-        ck_assert_ptr_nonnull(strstr(l2adv_of(f.adv)->warning, "is no taint key"));
+        f.advs[0] = make(l2adv_decode, AVOID("a=b:NoSchedule\\nexample.com/c"), "");
+        ck_assert_uint_eq(l2adv_of(f.advs[0])->avoided_taints.n, 1);
+        ck_assert_str_eq(l2adv_of(f.advs[0])->avoided_taints.v[0], "example.com/c");
+        ck_assert_ptr_nonnull(strstr(l2adv_of(f.advs[0])->warning, "is no taint key"));
 }
 
 TEST(taint_changes_only_the_state_of_a_node)

@@ -56,7 +56,7 @@ static const char *sent(void)
 TEST(orders_attributes_in_one_direction)
 {
         static const uint32_t numbers[] = { 1 };
-        const struct bgp_attributes larger[] = { preferred, { .weight = 1 },
+        const struct bgp_attributes larger[] = { preferred, { .weight = 1 }, { .prepends = 1 },
                 { .communities = numbers, .n_communities = 1 } };
 
         for (size_t i = 0; i < ARRAY_LEN(larger); i++)

@@ -834,6 +834,22 @@ TEST(failback_delay_does_not_choose_the_successor_of_a_removed_owner, .rows = 2)
         EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i);
 }
 
+TEST(standby_ignores_its_failback_delay_if_the_owner_is_a_fallback, .rows = 2)
+{
+        t.conf.failback_ms = FAILOVER_NO_FAILBACK;
+        start_as_standby(SECOND);
+        t.set->vips[0].candidates->entries[0].is_fallback = _i;
+        EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i ? 1 : 2);
+}
+
+TEST(owner_that_is_a_fallback_ignores_the_failback_delay_of_others, .rows = 2)
+{
+        t.hosts[0].says.flags = OWNERSHIP_HELD;
+        start_and_relist(SECOND);
+        t.set->vips[0].candidates->entries[1].is_fallback = _i;
+        EXPECT_EQ(failover_get_order(t.fo, vip()).self, _i);
+}
+
 TEST(returning_node_waits_while_one_that_may_be_better_is_missing_or_has_just_joined, .rows = 4)
 {
         static const struct {
