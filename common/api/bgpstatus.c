@@ -12,7 +12,7 @@ static void fill(struct object *o, const cJSON *json)
         s->node = object_text(o->arena, status, "node");
         s->service_name = object_text(o->arena, status, "serviceName");
         s->service_ns = object_text(o->arena, status, "serviceNamespace");
-        s->service_uid = status_service_uid(o->arena, json);
+        s->service_uid_hash = status_read_uid_hash(json);
         s->peers = str_list_from(o->arena, json_at(status, "peers"));
 }
 

@@ -7,7 +7,7 @@
 struct bgpstatus {
         struct object meta;
         const char *node, *service_name, *service_ns; /* "" until the speaker has written the status. */
-        const char *service_uid; /* See status_service_uid(). */
+        uint32_t service_uid_hash; /* See status_read_uid_hash(). */
         struct str_list peers; /* The names of BGPPeers. */
 };
 

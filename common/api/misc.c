@@ -2,7 +2,10 @@
 /* Decodes Pod, ServiceL2Status, ConfigMap and metadata-only objects. */
 #include "common/api/misc.h"
 
+#include <stdlib.h>
 #include <string.h>
+
+#include "common/base/fnv.h"
 
 static void fill_ips(struct pod *p, const cJSON *status)
 {
@@ -153,14 +156,22 @@ int pod_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-const char *status_service_uid(struct arena *a, const cJSON *json)
+uint32_t status_hash_uid(const struct object *service)
 {
-        return object_text(a, json_at(json, "metadata.annotations"), STATUS_SERVICE_UID);
+        return (uint32_t)(fnv_text(FNV_BASIS, service->uid) >> 32) | 1;
 }
 
-bool status_is_for(const char *uid, const struct object *service)
+uint32_t status_read_uid_hash(const cJSON *json)
 {
-        return uid[0] == '\0' || strcmp(uid, service->uid) == 0;
+        const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
+                json_at(json, "metadata.annotations"), STATUS_SERVICE_UID_HASH));
+
+        return text ? (uint32_t)strtoull(text, NULL, 16) : 0;
+}
+
+bool status_is_for(uint32_t uid_hash, const struct object *service)
+{
+        return uid_hash == 0 || uid_hash == status_hash_uid(service);
 }
 
 static void fill_l2status(struct object *o, const cJSON *json)
@@ -171,7 +182,7 @@ static void fill_l2status(struct object *o, const cJSON *json)
         s->node = object_text(o->arena, status, "node");
         s->service_name = object_text(o->arena, status, "serviceName");
         s->service_ns = object_text(o->arena, status, "serviceNamespace");
-        s->service_uid = status_service_uid(o->arena, json);
+        s->service_uid_hash = status_read_uid_hash(json);
         if (s->service_name[0] == '\0') {
                 /* The CRD of MetalLB 0.14 has no status fields for the Service's name and namespace, so read
                  * them from the labels of the ServiceL2Status. */

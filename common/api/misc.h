@@ -41,13 +41,15 @@ static inline const struct pod *pod_of(const struct object *o)
         return (const struct pod *)o;
 }
 
-/* On a ServiceL2Status or ServiceBGPStatus. It tells the Service from a deleted one of the same name. */
-#define STATUS_SERVICE_UID "metallb.io/service-uid"
+/* On a ServiceL2Status or ServiceBGPStatus: status_hash_uid() in hexadecimal. It tells the Service from a deleted one of
+ * the same name. The UID itself would take a tenth of the memory that the programs keep for a status. */
+#define STATUS_SERVICE_UID_HASH "metallb.io/service-uid-hash"
 
-/* Returns the value of STATUS_SERVICE_UID in @json, or "". MetalLB and versions before 1.2.0 do not write it. */
-const char *status_service_uid(struct arena *a, const cJSON *json);
-/* True unless @uid, from status_service_uid(), shows that the status is that of another Service. */
-bool status_is_for(const char *uid, const struct object *service);
+uint32_t status_hash_uid(const struct object *service); /* Never 0. */
+/* Returns the annotation's value in @json, or 0. MetalLB and versions before 1.2.0 do not write it. */
+uint32_t status_read_uid_hash(const cJSON *json);
+/* True unless a status with @uid_hash belongs to another Service. */
+bool status_is_for(uint32_t uid_hash, const struct object *service);
 
 /* A metallb.io/v1beta1 ServiceL2Status, which records the node that announces a Service. */
 struct l2status {
@@ -55,7 +57,7 @@ struct l2status {
         /* From the status; "" if absent. The Service's name and namespace fall back to the labels of the
          * ServiceL2Status. */
         const char *node, *service_name, *service_ns;
-        const char *service_uid;
+        uint32_t service_uid_hash;
         struct str_list interfaces; /* status.interfaces[].name. An empty list means all interfaces. */
 };
 

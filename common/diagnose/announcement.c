@@ -11,14 +11,14 @@ static struct announcement_status read_l2status(const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
 
-        return (struct announcement_status){ s->node, s->service_ns, s->service_name, s->service_uid };
+        return (struct announcement_status){ s->node, s->service_ns, s->service_name, s->service_uid_hash };
 }
 
 static struct announcement_status read_bgpstatus(const struct object *o)
 {
         const struct bgpstatus *s = bgpstatus_of(o);
 
-        return (struct announcement_status){ s->node, s->service_ns, s->service_name, s->service_uid };
+        return (struct announcement_status){ s->node, s->service_ns, s->service_name, s->service_uid_hash };
 }
 
 static const struct {
@@ -44,7 +44,8 @@ struct announcement_status announcement_read(enum announcement_protocol protocol
 static bool names_node_for(struct announcement_status status, const struct object *service)
 {
         return status.node[0] != '\0' && strcmp(status.service_name, service->name) == 0 &&
-                strcmp(status.service_ns, service->ns) == 0 && status_is_for(status.service_uid, service);
+                strcmp(status.service_ns, service->ns) == 0 &&
+                status_is_for(status.service_uid_hash, service);
 }
 
 bool announcement_is_reported(const struct snapshot *s, const struct object *service)

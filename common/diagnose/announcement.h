@@ -13,7 +13,8 @@ enum announcement_protocol { ANNOUNCEMENT_LAYER2, ANNOUNCEMENT_BGP, ANNOUNCEMENT
 
 struct announcement_status { /* What one status object says. The strings are borrowed from that object. */
         const char *node; /* "" until the speaker has written the status. */
-        const char *service_ns, *service_name, *service_uid;
+        const char *service_ns, *service_name;
+        uint32_t service_uid_hash;
 };
 
 /* Returns the list of a snapshot that holds the status objects of @protocol. */

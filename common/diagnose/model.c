@@ -116,7 +116,7 @@ static void read_announcers(struct model *m, enum announcement_protocol protocol
                 const struct announcement_status status = announcement_read(protocol, o);
                 struct model_service *s = model_find_service(m, status.service_ns, status.service_name);
 
-                if (s && status.node[0] != '\0' && status_is_for(status.service_uid, &s->object->meta))
+                if (s && status.node[0] != '\0' && status_is_for(status.service_uid_hash, &s->object->meta))
                         (void)announcement_add_node(&s->announcers, m->arena, protocol, status.node);
         }
 }
@@ -127,7 +127,7 @@ static void index_bgp_statuses(struct model *m)
                 const struct bgpstatus *status = bgpstatus_of(o);
                 struct model_service *s = model_find_service(m, status->service_ns, status->service_name);
 
-                if (s && status_is_for(status->service_uid, &s->object->meta))
+                if (s && status_is_for(status->service_uid_hash, &s->object->meta))
                         model_add_bgp_status(m, s, status);
         }
 }

@@ -305,7 +305,7 @@ static bool update_liveness(const struct announced_status *a, struct announced_e
 
         for (struct announced_ref *ref = entry->refs; ref; ref = ref->next) {
                 const bool is_namesakes =
-                        service && !status_is_for(l2status_of(ref->o)->service_uid, service);
+                        service && !status_is_for(l2status_of(ref->o)->service_uid_hash, service);
                 const bool is_dead = is_namesakes || speaker_is_dead(a, l2status_of(ref->o)->node);
 
                 changed |= ref->is_dead != is_dead;

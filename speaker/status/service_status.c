@@ -35,7 +35,6 @@
 #include "speaker/status/status_object.h"
 #include "speaker/status/status_sweep.h"
 
-#define UID_SIZE           37
 #define IN_FLIGHT          8
 #define OBSERVE_TIMEOUT_MS 30000
 #define LOG_INTERVAL_MS    3600000
@@ -63,6 +62,7 @@ struct service_status_entry { /* The state of one Service. Keep it small: there 
         uint64_t expected_until_ms;
         char **names; /* A single allocation; NULL for an empty list. */
         unsigned n_names;
+        uint32_t service_uid_hash;
         bool announced, queued;
         bool busy; /* A request is in flight. */
         /* The last write was rejected or had no effect. No write is sent until the entry changes or
@@ -73,7 +73,6 @@ struct service_status_entry { /* The state of one Service. Keep it small: there 
         bool was_announced; /* This process has announced the Service at some time. */
         /* This process has written the status. Fields that are still missing are not in the installed CRD. */
         bool status_written;
-        char service_uid[UID_SIZE]; /* Empty if it is unknown or too long. */
         char ns[]; /* The Service's namespace, followed by its name; see service_name(). */
 };
 TAILQ_HEAD(service_status_entry_list, service_status_entry);
@@ -144,7 +143,7 @@ static struct status_object_desired desired_of(const struct service_status_entry
                 .node = e->w->node,
                 .service_ns = e->ns,
                 .service_name = service_name(e),
-                .service_uid = e->service_uid,
+                .service_uid_hash = e->service_uid_hash,
                 .names = (const char *const *)e->names,
                 .n_names = e->n_names };
 }
@@ -219,8 +218,10 @@ static enum service_status_action repair_action(const struct service_status_entr
 {
         const struct status_object *cached = status_object_of(e->cached);
         const struct service_status_writer *w = e->w;
+        const bool is_of_deleted_service =
+                cached->service_uid_hash != 0 && cached->service_uid_hash != e->service_uid_hash;
 
-        if (!status_is_for(cached->service_uid, &(struct object){ .uid = e->service_uid }))
+        if (is_of_deleted_service)
                 return ACTION_DELETE;
         /* status.node, serviceName and serviceNamespace are immutable, so the object is deleted and recreated. */
         if (cached->has_status &&
@@ -914,9 +915,8 @@ void service_status_announce(
         struct service_status_writer *w, const struct object *service, const char *const *names, size_t n)
 {
         struct service_status_entry *e = entry_get_or_create(w, service->ns, service->name);
-        const char *uid = strlen(service->uid) < UID_SIZE ? service->uid : "";
 
-        memcpy(e->service_uid, uid, strlen(uid) + 1);
+        e->service_uid_hash = status_hash_uid(service);
         free(e->names);
         e->names = status_object_copy_names(names, n);
         e->n_names = (unsigned)n;
@@ -942,7 +942,7 @@ bool service_status_exists(const struct service_status_writer *w, const struct o
 
         if (!has_status)
                 return false;
-        if (!status_is_for(status_object_of(e->cached)->service_uid, service))
+        if (!status_is_for(status_object_of(e->cached)->service_uid_hash, service))
                 return false;
         if (e->announced)
                 return true;

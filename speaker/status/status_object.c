@@ -2,6 +2,7 @@
 /* Implements status_object.h. */
 #include "speaker/status/status_object.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -60,7 +61,7 @@ static void fill(struct object *o, const cJSON *json)
 
         s->service_ns = object_text(o->arena, labels, "metallb.io/service-namespace");
         s->service_name = object_text(o->arena, labels, "metallb.io/service-name");
-        s->service_uid = status_service_uid(o->arena, json);
+        s->service_uid_hash = status_read_uid_hash(json);
         s->has_status = json_str_at(status, "node", NULL) != NULL;
         s->status_names_service = json_str_at(status, "serviceName", NULL) != NULL;
         s->identity_hash = status_object_hash_identity(json_str_at(status, "node", ""),
@@ -123,9 +124,8 @@ void status_object_create_body(
         buf_add_json(b, label_value(value, desired->service_name));
         buf_adds(b, ",\"metallb.io/service-namespace\":");
         buf_add_json(b, label_value(value, desired->service_ns));
-        buf_adds(b, "},\"annotations\":{\"" STATUS_SERVICE_UID "\":");
-        buf_add_json(b, desired->service_uid);
-        buf_adds(b, "}");
+        buf_addf(b, "},\"annotations\":{\"" STATUS_SERVICE_UID_HASH "\":\"%08" PRIx32 "\"}",
+                desired->service_uid_hash);
         if (pod) {
                 buf_adds(b, ",");
                 add_owner_references(b, pod, uid);

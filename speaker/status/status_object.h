@@ -21,12 +21,12 @@ struct status_object_kind {
 struct status_object { /* A stored object. The label list and the strings of the status are not kept. */
         struct object meta;
         const char *service_ns, *service_name; /* Taken from the labels; "" if absent. */
-        const char *service_uid; /* See status_service_uid(). */
         /* Hash of status.node, serviceName and serviceNamespace, which are immutable once set. */
         uint64_t identity_hash;
         uint64_t names_hash; /* Order-independent hash of the list. */
         /* Hash of the UID in ownerReferences; 0 unless that list has exactly one entry. */
         uint64_t owner_hash;
+        uint32_t service_uid_hash; /* See status_read_uid_hash(). */
         bool has_status;
         /* The status has serviceName and serviceNamespace. The CRD of MetalLB 0.14 lacks these fields;
          * identity_hash then uses the labels. */
@@ -44,7 +44,8 @@ static inline const struct status_object *status_object_of(const struct object *
 
 struct status_object_desired { /* The desired content of an object. All pointers are borrowed. */
         const struct status_object_kind *kind;
-        const char *node, *service_ns, *service_name, *service_uid;
+        const char *node, *service_ns, *service_name;
+        uint32_t service_uid_hash;
         const char *const *names; /* Sorted. */
         size_t n_names;
 };

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/api/misc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/diagnose/condition.h"
@@ -125,6 +126,30 @@ TEST(condition_follows_l2statuses)
 
         controller_fixture_put_service(&s, "s0", "ClusterIP", "{}");
         wait_for(&s, "");
+        controller_fixture_fini(&s);
+}
+
+static void put_l2status_for_uid(struct controller_fixture *s, const char *uid)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+
+        buf_addf(&b,
+                "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"l2-a\",\"annotations\":{\"" STATUS_SERVICE_UID_HASH
+                "\":\"%x\"}},\"status\":{\"node\":\"n1\",\"serviceName\":\"s0\",\"serviceNamespace\":\"d\"}}",
+                status_hash_uid(&(struct object){ .uid = uid }));
+        fake_cluster_put(s->api, "servicel2statuses", buf_str(&b));
+}
+
+TEST(l2status_of_a_deleted_service_with_the_same_name_is_ignored)
+{
+        struct controller_fixture s;
+
+        setup(&s);
+        put_l2status_for_uid(&s, "of-the-deleted-service");
+        controller_fixture_start(&s);
+        wait_for(&s, NO_L2ADV);
+        put_l2status_for_uid(&s, json_str_at(service(&s), "metadata.uid", ""));
+        wait_for(&s, "announced by node \"n1\"");
         controller_fixture_fini(&s);
 }
 

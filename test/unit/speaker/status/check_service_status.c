@@ -790,4 +790,21 @@ TEST(object_of_a_deleted_service_does_not_count_for_its_successor)
         fixture_fini(&r);
 }
 
+TEST(object_is_replaced_if_the_service_has_another_uid)
+{
+        const struct object successor = { .ns = "default", .name = "web", .uid = "uid-2" };
+        struct fixture r;
+
+        fixture_init(&r, "n1");
+        fixture_start(&r);
+        announce(&r, "web", NULL);
+        service_status_start(r.writer);
+        expect_writes(&r, CREATE);
+        ck_assert(!service_status_exists(r.writer, &successor));
+        service_status_announce(r.writer, &successor, NULL, 0);
+        expect_writes(&r, "DELETE servicel2statuses; " CREATE);
+        ck_assert(service_status_exists(r.writer, &successor));
+        fixture_fini(&r);
+}
+
 UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);

@@ -104,7 +104,7 @@ TEST(request_bodies_round_trip)
         static const char *const names[] = { "eth0", "eth1" };
         static const char long_node[] =
                 "a-node.with-a-name.that-is.longer.than-any-label.may-be.example.com.x";
-        const struct status_object_desired a = { &l2status_kind, long_node, "default", "web", "uid-web",
+        const struct status_object_desired a = { &l2status_kind, long_node, "default", "web", 0xf00dcafe,
                 names, 2 };
         CLEANUP(json_deletep) cJSON *body = NULL;
         CLEANUP(object_freep) struct object *o = NULL;
@@ -133,7 +133,7 @@ TEST(request_bodies_round_trip)
         ck_assert_str_eq(s->service_ns, "default");
         ck_assert_str_eq(s->service_name, "web");
         ck_assert(s->owner_hash == status_object_hash_owner("uid-1"));
-        ck_assert_str_eq(s->service_uid, "uid-web");
+        ck_assert_uint_eq(s->service_uid_hash, 0xf00dcafe);
         ck_assert(s->identity_hash == status_object_hash_identity(long_node, "default", "web"));
         ck_assert(s->names_hash == status_object_hash_names(names, 2));
 }
@@ -143,7 +143,7 @@ TEST(no_interfaces_removes_the_list)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         status_object_status_patch(
-                &b, &(struct status_object_desired){ &l2status_kind, "n1", "a", "b", "", NULL, 0 });
+                &b, &(struct status_object_desired){ &l2status_kind, "n1", "a", "b", 1, NULL, 0 });
         ck_assert_str_eq(buf_str(&b),
                 "{\"status\":{\"node\":\"n1\",\"serviceName\":\"b\",\"serviceNamespace\":\"a\","
                 "\"interfaces\":null}}");
