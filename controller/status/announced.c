@@ -304,9 +304,9 @@ static bool update_liveness(const struct announced_status *a, struct announced_e
         bool changed = false;
 
         for (struct announced_ref *ref = entry->refs; ref; ref = ref->next) {
-                const bool is_namesakes =
+                const bool is_of_deleted_service =
                         service && !status_is_for(l2status_of(ref->o)->service_uid_hash, service);
-                const bool is_dead = is_namesakes || speaker_is_dead(a, l2status_of(ref->o)->node);
+                const bool is_dead = is_of_deleted_service || speaker_is_dead(a, l2status_of(ref->o)->node);
 
                 changed |= ref->is_dead != is_dead;
                 ref->is_dead = is_dead;

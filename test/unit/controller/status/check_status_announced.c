@@ -149,6 +149,7 @@ TEST(l2status_of_a_deleted_service_with_the_same_name_is_ignored)
         controller_fixture_start(&s);
         fake_run_for(&s.loop, 20000);
         ck_assert_str_eq(announced(&s, "message"), NO_L2ADV);
+        fake_cluster_delete(s.api, "servicel2statuses", "lb", "l2-a"); /* The speaker replaces the object. */
         put_l2status_for_uid(&s, json_str_at(service(&s), "metadata.uid", ""));
         wait_for(&s, "announced by node \"n1\"");
         controller_fixture_fini(&s);
