@@ -2,6 +2,7 @@
 """The speakers keep or move an IP by what real kubelets report about their Pods. All settings have their defaults."""
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -67,7 +68,9 @@ def test_rolling_update_with_a_slow_image_pull_resets_nothing(live: Cluster, ip:
     try:
         with slow_registry(live, live.tars[1], PULL_S) as image, traffic(live, ip) as impact:
             started = time.monotonic()
-            live.kubectl("set", "image", "daemonset/metallb-speaker", f"speaker={image}", "-n", NAMESPACE)
+            speaker = {"name": "speaker", "image": image, "imagePullPolicy": "IfNotPresent"}  # the default image has Never
+            live.kubectl("patch", "daemonset/metallb-speaker", "-n", NAMESPACE,
+                         "-p", json.dumps({"spec": {"template": {"spec": {"containers": [speaker]}}}}))
             live.kubectl("rollout", "status", "daemonset/metallb-speaker", "-n", NAMESPACE, "--timeout=240s", timeout=250)
             assert time.monotonic() - started > len(live.nodes) * PULL_S
     finally:
