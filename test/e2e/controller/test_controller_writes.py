@@ -168,14 +168,17 @@ def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
         time.sleep(4)
         early, middle = writes_by_service(lab, since), lab.audit.mark()
         time.sleep(8)
-        late = writes_by_service(lab, middle)
+        late, accepted = writes_by_service(lab, middle), writes_by_service(lab, since, code=200)
     finally:
         for r in writers.values():
             r.stop()
-    print(f"in the first 4 s {dict(early)}, in the next 8 s {dict(late)}")
+    print(f"in the first 4 s {dict(early)}, in the next 8 s {dict(late)}, accepted {dict(accepted)}")
     for name in COMPETING_WRITERS:
         assert early[name] >= 3, "the first rewrites must not be delayed"
-        assert early[name] + late[name] <= (45 if name == "torn" else 10)
+    for name in COMPETING_WRITERS.keys() - {"torn"}:
+        assert early[name] + late[name] <= 10
+    # The controller makes 30 changes at once, and then one every 2 s. Chance decides how many more fail because an edit came first.
+    assert accepted["torn"] <= 37 and late["torn"] <= 10
     for name in COMPETING_WRITERS:
         lab.wait_for(f"{name} is reconciled", lambda name=name: is_reconciled(lab, name), 60, pause=0.5)
         events = [e for e in lab.events(name) if e["reason"] == "StatusConflict"]
@@ -188,8 +191,8 @@ def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
     assert not writes(lab, since), "quiet afterwards"
 
 
-def writes_by_service(lab: Lab, since: int) -> Counter[str]:
-    return Counter(e.name for e in lab.audit.writes(since, user="controller", resource="services/status"))
+def writes_by_service(lab: Lab, since: int, **fields: Any) -> Counter[str]:
+    return Counter(e.name for e in lab.audit.writes(since, user="controller", resource="services/status", **fields))
 
 
 def is_reconciled(lab: Lab, name: str) -> bool:
