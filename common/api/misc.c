@@ -169,9 +169,14 @@ uint32_t status_read_uid_hash(const cJSON *json)
         return text ? (uint32_t)strtoull(text, NULL, 16) : 0;
 }
 
+bool status_hash_matches(uint32_t uid_hash, uint32_t service_uid_hash)
+{
+        return uid_hash == 0 || uid_hash == service_uid_hash;
+}
+
 bool status_is_for(uint32_t uid_hash, const struct object *service)
 {
-        return uid_hash == 0 || uid_hash == status_hash_uid(service);
+        return status_hash_matches(uid_hash, status_hash_uid(service));
 }
 
 static void fill_l2status(struct object *o, const cJSON *json)

@@ -42,14 +42,15 @@ static inline const struct pod *pod_of(const struct object *o)
 }
 
 /* On a ServiceL2Status or ServiceBGPStatus: status_hash_uid() in hexadecimal. It tells the Service from a deleted one of
- * the same name. The UID itself would take a tenth of the memory that the programs keep for a status. */
+ * the same name. The UID itself would need more memory for each status. */
 #define STATUS_SERVICE_UID_HASH "metallb.io/service-uid-hash"
 
 uint32_t status_hash_uid(const struct object *service); /* Never 0. */
 /* Returns the annotation's value in @json, or 0. MetalLB and versions before 1.2.0 do not write it. */
 uint32_t status_read_uid_hash(const cJSON *json);
-/* True unless a status with @uid_hash belongs to another Service. */
-bool status_is_for(uint32_t uid_hash, const struct object *service);
+/* True unless a status with @uid_hash belongs to another Service than the one with @service_uid_hash. */
+bool status_hash_matches(uint32_t uid_hash, uint32_t service_uid_hash);
+bool status_is_for(uint32_t uid_hash, const struct object *service); /* The same, given the Service. */
 
 /* A metallb.io/v1beta1 ServiceL2Status, which records the node that announces a Service. */
 struct l2status {

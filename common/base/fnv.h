@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* fnv - the 64-bit FNV-1a hash. A process uses the hash to detect whether data has changed since the process
- * last saw the data. Pure: no I/O, clock or logging. */
+/* fnv - the 64-bit FNV-1a hash. It detects whether data has changed. Status objects store such a hash
+ * (status_hash_uid()), so the results must stay the same in every release. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
 #define FNV_BASIS ((uint64_t)14695981039346656037u) /* Initial hash value. */

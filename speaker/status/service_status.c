@@ -219,7 +219,7 @@ static enum service_status_action repair_action(const struct service_status_entr
         const struct status_object *cached = status_object_of(e->cached);
         const struct service_status_writer *w = e->w;
         const bool is_of_deleted_service =
-                cached->service_uid_hash != 0 && cached->service_uid_hash != e->service_uid_hash;
+                !status_hash_matches(cached->service_uid_hash, e->service_uid_hash);
 
         if (is_of_deleted_service)
                 return ACTION_DELETE;

@@ -539,6 +539,14 @@ TEST(l2status_falls_back_to_labels)
         ck_assert_str_eq(l2status_of(o)->service_ns, "shop");
 }
 
+/* Status objects store the hash, so another value would make the speakers replace all of them after an upgrade. */
+TEST(hash_of_a_service_uid_never_changes)
+{
+        const struct object service = { .uid = "0b7f3c52-9a41-4d6e-8c1f-5e2a7d90b634" };
+
+        ck_assert_uint_eq(status_hash_uid(&service), 0x876b7011);
+}
+
 TEST(decodes_pool)
 {
         CLEANUP(object_freep) struct object *o = decode_json(pool_decode, pool_json);
