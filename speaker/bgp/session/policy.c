@@ -205,7 +205,8 @@ uint32_t bgp_policy_send_hold_ms(const struct bgp_settings *s, const struct bgp_
 }
 
 /* The longest interval with which a session survives LOSS_TO_SURVIVE_MS of packet loss. BIRD shortens its hold timer
- * by up to a quarter at random, and the KEEPALIVE arrives up to one retransmission timeout after the loss has ended. */
+ * by up to a quarter at random, and the KEEPALIVE arrives up to one retransmission timeout after the loss has ended.
+ * The interval is at least BGP_KEEPALIVE_MIN_MS, so a hold time of 9 s survives only 4.75 s. */
 static uint32_t keepalive_ms_for_loss(uint16_t hold_time_s)
 {
         const uint32_t shortest_hold_ms = 750u * hold_time_s;

@@ -171,7 +171,6 @@ TEST(parses_requests, .rows = ARRAY_LEN(cases))
         ck_assert_ptr_eq(q.ns_labels, &labels);
 }
 
-/* Parsing stops at the third address. */
 static const struct {
         const char *annotation;
         int n_addresses;
@@ -182,6 +181,7 @@ static const struct {
         { "address-pool", 10000, "annotations of up to 1024 bytes are read" },
 };
 
+/* Parsing stops at the third address. */
 TEST(rejects_long_address_list, .rows = ARRAY_LEN(long_lists))
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
