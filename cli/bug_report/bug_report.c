@@ -14,7 +14,7 @@
 #include "cli/bug_report/tar.h"
 #include "cli/commands/encode.h"
 #include "common/api/event.h"
-#include "common/api/shape.h"
+#include "common/api/field_mask.h"
 #include "common/diagnose/condition.h"
 #include "common/diagnose/namespace.h"
 #include "common/kube/kube.h"
@@ -318,7 +318,7 @@ static int request_list(
         int r;
 
         b->stream = stream_new(STREAM_LIST, OBJECT_MAX, on_object, b);
-        stream_set_shape(b->stream, shape_of(t));
+        stream_set_mask(b->stream, field_mask_of(t));
         b->list = l;
         b->n_items = b->n_skipped = 0;
         buf_reset(&b->body);

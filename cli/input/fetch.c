@@ -18,9 +18,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/field_mask.h"
 #include "common/api/misc.h"
 #include "common/api/service.h"
-#include "common/api/shape.h"
 #include "common/diagnose/announcement.h"
 #include "common/diagnose/foreign_lb.h"
 #include "common/diagnose/namespace.h"
@@ -191,7 +191,7 @@ static int send_list_request(struct fetch_state *f, struct fetch_list *list, con
         int r;
 
         list->stream = stream_new(STREAM_LIST, OBJECT_MAX, on_object, list);
-        stream_set_shape(list->stream, shape_of(snapshot_types[list->kind].api));
+        stream_set_mask(list->stream, field_mask_of(snapshot_types[list->kind].api));
         r = kube_send(f->kube, NULL, &call);
         if (r < 0)
                 list->stream = stream_free(list->stream);

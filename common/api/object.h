@@ -22,7 +22,7 @@ struct object { /* Object metadata. This struct is the first member of every dec
         int64_t created_s; /* metadata.creationTimestamp as Unix time; 0 if absent. */
         uint32_t generation; /* metadata.generation; 0 if absent. */
         bool deleting; /* metadata.deletionTimestamp is set. */
-        bool is_large; /* An informer had to reduce the object's JSON; see common/api/shape.h. */
+        bool is_large; /* An informer had to reduce the object's JSON; see common/api/field_mask.h. */
         uint16_t extra_refs; /* Number of object_ref() calls that no object_free() has matched yet. */
         struct kv_list labels;
         /* Only the annotations whose key starts with one of object_annotation_prefixes. */

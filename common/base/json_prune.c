@@ -23,56 +23,56 @@ static bool key_matches(const struct json_pruner *p, const char *pattern)
         return has_fitting_length && memcmp(p->key, pattern, len) == 0;
 }
 
-/* Returns the shape of the next value in @parent, or NULL if that value is dropped. */
-static const struct json_shape *next_shape(const struct json_pruner *p, const struct json_prune_level *parent)
+/* Returns the mask of the next value in @parent, or NULL if that value is dropped. */
+static const struct json_mask *next_mask(const struct json_pruner *p, const struct json_prune_level *parent)
 {
-        const struct json_shape *shape = parent->shape;
+        const struct json_mask *mask = parent->mask;
 
         if (parent->is_array)
-                return parent->n_kept < or_default(shape->max_items, DEFAULT_ITEMS) ? shape : NULL;
-        if (parent->n_kept == or_default(shape->max_members, DEFAULT_MEMBERS))
+                return parent->n_kept < or_default(mask->max_items, DEFAULT_ITEMS) ? mask : NULL;
+        if (parent->n_kept == or_default(mask->max_members, DEFAULT_MEMBERS))
                 return NULL;
         if (p->key_len > sizeof(p->key))
                 return NULL;
-        for (const struct json_shape *m = shape->members; m && m->key; m++)
+        for (const struct json_mask *m = mask->members; m && m->key; m++)
                 if (key_matches(p, m->key))
                         return m;
         return NULL;
 }
 
-/* Returns the shape of the value that starts, after writing what precedes it. Returns NULL if it is dropped. */
-static const struct json_shape *begin_value(struct json_pruner *p)
+/* Returns the mask of the value that starts, after writing what precedes it. Returns NULL if it is dropped. */
+static const struct json_mask *begin_value(struct json_pruner *p)
 {
         struct json_prune_level *parent;
-        const struct json_shape *shape;
+        const struct json_mask *mask;
 
         if (p->dropped_depth > 0)
                 return NULL;
         if (p->depth == 0)
                 return p->root;
         parent = &p->open[p->depth - 1];
-        shape = next_shape(p, parent);
-        if (!shape)
+        mask = next_mask(p, parent);
+        if (!mask)
                 return NULL;
         if (parent->n_kept++ > 0)
                 buf_addc(p->out, ',');
         if (parent->is_array)
-                return shape;
+                return mask;
         buf_addc(p->out, '"');
         buf_add(p->out, p->key, p->key_len);
         buf_adds(p->out, "\":");
-        return shape;
+        return mask;
 }
 
 static void open_level(struct json_pruner *p, char bracket)
 {
-        const struct json_shape *shape = p->depth < JSON_PRUNE_DEPTH_MAX ? begin_value(p) : NULL;
+        const struct json_mask *mask = p->depth < JSON_PRUNE_DEPTH_MAX ? begin_value(p) : NULL;
 
-        if (!shape) {
+        if (!mask) {
                 p->dropped_depth++;
                 return;
         }
-        p->open[p->depth++] = (struct json_prune_level){ .shape = shape, .is_array = bracket == '[' };
+        p->open[p->depth++] = (struct json_prune_level){ .mask = mask, .is_array = bracket == '[' };
         p->expects_key = bracket == '{';
         buf_addc(p->out, bracket);
 }

@@ -8,10 +8,10 @@
 #define JSON_PRUNE_KEY_MAX \
         320 /* A member with a longer name is dropped. A label's key has up to 317 bytes. */
 
-struct json_shape { /* What to keep of one value. */
-        const char *key; /* The member's name. A final "*" matches any rest. NULL ends a list of shapes. */
+struct json_mask { /* What to keep of one value. */
+        const char *key; /* The member's name. A final "*" matches any rest. NULL ends a list of masks. */
         /* Of an object, or of each object in an array: the members to keep. NULL keeps none. */
-        const struct json_shape *members;
+        const struct json_mask *members;
         unsigned max_members; /* Further members are dropped; 0 means 32. */
         unsigned max_items; /* Of an array. Further items are dropped; 0 means 4. */
         /* A string with more bytes is replaced by max_text + 1 question marks, so that the reader still finds it too
@@ -22,17 +22,17 @@ struct json_shape { /* What to keep of one value. */
 enum json_prune_token { JSON_PRUNE_NONE, JSON_PRUNE_KEY, JSON_PRUNE_STRING, JSON_PRUNE_LITERAL };
 
 struct json_pruner { /* Set @root and @out, and zero the rest. */
-        const struct json_shape *root;
+        const struct json_mask *root;
         struct buf *out;
         struct json_prune_level {
-                const struct json_shape *shape;
+                const struct json_mask *mask;
                 bool is_array;
                 unsigned n_kept;
         } open[JSON_PRUNE_DEPTH_MAX]; /* The open arrays and objects that are kept. */
         unsigned depth;
         uint64_t dropped_depth; /* The number of open arrays and objects that are dropped. */
         enum json_prune_token token; /* The token being read. */
-        const struct json_shape *kept; /* The shape of that string or literal; NULL if it is dropped. */
+        const struct json_mask *kept; /* The mask of that string or literal; NULL if it is dropped. */
         size_t token_len;
         bool is_escaped, expects_key;
         char key[JSON_PRUNE_KEY_MAX];

@@ -41,8 +41,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/api/field_mask.h"
 #include "common/api/order.h"
-#include "common/api/shape.h"
 #include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
@@ -453,7 +453,7 @@ static void prepare_request(struct informer *inf, enum informer_phase phase, str
                 watch_url(inf, url);
                 break;
         }
-        stream_set_shape(inf->stream, shape_of(inf->conf.type));
+        stream_set_mask(inf->stream, field_mask_of(inf->conf.type));
 }
 
 static int send_request(struct informer *inf)

@@ -3,8 +3,8 @@
 /* informer - a local cache of one collection of API objects, kept up to date by list and watch.
  *
  * The informer first lists the collection and decodes each object as its bytes arrive, so a whole response is
- * never held in memory. One object may take up to conf.max_object bytes, unless its kind has a shape
- * (common/api/shape.h). The informer then watches with
+ * never held in memory. One object may take up to conf.max_object bytes, unless its kind has a field mask
+ * (common/api/field_mask.h). The informer then watches with
  * bookmarks and resumes from the last resourceVersion.
  *
  * Error handling:

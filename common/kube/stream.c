@@ -57,8 +57,8 @@ struct stream {
         void *ctx;
         struct buf object, metadata;
         bool has_metadata;
-        const struct json_shape *shape; /* Of a list item or a watch event; may be NULL. */
-        struct json_shape event_shape, event_members[3];
+        const struct json_mask *mask; /* Of a list item or a watch event; may be NULL. */
+        struct json_mask event_mask, event_members[3];
         struct json_pruner *pruner; /* Not NULL while the current object is being reduced. */
 };
 
@@ -85,17 +85,17 @@ struct stream *stream_free(struct stream *s)
         return NULL;
 }
 
-void stream_set_shape(struct stream *s, const struct json_shape *shape)
+void stream_set_mask(struct stream *s, const struct json_mask *mask)
 {
-        const bool is_inside_event = shape && s->mode == STREAM_WATCH;
+        const bool is_inside_event = mask && s->mode == STREAM_WATCH;
 
-        s->shape = shape;
+        s->mask = mask;
         if (!is_inside_event)
                 return;
-        s->event_members[0] = (struct json_shape){ .key = "type" };
-        s->event_members[1] = (struct json_shape){ .key = "object", .members = shape->members };
-        s->event_shape.members = s->event_members;
-        s->shape = &s->event_shape;
+        s->event_members[0] = (struct json_mask){ .key = "type" };
+        s->event_members[1] = (struct json_mask){ .key = "object", .members = mask->members };
+        s->event_mask.members = s->event_members;
+        s->mask = &s->event_mask;
 }
 
 bool stream_is_pruned(const struct stream *s)
@@ -111,7 +111,7 @@ static void prune(struct stream *s, const char *bytes, size_t len)
 
 static bool must_start_pruning(const struct stream *s, size_t n_added)
 {
-        const bool can_prune = s->shape && s->value.capture == CAPTURE_OBJECT && !s->pruner && !s->truncated;
+        const bool can_prune = s->mask && s->value.capture == CAPTURE_OBJECT && !s->pruner && !s->truncated;
 
         return can_prune && (s->object.len + n_added > STREAM_WHOLE_MAX || s->value.is_too_deep);
 }
@@ -122,7 +122,7 @@ static void start_pruning(struct stream *s)
 
         s->object = (struct buf){ .max = STREAM_PRUNED_MAX };
         s->pruner = xcalloc(1, sizeof(*s->pruner));
-        s->pruner->root = s->shape;
+        s->pruner->root = s->mask;
         s->pruner->out = &s->object;
         prune(s, head.p, head.len);
 }

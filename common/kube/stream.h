@@ -22,7 +22,7 @@ enum stream_mode { STREAM_LIST, STREAM_WATCH };
 
 /* Maximum size of a list's metadata. The continue token in it takes about 200 bytes. */
 #define STREAM_METADATA_MAX (64u * 1024)
-#define STREAM_WHOLE_MAX    ((size_t)128 << 10) /* See stream_set_shape(). */
+#define STREAM_WHOLE_MAX    ((size_t)128 << 10) /* See stream_set_mask(). */
 #define STREAM_PRUNED_MAX   ((size_t)8 << 20)
 
 /* Creates a parser that calls @on_object for each object; @bytes is only valid during that call.
@@ -38,9 +38,9 @@ struct stream *stream_new(enum stream_mode mode, size_t max_object,
 struct stream *stream_free(struct stream *s);
 DEFINE_CLEANUP(struct stream, stream_free);
 
-/* Reduces an object to @shape, which may be NULL, if it exceeds STREAM_WHOLE_MAX or is nested too deeply for
+/* Reduces an object to @mask, which may be NULL, if it exceeds STREAM_WHOLE_MAX or is nested too deeply for
  * json_parse(). The size limit of the reduced object is STREAM_PRUNED_MAX. */
-void stream_set_shape(struct stream *s, const struct json_shape *shape);
+void stream_set_mask(struct stream *s, const struct json_mask *mask);
 /* True if the object that is being delivered was reduced. It must not be written back then. */
 bool stream_is_pruned(const struct stream *s);
 

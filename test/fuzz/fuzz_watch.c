@@ -3,12 +3,12 @@
  * first input byte selects list or watch mode and how the data is split into chunks. The second byte sets the
  * size limit of an object. The objects, the list's metadata and the result codes must not depend on the
  * chunking. Each object is also passed to peek_names() (common/kube/peek.h) and, unless it was truncated at
- * the size limit, to the JSON parser. Reducing a valid object to a shape (common/api/shape.h) must give valid JSON. */
+ * the size limit, to the JSON parser. Reducing a valid object to a mask (common/api/field_mask.h) must give valid JSON. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/api/shape.h"
+#include "common/api/field_mask.h"
 #include "common/base/json.h"
 #include "common/base/rng.h"
 #include "common/kube/peek.h"
@@ -35,14 +35,15 @@ static void check_pruned(const char *bytes, size_t len, bool is_valid)
 {
         CLEANUP(buf_fini) struct buf once = BUF_INIT, twice = BUF_INIT;
         CLEANUP(json_deletep) cJSON *tree = NULL;
-        const struct json_shape *shape = shape_of(len % 2 ? &resource_services : &resource_endpoint_slices);
+        const struct json_mask *mask =
+                field_mask_of(len % 2 ? &resource_services : &resource_endpoint_slices);
 
-        json_prune(&(struct json_pruner){ .root = shape, .out = &once }, bytes, len);
+        json_prune(&(struct json_pruner){ .root = mask, .out = &once }, bytes, len);
         if (!is_valid)
                 return;
         if (json_parse(&tree, once.p, once.len) < 0)
                 abort();
-        json_prune(&(struct json_pruner){ .root = shape, .out = &twice }, once.p, once.len);
+        json_prune(&(struct json_pruner){ .root = mask, .out = &twice }, once.p, once.len);
         if (strcmp(buf_str(&once), buf_str(&twice)) != 0)
                 abort();
 }

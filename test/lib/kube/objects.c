@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/api/shape.h"
+#include "common/api/field_mask.h"
 #include "common/base/json.h"
 #include "common/kube/stream.h"
 
@@ -74,7 +74,7 @@ struct object *object_make_listed_service(const struct object_text *t)
         add_object(&text, t);
         for (char *p = text.p; (p = strchr(p, '\''));)
                 *p = '"';
-        stream_set_shape(s, shape_of(&resource_services));
+        stream_set_mask(s, field_mask_of(&resource_services));
         ck_assert_int_eq(stream_write(s, text.p, text.len), 0);
         return o;
 }

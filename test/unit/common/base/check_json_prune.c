@@ -7,14 +7,14 @@
 #include "common/base/json_prune.h"
 #include "test/lib/unit.h"
 
-static const struct json_shape inner[] = { { .key = "x" }, { .key = "p.*" }, { .key = NULL } };
-static const struct json_shape members[] = {
+static const struct json_mask inner[] = { { .key = "x" }, { .key = "p.*" }, { .key = NULL } };
+static const struct json_mask members[] = {
         { .key = "a", .max_text = 4 },
         { .key = "list", .members = inner, .max_items = 2 },
         { .key = "map", .members = inner, .max_members = 2 },
         { .key = NULL },
 };
-static const struct json_shape root = { .members = members };
+static const struct json_mask root = { .members = members };
 
 static const struct {
         const char *in, *out;
@@ -47,7 +47,7 @@ static char *with_quotes(const char *text)
         return copy;
 }
 
-TEST(keeps_only_the_shape_however_the_input_is_split, .rows = ARRAY_LEN(cases))
+TEST(keeps_only_the_mask_however_the_input_is_split, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(freep) char *in = with_quotes(cases[_i].in), *want = with_quotes(cases[_i].out);
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements shape.h. A list keeps one item more than its decoder's limit, so that the decoder notices the excess. Pure:
+/* Implements field_mask.h. A list keeps one item more than its decoder's limit, so that the decoder notices the excess. Pure:
  * no I/O, clock or logging. */
-#include "common/api/shape.h"
+#include "common/api/field_mask.h"
 
 #include <limits.h>
 
 #include "common/api/service.h"
 
 #define MEMBERS(...) \
-        .members = (const struct json_shape[]) \
+        .members = (const struct json_mask[]) \
         { \
                 __VA_ARGS__, \
                 { \
@@ -28,9 +28,9 @@
 #define CONDITIONS_MAX       64
 #define MESSAGE_MAX          32768 /* The API server's limit for a condition's message. */
 
-static const struct json_shape all_members[] = { FIELD("*"), FIELD(NULL) };
+static const struct json_mask all_members[] = { FIELD("*"), FIELD(NULL) };
 
-static const struct json_shape service_annotations[] = {
+static const struct json_mask service_annotations[] = {
         { "metallb.io/*", .max_text = SERVICE_TEXT_MAX },
         { "metallb.universe.tf/*", .max_text = SERVICE_TEXT_MAX },
         /* These are for comparable.c. */
@@ -42,14 +42,14 @@ static const struct json_shape service_annotations[] = {
         FIELD(NULL),
 };
 
-static const struct json_shape service_metadata[] = {
+static const struct json_mask service_metadata[] = {
         BASIC_METADATA,
         { "labels", all_members, .max_members = SERVICE_LABELS_MAX + 1 },
         { "annotations", service_annotations, .max_members = 2 * SERVICE_ANNOTATIONS_MAX },
         FIELD(NULL),
 };
 
-static const struct json_shape service_spec[] = {
+static const struct json_mask service_spec[] = {
         FIELD("type"),
         FIELD("clusterIP"),
         FIELD("clusterIPs"),
@@ -69,23 +69,23 @@ static const struct json_shape service_spec[] = {
         FIELD(NULL),
 };
 
-static const struct json_shape condition_fields[] = { FIELD("type"), FIELD("status"), FIELD("reason"),
+static const struct json_mask condition_fields[] = { FIELD("type"), FIELD("status"), FIELD("reason"),
         FIELD("observedGeneration"), FIELD("lastTransitionTime"), { "message", .max_text = MESSAGE_MAX },
         FIELD(NULL) };
 
 /* No IP of a status is dropped, because it would then look free. */
-static const struct json_shape load_balancer_status[] = {
+static const struct json_mask load_balancer_status[] = {
         { "ingress", MEMBERS(FIELD("ip"), FIELD("hostname"), FIELD("ipMode")), .max_items = UINT_MAX },
         FIELD(NULL),
 };
 
-static const struct json_shape service_status[] = {
+static const struct json_mask service_status[] = {
         { "loadBalancer", .members = load_balancer_status },
         { "conditions", condition_fields, .max_items = CONDITIONS_MAX },
         FIELD(NULL),
 };
 
-static const struct json_shape service_fields[] = {
+static const struct json_mask service_fields[] = {
         FIELD("apiVersion"),
         FIELD("kind"),
         { "metadata", .members = service_metadata },
@@ -94,7 +94,7 @@ static const struct json_shape service_fields[] = {
         FIELD(NULL),
 };
 
-static const struct json_shape endpoint_fields[] = {
+static const struct json_mask endpoint_fields[] = {
         FIELD("nodeName"),
         { "addresses", .max_items = 1 },
         { "conditions", MEMBERS(FIELD("ready"), FIELD("serving")) },
@@ -103,13 +103,13 @@ static const struct json_shape endpoint_fields[] = {
         FIELD(NULL),
 };
 
-static const struct json_shape endpointslice_metadata[] = {
+static const struct json_mask endpointslice_metadata[] = {
         BASIC_METADATA,
         { "labels", MEMBERS(FIELD("kubernetes.io/service-name")) },
         FIELD(NULL),
 };
 
-static const struct json_shape endpointslice_fields[] = {
+static const struct json_mask endpointslice_fields[] = {
         FIELD("apiVersion"),
         FIELD("kind"),
         FIELD("addressType"),
@@ -119,32 +119,32 @@ static const struct json_shape endpointslice_fields[] = {
         FIELD(NULL),
 };
 
-static const struct json_shape namespace_metadata[] = {
+static const struct json_mask namespace_metadata[] = {
         BASIC_METADATA,
         { "labels", all_members, .max_members = NAMESPACE_LABELS_MAX },
         FIELD(NULL),
 };
 
-static const struct json_shape namespace_fields[] = {
+static const struct json_mask namespace_fields[] = {
         FIELD("apiVersion"),
         FIELD("kind"),
         { "metadata", .members = namespace_metadata },
         FIELD(NULL),
 };
 
-const struct json_shape *shape_of(const struct resource_type *type)
+const struct json_mask *field_mask_of(const struct resource_type *type)
 {
         static const struct {
                 const struct resource_type *type;
-                struct json_shape shape;
-        } shapes[] = {
+                struct json_mask mask;
+        } masks[] = {
                 { &resource_services, { .members = service_fields } },
                 { &resource_endpoint_slices, { .members = endpointslice_fields } },
                 { &resource_namespaces, { .members = namespace_fields } },
         };
 
-        for (size_t i = 0; i < ARRAY_LEN(shapes); i++)
-                if (shapes[i].type == type)
-                        return &shapes[i].shape;
+        for (size_t i = 0; i < ARRAY_LEN(masks); i++)
+                if (masks[i].type == type)
+                        return &masks[i].mask;
         return NULL;
 }
