@@ -30,7 +30,7 @@ static const struct {
 
 TEST(a_status_counts_for_its_service_once_it_has_a_node, .rows = ARRAY_LEN(reports))
 {
-        const struct object service = { .ns = reports[_i].ns, .name = reports[_i].name };
+        const struct object service = { .ns = reports[_i].ns, .name = reports[_i].name, .uid = "u1" };
         struct snapshot s;
 
         fixture_build(&s, reports[_i].objects);
