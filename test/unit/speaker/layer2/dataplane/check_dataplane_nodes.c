@@ -52,6 +52,11 @@ static bool was_claimed(struct dataplane_fixture *b, const void *arg UNUSED)
         return b->inline_loop->vips.v[0].claim_ifindex != 0;
 }
 
+static bool sweep_timer_is_stopped(struct dataplane_fixture *b, const void *arg UNUSED)
+{
+        return !uv_is_active((uv_handle_t *)&b->inline_loop->checks.sweep_timer);
+}
+
 static void claim_vip(int fd)
 {
         struct arp_msg m = { .eth_dst = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff },
@@ -104,7 +109,8 @@ TEST(only_a_node_is_recognized, .rows = ARRAY_LEN(cases))
         ck_assert_pstr_eq(
                 checks_find_node(&b.inline_loop->checks, 0, remote_mac), cases[_i].is_node ? "n4" : NULL);
         ck_assert_int_eq(checks_may_be_node(&b.inline_loop->checks, 0, remote_mac), cases[_i].is_node);
-        ck_assert(!uv_is_active((uv_handle_t *)&b.inline_loop->checks.sweep_timer));
+        /* After a second, the lookup of an unknown MAC address starts another sweep. */
+        dataplane_fixture_until(&b, sweep_timer_is_stopped, NULL, "the timer stops after the sweep");
         dataplane_fixture_stop(&b);
 }
 
