@@ -285,7 +285,7 @@ const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip
 /* Reserves the spec.externalIPs of a Service of any type, because every node intercepts traffic to the
  * Service's ports on these addresses. Another Service may still request such an address explicitly if it uses
  * different ports. Only addresses of pools that the Service may use are reserved, so that no tenant can withhold
- * another's. Repeat the call when the pools have changed. */
+ * another's. Repeat the call when the pools or the namespace's labels have changed. */
 void ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n);
 /* Returns true on the first call after each change of the external IPs of @key, and false on later calls. */
 bool ipam_take_external_ips_changed(struct ipam *m, const char *key);

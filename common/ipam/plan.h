@@ -10,7 +10,8 @@
  *   plan_claim_all(), then plan_service() for each Service.
  * - When a Service or the labels of its namespace change: call plan_service(). When a Service is deleted:
  *   call plan_deleted().
- * - When pools, namespaces or nodes change: pass them to the allocator, see ipam.h.
+ * - When pools, namespaces or nodes change: pass them to the allocator, see ipam.h. For pools and
+ *   namespaces, also call plan_reserve_external_ips() before the next plan.
  * - After each of these: call plan_service() for every key that ipam_next_runnable() returns. */
 #include "common/ipam/condition_ips.h"
 #include "common/ipam/conflict.h"
@@ -126,7 +127,8 @@ struct plan {
 void plan_claim_all(
         struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n, uint64_t now_ms);
 
-/* Repeats the reservation of a Service's spec.externalIPs, which depends on the pools. */
+/* Repeats the reservation of a Service's spec.externalIPs, which depends on the pools and on the labels of the
+ * Service's namespace. */
 void plan_reserve_external_ips(struct ipam *m, const struct plan_input *in);
 
 /* Plans one Service. All strings in @ret are allocated in @a or borrowed from @in, and are valid while both

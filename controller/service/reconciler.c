@@ -431,13 +431,28 @@ void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name)
         arm_timer(s);
 }
 
+static int reserve_external_ips(void *ctx, const struct object *o)
+{
+        const struct reconciler *s = ctx;
+        const struct object *ns;
+
+        if (!service_of(o)->external_ips)
+                return 0;
+        ns = informer_get(s->conf.namespaces, "", o->ns);
+        plan_reserve_external_ips(s->conf.ipam,
+                &(struct plan_input){ .service = service_of(o), .ns_labels = ns ? &ns->labels : NULL });
+        return 0;
+}
+
+/* The external IPs are reserved at once, because a Service that is planned earlier could take one of them. */
 static int enqueue_if_in_namespace(void *ctx, const struct object *o)
 {
         struct reconciler_item **item = ctx;
 
-        if (strcmp((*item)->ns, o->ns) == 0)
-                reconciler_enqueue((*item)->reconciler, o->ns, o->name);
-        return 0;
+        if (strcmp((*item)->ns, o->ns) != 0)
+                return 0;
+        reconciler_enqueue((*item)->reconciler, o->ns, o->name);
+        return reserve_external_ips((*item)->reconciler, o);
 }
 
 void reconciler_enqueue_namespace(struct reconciler *s, const char *ns)
@@ -493,19 +508,6 @@ void reconciler_start(struct reconciler *s)
         }
         s->started = s->check_runnable = true;
         arm_timer(s);
-}
-
-static int reserve_external_ips(void *ctx, const struct object *o)
-{
-        const struct reconciler *s = ctx;
-        const struct object *ns;
-
-        if (!service_of(o)->external_ips)
-                return 0;
-        ns = informer_get(s->conf.namespaces, "", o->ns);
-        plan_reserve_external_ips(s->conf.ipam,
-                &(struct plan_input){ .service = service_of(o), .ns_labels = ns ? &ns->labels : NULL });
-        return 0;
 }
 
 void reconciler_notify_pools_changed(struct reconciler *s)

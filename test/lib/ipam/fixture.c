@@ -50,6 +50,12 @@ void ipam_fixture_fini(struct ipam_fixture *w)
 static void set_namespaces(struct ipam_fixture *w)
 {
         ipam_set_namespaces(w->m, (const struct object *const *)w->namespaces, w->n_namespaces);
+        for (size_t i = 0; i < w->n_svcs; i++) {
+                const struct service *s = ipam_fixture_service(&w->svcs[i]);
+
+                plan_reserve_external_ips(
+                        w->m, &(struct plan_input){ s, ipam_fixture_ns_labels(w, s->meta.ns) });
+        }
 }
 
 int ipam_fixture_set_pools(struct ipam_fixture *w)
@@ -61,12 +67,6 @@ int ipam_fixture_set_pools(struct ipam_fixture *w)
                 v[i] = pool_of(w->pools[i].o);
         r = ipam_set_pools(w->m, v, w->n_pools, w->now_ms);
         set_namespaces(w);
-        for (size_t i = 0; i < w->n_svcs; i++) {
-                const struct service *s = ipam_fixture_service(&w->svcs[i]);
-
-                plan_reserve_external_ips(
-                        w->m, &(struct plan_input){ s, ipam_fixture_ns_labels(w, s->meta.ns) });
-        }
         return r;
 }
 

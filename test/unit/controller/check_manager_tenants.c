@@ -161,6 +161,23 @@ TEST(only_a_service_that_may_use_a_pool_withholds_its_ips, .rows = 2)
         controller_fixture_fini(&s);
 }
 
+/* The rows exchange the names, which decide the order of the plans. */
+TEST(external_ip_is_withheld_as_soon_as_its_namespace_may_use_the_pool, .rows = 2)
+{
+        static const char *const names[] = { "a", "b" };
+        struct controller_fixture s;
+
+        controller_fixture_init(&s);
+        put_pool_for(&s, "'namespaceSelectors':[{'matchLabels':{'team':'y'}}]");
+        put(&s, names[_i], "", LB, "");
+        put(&s, names[1 - _i], "", "'externalIPs':['10.0.0.8']", "");
+        controller_fixture_start(&s);
+        controller_fixture_wait_idle(&s);
+        fake_cluster_put(s.api, "namespaces", "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"y\"}}}");
+        wait_for_ip(&s, names[_i], "10.0.0.9");
+        controller_fixture_fini(&s);
+}
+
 TEST(label_that_is_not_read_costs_no_ip)
 {
         CLEANUP(buf_fini) struct buf meta = BUF_INIT;
