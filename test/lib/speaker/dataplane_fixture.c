@@ -353,3 +353,20 @@ double dataplane_fixture_metric(struct dataplane_fixture *b, const char *series)
                         return strtod(at + strlen(series), NULL);
         return -1;
 }
+
+struct wanted_count {
+        const char *series;
+        double at_least;
+};
+
+static bool is_counted(struct dataplane_fixture *b, const void *arg)
+{
+        const struct wanted_count *wanted = arg;
+
+        return dataplane_fixture_metric(b, wanted->series) >= wanted->at_least;
+}
+
+void dataplane_fixture_until_counted(struct dataplane_fixture *b, const char *series, double at_least)
+{
+        dataplane_fixture_until(b, is_counted, &(struct wanted_count){ series, at_least }, series);
+}

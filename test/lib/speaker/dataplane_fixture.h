@@ -92,3 +92,5 @@ void dataplane_fixture_until_announced(
 /* Returns the value of a series, or -1 if the series does not exist. @series is in Prometheus text form, such
  * as "metallb_layer2_conflicts_total{ip=\"192.0.2.1\"}". */
 double dataplane_fixture_metric(struct dataplane_fixture *b, const char *series);
+/* Waits until a counter has reached @at_least. The dataplane thread counts a frame only after it has sent it. */
+void dataplane_fixture_until_counted(struct dataplane_fixture *b, const char *series, double at_least);

@@ -296,12 +296,9 @@ TEST(socket_is_open_only_while_vips_exist, .timeout_s = 60)
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(packet_sockets(), 1 + 4); /* One for ARP, none for NDP, and four of net/reach.h. */
-        ck_assert_double_ge(
-                dataplane_fixture_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), 1);
-        ck_assert_double_ge(
-                dataplane_fixture_metric(&b, "metallb_layer2_requests_received{ip=\"192.0.2.10\"}"), 1);
-        ck_assert_double_ge(
-                dataplane_fixture_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), 2);
+        dataplane_fixture_until_counted(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}", 1);
+        dataplane_fixture_until_counted(&b, "metallb_layer2_requests_received{ip=\"192.0.2.10\"}", 1);
+        dataplane_fixture_until_counted(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}", 2);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, NULL);
         dataplane_fixture_until(&b, no_sockets, NULL, "the socket is closed");
         ck_assert_double_eq(
@@ -309,13 +306,6 @@ TEST(socket_is_open_only_while_vips_exist, .timeout_s = 60)
         ck_assert_double_eq(
                 dataplane_fixture_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), -1);
         dataplane_fixture_stop(&b);
-}
-
-static bool limited(struct dataplane_fixture *b, const void *arg)
-{
-        (void)arg;
-        return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"rate\"}") >
-                50;
 }
 
 TEST(replies_are_rate_limited_per_sender, .timeout_s = 60)
@@ -332,7 +322,8 @@ TEST(replies_are_rate_limited_per_sender, .timeout_s = 60)
         (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 200; i++)
                 dataplane_fixture_request(b0, "192.0.2.10", "192.0.2.77");
-        dataplane_fixture_until(&b, limited, NULL, "the flood is limited");
+        dataplane_fixture_until_counted(
+                &b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"rate\"}", 51);
         len = dataplane_fixture_build_request(frame, "192.0.2.10", "192.0.2.78");
         frame[11] = frame[27] = 9; /* Use the MAC address of a different host. */
         lan_send(b0, frame, len);

@@ -390,11 +390,6 @@ static int setup_shared_lan(void)
         return lan_socket("br0", true);
 }
 
-static bool drops_reached(struct dataplane_fixture *b, const void *drops)
-{
-        return dataplane_fixture_metric(b, SEGMENT_DROPS) >= *(const double *)drops;
-}
-
 /* Both NICs receive both requests, each on its own socket. The NIC that does not reply must have processed
  * the requests before the replies are counted. */
 static void expect_one_answer(struct dataplane_fixture *b, int fd)
@@ -403,7 +398,7 @@ static void expect_one_answer(struct dataplane_fixture *b, int fd)
         uint8_t mac[6];
 
         ck_assert_uint_eq(dataplane_fixture_answers_before(b, fd, "192.0.2.11", "192.0.2.10"), 1);
-        dataplane_fixture_until(b, drops_reached, &drops, "the silent card hears the questions");
+        dataplane_fixture_until_counted(b, SEGMENT_DROPS, drops);
         ck_assert(!dataplane_fixture_answered(fd, "192.0.2.11", mac));
 }
 
@@ -528,13 +523,6 @@ TEST(family_restricted_to_one_nic_keeps_lan_shared)
         dataplane_fixture_stop(&b);
 }
 
-static bool own_frames_received(struct dataplane_fixture *b, const void *unused)
-{
-        (void)unused;
-        return dataplane_fixture_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"own\"}") >=
-                8;
-}
-
 /* Four NICs on two LANs share two MAC addresses. The sender of a frame cannot be identified, so every NIC
  * replies. */
 TEST(nics_with_duplicate_macs_all_reply)
@@ -556,7 +544,8 @@ TEST(nics_with_duplicate_macs_all_reply)
         lan_ip_remote("link set br1 up");
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-        dataplane_fixture_until(&b, own_frames_received, NULL, "own frames are heard");
+        dataplane_fixture_until_counted(
+                &b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"own\"}", 8);
         ck_assert_double_eq(dataplane_fixture_metric(&b, "metallb_layer2_shared_interfaces"), 0);
         (void)dataplane_fixture_until_answered(&b, br0, "192.0.2.10");
         while (dataplane_fixture_answered(br0, "192.0.2.10", mac))

@@ -55,12 +55,6 @@ TEST(pod_on_macvlan_is_answered, .rows = ARRAY_LEN(family_cases))
         dataplane_fixture_stop(&b);
 }
 
-static bool has_segment_drop(struct dataplane_fixture *b, const void *unused)
-{
-        (void)unused;
-        return dataplane_fixture_metric(b, SEGMENT_DROPS) > 0;
-}
-
 /* The request arrives on both interfaces, so mv0 must drop its copy. */
 TEST(request_on_both_interfaces_is_answered_once)
 {
@@ -73,7 +67,7 @@ TEST(request_on_both_interfaces_is_answered_once)
         dataplane_fixture_until(&b, both_open, NULL, "both interfaces have a socket");
         dataplane_fixture_until_announced(&b, b0, "192.0.2.10", 0x0a);
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "192.0.2.10"), A0);
-        dataplane_fixture_until(&b, has_segment_drop, NULL, "mv0 drops the request");
+        dataplane_fixture_until_counted(&b, SEGMENT_DROPS, 1); /* mv0 drops the request. */
         while (dataplane_fixture_answered(b0, "192.0.2.10", mac))
                 ck_assert_uint_eq(mac[5], 0x0a);
         dataplane_fixture_stop(&b);
