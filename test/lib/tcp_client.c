@@ -6,6 +6,7 @@
 #include <check.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,6 +31,8 @@ void tcp_client_open(struct tcp_client *c, uv_loop_t *loop, uint16_t port)
 
         *c = (struct tcp_client){ .loop = loop, .fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0) };
         ck_assert_int_ge(c->fd, 0);
+        /* Nagle's algorithm would hold a request until a delayed ACK, and virtual time does not wait for that. */
+        ck_assert_int_eq(setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int)), 0);
         addr.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
         if (connect(c->fd, (struct sockaddr *)&addr, sizeof(addr)) < 0)
                 ck_assert_int_eq(errno, EINPROGRESS);
