@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* field_mask - the fields that the decoders read, for the kinds that tenants write. A large object of such a kind is reduced
- * to them while it arrives (common/kube/stream.h), so it is never too large to be read. Pure: no I/O, clock or logging. */
+/* field_mask - the fields that the decoders read from Services, EndpointSlices and Namespaces. Tenants can make these
+ * objects very large, so common/kube/stream.h drops the other fields of a large one while it arrives. Pure: no I/O, clock
+ * or logging. */
 #include "common/api/resource.h"
 #include "common/base/json_prune.h"
 
