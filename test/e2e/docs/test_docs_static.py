@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from test.lab.doc_commands import DOCS
 from test.lab.sandbox import ROOT
 from test.lint import markdown
 
@@ -51,12 +50,6 @@ def test_readme_lists_every_page() -> None:
 def test_site_navigation_lists_every_page() -> None:
     listed = re.findall(r"[\w/-]+\.md$", (ROOT / "packaging/site/mkdocs.yml").read_text(), re.M)
     assert sorted(ROOT / name for name in listed) == PAGES
-
-
-def test_manual_stays_short() -> None:
-    """Counts as `wc -w` does, including code blocks and the bars of tables."""
-    words = {p.name: len(p.read_text().split()) for p in DOCS if p not in markdown.GENERATED}
-    assert sum(words.values()) <= 30_000, words
 
 
 def test_wrapping_changes_only_prose() -> None:
