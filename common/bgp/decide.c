@@ -29,7 +29,6 @@ static const struct {
         [BGPCONF_NO_LOCAL_ENDPOINTS] = { "noLocalEndpoints",
                 "externalTrafficPolicy is Local and the node has no ready endpoint" },
         [BGPCONF_NO_ENDPOINTS] = { "noEndpoints", "the Service has no ready endpoint" },
-        [BGPCONF_NODE_TAINTED] = { "nodeTainted", "the node has a taint that a BGPAdvertisement avoids" },
 };
 
 const char *bgpconf_reason_name(enum bgpconf_reason r)
@@ -231,9 +230,22 @@ static struct ip_prefix prefix_of(const struct bgpadv *adv, const struct bgpconf
         return ip_prefix_of(&claim->ip, bgpadv_length(adv, claim->ip.family));
 }
 
+static const char *avoided_taint(const struct bgpconf_node *node, const struct bgpconf_claim *claim)
+{
+        for (size_t i = 0; node->taints && i < node->n_advs; i++) {
+                const bool applies = node->taints[i] && covers(node->advs[i], claim) &&
+                        selects_service(bgpadv_of(node->advs[i]->active), claim);
+
+                if (applies)
+                        return node->taints[i];
+        }
+        return NULL;
+}
+
 static enum bgpconf_reason collect_routes(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
         struct bgpconf_route *routes, size_t *n)
 {
+        const char *taint = avoided_taint(node, claim);
         bool is_node_selected = false;
 
         for (size_t i = 0; i < node->n_advs; i++) {
@@ -244,25 +256,13 @@ static enum bgpconf_reason collect_routes(const struct bgpconf_node *node, const
                 is_node_selected = true;
                 if (selects_service(adv, claim))
                         routes[(*n)++] =
-                                (struct bgpconf_route){ prefix_of(adv, claim), node->advs[i], false };
+                                (struct bgpconf_route){ prefix_of(adv, claim), node->advs[i], taint, false };
         }
         if (!is_node_selected)
                 return BGPCONF_NODE_NOT_SELECTED;
         if (*n == 0)
                 return BGPCONF_SERVICE_NOT_SELECTED;
         return find_conflict(routes, *n, claim->pool) ? BGPCONF_CONFLICTING_ADVS : BGPCONF_ANNOUNCED;
-}
-
-const char *bgpconf_avoided_taint(const struct bgpconf_node *node, const struct bgpconf_claim *claim)
-{
-        for (size_t i = 0; node->taints && i < node->n_advs; i++) {
-                const bool applies = node->taints[i] && covers(node->advs[i], claim) &&
-                        selects_service(bgpadv_of(node->advs[i]->active), claim);
-
-                if (applies)
-                        return node->taints[i];
-        }
-        return NULL;
 }
 
 static enum bgpconf_reason check_eligibility(
@@ -279,9 +279,7 @@ static enum bgpconf_reason check_eligibility(
                 return BGPCONF_NODE_EXCLUDED;
         if (!has_endpoint)
                 return claim->service->local_policy ? BGPCONF_NO_LOCAL_ENDPOINTS : BGPCONF_NO_ENDPOINTS;
-        if (!claim->has_replacement)
-                return BGPCONF_ANNOUNCED;
-        return bgpconf_avoided_taint(node, claim) ? BGPCONF_NODE_TAINTED : BGPCONF_ANNOUNCED;
+        return BGPCONF_ANNOUNCED;
 }
 
 enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
@@ -294,34 +292,6 @@ enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct
                 reason = check_eligibility(node, claim);
         *ret_n = reason == BGPCONF_ANNOUNCED ? n : 0;
         return reason;
-}
-
-static bool has_recipient(const struct bgpconf_node *node, const struct bgpconf_route *route)
-{
-        for (size_t i = 0; i < node->n_peers; i++) {
-                const struct bgppeer *peer = bgppeer_of(node->peers[i]->active);
-
-                if (!bgppeer_has_family(peer, route->prefix.ip.family))
-                        continue;
-                if (bgpadv_selects_peer(bgpadv_of(route->adv->active), peer->meta.name))
-                        return true;
-        }
-        return false;
-}
-
-bool bgpconf_can_replace(
-        const struct bgpconf_node *node, const struct bgpconf_claim *claim, struct bgpconf_route *routes)
-{
-        size_t n;
-
-        if (bgpconf_decide(node, claim, routes, &n) != BGPCONF_ANNOUNCED)
-                return false;
-        if (bgpconf_avoided_taint(node, claim))
-                return false;
-        for (size_t i = 0; i < n; i++)
-                if (has_recipient(node, &routes[i]))
-                        return true;
-        return false;
 }
 
 /* ---- advertisements that cannot be used ---- */
@@ -351,8 +321,8 @@ size_t bgpconf_unusable_routes(
                         bgpadv_selects_pool(adv, &claim->pool->meta) && selects_service(adv, claim);
 
                 if (applies)
-                        routes[n++] =
-                                (struct bgpconf_route){ prefix_of(adv, claim), node->unusable_advs[i], true };
+                        routes[n++] = (struct bgpconf_route){ prefix_of(adv, claim), node->unusable_advs[i],
+                                NULL, true };
         }
         return n;
 }

@@ -44,7 +44,6 @@ enum bgpconf_reason { /* The first reason that applies is returned, as in MetalL
         BGPCONF_NODE_EXCLUDED,
         BGPCONF_NO_LOCAL_ENDPOINTS,
         BGPCONF_NO_ENDPOINTS,
-        BGPCONF_NODE_TAINTED,
         BGPCONF_N_REASONS,
 };
 const char *bgpconf_reason_name(enum bgpconf_reason r); /* As MetalLB logs it, such as "noLocalEndpoints". */
@@ -57,8 +56,6 @@ struct bgpconf_claim { /* One IP of one Service, as one node sees it. */
         /* The Service has a usable endpoint: anywhere, and on this node. */
         bool any_endpoint, local_endpoint;
         bool is_other_nodes_ip; /* See inventory_owner_of(). */
-        /* bgpconf_can_replace() holds for some node. Otherwise taints are ignored, so that the IP keeps a route. */
-        bool has_replacement;
 };
 
 /* What one advertisement makes of one IP. The route is meant for each peer of the node for which
@@ -67,6 +64,9 @@ struct bgpconf_claim { /* One IP of one Service, as one node sees it. */
 struct bgpconf_route {
         struct ip_prefix prefix;
         const struct bgpconf_entry *adv;
+        /* A taint of the node that some advertisement of the claim avoids, or NULL. It makes the route a last resort.
+         * The route is still sent, because only the router knows whether it has another. */
+        const char *taint;
         bool is_unusable; /* The latest version of `adv` would yield the route, if it were in effect. */
 };
 
@@ -80,13 +80,6 @@ bool bgpconf_route_blocks(const struct bgpconf_route *route);
  * the two advertisements. */
 enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
         struct bgpconf_route *routes, size_t *ret_n) MUST_CHECK;
-/* Returns a taint of @node that an advertisement of @claim avoids, or NULL. One advertisement is enough to stop all
- * routes of the claim, because the others alone might send the prefix without its communities. */
-const char *bgpconf_avoided_taint(const struct bgpconf_node *node, const struct bgpconf_claim *claim);
-/* True if @node has no such taint, and is configured to send a route for @claim to one of its peers. The caller must
- * also have a reason to believe that a speaker runs there. @routes is as for bgpconf_decide(). */
-bool bgpconf_can_replace(
-        const struct bgpconf_node *node, const struct bgpconf_claim *claim, struct bgpconf_route *routes);
 /* Writes the unusable routes of @claim to @routes, which must have room for node->n_unusable_advs entries. Returns their
  * number. */
 size_t bgpconf_unusable_routes(

@@ -133,8 +133,8 @@ static void set_route(struct run *r, uint8_t bits)
 {
         static const uint32_t numbers[BGP_ATTRIBUTES_COMMUNITIES_MAX];
         const struct ip_prefix prefix = { address(bits & 1, bits & 14), 16 };
-        const struct bgp_attributes attributes = { bits & 16, bits & 16, bits & 64 ? 10 : 0, numbers,
-                bits & 64, numbers, bits & 32 };
+        const struct bgp_attributes attributes = { bits & 16, bits & 16, bits & 64 ? 10 : 0, bits & 64,
+                numbers, bits & 64, numbers, bits & 32 };
 
         bgp_session_set_route(r->s, &prefix, bits & 128 ? NULL : &attributes);
 }

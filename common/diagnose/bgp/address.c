@@ -10,7 +10,7 @@ static const char *describe_sent(struct model *m, const struct diagnose_bgp_node
 {
         const char *more = n->n_sent == 1 ? "" : bounded_printf(m->arena, " and %u more", n->n_sent - 1);
         const char *taint = n->taint
-                ? bounded_printf(m->arena, " despite the taint %s, because no other node can", n->taint)
+                ? bounded_printf(m->arena, " as a last resort, because the node has the taint %s", n->taint)
                 : "";
 
         return bounded_printf(m->arena, "announces it to %s%s%s", n->peer, more, taint);
@@ -30,9 +30,6 @@ static const char *describe_ineligible(struct model *m, const struct diagnose_ad
         const struct diagnose_bgp_node *n = &a->bgp.nodes[node];
         const bool owns_ip = inventory_owner_of(m->inventory, &a->claim->ip) == node;
 
-        if (n->reason == BGPCONF_NODE_TAINTED)
-                return bounded_printf(
-                        m->arena, "the node has the taint %s, which a BGPAdvertisement avoids", n->taint);
         if (owns_ip)
                 return bounded_printf(m->arena, "%s, and no other node may announce this node's own address",
                         bgpconf_reason_message(n->reason));

@@ -29,31 +29,9 @@ static bool has_local_endpoint(const struct model *m, const struct model_service
         return !snapshot_knows(m->snap, SNAP_ENDPOINTSLICE);
 }
 
-static void look_from(struct diagnose_bgp_decision *d, size_t node)
-{
-        d->claim.local_endpoint =
-                d->claim.service->local_policy && has_local_endpoint(d->model, d->service, node);
-        d->claim.is_other_nodes_ip = d->ip_owner != SIZE_MAX && d->ip_owner != node;
-}
-
-static bool has_replacement(struct diagnose_bgp_decision *d)
-{
-        const struct model *m = d->model;
-
-        for (size_t node = 0; m->bgp.conf->reads_node_state && node < m->tables->n_nodes; node++) {
-                const bool is_ready = m->tables->nodes[node].has_speaker &&
-                        !inventory_tables(m->inventory)->nodes[node]->unready;
-
-                look_from(d, node);
-                if (is_ready && bgpconf_can_replace(&m->bgp.nodes[node], &d->claim, d->routes))
-                        return true;
-        }
-        return false;
-}
-
 static struct diagnose_bgp_decision decision_for(const struct model *m, const struct model_claim *c)
 {
-        struct diagnose_bgp_decision d = { .model = m,
+        return (struct diagnose_bgp_decision){ .model = m,
                 .service = c->service,
                 .claim = { .service = c->service->object,
                         .ip = c->ip,
@@ -61,14 +39,13 @@ static struct diagnose_bgp_decision decision_for(const struct model *m, const st
                         .any_endpoint = model_has_endpoints(m, c->service) },
                 .routes = xcalloc(2 * m->bgp.conf->lists[BGPCONF_ADVS].n + 1, sizeof(struct bgpconf_route)),
                 .ip_owner = inventory_owner_of(m->inventory, &c->ip) };
-
-        d.claim.has_replacement = has_replacement(&d);
-        return d;
 }
 
 static enum bgpconf_reason decide(struct diagnose_bgp_decision *d, size_t node)
 {
-        look_from(d, node);
+        d->claim.local_endpoint =
+                d->claim.service->local_policy && has_local_endpoint(d->model, d->service, node);
+        d->claim.is_other_nodes_ip = d->ip_owner != SIZE_MAX && d->ip_owner != node;
         return bgpconf_decide(&d->model->bgp.nodes[node], &d->claim, d->routes, &d->n_routes);
 }
 
@@ -202,10 +179,10 @@ static void evaluate_node(struct diagnose_bgp_result *result, struct diagnose_bg
         const struct bgpconf_node *configured = &d->model->bgp.nodes[node];
 
         result->nodes[node].reason = decide(d, node);
-        result->nodes[node].taint = bgpconf_avoided_taint(configured, &d->claim);
         if (result->nodes[node].reason != BGPCONF_ANNOUNCED)
                 return;
         result->nodes[node].state = DIAGNOSE_BGP_NO_PEER;
+        result->nodes[node].taint = d->routes[0].taint;
         d->n_unusable = bgpconf_unusable_routes(configured, &d->claim, d->routes + d->n_routes);
         for (size_t i = 0; i < configured->n_peers; i++) {
                 const struct bgppeer *peer = bgppeer_of(configured->peers[i]->active);

@@ -13,7 +13,6 @@
 #include "speaker/bgp/control/rollout_guard.h"
 #include "speaker/bgp/control/routes.h"
 #include "speaker/bgp/control/sources.h"
-#include "speaker/bgp/control/speaker_pods.h"
 #include "speaker/bgp/net/gateways.h"
 #include "speaker/bgp/status/config_problems.h"
 #include "speaker/bgp/status/services.h"
@@ -30,7 +29,6 @@ struct bgp_announcer {
         struct bgpconf *conf; /* NULL until a BGPPeer has been seen and the lists have been answered. */
         uint64_t inventory_version, state_version; /* Those of `conf`. */
         uint64_t gateway_poll_ms; /* When to read the default gateways again, or UINT64_MAX. */
-        struct bgp_speaker_pods speaker_pods;
         /* When to configure again, because a deletion takes effect or the thread did not start; or UINT64_MAX. */
         uint64_t retry_ms;
         struct bgp_routes routes;
@@ -209,20 +207,6 @@ static bool poll_gateways(struct bgp_announcer *b)
         return !gateways_equal(&before, &b->routes.gateways);
 }
 
-static void find_other_speakers(struct bgp_announcer *b)
-{
-        CLEANUP(freep) bool *has_speaker = NULL;
-
-        b->speaker_pods.has_changed = false;
-        if (!b->routes.node.taints) {
-                bgp_speaker_pods_stop(&b->speaker_pods);
-                return;
-        }
-        has_speaker = xcalloc(inventory_tables(b->routes.inventory)->n_nodes + 1, sizeof(*has_speaker));
-        bgp_speaker_pods_mark(&b->speaker_pods, has_speaker);
-        bgp_routes_set_speakers(&b->routes, has_speaker);
-}
-
 static void configure(struct bgp_announcer *b)
 {
         CLEANUP(bgpconf_freep) struct bgpconf *previous = b->conf;
@@ -233,7 +217,6 @@ static void configure(struct bgp_announcer *b)
         (void)poll_gateways(b); /* A change takes effect below. */
         bgp_config_problems_log(b->conf, previous, b->routes.inventory);
         bgp_routes_configure(&b->routes, b->conf);
-        find_other_speakers(b);
         b->retry_ms = b->conf->deadline_ms;
         if (!bgp_peers_configure(&b->peers, b->conf, &b->routes.node))
                 b->retry_ms = MIN(b->retry_ms, uv_now(b->host->loop) + THREAD_RETRY_MS);
@@ -246,8 +229,7 @@ static bool has_node_state_changed(const struct bgp_announcer *b)
 {
         if (!b->conf || !b->conf->reads_node_state)
                 return false;
-        return b->speaker_pods.has_changed ||
-                b->state_version != inventory_state_version(b->routes.inventory);
+        return b->state_version != inventory_state_version(b->routes.inventory);
 }
 
 static bool is_outdated(const struct bgp_announcer *b)
@@ -404,7 +386,6 @@ static void close_announcer(void *self, struct closer *owner UNUSED)
         bgp_peers_close(&b->peers);
         bgp_services_close(&b->services);
         bgp_sources_close(&b->sources);
-        bgp_speaker_pods_stop(&b->speaker_pods);
         bgp_rollout_guard_stop(&b->guard);
         bgp_routes_fini(&b->routes);
         b->conf = bgpconf_free(b->conf);
@@ -422,7 +403,7 @@ static int open_announcer(void *self, const struct control_host *h)
         struct bgp_announcer *b = self;
 
         b->host = h;
-        b->guard.host = b->speaker_pods.host = h;
+        b->guard.host = h;
         b->peers.conf = (struct bgp_peers_conf){
                 .host = h, .options = b->options, .on_status = on_status_changed, .on_left = on_left, .ctx = b
         };

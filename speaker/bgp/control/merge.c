@@ -50,13 +50,14 @@ static bool add_community(struct bgp_merge *m, const struct community_value *c)
                 m->communities, &m->attributes.n_communities, BGP_ATTRIBUTES_COMMUNITIES_MAX, c->parts, 1);
 }
 
-void bgp_merge_add(struct bgp_merge *m, const struct bgpconf_entry *adv, uint32_t weight)
+void bgp_merge_add(struct bgp_merge *m, const struct bgpconf_entry *adv, uint32_t weight, bool is_last_resort)
 {
         const struct bgpadv *spec = bgpadv_of(adv->active);
 
         m->attributes.prepends =
                 m->n_advs == 0 ? spec->prepends : MIN(m->attributes.prepends, spec->prepends);
         m->n_advs++;
+        m->attributes.is_last_resort |= is_last_resort;
         m->attributes.local_pref = MAX(m->attributes.local_pref, spec->local_pref);
         if (spec->link_bandwidth)
                 m->attributes.weight = weight;

@@ -17,4 +17,5 @@ struct bgp_merge { /* Must not be copied, because `attributes` points into it. *
 
 void bgp_merge_init(struct bgp_merge *m);
 /* Adds the communities of @adv. The highest localPref wins. @weight applies if @adv asks for link bandwidth. */
-void bgp_merge_add(struct bgp_merge *m, const struct bgpconf_entry *adv, uint32_t weight);
+void bgp_merge_add(
+        struct bgp_merge *m, const struct bgpconf_entry *adv, uint32_t weight, bool is_last_resort);

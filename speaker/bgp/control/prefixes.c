@@ -13,6 +13,7 @@ struct bgp_prefixes_source { /* One BGPAdvertisement that yields one prefix. */
         struct bgp_prefixes_entry *prefix;
         const struct bgpconf_entry *adv;
         uint32_t weight; /* The sum over its claims, so 0 means that it has none. */
+        bool is_last_resort;
         bool is_block; /* The latest version of `adv` blocks the prefix. */
 };
 
@@ -105,7 +106,7 @@ static bool merge_sources(
                 if (s->is_block)
                         is_blocked = true;
                 else
-                        bgp_merge_add(m, s->adv, p->weight);
+                        bgp_merge_add(m, s->adv, p->weight, s->is_last_resort);
         }
         return is_blocked;
 }
@@ -144,10 +145,14 @@ static struct bgp_prefixes_source *get_source(
         struct bgp_prefixes_source *s;
 
         for (s = LIST_FIRST(&p->sources); s; s = LIST_NEXT(s, link))
-                if (s->adv == route->adv && s->is_block == route->is_unusable)
+                if (s->adv == route->adv && s->is_block == route->is_unusable &&
+                        s->is_last_resort == (route->taint != NULL))
                         return s;
         s = xmalloc(sizeof(*s));
-        *s = (struct bgp_prefixes_source){ .prefix = p, .adv = route->adv, .is_block = route->is_unusable };
+        *s = (struct bgp_prefixes_source){ .prefix = p,
+                .adv = route->adv,
+                .is_last_resort = route->taint != NULL,
+                .is_block = route->is_unusable };
         LIST_INSERT_HEAD(&p->sources, s, link);
         t->n_sources++;
         return s;

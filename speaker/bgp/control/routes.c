@@ -14,16 +14,8 @@ void bgp_routes_init(struct bgp_routes *r, const struct inventory *inventory, co
         bgp_prefixes_init(&r->table, &r->node);
 }
 
-static void forget_others(struct bgp_routes *r)
-{
-        while (r->n_others > 0)
-                bgpconf_node_fini(&r->others[--r->n_others].configured);
-        free(TAKE(r->others));
-}
-
 void bgp_routes_fini(struct bgp_routes *r)
 {
-        forget_others(r);
         bgp_prefixes_fini(&r->table);
         bgpconf_node_fini(&r->node);
         free(r->scratch);
@@ -38,41 +30,8 @@ void bgp_routes_configure(struct bgp_routes *r, const struct bgpconf *conf)
         bgp_prefixes_renumber_peers(&r->table, &before);
         r->conf = conf;
         r->withholding_adv = NULL;
-        forget_others(r);
         r->scratch = xreallocarray(
                 r->scratch, conf->lists[BGPCONF_ADVS].n + r->node.n_unusable_advs + 1, sizeof(*r->scratch));
-}
-
-void bgp_routes_set_speakers(struct bgp_routes *r, const bool *has_speaker)
-{
-        const struct inventory_tables *t = inventory_tables(r->inventory);
-
-        assert(!r->others);
-        r->others = xcalloc(t->n_nodes + 1, sizeof(*r->others));
-        for (size_t i = 0; i < t->n_nodes; i++) {
-                struct bgp_other_node *other = &r->others[r->n_others];
-
-                if (!has_speaker[i] || t->nodes[i]->unready)
-                        continue;
-                other->name = t->nodes[i]->name;
-                bgpconf_node_init(&other->configured, r->conf, t->nodes[i], NULL);
-                r->n_others++;
-        }
-}
-
-static bool has_replacement(
-        const struct bgp_routes *r, const struct view_service *service, struct bgpconf_claim claim)
-{
-        if (!claim.pool || !bgpconf_avoided_taint(&r->node, &claim))
-                return false;
-        if (inventory_owner_of(r->inventory, &claim.ip) != SIZE_MAX)
-                return false;
-        for (size_t i = 0; i < r->n_others; i++) {
-                claim.local_endpoint = view_count_endpoints(service, r->others[i].name) > 0;
-                if (bgpconf_can_replace(&r->others[i].configured, &claim, r->scratch))
-                        return true;
-        }
-        return false;
 }
 
 static struct bgpconf_claim describe_claim(
@@ -80,15 +39,13 @@ static struct bgpconf_claim describe_claim(
 {
         const struct inventory_tables *t = inventory_tables(r->inventory);
         const size_t owner = inventory_owner_of(r->inventory, ip);
-        struct bgpconf_claim claim = { .service = service->o,
+
+        return (struct bgpconf_claim){ .service = service->o,
                 .ip = *ip,
                 .pool = pool == SIZE_MAX ? NULL : pool_of(*t->pools[pool].object),
                 .any_endpoint = service->any_endpoint,
                 .local_endpoint = view_count_endpoints(service, r->node_name) > 0,
                 .is_other_nodes_ip = owner != SIZE_MAX && owner != t->self_index };
-
-        claim.has_replacement = has_replacement(r, service, claim);
-        return claim;
 }
 
 static const struct service *take_service(void *ctx)

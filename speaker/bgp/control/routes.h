@@ -5,19 +5,12 @@
 #include "speaker/bgp/control/prefixes.h"
 #include "speaker/bgp/status/outcome.h"
 
-struct bgp_other_node { /* A node that may take over the IPs of this one. */
-        const char *name;
-        struct bgpconf_node configured;
-};
-
 struct bgp_routes { /* Must not be moved. */
         const struct inventory *inventory;
         const char *node_name;
         const struct bgpconf *conf;
         struct bgpconf_node node;
         struct bgpconf_gateways gateways; /* The owner sets them before bgp_routes_configure(). */
-        struct bgp_other_node *others;
-        size_t n_others;
         struct bgp_prefixes table;
         struct bgpconf_route *scratch; /* Room for the routes of one claim. */
         struct err failure;
@@ -30,9 +23,6 @@ void bgp_routes_fini(struct bgp_routes *r);
 
 /* Borrows @conf until the next call has returned. Every claim must be updated before the table is flushed again. */
 void bgp_routes_configure(struct bgp_routes *r, const struct bgpconf *conf);
-/* Names the nodes that have a ready speaker, with one flag for each node of the inventory. Call this after
- * bgp_routes_configure() if the node has a taint that is avoided. Until then the taint is ignored. */
-void bgp_routes_set_speakers(struct bgp_routes *r, const bool *has_speaker);
 /* Puts the routes of @claim into the table, or removes them. The result is valid until the next call. */
 struct bgp_outcome bgp_routes_update(
         struct bgp_routes *r, const struct view_service *service, const struct view_claim *claim);

@@ -38,6 +38,8 @@ int bgp_attributes_cmp(const struct bgp_attributes *a, const struct bgp_attribut
                 return a->weight < b->weight ? -1 : 1;
         if (a->prepends != b->prepends)
                 return a->prepends < b->prepends ? -1 : 1;
+        if (a->is_last_resort != b->is_last_resort)
+                return a->is_last_resort ? 1 : -1;
         order = cmp_numbers(a->communities, a->n_communities, b->communities, b->n_communities);
         if (order != 0)
                 return order;

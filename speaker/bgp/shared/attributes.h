@@ -11,6 +11,7 @@ struct bgp_attributes { /* Both lists are borrowed, sorted, without duplicates, 
         uint32_t local_pref; /* 0 selects the mode's default. */
         uint32_t weight; /* The link bandwidth is proportional to this. 0 sends none. */
         uint8_t prepends; /* Over eBGP, the AS path has the local AS number this many times more than once. */
+        bool is_last_resort; /* The router is asked to prefer the route of any other node. */
         const uint32_t *communities;
         size_t n_communities;
         const uint32_t *large_communities; /* Three numbers for each. */

@@ -10,6 +10,12 @@
 #define LINK_BANDWIDTH 0x0004
 /* 1 Mbit/s in bytes per second. Only the ratio between the nodes matters. */
 #define BANDWIDTH_PER_WEIGHT 125000.0f
+/* A route of last resort must lose against that of a standby site too. Over eBGP it therefore has more prepends than
+ * asPathPrepend allows, and RFC 8326's community. Over iBGP it has the lowest LOCAL_PREF, and a MED because that
+ * LOCAL_PREF is the default in native mode. */
+#define LAST_RESORT_PREPENDS 11
+#define LAST_RESORT_MED      1000
+#define GRACEFUL_SHUTDOWN    0xffff0000u
 /* The header, both length fields, and an MP_REACH_NLRI with two next hops and no prefix. */
 #define OVERHEAD_MAX (BGP_HEADER_LEN + 4 + 41)
 
@@ -57,6 +63,41 @@ static void put_communities(struct buf *out, uint8_t type, const uint32_t *numbe
                 bgp_put(out, 4, numbers[i]);
 }
 
+static void put_communities_with_shutdown(struct buf *out, const struct bgp_attributes *a)
+{
+        uint32_t numbers[BGP_ATTRIBUTES_COMMUNITIES_MAX + 1];
+        size_t n = 0;
+
+        for (size_t i = 0; i < a->n_communities; i++)
+                if (a->communities[i] != GRACEFUL_SHUTDOWN)
+                        numbers[n++] = a->communities[i];
+        numbers[n++] = GRACEFUL_SHUTDOWN;
+        put_communities(out, COMMUNITIES, numbers, n);
+}
+
+static void put_number(struct buf *out, uint8_t flags, uint8_t type, uint32_t value)
+{
+        put_attribute_header(out, flags, type, 4);
+        bgp_put(out, 4, value);
+}
+
+/* Appends MULTI_EXIT_DISC and LOCAL_PREF. */
+static void put_preferences(struct buf *out, const struct bgp_path *path, const struct bgp_attributes *a)
+{
+        const bool is_internal_last_resort = path->is_internal && a->is_last_resort;
+
+        if (is_internal_last_resort) {
+                put_number(out, OPTIONAL, MULTI_EXIT_DISC, LAST_RESORT_MED);
+                put_number(out, TRANSITIVE, LOCAL_PREF, 0);
+                return;
+        }
+        if (path->has_med)
+                put_number(out, OPTIONAL, MULTI_EXIT_DISC, 0);
+        if (path->is_internal)
+                put_number(out, TRANSITIVE, LOCAL_PREF,
+                        a->local_pref > 0 ? a->local_pref : path->default_local_pref);
+}
+
 static void put_link_bandwidth(struct buf *out, uint32_t asn, uint32_t weight)
 {
         float bandwidth = (float)weight * BANDWIDTH_PER_WEIGHT;
@@ -73,7 +114,9 @@ static void put_link_bandwidth(struct buf *out, uint32_t asn, uint32_t weight)
 static void put_attributes(struct buf *out, const struct bgp_path *path, const struct bgp_attributes *a)
 {
         bool needs_as4_path = !path->is_internal && !path->four_octet_as && path->asn > UINT16_MAX;
-        const size_t path_length = 1 + (size_t)a->prepends;
+        const bool is_external_last_resort = !path->is_internal && a->is_last_resort;
+        const size_t path_length =
+                1 + (size_t)a->prepends + (is_external_last_resort ? LAST_RESORT_PREPENDS : 0);
 
         put_attribute_header(out, TRANSITIVE, ORIGIN, 1);
         bgp_put(out, 1, ORIGIN_IGP);
@@ -87,15 +130,11 @@ static void put_attributes(struct buf *out, const struct bgp_path *path, const s
                 put_attribute_header(out, TRANSITIVE, NEXT_HOP, 4);
                 buf_add(out, path->next_hop.address.b, 4);
         }
-        if (path->has_med) {
-                put_attribute_header(out, OPTIONAL, MULTI_EXIT_DISC, 4);
-                bgp_put(out, 4, 0);
-        }
-        if (path->is_internal) {
-                put_attribute_header(out, TRANSITIVE, LOCAL_PREF, 4);
-                bgp_put(out, 4, a->local_pref > 0 ? a->local_pref : path->default_local_pref);
-        }
-        put_communities(out, COMMUNITIES, a->communities, a->n_communities);
+        put_preferences(out, path, a);
+        if (is_external_last_resort)
+                put_communities_with_shutdown(out, a);
+        else
+                put_communities(out, COMMUNITIES, a->communities, a->n_communities);
         if (a->weight > 0)
                 put_link_bandwidth(out, path->asn, a->weight);
         if (needs_as4_path)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests what depends on the node: taints, peers with settings from the node, a prepended AS path, and the node's own address."""
+"""Tests what depends on the node: peers with settings from the node, a prepended AS path, and the node's own address."""
 from __future__ import annotations
 
 import time
@@ -12,7 +12,6 @@ from test.e2e.bgp.diagnosis import plugin
 from test.e2e.bgp.test_bgp_diagnosis import manifest
 from test.lab import bgp
 from test.lab.bgp_scenario import BgpScenario, wait_reported
-from test.lab.client_traffic import TcpProber
 from test.lab.lab import Lab, Node
 from test.lab.routers import NODE_ASN, Neighbor, Router
 
@@ -37,50 +36,6 @@ def set_gateway(s: BgpScenario, node: Node, router: Router) -> None:
 def serve_web(lab: Lab) -> str:
     lab.service("web", lab.web)
     return lab.wait_address("web")
-
-
-def cordon(s: BgpScenario, name: str) -> None:
-    s.lab.kubectl("cordon", name)
-    s.undo.callback(s.lab.kubectl, "uncordon", name)
-
-
-def serve_avoiding_cordoned_nodes(s: BgpScenario) -> str:
-    s.serve()
-    s.lab.api.patch(bgp.path(s.lab, "BGPAdvertisement", "all"),
-                    {"metadata": {"annotations": {"metallb.io/avoid-taints": "node.kubernetes.io/unschedulable"}}})
-    return s.ips[0]
-
-
-def test_a_drained_node_leaves_before_it_loses_power(s: BgpScenario) -> None:
-    ip, router = serve_avoiding_cordoned_nodes(s), s.routers[0]
-    router.wait_reachable(ip)
-    prober = TcpProber(s.lab.sandbox, ip, host=router.client.host, interval=0.02)
-    try:
-        s.undo.callback(s.lab.kubectl, "uncordon", s.node.name)
-        s.lab.kubectl("drain", s.node.name, "--ignore-daemonsets")
-        for each in s.routers:
-            each.wait_next_hops(ip, s.others, timeout=5)
-        assert "has the taint node.kubernetes.io/unschedulable" in plugin(s.lab, "why", "web")
-        assert "MetalLB ignores avoid-taints" in plugin(s.lab, "check")
-        s.power_off()
-        time.sleep(3)
-    finally:
-        prober.stop()
-    assert not prober.failed
-
-
-def test_taints_are_ignored_if_no_other_node_has_a_speaker(s: BgpScenario) -> None:
-    ip, router = serve_avoiding_cordoned_nodes(s), s.routers[0]
-    cordon(s, "node1")
-    cordon(s, "node2")
-    router.wait_paths(ip, ["node3"])
-    s.lab.speakers["node3"].begin_replacement()
-    router.wait("the cordoned nodes announce again", lambda: {"node1", "node2"} <= set(router.paths(ip)), 10)
-    s.lab.speakers["node3"].start()
-    router.wait_paths(ip, ["node3"])
-    cordon(s, "node3")
-    router.wait_paths(ip)
-    assert "despite the taint" in plugin(s.lab, "why", "web")
 
 
 @pytest.mark.parametrize("source", ["default-gateway", "label:example.com/router", "annotation:example.com/router"])

@@ -176,20 +176,12 @@ TEST(peers_are_duplicates_only_if_their_addresses_have_the_same_source, .rows = 
 /* ---- taints ---- */
 
 static const struct {
-        const char *annotations, *adv, *peer, *node;
-        bool has_replacement;
-        enum bgpconf_reason reason;
-        bool can_replace;
+        const char *annotations, *node, *taint;
 } taints[] = {
-        { AVOID("a, b"), "", ROUTER, TAINT("b"), true, BGPCONF_NODE_TAINTED, false },
-        { AVOID("b"), "", ROUTER, TAINT("b"), false, BGPCONF_ANNOUNCED, false },
-        { AVOID("b"), "", ROUTER, TAINT("c"), true, BGPCONF_ANNOUNCED, true },
-        { "", "", ROUTER, TAINT("b"), true, BGPCONF_ANNOUNCED, true },
-        { AVOID(NODE_CORDON_TAINT), "", ROUTER, "'spec':{'unschedulable':true}", true, BGPCONF_NODE_TAINTED,
-                false },
-        { "", "'peers':['other']", ROUTER, "'spec':{}", false, BGPCONF_ANNOUNCED, false },
-        { "", "", ASNS ",'peerAddress':'fd00::1'", "'spec':{}", false, BGPCONF_ANNOUNCED, false },
-        { "", "'ipAddressPools':['other']", ROUTER, "'spec':{}", false, BGPCONF_NODE_NOT_SELECTED, false },
+        { AVOID("a, b"), TAINT("b"), "b" },
+        { AVOID("b"), TAINT("c"), NULL },
+        { "", TAINT("b"), NULL },
+        { AVOID(NODE_CORDON_TAINT), "'spec':{'unschedulable':true}", NODE_CORDON_TAINT },
 };
 
 static struct bgpconf_claim claim_of(const struct service *service)
@@ -200,7 +192,7 @@ static struct bgpconf_claim claim_of(const struct service *service)
                 .any_endpoint = true };
 }
 
-TEST(tainted_node_stops_only_for_a_replacement, .rows = ARRAY_LEN(taints))
+TEST(tainted_node_announces_as_a_last_resort, .rows = ARRAY_LEN(taints))
 {
         const struct service service = { .local_policy = false };
         struct bgpconf_claim claim = claim_of(&service);
@@ -208,15 +200,14 @@ TEST(tainted_node_stops_only_for_a_replacement, .rows = ARRAY_LEN(taints))
         size_t n;
 
         set_node("a", "'uid':'a'", taints[_i].node);
-        f.peers[0] = make(bgppeer_decode, "", taints[_i].peer);
-        f.advs[0] = make(bgpadv_decode, taints[_i].annotations, taints[_i].adv);
+        f.peers[0] = make(bgppeer_decode, "", ROUTER);
+        f.advs[0] = make(bgpadv_decode, taints[_i].annotations, "");
         resolve(NULL);
         ck_assert_int_eq(f.conf->reads_node_state, taints[_i].annotations[0] != '\0');
-        claim.has_replacement = taints[_i].has_replacement;
-        ck_assert_int_eq(bgpconf_decide(&f.node, &claim, &route, &n), taints[_i].reason);
-        ck_assert_int_eq(bgpconf_can_replace(&f.node, &claim, &route), taints[_i].can_replace);
+        ck_assert_int_eq(bgpconf_decide(&f.node, &claim, &route, &n), BGPCONF_ANNOUNCED);
+        ck_assert_pstr_eq(route.taint, taints[_i].taint);
         claim.is_other_nodes_ip = true;
-        ck_assert_int_ne(bgpconf_decide(&f.node, &claim, &route, &n), BGPCONF_ANNOUNCED);
+        ck_assert_int_eq(bgpconf_decide(&f.node, &claim, &route, &n), BGPCONF_OTHER_NODES_IP);
 }
 
 static const struct {
@@ -224,6 +215,7 @@ static const struct {
         const char *taint;
 } pairs[] = {
         { "", "", AVOID("b"), "", "b" },
+        { AVOID("b"), "", "", "", "b" },
         { AVOID("b"), "", AVOID("b"), "'ipAddressPools':['other']", "b" },
         { "", "", AVOID("b"), "'ipAddressPools':['other']", NULL },
         { "", "", AVOID("b"), "'serviceSelectors':[{'matchLabels':{'app':'other'}}]", NULL },
@@ -233,36 +225,16 @@ TEST(taint_counts_if_any_advertisement_of_the_service_avoids_it, .rows = ARRAY_L
 {
         const struct service service = { .local_policy = false };
         const struct bgpconf_claim claim = claim_of(&service);
+        struct bgpconf_route routes[2];
+        size_t n;
 
         set_node("a", "'uid':'a'", TAINT("b"));
         f.advs[0] = make(bgpadv_decode, pairs[_i].first, pairs[_i].first_spec);
         f.advs[1] = make(bgpadv_decode, pairs[_i].second, pairs[_i].second_spec);
         resolve(NULL);
-        ck_assert_pstr_eq(bgpconf_avoided_taint(&f.node, &claim), pairs[_i].taint);
-}
-
-/* The speaker watches the other speakers' Pods only while the node has such a taint. */
-TEST(node_without_an_avoided_taint_has_no_list_of_taints)
-{
-        set_node("a", "'uid':'a'", TAINT("c"));
-        f.advs[0] = make(bgpadv_decode, AVOID("b"), "");
-        resolve(NULL);
-        ck_assert_ptr_null(f.node.taints);
-}
-
-TEST(node_without_a_local_endpoint_is_no_replacement)
-{
-        const struct service service = { .local_policy = true };
-        const struct bgpconf_claim claim = claim_of(&service);
-        struct bgpconf_route route;
-        size_t n;
-
-        set_node("a", "'uid':'a'", "'spec':{}");
-        f.peers[0] = make(bgppeer_decode, "", ROUTER);
-        f.advs[0] = make(bgpadv_decode, "", "");
-        resolve(NULL);
-        ck_assert_int_eq(bgpconf_decide(&f.node, &claim, &route, &n), BGPCONF_NO_LOCAL_ENDPOINTS);
-        ck_assert(!bgpconf_can_replace(&f.node, &claim, &route));
+        ck_assert_int_eq(bgpconf_decide(&f.node, &claim, routes, &n), BGPCONF_ANNOUNCED);
+        for (size_t i = 0; i < n; i++)
+                ck_assert_pstr_eq(routes[i].taint, pairs[_i].taint);
 }
 
 TEST(entry_that_is_no_taint_key_causes_a_warning)

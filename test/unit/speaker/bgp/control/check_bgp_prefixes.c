@@ -37,7 +37,7 @@ static void teardown(void)
 static int set(size_t claim, uint64_t prefix, size_t adv, uint32_t weight)
 {
         const struct bgpconf_route route = { { ip_from_u128(IP_V4, (struct u128){ 0, prefix }), 32 },
-                &f.advs[adv], false };
+                &f.advs[adv], NULL, false };
 
         return bgp_prefixes_set(&f.table, &f.claims[claim], &route, 1, weight);
 }
@@ -50,6 +50,8 @@ static void record(
                 return;
         if (a->weight > 0)
                 buf_addf(&f.sent, "*%u", a->weight);
+        if (a->is_last_resort)
+                buf_adds(&f.sent, " last resort");
         if (a->local_pref > 0)
                 buf_addf(&f.sent, " pref=%u", a->local_pref);
         for (size_t i = 0; i < a->n_communities; i++)
@@ -103,6 +105,19 @@ TEST(attributes_are_united_for_each_peer)
         ck_assert_str_eq(flush(0), "-7");
 }
 
+TEST(prefix_is_a_last_resort_while_one_of_its_claims_is)
+{
+        const struct bgpconf_route tainted = { .prefix = { ip_from_u128(IP_V4, (struct u128){ 0, 7 }), 32 },
+                .adv = &f.advs[0],
+                .taint = "drained" };
+
+        set(0, 7, 0, 1);
+        ck_assert_int_eq(bgp_prefixes_set(&f.table, &f.claims[1], &tainted, 1, 1), 0);
+        ck_assert_str_eq(flush(0), "+7 last resort");
+        bgp_prefixes_remove(&f.table, &f.claims[1]);
+        ck_assert_str_eq(flush(0), "+7");
+}
+
 TEST(reset_withdraws_only_what_is_not_set_again)
 {
         set(0, 7, 0, 1);
@@ -119,7 +134,7 @@ static int block(size_t claim, uint64_t prefix)
 {
         static const char *names[] = { "no-export" };
         const struct bgpconf_route route = { { ip_from_u128(IP_V4, (struct u128){ 0, prefix }), 32 },
-                &f.advs[1], true };
+                &f.advs[1], NULL, true };
 
         f.advs[1].latest = &f.specs[1].meta;
         f.specs[1].communities = (struct str_list){ names, 1 };

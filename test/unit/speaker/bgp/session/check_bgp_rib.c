@@ -57,7 +57,7 @@ TEST(orders_attributes_in_one_direction)
 {
         static const uint32_t numbers[] = { 1 };
         const struct bgp_attributes larger[] = { preferred, { .weight = 1 }, { .prepends = 1 },
-                { .communities = numbers, .n_communities = 1 } };
+                { .is_last_resort = true }, { .communities = numbers, .n_communities = 1 } };
 
         for (size_t i = 0; i < ARRAY_LEN(larger); i++)
                 ck_assert(bgp_attributes_cmp(&plain, &larger[i]) < 0 &&
@@ -81,9 +81,10 @@ TEST(sends_a_route_again_only_if_an_attribute_changes)
 {
         static const uint32_t a[] = { 1, 2, 3 }, b[] = { 1, 2, 4 };
         static const struct bgp_attributes steps[] = { { 0 }, { .local_pref = 1 },
-                { .local_pref = 1, .weight = 1 }, { 1, 1, 0, a, 2, NULL, 0 }, { 1, 1, 0, a, 3, NULL, 0 },
-                { 1, 1, 0, b, 3, NULL, 0 }, { 1, 1, 0, b, 3, a, 1 }, { 1, 1, 0, b, 3, b, 1 },
-                { 1, 1, 2, b, 3, b, 1 } };
+                { .local_pref = 1, .weight = 1 }, { 1, 1, 0, false, a, 2, NULL, 0 },
+                { 1, 1, 0, false, a, 3, NULL, 0 }, { 1, 1, 0, false, b, 3, NULL, 0 },
+                { 1, 1, 0, false, b, 3, a, 1 }, { 1, 1, 0, false, b, 3, b, 1 },
+                { 1, 1, 2, false, b, 3, b, 1 } };
 
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
                 set("1.0.0.0/8", &steps[i]);

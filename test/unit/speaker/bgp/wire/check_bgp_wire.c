@@ -174,6 +174,7 @@ TEST(rejects_an_invalid_open, .rows = ARRAY_LEN(invalid_opens))
 #define LOCAL_HEX  "fe800000000000000000000000000009 "
 
 static const uint32_t numbers[3 * BGP_ATTRIBUTES_LARGE_COMMUNITIES_MAX] = { 0xffffff01, 2, 3 };
+static const uint32_t graceful_shutdown[] = { 0xffff0000 };
 
 static const struct {
         const char *name, *prefix;
@@ -192,12 +193,25 @@ static const struct {
         { "prepended, for a router with two-octet AS numbers", "10.0.0.0/8", { 65536, VIA_V4 },
                 { .prepends = 1 },
                 "0000 0021" ORIGIN "400206 0202 5ba0 5ba0" NEXT_HOP "c0110a 0202 00010000 00010000 080a" },
+        { "last resort", "10.0.0.0/8", { 1, VIA_V4 },
+                { .prepends = 1, .is_last_resort = true, .communities = numbers, .n_communities = 1 },
+                "0000 0035" ORIGIN
+                "40021c 020d 0001 0001 0001 0001 0001 0001 0001 0001 0001 0001 0001 0001 0001" NEXT_HOP
+                "c00808 ffffff01 ffff0000 080a" },
+        { "last resort that has the community already", "10.0.0.0/8", { 1, .has_med = true, VIA_V4 },
+                { .is_last_resort = true, .communities = graceful_shutdown, .n_communities = 1 },
+                "0000 0036" ORIGIN
+                "40021a 020c 0001 0001 0001 0001 0001 0001 0001 0001 0001 0001 0001 0001" NEXT_HOP
+                "80040400000000 c00804 ffff0000 080a" },
+        { "last resort over iBGP", "10.0.0.0/8", { 1, true, .default_local_pref = 100, VIA_V4 },
+                { .local_pref = 200, .is_last_resort = true },
+                "0000 001c" ORIGIN "400200" NEXT_HOP "800404000003e8 40050400000000 080a" },
         { "native iBGP", "10.0.0.0/8", { 65536, .is_internal = true, VIA_V4 }, { 0 },
                 "0000 0015" ORIGIN "400200" NEXT_HOP "40050400000000 080a" },
         { "FRR's iBGP", "10.0.0.0/8", { 1, true, .has_med = true, .default_local_pref = 100, VIA_V4 }, { 0 },
                 "0000 001c" ORIGIN "400200" NEXT_HOP "80040400000000 40050400000064 080a" },
         { "all attributes", "10.0.0.0/8", { 65536, true, .default_local_pref = 100, VIA_V4 },
-                { 5, 8, 3, numbers, 1, numbers, 1 },
+                { 5, 8, 3, false, numbers, 1, numbers, 1 },
                 "0000 0036" ORIGIN "400200" NEXT_HOP "40050400000005 c00804ffffff01 c01008 00045ba049742400"
                 "c0200c ffffff010000000200000003 080a" },
         { "IPv6", "fd01::/16", { 1, VIA_V6 }, { 0 },
@@ -241,10 +255,10 @@ TEST(encodes_a_withdrawal_or_end_of_rib, .rows = ARRAY_LEN(withdrawals))
         expect_body("withdrawal", BGP_UPDATE, withdrawals[_i].hex);
 }
 
-TEST(fills_an_update_with_the_largest_attributes_to_the_last_octet)
+TEST(fills_an_update_with_the_largest_attributes_to_the_last_octet, .rows = 2)
 {
-        const struct bgp_attributes largest = { 1, 1, 10, numbers, BGP_ATTRIBUTES_COMMUNITIES_MAX, numbers,
-                BGP_ATTRIBUTES_LARGE_COMMUNITIES_MAX };
+        const struct bgp_attributes largest = { 1, 1, 10, _i == 1, numbers, BGP_ATTRIBUTES_COMMUNITIES_MAX,
+                numbers, BGP_ATTRIBUTES_LARGE_COMMUNITIES_MAX };
         const struct bgp_path path = { 65536, .has_med = true, VIA_V6, VIA_LOCAL };
         struct ip_prefix one_octet = bgp_test_prefix("::/0");
         struct bgp_trace trace = { 0 };
@@ -256,7 +270,7 @@ TEST(fills_an_update_with_the_largest_attributes_to_the_last_octet)
                 n++;
         bgp_update_end(&u, &out);
         ck_assert_uint_eq(out.len, BGP_MESSAGE_MAX);
-        ck_assert_uint_gt(n, 450);
+        ck_assert_uint_gt(n, largest.is_last_resort ? 430 : 450);
         bgp_trace_add(&trace, out.p, out.len);
         ck_assert_uint_eq(trace.announced, n);
         buf_fini(&trace.text);
