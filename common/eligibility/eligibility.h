@@ -24,7 +24,7 @@ size_t eligibility_count_endpoints(const struct endpointslice *eps, const char *
 enum eligibility_status eligibility_of_node(bool network_unavailable, bool excluded);
 
 /* Returns the first of the keys that an advertisement avoids with which @node is tainted, or NULL. A node with such a
- * taint announces none of the advertisement's IPs, unless that would leave the IP without a node. */
+ * taint gets the traffic of the advertisement's IPs only if no other node can. */
 const char *eligibility_avoided_taint(const struct inventory_node *node, const struct str_list *avoided);
 
 /* Returns the index of the pool whose advertisements apply to @ip, or SIZE_MAX. inventory_pool_of() describes
