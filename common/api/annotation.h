@@ -11,6 +11,15 @@
 #define REQUEST_IPS_SUFFIX   "loadBalancerIPs"
 #define REQUEST_SHARE_SUFFIX "allow-shared-ip"
 #define SPREAD_ANNOTATION    "spread-group"
+/* The controller writes these two on a Service. */
+#define FROM_POOL_SUFFIX         "ip-allocated-from-pool"
+#define ASSIGNED_IPS_SUFFIX      "assigned-ips"
+#define ANNOTATION_KEYS(X, name) X("metallb.io/" name), X("metallb.universe.tf/" name)
+/* Applies X to the key of each annotation that is read from a Service, however many others it has. */
+#define SERVICE_ANNOTATION_KEYS(X) \
+        ANNOTATION_KEYS(X, REQUEST_POOL_SUFFIX), ANNOTATION_KEYS(X, REQUEST_IPS_SUFFIX), \
+                ANNOTATION_KEYS(X, REQUEST_SHARE_SUFFIX), ANNOTATION_KEYS(X, SPREAD_ANNOTATION), \
+                ANNOTATION_KEYS(X, FROM_POOL_SUFFIX), ANNOTATION_KEYS(X, ASSIGNED_IPS_SUFFIX)
 /* Lists the addresses and ranges of a pool that are never allocated, separated by commas or newlines. */
 #define POOL_RESERVED_ANNOTATION "reserved-addresses"
 /* The value "true" states that clients reach the pool through a route, and turns off the warning about ranges
@@ -18,7 +27,7 @@
 #define POOL_ROUTED_ANNOTATION "routed"
 /* The value "true" makes a BGPAdvertisement weight each node's routes by its ready endpoints. */
 #define BGPADV_BANDWIDTH_ANNOTATION "link-bandwidth"
-/* Lists taint keys, separated by commas or white space. A node with one of them leaves the IPs of the L2Advertisement
+/* Lists taints, separated by commas or white space. A node with one of them leaves the IPs of the L2Advertisement
  * or BGPAdvertisement to the other nodes. */
 #define ADV_TAINTS_ANNOTATION "avoid-taints"
 #define ADV_TAINTS_MAX        32
@@ -47,5 +56,6 @@ bool annotation_find_typo(
 /* Like annotation_find_typo(), but makes the message the warning of a decoder, unless that already has one. */
 void annotation_warn_about_typo(const char **warning, enum annotation_kind kind, const struct object *o);
 
-/* Returns the taint keys in ADV_TAINTS_ANNOTATION. An entry that is no key is left out, with a warning. */
+/* Returns the taints in ADV_TAINTS_ANNOTATION as "key" or "key=value", without any effect. Sets *@warning about an
+ * entry that is left out, or that is valid but probably meant as something else. */
 struct str_list annotation_taints(const struct object *adv, const char **warning);

@@ -5,6 +5,7 @@
 
 #include <limits.h>
 
+#include "common/api/annotation.h"
 #include "common/api/service.h"
 
 #define MEMBERS(...) \
@@ -23,16 +24,22 @@
         FIELD("name"), FIELD("namespace"), FIELD("uid"), FIELD("resourceVersion"), FIELD("generation"), \
                 FIELD("creationTimestamp"), FIELD("deletionTimestamp")
 
-#define ENDPOINTS_MAX        1000 /* The API server's limit for an EndpointSlice. */
-#define NAMESPACE_LABELS_MAX 10000
-#define CONDITIONS_MAX       64
-#define MESSAGE_MAX          32768 /* The API server's limit for a condition's message. */
+#define ENDPOINTS_MAX 1000 /* The API server's limit for an EndpointSlice. */
+/* The API server allows 256 KiB of annotations, and JSON takes up to six bytes for one. */
+#define ANNOTATION_MAX (6 << 18)
+#define WHOLE_ANNOTATION(name) \
+        { \
+                .key = (name), .max_text = ANNOTATION_MAX \
+        }
+#define MANAGERS_MAX 64
+#define MESSAGE_MAX  32768 /* The API server's limit for a condition's message. */
 
 static const struct json_mask all_members[] = { FIELD("*"), FIELD(NULL) };
 
 static const struct json_mask service_annotations[] = {
-        { "metallb.io/*", .max_text = SERVICE_TEXT_MAX },
-        { "metallb.universe.tf/*", .max_text = SERVICE_TEXT_MAX },
+        SERVICE_ANNOTATION_KEYS(WHOLE_ANNOTATION),
+        FIELD("metallb.io/*"),
+        FIELD("metallb.universe.tf/*"),
         /* These are for comparable.c. */
         FIELD("service.beta.kubernetes.io/load-balancer-source-ranges"),
         FIELD("service.kubernetes.io/topology-mode"),
@@ -42,10 +49,23 @@ static const struct json_mask service_annotations[] = {
         FIELD(NULL),
 };
 
+static const struct json_mask service_labels[] = {
+        FIELD("service.kubernetes.io/service-proxy-name"), /* For comparable.c. */
+        FIELD("*"),
+        FIELD(NULL),
+};
+
+static const struct json_mask managed_status[] = {
+        { "f:status", MEMBERS({ "f:loadBalancer", MEMBERS(FIELD("f:ingress")) }) },
+        FIELD(NULL),
+};
+
 static const struct json_mask service_metadata[] = {
         BASIC_METADATA,
-        { "labels", all_members, .max_members = SERVICE_LABELS_MAX + 1 },
-        { "annotations", service_annotations, .max_members = 2 * SERVICE_ANNOTATIONS_MAX },
+        { "labels", service_labels, .max_members = SERVICE_LABELS_MAX + 1 },
+        { "annotations", service_annotations, .max_members = SERVICE_ANNOTATIONS_MAX + 1 },
+        { "managedFields", MEMBERS(FIELD("manager"), { "fieldsV1", .members = managed_status }),
+                .max_items = MANAGERS_MAX },
         FIELD(NULL),
 };
 
@@ -64,7 +84,7 @@ static const struct json_mask service_spec[] = {
         FIELD("publishNotReadyAddresses"),
         { "loadBalancerClass", .max_text = SERVICE_TEXT_MAX },
         { "externalIPs", .max_items = SERVICE_EXTERNAL_IPS_MAX + 1 },
-        { "selector", all_members, .max_members = SERVICE_LABELS_MAX + 1 },
+        { "selector", all_members, .max_members = SERVICE_SELECTOR_MAX + 1 },
         { "ports", MEMBERS(FIELD("port"), FIELD("protocol")), .max_items = SERVICE_PORTS_MAX + 1 },
         FIELD(NULL),
 };
@@ -73,15 +93,22 @@ static const struct json_mask condition_fields[] = { FIELD("type"), FIELD("statu
         FIELD("observedGeneration"), FIELD("lastTransitionTime"), { "message", .max_text = MESSAGE_MAX },
         FIELD(NULL) };
 
+static const struct json_mask port_status[] = { FIELD("port"), FIELD("protocol"),
+        { "error", .max_text = SERVICE_TEXT_MAX }, FIELD(NULL) };
+
 /* No IP of a status is dropped, because it would then look free. */
 static const struct json_mask load_balancer_status[] = {
-        { "ingress", MEMBERS(FIELD("ip"), FIELD("hostname"), FIELD("ipMode")), .max_items = UINT_MAX },
+        { "ingress",
+                MEMBERS(FIELD("ip"), FIELD("hostname"), FIELD("ipMode"),
+                        { "ports", port_status, .max_items = SERVICE_PORTS_MAX }),
+                .max_items = UINT_MAX },
         FIELD(NULL),
 };
 
 static const struct json_mask service_status[] = {
         { "loadBalancer", .members = load_balancer_status },
-        { "conditions", condition_fields, .max_items = CONDITIONS_MAX },
+        /* A condition that is dropped would be written again and again. */
+        { "conditions", condition_fields, .max_items = UINT_MAX },
         FIELD(NULL),
 };
 
@@ -121,7 +148,8 @@ static const struct json_mask endpointslice_fields[] = {
 
 static const struct json_mask namespace_metadata[] = {
         BASIC_METADATA,
-        { "labels", all_members, .max_members = NAMESPACE_LABELS_MAX },
+        { "labels", all_members, .max_members = OBJECT_LABELS_MAX + 1 },
+        FIELD("annotations"), /* Its members are dropped, because nothing uses those of a Namespace. */
         FIELD(NULL),
 };
 

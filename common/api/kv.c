@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/label.h"
 #include "common/base/alloc.h"
+#include "common/base/fnv.h"
 #include "common/base/json.h"
 
 struct kv_member { /* A member of a JSON object, and its position there. */
@@ -53,6 +55,7 @@ static const char *intern_key(struct arena *a, const char *key)
                 "app.kubernetes.io/part-of",
                 "app.kubernetes.io/version",
                 "helm.sh/chart",
+                "metallb.io/assigned-ips",
                 "metallb.io/ip-allocated-from-pool",
         };
 
@@ -62,9 +65,51 @@ static const char *intern_key(struct arena *a, const char *key)
         return arena_dup(a, key);
 }
 
-static bool fits(const struct kv_filter *filter, size_t n_kept, const cJSON *item)
+/* Returns the length of the white space with which the @len bytes at @text begin or end, or 0. Text that is pasted
+ * from a web page or a Windows editor brings no-break spaces, zero-width spaces and byte order marks. */
+static size_t space_len(const char *text, size_t len, bool at_end)
 {
-        return n_kept < filter->max_entries && strlen(item->valuestring) <= filter->max_value;
+        static const char *const spaces[] = { " ", "\t", "\n", "\v", "\f", "\r", "\xc2\xa0", "\xe2\x80\x8b",
+                "\xef\xbb\xbf" };
+
+        for (size_t i = 0; i < ARRAY_LEN(spaces); i++) {
+                const size_t n = strlen(spaces[i]);
+                const bool is_there = n <= len && memcmp(at_end ? text + len - n : text, spaces[i], n) == 0;
+
+                if (is_there)
+                        return n;
+        }
+        return 0;
+}
+
+char *kv_trim(const char *text)
+{
+        const char *start = text;
+        size_t len = strlen(text), n;
+
+        for (; (n = space_len(start, len, false)) > 0; len -= n)
+                start += n;
+        while ((n = space_len(start, len, true)) > 0)
+                len -= n;
+        return len > 0 ? xstrndup(start, len) : xstrdup(text);
+}
+
+static const char *copy_value(struct arena *a, const char *value, const struct kv_filter *filter)
+{
+        CLEANUP(freep) char *trimmed = filter->prefixes ? kv_trim(value) : NULL;
+        char shortened[LABEL_VALUE_MAX];
+
+        if (trimmed)
+                value = trimmed;
+        return arena_dup(a, strlen(value) > filter->max_value ? label_value(shortened, value) : value);
+}
+
+static bool is_known(const char *key, const char *const *known)
+{
+        for (; known && *known; known++)
+                if (strcmp(key, *known) == 0)
+                        return true;
+        return false;
 }
 
 struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct kv_filter *filter)
@@ -72,7 +117,7 @@ struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct 
         CLEANUP(freep) struct kv_member *members = NULL;
         struct kv_list l = { 0 };
         const cJSON *item;
-        size_t n = 0;
+        size_t n = 0, n_counted = 0;
 
         if (!cJSON_IsObject(json))
                 return l;
@@ -80,7 +125,10 @@ struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct 
         cJSON_ArrayForEach (item, json) {
                 if (!should_keep(item, filter->prefixes))
                         continue;
-                if (!fits(filter, n, item)) {
+                const bool is_excess =
+                        !is_known(item->string, filter->known) && ++n_counted > filter->max_entries;
+
+                if (is_excess) {
                         filter->is_exceeded = true;
                         continue;
                 }
@@ -94,7 +142,7 @@ struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct 
                 if (i > 0 && strcmp(members[i - 1].item->string, item->string) == 0)
                         continue;
                 l.v[l.n].key = intern_key(a, item->string);
-                l.v[l.n++].value = arena_dup(a, item->valuestring);
+                l.v[l.n++].value = copy_value(a, item->valuestring, filter);
         }
         return l;
 }
@@ -118,10 +166,62 @@ const char *kv_get(const struct kv_list *l, const char *key)
         return found ? found->value : NULL;
 }
 
+static uint32_t hash_of(const char *text)
+{
+        const uint64_t h = fnv_text(FNV_BASIS, text);
+
+        return (uint32_t)(h ^ h >> 32);
+}
+
+struct kv_list kv_list_digest(struct arena *a, const cJSON *json, uint16_t max)
+{
+        struct kv_digest *v = arena_calloc(a, MIN((size_t)cJSON_GetArraySize(json), (size_t)max), sizeof(*v));
+        struct kv_list l = { .digests = v };
+        const cJSON *item;
+
+        if (!cJSON_IsObject(json))
+                return l;
+        cJSON_ArrayForEach (item, json) {
+                if (l.n_digests == max)
+                        l.rest = KV_REST_FAILS;
+                else if (cJSON_IsString(item))
+                        v[l.n_digests++] =
+                                (struct kv_digest){ hash_of(item->string), hash_of(item->valuestring) };
+        }
+        return l;
+}
+
+static bool has_digest(const struct kv_list *l, const char *key, const char *value)
+{
+        const uint32_t key_hash = hash_of(key);
+
+        for (size_t i = 0; i < l->n_digests; i++) {
+                const bool is_found =
+                        l->digests[i].key == key_hash && (!value || l->digests[i].value == hash_of(value));
+
+                if (is_found)
+                        return true;
+        }
+        return false;
+}
+
+bool kv_has(const struct kv_list *l, const char *key, const char *value)
+{
+        const char *found = kv_get(l, key);
+
+        if (l->n_digests > 0)
+                return has_digest(l, key, value);
+        return found && (!value || strcmp(found, value) == 0);
+}
+
 bool kv_list_equal(const struct kv_list *a, const struct kv_list *b)
 {
-        if (a->n != b->n)
+        const bool has_same_shape = a->n == b->n && a->n_digests == b->n_digests && a->rest == b->rest;
+
+        if (!has_same_shape)
                 return false;
+        if (a->n_digests > 0)
+                return memcmp(a->digests, b->digests, a->n_digests * sizeof(*a->digests)) == 0;
         for (size_t i = 0; i < a->n; i++)
                 if (strcmp(a->v[i].key, b->v[i].key) != 0 || strcmp(a->v[i].value, b->v[i].value) != 0)
                         return false;

@@ -94,6 +94,7 @@ static void fill_metadata(struct object *o, const struct object_kind *kind, cons
                 kind->fill_maps(o, json);
         } else if (!kind->minimal_metadata) {
                 o->labels = kv_list_from(o->arena, json_at(meta, "labels"));
+                o->labels.rest = o->labels.n > OBJECT_LABELS_MAX ? KV_REST_FAILS : KV_COMPLETE;
                 o->annotations = kv_list_from_prefixed(
                         o->arena, json_at(meta, "annotations"), object_annotation_prefixes);
         }

@@ -245,33 +245,48 @@ int selector_parse(const struct selector **ret, struct arena *a, const cJSON *js
         return 0;
 }
 
-static bool has_value(const struct selector_requirement *req, const char *value)
+/* True if @labels has the key of @req, with one of its values if it has any. */
+static bool has_label(const struct selector_requirement *req, const struct kv_list *labels)
 {
         for (size_t i = 0; i < req->n_values; i++)
-                if (strcmp(req->values[i], value) == 0)
+                if (kv_has(labels, req->key, req->values[i]))
                         return true;
-        return false;
+        return !ops[req->op].has_values && kv_has(labels, req->key, NULL);
 }
 
-static bool requirement_matches(const struct selector_requirement *req, const struct kv_list *labels)
+static enum selector_result evaluate_requirement(
+        const struct selector_requirement *req, const struct kv_list *labels)
 {
-        const char *value = kv_get(labels, req->key);
+        const bool is_positive = req->op == OP_IN || req->op == OP_EXISTS;
+        /* The requirement of match_nothing() has no key. */
+        const bool may_be_unread =
+                labels->rest != KV_COMPLETE && *req->key && !kv_has(labels, req->key, NULL);
 
-        switch (req->op) {
-        case OP_IN: return value && has_value(req, value);
-        case OP_NOT_IN: return !value || !has_value(req, value);
-        case OP_EXISTS: return value != NULL;
-        case OP_DOES_NOT_EXIST: return value == NULL;
+        if (may_be_unread)
+                return SELECTOR_UNKNOWN;
+        return has_label(req, labels) == is_positive ? SELECTOR_MATCHES : SELECTOR_FAILS;
+}
+
+static enum selector_result evaluate(const struct selector *s, const struct kv_list *labels)
+{
+        enum selector_result worst = SELECTOR_MATCHES;
+
+        for (size_t i = 0; i < s->n && worst != SELECTOR_FAILS; i++) {
+                const enum selector_result result = evaluate_requirement(&s->v[i], labels);
+
+                worst = MIN(worst, result);
         }
-        return false;
+        return worst;
+}
+
+static bool counts_as_match(enum selector_result result, const struct kv_list *labels)
+{
+        return result == SELECTOR_UNKNOWN ? labels->rest == KV_REST_MATCHES : result == SELECTOR_MATCHES;
 }
 
 bool selector_matches(const struct selector *s, const struct kv_list *labels)
 {
-        for (size_t i = 0; i < s->n; i++)
-                if (!requirement_matches(&s->v[i], labels))
-                        return false;
-        return true;
+        return counts_as_match(evaluate(s, labels), labels);
 }
 
 const char *selector_text(const struct selector *s)
@@ -383,12 +398,21 @@ size_t selector_list_parse_lenient(struct selector_list *ret, struct arena *a, c
         return n_bad;
 }
 
+enum selector_result selector_list_evaluate(const struct selector_list *l, const struct kv_list *labels)
+{
+        enum selector_result best = l->n == 0 ? SELECTOR_MATCHES : SELECTOR_FAILS;
+
+        for (size_t i = 0; i < l->n && best != SELECTOR_MATCHES; i++) {
+                const enum selector_result result = evaluate(l->v[i], labels);
+
+                best = MAX(best, result);
+        }
+        return best;
+}
+
 bool selector_list_matches(const struct selector_list *l, const struct kv_list *labels)
 {
-        for (size_t i = 0; i < l->n; i++)
-                if (selector_matches(l->v[i], labels))
-                        return true;
-        return l->n == 0;
+        return counts_as_match(selector_list_evaluate(l, labels), labels);
 }
 
 bool selector_list_all_invalid(const struct selector_list *l)

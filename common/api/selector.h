@@ -14,26 +14,53 @@ struct kv {
         const char *key, *value;
 };
 
+struct kv_digest { /* The hashes of a label's key and value. */
+        uint32_t key, value;
+};
+
+enum kv_rest { /* Whether an object has labels that were not read, and what selector_matches() assumes of them. */
+        KV_COMPLETE,
+        KV_REST_FAILS,
+        KV_REST_MATCHES,
+};
+
 struct kv_list { /* Key-value pairs with unique keys, sorted by key. */
-        struct kv *v;
-        size_t n;
+        union {
+                struct kv *v;
+                const struct kv_digest *digests; /* See kv_list_digest(). Then @n is 0. */
+        };
+        uint32_t n;
+        uint16_t n_digests;
+        uint8_t rest; /* An enum kv_rest. */
 };
 
 /* Copies a JSON object of strings (labels, annotations, spec.selector) into the arena. Members that are not
  * strings are skipped. For a duplicate key, the first value wins. A NULL @json gives an empty list. */
 struct kv_list kv_list_from(struct arena *a, const cJSON *json);
-/* Like kv_list_from(), but keeps only keys that start with one of @prefixes, a NULL-terminated list. If
- * @prefixes is NULL, all keys are kept. */
+/* Like kv_list_from(), for annotations: keeps only keys that start with one of @prefixes, a NULL-terminated list,
+ * and trims the values with kv_trim(). */
 struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const char *const *prefixes);
+/* Keeps only the hashes of the first @max labels in @json, which takes 8 bytes for each. Selectors can match such a
+ * list, but kv_get() finds nothing in it. */
+struct kv_list kv_list_digest(struct arena *a, const cJSON *json, uint16_t max);
 
 struct kv_filter {
-        const char *const *prefixes; /* As for kv_list_from_prefixed(). */
-        size_t max_entries, max_value; /* Further entries, and entries with a longer value, are dropped. */
-        bool is_exceeded; /* Set if a limit has dropped an entry. */
+        const char *const
+                *prefixes; /* As for kv_list_from_prefixed(). NULL keeps all keys, and trims nothing. */
+        const char *const
+                *known; /* Keys that do not count towards @max_entries, followed by NULL; or NULL. */
+        size_t max_entries; /* Further entries are dropped. */
+        size_t max_value; /* A longer value is replaced by its beginning and a hash of the whole. */
+        bool is_exceeded; /* Set if an entry was dropped. */
 };
 struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct kv_filter *filter);
 
 const char *kv_get(const struct kv_list *l, const char *key); /* Returns NULL if @key is absent. */
+/* True if @l has the label @key with @value, or with any value if that is NULL. */
+bool kv_has(const struct kv_list *l, const char *key, const char *value);
+/* Returns a copy of @text without the white space around it, which the caller frees. A text of only white space
+ * stays as it is, because that is a valid sharing key. */
+char *kv_trim(const char *text);
 bool kv_list_equal(const struct kv_list *a, const struct kv_list *b);
 
 /* True if @name is a DNS subdomain (RFC 1123), as the name of most objects must be. */
@@ -69,6 +96,9 @@ int selector_list_parse(struct selector_list *ret, struct arena *a, const cJSON 
 size_t selector_list_parse_lenient(struct selector_list *ret, struct arena *a, const cJSON *json);
 /* True if any selector matches, or if the list is empty. */
 bool selector_list_matches(const struct selector_list *l, const struct kv_list *labels);
+enum selector_result { SELECTOR_FAILS, SELECTOR_UNKNOWN, SELECTOR_MATCHES };
+/* Like selector_list_matches(), but assumes nothing about labels that were not read. */
+enum selector_result selector_list_evaluate(const struct selector_list *l, const struct kv_list *labels);
 /* True if the list is not empty and selector_list_parse_lenient() found every entry invalid. */
 bool selector_list_all_invalid(const struct selector_list *l);
 /* Makes a deep copy of @l in @a that does not depend on the original's arena. */

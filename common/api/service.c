@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/api/annotation.h"
 #include "common/api/comparable.h"
 
 static bool member_equals(const cJSON *obj, const char *key, const char *want)
@@ -35,50 +36,65 @@ static size_t count_within(struct service *s, const cJSON *list, size_t max, enu
         return MIN(n, max);
 }
 
-static struct kv_list decode_labels(struct service *s, const cJSON *map, enum service_limit limit)
+static bool is_announced(const cJSON *json)
 {
-        struct kv_filter filter = { .max_entries = SERVICE_LABELS_MAX, .max_value = SERVICE_TEXT_MAX };
-        const struct kv_list labels = kv_list_from_filtered(s->meta.arena, map, &filter);
+        const cJSON *condition;
 
-        if (filter.is_exceeded)
-                note_limit(s, limit);
-        return labels;
+        cJSON_ArrayForEach (condition, json_at(json, "status.conditions"))
+                if (member_equals(condition, "type", "metallb.io/Announced"))
+                        return !member_equals(condition, "status", "False");
+        return false;
 }
 
-/* Returns false if an annotation with one of the @prefixes exceeds a limit. */
-static bool fill_annotations(struct object *o, const cJSON *json, const char *const *prefixes, size_t max)
+/* Labels that are not read neither end an announcement nor begin one. The Service's condition tells the two apart,
+ * because every speaker sees it, also after a restart. */
+static void fill_labels(struct service *s, const cJSON *json)
 {
-        struct kv_filter filter = { .prefixes = prefixes, .max_entries = max, .max_value = SERVICE_TEXT_MAX };
+        const cJSON *map = json_at(json, "metadata.labels");
+        struct kv_list *labels = &s->meta.labels;
+
+        *labels = cJSON_GetArraySize(map) <= SERVICE_PLAIN_LABELS_MAX
+                ? kv_list_from(s->meta.arena, map)
+                : kv_list_digest(s->meta.arena, map, SERVICE_LABELS_MAX);
+        if (labels->rest == KV_COMPLETE)
+                return;
+        note_limit(s, SERVICE_LIMIT_LABELS);
+        if (is_announced(json))
+                labels->rest = KV_REST_MATCHES;
+}
+
+static void fill_selector(struct service *s, const cJSON *spec)
+{
+        struct kv_filter filter = { .max_entries = SERVICE_SELECTOR_MAX, .max_value = SERVICE_TEXT_MAX };
+
+        s->selector = kv_list_from_filtered(s->meta.arena, json_at(spec, "selector"), &filter);
+        if (!filter.is_exceeded)
+                return;
+        s->selector.rest = KV_REST_FAILS;
+        note_limit(s, SERVICE_LIMIT_SELECTOR);
+}
+
+/* Returns false if annotations with one of the @prefixes were left out. */
+static bool fill_annotations(
+        struct object *o, const cJSON *json, const char *const *prefixes, size_t max_unknown)
+{
+        static const char *const known[] = { SERVICE_ANNOTATION_KEYS(), NULL };
+        struct kv_filter filter = { .prefixes = prefixes,
+                .known = known,
+                .max_entries = max_unknown,
+                .max_value = SERVICE_TEXT_MAX };
 
         o->annotations = kv_list_from_filtered(o->arena, json_at(json, "metadata.annotations"), &filter);
         return !filter.is_exceeded;
-}
-
-/* True if an annotation that selects the IP is in @json, but was not read. */
-static bool lacks_request(const struct object *o, const cJSON *json)
-{
-        static const char *const keys[] = { "metallb.io/loadBalancerIPs", "metallb.io/address-pool",
-                "metallb.universe.tf/loadBalancerIPs", "metallb.universe.tf/address-pool" };
-
-        for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
-                const bool is_set =
-                        cJSON_GetObjectItemCaseSensitive(json_at(json, "metadata.annotations"), keys[i]);
-
-                if (is_set && !kv_get(&o->annotations, keys[i]))
-                        return true;
-        }
-        return false;
 }
 
 static void fill_maps(struct object *o, const cJSON *json)
 {
         struct service *s = (struct service *)o;
 
-        o->labels = decode_labels(s, json_at(json, "metadata.labels"), SERVICE_LIMIT_LABELS);
-        if (fill_annotations(o, json, object_annotation_prefixes, SERVICE_ANNOTATIONS_MAX))
-                return;
-        note_limit(s, SERVICE_LIMIT_ANNOTATIONS);
-        s->lacks_request = lacks_request(o, json);
+        fill_labels(s, json);
+        if (!fill_annotations(o, json, object_annotation_prefixes, SERVICE_ANNOTATIONS_MAX))
+                note_limit(s, SERVICE_LIMIT_ANNOTATIONS);
 }
 
 static void fill_maps_if_load_balancer(struct object *o, const cJSON *json)
@@ -129,6 +145,7 @@ static void fill_ports(struct service *s, const cJSON *spec, size_t max, enum se
 
         if (n == 0)
                 return;
+        s->lacks_ports = (size_t)cJSON_GetArraySize(list) > n;
         s->ports = arena_calloc(s->meta.arena, n, sizeof(*s->ports));
         for (const cJSON *item = list->child; s->n_ports < n; item = item->next) {
                 int64_t port = 0;
@@ -235,7 +252,7 @@ static void fill_brief(struct object *o, const cJSON *json)
         (void)json_arr(spec, "ipFamilies", &families);
         first = families ? families->child : NULL;
         s->ipv6_first = cJSON_IsString(first) && strcmp(first->valuestring, "IPv6") == 0;
-        s->selector = decode_labels(s, json_at(spec, "selector"), SERVICE_LIMIT_SELECTOR);
+        fill_selector(s, spec);
         fill_ports(s, spec, SERVICE_PORTS_MAX, SERVICE_LIMIT_PORTS);
         fill_ingress(s, json);
 }
@@ -280,13 +297,12 @@ static void fill_service(struct object *o, const cJSON *json)
 
 static void fill_maps_of_other_type(struct object *o, const cJSON *json)
 {
-        static const char *const pool_keys[] = { "metallb.io/ip-allocated-from-pool",
-                "metallb.universe.tf/ip-allocated-from-pool", NULL };
+        static const char *const written_keys[] = { ANNOTATION_KEYS(, FROM_POOL_SUFFIX),
+                "metallb.io/" ASSIGNED_IPS_SUFFIX, NULL };
 
         if (json_at(json, "spec.externalIPs"))
-                o->labels = decode_labels(
-                        (struct service *)o, json_at(json, "metadata.labels"), SERVICE_LIMIT_LABELS);
-        (void)fill_annotations(o, json, pool_keys, ARRAY_LEN(pool_keys) - 1);
+                fill_labels((struct service *)o, json);
+        (void)fill_annotations(o, json, written_keys, 0);
 }
 
 static void fill_other_type(struct object *o, const cJSON *json)
@@ -344,16 +360,15 @@ const char *service_describe_limit(enum service_limit limit)
 {
         static const char *const texts[] = {
                 [SERVICE_LIMIT_LABELS] = "only the first " NUMBER(
-                        SERVICE_LABELS_MAX) " labels are read, so a serviceSelector may not match. Remove labels",
-                [SERVICE_LIMIT_ANNOTATIONS] =
-                        "only " NUMBER(SERVICE_ANNOTATIONS_MAX) " MetalLB annotations of up to " NUMBER(
-                                SERVICE_TEXT_MAX) " bytes are read. Remove or shorten the others",
+                        SERVICE_LABELS_MAX) " labels are read, so a serviceSelector that needs another changes nothing. Remove labels",
+                [SERVICE_LIMIT_ANNOTATIONS] = "only " NUMBER(
+                        SERVICE_ANNOTATIONS_MAX) " unknown annotations with MetalLB's prefixes are checked for misspellings. Remove them",
                 [SERVICE_LIMIT_SELECTOR] = "only the first " NUMBER(
-                        SERVICE_LABELS_MAX) " labels of spec.selector are compared for IP sharing. Shorten the selector",
+                        SERVICE_SELECTOR_MAX) " labels of spec.selector are read, so with the policy Local it cannot begin to share an IP. Shorten the selector",
                 [SERVICE_LIMIT_PORTS] = "only the first " NUMBER(
-                        SERVICE_PORTS_MAX) " ports are checked for conflicts on a shared IP. Split the Service",
+                        SERVICE_PORTS_MAX) " ports are read, so it cannot begin to share an IP. Split the Service",
                 [SERVICE_LIMIT_OTHER_PORTS] = "only the first " NUMBER(
-                        SERVICE_OTHER_PORTS_MAX) " ports are checked for conflicts on spec.externalIPs. Split the Service",
+                        SERVICE_OTHER_PORTS_MAX) " ports are read, so no other Service can request its spec.externalIPs. Split the Service",
                 [SERVICE_LIMIT_EXTERNAL_IPS] = "only the first " NUMBER(
                         SERVICE_EXTERNAL_IPS_MAX) " spec.externalIPs are kept from other Services. Shorten the list",
         };

@@ -4,10 +4,14 @@
  * no I/O, clock or logging. */
 #include "common/api/object.h"
 
-/* What exceeds these limits is ignored, so that no tenant's Service takes much memory. The status has no limit. */
-#define SERVICE_LABELS_MAX       256 /* Also for spec.selector. */
-#define SERVICE_ANNOTATIONS_MAX  64 /* With one of object_annotation_prefixes. */
-#define SERVICE_TEXT_MAX         1024 /* Bytes in the value of such an annotation. */
+/* What exceeds these limits is not read, so that no tenant's Service takes much memory. It then neither takes
+ * anything from the Service nor grants it anything. The status has no limit. */
+#define SERVICE_LABELS_MAX       3000
+#define SERVICE_PLAIN_LABELS_MAX 256 /* More labels are kept only as hashes. */
+#define SERVICE_SELECTOR_MAX     256
+#define SERVICE_ANNOTATIONS_MAX \
+        64 /* With one of object_annotation_prefixes, besides SERVICE_ANNOTATION_KEYS. */
+#define SERVICE_TEXT_MAX         1024 /* A longer value of an annotation is kept only as a hash. */
 #define SERVICE_PORTS_MAX        20000
 #define SERVICE_OTHER_PORTS_MAX  1024 /* For service_decode_used(), if the type is not LoadBalancer. */
 #define SERVICE_EXTERNAL_IPS_MAX 1024
@@ -46,7 +50,7 @@ struct service {
         enum service_ip_policy ip_policy : 4;
         enum service_limit
                 exceeded : 4; /* The first limit that the Service exceeds, starting with the labels. */
-        bool lacks_request : 1; /* An annotation that names the IP or the pool exceeds a limit. */
+        bool lacks_ports : 1; /* Not all of spec.ports were read. */
         uint16_t tcp_port; /* The lowest TCP port in spec.ports; 0 if there is none. */
         const char *lb_class; /* spec.loadBalancerClass; NULL if absent. */
         const char *lb_ip; /* spec.loadBalancerIP; "" if absent. */

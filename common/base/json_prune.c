@@ -23,20 +23,29 @@ static bool key_matches(const struct json_pruner *p, const char *pattern)
         return has_fitting_length && memcmp(p->key, pattern, len) == 0;
 }
 
+/* Counts a member that matches @mask. Returns false if it is one too many. */
+static bool count_member(struct json_prune_level *parent, const struct json_mask *mask)
+{
+        if (!strchr(mask->key, '*'))
+                return true;
+        if (parent->n_wildcards == or_default(parent->mask->max_members, DEFAULT_MEMBERS))
+                return false;
+        parent->n_wildcards++;
+        return true;
+}
+
 /* Returns the mask of the next value in @parent, or NULL if that value is dropped. */
-static const struct json_mask *next_mask(const struct json_pruner *p, const struct json_prune_level *parent)
+static const struct json_mask *next_mask(const struct json_pruner *p, struct json_prune_level *parent)
 {
         const struct json_mask *mask = parent->mask;
 
         if (parent->is_array)
                 return parent->n_kept < or_default(mask->max_items, DEFAULT_ITEMS) ? mask : NULL;
-        if (parent->n_kept == or_default(mask->max_members, DEFAULT_MEMBERS))
-                return NULL;
         if (p->key_len > sizeof(p->key))
                 return NULL;
         for (const struct json_mask *m = mask->members; m && m->key; m++)
                 if (key_matches(p, m->key))
-                        return m;
+                        return count_member(parent, m) ? m : NULL;
         return NULL;
 }
 

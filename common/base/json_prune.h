@@ -12,7 +12,7 @@ struct json_mask { /* What to keep of one value. */
         const char *key; /* The member's name. A final "*" matches any rest. NULL ends a list of masks. */
         /* Of an object, or of each object in an array: the members to keep. NULL keeps none. */
         const struct json_mask *members;
-        unsigned max_members; /* Further members are dropped; 0 means 32. */
+        unsigned max_members; /* Further members that match a "*" are dropped; 0 means 32. */
         unsigned max_items; /* Of an array. Further items are dropped; 0 means 4. */
         /* A string with more bytes is replaced by max_text + 1 question marks, so that the reader still finds it too
          * long. 0 means 256. */
@@ -27,7 +27,7 @@ struct json_pruner { /* Set @root and @out, and zero the rest. */
         struct json_prune_level {
                 const struct json_mask *mask;
                 bool is_array;
-                unsigned n_kept;
+                unsigned n_kept, n_wildcards;
         } open[JSON_PRUNE_DEPTH_MAX]; /* The open arrays and objects that are kept. */
         unsigned depth;
         uint64_t dropped_depth; /* The number of open arrays and objects that are dropped. */

@@ -83,7 +83,7 @@ static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const st
                 reason = ipam_share_check_request(m, alloc, s, q, &blocker, &rejection->port);
         if (blocker)
                 rejection->other = blocker->key;
-        return reason;
+        return rejection->port == REQUEST_PORT_UNREAD ? 0 : reason;
 }
 
 /* Claims @ip, which is in no pool, for a Service that is not registered yet. After a restart it is unknown
@@ -96,9 +96,11 @@ static bool claim_orphan(
         const struct ipam_svc *blocker;
         struct ipam_orphan_pool *orphan;
         uint32_t port;
+        const bool is_taken = alloc && ipam_share_check_request(m, alloc, NULL, q, &blocker, &port) &&
+                port != REQUEST_PORT_UNREAD;
+        const bool may_keep = m->conf.orphan_grace_ms > 0 && *q->current_pool && !is_taken;
 
-        if (m->conf.orphan_grace_ms == 0 || !*q->current_pool ||
-                (alloc && ipam_share_check_request(m, alloc, NULL, q, &blocker, &port)))
+        if (!may_keep)
                 return false;
         orphan = ipam_orphan_find(m, q->current_pool);
         if (!orphan)

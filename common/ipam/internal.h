@@ -499,7 +499,8 @@ struct ipam_share_group *ipam_group_get(struct ipam *m, const struct request *q)
 void ipam_group_put(struct ipam *m, struct ipam_share_group *g);
 void ipam_group_unlink(struct ipam_alloc *alloc); /* Does nothing if @alloc is in no group. */
 void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *alloc);
-/* Returns a port that is in both ascending lists, or 0 if there is none (an encoded port is never 0). */
+/* Returns a port that is in both ascending lists, or 0 if there is none (an encoded port is never 0), or
+ * REQUEST_PORT_UNREAD if that is unknown. */
 uint32_t ipam_common_port(const uint32_t *a, size_t n_a, const uint32_t *b, size_t n_b);
 /* True if the two Services could share an address. */
 bool ipam_can_share(const struct ipam_svc *a, const struct ipam_svc *b);

@@ -65,34 +65,37 @@ struct ipam_pool *ipam_pool_find(const struct ipam *m, const char *name)
         return p ? *p : NULL;
 }
 
-static enum ipam_reason check_service_selectors(const struct ipam_pool *p, const struct request *q)
+static enum selector_result evaluate_namespace(const struct ipam_pool_spec *spec, const struct request *q)
 {
-        return selector_list_matches(&p->spec->service_selectors, q->labels) ? 0 : IPAM_SERVICE_NOT_SELECTED;
+        if (str_list_has(&spec->namespaces, q->ns))
+                return SELECTOR_MATCHES;
+        /* An empty selector list normally matches everything, but here it selects no namespace. */
+        if (spec->ns_selectors.n == 0)
+                return spec->namespaces.n == 0 ? SELECTOR_MATCHES : SELECTOR_FAILS;
+        return q->ns_labels ? selector_list_evaluate(&spec->ns_selectors, q->ns_labels) : SELECTOR_FAILS;
 }
 
 enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct request *q)
 {
-        const struct ipam_pool_spec *spec = p->spec;
-        bool by_name = str_list_has(&spec->namespaces, q->ns);
-        /* An empty selector list normally matches everything, but here it selects no namespace. */
-        bool by_label = spec->ns_selectors.n > 0 && q->ns_labels &&
-                selector_list_matches(&spec->ns_selectors, q->ns_labels);
-
-        if ((spec->namespaces.n > 0 || spec->ns_selectors.n > 0) && !by_name && !by_label)
+        if (evaluate_namespace(p->spec, q) != SELECTOR_MATCHES)
                 return IPAM_NAMESPACE_NOT_ALLOWED;
-        return check_service_selectors(p, q);
+        return selector_list_evaluate(&p->spec->service_selectors, q->labels) != SELECTOR_MATCHES
+                ? IPAM_SERVICE_NOT_SELECTED
+                : 0;
 }
 
 /* MetalLB opens a pool to all namespaces while its selectors match none, so Services may depend on that.
  * Labels that were not read prove nothing, so they cost no address. */
 enum ipam_reason ipam_pool_check_may_keep(const struct ipam_pool *p, const struct request *q)
 {
-        bool has_namespaces = p->spec->namespaces.n > 0 || p->spec->selects_a_namespace;
-        enum ipam_reason reason =
-                has_namespaces ? ipam_pool_check_allowed(p, q) : check_service_selectors(p, q);
-        bool is_unproven = reason == IPAM_SERVICE_NOT_SELECTED && q->lacks_labels;
+        const bool has_namespaces = p->spec->namespaces.n > 0 || p->spec->selects_a_namespace;
+        const bool is_excluded = has_namespaces && evaluate_namespace(p->spec, q) == SELECTOR_FAILS;
 
-        return is_unproven ? 0 : reason;
+        if (is_excluded)
+                return IPAM_NAMESPACE_NOT_ALLOWED;
+        return selector_list_evaluate(&p->spec->service_selectors, q->labels) == SELECTOR_FAILS
+                ? IPAM_SERVICE_NOT_SELECTED
+                : 0;
 }
 
 bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip)

@@ -91,12 +91,18 @@ static const char *family_text(enum ip_family family)
         return family == IP_V4 ? " IPv4" : " IPv6";
 }
 
-static void add_port(struct message_item *item, uint32_t port)
+static void add_port_conflict(struct message_item *item, const struct ipam_rejection *r)
 {
         static const char *const known[] = { "protocol", "TCP", "UDP", "SCTP" };
-        uint32_t code = port >> 16;
+        uint32_t code = r->port >> 16;
 
-        append(item, "%s %u", known[code < ARRAY_LEN(known) ? code : 0], port & 0xffff);
+        if (r->port == REQUEST_PORT_UNREAD)
+                append(item,
+                        "is used by Service %s, and one of the two Services is too large to compare them",
+                        r->other);
+        else
+                append(item, "has port %s %u in use by Service %s", known[code < ARRAY_LEN(known) ? code : 0],
+                        r->port & 0xffff, r->other);
 }
 
 /* Appends the reason for rejecting a pool. The text follows the pool's name or the word "which". */
@@ -156,11 +162,7 @@ static void add_address_reason(struct message_item *item, const struct ipam_reje
         case IPAM_BACKEND_DIFFERS:
                 append(item, "is used by Service %s with another traffic policy or selector", r->other);
                 break;
-        case IPAM_PORT_TAKEN:
-                append(item, "has port ");
-                add_port(item, r->port);
-                append(item, " in use by Service %s", r->other);
-                break;
+        case IPAM_PORT_TAKEN: add_port_conflict(item, r); break;
         default:
                 append(item, "is in pool \"%.253s\", which ", r->pool);
                 add_pool_reason(item, r);

@@ -8,8 +8,7 @@
 #include "common/base/buf.h"
 #include "common/ipam/condition_ips.h"
 
-#define FROM_POOL_SUFFIX "ip-allocated-from-pool"
-#define QUOTED_MAX       64 /* Maximum bytes of user input that an error message quotes. */
+#define QUOTED_MAX 64 /* Maximum bytes of user input that an error message quotes. */
 
 uint32_t request_port(const char *protocol, uint16_t port)
 {
@@ -142,11 +141,6 @@ static void read_ips(struct request *q, struct arena *a, const struct service *s
 {
         const char *list = service_annotation(&s->meta, REQUEST_IPS_SUFFIX);
 
-        /* An IP that the user did not ask for could expose the Service. */
-        if (s->lacks_request) {
-                set_error(q, REQUEST_BAD_IPS, service_describe_limit(SERVICE_LIMIT_ANNOTATIONS));
-                return;
-        }
         if (list && *list && *s->lb_ip) {
                 set_error(q, REQUEST_BAD_IPS,
                         "addresses are requested by both spec.loadBalancerIP and annotation loadBalancerIPs");
@@ -203,7 +197,8 @@ static int port_cmp(const void *a, const void *b)
 
 static void read_ports(struct request *q, struct arena *a, const struct service *s)
 {
-        uint32_t *v = arena_calloc(a, s->n_ports, sizeof(*v));
+        const bool is_partial = s->lacks_ports || (s->local_policy && s->selector.rest != KV_COMPLETE);
+        uint32_t *v = arena_calloc(a, (size_t)s->n_ports + 1, sizeof(*v));
         size_t n = 0;
 
         if (s->n_ports == 0)
@@ -214,6 +209,8 @@ static void read_ports(struct request *q, struct arena *a, const struct service 
         for (size_t i = 0; i < s->n_ports; i++)
                 if (i == 0 || v[i] != v[n - 1])
                         v[n++] = v[i];
+        if (is_partial)
+                v[n++] = REQUEST_PORT_UNREAD;
         q->ports = v;
         q->n_ports = n;
 }
@@ -243,7 +240,6 @@ void request_init(
                 .name = s->meta.name,
                 .created_s = s->meta.created_s,
                 .labels = &s->meta.labels,
-                .lacks_labels = s->exceeded == SERVICE_LIMIT_LABELS,
                 .ns_labels = ns_labels,
                 .policy = s->ip_policy,
                 .pool = pool ? pool : "",

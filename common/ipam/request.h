@@ -18,12 +18,14 @@ enum request_error {
         REQUEST_BAD_FAMILY,
 };
 
+/* Ends the ports of a Service whose ports or backends were read only in part. It may conflict with any port. */
+#define REQUEST_PORT_UNREAD UINT32_MAX
+
 struct request {
         const char *key; /* "namespace/name" */
         const char *ns, *name;
         int64_t created_s;
         const struct kv_list *labels; /* Labels of the Service. */
-        bool lacks_labels; /* The Service has more labels than were read. */
         /* Labels of the Service's namespace. NULL if they are unknown; no namespace selector matches then. */
         const struct kv_list *ns_labels;
         bool want4, want6; /* The families of the cluster IPs. */

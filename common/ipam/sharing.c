@@ -93,6 +93,11 @@ void ipam_group_link(struct ipam_share_group *g, struct ipam_alloc *alloc)
         g->allocs = alloc;
 }
 
+static bool has_unread_ports(const uint32_t *v, size_t n)
+{
+        return n > 0 && v[n - 1] == REQUEST_PORT_UNREAD;
+}
+
 uint32_t ipam_common_port(const uint32_t *a, size_t n_a, const uint32_t *b, size_t n_b)
 {
         for (size_t i = 0, j = 0; i < n_a && j < n_b;) {
@@ -103,7 +108,21 @@ uint32_t ipam_common_port(const uint32_t *a, size_t n_a, const uint32_t *b, size
                 else
                         j++;
         }
-        return 0;
+        return has_unread_ports(a, n_a) || has_unread_ports(b, n_b) ? REQUEST_PORT_UNREAD : 0;
+}
+
+/* True if a conflict with @s on @port is to be reported instead of that with @other. A proven conflict comes first,
+ * because only that costs a Service its address. */
+static bool is_better_blocker(
+        const struct ipam_svc *s, uint32_t port, const struct ipam_svc *other, uint32_t other_port)
+{
+        const bool is_proven = port != REQUEST_PORT_UNREAD;
+
+        if (!other)
+                return true;
+        if (is_proven != (other_port != REQUEST_PORT_UNREAD))
+                return is_proven;
+        return ipam_svc_cmp_age(s, other) < 0;
 }
 
 bool ipam_can_share(const struct ipam_svc *a, const struct ipam_svc *b)
@@ -126,7 +145,7 @@ enum ipam_reason ipam_share_check(const struct ipam_alloc *alloc, const struct i
                 if (slot->svc == self)
                         continue;
                 taken = keys_fit ? ipam_common_port(ports, n_ports, slot->svc->ports, slot->svc->n_ports) : 0;
-                if ((taken || !keys_fit) && (!*blocker || ipam_svc_cmp_age(slot->svc, *blocker) < 0)) {
+                if ((taken || !keys_fit) && is_better_blocker(slot->svc, taken, *blocker, *port)) {
                         *blocker = slot->svc;
                         *port = taken;
                 }

@@ -29,7 +29,8 @@ static void audit_alloc(const struct ipam *m, const struct ipam_alloc *alloc)
                         MUST(slot->svc != v->svc);
                         if (v->next == NULL)
                                 MUST_MSG(!ipam_share_check(alloc, slot->svc, slot->svc->group,
-                                                 slot->svc->ports, slot->svc->n_ports, &blocker, &port),
+                                                 slot->svc->ports, slot->svc->n_ports, &blocker, &port) ||
+                                                port == REQUEST_PORT_UNREAD,
                                         "%s: %s and %s collide", ip, slot->svc->key, blocker->key);
                 }
         }

@@ -329,10 +329,10 @@ static const char *cluster_ips(const char *families)
                                                 : "'fd96::1','10.96.0.1'";
 }
 
-/* Continues a list of labels beyond its limit, and adds a member that is nested too deeply to be parsed. */
+/* Adds so many labels that only their hashes are kept, and a member that is nested too deeply to be parsed. */
 static void add_excess(struct buf *meta)
 {
-        for (int i = 0; i < SERVICE_LABELS_MAX + 5; i++)
+        for (int i = 0; i < SERVICE_PLAIN_LABELS_MAX + 5; i++)
                 buf_addf(meta, "%s'x%d':''", meta->p[meta->len - 1] == '{' ? "" : ",", i);
         buf_adds(meta, "},'unknown':{'a':");
         for (int i = 0; i < 2 * JSON_DEPTH_MAX; i++)

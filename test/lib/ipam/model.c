@@ -168,8 +168,6 @@ static bool lets_keep(const struct model *m, const struct model_pool *p, const s
                 has_namespace |= m->ns_label[i] == p->ns_label;
         if (!has_namespace)
                 without_selector.ns_label = MODEL_NONE;
-        if (s->is_oversized)
-                without_selector.svc_label = MODEL_NONE;
         return model_pool_allows(m, &without_selector, s);
 }
 

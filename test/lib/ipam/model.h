@@ -33,7 +33,7 @@ enum model_families { MODEL_4, MODEL_6, MODEL_46, MODEL_64, MODEL_UNKNOWN, MODEL
 struct model_svc {
         bool exists, is_lb;
         bool is_other_class; /* The Service has a different loadBalancerClass. */
-        bool is_oversized; /* The Service has more labels than are read, and cannot be parsed whole. */
+        bool is_oversized; /* The Service has more labels than are kept as text, and cannot be parsed whole. */
         int age, ns, label;
         enum model_families families;
         enum model_policy policy;

@@ -84,7 +84,7 @@ TEST(ip_of_an_unwieldy_service_is_never_free, .rows = 4)
         put(&s, "other", "", LB, "");
         wait_for_ip(&s, "other", "10.0.0.9");
         ck_assert_str_eq(service_ip(&s, "large"), "10.0.0.8");
-        ck_assert_double_eq(oversized(&s), _i < 2);
+        ck_assert_double_eq(oversized(&s), _i == 0);
         put(&s, "large", "", LB, HAS("10.0.0.8"));
         fake_run_for(&s.loop, 100);
         ck_assert_double_eq(oversized(&s), 0);
@@ -184,8 +184,8 @@ TEST(label_that_is_not_read_costs_no_ip)
         struct controller_fixture s;
 
         controller_fixture_init(&s);
-        put_pool_for(&s, "'serviceSelectors':[{'matchLabels':{'l299':'0'}}]");
-        add_labels(&meta, 300, 1);
+        put_pool_for(&s, "'serviceSelectors':[{'matchLabels':{'l4099':'0'}}]");
+        add_labels(&meta, 4100, 1);
         put(&s, "large", meta.p, LB, HAS("10.0.0.9"));
         controller_fixture_start(&s);
         controller_fixture_wait_idle(&s);

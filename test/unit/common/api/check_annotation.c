@@ -4,6 +4,7 @@
 
 #include "common/api/annotation.h"
 #include "common/api/misc.h"
+#include "common/api/service.h"
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
@@ -57,6 +58,31 @@ TEST(reports_a_typo_that_takes_no_effect, .rows = ARRAY_LEN(objects))
         ck_assert(annotation_find_typo(text, ANNOTATION_OF_SERVICE, o) == (objects[_i].message[0] != '\0'));
         ck_assert_str_eq(text, objects[_i].message);
         object_free(o);
+}
+
+static const struct {
+        const char *written, *read;
+} values[] = {
+        { "a b", "a b" },
+        { " a\\r\\n", "a" },
+        { "\\ufeff\\ta\\u00a0\\u200b", "a" },
+        { "\\u00e0", "\xc3\xa0" }, /* Its last byte is also that of a no-break space. */
+        { " ", " " },
+        { "", "" },
+};
+
+TEST(values_are_trimmed, .rows = ARRAY_LEN(values))
+{
+        static const object_decode_fn decoders[] = { metadata_decode, service_decode };
+
+        for (size_t i = 0; i < ARRAY_LEN(decoders); i++) {
+                CLEANUP(object_freep)
+                struct object *o = object_from(decoders[i],
+                        "{'metadata':{'name':'s','annotations':{'metallb.io/address-pool':'%s'}}}",
+                        values[_i].written);
+
+                ck_assert_str_eq(service_annotation(o, REQUEST_POOL_SUFFIX), values[_i].read);
+        }
 }
 
 UNIT_MAIN();

@@ -86,10 +86,10 @@ TEST(valid_selectors_survive_invalid_ones)
 
         ck_assert_uint_eq(l->pools.n, 2);
         ck_assert(str_list_has(&l->pools, "a") && str_list_has(&l->pools, "b"));
-        ck_assert(!selector_list_matches(&l->node_selectors, &(struct kv_list){ &x, 1 }));
-        ck_assert(selector_list_matches(&l->node_selectors, &(struct kv_list){ &y, 1 }));
-        ck_assert(!selector_list_matches(&l->service_selectors, &(struct kv_list){ &y, 1 }));
-        ck_assert(!selector_list_matches(&l->service_selectors, &(struct kv_list){ NULL, 0 }));
+        ck_assert(!selector_list_matches(&l->node_selectors, &(struct kv_list){ .v = &x, .n = 1 }));
+        ck_assert(selector_list_matches(&l->node_selectors, &(struct kv_list){ .v = &y, .n = 1 }));
+        ck_assert(!selector_list_matches(&l->service_selectors, &(struct kv_list){ .v = &y, .n = 1 }));
+        ck_assert(!selector_list_matches(&l->service_selectors, &(struct kv_list){ .n = 0 }));
         ck_assert_uint_eq(l->n_preferences, 1);
         ck_assert_int_eq(l->preferences[0].weight, 7);
 }

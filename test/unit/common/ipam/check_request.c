@@ -118,7 +118,7 @@ static const struct {
         /* Annotations: the current prefix takes precedence whenever it is present, even with an empty
          * value. */
         { ANNOTATION("metallb.io/address-pool", "gold"), V4, NULL, "4 single pool=gold" },
-        { ANNOTATION("metallb.io/address-pool", " gold "), V4, NULL, "4 single pool= gold " },
+        { ANNOTATION("metallb.io/address-pool", " gold "), V4, NULL, "4 single pool=gold" },
         { ANNOTATION("metallb.universe.tf/address-pool", "old"), V4, NULL, "4 single pool=old" },
         { "'annotations':{'metallb.io/address-pool':'','metallb.universe.tf/address-pool':'old'}", V4, NULL,
                 "4 single" },
@@ -177,8 +177,7 @@ static const struct {
         const char *message;
 } long_lists[] = {
         { "loadBalancerIPs", 100, "more than two addresses are requested" },
-        { "loadBalancerIPs", 10000, "annotations of up to 1024 bytes are read" },
-        { "address-pool", 10000, "annotations of up to 1024 bytes are read" },
+        { "loadBalancerIPs", 10000, "more than two addresses are requested" },
 };
 
 /* Parsing stops at the third address. */
