@@ -2,8 +2,6 @@
 /* What follows from a peer's settings. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/session/policy.h"
 
-#include <string.h>
-
 #define FRR_LOCAL_PREF 100
 /* MetalLB's hold times. A shorter one is no safe default: after it has expired, BIRD refuses the node for a minute. */
 #define NATIVE_HOLD_TIME_S 90
@@ -79,15 +77,11 @@ bool bgp_policy_accepts_asn(const struct bgp_settings *s, uint32_t remote_asn)
         }
 }
 
-static bool same_connection(const struct bgp_settings *a, const struct bgp_settings *b)
+/* True if a router that has accepted the node with @a needs no other configuration for @b. */
+static bool same_neighbor(const struct bgp_settings *a, const struct bgp_settings *b)
 {
-        bool same_router = ip_equal(&a->address, &b->address) && a->port == b->port;
-        bool same_devices = strcmp(a->interface, b->interface) == 0 && strcmp(a->vrf, b->vrf) == 0;
-        bool same_password =
-                a->password_len == b->password_len && memcmp(a->password, b->password, a->password_len) == 0;
-
-        return same_router && same_devices && same_password && ip_equal(&a->source, &b->source) &&
-                bgp_policy_ttl(a) == bgp_policy_ttl(b);
+        return bgp_settings_same_ends(a, b) && bgp_settings_same_password(a, b) &&
+                bgp_policy_asn(a) == bgp_policy_asn(b);
 }
 
 static uint16_t offered_hold_time_s(const struct bgp_settings *s)
@@ -99,16 +93,20 @@ static uint16_t offered_hold_time_s(const struct bgp_settings *s)
 
 static bool same_open(const struct bgp_settings *a, const struct bgp_settings *b)
 {
-        bool same_identity = bgp_policy_asn(a) == bgp_policy_asn(b) && ip_equal(&a->router_id, &b->router_id);
         bool same_hold_time = offered_hold_time_s(a) == offered_hold_time_s(b);
         bool same_capabilities = bgp_policy_families(a) == bgp_policy_families(b) && a->restart == b->restart;
 
-        return same_identity && same_hold_time && same_capabilities;
+        return ip_equal(&a->router_id, &b->router_id) && same_hold_time && same_capabilities;
 }
 
 bool bgp_policy_needs_reset(const struct bgp_settings *a, const struct bgp_settings *b)
 {
-        return !same_connection(a, b) || !same_open(a, b);
+        return !same_neighbor(a, b) || bgp_policy_ttl(a) != bgp_policy_ttl(b) || !same_open(a, b);
+}
+
+bool bgp_policy_resets_gracefully(const struct bgp_settings *a, const struct bgp_settings *b)
+{
+        return same_neighbor(a, b) && b->restart != BGP_RESTART_OFF;
 }
 
 bool bgp_policy_keeps_routes(const struct bgp_settings *s, enum bgp_stop why)

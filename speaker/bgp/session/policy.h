@@ -43,6 +43,9 @@ struct bfd_settings bgp_policy_bfd(const struct bgp_settings *s);
 bool bgp_policy_accepts_asn(const struct bgp_settings *s, uint32_t remote_asn);
 /* Returns whether the connection or the OPEN of @a would differ under @b. */
 bool bgp_policy_needs_reset(const struct bgp_settings *a, const struct bgp_settings *b);
+/* Returns whether the router should keep the routes during that reset. It should not if it may refuse the next session,
+ * because nothing would update them. */
+bool bgp_policy_resets_gracefully(const struct bgp_settings *a, const struct bgp_settings *b);
 bool bgp_policy_keeps_routes(const struct bgp_settings *s, enum bgp_stop why);
 
 struct bgp_open bgp_policy_open(

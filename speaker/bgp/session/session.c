@@ -71,6 +71,18 @@ void bgp_session_get_status(const struct bgp_session *s, struct bgp_session_stat
 
 /* ---- administrative events ---- */
 
+/* Before its OPEN is known, the router may still have the routes of an earlier connection. */
+static bool router_may_keep_routes(const struct bgp_session *s)
+{
+        return s->state < BGP_FSM_OPEN_CONFIRM || s->conn.negotiated.graceful_restart;
+}
+
+static bool rejects_router(const struct bgp_session *s, const struct bgp_settings *next)
+{
+        return s->state >= BGP_FSM_OPEN_CONFIRM &&
+                !bgp_policy_accepts_asn(next, s->conn.negotiated.remote_asn);
+}
+
 static bool needs_restart(const struct bgp_session *s, const struct bgp_settings *next)
 {
         const struct bgp_settings *old = &s->settings;
@@ -79,7 +91,7 @@ static bool needs_restart(const struct bgp_session *s, const struct bgp_settings
         if (bgp_policy_needs_reset(old, next))
                 return true;
         if (s->state >= BGP_FSM_OPEN_CONFIRM)
-                return !bgp_policy_accepts_asn(next, s->conn.negotiated.remote_asn);
+                return rejects_router(s, next);
         /* A session that is down has nothing to lose, and should not sit out a pause from its old settings. */
         return expects_other_as || old->connect_time_s != next->connect_time_s;
 }
@@ -88,6 +100,9 @@ void bgp_session_configure(struct bgp_session *s, const struct bgp_settings *set
 {
         static const struct bgp_error cease = { .code = BGP_CEASE_CONFIGURATION_CHANGE };
         bool restarts = needs_restart(s, settings);
+        /* Without a NOTIFICATION, the router keeps the routes until the next End-of-RIB (RFC 4724 section 4.2). */
+        bool is_graceful = router_may_keep_routes(s) &&
+                bgp_policy_resets_gracefully(&s->settings, settings) && !rejects_router(s, settings);
         bool changes_pace = s->state >= BGP_FSM_OPEN_CONFIRM &&
                 s->settings.keepalive_time_s != settings->keepalive_time_s;
 
@@ -97,7 +112,7 @@ void bgp_session_configure(struct bgp_session *s, const struct bgp_settings *set
                 s->failures = 0;
                 s->is_shut_down = false;
                 s->other_daemon_until = 0;
-                bgp_session_restart(s, &cease, now);
+                bgp_session_restart(s, is_graceful ? NULL : &cease, now);
         } else if (changes_pace) {
                 bgp_session_send_keepalive(s, now);
         }
@@ -116,10 +131,7 @@ void bgp_session_set_complete(struct bgp_session *s)
 
 bool bgp_session_keeps_routes(const struct bgp_session *s, enum bgp_stop why)
 {
-        /* Before its OPEN is known, the router may still have the routes of an earlier connection. */
-        bool router_may_keep = s->state < BGP_FSM_OPEN_CONFIRM || s->conn.negotiated.graceful_restart;
-
-        return router_may_keep && bgp_policy_keeps_routes(&s->settings, why);
+        return router_may_keep_routes(s) && bgp_policy_keeps_routes(&s->settings, why);
 }
 
 static struct bgp_error cease_for(enum bgp_stop why)

@@ -24,7 +24,7 @@ struct bgp_settings {
         /* LOCAL_PREF, MED, TTL, timers and router ID are those of MetalLB's FRR modes, and not of its native mode. */
         bool frr_defaults;
 
-        struct ip address; /* IP_NONE for an unnumbered peer. */
+        struct ip address; /* IP_NONE for an unnumbered peer whose router must be discovered. */
         char interface[BGP_SETTINGS_DEVICE_SIZE]; /* "" unless the peer is unnumbered. */
         uint16_t port; /* Not 0. */
         struct ip source; /* IP_NONE lets the kernel choose. */
@@ -50,3 +50,10 @@ struct bgp_settings {
         bool has_bfd;
         struct bfd_settings bfd;
 };
+
+/* True if both connect the same address of the node to the same router, which keeps only one such session. */
+bool bgp_settings_same_ends(const struct bgp_settings *a, const struct bgp_settings *b);
+bool bgp_settings_same_password(const struct bgp_settings *a, const struct bgp_settings *b);
+/* True if one session can serve both, because they differ in nothing that decides whether it comes up or what it can
+ * carry. */
+bool bgp_settings_can_share(const struct bgp_settings *a, const struct bgp_settings *b);

@@ -40,7 +40,8 @@ bool bgp_thread_is_alive(const struct bgp_thread *t); /* False if the thread has
 /* Adds a peer without routes. Its session starts at once, and is retried for ever. */
 struct bgp_thread_peer *bgp_thread_add_peer(
         struct bgp_thread *t, const struct bgp_settings *settings, void *peer_ctx);
-/* Keeps the routes. Resets the session only if the connection or the OPEN would differ. */
+/* Keeps the routes. Resets the session only if the connection or the OPEN would differ, and then with a graceful restart
+ * if the router is certain to accept the new settings. */
 void bgp_thread_update_peer(struct bgp_thread_peer *peer, const struct bgp_settings *settings);
 /* Sends a Cease, so that the router drops the routes at once. @peer becomes invalid, and gets no more status. */
 void bgp_thread_remove_peer(struct bgp_thread_peer *peer);

@@ -71,6 +71,27 @@ TEST(resets_only_for_another_connection_or_open, .rows = ARRAY_LEN(changes))
         ck_assert_int_eq(bgp_policy_needs_reset(&changes[_i].a, &changes[_i].b), changes[_i].resets);
 }
 
+#define GRACEFUL .restart = BGP_RESTART_DEFAULT
+
+static const struct {
+        bool is_graceful;
+        struct bgp_settings to;
+} resets[] = {
+        { true,
+                { GRACEFUL, .has_hold_time = true, .router_id = V4, .dual_stack = true,
+                        .ebgp_multihop = true } },
+        { false, { .has_hold_time = true } },
+        { false, { GRACEFUL, .source = V4 } },
+        { false, { GRACEFUL, .password_len = 1 } },
+        { false, { GRACEFUL, .local_asn = 1 } },
+};
+
+TEST(resets_gracefully_unless_the_router_must_change_too, .rows = ARRAY_LEN(resets))
+{
+        ck_assert_int_eq(bgp_policy_resets_gracefully(&(struct bgp_settings){ GRACEFUL }, &resets[_i].to),
+                resets[_i].is_graceful);
+}
+
 TEST(follows_the_mode_and_the_overrides)
 {
         struct bgp_settings s = { EBGP, .router_id = V6, .vrf = "red" };

@@ -600,6 +600,34 @@ TEST(resets_with_a_cease_and_keeps_its_routes, .rows = 2)
         ck_assert_str_eq(sent(), "+10.0.0.0/8");
 }
 
+static const struct {
+        enum bgp_fsm_state state;
+        bool router_helps;
+        enum bgp_restart restart;
+        const char *output;
+} edits[] = {
+        { BGP_FSM_ESTABLISHED, true, BGP_RESTART_DEFAULT, "" },
+        { BGP_FSM_OPEN_SENT, true, BGP_RESTART_DEFAULT, "" },
+        { BGP_FSM_ESTABLISHED, false, BGP_RESTART_DEFAULT, "NOTIFICATION(6/6)" },
+        { BGP_FSM_ESTABLISHED, true, BGP_RESTART_OFF, "NOTIFICATION(6/6)" },
+};
+
+TEST(restarts_gracefully_for_a_new_hold_time, .rows = ARRAY_LEN(edits))
+{
+        router.capabilities.graceful_restart = edits[_i].router_helps;
+        reach(edits[_i].state);
+        announce(bgp_test_prefix("10.0.0.0/8"));
+        bgp_session_set_complete(s);
+        settings.has_hold_time = true;
+        settings.hold_time_s = 12;
+        settings.restart = edits[_i].restart;
+        bgp_session_configure(s, &settings, now);
+        expect_failure(edits[_i].output, BGP_FAILURE_NONE, "");
+        reach(BGP_FSM_ESTABLISHED);
+        ck_assert_str_eq(sent(), "+10.0.0.0/8 EOR4");
+        ck_assert_uint_eq(status()->hold_time_s, 12);
+}
+
 TEST(bfd_ends_only_a_session_during_which_it_was_up)
 {
         reach(BGP_FSM_OPEN_SENT);
