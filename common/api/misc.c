@@ -137,6 +137,7 @@ static void fill_pod(struct object *o, const cJSON *json)
         p->phase = object_text(o->arena, status, "phase");
         p->daemon_set = find_daemon_set(o->arena, json_at(json, "metadata.ownerReferences"));
         fill_tolerations(p, json_at(json, "spec.tolerations"));
+        p->node_selector = kv_list_from(o->arena, json_at(json, "spec.nodeSelector"));
         fill_conditions(p, status);
         fill_ips(p, status);
         fill_container(p, json);

@@ -33,6 +33,7 @@ struct pod {
         const char *daemon_set; /* The name of the DaemonSet that owns the Pod; "" if none does. */
         struct str_list
                 tolerated_taints; /* The keys of the tolerations that cover NoExecute. "" stands for all. */
+        struct kv_list node_selector; /* spec.nodeSelector */
 };
 
 int pod_decode(struct object **ret, const cJSON *json) MUST_CHECK;

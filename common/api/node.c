@@ -75,7 +75,7 @@ static void fill_taints(struct node *n, const cJSON *list)
                 "karpenter.sh/disruption", "node.kubernetes.io/out-of-service",
                 "node.cloudprovider.kubernetes.io/shutdown" };
         const struct str_list removal = { removal_keys, ARRAY_LEN(removal_keys) };
-        struct str_list *evicting = &n->evicting_taints;
+        struct str_list *evicting = &n->evicting_taints, *blocking = &n->blocking_taints;
         const cJSON *item;
 
         n->taints.v = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list) + 1, sizeof(*n->taints.v));
@@ -84,13 +84,17 @@ static void fill_taints(struct node *n, const cJSON *list)
         if (!cJSON_IsArray(list))
                 return;
         evicting->v = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*evicting->v));
+        blocking->v = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list), sizeof(*blocking->v));
         cJSON_ArrayForEach (item, list) {
-                const char *key = object_text(n->meta.arena, item, "key");
+                const char *key = object_text(n->meta.arena, item, "key"),
+                           *effect = json_str_at(item, "effect", "");
 
                 n->is_being_removed |= str_list_has(&removal, key);
                 n->taints.v[n->taints.n++] = key;
-                if (strcmp(json_str_at(item, "effect", ""), "NoExecute") == 0)
+                if (strcmp(effect, "NoExecute") == 0)
                         evicting->v[evicting->n++] = key;
+                if (strcmp(effect, "NoSchedule") == 0)
+                        blocking->v[blocking->n++] = key;
         }
 }
 

@@ -23,6 +23,7 @@ struct node {
         struct ip_prefix *pod_cidrs; /* The valid entries of spec.podCIDRs. */
         size_t n_pod_cidrs;
         struct str_list evicting_taints; /* The keys of the taints with the effect NoExecute. */
+        struct str_list blocking_taints; /* Those with the effect NoSchedule. */
         /* The keys of all taints. A cordoned node has its taint here even before Kubernetes has added it. */
         struct str_list taints;
         /* The annotations whose value is an IP address or a number, because a BGPPeer can use no others. */

@@ -2,6 +2,8 @@
 /* Implements successor.h. Pure: no I/O, clock or logging. */
 #include "speaker/control/successor.h"
 
+#include "speaker/control/placement.h"
+
 /* The DaemonSet controller also deletes a Pod for such a taint, and sets no DisruptionTarget condition. */
 static bool has_untolerated_taint(const struct node *node, const struct pod *pod)
 {
@@ -11,6 +13,15 @@ static bool has_untolerated_taint(const struct node *node, const struct pod *pod
                 if (!str_list_has(&pod->tolerated_taints, node->evicting_taints.v[i]))
                         return true;
         return false;
+}
+
+/* The Pod has the nodeSelector of its DaemonSet, but not the node affinity. */
+static bool is_deselected(const struct successor_evidence *e)
+{
+        const bool by_pod = e->pod && !placement_has_labels(e->node, &e->pod->node_selector);
+        const bool by_daemon_set = e->template_spec && !placement_allows(e->template_spec, e->node);
+
+        return by_pod || by_daemon_set;
 }
 
 enum successor_verdict successor_judge(const struct successor_evidence *e)
@@ -31,6 +42,8 @@ enum successor_verdict successor_judge(const struct successor_evidence *e)
                 return SUCCESSOR_POD_EVICTED;
         if (e->is_daemon_set_deleted)
                 return SUCCESSOR_DAEMON_SET_DELETED;
+        if (is_deselected(e))
+                return SUCCESSOR_NODE_NOT_SELECTED;
         return by_pod_state[e->pod_state];
 }
 
@@ -44,6 +57,8 @@ const char *successor_verdict_text(enum successor_verdict verdict)
                 [SUCCESSOR_POD_UNREADABLE] = "the speaker is not allowed to read its Pod",
                 [SUCCESSOR_POD_EVICTED] = "the Pod is being evicted",
                 [SUCCESSOR_DAEMON_SET_DELETED] = "the DaemonSet is being deleted",
+                [SUCCESSOR_NODE_NOT_SELECTED] =
+                        "the DaemonSet no longer selects the node, or does not tolerate its taints",
         };
 
         assert(verdict < ARRAY_LEN(texts));

@@ -17,6 +17,8 @@ struct successor_evidence {
         enum successor_pod_state pod_state;
         const struct pod *pod; /* The last version of this speaker's Pod that was seen, or NULL. */
         bool is_daemon_set_deleted; /* False if the DaemonSet was not read. */
+        const cJSON
+                *template_spec; /* The spec of the DaemonSet's Pod template, or NULL if it was not read. */
 };
 
 enum successor_verdict {
@@ -27,6 +29,7 @@ enum successor_verdict {
         SUCCESSOR_POD_UNREADABLE,
         SUCCESSOR_POD_EVICTED,
         SUCCESSOR_DAEMON_SET_DELETED,
+        SUCCESSOR_NODE_NOT_SELECTED,
 };
 
 enum successor_verdict successor_judge(const struct successor_evidence *e);

@@ -18,6 +18,7 @@ struct successor_lookup {
         struct object *pod; /* These three are as in struct successor_evidence. */
         enum successor_pod_state pod_state;
         bool is_daemon_set_deleted;
+        cJSON *daemon_set; /* NULL unless it has been read. */
 
         bool is_running, is_reading_pod, has_asked_for_daemon_set;
         uint64_t deadline_ms;
@@ -83,16 +84,16 @@ static void on_pods(void *ctx, int code, const struct pod *const *pods, size_t n
 
 /* ---- the DaemonSet ---- */
 
-static bool shows_deletion(const struct kube_response *res)
+static void note_daemon_set(struct successor_lookup *l, const struct kube_response *res)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
         const int code = kube_response_code(res);
 
+        l->is_daemon_set_deleted = code == ERR_MISSING;
         if (code < 0)
-                return code == ERR_MISSING;
-        if (json_parse(&tree, res->body, res->len) < 0)
-                return false;
-        return json_str_at(tree, "metadata.deletionTimestamp", NULL) != NULL;
+                return;
+        if (json_parse(&l->daemon_set, res->body, res->len) == 0)
+                l->is_daemon_set_deleted =
+                        json_str_at(l->daemon_set, "metadata.deletionTimestamp", NULL) != NULL;
 }
 
 static void on_daemon_set(void *ctx, const struct kube_response *res)
@@ -102,7 +103,7 @@ static void on_daemon_set(void *ctx, const struct kube_response *res)
         l->daemon_set_request = NULL;
         if (!closer_finish_job(&l->closer))
                 return;
-        l->is_daemon_set_deleted = shows_deletion(res);
+        note_daemon_set(l, res);
         advance(l);
 }
 
@@ -138,6 +139,7 @@ static enum successor_verdict judge(const struct successor_lookup *l)
                 .pod_state = l->pod_state,
                 .pod = pod_of(l->pod),
                 .is_daemon_set_deleted = l->is_daemon_set_deleted,
+                .template_spec = json_at(l->daemon_set, "spec.template.spec"),
         });
 }
 
@@ -183,6 +185,7 @@ static void destroy(void *object)
         struct successor_lookup *l = object;
 
         (void)object_free(l->pod);
+        cJSON_Delete(l->daemon_set);
         free(l->own_uid);
         free(l);
 }

@@ -14,6 +14,7 @@
 #define OWNED          ",'ownerReferences':[{'kind':'Job','name':'x'},{'kind':'DaemonSet','name':'ds'}]"
 #define POD(meta)      "{'metadata':{'name':'s1','uid':'own'" meta "}}"
 #define LIST(items)    "{'items':[" items "]}"
+#define TEMPLATE(spec) "{'spec':{'template':{'spec':{" spec "}}}}"
 #define TAINT(k, how)  ",'spec':{'taints':[{'key':'" k "','effect':'" how "'}]}"
 #define TOLERATE(what) ",'spec':{'tolerations':[{" what "}]}"
 #define DISRUPTION(is) ",'status':{'conditions':[{'type':'DisruptionTarget','status':'" is "'}]}"
@@ -36,6 +37,7 @@ static const struct {
         { TAINT("k", "NoExecute"), TOLERATE("'key':'k','effect':'NoSchedule'"), SUCCESSOR_POD_EVICTED },
         { TAINT("k", "NoExecute"), TOLERATE("'key':'k','effect':'NoExecute'"), SUCCESSOR_EXPECTED },
         { TAINT("k", "NoExecute"), TOLERATE("'operator':'Exists'"), SUCCESSOR_EXPECTED },
+        { "", ",'spec':{'nodeSelector':{'lb':'yes'}}", SUCCESSOR_NODE_NOT_SELECTED },
         { "", DISRUPTION("True"), SUCCESSOR_POD_EVICTED },
         { "", DISRUPTION("False"), SUCCESSOR_EXPECTED },
 };
@@ -46,7 +48,8 @@ TEST(deleted_pod_has_a_successor_only_on_a_node_that_wants_one, .rows = ARRAY_LE
         struct object *node = object_from(node_decode, "{'metadata':{'name':'n1'}%s}", objects[_i].node);
         CLEANUP(object_freep)
         struct object *pod = object_from(pod_decode, "{'metadata':{'name':'s1'}%s}", objects[_i].pod);
-        const struct successor_evidence e = { node_of(node), SUCCESSOR_POD_DELETED, pod_of(pod), false };
+        const struct successor_evidence e = { node_of(node), SUCCESSOR_POD_DELETED, pod_of(pod), false,
+                NULL };
 
         ck_assert_str_eq(
                 successor_verdict_text(successor_judge(&e)), successor_verdict_text(objects[_i].verdict));
@@ -82,6 +85,10 @@ static const struct {
         { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 404, "{}" }, SUCCESSOR_DAEMON_SET_DELETED, false },
         { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 200, POD(DELETING) }, SUCCESSOR_DAEMON_SET_DELETED,
                 false },
+        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 200, TEMPLATE("") }, SUCCESSOR_EXPECTED, false },
+        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 200, TEMPLATE("'nodeSelector':{'lb':'yes'}") },
+                SUCCESSOR_NODE_NOT_SELECTED, false },
+        { NULL, { 200, LIST(POD(OWNED DELETING)) }, { 200, "{" }, SUCCESSOR_EXPECTED, false },
         { NULL, { 200, LIST(POD(DELETING)) }, { 404, "{}" }, SUCCESSOR_EXPECTED, false },
         { NULL, { 200, LIST("{'metadata':{'name':'s1','uid':'next'}" DISRUPTION("True") "}") }, { 0, "" },
                 SUCCESSOR_EXPECTED, false },
