@@ -72,6 +72,7 @@ static void copy_sessions(
                                 .state = s->state,
                                 .has_ipv4 = s->has_ipv4,
                                 .has_ipv6 = s->has_ipv6 };
+                to->restart_time_s = MAX(to->restart_time_s, s->restart_time_s);
                 to->bgp_hash = fnv_text(fnv_text(to->bgp_hash, n->name), s->peer);
                 to->bgp_hash = fnv_byte(fnv_byte(to->bgp_hash, s->has_ipv4), s->has_ipv6);
         }

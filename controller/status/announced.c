@@ -32,9 +32,8 @@
 #define UNANNOUNCED_GRACE_MS 1500
 /* Replaces UNANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
 #define ELECTED_GRACE_MS 2000
-/* Replaces UNANNOUNCED_GRACE_MS if a BGP speaker may only be restarting. Routers keep its routes for this long with
- * the default graceful restart. */
-#define RESTART_GRACE_MS 15000
+/* The speakers' default restart time, which applies until one has reported its own. */
+#define DEFAULT_RESTART_MS 15000
 /* More status objects are expected for this long after one has arrived. A node that takes over
  * thousands of Services needs a while to write them all. */
 #define BURST_GAP_MS 1000
@@ -112,6 +111,9 @@ struct announced_status {
         bool speakers_needed; /* A caller has requested a result that depends on the speakers' health. */
         uint64_t ifaces_hash; /* Hash of the nodes' interface names in the previous speaker summary. */
         uint64_t bgp_hash; /* Likewise, of the established BGP sessions. */
+        /* Replaces UNANNOUNCED_GRACE_MS if a BGP speaker may only be restarting, because routers keep its routes for this
+         * long. The value outlives the node reports, which are deleted with their Pods. */
+        uint32_t restart_ms;
         bool had_bgp_session; /* Some summary has had one, so the speakers are past their first start. */
         bool waited_for_bgp; /* A condition was left as it is because the BGP objects were still loading. */
         bool liveness_known; /* The first speaker summary has arrived. No condition is set before that. */
@@ -222,7 +224,7 @@ static uint64_t grace_deadline(const struct announced_status *a, const struct an
 
         if (is_startup && !summary->no_pods)
                 return since_ms + SPEAKER_START_GRACE_MS;
-        transient_due_ms = MAX(since_ms + (entry->may_recover ? RESTART_GRACE_MS : ELECTED_GRACE_MS),
+        transient_due_ms = MAX(since_ms + (entry->may_recover ? a->restart_ms : ELECTED_GRACE_MS),
                 MIN(a->last_status_ms + BURST_GAP_MS, since_ms + BURST_GRACE_MAX_MS));
         return MAX(is_transient ? transient_due_ms : since_ms + UNANNOUNCED_GRACE_MS,
                 is_startup ? a->synced_ms + POD_CREATION_GRACE_MS : 0);
@@ -480,6 +482,8 @@ static void on_speakers_changed(void *ctx)
         }
         a->bgp_hash = summary->bgp_hash;
         a->had_bgp_session |= summary->bgp_hash != 0;
+        if (summary->restart_time_s > 0)
+                a->restart_ms = MAX(1000 * summary->restart_time_s, (uint32_t)ELECTED_GRACE_MS);
         a->liveness_known = true;
         update_stale_deadline(a);
         schedule_resync(a, RESYNC_MIN_MS);
@@ -1189,6 +1193,7 @@ int announced_status_new(struct announced_status **ret, const struct announced_s
         a->spread = (struct announced_spread){
                 .lb_class = conf->lb_class, .warn = warn_about_spread_group, .ctx = a
         };
+        a->restart_ms = DEFAULT_RESTART_MS;
         a->resync_interval_ms = RESYNC_MIN_MS;
         a->resync_due_ms = a->stale_due_ms = a->multi_ip_due_ms = UINT64_MAX;
         TAILQ_INIT(&a->unannounced);

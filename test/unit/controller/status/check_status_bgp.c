@@ -181,6 +181,21 @@ TEST(wait_for_a_restart_ends, .rows = 3)
         controller_fixture_fini(&s);
 }
 
+TEST(wait_for_a_restart_is_the_restart_time, .rows = 2)
+{
+        struct controller_fixture s;
+
+        start_announced(&s);
+        put_report(&s,
+                _i ? SESSION("\"s\":\"Established\",\"v4\":true,\"restart\":60")
+                   : SESSION("\"s\":\"Established\",\"v4\":true,\"restart\":11"));
+        fake_run_for(&s.loop, 3000);
+        replace_pod(&s);
+        EXPECT_AFTER(&s, _i ? 49 : 1, "Announced");
+        EXPECT_AFTER(&s, 4, "NoSpeaker");
+        controller_fixture_fini(&s);
+}
+
 TEST(one_protocol_is_enough)
 {
         struct controller_fixture s;
