@@ -25,7 +25,7 @@ BGP = "speaker/bgp"
 MEMBERLIST = (f"{L2}/memberlist", f"{L2}/memberlist/swim", f"{L2}/memberlist/wire")
 # What every announcer may use. None of it may include a protocol's folder.
 NEUTRAL = (*CORE, *KUBE, "common/eligibility", "speaker/view", "speaker/status")
-ANNOUNCER_API = tuple(f"speaker/control/{name}.h" for name in ("announcer", "config_errors", "pod_proof", "pod_reader"))
+ANNOUNCER_API = tuple(f"speaker/control/{name}.h" for name in ("announcer", "config_errors", "pod_proof", "pod_reader", "speaker_pods"))
 DIAGNOSE_L2_API = "common/diagnose/layer2/layer2.h"
 DIAGNOSE_BGP_API = "common/diagnose/bgp/bgp.h"
 TRANSPORT_API = f"{BGP}/transport/thread.h"
@@ -87,7 +87,7 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     f"{L2}/memberlist/wire": CORE,
 
     f"{BGP}/control": (*NEUTRAL, *ANNOUNCER_API, "common/bgp", f"{BGP}/shared", f"{BGP}/status", TRANSPORT_API,
-                       f"{BGP}/net/gateways.h"),
+                       f"{BGP}/transport/sharing.h", f"{BGP}/net/gateways.h"),
     f"{BGP}/status": (*NEUTRAL, "common/bgp", f"{BGP}/shared"),
     f"{BGP}/transport": (*CORE, f"{BGP}/shared", f"{BGP}/session", f"{BGP}/wire", f"{BGP}/bfd", f"{BGP}/net"),
     f"{BGP}/session": (*CORE, f"{BGP}/shared", f"{BGP}/wire"),

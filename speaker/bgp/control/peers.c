@@ -10,12 +10,11 @@
 #include "speaker/bgp/status/config_problems.h"
 #include "speaker/bgp/status/peer_events.h"
 #include "speaker/bgp/status/peer_metrics.h"
-#include "speaker/bgp/transport/thread.h"
 
 struct bgp_peer {
         struct tree_node node;
-        struct bgp_thread_peer
-                *session; /* NULL if the peer is ignored, or its Secret has not been read yet. */
+        struct bgp_shared_session
+                *session; /* NULL if the peer is ignored, or its Secret has not been read. */
         struct bgp_peer_state state;
         struct bgp_peer_events events;
         struct bgp_peer_metrics metrics;
@@ -54,12 +53,17 @@ static void report(const struct bgp_peers *ps, struct bgp_peer *p)
 static void on_status(void *ctx, void *peer_ctx, const struct bgp_session_status *status)
 {
         const struct bgp_peers *ps = ctx;
-        struct bgp_peer *p = peer_ctx;
+        struct bgp_shared_session *session = peer_ctx;
 
         if (ps->has_left)
                 return;
-        p->state.session = *status;
-        report(ps, p);
+        session->status = *status;
+        for (size_t i = session->first_user; i < ps->n_active; i++) {
+                if (ps->active[i]->session != session)
+                        continue;
+                ps->active[i]->state.session = *status;
+                report(ps, ps->active[i]);
+        }
         ps->conf.on_status(ps->conf.ctx);
 }
 
@@ -87,35 +91,40 @@ static void stop_thread(struct bgp_peers *ps)
 
 /* ---- configuration ---- */
 
-static void end_session(struct bgp_peer *p)
+static void set_session(struct bgp_peer *p, struct bgp_shared_session *session)
 {
-        if (!p->session)
-                return;
-        log_info("peer deconfigured, closing BGP session", F_STR("event", "peerRemoved"),
-                F_STR("name", name_of(p)));
-        bgp_thread_remove_peer(TAKE(p->session));
-        p->state.session = (struct bgp_session_status){ .state = BGP_FSM_IDLE };
+        const bool begins = session && !p->session, ends = !session && p->session;
+
+        if (begins)
+                log_info("peer configured, starting BGP session", F_STR("event", "peerAdded"),
+                        F_STR("name", name_of(p)));
+        if (ends)
+                log_info("peer deconfigured, closing BGP session", F_STR("event", "peerRemoved"),
+                        F_STR("name", name_of(p)));
+        p->session = session;
+        p->state.session = session ? session->status : (struct bgp_session_status){ .state = BGP_FSM_IDLE };
 }
 
 /* Returns false if the thread could not be started. */
-static bool configure_session(struct bgp_peers *ps, struct bgp_peer *p)
+static bool configure_sessions(struct bgp_peers *ps)
 {
-        struct bgp_settings settings;
+        CLEANUP(freep) struct bgp_settings *settings = xcalloc(ps->n_active + 1, sizeof(*settings));
+        const struct bgp_settings *usable[BGPCONF_NODE_PEERS_MAX] = { NULL };
+        struct bgp_shared_session *sessions[BGPCONF_NODE_PEERS_MAX];
+        bool ok = true;
 
-        if (bgp_peer_settings(&settings, p->state.entry, &ps->conf.options, &p->state.refusal) < 0) {
-                end_session(p);
-                return true;
+        for (size_t i = 0; i < ps->n_active; i++) {
+                struct bgp_peer_state *state = &ps->active[i]->state;
+
+                if (bgp_peer_settings(&settings[i], state->entry, &ps->conf.options, &state->refusal) < 0)
+                        continue;
+                usable[i] = start_thread(ps, &state->refusal) == 0 ? &settings[i] : NULL;
+                ok &= usable[i] != NULL;
         }
-        if (p->session) {
-                bgp_thread_update_peer(p->session, &settings);
-                return true;
-        }
-        if (start_thread(ps, &p->state.refusal) < 0)
-                return false;
-        log_info("peer configured, starting BGP session", F_STR("event", "peerAdded"),
-                F_STR("name", name_of(p)));
-        p->session = bgp_thread_add_peer(ps->thread, &settings, p);
-        return true;
+        bgp_sharing_assign(&ps->sessions, ps->thread, usable, ps->n_active, sessions);
+        for (size_t i = 0; i < ps->n_active; i++)
+                set_session(ps->active[i], sessions[i]);
+        return ok;
 }
 
 /* Finds or creates the peer for @entry. Active peers come first, so that they get the plain metric labels. */
@@ -148,19 +157,19 @@ static void select_ignored_peers(
                 (void)err_set(&p->state.refusal, ERR_FULL,
                         "the node has reached its limit of %d BGPPeers; narrow their nodeSelectors",
                         BGPCONF_NODE_PEERS_MAX);
-                end_session(p);
+                set_session(p, NULL);
         }
         for (size_t i = 0; i < node->n_lacking_peers; i++) {
                 struct bgp_peer *p = select_peer(ps, node->lacking_peers[i]);
 
                 p->lacks_node_value = true;
-                end_session(p);
+                set_session(p, NULL);
         }
         for (size_t i = 0; i < entries->n; i++) {
                 if (entries->v[i].active)
                         continue;
                 if (inventory_selects_own_node(inventory, &bgppeer_of(entries->v[i].latest)->node_selectors))
-                        end_session(select_peer(ps, &entries->v[i]));
+                        set_session(select_peer(ps, &entries->v[i]), NULL);
         }
 }
 
@@ -172,7 +181,7 @@ static void remove_unselected_peers(struct bgp_peers *ps)
                 next = tree_next(node);
                 if (p->is_selected)
                         continue;
-                end_session(p);
+                set_session(p, NULL);
                 tree_remove(&ps->all, node);
                 free(p);
         }
@@ -180,7 +189,7 @@ static void remove_unselected_peers(struct bgp_peers *ps)
 
 bool bgp_peers_configure(struct bgp_peers *ps, const struct bgpconf *conf, const struct bgpconf_node *node)
 {
-        bool ok = true;
+        bool ok;
 
         TREE_FOREACH (at, &ps->all) {
                 peer_at(at)->is_selected = false;
@@ -190,8 +199,7 @@ bool bgp_peers_configure(struct bgp_peers *ps, const struct bgpconf *conf, const
                 ps->active[ps->n_active] = select_peer(ps, node->peers[ps->n_active]);
         select_ignored_peers(ps, conf, node);
         remove_unselected_peers(ps);
-        for (size_t i = 0; i < ps->n_active; i++)
-                ok &= configure_session(ps, ps->active[i]);
+        ok = configure_sessions(ps);
         TREE_FOREACH (at, &ps->all)
                 report(ps, peer_at(at));
         if (!bgp_peers_has_sessions(ps))
@@ -201,20 +209,21 @@ bool bgp_peers_configure(struct bgp_peers *ps, const struct bgpconf *conf, const
 
 /* ---- routes ---- */
 
+/* A shared session gets the routes of all its peers. The first of them decides anew, and the others only add. */
 static void send_route(
         void *ctx, size_t peer, const struct ip_prefix *prefix, const struct bgp_attributes *attributes)
 {
-        const struct bgp_peers *ps = ctx;
+        const struct bgp_shared_session *session = ((const struct bgp_peers *)ctx)->active[peer]->session;
+        const bool applies = session && (attributes || session->first_user == peer);
 
-        if (ps->active[peer]->session)
-                bgp_thread_set_route(ps->active[peer]->session, prefix, attributes);
+        if (applies)
+                bgp_thread_set_route(session->handle, prefix, attributes);
 }
 
 static void set_complete(const struct bgp_peers *ps)
 {
-        for (size_t i = 0; i < ps->n_active; i++)
-                if (ps->active[i]->session)
-                        bgp_thread_set_complete(ps->active[i]->session);
+        for (const struct bgp_shared_session *s = LIST_FIRST(&ps->sessions); s; s = LIST_NEXT(s, link))
+                bgp_thread_set_complete(s->handle);
 }
 
 bool bgp_peers_send(struct bgp_peers *ps, struct bgp_prefixes *table, bool is_complete)
@@ -232,10 +241,7 @@ bool bgp_peers_send(struct bgp_peers *ps, struct bgp_prefixes *table, bool is_co
 
 bool bgp_peers_has_sessions(const struct bgp_peers *ps)
 {
-        for (size_t i = 0; i < ps->n_active; i++)
-                if (ps->active[i]->session)
-                        return true;
-        return false;
+        return !LIST_EMPTY(&ps->sessions);
 }
 
 bool bgp_peers_awaits_secret(const struct bgp_peers *ps)
@@ -312,6 +318,7 @@ void bgp_peers_leave(struct bgp_peers *ps, bool being_replaced)
 void bgp_peers_close(struct bgp_peers *ps)
 {
         stop_thread(ps);
+        bgp_sharing_fini(&ps->sessions);
         ps->n_active = 0;
         for (struct tree_node *node; (node = tree_pop_any(&ps->all)) != NULL;) {
                 bgp_peer_metrics_fini(&peer_at(node)->metrics);

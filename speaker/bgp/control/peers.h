@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* peers - keeps one session for each BGPPeer that selects this node, and reports on it. The BGP thread runs only
+/* peers - keeps a session for each BGPPeer that selects this node, and reports on it. The BGP thread runs only
  * while there is a session. */
 #include "common/api/nodereport_bgp.h"
 #include "speaker/bgp/control/peer_settings.h"
 #include "speaker/bgp/control/prefixes.h"
 #include "speaker/bgp/control/readiness.h"
+#include "speaker/bgp/transport/sharing.h"
 #include "speaker/control/announcer.h"
 
 struct bgp_peers_conf {
@@ -19,6 +20,7 @@ struct bgp_peers_conf {
 struct bgp_peers { /* Set `conf`, and the rest to zero. The other fields are private. */
         struct bgp_peers_conf conf;
         struct bgp_thread *thread;
+        struct bgp_sharing sessions;
         struct tree all; /* By name, including the ignored peers. */
         struct bgp_peer *active[BGPCONF_NODE_PEERS_MAX]; /* In the order of bgpconf_node.peers. */
         size_t n_active;

@@ -41,6 +41,7 @@ struct bgp_thread_peer {
         void *ctx; /* NULL unless the peer exists. */
         struct bgp_settings settings;
         bool is_complete;
+        bool is_marked; /* A test sets this to recognize the session later. */
 };
 
 static struct bgp_announcer_fixture {

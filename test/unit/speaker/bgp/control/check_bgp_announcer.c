@@ -106,6 +106,45 @@ TEST(route_waits_for_the_community_of_another_advertisement)
         EXPECT_ROUTES("1+192.0.2.2/32 2+192.0.2.2/32 ");
 }
 
+static void put_twin(const char *name, const char *more)
+{
+        put(PEERS,
+                "{'metadata':{'namespace':'lb','name':'%s'},'spec':{'myASN':100,'peerASN':1,'peerAddress':'10.0.0.1'%s}}",
+                name, more);
+}
+
+/* The fake thread forgets `is_marked` when it adds a peer. In case 1, the new object also has a new password. */
+TEST(session_passes_to_a_renamed_peer, .rows = 2)
+{
+        put_announcement();
+        start();
+        establish(1);
+        f.peers[1].is_marked = true;
+        fake_kube_remove(f.api, PEERS, "lb", "r1");
+        run_for(500);
+        put_twin("new", _i ? ",'password':'x'" : "");
+        run_for(BGPCONF_DELETION_DELAY_MS + 3000);
+        ck_assert(f.peers[1].ctx && f.peers[1].is_marked);
+        ck_assert_uint_eq(f.peers[1].settings.password_len, _i);
+        EXPECT_NOT_IN(buf_str(&f.routes), "1-");
+        EXPECT_IN(stored(STATES), "sessions:[{n:new,s:Established");
+}
+
+TEST(peers_for_one_router_share_a_session_with_the_routes_of_both, .rows = 2)
+{
+        put_announcement();
+        put_config(ADVS, "all", "'peers':['r1']");
+        put_twin(_i ? "a" : "z", "");
+        start();
+        EXPECT_ROUTES(_i ? "1-192.0.2.1/32 1+192.0.2.1/32 " : "1+192.0.2.1/32 ");
+        establish(1);
+        ck_assert(is_ready());
+        f.peers[1].is_marked = true;
+        fake_kube_remove(f.api, PEERS, "lb", "r1");
+        EXPECT_ROUTES("1-192.0.2.1/32 ");
+        ck_assert(f.peers[1].ctx && f.peers[1].is_marked);
+}
+
 TEST(failing_watch_recomputes_nothing)
 {
         put_announcement();

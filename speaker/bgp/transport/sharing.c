@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements sharing.h. */
+#include "speaker/bgp/transport/sharing.h"
+
+#include <stdlib.h>
+
+#include "common/base/alloc.h"
+
+#define NO_USER SIZE_MAX
+
+static struct bgp_shared_session *find_sharable(
+        const struct bgp_sharing *all, const struct bgp_settings *settings)
+{
+        for (struct bgp_shared_session *s = LIST_FIRST(all); s; s = LIST_NEXT(s, link))
+                if (bgp_settings_can_share(&s->settings, settings))
+                        return s;
+        return NULL;
+}
+
+static struct bgp_shared_session *find_or_add(struct bgp_sharing *all, const struct bgp_settings *settings)
+{
+        struct bgp_shared_session *s = find_sharable(all, settings);
+
+        if (s)
+                return s;
+        for (s = LIST_FIRST(all); s; s = LIST_NEXT(s, link)) {
+                const bool can_change =
+                        s->first_user == NO_USER && bgp_settings_same_ends(&s->settings, settings);
+
+                if (can_change)
+                        return s;
+        }
+        s = xcalloc(1, sizeof(*s));
+        s->first_user = NO_USER;
+        LIST_INSERT_HEAD(all, s, link);
+        return s;
+}
+
+static void use(struct bgp_shared_session *s, const struct bgp_settings *settings, size_t user)
+{
+        if (s->first_user < user)
+                return;
+        s->first_user = user;
+        s->settings = *settings;
+}
+
+static void remove_unused(struct bgp_sharing *all)
+{
+        for (struct bgp_shared_session *s = LIST_FIRST(all), *next; s; s = next) {
+                next = LIST_NEXT(s, link);
+                if (s->first_user != NO_USER)
+                        continue;
+                bgp_thread_remove_peer(s->handle);
+                LIST_REMOVE(s, link);
+                free(s);
+        }
+}
+
+static void pass_settings(struct bgp_sharing *all, struct bgp_thread *thread)
+{
+        for (struct bgp_shared_session *s = LIST_FIRST(all); s; s = LIST_NEXT(s, link)) {
+                if (s->handle)
+                        bgp_thread_update_peer(s->handle, &s->settings);
+                else
+                        s->handle = bgp_thread_add_peer(thread, &s->settings, s);
+        }
+}
+
+/* The sessions that fit as they are come first, so that no other settings reset them. */
+void bgp_sharing_assign(struct bgp_sharing *all, struct bgp_thread *thread,
+        const struct bgp_settings *const *settings, size_t n, struct bgp_shared_session **ret)
+{
+        for (struct bgp_shared_session *s = LIST_FIRST(all); s; s = LIST_NEXT(s, link))
+                s->first_user = NO_USER;
+        for (size_t i = 0; i < n; i++) {
+                ret[i] = settings[i] ? find_sharable(all, settings[i]) : NULL;
+                if (ret[i])
+                        use(ret[i], settings[i], i);
+        }
+        for (size_t i = 0; i < n; i++) {
+                if (!settings[i])
+                        continue;
+                ret[i] = find_or_add(all, settings[i]);
+                use(ret[i], settings[i], i);
+        }
+        remove_unused(all);
+        pass_settings(all, thread);
+}
+
+void bgp_sharing_fini(struct bgp_sharing *all)
+{
+        for (struct bgp_shared_session *s = LIST_FIRST(all), *next; s; s = next) {
+                next = LIST_NEXT(s, link);
+                free(s);
+        }
+        LIST_INIT(all);
+}
