@@ -566,6 +566,11 @@ void confstate_set_node_owner(struct confstate *c, const char *uid)
         c->node_uid = xstrdup(uid ? uid : "");
 }
 
+void confstate_apply(struct confstate *c)
+{
+        on_desired_changed(c);
+}
+
 void confstate_annotate(struct confstate *c, const char *key, const char *text)
 {
         char *copy;

@@ -44,8 +44,9 @@ void confstate_close(struct confstate *c, void (*closed)(void *ctx), void *ctx);
 void confstate_set_owner(struct confstate *c, const char *pod, const char *uid);
 
 /* Makes the speaker's Node an owner beside its Pod, so that the object outlives the Pod. @uid is the Node's, or NULL to
- * end that. Takes effect with the next change of the annotation. */
+ * end that. Takes effect with the next change of the annotation, or at confstate_apply(). */
 void confstate_set_node_owner(struct confstate *c, const char *uid);
+void confstate_apply(struct confstate *c);
 
 /* Sets the desired value of the annotation @key. Only one key is supported, and @key must be a static string.
  * @text is copied.

@@ -6,6 +6,7 @@
  *
  * A batch calls prepare(), presents the changed Services through update() and withdraw(), and then calls run(). */
 #include "speaker/control/informer_set.h"
+#include "speaker/control/speaker_pods.h"
 #include "speaker/status/announcements.h"
 #include "speaker/status/node_report.h"
 #include "speaker/view/view.h"
@@ -17,11 +18,13 @@ struct control_host { /* What the control loop lends to an announcer. Valid unti
         uv_loop_t *loop;
         struct kube *kube;
         struct metrics *reg;
-        const char *ns, *node, *pod, *pod_labels, *lb_class; /* As in control_conf. */
+        const char *ns, *node, *pod, *lb_class; /* As in control_conf. */
         uint32_t grace_ms;
         struct view *view;
         struct informer_set *informers; /* No batch runs until each informer that is added here has synced. */
         const struct informer *services, *endpointslices, *nodes, *pools;
+        struct speaker_pods
+                *speaker_pods; /* An announcer that may call control_find_successor() starts this. */
         struct events *events;
         const struct announcements *announcements;
         struct node_reporter *node_reporter;
@@ -83,10 +86,9 @@ void control_config_changed(struct control *c); /* Schedules a batch that calls 
 /* Finds out whether another speaker is about to start on this node; see successor.h. Announcers share one verdict.
  * Call this only from leave(). */
 void control_find_successor(struct control *c, const void *self);
-/* Tells of a changed speaker Pod, if an announcer watches them. */
-void control_on_speaker_pod(struct control *c, const struct object *old, const struct object *now);
-/* Makes the next node reports outlive this speaker's Pod, for its successor, or ends that. */
-void control_keep_report(struct control *c, bool keep);
+/* Says when the next node reports outlive this speaker's Pod, for its successor. */
+enum control_keeping { CONTROL_KEEP_NEVER, CONTROL_KEEP_DURING_UPDATE, CONTROL_KEEP_ALWAYS };
+void control_keep_report(struct control *c, enum control_keeping when);
 /* Tells the UID of this speaker's Pod, if an announcer has learned it by other means. */
 void control_set_own_uid(struct control *c, const char *uid);
 void control_left(struct control *c, const void *self);

@@ -26,12 +26,13 @@ struct control_config { /* The report on the configuration. */
         bool missing_node_logged;
         struct series *loaded, *stale;
         struct confstate *confstate;
-        bool keeps_report; /* See control_keep_report(). */
+        enum control_keeping keeps_report;
 };
 
 struct control_pod { /* This speaker's Pod. */
         struct ownpod *lookup; /* NULL if no Pod name was given. */
         struct successor_lookup *successor;
+        bool is_outdated; /* A speaker Pod has a newer revision. */
 };
 
 struct control_shutdown {
@@ -45,6 +46,7 @@ struct control {
         struct control_entry announcers[CONTROL_ANNOUNCERS_MAX];
         size_t n_announcers;
         struct informer_set informers;
+        struct speaker_pods speaker_pods;
         struct announcements announcements;
         struct control_config config;
         struct control_pod pod;
@@ -267,9 +269,35 @@ static void on_uid(void *ctx, const char *uid)
                 a->ops->on_pod_uid(a->self, uid);
 }
 
-void control_on_speaker_pod(struct control *c, const struct object *old, const struct object *now)
+static void choose_report_owner(const struct control *c)
 {
+        const bool keeps = c->config.keeps_report >=
+                (c->pod.is_outdated ? CONTROL_KEEP_DURING_UPDATE : CONTROL_KEEP_ALWAYS);
+        const struct object *node = keeps ? informer_get(c->host.nodes, "", c->host.node) : NULL;
+
+        confstate_set_node_owner(c->config.confstate, node ? node->uid : NULL);
+}
+
+static void follow_update(struct control *c)
+{
+        CLEANUP(revisions_fini) struct revisions revisions = speaker_pods_revisions(&c->speaker_pods);
+        const bool has_changed = revisions.own && revisions_has_newer(&revisions) != c->pod.is_outdated;
+
+        if (!has_changed)
+                return;
+        c->pod.is_outdated = !c->pod.is_outdated;
+        choose_report_owner(c);
+        confstate_apply(c->config.confstate);
+}
+
+static void on_speaker_pod(void *ctx, const struct object *old, const struct object *now)
+{
+        struct control *c = ctx;
+        const bool has_new_list = !(old && now) && !speaker_pods_is_loading(&c->speaker_pods);
+
         successor_lookup_on_pod(c->pod.successor, old, now);
+        if (has_new_list)
+                follow_update(c);
 }
 
 static void on_successor(void *ctx, enum successor_verdict verdict)
@@ -343,6 +371,7 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
         for (struct control_entry *a = c->announcers; a < c->announcers + c->n_announcers; a++)
                 a->ops->close(a->self, &c->closer);
         informer_set_close(&c->informers, &c->closer);
+        speaker_pods_close(&c->speaker_pods, &c->closer);
         if (c->pod.lookup)
                 ownpod_close(c->pod.lookup, closer_unref, closer_ref(&c->closer));
         successor_lookup_close(c->pod.successor, closer_unref, closer_ref(&c->closer));
@@ -359,16 +388,14 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
 static void write_report(void *ctx, const char *text)
 {
         const struct control *c = ctx;
-        const struct object *node =
-                c->config.keeps_report ? informer_get(c->host.nodes, "", c->host.node) : NULL;
 
-        confstate_set_node_owner(c->config.confstate, node ? node->uid : NULL);
+        choose_report_owner(c);
         confstate_annotate(c->config.confstate, NODEREPORT_ANNOTATION, text);
 }
 
-void control_keep_report(struct control *c, bool keep)
+void control_keep_report(struct control *c, enum control_keeping when)
 {
-        c->config.keeps_report = keep;
+        c->config.keeps_report = when;
 }
 
 static void on_previous_state(void *ctx, const struct object *state)
@@ -465,11 +492,17 @@ int control_new(struct control **ret, const struct control_conf *conf)
                 .ns = conf->ns,
                 .node = conf->node,
                 .pod = conf->pod,
-                .pod_labels = conf->pod_labels,
                 .lb_class = conf->lb_class,
                 .grace_ms = conf->grace_ms,
                 .informers = &c->informers,
+                .speaker_pods = &c->speaker_pods,
                 .announcements = &c->announcements };
+        c->speaker_pods = (struct speaker_pods){ .kube = conf->kube,
+                .ns = conf->ns,
+                .node = conf->node,
+                .pod = conf->pod,
+                .labels = conf->pod_labels };
+        speaker_pods_listen(&c->speaker_pods, (struct speaker_pods_listener){ on_speaker_pod, c });
         c->host.view = view_new(&(struct view_conf){ .node = conf->node,
                 .lb_class = conf->lb_class,
                 .ignore_exclude = conf->ignore_exclude,

@@ -40,7 +40,7 @@ struct bgp_announcer {
          * Pods of a DaemonSet all at once. */
         bool is_ready;
         bool is_wait_over; /* Only the guard keeps the speaker unready. */
-        bool had_no_session; /* See bgp_rollout_had_no_session(). */
+        bool has_routed_service; /* Under `conf`, an advertisement has selected a Service. */
         struct bgp_rollout_guard guard;
         bool is_leaving; /* The routes and the reports stay as they are. */
 };
@@ -57,7 +57,7 @@ static void update_report(struct bgp_announcer *b)
 {
         const struct bgp_report_input in = { .mode = b->options.mode,
                 .is_starting = b->state == BGP_SOURCES_LISTING,
-                .expects_session = !b->is_ready && !b->had_no_session,
+                .expects_session = !b->is_ready && !bgp_rollout_had_no_session(b->guard.previous, NULL),
                 .pause = buf_str(&b->guard.pause),
                 .peers = &b->peers,
                 .unreadable = buf_str(&b->unreadable),
@@ -117,40 +117,39 @@ static void on_previous_report(void *self, const struct nodereport *report)
 {
         struct bgp_announcer *b = self;
 
-        b->had_no_session = bgp_rollout_had_no_session(&report->bgp);
+        bgp_rollout_guard_set_previous(&b->guard, &report->bgp);
         on_status_changed(b);
 }
 
-/* Appends why routers lack routes of this node. Appends nothing if one has all that it should have. */
-static void describe_lack(const struct bgp_announcer *b, struct buf *out)
+/* Returns why all routers may lack routes of this node, or NULL. */
+static const char *describe_common_lack(const struct bgp_announcer *b, struct arena *a)
 {
         const struct bgpconf_entry *adv = b->routes.withholding_adv;
         const bool has_lists = bgp_sources_is_listed(&b->sources, BGPCONF_PEERS) &&
                 (b->peers.all.n == 0 || bgp_sources_is_listed(&b->sources, BGPCONF_ADVS));
 
         if (!has_lists || b->state == BGP_SOURCES_LISTING)
-                buf_adds(out,
-                        b->unreadable.len > 0 ? buf_str(&b->unreadable) : "it has not read the BGP objects");
-        else if (adv)
-                buf_addf(out, "it withholds routes of the invalid BGPAdvertisement %.63s: %s",
-                        adv->latest->name, adv->error);
-        else
-                bgp_peers_describe_lack(&b->peers, out);
+                return b->unreadable.len > 0 ? buf_str(&b->unreadable) : "it has not read the BGP objects";
+        if (!adv)
+                return NULL;
+        return arena_printf(a, "it withholds routes of the invalid BGPAdvertisement %.63s: %s",
+                adv->latest->name, adv->error);
 }
 
 static bool passes_guard(struct bgp_announcer *b)
 {
-        CLEANUP(buf_fini) struct buf lack = BUF_INIT;
+        CLEANUP(arena_freep) struct arena *a = arena_new(1024);
+        struct bgp_rollout_lack *lacks = arena_calloc(a, b->peers.all.n + 1, sizeof(*lacks));
+        size_t n;
 
         if (!b->options.protects_rollout)
                 return true;
-        if (b->had_no_session)
-                return true;
-        describe_lack(b, &lack);
-        if (lack.len == 0)
-                return true;
+        lacks[0] = (struct bgp_rollout_lack){ .cause = describe_common_lack(b, a),
+                .has_routes = b->peers.all.n > 0 };
+        n = lacks[0].cause != NULL;
+        n += bgp_peers_find_lacks(&b->peers, b->has_routed_service, lacks + n, a);
         b->report.is_stale = true;
-        return bgp_rollout_guard_check(&b->guard, buf_str(&lack), b->peers.all.n);
+        return n == 0 || bgp_rollout_guard_check(&b->guard, lacks, n);
 }
 
 static void update_readiness(struct bgp_announcer *b, uint64_t now)
@@ -220,6 +219,9 @@ static void configure(struct bgp_announcer *b)
         b->retry_ms = b->conf->deadline_ms;
         if (!bgp_peers_configure(&b->peers, b->conf, &b->routes.node))
                 b->retry_ms = MIN(b->retry_ms, uv_now(b->host->loop) + THREAD_RETRY_MS);
+        if (bgp_peers_has_sessions(&b->peers))
+                (void)speaker_pods_start(b->host->speaker_pods); /* The Pod is also read at the exit. */
+        b->has_routed_service = false;
         view_present_all(b->host->view);
         control_config_changed(b->host->control);
 }
@@ -304,6 +306,7 @@ static void update_service(void *self, const struct view_change *change)
 
                 has_new_ip |= bgp_services_report_claim(&b->services, change->service, claim, &outcome);
                 claim->routing = outcome.routing;
+                b->has_routed_service |= outcome.routing != VIEW_NOT_ROUTED;
                 peers |= outcome.peers;
         }
         bgp_services_report_peers(&b->services, change->service, &b->routes.node, peers, has_new_ip);
@@ -403,7 +406,7 @@ static int open_announcer(void *self, const struct control_host *h)
         struct bgp_announcer *b = self;
 
         b->host = h;
-        b->guard.host = h;
+        bgp_rollout_guard_init(&b->guard, h);
         b->peers.conf = (struct bgp_peers_conf){
                 .host = h, .options = b->options, .on_status = on_status_changed, .on_left = on_left, .ctx = b
         };

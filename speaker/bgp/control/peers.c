@@ -266,27 +266,42 @@ void bgp_peers_count(const struct bgp_peers *ps, struct bgp_readiness *readiness
                 readiness->n_served += ps->active[i]->state.session.end_of_rib_sent;
 }
 
-void bgp_peers_describe_lack(const struct bgp_peers *ps, struct buf *out)
+static struct bgp_rollout_lack lack_of(
+        const struct bgp_peer *p, struct bgp_rollout_lack lack, struct arena *a)
 {
-        const struct bgp_session_status *first;
-        struct bgp_readiness counts;
+        const struct bgp_session_status *s = &p->state.session;
+        const char *why_ignored = bgp_peer_state_why_ignored(&p->state);
 
+        lack.peer = name_of(p);
+        if (!p->session) {
+                lack.cause = arena_printf(a, "it cannot use BGPPeer %.63s: %s", lack.peer,
+                        why_ignored ? why_ignored : "its Secret has not been read");
+                return lack;
+        }
+        lack.has_routes = s->prefixes_wanted > 0;
+        lack.is_silent = bgp_status_is_unanswered(s);
+        lack.cause = arena_printf(a, "%s this node's routes (BGPPeer %.63s: %s)",
+                lack.serves_another ? "a router lacks" : "no router has", lack.peer,
+                s->failures > 0 ? s->last_failure.text : "they have not been sent yet");
+        return lack;
+}
+
+size_t bgp_peers_find_lacks(
+        const struct bgp_peers *ps, bool has_routes, struct bgp_rollout_lack *ret, struct arena *a)
+{
+        struct bgp_rollout_lack common = { .has_routes = has_routes };
+        size_t n = 0;
+
+        for (size_t i = 0; i < ps->n_active; i++)
+                common.serves_another |= ps->active[i]->state.session.prefixes_sent > 0;
         TREE_FOREACH (node, &ps->all) {
                 const struct bgp_peer *p = peer_at(node);
-                const char *why = bgp_peer_state_why_ignored(&p->state);
+                const bool is_awaited = !p->lacks_node_value && !p->state.session.end_of_rib_sent;
 
-                if (p->session || p->lacks_node_value)
-                        continue;
-                buf_addf(out, "it cannot use BGPPeer %.63s: %s", name_of(p),
-                        why ? why : "its Secret has not been read");
-                return;
+                if (is_awaited)
+                        ret[n++] = lack_of(p, common, a);
         }
-        bgp_peers_count(ps, &counts);
-        if (counts.n_served > 0 || counts.n_peers == 0)
-                return;
-        first = &ps->active[0]->state.session;
-        buf_addf(out, "no router has this node's routes (BGPPeer %.63s: %s)", name_of(ps->active[0]),
-                first->failures > 0 ? first->last_failure.text : "they have not been sent yet");
+        return n;
 }
 
 void bgp_peers_format_errors(const struct bgp_peers *ps, struct buf *errors)

@@ -6,6 +6,7 @@
 #include "speaker/bgp/control/peer_settings.h"
 #include "speaker/bgp/control/prefixes.h"
 #include "speaker/bgp/control/readiness.h"
+#include "speaker/bgp/control/rollout.h"
 #include "speaker/bgp/transport/sharing.h"
 #include "speaker/control/announcer.h"
 
@@ -38,9 +39,10 @@ bool bgp_peers_has_sessions(const struct bgp_peers *ps);
 bool bgp_peers_awaits_secret(const struct bgp_peers *ps);
 bool bgp_peers_is_alive(const struct bgp_peers *ps);
 void bgp_peers_count(const struct bgp_peers *ps, struct bgp_readiness *readiness); /* Sets the two counts. */
-/* Appends why a BGPPeer of this node is ignored, or else why none has been sent its routes. Appends nothing if neither is
- * the case. */
-void bgp_peers_describe_lack(const struct bgp_peers *ps, struct buf *out);
+/* Writes an entry for each peer that has not been sent its routes, and returns their number. @has_routes stands in for
+ * the routes of an ignored peer, which are unknown. */
+size_t bgp_peers_find_lacks(
+        const struct bgp_peers *ps, bool has_routes, struct bgp_rollout_lack *ret, struct arena *a);
 /* Appends one line for each valid BGPPeer that this node cannot use. */
 void bgp_peers_format_errors(const struct bgp_peers *ps, struct buf *errors);
 void bgp_peers_report(const struct bgp_peers *ps, struct nodereport_bgp *report, struct arena *a);

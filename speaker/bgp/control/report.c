@@ -2,8 +2,6 @@
 /* Implements report.h. */
 #include "speaker/bgp/control/report.h"
 
-#include "speaker/bgp/control/rollout.h"
-
 static void add_problems(struct nodereport_bgp *bgp, const struct bgp_report_input *in, struct arena *a)
 {
         bgp->problems = arena_calloc(a, NODEREPORT_PROBLEMS_MAX, sizeof(*bgp->problems));
@@ -19,6 +17,16 @@ static void add_problems(struct nodereport_bgp *bgp, const struct bgp_report_inp
                 bgp->problems[bgp->n_problems++] =
                         "some Services are not announced, because of the limit on prefixes or "
                         "on communities; see their announceFailed events";
+}
+
+/* The next speaker needs the report to tell which sessions it has lost. The first speaker that an update replaces gets
+ * no notice, so a report with a session that is down is always kept. */
+static enum control_keeping keeping_of(const struct nodereport_bgp *bgp)
+{
+        for (size_t i = 0; i < bgp->n_sessions; i++)
+                if (bgp->sessions[i].state != NODEREPORT_SESSION_ESTABLISHED)
+                        return CONTROL_KEEP_ALWAYS;
+        return bgp->n_sessions > 0 ? CONTROL_KEEP_DURING_UPDATE : CONTROL_KEEP_NEVER;
 }
 
 void bgp_report_update(
@@ -39,8 +47,7 @@ void bgp_report_update(
         (void)arena_free(r->arena);
         r->arena = TAKE(a);
         node_reporter_report(host->node_reporter)->bgp = bgp;
-        /* Without the report, the next speaker must assume that the node had a session. */
-        control_keep_report(host->control, bgp.n_sessions > 0 && bgp_rollout_had_no_session(&bgp));
+        control_keep_report(host->control, keeping_of(&bgp));
         node_reporter_schedule(host->node_reporter);
 }
 

@@ -1,100 +1,100 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements rollout.h. Pure: no I/O, clock or logging. */
+/* Implements rollout.h. The best evidence decides: the report of this node's last speaker, then those of the other
+ * speakers, and then how the router answers. A peer of NULL stands for any. Pure: no I/O, clock or logging. */
 #include "speaker/bgp/control/rollout.h"
 
 #include <string.h>
 
-#include "common/api/nodereport.h"
-#include "speaker/control/pod_proof.h"
-
-static bool is_own(const struct bgp_rollout_cluster *c, const struct pod *pod)
+const struct nodereport_bgp *bgp_rollout_copy(struct arena *a, const struct nodereport_bgp *report)
 {
-        if (c->pod[0] != '\0')
-                return strcmp(pod->meta.name, c->pod) == 0;
-        return c->are_all_speakers && strcmp(pod->node, c->node) == 0 && !pod->meta.deleting &&
-                !pod_proof_is_finished(pod);
+        struct nodereport_bgp *copy = arena_calloc(a, 1, sizeof(*copy));
+
+        copy->expects_session = report->expects_session;
+        copy->sessions = arena_calloc(a, report->n_sessions + 1, sizeof(*copy->sessions));
+        for (const struct nodereport_session *s = report->sessions; copy->n_sessions < report->n_sessions;
+                s++)
+                copy->sessions[copy->n_sessions++] =
+                        (struct nodereport_session){ .peer = arena_dup(a, s->peer),
+                                .state = s->state,
+                                .since_s = s->since_s,
+                                .n_prefixes = s->n_prefixes };
+        return copy;
 }
 
-const struct pod *bgp_rollout_own_pod(const struct bgp_rollout_cluster *c)
+struct bgp_rollout_findings { /* What some reports say about a peer. */
+        bool is_incomplete, is_listed;
+        bool was_up; /* A session is established, or has ended after the given time. */
+        bool has_routes;
+};
+
+static struct bgp_rollout_findings search(
+        struct bgp_rollout_reports reports, const char *peer, int64_t after_s)
 {
-        for (size_t i = 0; i < c->n_pods; i++)
-                if (is_own(c, pod_of(c->pods[i])))
-                        return pod_of(c->pods[i]);
-        return NULL;
-}
+        struct bgp_rollout_findings f = { 0 };
 
-static bool is_speaker(const struct bgp_rollout_cluster *c, const struct pod *pod, const struct pod *own)
-{
-        return c->are_all_speakers || strcmp(pod->daemon_set, own->daemon_set) == 0;
-}
+        for (size_t i = 0; i < reports.n; i++) {
+                f.is_incomplete |= !reports.v[i];
+                for (size_t k = 0; reports.v[i] && k < reports.v[i]->n_sessions; k++) {
+                        const struct nodereport_session *s = &reports.v[i]->sessions[k];
+                        const bool is_wanted = !peer || strcmp(s->peer, peer) == 0;
 
-static bool is_same_revision(const struct pod *a, const struct pod *b)
-{
-        const char *x = kv_get(&a->meta.labels, BGP_ROLLOUT_REVISION_LABEL),
-                   *y = kv_get(&b->meta.labels, BGP_ROLLOUT_REVISION_LABEL);
-
-        return strcmp(x ? x : "", y ? y : "") == 0;
-}
-
-/* A DaemonSet creates Pods only of its current revision, so the older Pod has the older revision. */
-static bool runs_older_revision(const struct pod *pod, const struct pod *own)
-{
-        const bool is_running = pod_proof_is_running(pod) && !pod->meta.deleting;
-
-        return is_running && !is_same_revision(pod, own) && pod->meta.created_s <= own->meta.created_s;
-}
-
-/* A node that has joined during the update never had an older speaker. */
-static bool is_new_node(const struct bgp_rollout_cluster *c, const struct pod *own)
-{
-        for (size_t i = 0; i < c->n_pods; i++) {
-                const struct pod *pod = pod_of(c->pods[i]);
-                const bool is_updated = is_speaker(c, pod, own) && is_same_revision(pod, own);
-
-                if (is_updated && pod->meta.created_s < c->node_created_s)
-                        return true;
+                        f.is_listed |= is_wanted;
+                        f.was_up |= is_wanted &&
+                                (s->state == NODEREPORT_SESSION_ESTABLISHED || s->since_s > after_s);
+                        f.has_routes |= is_wanted && s->n_prefixes > 0;
+                }
         }
-        return false;
+        return f;
 }
 
-enum bgp_rollout_risk bgp_rollout_assess(const struct bgp_rollout_cluster *c)
+static bool had_session(const struct nodereport_bgp *previous, const char *peer)
 {
-        const struct pod *own = bgp_rollout_own_pod(c);
-        enum bgp_rollout_risk highest = BGP_ROLLOUT_NO_RISK;
-
-        if (!own)
-                return BGP_ROLLOUT_NO_RISK;
-        if (is_new_node(c, own))
-                return BGP_ROLLOUT_NO_RISK;
-        for (size_t i = 0; i < c->n_pods; i++) {
-                const struct pod *pod = pod_of(c->pods[i]);
-                const bool is_older = is_speaker(c, pod, own) && runs_older_revision(pod, own);
-                const enum bgp_rollout_risk risk =
-                        is_older ? c->risk_of_node(c->ctx, pod->node) : BGP_ROLLOUT_NO_RISK;
-
-                highest = MAX(highest, risk);
-        }
-        return highest;
+        return search((struct bgp_rollout_reports){ &previous, 1 }, peer, INT64_MAX).was_up;
 }
 
-enum bgp_rollout_risk bgp_rollout_risk_of_report(const char *text)
+/* A speaker that was still waiting for its sessions proves nothing. */
+bool bgp_rollout_had_no_session(const struct nodereport_bgp *previous, const char *peer)
 {
-        CLEANUP(arena_freep) struct arena *a = arena_new(1024);
-        struct nodereport report;
-
-        if (!text)
-                return BGP_ROLLOUT_UNREPORTED;
-        if (nodereport_decode(&report, a, text) < 0)
-                return BGP_ROLLOUT_UNREPORTED;
-        return nodereport_has_established_session(&report.bgp) ? BGP_ROLLOUT_SESSIONS : BGP_ROLLOUT_NO_RISK;
+        return previous && !previous->expects_session && !had_session(previous, peer);
 }
 
-bool bgp_rollout_had_no_session(const struct nodereport_bgp *previous)
+/* A restart of the speaker continues the wait. */
+static int64_t start_of_wait(const struct bgp_rollout *r)
 {
-        return !previous->expects_session && !nodereport_has_established_session(previous);
+        const size_t n = r->previous ? r->previous->n_sessions : 0;
+        int64_t start_s = r->started_s;
+
+        for (size_t i = 0; i < n; i++)
+                if (r->previous->sessions[i].since_s > 0)
+                        start_s = MIN(start_s, r->previous->sessions[i].since_s);
+        return start_s;
 }
 
-bool bgp_rollout_must_pause(enum bgp_rollout_risk risk, size_t n_peers)
+/* A session that has ended during the wait still counts, because its router may only be rebooting. */
+static bool older_speakers_may_lose(const struct bgp_rollout *r, const struct bgp_rollout_lack *lack)
 {
-        return risk >= (n_peers > 0 ? BGP_ROLLOUT_UNREPORTED : BGP_ROLLOUT_SESSIONS);
+        const struct bgp_rollout_findings peer = search(r->older, lack->peer, start_of_wait(r));
+        const bool any_was_up = search(r->older, NULL, start_of_wait(r)).was_up;
+        const bool was_down = !peer.is_incomplete && (peer.is_listed || !any_was_up);
+        const bool is_delivered = lack->serves_another || search(r->updated, NULL, 0).has_routes;
+
+        if (peer.was_up)
+                return true;
+        if (was_down)
+                return false;
+        return lack->has_routes && !(lack->is_silent && is_delivered);
+}
+
+bool bgp_rollout_must_pause(const struct bgp_rollout *r, const struct bgp_rollout_lack *lack)
+{
+        const bool is_harmless =
+                lack->peer && (!lack->has_routes || search(r->updated, lack->peer, 0).has_routes);
+
+        if (r->older.n == 0)
+                return false;
+        if (had_session(r->previous, lack->peer))
+                return true;
+        if (bgp_rollout_had_no_session(r->previous, lack->peer))
+                return false;
+        return !is_harmless && older_speakers_may_lose(r, lack);
 }

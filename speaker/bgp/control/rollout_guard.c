@@ -2,23 +2,27 @@
 /* Implements rollout_guard.h. */
 #include "speaker/bgp/control/rollout_guard.h"
 
-#include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
-#include "common/base/alloc.h"
 #include "common/runtime/log.h"
+#include "speaker/control/pod_proof.h"
 
-struct bgp_rollout_state { /* A ConfigurationState, without the text of its node report. */
+struct bgp_rollout_state { /* A ConfigurationState. */
         struct object meta;
-        enum bgp_rollout_risk risk;
+        const struct nodereport_bgp *report; /* NULL if it has none. */
 };
 
 static void fill_state(struct object *o, const cJSON *json)
 {
-        const cJSON *report = cJSON_GetObjectItemCaseSensitive(
-                json_at(json, "metadata.annotations"), NODEREPORT_ANNOTATION);
+        CLEANUP(arena_freep) struct arena *scratch = arena_new(1024);
+        const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
+                json_at(json, "metadata.annotations"), NODEREPORT_ANNOTATION));
+        struct nodereport report;
+        const bool is_valid = text && nodereport_decode(&report, scratch, text) == 0;
 
-        ((struct bgp_rollout_state *)o)->risk = bgp_rollout_risk_of_report(cJSON_GetStringValue(report));
+        if (is_valid)
+                ((struct bgp_rollout_state *)o)->report = bgp_rollout_copy(o->arena, &report.bgp);
 }
 
 static int decode_state(struct object **ret, const cJSON *json)
@@ -30,11 +34,9 @@ static int decode_state(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-/* ---- watches ---- */
-
 static void notify(void *ctx)
 {
-        struct bgp_rollout_guard *g = ((struct bgp_rollout_watch *)ctx)->guard;
+        struct bgp_rollout_guard *g = ctx;
 
         g->has_changed = true;
         control_schedule(g->host->control);
@@ -47,71 +49,58 @@ static void on_change(void *ctx, const struct object *old UNUSED, const struct o
 
 static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UNUSED)
 {
-        ((struct bgp_rollout_watch *)ctx)->is_unavailable = code == ERR_DENIED || code == ERR_MISSING;
+        ((struct bgp_rollout_guard *)ctx)->are_states_refused = code == ERR_DENIED || code == ERR_MISSING;
         notify(ctx);
 }
 
 /* Starts the watch if necessary. Returns false while its list is awaited. */
-static bool watch(struct bgp_rollout_guard *g, struct bgp_rollout_watch *w, struct informer_conf conf)
-{
-        conf.ns = g->host->ns;
-        conf.on_change = on_change;
-        conf.on_synced = notify;
-        conf.on_state = on_state;
-        conf.debounce_denials = true;
-        conf.ctx = w;
-        w->guard = g;
-        if (!w->informer)
-                w->is_unavailable = informer_new(&w->informer, g->host->kube, &conf) < 0;
-        return w->is_unavailable || informer_is_synced(w->informer);
-}
-
-static bool watch_pods(struct bgp_rollout_guard *g)
-{
-        const char *labels = g->host->pod_labels;
-
-        return watch(g, &g->pods,
-                (struct informer_conf){ .type = &resource_pods,
-                        .query = INFORMER_BY_LABELS,
-                        .query_value = labels[0] != '\0' ? labels : BGP_ROLLOUT_REVISION_LABEL,
-                        .decode = pod_decode });
-}
-
 static bool watch_states(struct bgp_rollout_guard *g)
 {
-        return watch(g, &g->states,
-                (struct informer_conf){ .type = &resource_confstates, .decode = decode_state });
+        const struct informer_conf conf = { .type = &resource_confstates,
+                .ns = g->host->ns,
+                .decode = decode_state,
+                .on_change = on_change,
+                .on_synced = notify,
+                .on_state = on_state,
+                .debounce_denials = true,
+                .ctx = g };
+
+        if (!g->states)
+                g->are_states_refused = informer_new(&g->states, g->host->kube, &conf) < 0;
+        return g->are_states_refused || informer_is_synced(g->states);
 }
 
-static void close_watch(struct bgp_rollout_watch *w)
+/* A new speaker counts only once it is Ready, because until then the report may be that of the speaker before it. */
+static struct bgp_rollout_reports reports_of(const struct bgp_rollout_guard *g,
+        const struct revisions *revisions, enum revisions_relation relation, struct arena *a)
 {
-        if (w->informer)
-                informer_close(TAKE(w->informer), NULL, NULL);
+        struct bgp_rollout_reports reports = { arena_calloc(a, revisions->n_pods + 1, sizeof(*reports.v)),
+                0 };
+
+        for (size_t i = 0; i < revisions->n_pods; i++) {
+                const struct pod *pod = pod_of(revisions->pods[i]);
+                const bool is_up = relation == REVISIONS_OLDER ? pod_proof_is_running(pod) : pod->ready;
+                const bool counts =
+                        is_up && !pod->meta.deleting && revisions_compare(revisions, pod) == relation;
+                const char *name = arena_printf(a, "speaker-%s", pod->node);
+                const struct object *state = g->states ? informer_get(g->states, g->host->ns, name) : NULL;
+
+                if (counts)
+                        reports.v[reports.n++] =
+                                state ? ((const struct bgp_rollout_state *)state)->report : NULL;
+        }
+        return reports;
 }
 
-/* ---- the decision ---- */
-
-static enum bgp_rollout_risk risk_of_node(const void *ctx, const char *node)
-{
-        CLEANUP(buf_fini) struct buf name = BUF_INIT;
-        const struct bgp_rollout_guard *g = ctx;
-        const struct object *state;
-
-        if (!g->states.informer)
-                return BGP_ROLLOUT_UNREPORTED;
-        buf_addf(&name, "speaker-%s", node);
-        state = informer_get(g->states.informer, g->host->ns, buf_str(&name));
-        return state ? ((const struct bgp_rollout_state *)state)->risk : BGP_ROLLOUT_UNREPORTED;
-}
-
-static void report_pause(struct bgp_rollout_guard *g, const struct pod *own, const char *problem)
+static void report_pause(
+        struct bgp_rollout_guard *g, const struct pod *own, const struct bgp_rollout_lack *lack)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
         buf_addf(&text,
-                "the speaker stays unready to pause the rolling update, because %s. Fix that, roll back, or set the "
+                "the speaker stays unready to pause the rolling update, because %s. Fix that, %sroll back, or set the "
                 "Helm value speaker.bgp.protectRollout=false (--bgp-protect-rollout=false)",
-                problem);
+                lack->cause, lack->peer ? "leave the node out with the BGPPeer's nodeSelectors, " : "");
         if (strcmp(buf_str(&text), buf_str(&g->pause)) == 0)
                 return;
         buf_reset(&g->pause);
@@ -123,38 +112,51 @@ static void report_pause(struct bgp_rollout_guard *g, const struct pod *own, con
                 EVENT_WARNING, "RolloutPaused", "%s", buf_str(&text));
 }
 
-bool bgp_rollout_guard_check(struct bgp_rollout_guard *g, const char *problem, size_t n_peers)
+bool bgp_rollout_guard_check(struct bgp_rollout_guard *g, const struct bgp_rollout_lack *lacks, size_t n)
 {
-        const struct control_host *h = g->host;
-        const struct object *node = informer_get(h->nodes, "", h->node);
-        CLEANUP(freep) const struct object **pods = NULL;
-        struct bgp_rollout_cluster cluster = { .are_all_speakers = h->pod_labels[0] != '\0',
-                .node = h->node,
-                .pod = h->pod,
-                .node_created_s = node ? node->created_s : 0,
-                .risk_of_node = risk_of_node,
-                .ctx = g };
-        enum bgp_rollout_risk risk;
+        CLEANUP(revisions_fini) struct revisions revisions = speaker_pods_revisions(g->host->speaker_pods);
+        CLEANUP(arena_freep) struct arena *a = arena_new(1024);
+        const struct object *node = informer_get(g->host->nodes, "", g->host->node);
+        const struct bgp_rollout rollout = { g->previous, reports_of(g, &revisions, REVISIONS_OLDER, a),
+                reports_of(g, &revisions, REVISIONS_SAME, a), g->started_s };
+        const bool has_replaced_one =
+                rollout.older.n > 0 && !revisions_began_before(&revisions, node ? node->created_s : 0);
 
         g->has_changed = false;
-        if (!watch_pods(g))
+        (void)speaker_pods_start(g->host->speaker_pods); /* Without the Pods, no update is known. */
+        if (speaker_pods_is_loading(g->host->speaker_pods))
                 return false;
-        cluster.pods = pods = informer_list(g->pods.informer, &cluster.n_pods);
-        risk = bgp_rollout_assess(&cluster);
-        if (risk == BGP_ROLLOUT_NO_RISK)
+        if (!has_replaced_one)
                 return true;
         if (!watch_states(g))
                 return false;
-        if (!bgp_rollout_must_pause(risk, n_peers))
-                return true;
-        report_pause(g, bgp_rollout_own_pod(&cluster), problem);
-        return false;
+        for (size_t i = 0; i < n; i++) {
+                if (!bgp_rollout_must_pause(&rollout, &lacks[i]))
+                        continue;
+                report_pause(g, revisions.own, &lacks[i]);
+                return false;
+        }
+        return true;
+}
+
+void bgp_rollout_guard_init(struct bgp_rollout_guard *g, const struct control_host *host)
+{
+        *g = (struct bgp_rollout_guard){ .host = host, .started_s = time(NULL) };
+        speaker_pods_listen(host->speaker_pods, (struct speaker_pods_listener){ on_change, g });
+}
+
+void bgp_rollout_guard_set_previous(struct bgp_rollout_guard *g, const struct nodereport_bgp *report)
+{
+        (void)arena_free(g->arena);
+        g->arena = arena_new(256);
+        g->previous = bgp_rollout_copy(g->arena, report);
 }
 
 void bgp_rollout_guard_stop(struct bgp_rollout_guard *g)
 {
-        close_watch(&g->pods);
-        close_watch(&g->states);
-        g->has_changed = false;
+        if (g->states)
+                informer_close(TAKE(g->states), NULL, NULL);
+        g->previous = NULL;
+        g->arena = arena_free(g->arena);
         buf_fini(&g->pause);
 }

@@ -18,6 +18,17 @@ const char *bgp_fsm_state_name(enum bgp_fsm_state state)
         return names[state];
 }
 
+bool bgp_status_is_unanswered(const struct bgp_session_status *s)
+{
+        switch (s->last_failure.kind) {
+        case BGP_FAILURE_NO_ROUTER:
+        case BGP_FAILURE_REFUSED:
+        case BGP_FAILURE_UNREACHABLE:
+        case BGP_FAILURE_TIMEOUT: return true;
+        default: return false;
+        }
+}
+
 static bool same_routes(const struct bgp_session_status *a, const struct bgp_session_status *b)
 {
         bool same_families = a->families == b->families && a->unsent.kind == b->unsent.kind;

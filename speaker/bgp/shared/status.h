@@ -83,6 +83,9 @@ struct bgp_session_status {
 
 const char *bgp_fsm_state_name(enum bgp_fsm_state state); /* As in RFC 4271, such as "OpenSent". */
 
+/* True if the last attempt has found no router, as opposed to one that rejects the node. */
+bool bgp_status_is_unanswered(const struct bgp_session_status *s);
+
 enum bgp_status_change {
         BGP_STATUS_SAME,
         BGP_STATUS_COUNTED /* Only the counters differ. */,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements speaker discovery with a Pod informer; see peers.h. */
+/* Implements speaker discovery from the speaker Pods; see peers.h. */
 #include "speaker/layer2/control/peers.h"
 
 #include <stdlib.h>
@@ -8,18 +8,13 @@
 
 #include "common/api/misc.h"
 #include "common/base/alloc.h"
-#include "common/kube/informer.h"
 #include "common/runtime/closer.h"
-#include "common/runtime/log.h"
 #include "speaker/control/pod_proof.h"
 
 #define DEBOUNCE_MS 20 /* Changes within this time are reported in one callback. */
-/* Longest retry interval, and so the longest time until a newly granted RBAC permission is noticed. */
-#define RETRY_MAX_MS 30000
 
 struct peers {
         struct peers_conf conf;
-        struct informer *informer;
         uv_timer_t timer;
         struct closer closer;
 };
@@ -66,10 +61,10 @@ static void on_timer(uv_timer_t *t)
         struct peers *p = container_of(t, struct peers, timer);
         struct peer_ip_list l = { .p = p, .now_s = time(NULL) };
 
-        if (p->closer.closing || !informer_is_synced(p->informer))
+        if (p->closer.closing || !informer_is_synced(p->conf.pods->informer))
                 return;
-        l.ips = xcalloc(informer_count(p->informer) + 1, sizeof(*l.ips));
-        (void)informer_each(p->informer, add_pod_ip, &l); /* add_pod_ip() never fails. */
+        l.ips = xcalloc(informer_count(p->conf.pods->informer) + 1, sizeof(*l.ips));
+        (void)informer_each(p->conf.pods->informer, add_pod_ip, &l); /* add_pod_ip() never fails. */
         p->conf.on_peers(p->conf.ctx, l.ips, l.n, l.n_starting);
         free(l.ips);
 }
@@ -83,40 +78,17 @@ static void schedule_notify(struct peers *p, uint64_t ms)
 static void on_change(void *ctx, const struct object *old, const struct object *now)
 {
         struct peers *p = ctx;
+        const bool is_pod = old || now;
+        const bool is_wanted = is_pod && p->conf.on_pod;
 
-        if (p->closer.closing)
-                return;
-        if (p->conf.on_pod)
+        if (is_wanted)
                 p->conf.on_pod(p->conf.ctx, old, now);
-        schedule_notify(p, DEBOUNCE_MS);
-}
-
-static void on_synced(void *ctx)
-{
-        schedule_notify(ctx, 0);
-}
-
-/* Warns about missing RBAC permissions. MetalLB's own roles allow speakers to list Pods but not to watch
- * them. */
-static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UNUSED)
-{
-        const struct peers *p = ctx;
-
-        if (code != ERR_DENIED || p->closer.closing)
-                return;
-        if (informer_is_synced(p->informer))
-                log_warn(
-                        "no RBAC permission to watch Pods; listing the other speakers every five minutes instead",
-                        F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
-        else
-                log_warn(
-                        "no RBAC permission to list Pods, so this speaker cannot discover the other speakers",
-                        F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
+        schedule_notify(p, is_pod ? DEBOUNCE_MS : 0);
 }
 
 const struct informer *peers_informer(const struct peers *p)
 {
-        return p->informer;
+        return p->conf.pods->informer;
 }
 
 struct peers_search {
@@ -144,7 +116,7 @@ const char *peers_find_uid(const struct peers *p, const char *node, const char *
 {
         struct peers_search s = { .node = node, .name = name };
 
-        (void)informer_each(p->informer, count_on_node, &s); /* count_on_node() never fails. */
+        (void)informer_each(p->conf.pods->informer, count_on_node, &s); /* count_on_node() never fails. */
         return s.n == 1 ? s.uid : NULL;
 }
 
@@ -152,29 +124,17 @@ void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx)
 {
         if (!closer_begin(&p->closer, closed, ctx))
                 return;
-        if (p->informer)
-                informer_close(p->informer, closer_unref, closer_ref(&p->closer));
         closer_close_last(&p->closer, &p->timer);
 }
 
 int peers_new(struct peers **ret, const struct peers_conf *conf)
 {
         struct peers *p = xcalloc(1, sizeof(*p));
-        const struct informer_conf informer = { .type = &resource_pods,
-                .ns = conf->ns,
-                .query = INFORMER_BY_LABELS,
-                .query_value = conf->labels,
-                .decode = pod_decode,
-                .retry_cap_ms = RETRY_MAX_MS,
-                .on_change = on_change,
-                .on_synced = on_synced,
-                .on_state = on_state,
-                .debounce_denials = true,
-                .ctx = p };
 
         p->conf = *conf;
-        (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Never fails. */
+        (void)uv_timer_init(kube_loop(conf->pods->kube), &p->timer); /* Never fails. */
         closer_init(&p->closer, free, p);
         *ret = p;
-        return informer_new(&p->informer, conf->kube, &informer);
+        speaker_pods_listen(conf->pods, (struct speaker_pods_listener){ on_change, p });
+        return speaker_pods_start(conf->pods);
 }

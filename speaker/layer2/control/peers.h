@@ -1,17 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* peers - discovers the other speakers. Reports the IP addresses of the Pods in the speaker's namespace that
- * match a label selector. A watch keeps the list current; if RBAC permits listing but not watching, the Pods
- * are listed every five minutes. Runs on the control loop. */
+/* peers - discovers the other speakers, and reports the IP addresses of their Pods. Runs on the control loop. */
 #include "common/base/ip.h"
-#include "common/kube/informer.h"
+#include "speaker/control/speaker_pods.h"
 
 struct peers;
 
-struct peers_conf { /* Copied by peers_new(); the strings need not outlive that call. */
-        struct kube *kube;
-        /* Namespace, and the value of --ml-labels, such as "app=metallb,component=speaker". */
-        const char *ns, *labels;
+struct peers_conf { /* Copied by peers_new(). */
+        struct speaker_pods *pods; /* Must have a label selector. Close it together with the peers. */
         /* Address family used by memberlist. Pod addresses of the other family are ignored. */
         enum ip_family family;
         /* Called once after the first list and again after every change. @ips is valid only during the
@@ -22,7 +18,7 @@ struct peers_conf { /* Copied by peers_new(); the strings need not outlive that 
         void *ctx;
 };
 
-/* Returns the result of informer_new(). After a failure, *ret must still be passed to peers_close(). */
+/* Returns the result of speaker_pods_start(). After a failure, *ret must still be passed to peers_close(). */
 int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK;
 const struct informer *peers_informer(const struct peers *p); /* The cache of the speaker Pods. */
 /* Returns the UID of the only unfinished speaker Pod on @node that has this @name, where "" matches every name.

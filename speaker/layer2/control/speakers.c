@@ -82,7 +82,6 @@ static void on_pod(void *ctx, const struct object *old, const struct object *now
 
         speaker_nodes_update_pod(
                 &s->nodes, old ? pod_of(old)->node : "", now ? pod_of(now)->node : "", uv_now(s->host->loop));
-        control_on_speaker_pod(s->host->control, old, now);
         control_schedule(s->host->control);
 }
 
@@ -133,9 +132,7 @@ int speakers_open(struct speakers *s)
                 return 0;
         s->members = (struct members){ l2members_has, &s->alive, speaker_nodes_has, &s->nodes };
         return peers_new(&s->peers,
-                &(struct peers_conf){ .kube = h->kube,
-                        .ns = h->ns,
-                        .labels = conf->ml_labels,
+                &(struct peers_conf){ .pods = h->speaker_pods,
                         .family = conf->memberlist_family,
                         .on_peers = on_peers,
                         .on_pod = on_pod,

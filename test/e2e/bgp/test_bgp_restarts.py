@@ -2,7 +2,9 @@
 """Tests which routes the routers keep when a speaker restarts, and how soon they drop those of a node that leaves."""
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
+from typing import Any
 
 import pytest
 
@@ -70,9 +72,28 @@ def test_a_deleted_pod_without_a_successor_withdraws_at_once(s: BgpScenario, fau
     assert_withdrawn_at_once(s, getattr(s, fault))
 
 
-@pytest.mark.parametrize(("slow", "memberlist"), [({"slow": 1 << 20, "every": 0.25}, False), ({"stall": 0}, True)], ids=["slow", "stalled"])
+ON_EDGE = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "edge", "operator": "Exists"}]}]}
+
+
+@pytest.mark.parametrize("placement", [{"nodeSelector": {"edge": "yes"}},
+                                       {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": ON_EDGE}}}],
+                         ids=["nodeSelector", "affinity"])
+def test_a_node_that_loses_the_label_of_the_daemon_set_withdraws_at_once(s: BgpScenario, placement: dict[str, Any]) -> None:
+    api, daemon_set = s.lab.api, f"/apis/apps/v1/namespaces/{s.lab.namespace}/daemonsets/speaker"
+    s.undo.callback(api.patch, daemon_set, {"spec": {"template": {"spec": {"nodeSelector": {"edge": None}, "affinity": None}}}})
+    api.patch(daemon_set, {"spec": {"template": {"spec": placement}}})
+    api.patch(s.node.path(), {"metadata": {"labels": {"edge": "yes"}}})
+    s.serve()
+    assert s.disruption(lambda: s.restart_after(s.speaker.begin_replacement)) == {}
+    api.patch(s.node.path(), {"metadata": {"labels": {"edge": None}}})
+    time.sleep(0.5)  # The speaker sees the change of its Node first.
+    assert_withdrawn_at_once(s, s.speaker.begin_replacement)
+
+
+@pytest.mark.parametrize(("slow", "memberlist"), [({"slow": 1 << 20, "every": 0.25}, False), ({"stall": 0}, True), ({"stall": 0}, False)],
+                         ids=["slow", "stalled", "stalled-without-memberlist"])
 def test_a_rolling_update_with_a_slow_api_server_changes_no_route(s: BgpScenario, slow: dict[str, float], memberlist: bool) -> None:
-    """Only with memberlist does the speaker watch its Pod. A slow response has two pieces, and so takes 0.5 s."""
+    """A slow response has two pieces, and so takes 0.5 s."""
     proxy = s.lab.fault_proxy()
     s.undo.callback(setattr, s.speaker, "server", s.speaker.server)
     s.undo.callback(s.speaker.stop)

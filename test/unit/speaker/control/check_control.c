@@ -155,7 +155,7 @@ static void setup(void)
                                          .ns = "lb",
                                          .node = "n1",
                                          .pod = "speaker-x",
-                                         .pod_labels = "",
+                                         .pod_labels = "app=metallb",
                                          .lb_class = "",
                                          .announcers = announcers,
                                          .n_announcers = 2 }),

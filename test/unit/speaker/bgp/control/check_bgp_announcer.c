@@ -434,6 +434,23 @@ TEST(routes_stay_only_for_a_replacement, .rows = ARRAY_LEN(exits))
         ck_assert(has_left);
 }
 
+TEST(watch_shows_the_replacement_if_the_api_server_stalls)
+{
+        bool has_left = false;
+
+        put_announcement();
+        put(PODS,
+                "{'metadata':{'namespace':'lb','name':'speaker','uid':'u','labels':{'" REVISIONS_LABEL
+                "':'1'}}}");
+        start();
+        fake_kube_fail(f.api, "GET", "pods?fieldSelector", 0, 1000);
+        fake_kube_remove(f.api, PODS, "lb", "speaker");
+        run_for(100);
+        control_leave(f.control, set_flag, &has_left);
+        run_for(1500);
+        ck_assert(f.thread.has_left && f.thread.being_replaced);
+}
+
 TEST(leaves_at_once_without_a_session)
 {
         bool has_left = false;

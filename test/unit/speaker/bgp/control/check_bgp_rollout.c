@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests when a speaker pauses a rolling update. Its Pod has the revision "new", and was created at minute 30. */
+#include <time.h>
+
 #include "speaker/bgp/control/readiness.h"
 #include "test/lib/speaker/bgp_announcer_fixture.h"
 
@@ -7,7 +9,10 @@
         "{\\'v\\':4,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'sessions\\':[{\\'n\\':\\'r1\\',\\'s\\':\\'Established\\'}]}}"
 #define WITHOUT_SESSION \
         "{\\'v\\':4,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'sessions\\':[{\\'n\\':\\'r1\\',\\'s\\':\\'Down\\'}]}}"
-#define STILL_WAITING "{\\'v\\':5,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'expects\\':true}}"
+#define SESSIONS(list) "{\\'v\\':5,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'sessions\\':[" list "]}}"
+#define UP(peer)       "{\\'n\\':\\'" peer "\\',\\'s\\':\\'Established\\',\\'sent\\':1}"
+#define DOWN(peer)     "{\\'n\\':\\'" peer "\\',\\'s\\':\\'Down\\',\\'since\\':1}"
+#define STILL_WAITING  "{\\'v\\':5,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'expects\\':true}}"
 
 struct other_pod {
         const char *revision, *owner, *state;
@@ -48,17 +53,29 @@ static bool pauses(void)
         return !is_ready();
 }
 
+static void fail_with(unsigned peer, enum bgp_failure_kind kind)
+{
+        report_status(peer,
+                (struct bgp_session_status){
+                        .failures = 1, .last_failure = { kind, "refused" }, .prefixes_wanted = 1 });
+}
+
+static void start_and_fail(void)
+{
+        start();
+        fail_with(1, BGP_FAILURE_REFUSED);
+}
+
 TEST(speaker_without_a_session_pauses_until_it_has_one)
 {
         begin_update();
-        start();
-        report_status(1, (struct bgp_session_status){ .failures = 1, .last_failure.text = "refused" });
+        start_and_fail();
         ck_assert(pauses());
         EXPECT_IN(buf_str(&f.text), "no router has this node's routes (BGPPeer r1: refused)");
         EXPECT_IN(stored(PEER_EVENTS), "RolloutPaused");
         EXPECT_IN(stored(STATES), "expects:true,paused:true,problems:[the speaker stays unready");
         EXPECT_IN(stored(STATES), "speaker.bgp.protectRollout=false");
-        EXPECT_NOT_IN(stored(STATES), "node-uid");
+        EXPECT_IN(stored(STATES), "nodeSelectors");
         establish(1);
         ck_assert(!pauses());
         EXPECT_NOT_IN(stored(STATES), "expects");
@@ -68,7 +85,7 @@ TEST(speaker_without_a_session_pauses_until_it_has_one)
 TEST(pause_ends_with_the_last_older_speaker)
 {
         begin_update();
-        start();
+        start_and_fail();
         ck_assert(pauses());
         fake_kube_remove(f.api, PODS, "lb", "other");
         run_for(500);
@@ -86,7 +103,7 @@ TEST(only_a_running_older_speaker_counts, .rows = ARRAY_LEN(harmless))
 {
         begin_update();
         put_pod("other", "n2", &harmless[_i]);
-        start();
+        start_and_fail();
         ck_assert(!pauses());
 }
 
@@ -94,7 +111,7 @@ TEST(node_that_joined_during_the_update_does_not_pause, .rows = 2)
 {
         begin_update();
         put_pod("updated", "n3", &(struct other_pod){ "new", "speaker", "running", _i ? 15 : 25 });
-        start();
+        start_and_fail();
         ck_assert_int_eq(pauses(), !_i);
 }
 
@@ -115,8 +132,121 @@ TEST(nothing_is_lost_where_no_session_was_reported, .rows = ARRAY_LEN(reports))
 {
         begin_update();
         put_report(reports[_i].node, reports[_i].report);
-        start();
+        start_and_fail();
         ck_assert_int_eq(pauses(), reports[_i].pauses);
+}
+
+/* In case 1 the speaker cannot use the peer, and so has no session that counts routes. */
+TEST(peer_without_routes_pauses_nothing, .rows = 2)
+{
+        begin_update();
+        fake_kube_remove(f.api, ADVS, "lb", "all");
+        put_peer(1, _i ? ",'passwordSecret':{'name':'key'}" : "");
+        start();
+        ck_assert(!pauses());
+}
+
+static void put_updated_speaker(const char *report)
+{
+        put(PODS,
+                "{'metadata':{'namespace':'lb','name':'updated','creationTimestamp':'2026-01-01T00:25:00Z','labels':"
+                "{'controller-revision-hash':'new'},'ownerReferences':[{'kind':'DaemonSet','name':'speaker'}]},"
+                "'spec':{'nodeName':'n3'},'status':{'conditions':[{'type':'Ready','status':'True'}]}}");
+        put_report("n3", report);
+}
+
+/* The speaker has delivered its routes to r2, but not to r1. */
+static const struct {
+        const char *previous, *older, *updated;
+        enum bgp_failure_kind failure;
+        bool pauses;
+} routers[] = {
+        { SESSIONS(UP("r1") "," UP("r2")), NULL, SESSIONS(UP("r1")), BGP_FAILURE_REFUSED, true },
+        { SESSIONS(UP("r1")), SESSIONS(DOWN("r1")), NULL, BGP_FAILURE_REFUSED, true },
+        { SESSIONS(DOWN("r1") "," UP("r2")), SESSIONS(UP("r1")), NULL, BGP_FAILURE_WRONG_AS, false },
+        { NULL, SESSIONS(UP("r1") "," UP("r2")), NULL, BGP_FAILURE_REFUSED, true },
+        { NULL, SESSIONS(UP("r1")), SESSIONS(UP("r2")), BGP_FAILURE_REFUSED, true },
+        { NULL, SESSIONS(UP("r1")), SESSIONS(UP("r1")), BGP_FAILURE_WRONG_AS, false },
+        { NULL, SESSIONS(DOWN("r1") "," UP("r2")), NULL, BGP_FAILURE_WRONG_AS, false },
+        { NULL, SESSIONS(UP("r2")), NULL, BGP_FAILURE_WRONG_AS, true },
+        { NULL, SESSIONS(""), NULL, BGP_FAILURE_WRONG_AS, false },
+        { NULL, NULL, NULL, BGP_FAILURE_WRONG_AS, true },
+        { NULL, NULL, NULL, BGP_FAILURE_TIMEOUT, false },
+        { NULL, NULL, SESSIONS(UP("r1")), BGP_FAILURE_WRONG_AS, false },
+};
+
+TEST(each_router_is_judged_by_itself, .rows = ARRAY_LEN(routers))
+{
+        begin_update();
+        put_peer(2, "");
+        if (routers[_i].previous)
+                put_report("n1", routers[_i].previous);
+        if (routers[_i].older)
+                put_report("n2", routers[_i].older);
+        if (routers[_i].updated)
+                put_updated_speaker(routers[_i].updated);
+        start();
+        fail_with(1, routers[_i].failure);
+        report_status(2,
+                (struct bgp_session_status){
+                        .state = BGP_FSM_ESTABLISHED, .prefixes_sent = 1, .end_of_rib_sent = true });
+        ck_assert_int_eq(pauses(), routers[_i].pauses);
+        if (routers[_i].pauses)
+                EXPECT_IN(buf_str(&f.text), "a router lacks this node's routes (BGPPeer r1");
+}
+
+TEST(silent_router_is_excused_once_a_new_speaker_has_served_another)
+{
+        begin_update();
+        start_and_fail();
+        ck_assert(pauses());
+        put_updated_speaker(SESSIONS(UP("r2")));
+        ck_assert(!pauses());
+}
+
+static void put_lost_session(const char *node, bool expects, long long since_s)
+{
+        CLEANUP(buf_fini) struct buf report = BUF_INIT;
+
+        buf_addf(&report,
+                "{\\'v\\':5,\\'bgp\\':{\\'mode\\':\\'frr\\',\\'expects\\':%s,"
+                "\\'sessions\\':[{\\'n\\':\\'r1\\',\\'s\\':\\'Down\\',\\'since\\':%lld}]}}",
+                expects ? "true" : "false", since_s);
+        put_report(node, buf_str(&report));
+}
+
+TEST(pause_outlasts_the_sessions_of_the_older_speakers)
+{
+        begin_update();
+        put_report("n2", WITH_SESSION);
+        start_and_fail();
+        ck_assert(pauses());
+        put_lost_session("n2", false, (long long)time(NULL) + 1);
+        ck_assert(pauses());
+}
+
+TEST(restarted_speaker_counts_sessions_that_ended_after_the_pause_began, .rows = 2)
+{
+        begin_update();
+        put_lost_session("n1", true, 100);
+        put_lost_session("n2", false, _i ? 101 : 99);
+        start_and_fail();
+        ck_assert_int_eq(pauses(), _i);
+}
+
+TEST(report_outlives_the_pod_during_an_update)
+{
+        begin_update();
+        start();
+        establish(1);
+        run_for(3000);
+        EXPECT_NOT_IN(stored(STATES), "node-uid");
+        put_pod("next", "n3", &(struct other_pod){ "newer", "speaker", "running", 40 });
+        run_for(500);
+        EXPECT_IN(stored(STATES), "node-uid");
+        fake_kube_remove(f.api, PODS, "lb", "next");
+        run_for(500);
+        EXPECT_NOT_IN(stored(STATES), "node-uid");
 }
 
 TEST(report_without_a_session_outlives_the_pod)
@@ -183,7 +313,7 @@ TEST(wait_is_bounded_with_the_flag_or_without_the_pods, .rows = 2)
         f.leaves_rollout_alone = _i;
         if (!_i)
                 fake_kube_fail(f.api, "GET", "pods?", 404, ~0u);
-        start();
+        start_and_fail();
         ck_assert(!pauses());
 }
 

@@ -23,6 +23,8 @@ struct fixture {
         uv_loop_t loop;
         struct fake_kube *api;
         struct kube *kube;
+        struct speaker_pods pods;
+        struct closer closer;
         struct peers *peers;
         size_t n, want; /* The reported and the expected number of speakers. */
         size_t n_starting;
@@ -73,13 +75,10 @@ static void fixture_init(struct fixture *r)
 
 static void fixture_start(struct fixture *r)
 {
+        r->pods = (struct speaker_pods){ .kube = r->kube, .ns = "lb", .labels = "app=metallb" };
         ck_assert_int_eq(peers_new(&r->peers,
-                                 &(struct peers_conf){ .kube = r->kube,
-                                         .ns = "lb",
-                                         .labels = "app=metallb",
-                                         .family = IP_V4,
-                                         .on_peers = on_peers,
-                                         .ctx = r }),
+                                 &(struct peers_conf){
+                                         .pods = &r->pods, .family = IP_V4, .on_peers = on_peers, .ctx = r }),
                 0);
 }
 
@@ -88,9 +87,15 @@ static void on_closed(void *ctx)
         ++*(unsigned *)ctx;
 }
 
+static void keep(void *fixture UNUSED)
+{
+}
+
 static void fixture_fini(struct fixture *r)
 {
         peers_close(r->peers, on_closed, &r->n_closed);
+        closer_init(&r->closer, keep, r);
+        speaker_pods_close(&r->pods, &r->closer);
         kube_close(r->kube, on_closed, &r->n_closed);
         fake_kube_close(r->api);
         fake_finish_loop(&r->loop);
