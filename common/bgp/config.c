@@ -241,7 +241,6 @@ static void find_dependencies(struct bgpconf *conf)
                 if (!p)
                         continue;
                 conf->reads_node_state |= bgppeer_depends_on_node(p);
-                conf->uses_gateway |= bgppeer_gateway_family(p) != IP_NONE;
         }
 }
 

@@ -93,7 +93,6 @@ struct bgpconf {
         /* For eligibility_pool_of(): whether a BGPAdvertisement in effect selects each entry of inventory->pools. */
         bool *advertised;
         bool reads_node_state; /* An object in effect depends on what inventory_state_version() counts. */
-        bool uses_gateway; /* A peer in effect is the default gateway of its nodes. */
         uint64_t deadline_ms; /* When the next deletion takes effect, or UINT64_MAX. */
 };
 

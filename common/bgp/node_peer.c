@@ -57,10 +57,8 @@ static void read_gateway(
                 object_set_error(r->error, r->arena,
                         "the node has no IPv%d default gateway, so it has no session; add the route, or leave the node out with nodeSelectors",
                         (int)family);
-        else if (gateway->interface[0] != '\0')
-                p->interface = arena_dup(r->arena, gateway->interface);
-        else
-                p->address = gateway->ip;
+        p->address = gateway->ip;
+        p->interface = arena_dup(r->arena, gateway->interface);
 }
 
 static void read_address(

@@ -8,7 +8,7 @@
 
 struct bgpconf_gateway {
         struct ip ip; /* IP_NONE if the node has no default route of the family. */
-        /* Set for a link-local gateway, with which the node peers as with an unnumbered router. Otherwise "". */
+        /* Set for a link-local gateway, which is an unnumbered router whose address is known. Otherwise "". */
         char interface[BGPCONF_INTERFACE_SIZE];
 };
 

@@ -117,10 +117,10 @@ void rtnl_each_next_hop(
         struct rtnexthop header;
 
         if (ifindex != 0)
-                fn(ctx, &(struct rtnl_next_hop){ gateway_in(attributes), ifindex, false });
+                fn(ctx, &(struct rtnl_next_hop){ gateway_in(attributes), ifindex, false, false });
         while (peek(&header, sizeof(header), hops) &&
                 take_item(&payload, &hops, sizeof(header), header.rtnh_len))
                 fn(ctx,
                         &(struct rtnl_next_hop){ gateway_in(payload), (unsigned)header.rtnh_ifindex,
-                                header.rtnh_flags & RTNH_F_DEAD });
+                                header.rtnh_flags & RTNH_F_DEAD, header.rtnh_flags & RTNH_F_LINKDOWN });
 }

@@ -24,7 +24,7 @@ struct rtnl_attribute {
 struct rtnl_next_hop {
         struct ip gateway; /* IP_NONE if there is none. May be IPv6 for an IPv4 route. */
         unsigned ifindex;
-        bool is_down;
+        bool is_down, lacks_carrier; /* Only in a route with several next hops. */
 };
 
 /* Each takes one item from the start of @s. Returns false at the end, or if the item is truncated. */

@@ -13,12 +13,10 @@
 #include "speaker/bgp/control/rollout_guard.h"
 #include "speaker/bgp/control/routes.h"
 #include "speaker/bgp/control/sources.h"
-#include "speaker/bgp/net/gateways.h"
 #include "speaker/bgp/status/config_problems.h"
 #include "speaker/bgp/status/services.h"
 
 #define THREAD_RETRY_MS 5000
-#define GATEWAY_POLL_MS 2000
 
 struct bgp_announcer {
         struct bgp_options options;
@@ -28,7 +26,7 @@ struct bgp_announcer {
         struct buf unreadable; /* See bgp_sources_report_problem(). */
         struct bgpconf *conf; /* NULL until a BGPPeer has been seen and the lists have been answered. */
         uint64_t inventory_version, state_version; /* Those of `conf`. */
-        uint64_t gateway_poll_ms; /* When to read the default gateways again, or UINT64_MAX. */
+        struct gateways gateways;
         /* When to configure again, because a deletion takes effect or the thread did not start; or UINT64_MAX. */
         uint64_t retry_ms;
         struct bgp_routes routes;
@@ -190,22 +188,6 @@ static void update_read_batching(const struct bgp_announcer *b)
         kube_set_read_batching(b->host->kube, !may_announce);
 }
 
-/* Returns true if a gateway has changed. After an error, the previous ones stay. */
-static bool poll_gateways(struct bgp_announcer *b)
-{
-        const struct bgpconf_gateways before = b->routes.gateways;
-        int r;
-
-        b->gateway_poll_ms = UINT64_MAX;
-        if (!b->conf->uses_gateway)
-                return false;
-        b->gateway_poll_ms = uv_now(b->host->loop) + GATEWAY_POLL_MS;
-        r = gateways_read(&b->routes.gateways);
-        if (r < 0)
-                log_debug("cannot read the routing table", F_STR("error", err_name(r)));
-        return !gateways_equal(&before, &b->routes.gateways);
-}
-
 static void configure(struct bgp_announcer *b)
 {
         CLEANUP(bgpconf_freep) struct bgpconf *previous = b->conf;
@@ -213,7 +195,8 @@ static void configure(struct bgp_announcer *b)
         b->conf = bgp_sources_resolve(&b->sources, previous);
         b->inventory_version = inventory_version(b->routes.inventory);
         b->state_version = inventory_state_version(b->routes.inventory);
-        (void)poll_gateways(b); /* A change takes effect below. */
+        (void)gateways_poll(&b->gateways, b->conf, uv_now(b->host->loop)); /* A change takes effect below. */
+        b->routes.gateways = b->gateways.chosen;
         bgp_config_problems_log(b->conf, previous, b->routes.inventory);
         bgp_routes_configure(&b->routes, b->conf);
         b->retry_ms = b->conf->deadline_ms;
@@ -254,8 +237,8 @@ static void prepare(void *self)
 
         if (b->is_leaving)
                 return;
-        if (b->gateway_poll_ms <= uv_now(b->host->loop))
-                b->sources.has_changed |= poll_gateways(b);
+        if (gateways_deadline(&b->gateways) <= uv_now(b->host->loop))
+                b->sources.has_changed |= gateways_poll(&b->gateways, b->conf, uv_now(b->host->loop));
         if (!is_outdated(b))
                 return;
         b->sources.has_changed = false;
@@ -344,7 +327,8 @@ static uint64_t deadline(const void *self)
         const struct bgp_announcer *b = self;
         const uint64_t table_ms = bgp_prefixes_deadline(&b->routes.table),
                        readiness_ms = readiness_deadline(b), report_ms = bgp_report_deadline(&b->report);
-        const uint64_t configure_ms = MIN(b->retry_ms, b->gateway_poll_ms);
+        const uint64_t gateways_ms = gateways_deadline(&b->gateways),
+                       configure_ms = MIN(b->retry_ms, gateways_ms);
 
         if (b->is_leaving)
                 return UINT64_MAX;
@@ -407,9 +391,12 @@ static int open_announcer(void *self, const struct control_host *h)
 
         b->host = h;
         bgp_rollout_guard_init(&b->guard, h);
-        b->peers.conf = (struct bgp_peers_conf){
-                .host = h, .options = b->options, .on_status = on_status_changed, .on_left = on_left, .ctx = b
-        };
+        b->peers.conf = (struct bgp_peers_conf){ .host = h,
+                .options = b->options,
+                .gateways = &b->gateways,
+                .on_status = on_status_changed,
+                .on_left = on_left,
+                .ctx = b };
         b->services.conf = (struct bgp_services_conf){ .kube = h->kube,
                 .ns = h->ns,
                 .pod = h->pod,
@@ -457,7 +444,7 @@ struct bgp_announcer *bgp_announcer_new(const struct bgp_options *options)
         struct bgp_announcer *b = xcalloc(1, sizeof(*b));
 
         b->options = *options;
-        b->retry_ms = b->gateway_poll_ms = UINT64_MAX;
+        b->retry_ms = UINT64_MAX;
         return b;
 }
 

@@ -136,7 +136,7 @@ static struct bgp_peer *select_peer(struct bgp_peers *ps, const struct bgpconf_e
         p->is_selected = true;
         p->lacks_node_value = false;
         p->state.entry = entry;
-        p->state.refusal.text[0] = '\0';
+        p->state.refusal.text[0] = p->state.unused_hop.text[0] = '\0';
         if (!node)
                 (void)tree_insert(&ps->all, &p->node, compare_peers); /* The name is not in the tree. */
         bgp_peer_metrics_init(&p->metrics, ps->conf.host->reg, ps->conf.options.mode, &p->state);
@@ -200,6 +200,9 @@ bool bgp_peers_configure(struct bgp_peers *ps, const struct bgpconf *conf, const
         select_ignored_peers(ps, conf, node);
         remove_unselected_peers(ps);
         ok = configure_sessions(ps);
+        for (size_t i = 0; i < ps->n_active; i++)
+                gateways_check_hops(ps->conf.gateways, bgppeer_of(node->peers[i]->active), node->peers,
+                        node->n_peers, &ps->active[i]->state.unused_hop);
         TREE_FOREACH (at, &ps->all)
                 report(ps, peer_at(at));
         if (!bgp_peers_has_sessions(ps))

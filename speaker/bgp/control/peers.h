@@ -7,12 +7,14 @@
 #include "speaker/bgp/control/prefixes.h"
 #include "speaker/bgp/control/readiness.h"
 #include "speaker/bgp/control/rollout.h"
+#include "speaker/bgp/net/gateways.h"
 #include "speaker/bgp/transport/sharing.h"
 #include "speaker/control/announcer.h"
 
 struct bgp_peers_conf {
         const struct control_host *host;
         struct bgp_options options;
+        const struct gateways *gateways;
         void (*on_status)(void *ctx); /* The status of a session has changed. */
         void (*on_left)(void *ctx); /* See bgp_peers_leave(). */
         void *ctx;

@@ -50,6 +50,16 @@ static void report_config(
                 why_ignored ? "ignores" : "keeps the last valid version of", error);
 }
 
+static void report_unused_hop(
+        struct bgp_peer_events *reported, const char *text, const struct bgp_peer_subject *s)
+{
+        if (!note_problem(&reported->unused_hop, text))
+                return;
+        log_warn("a default gateway has no BGP session", F_STR("name", s->name), F_STR("reason", text));
+        events_record(s->events, &s->object, EVENT_WARNING, "BGPGatewayUnused",
+                "node \"%s\" peers with %s, but %s", s->node, s->address, text);
+}
+
 /* The first attempts of a healthy session may fail in these ways, while the router clears the previous speaker's
  * session. */
 static bool is_usual_at_first(enum bgp_failure_kind kind)
@@ -132,6 +142,7 @@ void bgp_peer_events_report(
                 .object = { "metallb.io/v1beta2", resource_bgp_peers.kind, o->ns, o->name, o->uid } };
 
         report_config(reported, peer, &s);
+        report_unused_hop(reported, peer->unused_hop.text, &s);
         if (session->state == BGP_FSM_ESTABLISHED)
                 report_established(reported, session, &s);
         else if (is_failing(session))

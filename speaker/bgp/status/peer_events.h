@@ -10,7 +10,7 @@
 struct bgp_peer_events { /* What has been reported, with hashes for texts. Initialize to zero. */
         uint64_t causes[BGP_PEER_EVENTS_CAUSES];
         size_t n_causes; /* Since the session was last established. The array holds the latest ones. */
-        uint64_t config_error, unsent, bfd_problem;
+        uint64_t config_error, unused_hop, unsent, bfd_problem;
         uint32_t times_established;
         bool is_bfd_up;
 };

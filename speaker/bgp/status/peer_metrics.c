@@ -117,8 +117,8 @@ void bgp_peer_metrics_init(struct bgp_peer_metrics *m, struct metrics *reg, enum
         const struct bgp_peer_state *peer)
 {
         const struct bgppeer *spec = bgp_peer_state_spec(peer);
-        const bool has_port = mode != BGP_MODE_FRR_K8S && spec->address.family != IP_NONE;
-        const bool has_brackets = mode == BGP_MODE_NATIVE && spec->address.family == IP_V6;
+        const bool has_port = mode != BGP_MODE_FRR_K8S && bgp_peer_state_has_address(peer);
+        const bool has_brackets = mode == BGP_MODE_NATIVE && has_port && spec->address.family == IP_V6;
         char text[IP_TEXT_MAX];
         const char *address = bgp_peer_state_address(peer, text);
 

@@ -7,11 +7,18 @@ const struct bgppeer *bgp_peer_state_spec(const struct bgp_peer_state *p)
         return bgppeer_of(p->entry->active ? p->entry->active : p->entry->latest);
 }
 
+bool bgp_peer_state_has_address(const struct bgp_peer_state *p)
+{
+        const struct bgppeer *spec = bgp_peer_state_spec(p);
+
+        return spec->address.family != IP_NONE && spec->interface[0] == '\0';
+}
+
 const char *bgp_peer_state_address(const struct bgp_peer_state *p, char text[static IP_TEXT_MAX])
 {
         const struct bgppeer *spec = bgp_peer_state_spec(p);
 
-        return spec->address.family == IP_NONE ? spec->interface : ip_format(&spec->address, text);
+        return bgp_peer_state_has_address(p) ? ip_format(&spec->address, text) : spec->interface;
 }
 
 const char *bgp_peer_state_why_ignored(const struct bgp_peer_state *p)
@@ -62,6 +69,7 @@ static const char *warning_of(const struct bgp_peer_state *p, struct arena *a)
 
         if (is_outdated)
                 buf_addf(&b, "the last valid version of the BGPPeer applies: %s", p->entry->error);
+        add_clause(&b, p->unused_hop.text);
         add_clause(&b, p->session.unsent.text);
         add_clause(&b, p->session.bfd.problem);
         if (p->entry->warning)

@@ -8,11 +8,14 @@
 struct bgp_peer_state {
         const struct bgpconf_entry *entry;
         struct err refusal; /* Why this node cannot use a peer that is in effect, or "". */
+        struct err unused_hop; /* See gateways_check_hops(). */
         struct bgp_session_status session; /* Zeros while the peer has no session. */
 };
 
 /* Returns the version in effect, or else the latest. */
 const struct bgppeer *bgp_peer_state_spec(const struct bgp_peer_state *p);
+/* False for a link-local gateway too, which its interface identifies. */
+bool bgp_peer_state_has_address(const struct bgp_peer_state *p);
 /* Returns the router's address, or the interface of an unnumbered peer. An invalid peer may have neither. */
 const char *bgp_peer_state_address(const struct bgp_peer_state *p, char text[static IP_TEXT_MAX]);
 /* Returns why the speaker does not try to connect, or NULL. */

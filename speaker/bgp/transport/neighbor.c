@@ -146,6 +146,10 @@ static bool find_router(struct bgp_neighbor *n)
         if (!n->discovery)
                 n->discovery = router_discovery_new(n->context->loop, n->settings->interface);
         router_discovery_refresh(n->discovery);
+        if (n->settings->address.family != IP_NONE) { /* FRR still needs the node's advertisements. */
+                n->remote = n->settings->address;
+                return true;
+        }
         r = router_discovery_get(n->discovery, &n->remote, &e);
         if (r == -EINPROGRESS)
                 bgp_session_postpone(n->session, now_of(n));

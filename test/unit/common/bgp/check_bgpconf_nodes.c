@@ -86,7 +86,7 @@ static const struct {
         { FROM("peer-address", "label:router"), ASNS, "10.0.0.2 1 2 4" },
         { FROM("peer-address", "annotation:router"), ROUTER, "fd00::2 1 2 6" },
         { FROM("peer-address", "default-gateway"), ASNS, "10.0.0.254 1 2 4" },
-        { FROM("peer-address", "default-gateway-ipv6"), ASNS, "eth0 1 2 46" },
+        { FROM("peer-address", "default-gateway-ipv6"), ASNS, "fe80:100::eth0 1 2 46" },
         { FROM("my-asn", "label:asn"), ROUTER, "10.0.0.1 4294967295 2 4" },
         { FROM("peer-asn", "annotation:asn"), "'myASN':1,'peerAddress':'10.0.0.1'", "10.0.0.1 1 7 4" },
         { FROM("my-asn", "annotation:asn"),
@@ -112,8 +112,8 @@ static const char *describe_peer(void)
         if (f.node.n_peers == 0)
                 return bgppeer_of(f.peers[0])->error;
         p = bgppeer_of(f.node.peers[0]->active);
-        buf_addf(&f.text, "%s %u %u %s%s", *p->interface ? p->interface : ip_format(&p->address, text),
-                p->my_asn, p->peer_asn, bgppeer_has_family(p, IP_V4) ? "4" : "",
+        buf_addf(&f.text, "%s%s %u %u %s%s", ip_format(&p->address, text), p->interface, p->my_asn,
+                p->peer_asn, bgppeer_has_family(p, IP_V4) ? "4" : "",
                 bgppeer_has_family(p, IP_V6) ? "6" : "");
         return buf_str(&f.text);
 }
@@ -145,7 +145,6 @@ TEST(only_a_speaker_knows_that_a_gateway_is_missing, .rows = 2)
         set_node("a", "'uid':'a'", "'spec':{}");
         f.peers[0] = make(bgppeer_decode, FROM("peer-address", "default-gateway"), ASNS);
         resolve(_i ? &none : NULL);
-        ck_assert(f.conf->uses_gateway);
         ck_assert_uint_eq(f.node.n_lacking_peers, _i);
         ck_assert(_i || bgppeer_has_family(bgppeer_of(f.node.peers[0]->active), IP_V4));
 }
