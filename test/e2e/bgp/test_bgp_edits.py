@@ -20,10 +20,10 @@ def edit(s: BgpScenario, hold_time: int, **spec: Any) -> None:
                     lambda r=router: {(x.established, x.hold_time) for x in r.sessions().values()} == {(True, hold_time)})
 
 
-def test_new_timers_change_no_route(s: BgpScenario, bfd: dict[str, Any] | None) -> None:
+def test_new_timers_and_a_new_router_id_change_no_route(s: BgpScenario, bfd: dict[str, Any] | None) -> None:
     s.serve(bfd=bfd)
     assert s.disruption(lambda: edit(s, 30, keepaliveTime="10s")) == {}
-    assert s.disruption(lambda: edit(s, 21, holdTime="21s", keepaliveTime=None, dualStackAddressFamily=True)) == {}
+    assert s.disruption(lambda: edit(s, 21, holdTime="21s", keepaliveTime=None, routerID="192.0.2.1")) == {}
 
 
 def rename(s: BgpScenario, old: str, new: str, *, deletes_first: bool) -> None:
