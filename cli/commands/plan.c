@@ -641,7 +641,7 @@ static int build_new_model(struct cli_plan *c, struct err *e)
         c->proposed.from_files = false;
         r = model_init(&c->new_model, &c->proposed);
         if (r == 0)
-                r = model_resolve_bgp(&c->new_model, c->old_model.bgp.conf);
+                r = model_resolve_bgp(&c->new_model, &c->old_model);
         return r < 0 ? r : plan_bgp_validate(&c->files, &c->old_model, &c->new_model, e);
 }
 

@@ -113,30 +113,46 @@ uint64_t plan_bgp_hash_routes(const struct model *m, const struct model_claim *c
 }
 
 struct plan_bgp_spread { /* The nodes and peers between which the route of one advertisement is sent. */
+        const struct bgpconf_entry *adv; /* It may belong to the configuration before the change. */
         struct ip_prefix prefix;
         struct diagnose_name_list nodes, peers;
         size_t last_node;
-        bool *has_peer; /* Parallel to the configuration's peers. NULL if the advertisement yields no route. */
+        bool *has_peer; /* Parallel to the configuration's peers. */
 };
 
 struct plan_bgp_description {
         struct model *model;
-        struct plan_bgp_spread *advs; /* Parallel to the configuration's advertisements. */
+        struct plan_bgp_spread *advs; /* Sorted by name. */
+        size_t n;
 };
+
+static struct plan_bgp_spread *get_spread(struct plan_bgp_description *d, const struct bgpconf_route *route)
+{
+        size_t at = 0;
+
+        for (size_t i = 0; i < d->n; i++) {
+                if (d->advs[i].adv == route->adv)
+                        return &d->advs[i];
+                at += strcmp(d->advs[i].adv->latest->name, route->adv->latest->name) <= 0;
+        }
+        d->advs = xreallocarray(d->advs, d->n + 1, sizeof(*d->advs));
+        memmove(&d->advs[at + 1], &d->advs[at], (d->n++ - at) * sizeof(*d->advs));
+        d->advs[at] = (struct plan_bgp_spread){ .adv = route->adv,
+                .prefix = route->prefix,
+                .nodes.model = d->model,
+                .peers.model = d->model,
+                .last_node = SIZE_MAX,
+                .has_peer = xcalloc(d->model->bgp.conf->lists[BGPCONF_PEERS].n, sizeof(bool)) };
+        return &d->advs[at];
+}
 
 static void add_to_description(void *ctx, const struct diagnose_bgp_route *r)
 {
-        const struct plan_bgp_description *d = ctx;
+        struct plan_bgp_description *d = ctx;
         const struct bgpconf *conf = d->model->bgp.conf;
-        struct plan_bgp_spread *s = &d->advs[r->route->adv - conf->lists[BGPCONF_ADVS].v];
+        struct plan_bgp_spread *s = get_spread(d, r->route);
         ptrdiff_t peer = bgpconf_find(conf, BGPCONF_PEERS, r->peer->meta.name) - conf->lists[BGPCONF_PEERS].v;
 
-        if (!s->has_peer)
-                *s = (struct plan_bgp_spread){ .prefix = r->route->prefix,
-                        .nodes.model = d->model,
-                        .peers.model = d->model,
-                        .last_node = SIZE_MAX,
-                        .has_peer = xcalloc(conf->lists[BGPCONF_PEERS].n, sizeof(bool)) };
         if (s->last_node != r->node)
                 diagnose_add_name(&s->nodes, d->model->speakers[r->node].node);
         if (!s->has_peer[peer])
@@ -172,21 +188,21 @@ static void describe_attributes(struct buf *text, const struct bgpconf_entry *en
 
 const char *plan_bgp_describe_routes(struct model *m, const struct model_claim *c)
 {
-        const struct bgpconf_entries *entries = &m->bgp.conf->lists[BGPCONF_ADVS];
-        CLEANUP(freep) struct plan_bgp_spread *advs = xcalloc(entries->n + 1, sizeof(*advs));
+        struct plan_bgp_description d = { .model = m };
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         char ip[IP_TEXT_MAX];
 
-        diagnose_bgp_each_route(m, c, add_to_description, &(struct plan_bgp_description){ m, advs });
-        for (size_t i = 0; i < entries->n; i++) {
-                if (!advs[i].has_peer)
-                        continue;
+        diagnose_bgp_each_route(m, c, add_to_description, &d);
+        for (size_t i = 0; i < d.n; i++) {
+                struct plan_bgp_spread *s = &d.advs[i];
+
                 buf_addf(&text, "%s%s/%u from %s to %s", text.len > 0 ? "; " : "",
-                        ip_format(&advs[i].prefix.ip, ip), advs[i].prefix.len,
-                        diagnose_names_text(&advs[i].nodes), diagnose_names_text(&advs[i].peers));
-                describe_attributes(&text, &entries->v[i]);
-                free(advs[i].has_peer);
+                        ip_format(&s->prefix.ip, ip), s->prefix.len, diagnose_names_text(&s->nodes),
+                        diagnose_names_text(&s->peers));
+                describe_attributes(&text, s->adv);
+                free(s->has_peer);
         }
+        free(d.advs);
         return bounded_dup(m->arena, buf_str(&text));
 }
 

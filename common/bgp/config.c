@@ -232,9 +232,13 @@ static void find_dependencies(struct bgpconf *conf)
 {
         const struct bgpconf_entries *advs = &conf->lists[BGPCONF_ADVS], *peers = &conf->lists[BGPCONF_PEERS];
 
-        for (size_t i = 0; i < advs->n; i++)
-                if (advs->v[i].active)
-                        conf->reads_node_state |= bgpadv_of(advs->v[i].active)->avoided_taints.n > 0;
+        for (size_t i = 0; i < advs->n; i++) {
+                /* The pools of an invalid advertisement may keep earlier ones that avoid taints. */
+                const bool may_avoid_taints =
+                        advs->v[i].error || bgpadv_of(advs->v[i].active)->avoided_taints.n > 0;
+
+                conf->reads_node_state |= may_avoid_taints;
+        }
         for (size_t i = 0; i < peers->n; i++) {
                 const struct bgppeer *p = bgppeer_of(peers->v[i].active);
 
@@ -260,9 +264,12 @@ struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf
         }
         find_dependencies(conf);
         conf->advertised = arena_calloc(a, n_pools + 1, sizeof(*conf->advertised));
-        for (size_t i = 0; i < n_pools; i++)
-                conf->advertised[i] =
-                        is_advertised(&conf->lists[BGPCONF_ADVS], *in->inventory->pools[i].object);
+        conf->pools = arena_calloc(a, n_pools, sizeof(*conf->pools));
+        conf->n_pools = n_pools;
+        for (size_t i = 0; i < n_pools; i++) {
+                conf->pools[i] = object_ref(*in->inventory->pools[i].object);
+                conf->advertised[i] = is_advertised(&conf->lists[BGPCONF_ADVS], conf->pools[i]);
+        }
         return conf;
 }
 
@@ -272,10 +279,26 @@ static void release(const struct object *o)
         (void)object_free((struct object *)(uintptr_t)o);
 }
 
+void bgpconf_ref(const struct bgpconf *conf)
+{
+        ((struct bgpconf *)(uintptr_t)conf)->extra_refs++;
+}
+
+void bgpconf_unref(const struct bgpconf *conf)
+{
+        (void)bgpconf_free((struct bgpconf *)(uintptr_t)conf);
+}
+
 struct bgpconf *bgpconf_free(struct bgpconf *conf)
 {
         if (!conf)
                 return NULL;
+        if (conf->extra_refs > 0) {
+                conf->extra_refs--;
+                return NULL;
+        }
+        for (size_t i = 0; i < conf->n_pools; i++)
+                release(conf->pools[i]);
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
                 for (size_t i = 0; i < conf->lists[kind].n; i++) {
                         const struct bgpconf_entry *entry = &conf->lists[kind].v[i];

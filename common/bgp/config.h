@@ -6,7 +6,8 @@
  *
  * An invalid object affects only itself. If the previous configuration had a version of it in effect, that version
  * stays, with the password, profile and communities that it had. Otherwise the object is ignored. An object that is
- * deleted and created again under its name counts as changed.
+ * deleted and created again under its name counts as changed. An invalid advertisement also holds up the changes to
+ * its pools; see offers.h.
  *
  * Of two objects that conflict, one that was valid and has not changed wins, and otherwise the older one. The order of
  * the input plays no part.
@@ -38,7 +39,8 @@ struct bgpconf_objects { /* The decoded objects of one kind, in any order. */
 
 struct bgpconf_input {
         struct bgpconf_objects lists[BGPCONF_N_KINDS];
-        const struct inventory_tables *inventory; /* The Nodes and pools. */
+        /* The Nodes and pools. If there is a local node, advertisements that conflict only elsewhere are valid. */
+        const struct inventory_tables *inventory;
         /* Finds the Secret peer->secret. Returns 0, ERR_MISSING, ERR_DENIED, or -EAGAIN if it has not been read yet.
          * It may return 0 and leave *@ret NULL if the password is not needed, as for a peer of another node. Without
          * this function, every Secret counts as valid. */
@@ -90,10 +92,13 @@ struct bgpconf_entries {
 struct bgpconf {
         struct arena *arena;
         struct bgpconf_entries lists[BGPCONF_N_KINDS];
+        const struct object **pools; /* Parallel to inventory->pools. */
+        size_t n_pools;
         /* For eligibility_pool_of(): whether a BGPAdvertisement in effect selects each entry of inventory->pools. */
         bool *advertised;
         bool reads_node_state; /* An object in effect depends on what inventory_state_version() counts. */
         uint64_t deadline_ms; /* When the next deletion takes effect, or UINT64_MAX. */
+        size_t extra_refs; /* See bgpconf_ref(). */
 };
 
 struct bgpconf *bgpconf_new(

@@ -29,6 +29,7 @@ static const struct {
         [BGPCONF_NO_LOCAL_ENDPOINTS] = { "noLocalEndpoints",
                 "externalTrafficPolicy is Local and the node has no ready endpoint" },
         [BGPCONF_NO_ENDPOINTS] = { "noEndpoints", "the Service has no ready endpoint" },
+        [BGPCONF_INVALID_ADV] = { "invalidAdvertisement", "a BGPAdvertisement of the pool is invalid" },
 };
 
 const char *bgpconf_reason_name(enum bgpconf_reason r)
@@ -45,42 +46,21 @@ const char *bgpconf_reason_message(enum bgpconf_reason r)
 
 /* ---- the entries of a node ---- */
 
-static const struct selector_list *node_selectors_of(enum bgpconf_kind kind, const struct object *o)
+static const struct bgpconf_entry **select_peers(
+        const struct bgpconf *conf, const struct inventory_node *node, size_t *ret_n)
 {
-        return kind == BGPCONF_PEERS ? &bgppeer_of(o)->node_selectors : &bgpadv_of(o)->node_selectors;
-}
-
-static const struct bgpconf_entry **select_entries(
-        const struct bgpconf *conf, enum bgpconf_kind kind, const struct inventory_node *node, size_t *ret_n)
-{
-        const struct bgpconf_entries *list = &conf->lists[kind];
+        const struct bgpconf_entries *list = &conf->lists[BGPCONF_PEERS];
         const struct bgpconf_entry **selected = xcalloc(list->n + 1, sizeof(*selected));
         size_t n = 0;
 
         for (size_t i = 0; i < list->n; i++) {
                 if (!list->v[i].active)
                         continue;
-                if (selector_list_matches(node_selectors_of(kind, list->v[i].active), &node->labels))
+                if (selector_list_matches(&bgppeer_of(list->v[i].active)->node_selectors, &node->labels))
                         selected[n++] = &list->v[i];
         }
         *ret_n = n;
         return xreallocarray(selected, n + 1, sizeof(*selected));
-}
-
-static void select_unusable_advs(
-        struct bgpconf_node *ret, const struct bgpconf *conf, const struct inventory_node *node)
-{
-        const struct bgpconf_entries *list = &conf->lists[BGPCONF_ADVS];
-
-        for (size_t i = 0; i < list->n; i++) {
-                if (bgpconf_is_in_effect(&list->v[i]))
-                        continue;
-                if (!selector_list_matches(&bgpadv_of(list->v[i].latest)->node_selectors, &node->labels))
-                        continue;
-                ret->unusable_advs = xreallocarray(
-                        ret->unusable_advs, ret->n_unusable_advs + 1, sizeof(*ret->unusable_advs));
-                ret->unusable_advs[ret->n_unusable_advs++] = &list->v[i];
-        }
 }
 
 static int by_age(const void *a, const void *b)
@@ -127,20 +107,6 @@ static void adapt_peers(struct bgpconf_node *ret, const struct bgpconf *conf,
         }
 }
 
-static void find_taints(struct bgpconf_node *ret, const struct inventory_node *node)
-{
-        for (size_t i = 0; i < ret->n_advs; i++) {
-                const char *taint =
-                        eligibility_avoided_taint(node, &bgpadv_of(ret->advs[i]->active)->avoided_taints);
-
-                if (!taint)
-                        continue;
-                if (!ret->taints)
-                        ret->taints = xcalloc(ret->n_advs, sizeof(*ret->taints));
-                ret->taints[i] = taint;
-        }
-}
-
 void bgpconf_node_init(struct bgpconf_node *ret, const struct bgpconf *conf,
         const struct inventory_node *node, const struct bgpconf_gateways *gateways)
 {
@@ -149,21 +115,17 @@ void bgpconf_node_init(struct bgpconf_node *ret, const struct bgpconf *conf,
                 return;
         ret->network_unavailable = node->network_unavailable;
         ret->excluded = node->excluded;
-        ret->advs = select_entries(conf, BGPCONF_ADVS, node, &ret->n_advs);
-        ret->peers = select_entries(conf, BGPCONF_PEERS, node, &ret->n_peers);
+        ret->peers = select_peers(conf, node, &ret->n_peers);
         adapt_peers(ret, conf, node, gateways);
         limit_peers(ret);
-        find_taints(ret, node);
-        select_unusable_advs(ret, conf, node);
+        bgpconf_offers_init(&ret->offers, conf, node, (struct bgpconf_peers){ ret->peers, ret->n_peers });
 }
 
 void bgpconf_node_fini(struct bgpconf_node *node)
 {
         free(node->peers);
         free(node->lacking_peers);
-        free(node->taints);
-        free(node->advs);
-        free(node->unusable_advs);
+        bgpconf_offers_fini(&node->offers);
         *node = (struct bgpconf_node){ 0 };
 }
 
@@ -187,8 +149,6 @@ static bool covers(const struct bgpconf_entry *entry, const struct bgpconf_claim
 {
         const struct bgpadv *adv = bgpadv_of(entry->active);
 
-        if (!bgpadv_selects_pool(adv, &claim->pool->meta))
-                return false;
         if (bgpadv_length(adv, claim->ip.family) == ip_bits(&claim->ip))
                 return true;
         if (is_in_fitting_range(adv, &claim->ip, claim->pool->ranges, claim->pool->n_ranges))
@@ -196,22 +156,30 @@ static bool covers(const struct bgpconf_entry *entry, const struct bgpconf_claim
         return is_in_fitting_range(adv, &claim->ip, entry->adv.ranges, entry->adv.n_ranges);
 }
 
-/* Moves two conflicting routes to the front. Advertisements without serviceSelectors conflict here only if one is a
- * last good version, and that must not withdraw a route. Nor must one that has been deleted. */
+static bool is_outdated(const struct bgpconf_entry *adv)
+{
+        return adv->deleted_until_ms != 0 || !bgpconf_is_in_effect(adv);
+}
+
+/* Neither a last good version nor one that has been deleted may withdraw a route. Without serviceSelectors, a conflict
+ * has already made one of the two invalid. */
+static bool conflict(const struct bgpconf_route *x, const struct bgpconf_route *y, const struct pool *pool)
+{
+        const struct bgpadv *a = bgpadv_of(x->adv->active), *b = bgpadv_of(y->adv->active);
+
+        if (is_outdated(x->adv) || is_outdated(y->adv))
+                return false;
+        if (a->service_selectors.n + b->service_selectors.n == 0)
+                return false;
+        return bgpconf_local_prefs_conflict(a, b, pool);
+}
+
+/* Moves two conflicting routes to the front. */
 static bool find_conflict(struct bgpconf_route *routes, size_t n, const struct pool *pool)
 {
         for (size_t i = 0; i < n; i++)
                 for (size_t k = i + 1; k < n; k++) {
-                        const struct bgpadv *a = bgpadv_of(routes[i].adv->active),
-                                            *b = bgpadv_of(routes[k].adv->active);
-                        const bool is_one_deleted =
-                                routes[i].adv->deleted_until_ms != 0 || routes[k].adv->deleted_until_ms != 0;
-
-                        if (is_one_deleted)
-                                continue;
-                        if (a->service_selectors.n + b->service_selectors.n == 0)
-                                continue;
-                        if (!bgpconf_local_prefs_conflict(a, b, pool))
+                        if (!conflict(&routes[i], &routes[k], pool))
                                 continue;
                         routes[0] = routes[i];
                         routes[1] = routes[k];
@@ -225,44 +193,54 @@ static bool selects_service(const struct bgpadv *adv, const struct bgpconf_claim
         return selector_list_matches(&adv->service_selectors, &claim->service->meta.labels);
 }
 
-static struct ip_prefix prefix_of(const struct bgpadv *adv, const struct bgpconf_claim *claim)
-{
-        return ip_prefix_of(&claim->ip, bgpadv_length(adv, claim->ip.family));
-}
+struct bgpconf_collector {
+        const struct bgpconf_claim *claim;
+        struct bgpconf_route *routes;
+        size_t n;
+        const char *taint;
+        bool is_node_selected;
+        const struct bgpconf *origin; /* Of the last route. */
+        bool has_several_origins; /* What a new peer gets in a held pool must not withdraw what the others keep. */
+};
 
-static const char *avoided_taint(const struct bgpconf_node *node, const struct bgpconf_claim *claim)
+static void collect_route(void *ctx, const struct bgpconf_offer *offer)
 {
-        for (size_t i = 0; node->taints && i < node->n_advs; i++) {
-                const bool applies = node->taints[i] && covers(node->advs[i], claim) &&
-                        selects_service(bgpadv_of(node->advs[i]->active), claim);
+        struct bgpconf_collector *c = ctx;
+        const struct bgpadv *adv = bgpadv_of(offer->adv->active);
+        const struct ip *ip = &c->claim->ip;
 
-                if (applies)
-                        return node->taints[i];
-        }
-        return NULL;
+        if (!covers(offer->adv, c->claim))
+                return;
+        c->is_node_selected = true;
+        if (!selects_service(adv, c->claim))
+                return;
+        c->has_several_origins |= c->n > 0 && c->origin != offer->origin;
+        c->origin = offer->origin;
+        c->routes[c->n++] =
+                (struct bgpconf_route){ .prefix = ip_prefix_of(ip, bgpadv_length(adv, ip->family)),
+                        .adv = offer->adv,
+                        .peers = offer->peers };
+        if (offer->taint)
+                c->taint = offer->taint;
 }
 
 static enum bgpconf_reason collect_routes(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
-        struct bgpconf_route *routes, size_t *n)
+        struct bgpconf_route *routes, size_t *ret_n)
 {
-        const char *taint = avoided_taint(node, claim);
-        bool is_node_selected = false;
+        struct bgpconf_collector c = { .claim = claim, .routes = routes };
 
-        for (size_t i = 0; i < node->n_advs; i++) {
-                const struct bgpadv *adv = bgpadv_of(node->advs[i]->active);
-
-                if (!covers(node->advs[i], claim))
-                        continue;
-                is_node_selected = true;
-                if (selects_service(adv, claim))
-                        routes[(*n)++] =
-                                (struct bgpconf_route){ prefix_of(adv, claim), node->advs[i], taint, false };
-        }
-        if (!is_node_selected)
-                return BGPCONF_NODE_NOT_SELECTED;
-        if (*n == 0)
-                return BGPCONF_SERVICE_NOT_SELECTED;
-        return find_conflict(routes, *n, claim->pool) ? BGPCONF_CONFLICTING_ADVS : BGPCONF_ANNOUNCED;
+        bgpconf_offers_each(&node->offers, &claim->pool->meta, collect_route, &c);
+        assert(c.n <= node->offers.max);
+        for (size_t i = 0; i < c.n; i++)
+                routes[i].taint = c.taint;
+        *ret_n = c.n;
+        if (c.has_several_origins)
+                return BGPCONF_ANNOUNCED;
+        if (c.n > 0)
+                return find_conflict(routes, c.n, claim->pool) ? BGPCONF_CONFLICTING_ADVS : BGPCONF_ANNOUNCED;
+        if (bgpconf_missed_adv(node, claim, NULL, 0))
+                return BGPCONF_INVALID_ADV;
+        return c.is_node_selected ? BGPCONF_SERVICE_NOT_SELECTED : BGPCONF_NODE_NOT_SELECTED;
 }
 
 static enum bgpconf_reason check_eligibility(
@@ -294,35 +272,32 @@ enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct
         return reason;
 }
 
-/* ---- advertisements that cannot be used ---- */
+/* ---- invalid advertisements ---- */
 
-const struct bgpadv *bgpconf_route_spec(const struct bgpconf_route *route)
+static bool is_missed(const struct bgpconf_offer *invalid, const struct bgpconf_claim *claim,
+        const struct bgpconf_route *routes, size_t n)
 {
-        return bgpadv_of(route->is_unusable ? route->adv->latest : route->adv->active);
+        const struct bgpadv *adv = bgpadv_of(invalid->adv->latest);
+        const bool concerns_service = bgpconf_offers_withholds(invalid->adv) || selects_service(adv, claim);
+        uint64_t lacking = invalid->peers;
+
+        if (!concerns_service)
+                return false;
+        for (size_t i = 0; i < n; i++)
+                if (routes[i].prefix.len == bgpadv_length(adv, claim->ip.family))
+                        lacking &= ~routes[i].peers;
+        return lacking != 0 && bgpadv_selects_pool(adv, &claim->pool->meta);
 }
 
-bool bgpconf_route_blocks(const struct bgpconf_route *route)
+const struct bgpconf_entry *bgpconf_missed_adv(const struct bgpconf_node *node,
+        const struct bgpconf_claim *claim, const struct bgpconf_route *routes, size_t n)
 {
-        return route->is_unusable && bgpconf_route_spec(route)->communities.n > 0;
-}
-
-size_t bgpconf_unusable_routes(
-        const struct bgpconf_node *node, const struct bgpconf_claim *claim, struct bgpconf_route *routes)
-{
-        size_t n = 0;
-
         if (!claim->pool)
-                return 0;
+                return NULL;
         if (check_eligibility(node, claim) != BGPCONF_ANNOUNCED)
-                return 0;
-        for (size_t i = 0; i < node->n_unusable_advs; i++) {
-                const struct bgpadv *adv = bgpadv_of(node->unusable_advs[i]->latest);
-                const bool applies =
-                        bgpadv_selects_pool(adv, &claim->pool->meta) && selects_service(adv, claim);
-
-                if (applies)
-                        routes[n++] = (struct bgpconf_route){ prefix_of(adv, claim), node->unusable_advs[i],
-                                NULL, true };
-        }
-        return n;
+                return NULL;
+        for (size_t i = 0; i < node->offers.invalid.n; i++)
+                if (is_missed(&node->offers.invalid.v[i], claim, routes, n))
+                        return node->offers.invalid.v[i].adv;
+        return NULL;
 }

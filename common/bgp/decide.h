@@ -5,6 +5,7 @@
  * logging. */
 #include "common/api/service.h"
 #include "common/bgp/node_peer.h"
+#include "common/bgp/offers.h"
 
 #define BGPCONF_NODE_PEERS_MAX \
         64 /* The BGPPeers that one node connects to. The cluster may have any number. */
@@ -17,18 +18,12 @@ struct bgpconf_node { /* The entries that are in effect and select one node. */
         const struct bgpconf_entry *
                 *lacking_peers; /* Those for which the node lacks a value; see node_peer.h. */
         size_t n_lacking_peers;
-        const struct bgpconf_entry **advs; /* Sorted by name. */
-        size_t n_advs;
-        /* The advertisements whose latest version selects the node, but is not in effect. */
-        const struct bgpconf_entry **unusable_advs;
-        size_t n_unusable_advs;
+        struct bgpconf_offers offers;
         bool network_unavailable, excluded;
-        /* Parallel to `advs`: a taint of the node that each avoids, or NULL. The array is NULL if there is none. */
-        const char **taints;
 };
 
 /* The result borrows from @conf, but not from @node. If the Node is unknown, @node is NULL and nothing selects it.
- * bgpconf_peer_on_node() describes @gateways. */
+ * bgpconf_peer_on_node() describes @gateways. For a running speaker, call bgpconf_offers_keep() next. */
 void bgpconf_node_init(struct bgpconf_node *ret, const struct bgpconf *conf,
         const struct inventory_node *node, const struct bgpconf_gateways *gateways);
 void bgpconf_node_fini(struct bgpconf_node *node); /* Idempotent; usable with CLEANUP(). */
@@ -44,6 +39,7 @@ enum bgpconf_reason { /* The first reason that applies is returned, as in MetalL
         BGPCONF_NODE_EXCLUDED,
         BGPCONF_NO_LOCAL_ENDPOINTS,
         BGPCONF_NO_ENDPOINTS,
+        BGPCONF_INVALID_ADV, /* Replaces the two reasons for "not selected"; see bgpconf_missed_adv(). */
         BGPCONF_N_REASONS,
 };
 const char *bgpconf_reason_name(enum bgpconf_reason r); /* As MetalLB logs it, such as "noLocalEndpoints". */
@@ -58,29 +54,23 @@ struct bgpconf_claim { /* One IP of one Service, as one node sees it. */
         bool is_other_nodes_ip; /* See inventory_owner_of(). */
 };
 
-/* What one advertisement makes of one IP. The route is meant for each peer of the node for which
- * bgpadv_selects_peer() holds, and is sent if bgppeer_has_family() holds too. Where routes for one prefix and peer
- * meet, their communities are united, and the highest localPref wins. */
+/* What one advertisement makes of one IP. The route is sent to those of its peers for which bgppeer_has_family() holds.
+ * Where routes for one prefix and peer meet, their communities are united, and the highest localPref wins. */
 struct bgpconf_route {
         struct ip_prefix prefix;
         const struct bgpconf_entry *adv;
         /* A taint of the node that some advertisement of the claim avoids, or NULL. It makes the route a last resort.
          * The route is still sent, because only the router knows whether it has another. */
         const char *taint;
-        bool is_unusable; /* The latest version of `adv` would yield the route, if it were in effect. */
+        uint64_t peers; /* Bit i stands for bgpconf_node.peers[i]. */
 };
 
-const struct bgpadv *bgpconf_route_spec(const struct bgpconf_route *route);
-/* True if @route is unusable and would have a community. Other advertisements must then neither begin to send its prefix
- * to its peers nor change what they have sent, because the community may be no-export. */
-bool bgpconf_route_blocks(const struct bgpconf_route *route);
-
-/* Writes the routes of @claim to @routes, which must have room for node->n_advs entries. *@ret_n is 0 unless the
- * result is BGPCONF_ANNOUNCED. Peers play no part. With BGPCONF_CONFLICTING_ADVS, routes[0].adv and routes[1].adv are
+/* Writes the routes of @claim to @routes, which must have room for node->offers.max entries. *@ret_n is 0 unless the
+ * result is BGPCONF_ANNOUNCED. A route may have no peer. With BGPCONF_CONFLICTING_ADVS, routes[0].adv and routes[1].adv are
  * the two advertisements. */
 enum bgpconf_reason bgpconf_decide(const struct bgpconf_node *node, const struct bgpconf_claim *claim,
         struct bgpconf_route *routes, size_t *ret_n) MUST_CHECK;
-/* Writes the unusable routes of @claim to @routes, which must have room for node->n_unusable_advs entries. Returns their
- * number. */
-size_t bgpconf_unusable_routes(
-        const struct bgpconf_node *node, const struct bgpconf_claim *claim, struct bgpconf_route *routes);
+/* Returns an invalid advertisement because of which a peer lacks a route for @claim, or NULL. The @n @routes are the
+ * result of bgpconf_decide(). */
+const struct bgpconf_entry *bgpconf_missed_adv(const struct bgpconf_node *node,
+        const struct bgpconf_claim *claim, const struct bgpconf_route *routes, size_t n);

@@ -3,7 +3,7 @@
 /* internal - what the files of this folder share. Pure: no I/O, clock or logging.
  *
  * config.c orders the objects and keeps their last good versions. resolve_adv.c and resolve_peer.c have the rules of
- * each kind. They and decide.c use rules.c. */
+ * each kind. They, offers.c and decide.c use rules.c. */
 #include "common/bgp/config.h"
 
 struct bgpconf_resolver { /* The state while one object is resolved. */
@@ -24,6 +24,12 @@ void bgpconf_resolve_peer(const struct bgpconf_resolver *r);
 /* Returns a peer in effect that connects one of the nodes of @p to the same router, or NULL. */
 const struct bgppeer *bgpconf_find_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p);
 
+/* ---- config.c ---- */
+
+/* A reference keeps a configuration alive after bgpconf_free(). */
+void bgpconf_ref(const struct bgpconf *conf);
+void bgpconf_unref(const struct bgpconf *conf);
+
 /* ---- rules.c ---- */
 
 /* Records a problem, unless the entry already has one that is at least as serious. */
@@ -39,6 +45,9 @@ struct bgpconf_selection { /* The nodes that one object selects. */
 struct bgpconf_selection bgpconf_select_nodes(
         const struct bgpconf_resolver *r, const struct selector_list *selectors);
 bool bgpconf_shares_node(const struct bgpconf_selection *nodes, const struct selector_list *selectors);
+
+/* Compares the address, the port and the devices, but not the annotations that the address may come from. */
+bool bgpconf_is_same_router(const struct bgppeer *a, const struct bgppeer *b);
 
 bool bgpconf_pool_has_family(const struct pool *pool, enum ip_family family);
 /* True if @range contains a whole prefix of the aggregation length of @adv. */

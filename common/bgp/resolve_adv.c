@@ -159,15 +159,29 @@ static const struct pool *find_conflicting_pool(
         return NULL;
 }
 
-/* With serviceSelectors, a conflict depends on the Service, so bgpconf_decide() finds it. */
+static struct bgpconf_selection select_relevant_nodes(
+        const struct bgpconf_resolver *r, const struct bgpadv *adv)
+{
+        const struct inventory_tables *t = r->in->inventory;
+        const struct inventory_node **own;
+
+        if (t->self_index == SIZE_MAX)
+                return bgpconf_select_nodes(r, &adv->node_selectors);
+        own = &t->nodes[t->self_index];
+        return (struct bgpconf_selection){ own, selector_list_matches(&adv->node_selectors, &(*own)->labels),
+                false };
+}
+
+/* With serviceSelectors, a conflict depends on the Service, so bgpconf_decide() finds it. The last good version of an
+ * invalid advertisement makes no other invalid. */
 static void check_local_pref(
         const struct bgpconf_resolver *r, const struct bgpadv *adv, const struct bgpconf_pools *pools)
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_ADVS];
-        const struct bgpconf_selection nodes = bgpconf_select_nodes(r, &adv->node_selectors);
+        const struct bgpconf_selection nodes = select_relevant_nodes(r, adv);
 
         for (size_t i = 0; i < list->n; i++) {
-                const struct bgpadv *other = bgpadv_of(list->v[i].active);
+                const struct bgpadv *other = list->v[i].error ? NULL : bgpadv_of(list->v[i].active);
                 const bool share_all_services =
                         other && other->service_selectors.n == 0 && adv->service_selectors.n == 0;
                 const struct pool *pool =

@@ -63,9 +63,7 @@ static bool has_same_addresses(const struct bgppeer *a, const struct bgppeer *b)
         const bool has_same_origin = a->address_from.origin == b->address_from.origin &&
                 strcmp(a->address_from.key, b->address_from.key) == 0;
 
-        return has_same_origin && ip_equal(&a->address, &b->address) && a->port == b->port &&
-                ip_equal(&a->source, &b->source) && strcmp(a->interface, b->interface) == 0 &&
-                strcmp(a->vrf, b->vrf) == 0;
+        return has_same_origin && bgpconf_is_same_router(a, b) && ip_equal(&a->source, &b->source);
 }
 
 const struct bgppeer *bgpconf_find_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)

@@ -2,6 +2,7 @@
 /* rules - the tests that several files of this folder apply; see internal.h. Pure: no I/O, clock or logging. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "common/bgp/internal.h"
 
@@ -39,6 +40,12 @@ bool bgpconf_shares_node(const struct bgpconf_selection *nodes, const struct sel
                 if (selector_list_matches(selectors, &nodes->v[i]->labels))
                         return true;
         return nodes->is_all && selectors->n == 0; /* This holds even if no Node is known. */
+}
+
+bool bgpconf_is_same_router(const struct bgppeer *a, const struct bgppeer *b)
+{
+        return ip_equal(&a->address, &b->address) && a->port == b->port &&
+                strcmp(a->interface, b->interface) == 0 && strcmp(a->vrf, b->vrf) == 0;
 }
 
 bool bgpconf_pool_has_family(const struct pool *pool, enum ip_family family)

@@ -134,9 +134,9 @@ struct model {
 /* Builds the model. @s is borrowed and must have been sorted by snapshot_seal(). Returns 0 or ERR_TOO_BIG. */
 int model_init(struct model *ret, const struct snapshot *s) MUST_CHECK;
 void model_fini(struct model *m); /* Idempotent. */
-/* Builds m->bgp anew, as running speakers that had the configuration @previous would. model_init() passes NULL.
+/* Builds m->bgp anew, as speakers that were running in the cluster @previous would. model_init() passes NULL.
  * Returns 0 or ERR_TOO_BIG. */
-int model_resolve_bgp(struct model *m, const struct bgpconf *previous) MUST_CHECK;
+int model_resolve_bgp(struct model *m, const struct model *previous) MUST_CHECK;
 void model_add_bgp_status(struct model *m, struct model_service *s, const struct bgpstatus *status);
 enum snapshot_kind model_bgp_kind(enum bgpconf_kind kind);
 /* Returns the BGP part of the speaker's report, or NULL if there is none or it may be out of date. */

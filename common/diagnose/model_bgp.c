@@ -48,7 +48,8 @@ static void find_first_error(struct model_bgp *bgp)
 /* Returns an upper bound of the memory that the selected objects take for one node. */
 static uint64_t bytes_per_node(const struct snapshot *s)
 {
-        uint64_t bytes = ((uint64_t)s->lists[SNAP_BGPPEER].n + s->lists[SNAP_BGPADV].n) * sizeof(void *);
+        uint64_t bytes = (uint64_t)s->lists[SNAP_BGPPEER].n * sizeof(void *) +
+                (uint64_t)s->lists[SNAP_BGPADV].n * sizeof(struct bgpconf_offer);
 
         SNAPSHOT_FOREACH (o, s, SNAP_BGPPEER)
                 if (bgppeer_depends_on_node(bgppeer_of(o)))
@@ -56,7 +57,16 @@ static uint64_t bytes_per_node(const struct snapshot *s)
         return bytes;
 }
 
-int model_resolve_bgp(struct model *m, const struct bgpconf *previous)
+static void keep_offers(
+        struct bgpconf_offers *offers, const struct inventory_node *node, const struct model *previous)
+{
+        const size_t index = inventory_node_index(previous->inventory, node->name);
+
+        if (index != SIZE_MAX)
+                bgpconf_offers_keep(offers, &previous->bgp.nodes[index].offers, node);
+}
+
+int model_resolve_bgp(struct model *m, const struct model *previous)
 {
         struct bgpconf_input in = { .inventory = inventory_tables(m->inventory) };
         uint64_t n_objects = (uint64_t)m->snap->lists[SNAP_BGPPEER].n + m->snap->lists[SNAP_BGPADV].n;
@@ -69,7 +79,7 @@ int model_resolve_bgp(struct model *m, const struct bgpconf *previous)
 
                 in.lists[kind] = (struct bgpconf_objects){ l->v, l->n, l->state != SNAP_KNOWN };
         }
-        m->bgp.conf = bgpconf_new(&in, previous);
+        m->bgp.conf = bgpconf_new(&in, previous ? previous->bgp.conf : NULL);
         m->bgp.is_used = snapshot_uses_bgp(m->snap) || any_session_is_reported(m);
         m->bgp.advs_known = is_readable(m->snap, SNAP_BGPADV);
         m->bgp.peers_known = is_readable(m->snap, SNAP_BGPPEER);
@@ -78,6 +88,8 @@ int model_resolve_bgp(struct model *m, const struct bgpconf *previous)
         for (size_t i = 0; i < in.inventory->n_nodes && n_objects > 0; i++) {
                 bgpconf_node_init(&m->bgp.nodes[i], m->bgp.conf, in.inventory->nodes[i], NULL);
                 m->bgp.nodes[i].excluded &= !m->ignore_exclude;
+                if (previous)
+                        keep_offers(&m->bgp.nodes[i].offers, in.inventory->nodes[i], previous);
         }
         return 0;
 }

@@ -27,7 +27,6 @@ enum diagnose_bgp_state {
         DIAGNOSE_BGP_NOT_ELIGIBLE, /* The node yields no route; see diagnose_bgp_node.reason. */
         DIAGNOSE_BGP_NO_PEER,
         DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED,
-        DIAGNOSE_BGP_BLOCKED, /* See bgpconf_route_blocks(). */
         DIAGNOSE_BGP_NO_SPEAKER,
         DIAGNOSE_BGP_OFF, /* The speaker is version 1.0.0, or runs with --bgp=false. */
         DIAGNOSE_BGP_RESTARTING, /* The speaker is expected back, and the router may keep its routes meanwhile. */
@@ -51,7 +50,6 @@ struct diagnose_bgp_result { /* What BGP does with one IP. */
         bool covers_pool; /* A BGPAdvertisement selects the pool, or may do so. If false, all fields are zero. */
         bool covers_service; /* Such an advertisement also selects the Service. */
         const struct bgpconf_entry *invalid_adv; /* An invalid advertisement of the pool, or NULL. */
-        const struct bgpconf_entry *blocking_adv; /* One that causes DIAGNOSE_BGP_BLOCKED, or NULL. */
         struct diagnose_bgp_node *nodes; /* One for each node; NULL if the configuration cannot be read. */
         size_t best; /* The first node on which the route gets furthest. */
         enum diagnose_bgp_state state; /* The state of that node. */

@@ -5,6 +5,7 @@
 #include "common/diagnose/bgp/internal.h"
 
 #define SEE_SESSIONS "`kubectl metallb bgp` lists all sessions"
+#define CHANGES_WAIT "until then, changes to the BGPAdvertisements of this pool do not take effect"
 
 static const char *describe_sent(struct model *m, const struct diagnose_bgp_node *n)
 {
@@ -16,10 +17,15 @@ static const char *describe_sent(struct model *m, const struct diagnose_bgp_node
         return bounded_printf(m->arena, "announces it to %s%s%s", n->peer, more, taint);
 }
 
-static const char *describe_missing_status(struct model *m, size_t node)
+static const char *describe_missing_status(
+        struct model *m, const struct diagnose_address_result *a, size_t node)
 {
         const struct nodereport_bgp *bgp = &m->speakers[node].report->bgp;
 
+        if (a->bgp.invalid_adv)
+                return bounded_printf(m->arena,
+                        "the speaker has not reported the route, and BGPAdvertisement %s is invalid. Correct or delete it; " CHANGES_WAIT,
+                        a->bgp.invalid_adv->latest->name);
         if (bgp->n_problems == 0)
                 return "the speaker has not reported the route in a ServiceBGPStatus yet";
         return bounded_printf(m->arena, "the speaker has not reported the route: %s", bgp->problems[0]);
@@ -57,10 +63,6 @@ const char *diagnose_bgp_describe_node(struct model *m, const struct diagnose_ad
         case DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED:
                 return bounded_printf(
                         m->arena, "BGPPeer %s is not configured for IPv%d routes", n->peer, family);
-        case DIAGNOSE_BGP_BLOCKED:
-                return bounded_printf(m->arena,
-                        "the route is withheld, because BGPAdvertisement %s would give it a community but is invalid: %s",
-                        a->bgp.blocking_adv->latest->name, a->bgp.blocking_adv->error);
         case DIAGNOSE_BGP_CONNECTING:
         case DIAGNOSE_BGP_SESSION_DOWN:
                 return bounded_printf(m->arena, "the BGP session with %s is not established: %s", n->peer,
@@ -68,7 +70,7 @@ const char *diagnose_bgp_describe_node(struct model *m, const struct diagnose_ad
         case DIAGNOSE_BGP_FAMILY_NOT_CARRIED:
                 return bounded_printf(
                         m->arena, "the BGP session with %s does not carry IPv%d routes", n->peer, family);
-        case DIAGNOSE_BGP_NO_STATUS: return describe_missing_status(m, node);
+        case DIAGNOSE_BGP_NO_STATUS: return describe_missing_status(m, a, node);
         case DIAGNOSE_BGP_SENT: return describe_sent(m, n);
         default: return diagnose_bgp_describe_session(m, node, n->peer);
         }
@@ -79,7 +81,6 @@ static const char *condition_reason(const struct diagnose_bgp_node *n)
         switch (n->state) {
         case DIAGNOSE_BGP_NOT_ELIGIBLE:
                 return n->reason == BGPCONF_SERVICE_NOT_SELECTED ? "NoAdvertisement" : "NoNode";
-        case DIAGNOSE_BGP_BLOCKED: return "NoAdvertisement";
         case DIAGNOSE_BGP_NO_PEER:
         case DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED: return "NoPeer";
         case DIAGNOSE_BGP_NO_SPEAKER:
@@ -135,9 +136,9 @@ static const char *describe_invalid(
 static const char *blame_invalid_object(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         const struct diagnose_bgp_node *best = &a->bgp.nodes[a->bgp.best];
-        bool is_unselected =
-                best->reason == BGPCONF_NODE_NOT_SELECTED || best->reason == BGPCONF_SERVICE_NOT_SELECTED;
-        bool is_due_to_adv = is_unselected && a->bgp.invalid_adv;
+        const bool is_unselected = best->reason == BGPCONF_NODE_NOT_SELECTED ||
+                best->reason == BGPCONF_SERVICE_NOT_SELECTED || best->reason == BGPCONF_INVALID_ADV;
+        const bool is_due_to_adv = is_unselected && a->bgp.invalid_adv;
         struct model *m = ctx->model;
 
         if (best->state == DIAGNOSE_BGP_NO_PEER)
@@ -145,6 +146,7 @@ static const char *blame_invalid_object(struct diagnose_context *ctx, const stru
         if (!is_due_to_adv)
                 return NULL;
         ctx->reason = "NoAdvertisement";
+        ctx->fix = "Correct or delete it; " CHANGES_WAIT;
         return describe_invalid(m, BGPCONF_ADVS, a->bgp.invalid_adv);
 }
 
@@ -221,6 +223,11 @@ static void diagnose_announced(struct diagnose_context *ctx, struct diagnose_add
                 diagnose_add_finding(ctx, DIAGNOSE_WARNING,
                         bounded_printf(m->arena, "%s keeps its BGP route only until the speakers restart: %s",
                                 a->text, describe_invalid(m, kind, invalid)));
+        else if (a->bgp.invalid_adv)
+                diagnose_add_finding(ctx, DIAGNOSE_NOTE,
+                        bounded_printf(m->arena,
+                                "BGPAdvertisement %s is invalid. Correct or delete it; " CHANGES_WAIT,
+                                invalid->latest->name));
         warn_about_node_subnet(ctx, a);
         if (a->bgp.n_sessions_down > 0)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,

@@ -10,8 +10,8 @@ struct diagnose_bgp_decision { /* The speaker's decision for one IP, repeated fo
         const struct model *model;
         const struct model_service *service;
         struct bgpconf_claim claim;
-        struct bgpconf_route *routes; /* The n_routes usable ones are followed by the unusable ones. */
-        size_t n_routes, n_unusable;
+        struct bgpconf_route *routes;
+        size_t n_routes;
         size_t ip_owner; /* See inventory_owner_of(). */
 };
 
@@ -37,21 +37,23 @@ static struct diagnose_bgp_decision decision_for(const struct model *m, const st
                         .ip = c->ip,
                         .pool = model_find_bgp_pool(m, c->address),
                         .any_endpoint = model_has_endpoints(m, c->service) },
-                .routes = xcalloc(2 * m->bgp.conf->lists[BGPCONF_ADVS].n + 1, sizeof(struct bgpconf_route)),
                 .ip_owner = inventory_owner_of(m->inventory, &c->ip) };
 }
 
 static enum bgpconf_reason decide(struct diagnose_bgp_decision *d, size_t node)
 {
+        const struct bgpconf_node *configured = &d->model->bgp.nodes[node];
+
         d->claim.local_endpoint =
                 d->claim.service->local_policy && has_local_endpoint(d->model, d->service, node);
         d->claim.is_other_nodes_ip = d->ip_owner != SIZE_MAX && d->ip_owner != node;
-        return bgpconf_decide(&d->model->bgp.nodes[node], &d->claim, d->routes, &d->n_routes);
+        d->routes = xreallocarray(d->routes, configured->offers.max + 1, sizeof(*d->routes));
+        return bgpconf_decide(configured, &d->claim, d->routes, &d->n_routes);
 }
 
-static bool is_meant_for(const struct bgpconf_route *route, const struct bgppeer *peer)
+static bool is_meant_for(const struct bgpconf_route *route, size_t peer)
 {
-        return bgpadv_selects_peer(bgpconf_route_spec(route), peer->meta.name);
+        return (route->peers & UINT64_C(1) << peer) != 0;
 }
 
 void diagnose_bgp_each_route(const struct model *m, const struct model_claim *c,
@@ -68,7 +70,7 @@ void diagnose_bgp_each_route(const struct model *m, const struct model_claim *c,
                         if (!bgppeer_has_family(peer, c->ip.family))
                                 continue;
                         for (size_t k = 0; k < d.n_routes; k++)
-                                if (is_meant_for(&d.routes[k], peer))
+                                if (is_meant_for(&d.routes[k], i))
                                         fn(ctx, &(struct diagnose_bgp_route){ node, peer, &d.routes[k] });
                 }
         }
@@ -82,7 +84,7 @@ const char *diagnose_bgp_selecting_advs(struct model *m, const struct model_clai
         if (decide(&d, node) != BGPCONF_ANNOUNCED)
                 return NULL;
         for (size_t i = 0; i < d.n_routes; i++) {
-                const struct bgpadv *adv = bgpconf_route_spec(&d.routes[i]);
+                const struct bgpadv *adv = bgpadv_of(d.routes[i].adv->active);
 
                 diagnose_add_name(&names,
                         adv->prepends == 0 ? adv->meta.name
@@ -106,46 +108,15 @@ static enum diagnose_bgp_state state_in_family(
         return DIAGNOSE_BGP_SENT;
 }
 
-/* Returns the advertisement that blocks @route for @peer, or NULL. */
-static const struct bgpconf_entry *find_block(
-        const struct diagnose_bgp_decision *d, const struct bgpconf_route *route, const struct bgppeer *peer)
-{
-        for (size_t i = d->n_routes; i < d->n_routes + d->n_unusable; i++) {
-                const struct bgpconf_route *other = &d->routes[i];
-                const bool is_same_route =
-                        other->prefix.len == route->prefix.len && is_meant_for(other, peer);
-
-                if (is_same_route && bgpconf_route_blocks(other))
-                        return other->adv;
-        }
-        return NULL;
-}
-
-/* Returns an advertisement that blocks a route for @peer, or NULL if one route is not blocked. */
-static const struct bgpconf_entry *find_block_of_all(
-        const struct diagnose_bgp_decision *d, const struct bgppeer *peer)
-{
-        const struct bgpconf_entry *adv = NULL;
-
-        for (size_t i = 0; i < d->n_routes; i++) {
-                if (!is_meant_for(&d->routes[i], peer))
-                        continue;
-                adv = find_block(d, &d->routes[i], peer);
-                if (!adv)
-                        return NULL;
-        }
-        return adv;
-}
-
 /* Returns the state that the configuration and the node report give. The ServiceBGPStatuses confirm it later. */
-static enum diagnose_bgp_state state_of_peer(
-        const struct diagnose_bgp_decision *d, size_t node, const struct bgppeer *peer)
+static enum diagnose_bgp_state state_of_peer(const struct diagnose_bgp_decision *d, size_t node, size_t index)
 {
+        const struct bgppeer *peer = bgppeer_of(d->model->bgp.nodes[node].peers[index]->active);
         enum diagnose_bgp_state state;
         bool has_route = false, needs_status;
 
         for (size_t i = 0; i < d->n_routes; i++)
-                has_route |= is_meant_for(&d->routes[i], peer);
+                has_route |= is_meant_for(&d->routes[i], index);
         if (!has_route)
                 return DIAGNOSE_BGP_NO_PEER;
         state = state_in_family(d, node, peer->meta.name);
@@ -179,21 +150,14 @@ static void evaluate_node(struct diagnose_bgp_result *result, struct diagnose_bg
         const struct bgpconf_node *configured = &d->model->bgp.nodes[node];
 
         result->nodes[node].reason = decide(d, node);
+        if (result->nodes[node].reason == BGPCONF_INVALID_ADV)
+                result->invalid_adv = bgpconf_missed_adv(configured, &d->claim, NULL, 0);
         if (result->nodes[node].reason != BGPCONF_ANNOUNCED)
                 return;
         result->nodes[node].state = DIAGNOSE_BGP_NO_PEER;
         result->nodes[node].taint = d->routes[0].taint;
-        d->n_unusable = bgpconf_unusable_routes(configured, &d->claim, d->routes + d->n_routes);
-        for (size_t i = 0; i < configured->n_peers; i++) {
-                const struct bgppeer *peer = bgppeer_of(configured->peers[i]->active);
-                const enum diagnose_bgp_state state = state_of_peer(d, node, peer);
-                const struct bgpconf_entry *block =
-                        state > DIAGNOSE_BGP_BLOCKED ? find_block_of_all(d, peer) : NULL;
-
-                if (block)
-                        result->blocking_adv = block;
-                record(result, node, peer->meta.name, block ? DIAGNOSE_BGP_BLOCKED : state);
-        }
+        for (size_t i = 0; i < configured->n_peers; i++)
+                record(result, node, configured->peers[i]->active->name, state_of_peer(d, node, i));
 }
 
 /* A status for which the configuration has no route is out of date, unless an object is invalid: running speakers

@@ -3,7 +3,6 @@
 #include "speaker/bgp/control/prefixes.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/alloc.h"
 #include "speaker/bgp/control/merge.h"
@@ -12,9 +11,9 @@ struct bgp_prefixes_source { /* One BGPAdvertisement that yields one prefix. */
         LIST_ENTRY(bgp_prefixes_source) link;
         struct bgp_prefixes_entry *prefix;
         const struct bgpconf_entry *adv;
+        uint64_t peers;
         uint32_t weight; /* The sum over its claims, so 0 means that it has none. */
         bool is_last_resort;
-        bool is_block; /* The latest version of `adv` blocks the prefix. */
 };
 
 struct bgp_prefixes_entry {
@@ -23,10 +22,9 @@ struct bgp_prefixes_entry {
         struct bgp_prefixes_entry *next_dirty;
         TAILQ_ENTRY(bgp_prefixes_entry) damped_link;
         uint64_t damped_until_ms; /* 0 unless the prefix is in bgp_prefixes.damped. */
-        uint64_t sent; /* The peers that have the route. */
         uint32_t weight; /* As last sent; 0 if none was. */
         struct ip_prefix key;
-        bool is_dirty, is_counted;
+        bool is_dirty;
 };
 
 struct bgp_prefixes_claim {
@@ -57,22 +55,19 @@ static int compare_prefixes(struct tree_node *a, struct tree_node *b)
         return compare_prefix_key(&prefix_at(a)->key, b);
 }
 
-/* Finds or creates the prefix of @route. Returns NULL if the table is full. */
-static struct bgp_prefixes_entry *get_prefix(struct bgp_prefixes *t, const struct bgpconf_route *route)
+/* Finds or creates the entry of @prefix. Returns NULL if the table is full. */
+static struct bgp_prefixes_entry *get_prefix(struct bgp_prefixes *t, const struct ip_prefix *prefix)
 {
-        struct tree_node *node = tree_find(&t->prefixes, &route->prefix, compare_prefix_key);
-        struct bgp_prefixes_entry *p = node ? prefix_at(node) : NULL;
-        const bool is_counted = p && p->is_counted, needs_room = !is_counted && !route->is_unusable;
+        struct tree_node *node = tree_find(&t->prefixes, prefix, compare_prefix_key);
+        struct bgp_prefixes_entry *p;
 
-        if (needs_room && t->n_counted == BGP_PREFIXES_MAX)
+        if (node)
+                return prefix_at(node);
+        if (t->prefixes.n == BGP_PREFIXES_MAX)
                 return NULL;
-        if (!p) {
-                p = xcalloc(1, sizeof(*p));
-                p->key = route->prefix;
-                (void)tree_insert(&t->prefixes, &p->node, compare_prefixes); /* The key is not in the tree. */
-        }
-        p->is_counted |= needs_room;
-        t->n_counted += needs_room;
+        p = xcalloc(1, sizeof(*p));
+        p->key = *prefix;
+        (void)tree_insert(&t->prefixes, &p->node, compare_prefixes); /* The key is not in the tree. */
         return p;
 }
 
@@ -85,46 +80,15 @@ static void mark(struct bgp_prefixes *t, struct bgp_prefixes_entry *p)
         t->dirty = p;
 }
 
-static bool is_meant_for(const struct bgp_prefixes_source *s, const struct bgpconf_entry *peer)
+static void merge_sources(
+        struct bgp_merge *m, const struct bgp_prefixes *t, const struct bgp_prefixes_entry *p, size_t peer)
 {
-        return bgpadv_selects_peer(
-                bgpadv_of(s->is_block ? s->adv->latest : s->adv->active), peer->active->name);
-}
-
-/* Returns true if the prefix is blocked for @peer. */
-static bool merge_sources(
-        struct bgp_merge *m, const struct bgp_prefixes_entry *p, const struct bgpconf_entry *peer)
-{
-        bool is_blocked = false;
-
         bgp_merge_init(m);
-        if (!bgppeer_has_family(bgppeer_of(peer->active), p->key.ip.family))
-                return false;
-        for (const struct bgp_prefixes_source *s = LIST_FIRST(&p->sources); s; s = LIST_NEXT(s, link)) {
-                if (!is_meant_for(s, peer))
-                        continue;
-                if (s->is_block)
-                        is_blocked = true;
-                else
+        if (!bgppeer_has_family(bgppeer_of(t->node->peers[peer]->active), p->key.ip.family))
+                return;
+        for (const struct bgp_prefixes_source *s = LIST_FIRST(&p->sources); s; s = LIST_NEXT(s, link))
+                if (s->peers & UINT64_C(1) << peer)
                         bgp_merge_add(m, s->adv, p->weight, s->is_last_resort);
-        }
-        return is_blocked;
-}
-
-uint64_t bgp_prefixes_recipients(const struct bgp_prefixes *t, const struct ip_prefix *prefix)
-{
-        struct tree_node *node = tree_find(&t->prefixes, prefix, compare_prefix_key);
-        uint64_t recipients = 0;
-        struct bgp_merge m;
-
-        for (size_t i = 0; node && i < t->node->n_peers; i++) {
-                const bool is_blocked = merge_sources(&m, prefix_at(node), t->node->peers[i]);
-                const uint64_t peer = UINT64_C(1) << i;
-
-                if (m.n_advs > 0)
-                        recipients |= is_blocked ? prefix_at(node)->sent & peer : peer;
-        }
-        return recipients;
 }
 
 static bool has_too_many_communities(const struct bgp_prefixes *t, const struct bgp_prefixes_entry *p)
@@ -132,7 +96,7 @@ static bool has_too_many_communities(const struct bgp_prefixes *t, const struct 
         struct bgp_merge m;
 
         for (size_t i = 0; i < t->node->n_peers; i++) {
-                (void)merge_sources(&m, p, t->node->peers[i]);
+                merge_sources(&m, t, p, i);
                 if (m.has_overflowed)
                         return true;
         }
@@ -142,17 +106,20 @@ static bool has_too_many_communities(const struct bgp_prefixes *t, const struct 
 static struct bgp_prefixes_source *get_source(
         struct bgp_prefixes *t, struct bgp_prefixes_entry *p, const struct bgpconf_route *route)
 {
+        const bool is_last_resort = route->taint != NULL;
         struct bgp_prefixes_source *s;
 
-        for (s = LIST_FIRST(&p->sources); s; s = LIST_NEXT(s, link))
-                if (s->adv == route->adv && s->is_block == route->is_unusable &&
-                        s->is_last_resort == (route->taint != NULL))
+        for (s = LIST_FIRST(&p->sources); s; s = LIST_NEXT(s, link)) {
+                const bool is_same = s->adv == route->adv && s->peers == route->peers &&
+                        s->is_last_resort == is_last_resort;
+
+                if (is_same)
                         return s;
+        }
         s = xmalloc(sizeof(*s));
-        *s = (struct bgp_prefixes_source){ .prefix = p,
-                .adv = route->adv,
-                .is_last_resort = route->taint != NULL,
-                .is_block = route->is_unusable };
+        *s = (struct bgp_prefixes_source){
+                .prefix = p, .adv = route->adv, .peers = route->peers, .is_last_resort = is_last_resort
+        };
         LIST_INSERT_HEAD(&p->sources, s, link);
         t->n_sources++;
         return s;
@@ -179,13 +146,9 @@ static int compare_claims(struct tree_node *a, struct tree_node *b)
 
 static int add_route(struct bgp_prefixes *t, struct bgp_prefixes_claim *c, const struct bgpconf_route *route)
 {
-        const bool has_effect = !route->is_unusable || bgpconf_route_blocks(route);
+        struct bgp_prefixes_entry *p = get_prefix(t, &route->prefix);
         struct bgp_prefixes_source *s;
-        struct bgp_prefixes_entry *p;
 
-        if (!has_effect)
-                return 0;
-        p = get_prefix(t, route);
         if (!p)
                 return ERR_FULL;
         s = get_source(t, p, route);
@@ -254,30 +217,6 @@ void bgp_prefixes_reset(struct bgp_prefixes *t)
                 free_claim(t, claim_at(node));
 }
 
-static uint64_t bit_of_peer(const struct bgpconf_node *node, const char *name)
-{
-        for (size_t i = 0; i < node->n_peers; i++)
-                if (strcmp(node->peers[i]->active->name, name) == 0)
-                        return UINT64_C(1) << i;
-        return 0;
-}
-
-void bgp_prefixes_renumber_peers(struct bgp_prefixes *t, const struct bgpconf_node *before)
-{
-        uint64_t new_bits[BGPCONF_NODE_PEERS_MAX];
-
-        for (size_t i = 0; i < before->n_peers; i++)
-                new_bits[i] = bit_of_peer(t->node, before->peers[i]->active->name);
-        TREE_FOREACH (node, &t->prefixes) {
-                uint64_t sent = 0;
-
-                for (size_t i = 0; i < before->n_peers; i++)
-                        if (prefix_at(node)->sent & UINT64_C(1) << i)
-                                sent |= new_bits[i];
-                prefix_at(node)->sent = sent;
-        }
-}
-
 /* ---- weights ---- */
 
 /* The sources are not added up, because two of them usually count the same endpoints. */
@@ -286,7 +225,7 @@ static uint32_t wanted_weight(const struct bgp_prefixes_entry *p)
         uint32_t weight = 0;
 
         for (const struct bgp_prefixes_source *s = LIST_FIRST(&p->sources); s; s = LIST_NEXT(s, link))
-                if (!s->is_block && bgpadv_of(s->adv->active)->link_bandwidth)
+                if (bgpadv_of(s->adv->active)->link_bandwidth)
                         weight = MAX(weight, s->weight);
         return weight;
 }
@@ -330,32 +269,20 @@ static void end_damping(struct bgp_prefixes *t, uint64_t now_ms)
 
 /* ---- the whole table ---- */
 
-static void send_prefix(
-        const struct bgp_prefixes *t, struct bgp_prefixes_entry *p, bgp_prefixes_send_fn send, void *ctx)
+static void send_prefix(const struct bgp_prefixes *t, const struct bgp_prefixes_entry *p,
+        bgp_prefixes_send_fn send, void *ctx)
 {
         struct bgp_merge m;
 
         for (size_t i = 0; i < t->node->n_peers; i++) {
-                const bool is_blocked = merge_sources(&m, p, t->node->peers[i]);
-
+                merge_sources(&m, t, p, i);
                 assert(!m.has_overflowed);
-                if (m.n_advs == 0) {
-                        send(ctx, i, &p->key, NULL);
-                        p->sent &= ~(UINT64_C(1) << i);
-                } else if (!is_blocked) {
-                        send(ctx, i, &p->key, &m.attributes);
-                        p->sent |= UINT64_C(1) << i;
-                }
+                send(ctx, i, &p->key, m.n_advs > 0 ? &m.attributes : NULL);
         }
 }
 
 static void release_if_unused(struct bgp_prefixes *t, struct bgp_prefixes_entry *p)
 {
-        for (const struct bgp_prefixes_source *s = LIST_FIRST(&p->sources); s; s = LIST_NEXT(s, link))
-                if (!s->is_block)
-                        return;
-        t->n_counted -= p->is_counted;
-        p->is_counted = false;
         if (!LIST_EMPTY(&p->sources))
                 return;
         tree_remove(&t->prefixes, &p->node);

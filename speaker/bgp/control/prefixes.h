@@ -2,8 +2,7 @@
 #pragma once
 /* prefixes - the table of what this node announces. Several claims and BGPAdvertisements may yield one prefix, which
  * stays while any of them does. A change of one claim costs O(log n), however many claims share its prefixes.
- * While an unusable advertisement blocks a prefix (bgpconf_route_blocks()), its peers keep what they have, or get
- * nothing. Pure: no I/O, clock or logging. */
+ * Pure: no I/O, clock or logging. */
 #include <sys/queue.h>
 
 #include "common/base/tree.h"
@@ -21,7 +20,6 @@ struct bgp_prefixes { /* Only prefixes.c writes the fields. */
         struct bgp_prefixes_entry *dirty; /* Stack of the prefixes that the next flush sends. */
         TAILQ_HEAD(, bgp_prefixes_entry) damped; /* Ordered by time, because all delays are equal. */
         size_t n_sources, n_flushed_sources;
-        size_t n_counted; /* The prefixes that count towards BGP_PREFIXES_MAX. A block alone does not. */
         size_t n_refused; /* The claims whose routes exceed a limit. */
 };
 
@@ -35,16 +33,11 @@ void bgp_prefixes_fini(struct bgp_prefixes *t);
 /* Forgets all claims. Call this when the node's configuration changes, and set each claim again before the next
  * flush. A prefix that is set again is not withdrawn. */
 void bgp_prefixes_reset(struct bgp_prefixes *t);
-/* Call this when the node's peers have changed from those of @before. */
-void bgp_prefixes_renumber_peers(struct bgp_prefixes *t, const struct bgpconf_node *before);
 /* Replaces the routes of @claim, which is only a key. @weight must not be 0. Returns 0, ERR_FULL for too many
  * prefixes, or ERR_TOO_BIG if a route would have too many communities. After an error the claim has no route. */
 int bgp_prefixes_set(struct bgp_prefixes *t, const void *claim, const struct bgpconf_route *routes, size_t n,
         uint32_t weight) MUST_CHECK;
 void bgp_prefixes_remove(struct bgp_prefixes *t, const void *claim); /* Does nothing for an unknown claim. */
-
-/* Returns the peers that have a route to @prefix after the next flush. Bit i stands for node->peers[i]. */
-uint64_t bgp_prefixes_recipients(const struct bgp_prefixes *t, const struct ip_prefix *prefix);
 
 /* Sends the prefixes that may have changed. Returns true if the refused claims may fit now. */
 bool bgp_prefixes_flush(struct bgp_prefixes *t, uint64_t now_ms, bgp_prefixes_send_fn send, void *ctx);

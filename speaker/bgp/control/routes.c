@@ -24,14 +24,14 @@ void bgp_routes_fini(struct bgp_routes *r)
 void bgp_routes_configure(struct bgp_routes *r, const struct bgpconf *conf)
 {
         CLEANUP(bgpconf_node_fini) struct bgpconf_node before = r->node;
+        const struct inventory_node *own = inventory_own_node(r->inventory);
 
         bgp_prefixes_reset(&r->table);
-        bgpconf_node_init(&r->node, conf, inventory_own_node(r->inventory), &r->gateways);
-        bgp_prefixes_renumber_peers(&r->table, &before);
+        bgpconf_node_init(&r->node, conf, own, &r->gateways);
+        bgpconf_offers_keep(&r->node.offers, &before.offers, own);
         r->conf = conf;
         r->withholding_adv = NULL;
-        r->scratch = xreallocarray(
-                r->scratch, conf->lists[BGPCONF_ADVS].n + r->node.n_unusable_advs + 1, sizeof(*r->scratch));
+        r->scratch = xreallocarray(r->scratch, r->node.offers.max + 1, sizeof(*r->scratch));
 }
 
 static struct bgpconf_claim describe_claim(
@@ -73,68 +73,21 @@ static uint32_t weight_of(const struct bgp_routes *r, const struct view_service 
 }
 
 /* As in MetalLB, a peer counts even if its session lacks the family of the routes. */
-static uint64_t selected_peers(const struct bgp_routes *r, const struct bgpconf_route *routes, size_t n)
+static uint64_t selected_peers(const struct bgpconf_route *routes, size_t n)
 {
         uint64_t peers = 0;
 
         for (size_t i = 0; i < n; i++)
-                for (size_t peer = 0; peer < r->node.n_peers; peer++)
-                        if (bgpadv_selects_peer(
-                                    bgpconf_route_spec(&routes[i]), r->node.peers[peer]->active->name))
-                                peers |= UINT64_C(1) << peer;
+                peers |= routes[i].peers;
         return peers;
 }
 
-/* Returns the peers that @route is meant for, and that get no route to its prefix. */
-static uint64_t deprived_peers(const struct bgp_routes *r, const struct bgpconf_route *route)
+static struct bgp_outcome withheld(struct bgp_routes *r, const struct bgpconf_entry *adv)
 {
-        uint64_t peers = selected_peers(r, route, 1) & ~bgp_prefixes_recipients(&r->table, &route->prefix);
-
-        for (size_t i = 0; i < r->node.n_peers; i++)
-                if (!bgppeer_has_family(bgppeer_of(r->node.peers[i]->active), route->prefix.ip.family))
-                        peers &= ~(UINT64_C(1) << i);
-        return peers;
-}
-
-/* Returns the peers that get one of the first @n routes, which are in the table. */
-static uint64_t served_peers(const struct bgp_routes *r, size_t n)
-{
-        uint64_t peers = 0;
-
-        if (r->node.n_unusable_advs == 0) /* This only saves work. */
-                return selected_peers(r, r->scratch, n);
-        for (size_t i = 0; i < n; i++)
-                peers |= selected_peers(r, &r->scratch[i], 1) & ~deprived_peers(r, &r->scratch[i]);
-        return peers;
-}
-
-/* Returns the advertisement of an unusable route that some peer misses, or NULL. A blocking one comes first. */
-static const struct bgpconf_entry *find_withholding_adv(
-        const struct bgp_routes *r, const struct bgpconf_route *unusable, size_t n)
-{
-        const struct bgpconf_entry *found = NULL;
-
-        for (size_t i = 0; i < n; i++) {
-                if (deprived_peers(r, &unusable[i]) == 0)
-                        continue;
-                found = unusable[i].adv;
-                if (bgpconf_route_blocks(&unusable[i]))
-                        break;
-        }
-        return found;
-}
-
-/* @adv is NULL if the advertisement selects only another Service that shares the IP. */
-static struct bgp_outcome blocked(struct bgp_routes *r, const struct bgpconf_entry *adv)
-{
-        if (adv)
-                (void)err_set(&r->failure, ERR_CONFLICT,
-                        "BGPAdvertisement \"%.63s\" would give its route a community, but is invalid; correct or delete it",
-                        adv->latest->name);
-        else
-                (void)err_set(&r->failure, ERR_CONFLICT,
-                        "an invalid BGPAdvertisement would give its route a community; `kubectl metallb check` names it");
-        return (struct bgp_outcome){ VIEW_ROUTING_FAILED, .reason = "invalidAdvertisement",
+        assert(adv);
+        (void)err_set(&r->failure, ERR_CONFLICT,
+                "BGPAdvertisement \"%.63s\" of its pool is invalid; correct or delete it", adv->latest->name);
+        return (struct bgp_outcome){ VIEW_ROUTING_FAILED, .reason = bgpconf_reason_name(BGPCONF_INVALID_ADV),
                 .message = r->failure.text };
 }
 
@@ -183,11 +136,11 @@ struct bgp_outcome bgp_routes_update(
 {
         const size_t pool = pool_index(r, service->o, &claim->ip);
         const struct bgpconf_claim input = describe_claim(r, service, &claim->ip, pool);
-        const struct bgpconf_entry *withholding_adv;
+        const struct bgpconf_entry *missed;
         enum bgpconf_reason reason;
-        size_t n, n_unusable;
         uint64_t peers;
-        int code = 0;
+        size_t n;
+        int code;
 
         bgp_prefixes_remove(&r->table, claim);
         if (r->conf->lists[BGPCONF_PEERS].n == 0)
@@ -195,21 +148,19 @@ struct bgp_outcome bgp_routes_update(
         reason = bgpconf_decide(&r->node, &input, r->scratch, &n);
         if (reason == BGPCONF_CONFLICTING_ADVS)
                 return not_announced(r, reason, pool);
-        n_unusable = bgpconf_unusable_routes(&r->node, &input, r->scratch + n);
-        if (selected_peers(r, r->scratch, n + n_unusable) != 0)
-                code = bgp_prefixes_set(&r->table, claim, r->scratch, n + n_unusable, weight_of(r, service));
-        if (code < 0)
-                return over_limit(r, code);
-        withholding_adv = find_withholding_adv(r, r->scratch + n, n_unusable);
-        if (withholding_adv)
-                r->withholding_adv = withholding_adv;
+        missed = bgpconf_missed_adv(&r->node, &input, r->scratch, n);
+        if (missed)
+                r->withholding_adv = missed;
+        if (reason == BGPCONF_INVALID_ADV)
+                return withheld(r, missed);
         if (reason != BGPCONF_ANNOUNCED)
                 return not_announced(r, reason, pool);
         assert(input.pool);
-        if (selected_peers(r, r->scratch, n) == 0)
-                return without_peer(VIEW_ROUTED_ELSEWHERE);
-        peers = served_peers(r, n);
+        peers = selected_peers(r->scratch, n);
         if (peers == 0)
-                return blocked(r, withholding_adv);
+                return without_peer(VIEW_ROUTED_ELSEWHERE);
+        code = bgp_prefixes_set(&r->table, claim, r->scratch, n, weight_of(r, service));
+        if (code < 0)
+                return over_limit(r, code);
         return (struct bgp_outcome){ VIEW_ROUTED_HERE, .peers = peers, .pool = input.pool->meta.name };
 }

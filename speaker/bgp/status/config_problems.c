@@ -32,20 +32,28 @@ static bool concerns_other_nodes(
         return !selects_own_node(inventory, kind, e->latest) && !selects_own_node(inventory, kind, e->active);
 }
 
-static void log_entry(const char *kind, const struct bgpconf_entry *now, const struct bgpconf_entry *before)
+static const char *effect_of(enum bgpconf_kind kind, const struct bgpconf_entry *invalid)
 {
-        const char *name = now->latest->name;
+        if (kind == BGPCONF_ADVS)
+                return "changes to the BGPAdvertisements of its pools wait";
+        return invalid->active ? "its last valid version applies" : "it is ignored";
+}
+
+static void log_entry(
+        enum bgpconf_kind kind, const struct bgpconf_entry *now, const struct bgpconf_entry *before)
+{
+        const char *kind_name = bgpconf_resource(kind)->kind, *name = now->latest->name;
         const bool is_fixed = before->error && !now->error;
 
         if (is_new(now->error, before->error))
-                log_warn("a BGP object is invalid", F_STR("kind", kind), F_STR("name", name),
-                        F_STR("error", now->error),
-                        F_STR("effect", now->active ? "its last valid version applies" : "it is ignored"));
+                log_warn("a BGP object is invalid", F_STR("kind", kind_name), F_STR("name", name),
+                        F_STR("error", now->error), F_STR("effect", effect_of(kind, now)));
         if (is_fixed)
-                log_info("a configuration error has been fixed", F_STR("kind", kind), F_STR("name", name));
+                log_info("a configuration error has been fixed", F_STR("kind", kind_name),
+                        F_STR("name", name));
         if (is_new(now->warning, before->warning))
-                log_warn("a BGP object may not work as intended", F_STR("kind", kind), F_STR("name", name),
-                        F_STR("reason", now->warning));
+                log_warn("a BGP object may not work as intended", F_STR("kind", kind_name),
+                        F_STR("name", name), F_STR("reason", now->warning));
 }
 
 void bgp_config_problems_log(
@@ -59,7 +67,7 @@ void bgp_config_problems_log(
                         const struct bgpconf_entry *before = bgpconf_find(previous, kind, now->latest->name);
 
                         if (!concerns_other_nodes(inventory, kind, now))
-                                log_entry(bgpconf_resource(kind)->kind, now, before ? before : &absent);
+                                log_entry(kind, now, before ? before : &absent);
                 }
         }
 }
@@ -76,6 +84,7 @@ static void format_kind(struct buf *out, enum bgpconf_kind kind, const struct bg
 
         for (size_t i = 0; i < entries->n; i++) {
                 const struct bgpconf_entry *e = &entries->v[i];
+                const bool has_lasting_effect = e->active || kind == BGPCONF_ADVS;
 
                 if (!e->error)
                         continue;
@@ -84,8 +93,8 @@ static void format_kind(struct buf *out, enum bgpconf_kind kind, const struct bg
                 if (++n > LISTED_MAX)
                         continue;
                 bgp_config_problems_add(out, kind, e->latest->name, e->error);
-                if (e->active)
-                        buf_adds(out, " (its last valid version applies)");
+                if (has_lasting_effect)
+                        buf_addf(out, " (%s)", effect_of(kind, e));
         }
         if (n > LISTED_MAX)
                 buf_addf(out, "\nand %zu more of kind %s", n - LISTED_MAX, bgpconf_resource(kind)->kind);

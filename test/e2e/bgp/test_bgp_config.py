@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that an invalid BGP object affects only itself, and keeps its last good version. The lab has no webhook to reject one."""
+"""Tests that an invalid BGP object costs no route and leaks none. The lab has no webhook to reject one."""
 from __future__ import annotations
 
 import time
@@ -89,29 +89,58 @@ def test_no_route_is_sent_without_its_community(lab: Lab, routers: list[Router])
     lab.wait_for("the routes are withdrawn", lambda: not all_paths(routers))
 
 
-def test_another_advertisement_does_not_send_the_route_without_the_community(lab: Lab, routers: list[Router]) -> None:
-    def assert_withheld(name: str) -> None:
-        lab.wait_for("`why` names the cause", lambda: "withheld, because BGPAdvertisement tagged" in plugin(lab, "why", name), 30, 0.5)
+@pytest.mark.parametrize("name", ["all", "new"], ids=["existing", "new"])
+def test_routes_follow_the_pods_despite_an_undefined_community(lab: Lab, routers: list[Router], name: str) -> None:
+    def run_pods(*nodes: int) -> None:
+        endpoints = lab.endpoint_slice_object("web", [lab.web[n - 1] for n in nodes])["endpoints"]
+        lab.api.patch("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/web-v4", {"endpoints": endpoints})
+        for r in routers:
+            r.wait_next_hops(ip, [f"node{n}" for n in nodes], timeout=10)
 
     connect(lab, routers)
-    bgp.advertisement(lab)
-    early = announce(lab, routers, "early")
-    bgp.advertisement(lab, "tagged", communities=["internal"], serviceSelectors=[{"matchExpressions": [
-        {"key": "public", "operator": "DoesNotExist"}]}])
-    wait_errors(lab, '"internal"')
-    lab.service("late", lab.web)
-    late = lab.wait_address("late")
-    public = announce(lab, routers, "public", labels={"public": ""})
-    assert all(r.prefixes() == {f"{early}/32", f"{public}/32"} for r in routers)
-    assert_withheld("late")
-
-    bgp.create(lab, "Community", "names", communities=[{"name": "internal", "value": NO_EXPORT}])
-    assert all(path.communities == {NO_EXPORT} for r in routers for path in r.wait_paths(late).values())
-    bgp.delete(lab, "Community", "names")
-    lab.speakers["node1"].restart()
+    bgp.advertisement(lab, communities=["64500:1"])
+    ip = announce(lab, routers, "web", externalTrafficPolicy="Local")
+    run_pods(1)
+    if name == "all":
+        bgp.patch(lab, "BGPAdvertisement", name, communities=["64500:1", "no-export"])
+    else:
+        bgp.advertisement(lab, name, communities=["no-export"])
+    wait_errors(lab, '"no-export"')
+    run_pods(2)
+    run_pods()
+    run_pods(1, 2)
+    announce(lab, routers, "late")
     for r in routers:
-        r.wait_paths(public)
-        assert r.wait_paths(late, ["node2"])["node2"].communities == {NO_EXPORT}
+        r.wait_reachable(ip)
+    assert [path.communities for path in all_paths(routers)] == [{"64500:1"}] * 8
+    lab.wait_for("`why` warns", lambda: f"only until the speakers restart: BGPAdvertisement {name}" in plugin(lab, "why", "web"), 30, 0.5)
+
+    bgp.create(lab, "Community", "names", communities=[{"name": "no-export", "value": NO_EXPORT}])
+    lab.wait_for("the community is sent", lambda: [path.communities for path in all_paths(routers)] == [{"64500:1", NO_EXPORT}] * 8)
+
+
+def test_an_invalid_advertisement_holds_only_its_own_pools(lab: Lab, routers: list[Router]) -> None:
+    connect(lab, routers)
+    bgp.advertisement(lab, "old", ipAddressPools=["pool"])
+    held = announce(lab, routers, "held")
+    bgp.advertisement(lab, "renamed", ipAddressPools=["pool"], communities=["internal"])
+    bgp.delete(lab, "BGPAdvertisement", "old")
+    wait_errors(lab, '"internal"', "changes to the BGPAdvertisements of its pools wait")
+    lab.pool("other", "10.33.1.0/24", autoAssign=False)
+    bgp.advertisement(lab, communities=["64500:1"])
+    other = announce(lab, routers, "other", annotations={"metallb.io/address-pool": "other"})
+    time.sleep(bgp.DELETION_DELAY_S + 1)
+    assert not any(path.communities for r in routers for path in r.wait_paths(held).values())
+
+    # A new speaker has nothing to keep, and must not send the route without the community.
+    for speaker in lab.speakers.values():
+        speaker.restart()
+    for r in routers:
+        r.wait_paths(other)
+        r.wait_paths(held, [])
+    lab.wait_for("`why` names the cause", lambda: "BGPAdvertisement renamed is invalid" in plugin(lab, "why", "held"), 30, 0.5)
+    bgp.create(lab, "Community", "names", communities=[{"name": "internal", "value": NO_EXPORT}])
+    assert all(path.communities == {"64500:1", NO_EXPORT} for r in routers for path in r.wait_paths(held).values())
 
 
 def test_objects_that_vanish_for_a_moment_cost_no_route(lab: Lab, routers: list[Router]) -> None:

@@ -83,15 +83,16 @@ static const struct {
         { BGPADV("all", "communities: [gone]"), "Announced", DIAGNOSE_WARNING,
                 "10.9.0.1 keeps its BGP route only until the speakers restart: BGPAdvertisement all" },
         { BGPADV("tag", "communities: [gone]") NO_STATUSES, "NoAdvertisement", DIAGNOSE_ERROR,
-                NOT_ANNOUNCED
-                "on n1, the route is withheld, because BGPAdvertisement tag would give it a community" },
+                NOT_ANNOUNCED "BGPAdvertisement tag is invalid: " },
         { BGPADV("tag", "communities: [gone]"), "Announced", DIAGNOSE_WARNING,
                 "10.9.0.1 keeps its BGP route only until the speakers restart: BGPAdvertisement tag" },
-        { BGPADV("tag", "communities: [gone], aggregationLength: 24"), "Announced", DIAGNOSE_OK, ANNOUNCED },
-        { BGPADV("tag", "communities: [gone], peers: [x]"), "Announced", DIAGNOSE_OK, ANNOUNCED },
-        { BGPADV("tag", "localPref: -1"), "Announced", DIAGNOSE_OK, ANNOUNCED },
-        { BGPADV("tag", "communities: [gone]") BGPADV("wide", "aggregationLength: 24"), "Announced",
-                DIAGNOSE_OK, ANNOUNCED },
+        { BGPADV("tag", "communities: [gone], peers: [x]"), "Announced", DIAGNOSE_NOTE, ANNOUNCED },
+        { BGPADV("tag", "localPref: -1"), "Announced", DIAGNOSE_NOTE,
+                ANNOUNCED "n1, n2; BGPAdvertisement tag is invalid. Correct or delete it; until then" },
+        { BGPADV("tag", "localPref: -1") NO_STATUSES, "NotTaken", DIAGNOSE_ERROR,
+                NOT_ANNOUNCED
+                "on n1, the speaker has not reported the route, and BGPAdvertisement tag is invalid" },
+        { BGPADV("tag", "communities: [gone], ipAddressPools: [x]"), "Announced", DIAGNOSE_OK, ANNOUNCED },
         /* Both protocols */
         { L2ADV("l2", ON("n1")) L2STATUS("n1"), "Announced", DIAGNOSE_OK,
                 "10.9.0.1 is announced by n1; " ANNOUNCED "n1, n2" },

@@ -30,6 +30,8 @@ static const struct {
                 "1 renumbered, 1 no longer announced" },
         /* Running speakers keep the last valid version. */
         { "", WITH_ALIAS, false, 0, "warning: BGPAdvertisement all: " },
+        { "", BGPADV("tag", "communities: [gone]") BGPADV("all", ON("n2")), false, 0,
+                "no Service would change" },
         { "", PEER_AT("second", "10.0.0.2", ON("n1")), false, 2,
                 "session with second would be opened on n1\n" },
         { "", PEER(ON("n1")), false, 2, "session with r would be closed on n2\nshop/web" },

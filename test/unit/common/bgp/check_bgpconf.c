@@ -14,6 +14,7 @@
 #define PEER                 "'myASN':1,'peerASN':2,'peerAddress':'192.0.2.1'"
 #define SELECT(field, value) "'" field "Selectors':[{'matchLabels':{'is':'" value "'}}]"
 #define ALIAS(name, value)   "'communities':[{'name':'" name "','value':'" value "'}]"
+#define GONE                 "'communities':['gone']"
 #define OBJECTS_MAX          80
 
 static struct {
@@ -110,7 +111,7 @@ static void set_secret(const char *data)
 static void setup(void)
 {
         memset(&f, 0, sizeof(f));
-        f.inventory = inventory_new("a", false, 0);
+        f.inventory = inventory_new("", false, 0);
         f.in = (struct bgpconf_input){ .inventory = inventory_tables(f.inventory),
                 .find_secret = find_secret };
         for (size_t k = 0; k < BGPCONF_N_KINDS; k++)
@@ -149,21 +150,12 @@ static const struct bgpconf_entry *valid(enum bgpconf_kind kind, const char *nam
         return expect(kind, name, BGPCONF_VALID, NULL);
 }
 
-enum {
-        LOCAL = 1,
-        NONE_HERE = 2,
-        NONE_ANYWHERE = 4,
-        UNAVAILABLE = 8,
-        EXCLUDED = 16,
-        NO_POOL = 32,
-        UNUSABLE = 64
-};
+enum { LOCAL = 1, NONE_HERE = 2, NONE_ANYWHERE = 4, UNAVAILABLE = 8, EXCLUDED = 16, NO_POOL = 32 };
 
-/* Returns the routes of node a for the Service "web" as "advertisement=prefix;", or the reason why there are none. With
- * UNUSABLE it returns the unusable routes instead, and marks those that block with "!". */
+/* Returns the routes of node a for the Service "web" as "advertisement=prefix;", or the reason why there are none. */
 static const char *decide(const char *ip, unsigned flags)
 {
-        const struct service service = { .meta.labels = { &(struct kv){ "is", "web" }, 1 },
+        const struct service service = { .meta.labels = { .v = &(struct kv){ "is", "web" }, .n = 1 },
                 .local_policy = flags & LOCAL };
         struct bgpconf_claim claim = { .service = &service,
                 .pool = flags & NO_POOL ? NULL : pool_of(f.pool),
@@ -181,14 +173,11 @@ static const char *decide(const char *ip, unsigned flags)
         bgpconf_node_init(&node, f.conf, &a, NULL);
         ck_assert_int_eq(ip_parse(&claim.ip, ip), 0);
         reason = bgpconf_decide(&node, &claim, routes, &n);
-        if (flags & UNUSABLE)
-                n = bgpconf_unusable_routes(&node, &claim, routes);
         buf_reset(&f.text);
         for (size_t i = 0; i < n; i++)
-                buf_addf(&f.text, "%s=%s/%u%s;", routes[i].adv->latest->name,
-                        ip_format(&routes[i].prefix.ip, text), routes[i].prefix.len,
-                        bgpconf_route_blocks(&routes[i]) ? "!" : "");
-        return n > 0 || flags & UNUSABLE ? buf_str(&f.text) : bgpconf_reason_name(reason);
+                buf_addf(&f.text, "%s=%s/%u;", routes[i].adv->latest->name,
+                        ip_format(&routes[i].prefix.ip, text), routes[i].prefix.len);
+        return n > 0 ? buf_str(&f.text) : bgpconf_reason_name(reason);
 }
 
 /* ---- the decision ---- */
@@ -230,44 +219,6 @@ TEST(only_an_advertisement_in_effect_marks_its_pools)
         ck_assert(!f.conf->advertised[0]);
         put(BGPCONF_ADVS, "z", "");
         ck_assert(f.conf->advertised[0]);
-}
-
-#define GONE "'communities':['gone']"
-
-static const struct {
-        const char *spec;
-        unsigned flags;
-        const char *want;
-} unusable[] = {
-        { GONE, 0, "x=10.0.0.77/32!;" },
-        { GONE ",'aggregationLength':8", 0, "x=10.0.0.0/8!;" },
-        { "'localPref':-1", 0, HOST },
-        { "'communities':['1:1']", 0, "" },
-        { GONE, NO_POOL, "" },
-        { GONE, NONE_ANYWHERE, "" },
-        { GONE "," SELECT("node", "b"), 0, "" },
-        { GONE "," SELECT("service", "db"), 0, "" },
-        { GONE ",'ipAddressPools':['other']", 0, "" },
-};
-
-TEST(unusable_advertisement_blocks_only_with_a_community, .rows = ARRAY_LEN(unusable))
-{
-        put(BGPCONF_ADVS, "x", unusable[_i].spec);
-        ck_assert_str_eq(decide("10.0.0.77", unusable[_i].flags | UNUSABLE), unusable[_i].want);
-}
-
-TEST(last_good_version_is_unusable_only_if_the_spec_has_changed)
-{
-        put(BGPCONF_COMMUNITIES, "c", ALIAS("gone", "0:1"));
-        put(BGPCONF_ADVS, "x", GONE);
-        drop(BGPCONF_COMMUNITIES, "c");
-        rebuild();
-        ck_assert_str_eq(decide("10.0.0.77", 0), HOST);
-        ck_assert_str_eq(decide("10.0.0.77", UNUSABLE), "");
-        drop(BGPCONF_ADVS, "x");
-        put(BGPCONF_ADVS, "x", GONE)->generation = 2; /* As in the object that it replaces. */
-        rebuild();
-        ck_assert_str_eq(decide("10.0.0.77", UNUSABLE), "x=10.0.0.77/32!;");
 }
 
 /* ---- deletions ---- */
@@ -473,6 +424,27 @@ TEST(invalid_object_does_not_block_the_edit_of_a_valid_one)
         set_pool("'10.0.0.0/24','fc00::/64'");
         put(BGPCONF_ADVS, "x", "'communities':['1:1']");
         valid(BGPCONF_ADVS, "x");
+}
+
+TEST(last_good_version_makes_no_advertisement_invalid)
+{
+        put(BGPCONF_ADVS, "x", "");
+        put(BGPCONF_ADVS, "x", "'localPref':-1");
+        put(BGPCONF_ADVS, "y", "'localPref':5");
+        valid(BGPCONF_ADVS, "y");
+        put(BGPCONF_ADVS, "y", PREF SELECT("service", "web"));
+        ck_assert_str_eq(decide("10.0.0.77", 0), HOST "y=10.0.0.77/32;");
+}
+
+TEST(speaker_sees_only_the_conflicts_on_its_node, .rows = 4)
+{
+        struct inventory_tables on_node = *f.in.inventory;
+
+        on_node.self_index = _i % 2;
+        f.in.inventory = &on_node;
+        put(BGPCONF_ADVS, "older", _i < 2 ? SELECT("node", "b") : "");
+        put(BGPCONF_ADVS, "newer", _i < 2 ? "'localPref':5" : PREF SELECT("node", "b"));
+        ck_assert_int_eq(bgpconf_find(f.conf, BGPCONF_ADVS, "newer")->error != NULL, _i % 2);
 }
 
 TEST(conflict_through_a_pool_withdraws_nothing)

@@ -88,61 +88,32 @@ TEST(objects_that_are_created_again_withdraw_nothing)
         EXPECT_IN(buf_str(&f.routes), "1-192.0.2.1/32");
 }
 
-TEST(route_waits_for_the_community_of_another_advertisement)
+TEST(new_speaker_waits_for_the_community_of_another_advertisement)
 {
         put_announcement();
         put_peer(2, "");
-        put_config(ADVS, "tagged", "'communities':['local'],'peers':['r1']");
-        start();
-        EXPECT_ROUTES("2+192.0.2.1/32 ");
-        EXPECT_IN(stored(STATUSES), "peers:[r2]");
         put_config(ADVS, "tagged", "'communities':['local']");
-        put_service("192.0.2.2", "Local");
+        start();
         run_for(500);
-        EXPECT_NOT_IN(buf_str(&f.routes), "+192.0.2.2");
-        EXPECT_IN(stored(SERVICE_EVENTS), "BGPAdvertisement tagged would give its route a community");
-        buf_reset(&f.routes);
+        EXPECT_ROUTES("");
+        EXPECT_IN(stored(SERVICE_EVENTS), "BGPAdvertisement tagged of its pool is invalid");
+        put_config(ADVS, "tagged", "'communities':['local'],'peers':['r1']");
+        EXPECT_ROUTES("1-192.0.2.1/32 2+192.0.2.1/32 ");
+        EXPECT_IN(stored(STATUSES), "peers:[r2]");
         put_config(METALLB "communities", "c", "'communities':[{'name':'local','value':'65535:65281'}]");
-        EXPECT_ROUTES("1+192.0.2.2/32 2+192.0.2.2/32 ");
+        EXPECT_ROUTES("1+192.0.2.1/32 2+192.0.2.1/32 ");
 }
 
-static void put_twin(const char *name, const char *more)
-{
-        put(PEERS,
-                "{'metadata':{'namespace':'lb','name':'%s'},'spec':{'myASN':100,'peerASN':1,'peerAddress':'10.0.0.1'%s}}",
-                name, more);
-}
-
-/* The fake thread forgets `is_marked` when it adds a peer. In case 1, the new object also has a new password. */
-TEST(session_passes_to_a_renamed_peer, .rows = 2)
+TEST(running_speaker_follows_the_service_despite_an_invalid_advertisement)
 {
         put_announcement();
         start();
-        establish(1);
-        f.peers[1].is_marked = true;
-        fake_kube_remove(f.api, PEERS, "lb", "r1");
+        put_config(ADVS, "tagged", "'communities':['local']");
         run_for(500);
-        put_twin("new", _i ? ",'password':'x'" : "");
-        run_for(BGPCONF_DELETION_DELAY_MS + 3000);
-        ck_assert(f.peers[1].ctx && f.peers[1].is_marked);
-        ck_assert_uint_eq(f.peers[1].settings.password_len, _i);
-        EXPECT_NOT_IN(buf_str(&f.routes), "1-");
-        EXPECT_IN(stored(STATES), "sessions:[{n:new,s:Established");
-}
-
-TEST(peers_for_one_router_share_a_session_with_the_routes_of_both, .rows = 2)
-{
-        put_announcement();
-        put_config(ADVS, "all", "'peers':['r1']");
-        put_twin(_i ? "a" : "z", "");
-        start();
-        EXPECT_ROUTES(_i ? "1-192.0.2.1/32 1+192.0.2.1/32 " : "1+192.0.2.1/32 ");
-        establish(1);
-        ck_assert(is_ready());
-        f.peers[1].is_marked = true;
-        fake_kube_remove(f.api, PEERS, "lb", "r1");
-        EXPECT_ROUTES("1-192.0.2.1/32 ");
-        ck_assert(f.peers[1].ctx && f.peers[1].is_marked);
+        buf_reset(&f.routes);
+        put_service("192.0.2.2", "Local");
+        EXPECT_ROUTES("1+192.0.2.2/32 1-192.0.2.1/32 ");
+        EXPECT_IN(stored(STATES), "changes to the BGPAdvertisements of its pools wait");
 }
 
 TEST(failing_watch_recomputes_nothing)

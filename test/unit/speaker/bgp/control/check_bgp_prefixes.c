@@ -11,6 +11,7 @@ static struct fixture {
         struct bgpadv specs[2];
         struct bgpconf_entry peer_entry, advs[2];
         const struct bgpconf_entry *peers[1];
+        uint64_t recipients[2]; /* Of each advertisement. */
         struct bgpconf_node node;
         struct bgp_prefixes table;
         struct buf sent;
@@ -24,6 +25,7 @@ static void setup(void)
                 .peer_entry.active = &f.peer.meta,
                 .advs = { { .active = &f.specs[0].meta }, { .active = &f.specs[1].meta } },
                 .peers = { &f.peer_entry },
+                .recipients = { 1, 1 },
                 .node = { .peers = f.peers, .n_peers = 1 } };
         bgp_prefixes_init(&f.table, &f.node);
 }
@@ -37,7 +39,7 @@ static void teardown(void)
 static int set(size_t claim, uint64_t prefix, size_t adv, uint32_t weight)
 {
         const struct bgpconf_route route = { { ip_from_u128(IP_V4, (struct u128){ 0, prefix }), 32 },
-                &f.advs[adv], NULL, false };
+                &f.advs[adv], NULL, f.recipients[adv] };
 
         return bgp_prefixes_set(&f.table, &f.claims[claim], &route, 1, weight);
 }
@@ -97,7 +99,7 @@ TEST(attributes_are_united_for_each_peer)
         set(0, 7, 0, 1);
         set(1, 7, 1, 1);
         ck_assert_str_eq(flush(0), "+7 pref=5 1 2 3 1:1:1 1:1:2");
-        f.specs[1].peers = (struct str_list){ (const char *[]){ "other" }, 1 };
+        f.recipients[1] = 0;
         set(1, 7, 1, 1);
         ck_assert_str_eq(flush(0), "+7 1 3 1:1:2");
         f.peer.address.family = IP_V6;
@@ -109,7 +111,8 @@ TEST(prefix_is_a_last_resort_while_one_of_its_claims_is)
 {
         const struct bgpconf_route tainted = { .prefix = { ip_from_u128(IP_V4, (struct u128){ 0, 7 }), 32 },
                 .adv = &f.advs[0],
-                .taint = "drained" };
+                .taint = "drained",
+                .peers = 1 };
 
         set(0, 7, 0, 1);
         ck_assert_int_eq(bgp_prefixes_set(&f.table, &f.claims[1], &tainted, 1, 1), 0);
@@ -129,64 +132,15 @@ TEST(reset_withdraws_only_what_is_not_set_again)
         ck_assert(strstr(f.sent.p, "+7") && strstr(f.sent.p, "-8"));
 }
 
-/* Lets the latest version of advertisement 1, which names a community, block @prefix. */
-static int block(size_t claim, uint64_t prefix)
+TEST(claims_of_one_advertisement_may_have_different_peers)
 {
-        static const char *names[] = { "no-export" };
-        const struct bgpconf_route route = { { ip_from_u128(IP_V4, (struct u128){ 0, prefix }), 32 },
-                &f.advs[1], NULL, true };
-
-        f.advs[1].latest = &f.specs[1].meta;
-        f.specs[1].communities = (struct str_list){ names, 1 };
-        return bgp_prefixes_set(&f.table, &f.claims[claim], &route, 1, 1);
-}
-
-static uint64_t recipients(uint64_t prefix)
-{
-        return bgp_prefixes_recipients(
-                &f.table, &(struct ip_prefix){ ip_from_u128(IP_V4, (struct u128){ 0, prefix }), 32 });
-}
-
-TEST(blocked_prefix_is_neither_begun_nor_changed_but_can_be_withdrawn)
-{
+        f.recipients[0] = 0;
         set(0, 7, 0, 1);
+        f.recipients[0] = 1;
+        set(1, 7, 0, 1);
         ck_assert_str_eq(flush(0), "+7");
-        set(1, 8, 0, 1);
-        ck_assert(block(2, 7) == 0 && block(3, 8) == 0);
-        ck_assert_str_eq(flush(0), "");
-        ck_assert(recipients(7) == 1 && recipients(8) == 0 && recipients(9) == 0);
-        bgp_prefixes_remove(&f.table, &f.claims[0]);
+        bgp_prefixes_remove(&f.table, &f.claims[1]);
         ck_assert_str_eq(flush(0), "-7");
-        set(0, 7, 0, 1);
-        ck_assert_str_eq(flush(0), "");
-        ck_assert_uint_eq(recipients(7), 0);
-        bgp_prefixes_remove(&f.table, &f.claims[3]);
-        ck_assert_str_eq(flush(0), "+8");
-}
-
-TEST(new_peer_does_not_inherit_a_blocked_route)
-{
-        const struct bgppeer first = { .meta.name = "a", .address.family = IP_V4, .interface = "" };
-        const struct bgpconf_entry *both[] = { &(struct bgpconf_entry){ .active = &first.meta },
-                &f.peer_entry };
-        const struct bgpconf_node before = f.node;
-
-        set(0, 7, 0, 1);
-        flush(0);
-        f.node = (struct bgpconf_node){ .peers = both, .n_peers = 2 };
-        bgp_prefixes_renumber_peers(&f.table, &before);
-        ck_assert_int_eq(block(1, 7), 0);
-        ck_assert_uint_eq(recipients(7), 2);
-}
-
-TEST(blocks_take_no_room_from_routes, .timeout_s = 60)
-{
-        ck_assert_int_eq(block(BGP_PREFIXES_MAX, BGP_PREFIXES_MAX), 0);
-        for (size_t i = 0; i < BGP_PREFIXES_MAX; i++)
-                if (set(i, i, 0, 1) < 0)
-                        ck_abort_msg("prefix %zu", i);
-        ck_assert_int_eq(block(BGP_PREFIXES_MAX, BGP_PREFIXES_MAX + 1), 0);
-        ck_assert_int_eq(set(BGP_PREFIXES_MAX, BGP_PREFIXES_MAX + 1, 0, 1), ERR_FULL);
 }
 
 TEST(weights_add_up_over_claims_but_not_over_advertisements)

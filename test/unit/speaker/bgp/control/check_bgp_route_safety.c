@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A property test of the pure code between the BGP objects and the sessions. Objects are created, broken and deleted in
  * random order, with restarts between. No route may first be sent without a community that an advertisement names for it,
- * and no broken object may withdraw one. Each row is a seed.
+ * and no broken object may withdraw one. A peer that returns while an advertisement is invalid may get the routes that
+ * it had, as it would from MetalLB. Each row is a seed.
  *
  * Service i has the label is=i and the IP 10.0.0.(i % 2), so two of the three share an IP. Alias i means the community 1:i. */
 #include <string.h>
@@ -39,6 +40,7 @@ static struct fixture {
         struct bgpconf *conf;
         struct bgp_routes routes;
         struct sent_route sent[N][N_IPS + 1]; /* For each peer: the host routes, and then the aggregate. */
+        bool had_session[N], is_away[N], has_returned[N]; /* The last holds for one batch. */
 
         bool is_breaking; /* The current step only breaks an object. */
         unsigned n_first_sent;
@@ -81,7 +83,7 @@ static void on_send(
         }
         for (size_t i = 0; i < a->n_communities; i++)
                 communities |= 1u << (a->communities[i] & 0xffff);
-        if (!route->exists) {
+        if (!route->exists && !f.has_returned[peer]) {
                 ck_assert_msg((named_communities(peer, prefix) & ~communities) == 0,
                         "version %d has sent a route without its community", f.version);
                 f.n_first_sent++;
@@ -95,6 +97,11 @@ static void end_lost_sessions(void)
 
         for (size_t i = 0; i < f.routes.node.n_peers; i++)
                 has_session[f.routes.node.peers[i]->active->name[0] - '0'] = true;
+        for (size_t peer = 0; peer < N; peer++) {
+                f.has_returned[peer] = has_session[peer] && f.is_away[peer];
+                f.is_away[peer] = !has_session[peer] && f.had_session[peer];
+                f.had_session[peer] |= has_session[peer];
+        }
         for (size_t peer = 0; peer < N; peer++)
                 for (size_t i = 0; i <= N_IPS && !has_session[peer]; i++) {
                         ck_assert_msg(!f.sent[peer][i].exists || !f.is_breaking,
@@ -138,6 +145,8 @@ static void restart(void)
         f.conf = bgpconf_free(f.conf);
         bgp_routes_init(&f.routes, view_inventory(f.view), "n");
         memset(f.sent, 0, sizeof(f.sent));
+        memset(f.had_session, 0, sizeof(f.had_session));
+        memset(f.is_away, 0, sizeof(f.is_away));
 }
 
 /* ---- the user ---- */
