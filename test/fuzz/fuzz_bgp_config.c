@@ -4,6 +4,7 @@
  * must stay so, and every route must contain its IP. */
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/bgp/decide.h"
 #include "test/fuzz/require.h"
 
@@ -25,6 +26,7 @@ struct fixture {
         size_t n[N_KINDS];
         struct inventory *inventory;
         struct bgpconf *conf;
+        struct bgpconf_node node;
 };
 
 static void store(struct fixture *f, size_t kind, const cJSON *json)
@@ -64,21 +66,19 @@ static void check_entry(const struct bgpconf_entry *e, const struct bgpconf_entr
         require(!e->peer.password || bgppeer_word_of(e->peer.password).len <= BGPPEER_PASSWORD_MAX);
 }
 
-static void check_routes(const struct bgpconf *conf, const struct pool *pool)
+static void check_routes(const struct bgpconf_node *node, const struct pool *pool)
 {
         static const struct service service;
-        CLEANUP(bgpconf_node_fini) struct bgpconf_node node = { 0 };
+        CLEANUP(freep) struct bgpconf_route *routes = xcalloc(node->offers.max + 1, sizeof(*routes));
 
-        bgpconf_node_init(&node, conf, &(struct inventory_node){ .name = "n" }, NULL);
         for (size_t i = 0; i < pool->n_ranges; i++) {
                 const struct bgpconf_claim claim = { .service = &service,
                         .ip = pool->ranges[i].last,
                         .pool = pool,
                         .any_endpoint = true,
                         .local_endpoint = true };
-                struct bgpconf_route routes[PLACES];
                 size_t n;
-                const enum bgpconf_reason reason = bgpconf_decide(&node, &claim, routes, &n);
+                const enum bgpconf_reason reason = bgpconf_decide(node, &claim, routes, &n);
 
                 require((reason == BGPCONF_ANNOUNCED) == (n > 0));
                 for (size_t k = 0; k < n; k++)
@@ -89,6 +89,8 @@ static void check_routes(const struct bgpconf *conf, const struct pool *pool)
 static void resolve(struct fixture *f)
 {
         CLEANUP(bgpconf_freep) struct bgpconf *previous = f->conf;
+        CLEANUP(bgpconf_node_fini) struct bgpconf_node before = f->node;
+        const struct inventory_node own = { .name = "n" };
         struct bgpconf_input in = {
                 .inventory = inventory_tables(f->inventory), .find_secret = find_secret, .ctx = f
         };
@@ -102,8 +104,10 @@ static void resolve(struct fixture *f)
                 for (size_t i = 0; i < f->n[k]; i++)
                         check_entry(&f->conf->lists[k].v[i],
                                 bgpconf_find(previous, k, f->conf->lists[k].v[i].latest->name));
+        bgpconf_node_init(&f->node, f->conf, &own, NULL);
+        bgpconf_offers_keep(&f->node.offers, &before.offers, &own);
         for (size_t i = 0; i < f->n[POOLS]; i++)
-                check_routes(f->conf, pool_of(f->v[POOLS][i]));
+                check_routes(&f->node, pool_of(f->v[POOLS][i]));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -121,6 +125,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                 store(&f, k, item);
                 resolve(&f);
         }
+        bgpconf_node_fini(&f.node);
         bgpconf_free(f.conf);
         inventory_free(f.inventory);
         for (size_t k = 0; k < N_KINDS; k++)
