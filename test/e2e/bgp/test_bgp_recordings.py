@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Replays test/recordings. After each step, two routers must have the paths that MetalLB gave them, and the same nodes must reply to ARP."""
+"""Replays test/recordings. After each step, the routers' paths and the nodes that reply to ARP must be the recorded ones."""
 from __future__ import annotations
 
 import json
