@@ -9,22 +9,14 @@
 #include "common/base/alloc.h"
 #include "common/bgp/internal.h"
 
-/* A peer that was renamed must make way at once, because a router keeps one session for each address. */
-static bool is_peer_superseded(const struct bgpconf_resolver *r, const struct object *deleted)
-{
-        return bgpconf_find_duplicate(r, bgppeer_of(deleted)) != NULL;
-}
-
 static const struct {
         const struct resource_type *type;
         void (*resolve)(const struct bgpconf_resolver *r);
-        bool (*is_superseded)(
-                const struct bgpconf_resolver *r, const struct object *deleted); /* May be NULL. */
 } kinds[BGPCONF_N_KINDS] = {
-        [BGPCONF_COMMUNITIES] = { &resource_communities, bgpconf_resolve_community, NULL },
-        [BGPCONF_PROFILES] = { &resource_bfd_profiles, bgpconf_resolve_profile, NULL },
-        [BGPCONF_ADVS] = { &resource_bgp_advs, bgpconf_resolve_adv, NULL },
-        [BGPCONF_PEERS] = { &resource_bgp_peers, bgpconf_resolve_peer, is_peer_superseded },
+        [BGPCONF_COMMUNITIES] = { &resource_communities, bgpconf_resolve_community },
+        [BGPCONF_PROFILES] = { &resource_bfd_profiles, bgpconf_resolve_profile },
+        [BGPCONF_ADVS] = { &resource_bgp_advs, bgpconf_resolve_adv },
+        [BGPCONF_PEERS] = { &resource_bgp_peers, bgpconf_resolve_peer },
 };
 
 const struct resource_type *bgpconf_resource(enum bgpconf_kind kind)
@@ -168,16 +160,24 @@ static void resolve_kind(struct bgpconf *conf, const struct bgpconf_input *in, c
 
 /* ---- deletions ---- */
 
-static bool is_superseded(const struct bgpconf *conf, const struct bgpconf_input *in, enum bgpconf_kind kind,
-        const struct bgpconf_entry *deleted)
+/* Returns the time until which a deleted object stays. A renamed peer makes way at once, because a router keeps one
+ * session for each address. It stays for as long as its successor is unusable, so that the router keeps its routes. */
+static uint64_t end_of_delay(const struct bgpconf *conf, const struct bgpconf_input *in,
+        enum bgpconf_kind kind, const struct bgpconf_entry *deleted)
 {
         CLEANUP(arena_freep) struct arena *scratch = arena_new(256);
-        const bool can_be_superseded = kinds[kind].is_superseded && deleted->active;
+        const bool is_active_peer = kind == BGPCONF_PEERS && deleted->active;
+        const enum bgpconf_successor successor = is_active_peer
+                ? bgpconf_find_successor(
+                          &(struct bgpconf_resolver){ in, conf, NULL, scratch }, bgppeer_of(deleted->active))
+                : BGPCONF_NO_SUCCESSOR;
+        const uint64_t latest_ms = in->now_ms + BGPCONF_DELETION_DELAY_MS;
 
-        if (!can_be_superseded)
-                return false;
-        return kinds[kind].is_superseded(
-                &(struct bgpconf_resolver){ in, conf, NULL, scratch }, deleted->active);
+        if (successor == BGPCONF_SUCCESSOR_IN_EFFECT)
+                return 0;
+        if (successor == BGPCONF_SUCCESSOR_UNUSABLE)
+                return UINT64_MAX;
+        return deleted->deleted_until_ms != 0 ? MIN(deleted->deleted_until_ms, latest_ms) : latest_ms;
 }
 
 static void keep_until(
@@ -201,14 +201,12 @@ static void keep_deleted(struct bgpconf *conf, const struct bgpconf_input *in, c
 
         for (size_t i = 0; i < previous->lists[kind].n; i++) {
                 const struct bgpconf_entry *old = &previous->lists[kind].v[i];
-                const uint64_t until_ms = old->deleted_until_ms != 0 ? old->deleted_until_ms
-                                                                     : in->now_ms + BGPCONF_DELETION_DELAY_MS;
+                uint64_t until_ms;
 
                 if (bgpconf_find(conf, kind, old->latest->name))
                         continue;
-                if (in->now_ms >= until_ms)
-                        continue;
-                if (!is_superseded(conf, in, kind, old))
+                until_ms = end_of_delay(conf, in, kind, old);
+                if (in->now_ms < until_ms)
                         keep_until(conf, &list->v[n++], old, until_ms);
         }
         list->n = n;

@@ -21,8 +21,11 @@ void bgpconf_resolve_community(const struct bgpconf_resolver *r);
 void bgpconf_resolve_adv(const struct bgpconf_resolver *r);
 void bgpconf_resolve_profile(const struct bgpconf_resolver *r);
 void bgpconf_resolve_peer(const struct bgpconf_resolver *r);
-/* Returns a peer in effect that connects one of the nodes of @p to the same router, or NULL. */
-const struct bgppeer *bgpconf_find_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p);
+
+enum bgpconf_successor { BGPCONF_NO_SUCCESSOR, BGPCONF_SUCCESSOR_UNUSABLE, BGPCONF_SUCCESSOR_IN_EFFECT };
+/* Looks for a peer that connects one of the nodes of @deleted to the same router, as after a rename. */
+enum bgpconf_successor bgpconf_find_successor(
+        const struct bgpconf_resolver *r, const struct bgppeer *deleted);
 
 /* ---- config.c ---- */
 

@@ -66,25 +66,35 @@ static bool has_same_addresses(const struct bgppeer *a, const struct bgppeer *b)
         return has_same_origin && bgpconf_is_same_router(a, b) && ip_equal(&a->source, &b->source);
 }
 
-const struct bgppeer *bgpconf_find_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
+/* Searches the peers that are in effect, or those that are not. */
+static const struct bgppeer *find_twin(
+        const struct bgpconf_resolver *r, const struct bgppeer *p, bool is_active)
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_PEERS];
         const struct bgpconf_selection nodes = bgpconf_select_nodes(r, &p->node_selectors);
 
         for (size_t i = 0; i < list->n; i++) {
-                const struct bgppeer *other = bgppeer_of(list->v[i].active);
-                const bool is_duplicate = other && has_same_addresses(p, other) &&
+                const struct bgpconf_entry *entry = &list->v[i];
+                const struct bgppeer *other = bgppeer_of(entry->active ? entry->active : entry->latest);
+                const bool is_twin = is_active == (entry->active != NULL) && has_same_addresses(p, other) &&
                         bgpconf_shares_node(&nodes, &other->node_selectors);
 
-                if (is_duplicate)
+                if (is_twin)
                         return other;
         }
         return NULL;
 }
 
+enum bgpconf_successor bgpconf_find_successor(const struct bgpconf_resolver *r, const struct bgppeer *deleted)
+{
+        if (find_twin(r, deleted, true))
+                return BGPCONF_SUCCESSOR_IN_EFFECT;
+        return find_twin(r, deleted, false) ? BGPCONF_SUCCESSOR_UNUSABLE : BGPCONF_NO_SUCCESSOR;
+}
+
 static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
 {
-        const struct bgppeer *other = bgpconf_find_duplicate(r, p);
+        const struct bgppeer *other = find_twin(r, p, true);
 
         if (other)
                 object_set_error(&r->entry->warning, r->conf->arena,

@@ -204,6 +204,25 @@ def test_peer_outlives_its_secret_and_profile_and_a_bad_edit(lab: Lab, routers: 
     assert not any("swordfish" in p.log(all_runs=True) for p in lab.programs())
 
 
+def test_renamed_peer_keeps_its_routes_until_its_secret_exists(lab: Lab, routers: list[Router]) -> None:
+    connect(lab, routers, {"password": "swordfish"}, password="swordfish")
+    bgp.advertisement(lab)
+    ip = announce(lab, routers, "web")
+    for r in routers:
+        r.wait_next_hops(ip)
+    watches = [r.watch_routes() for r in routers]
+    lab.after_test += [watch.stop for watch in watches]
+    for r in routers:
+        bgp.peer(lab, r, f"{r.name}-renamed", passwordSecret={"name": "key"})
+        bgp.delete(lab, "BGPPeer", r.name)
+    wait_errors(lab, "Secret key does not exist")
+    time.sleep(bgp.DELETION_DELAY_S + 2)
+    bgp.secret(lab, "key", "swordfish")
+    wait_errors(lab)
+    time.sleep(2)
+    assert [watch.changes for watch in watches] == [[]] * len(routers)
+
+
 def test_conflicting_advertisement_waits_for_the_older_one(lab: Lab, routers: list[Router]) -> None:
     connect(lab, routers, router_asn=NODE_ASN)
     bgp.advertisement(lab, "older", localPref=10)

@@ -260,6 +260,26 @@ TEST(renamed_peer_makes_way_at_once)
         ck_assert(!bgpconf_find(f.conf, BGPCONF_PEERS, "old") && !valid(BGPCONF_PEERS, "new")->warning);
 }
 
+TEST(renamed_peer_stays_while_its_successor_is_unusable, .rows = 2)
+{
+        advance(1000);
+        put(BGPCONF_PEERS, "old", PEER);
+        put(BGPCONF_PEERS, "new", PEER ",'bfdProfile':'b'");
+        drop(BGPCONF_PEERS, "old");
+        advance(0);
+        advance(60000);
+        ck_assert(valid(BGPCONF_PEERS, "old")->active && f.conf->deadline_ms == UINT64_MAX);
+        if (_i == 0) {
+                put(BGPCONF_PROFILES, "b", "");
+        } else {
+                drop(BGPCONF_PEERS, "new");
+                advance(0);
+                valid(BGPCONF_PEERS, "old");
+                advance(BGPCONF_DELETION_DELAY_MS);
+        }
+        ck_assert_ptr_null(bgpconf_find(f.conf, BGPCONF_PEERS, "old"));
+}
+
 TEST(deleted_advertisement_causes_no_conflict, .rows = 3)
 {
         static const char *const specs[] = { "'localPref':5", "'localPref':5," SELECT("service", "web") };

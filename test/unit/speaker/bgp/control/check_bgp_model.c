@@ -28,7 +28,7 @@ static struct fixture {
         struct walk walk;
         struct reference_speaker model;
         struct subject subject;
-        struct reference_objects last_valid; /* Has the last valid version of each peer that exists. */
+        const cJSON *last_valid_peers[2]; /* For each router, while it has a peer. */
         /* What has happened since the model's configuration was last valid: */
         struct history {
                 bool has_other_change; /* One that was no mistake. */
@@ -111,28 +111,47 @@ static bool is_pool_affected(const cJSON *old_pool)
         return is_affected;
 }
 
+static bool is_same(const cJSON *a, const cJSON *b, const char *path)
+{
+        return (!json_at(a, path) && !json_at(b, path)) ||
+                cJSON_Compare(json_at(a, path), json_at(b, path), true);
+}
+
+/* True if an invalid peer is an edit of @last_valid, or is meant to replace it on this node. */
+static bool has_invalid_successor(const cJSON *last_valid)
+{
+        REFERENCE_FOREACH (peer, &f.walk.store.now, REFERENCE_PEERS) {
+                const bool is_twin = is_same(peer, last_valid, "spec.peerAddress") &&
+                        is_same(peer, last_valid, "metadata.annotations") &&
+                        reference_selects_node(peer, own_node());
+
+                if (is_twin || is_same(peer, last_valid, "metadata.name"))
+                        return true;
+        }
+        return false;
+}
+
+static const cJSON **last_valid_peer(const cJSON *peer)
+{
+        return &f.last_valid_peers[reference_name(peer)[1] - '0'];
+}
+
 static void remember_valid_peers(void)
 {
-        const struct reference_objects *now = &f.walk.store.now;
-
-        for (size_t i = 0; i < REFERENCE_OBJECTS_MAX; i++) {
-                const cJSON *peer = now->v[REFERENCE_PEERS][i];
-
-                if (!peer || reference_is_valid_peer(now, peer))
-                        f.last_valid.v[REFERENCE_PEERS][i] = peer;
+        for (size_t i = 0; i < ARRAY_LEN(f.last_valid_peers); i++)
+                if (f.last_valid_peers[i] && !has_invalid_successor(f.last_valid_peers[i]))
+                        f.last_valid_peers[i] = NULL;
+        REFERENCE_FOREACH (peer, &f.walk.store.now, REFERENCE_PEERS) {
+                if (reference_is_valid_peer(&f.walk.store.now, peer))
+                        *last_valid_peer(peer) = peer;
         }
 }
 
 static bool has_router(const cJSON *old_peer)
 {
-        REFERENCE_FOREACH (peer, &f.last_valid, REFERENCE_PEERS) {
-                const bool is_same_router = cJSON_Compare(
-                        json_at(peer, "spec.peerAddress"), json_at(old_peer, "spec.peerAddress"), true);
+        const cJSON *peer = *last_valid_peer(old_peer);
 
-                if (is_same_router && reference_selects_node(peer, own_node()))
-                        return true;
-        }
-        return false;
+        return peer && reference_selects_node(peer, own_node());
 }
 
 static void record_history(bool is_mistake)
@@ -140,10 +159,8 @@ static void record_history(bool is_mistake)
         if (!f.model.is_stale)
                 f.since = (struct history){ .was_deletion_pending = f.has_deleted_invalid_adv };
         remember_valid_peers();
-        REFERENCE_FOREACH (peer, &f.last_valid, REFERENCE_PEERS) {
-                f.since.lacked_router_label |= json_at(peer, "metadata.annotations") &&
-                        !json_at(own_node(), "metadata.labels." WALK_ROUTER_LABEL);
-        }
+        f.since.lacked_router_label |= json_at(f.last_valid_peers[0], "metadata.annotations") &&
+                !json_at(own_node(), "metadata.labels." WALK_ROUTER_LABEL);
         if (!f.model.is_stale)
                 return;
         f.since.has_other_change |= !is_mistake;
