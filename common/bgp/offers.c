@@ -215,11 +215,9 @@ static void hold_pool(struct bgpconf_offers *offers, const struct object *pool,
 void bgpconf_offers_keep(struct bgpconf_offers *offers, const struct bgpconf_offers *previous,
         const struct inventory_node *node)
 {
-        const bool are_both_known = offers->conf && previous->conf;
-
-        assert(offers->n_held == 0);
-        if (!are_both_known)
+        if (!previous->conf)
                 return;
+        assert(offers->conf && offers->n_held == 0);
         for (size_t i = 0; i < offers->conf->n_pools; i++)
                 if (is_affected(offers, offers->conf->pools[i]))
                         hold_pool(offers, offers->conf->pools[i], previous, node);

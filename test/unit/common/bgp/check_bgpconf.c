@@ -203,6 +203,7 @@ static const struct {
         { "", UNAVAILABLE | EXCLUDED, "nodeNetworkUnavailable" },
         { "", EXCLUDED | NONE_ANYWHERE, "nodeLabeledExcludeBalancers" },
         { "", LOCAL | NONE_HERE | NONE_ANYWHERE, "noLocalEndpoints" },
+        { "", LOCAL | NONE_HERE, "noLocalEndpoints" },
         { "", NONE_HERE | NONE_ANYWHERE, "noEndpoints" },
 };
 
@@ -219,6 +220,16 @@ TEST(only_an_advertisement_in_effect_marks_its_pools)
         ck_assert(!f.conf->advertised[0]);
         put(BGPCONF_ADVS, "z", "");
         ck_assert(f.conf->advertised[0]);
+}
+
+TEST(recreated_object_is_another_version)
+{
+        const uint32_t generation = put(BGPCONF_ADVS, "x", "")->generation;
+
+        drop(BGPCONF_ADVS, "x");
+        put(BGPCONF_ADVS, "x", GONE)->generation = generation;
+        rebuild();
+        ck_assert(!bgpconf_is_in_effect(bgpconf_find(f.conf, BGPCONF_ADVS, "x")));
 }
 
 /* ---- deletions ---- */
@@ -609,6 +620,14 @@ TEST(only_a_duplicate_session_gets_a_warning, .rows = ARRAY_LEN(second_peers))
         put(BGPCONF_PEERS, "p", PEER "," SELECT("node", "a"));
         put(BGPCONF_PEERS, "q", second_peers[_i]);
         ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != NULL, _i == 0);
+}
+
+TEST(last_good_version_can_be_a_duplicate)
+{
+        put(BGPCONF_PEERS, "p", PEER);
+        put(BGPCONF_PEERS, "p", "");
+        put(BGPCONF_PEERS, "q", PEER);
+        ck_assert_ptr_nonnull(valid(BGPCONF_PEERS, "q")->warning);
 }
 
 TEST(peers_on_two_links_are_no_duplicates)

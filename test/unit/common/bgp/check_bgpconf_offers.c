@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests what a running speaker announces while a BGPAdvertisement is invalid. Each row is a script.
  *
- * At first the node has the peers q and r, and the pools "near" and "far", each with its name in the label "is". The IP
- * is in "near". */
+ * At first the node has the peers q and r, and the pools "near" and "far". The IP is in "near", which is older, and
+ * has its name in the label "is". */
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -178,6 +178,7 @@ static const struct step scripts[][STEPS_MAX] = {
         { ADV("a", ""), ADV("x", "'aggregationLength':8"), NEW_SPEAKER, ROUTES("a>qr !x") },
         { ADV("x", BROKEN), ROUTES("invalidAdvertisement !x"), ADV("x", BROKEN "," IS("service", "db")), ROUTES("notOwner ") },
         { ADV("x", BROKEN), ADV("a", ONLY("peers", "s")), ROUTES("a> !x"), PEER("s", "3"), ROUTES("a>s !x") },
+        { ADV("x", BROKEN "," ONLY("ipAddressPools", "far")), ROUTES("notOwner ") },
         /* Peers */
         { ADV("a", ""), ADV("x", TYPO), PEER("p", "3"), ROUTES("a>qr !x") },
         { ADV("a", ONLY("peers", "q")), ADV("x", TYPO), PEER("s", "1"), REMOVE(BGPCONF_PEERS, "q"), ROUTES("a>s a> !x") },
@@ -195,7 +196,8 @@ static const struct step scripts[][STEPS_MAX] = {
 };
 
 static const struct step start[] = {
-        { NODE, 0, NULL, "", NULL }, PEER("q", "1"), PEER("r", "2"), POOL("near", "near", "10.0.0.0/24"), POOL("far", "far", "10.0.1.0/24"),
+        { NODE, 0, NULL, "", NULL }, PEER("q", "1"), PEER("r", "2"), POOL("near", "near", "10.0.0.0/24"),
+        { PUT, POOLS, "far", "'addresses':['10.0.1.0/24']", ",'creationTimestamp':'2030-01-01T00:00:00Z'" },
 };
 
 static const struct step invalid_adv = ADV("x", TYPO), valid_adv = ADV("a", "");
