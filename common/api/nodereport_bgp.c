@@ -46,6 +46,22 @@ bool nodereport_has_established_session(const struct nodereport_bgp *bgp)
         return false;
 }
 
+const struct nodereport_bgp *nodereport_bgp_copy_states(struct arena *a, const struct nodereport_bgp *report)
+{
+        struct nodereport_bgp *copy = arena_calloc(a, 1, sizeof(*copy));
+
+        copy->expects_session = report->expects_session;
+        copy->sessions = arena_calloc(a, report->n_sessions + 1, sizeof(*copy->sessions));
+        for (const struct nodereport_session *s = report->sessions; copy->n_sessions < report->n_sessions;
+                s++)
+                copy->sessions[copy->n_sessions++] =
+                        (struct nodereport_session){ .peer = arena_dup(a, s->peer),
+                                .state = s->state,
+                                .since_s = s->since_s,
+                                .n_prefixes = s->n_prefixes };
+        return copy;
+}
+
 /* ---- Encoding ---- */
 
 /* Appends at most @max bytes of @text as a JSON string, and "..." if it is longer. Control characters and invalid

@@ -81,6 +81,8 @@ const struct nodereport_session *nodereport_find_session(const struct nodereport
 bool nodereport_session_carries(const struct nodereport_session *s, enum ip_family family);
 
 bool nodereport_has_established_session(const struct nodereport_bgp *bgp);
+/* Returns a small copy, with only expects_session and each session's peer, state, since_s and n_prefixes. */
+const struct nodereport_bgp *nodereport_bgp_copy_states(struct arena *a, const struct nodereport_bgp *report);
 
 /* The two halves that nodereport_encode() and nodereport_decode() call. The encoder sorts the sessions. */
 void nodereport_bgp_encode(struct buf *out, struct nodereport_bgp *bgp);

@@ -223,18 +223,12 @@ static void send_route(
                 bgp_thread_set_route(session->handle, prefix, attributes);
 }
 
-static void set_complete(const struct bgp_peers *ps)
-{
-        for (const struct bgp_shared_session *s = LIST_FIRST(&ps->sessions); s; s = LIST_NEXT(s, link))
-                bgp_thread_set_complete(s->handle);
-}
-
 bool bgp_peers_send(struct bgp_peers *ps, struct bgp_prefixes *table, bool is_complete)
 {
         const bool has_room = bgp_prefixes_flush(table, uv_now(ps->conf.host->loop), send_route, ps);
 
         if (is_complete)
-                set_complete(ps);
+                bgp_sharing_set_complete(&ps->sessions);
         if (ps->thread)
                 bgp_thread_commit(ps->thread);
         return has_room;

@@ -5,22 +5,6 @@
 
 #include <string.h>
 
-const struct nodereport_bgp *bgp_rollout_copy(struct arena *a, const struct nodereport_bgp *report)
-{
-        struct nodereport_bgp *copy = arena_calloc(a, 1, sizeof(*copy));
-
-        copy->expects_session = report->expects_session;
-        copy->sessions = arena_calloc(a, report->n_sessions + 1, sizeof(*copy->sessions));
-        for (const struct nodereport_session *s = report->sessions; copy->n_sessions < report->n_sessions;
-                s++)
-                copy->sessions[copy->n_sessions++] =
-                        (struct nodereport_session){ .peer = arena_dup(a, s->peer),
-                                .state = s->state,
-                                .since_s = s->since_s,
-                                .n_prefixes = s->n_prefixes };
-        return copy;
-}
-
 struct bgp_rollout_findings { /* What some reports say about a peer. */
         bool is_incomplete, is_listed;
         bool was_up; /* A session is established, or has ended after the given time. */

@@ -23,8 +23,6 @@ struct bgp_rollout_lack { /* Routes that this speaker has not delivered. */
         bool serves_another; /* Another router has this node's routes. */
 };
 
-/* Returns a copy of what the decision needs from @report. */
-const struct nodereport_bgp *bgp_rollout_copy(struct arena *a, const struct nodereport_bgp *report);
 /* True if the @previous speaker proves that the node had no session with @peer, or with any if that is NULL. */
 bool bgp_rollout_had_no_session(const struct nodereport_bgp *previous, const char *peer);
 bool bgp_rollout_must_pause(const struct bgp_rollout *r, const struct bgp_rollout_lack *lack);

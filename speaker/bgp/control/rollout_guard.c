@@ -22,7 +22,7 @@ static void fill_state(struct object *o, const cJSON *json)
         const bool is_valid = text && nodereport_decode(&report, scratch, text) == 0;
 
         if (is_valid)
-                ((struct bgp_rollout_state *)o)->report = bgp_rollout_copy(o->arena, &report.bgp);
+                ((struct bgp_rollout_state *)o)->report = nodereport_bgp_copy_states(o->arena, &report.bgp);
 }
 
 static int decode_state(struct object **ret, const cJSON *json)
@@ -149,7 +149,7 @@ void bgp_rollout_guard_set_previous(struct bgp_rollout_guard *g, const struct no
 {
         (void)arena_free(g->arena);
         g->arena = arena_new(256);
-        g->previous = bgp_rollout_copy(g->arena, report);
+        g->previous = nodereport_bgp_copy_states(g->arena, report);
 }
 
 void bgp_rollout_guard_stop(struct bgp_rollout_guard *g)

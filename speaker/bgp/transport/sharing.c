@@ -87,6 +87,12 @@ void bgp_sharing_assign(struct bgp_sharing *all, struct bgp_thread *thread,
         pass_settings(all, thread);
 }
 
+void bgp_sharing_set_complete(const struct bgp_sharing *all)
+{
+        for (const struct bgp_shared_session *s = LIST_FIRST(all); s; s = LIST_NEXT(s, link))
+                bgp_thread_set_complete(s->handle);
+}
+
 void bgp_sharing_fini(struct bgp_sharing *all)
 {
         for (struct bgp_shared_session *s = LIST_FIRST(all), *next; s; s = next) {

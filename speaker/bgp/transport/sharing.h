@@ -22,4 +22,5 @@ LIST_HEAD(bgp_sharing, bgp_shared_session); /* Initialize to zero. */
  * then set or withdraw every route again, because a session keeps those of its earlier users. */
 void bgp_sharing_assign(struct bgp_sharing *all, struct bgp_thread *thread,
         const struct bgp_settings *const *settings, size_t n, struct bgp_shared_session **ret);
+void bgp_sharing_set_complete(const struct bgp_sharing *all); /* See bgp_thread_set_complete(). */
 void bgp_sharing_fini(struct bgp_sharing *all); /* Call this after bgp_thread_close(). */
