@@ -38,14 +38,6 @@ bool nodereport_session_carries(const struct nodereport_session *s, enum ip_fami
         return is_established && (family == IP_V4 ? s->has_ipv4 : s->has_ipv6);
 }
 
-bool nodereport_has_established_session(const struct nodereport_bgp *bgp)
-{
-        for (size_t i = 0; i < bgp->n_sessions; i++)
-                if (bgp->sessions[i].state == NODEREPORT_SESSION_ESTABLISHED)
-                        return true;
-        return false;
-}
-
 const struct nodereport_bgp *nodereport_bgp_copy_states(struct arena *a, const struct nodereport_bgp *report)
 {
         struct nodereport_bgp *copy = arena_calloc(a, 1, sizeof(*copy));

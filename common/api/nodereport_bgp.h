@@ -80,7 +80,6 @@ const struct nodereport_session *nodereport_find_session(const struct nodereport
 /* Returns true if @s, which may be NULL, is established and sends routes of @family. */
 bool nodereport_session_carries(const struct nodereport_session *s, enum ip_family family);
 
-bool nodereport_has_established_session(const struct nodereport_bgp *bgp);
 /* Returns a small copy, with only expects_session and each session's peer, state, since_s and n_prefixes. */
 const struct nodereport_bgp *nodereport_bgp_copy_states(struct arena *a, const struct nodereport_bgp *report);
 

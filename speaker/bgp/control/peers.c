@@ -275,7 +275,7 @@ static struct bgp_rollout_lack lack_of(
                         why_ignored ? why_ignored : "its Secret has not been read");
                 return lack;
         }
-        lack.has_routes = s->prefixes_wanted > 0;
+        lack.has_routes = s->failures > 0 ? s->prefixes_wanted > 0 : lack.has_routes;
         lack.is_silent = bgp_status_is_unanswered(s);
         lack.cause = arena_printf(a, "%s this node's routes (BGPPeer %.63s: %s)",
                 lack.serves_another ? "a router lacks" : "no router has", lack.peer,

@@ -42,7 +42,7 @@ bool bgp_peers_awaits_secret(const struct bgp_peers *ps);
 bool bgp_peers_is_alive(const struct bgp_peers *ps);
 void bgp_peers_count(const struct bgp_peers *ps, struct bgp_readiness *readiness); /* Sets the two counts. */
 /* Writes an entry for each peer that has not been sent its routes, and returns their number. @has_routes stands in for
- * the routes of an ignored peer, which are unknown. */
+ * the routes of a peer that has not tried to connect, which are unknown. */
 size_t bgp_peers_find_lacks(
         const struct bgp_peers *ps, bool has_routes, struct bgp_rollout_lack *ret, struct arena *a);
 /* Appends one line for each valid BGPPeer that this node cannot use. */

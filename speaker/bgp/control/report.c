@@ -24,7 +24,7 @@ static void add_problems(struct nodereport_bgp *bgp, const struct bgp_report_inp
 static enum control_keeping keeping_of(const struct nodereport_bgp *bgp)
 {
         for (size_t i = 0; i < bgp->n_sessions; i++)
-                if (bgp->sessions[i].state != NODEREPORT_SESSION_ESTABLISHED)
+                if (bgp->sessions[i].state >= NODEREPORT_SESSION_DOWN)
                         return CONTROL_KEEP_ALWAYS;
         return bgp->n_sessions > 0 ? CONTROL_KEEP_DURING_UPDATE : CONTROL_KEEP_NEVER;
 }

@@ -6,7 +6,7 @@
 #include <string.h>
 
 struct bgp_rollout_findings { /* What some reports say about a peer. */
-        bool is_incomplete, is_listed;
+        bool is_incomplete, is_listed, is_connecting;
         bool was_up; /* A session is established, or has ended after the given time. */
         bool has_routes;
 };
@@ -23,6 +23,7 @@ static struct bgp_rollout_findings search(
                         const bool is_wanted = !peer || strcmp(s->peer, peer) == 0;
 
                         f.is_listed |= is_wanted;
+                        f.is_connecting |= is_wanted && s->state == NODEREPORT_SESSION_CONNECTING;
                         f.was_up |= is_wanted &&
                                 (s->state == NODEREPORT_SESSION_ESTABLISHED || s->since_s > after_s);
                         f.has_routes |= is_wanted && s->n_prefixes > 0;
@@ -31,15 +32,17 @@ static struct bgp_rollout_findings search(
         return f;
 }
 
-static bool had_session(const struct nodereport_bgp *previous, const char *peer)
+static struct bgp_rollout_findings search_one(const struct nodereport_bgp *report, const char *peer)
 {
-        return search((struct bgp_rollout_reports){ &previous, 1 }, peer, INT64_MAX).was_up;
+        return search((struct bgp_rollout_reports){ &report, 1 }, peer, INT64_MAX);
 }
 
 /* A speaker that was still waiting for its sessions proves nothing. */
 bool bgp_rollout_had_no_session(const struct nodereport_bgp *previous, const char *peer)
 {
-        return previous && !previous->expects_session && !had_session(previous, peer);
+        const struct bgp_rollout_findings f = search_one(previous, peer);
+
+        return previous && !previous->expects_session && !f.was_up && !f.is_connecting;
 }
 
 /* A restart of the speaker continues the wait. */
@@ -76,7 +79,7 @@ bool bgp_rollout_must_pause(const struct bgp_rollout *r, const struct bgp_rollou
 
         if (r->older.n == 0)
                 return false;
-        if (had_session(r->previous, lack->peer))
+        if (search_one(r->previous, lack->peer).was_up)
                 return true;
         if (bgp_rollout_had_no_session(r->previous, lack->peer))
                 return false;

@@ -122,6 +122,7 @@ static const struct {
         { "n1", WITH_SESSION, true },
         { "n1", WITHOUT_SESSION, false },
         { "n1", STILL_WAITING, true },
+        { "n1", SESSIONS("{\\'n\\':\\'r1\\',\\'s\\':\\'Connecting\\'}"), true },
         { "n1", "garbage", true },
         { "n2", WITH_SESSION, true },
         { "n2", WITHOUT_SESSION, false },
@@ -144,6 +145,18 @@ TEST(peer_without_routes_pauses_nothing, .rows = 2)
         put_peer(1, _i ? ",'passwordSecret':{'name':'key'}" : "");
         start();
         ck_assert(!pauses());
+}
+
+TEST(pause_lasts_while_a_corrected_peer_connects)
+{
+        begin_update();
+        put_peer(1, ",'passwordSecret':{'name':'key'}");
+        start();
+        ck_assert(pauses());
+        put_peer(1, "");
+        ck_assert(pauses());
+        establish(1);
+        ck_assert(is_ready());
 }
 
 static void put_updated_speaker(const char *report)
@@ -253,7 +266,7 @@ TEST(report_without_a_session_outlives_the_pod)
 {
         begin_update();
         fake_kube_remove(f.api, PODS, "lb", "other");
-        start();
+        start_and_fail();
         ck_assert(!pauses());
         EXPECT_IN(
                 stored(STATES), "name:speaker,uid:speaker},{apiVersion:v1,kind:Node,name:n1,uid:node-uid}]");
