@@ -13,7 +13,7 @@ static bool can_join_on_request(const struct ipam_svc *s, const struct ipam_allo
 
 bool ipam_can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *alloc)
 {
-        return !ipam_is_node_ip(m, &alloc->ip) && can_join_on_request(s, alloc);
+        return !ipam_pool_check_reserved(m, alloc->pool, &alloc->ip) && can_join_on_request(s, alloc);
 }
 
 /* The allocator knows the ports of a Service only if it has a sharing key. For other Services the result may
@@ -36,8 +36,9 @@ bool ipam_available_from_pool(
 {
         const struct ipam_range *r = ipam_range_at(m, ip);
 
-        return r && r->pool == p && !(p->spec->avoid_buggy && ip_is_buggy(ip)) && !ipam_is_node_ip(m, ip) &&
-                !ipam_reserved_by_other(m, ip, s->key) && ipam_available_on_request(m, s, ip);
+        return r && r->pool == p && !(p->spec->avoid_buggy && ip_is_buggy(ip)) &&
+                !ipam_pool_check_reserved(m, p, ip) && !ipam_reserved_by_other(m, ip, s->key) &&
+                ipam_available_on_request(m, s, ip);
 }
 
 bool ipam_own_external_ip(

@@ -98,8 +98,9 @@ static size_t search_nodes(const struct ip *nodes, size_t n, const struct ip *ip
 }
 
 static struct blocked_iter blocked_iter_start(
-        const struct ipam *m, const struct ipam_pool_spec *spec, const struct ipam_range *r)
+        const struct ipam *m, const struct ipam_pool *p, const struct ipam_range *r)
 {
+        const struct ipam_pool_spec *spec = p->spec;
         size_t f = ipam_family_index(r->family);
         struct ip first = ip_from_u128(r->family, r->first);
         struct blocked_iter b = {
@@ -108,7 +109,7 @@ static struct blocked_iter blocked_iter_start(
                 .reserved_ip = ipam_reserved_search(m, &first),
                 .nodes = m->nodes,
                 .i_node = search_nodes(m->nodes, m->n_nodes, &first),
-                .n_nodes = m->n_nodes,
+                .n_nodes = p->has_only_node_ips ? 0 : m->n_nodes,
                 .reserved = spec->reserved[f],
                 .n_reserved = spec->n_reserved[f],
         };
@@ -178,7 +179,7 @@ static void add_free_range(
 
 static void build_range(const struct ipam *m, struct ipam_pool *p, const struct ipam_range *r)
 {
-        struct blocked_iter b = blocked_iter_start(m, p->spec, r);
+        struct blocked_iter b = blocked_iter_start(m, p, r);
         struct u128 at = r->first;
         struct ipam_bounds x;
 
@@ -193,9 +194,25 @@ static void build_range(const struct ipam *m, struct ipam_pool *p, const struct 
         add_free_range(p, r, at, r->last);
 }
 
+static bool has_only_node_ips(const struct ipam *m, const struct ipam_pool_spec *spec)
+{
+        const struct u128 capacity = ipam_u128_add_sat(spec->capacity[0], spec->capacity[1]);
+        uint64_t n = 0;
+
+        if (ipam_u128_cmp(capacity, ipam_u128_of(m->n_nodes)) > 0)
+                return false;
+        for (size_t i = 0; i < m->n_nodes; i++) {
+                const struct ip *ip = &m->nodes[i];
+
+                n += ipam_spec_covers(spec, ip) && !is_buggy(spec, ip->family, ipam_ip_to_u128(ip));
+        }
+        return n > 0 && n == capacity.lo;
+}
+
 void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p)
 {
         ipam_free_ranges_clear(p);
+        p->has_only_node_ips = !p->error && has_only_node_ips(m, p->spec);
         if (p->error)
                 return;
         for (size_t i = 0; i < p->spec->n_ranges; i++)

@@ -175,6 +175,7 @@ struct ipam_pool {
         struct ipam_pool *orphan_pool;
         struct tree free[2]; /* Free ranges by family, sorted by (order, address). */
         struct u128 n_free[2];
+        bool has_only_node_ips; /* Such a pool is deliberate, so its addresses are not reserved. */
         uint64_t n_assigned[2];
         size_t n_services; /* Number of Services with an address from this pool. */
         uint64_t version;
@@ -602,8 +603,7 @@ bool ipam_own_external_ip(
  * or these pools have no shared address. */
 bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const struct ipam_svc *self,
         const bool missing[2], struct ipam_rejection *ret);
-/* Finds the first node address in the pools with ipam_pool.marked set. On single-node clusters, a pool often
- * consists of just the node's own address. */
+/* Finds the first node address in the pools with ipam_pool.marked set that needs a request. */
 bool ipam_hint_node_ip(
         const struct ipam *m, const struct request *q, const bool missing[2], struct ipam_rejection *ret);
 

@@ -48,7 +48,8 @@
  *   port in common. The sole owner of an address may change its keys and ports freely.
  * - A Service that lost an address and got no replacement receives the same address again, if that is still
  *   available, when it is next served from that pool.
- * - A node address is allocated only to a Service that requests that address.
+ * - A node address is allocated only to a Service that requests that address, unless its pool has nothing but
+ *   node addresses. Automatic selection takes a family from such a pool only if no other pool has it.
  * - Addresses reserved by the pool, and addresses in their reuse delay, are never allocated, even on request.
  *   An existing owner keeps such an address, and the last owner of an address in its reuse delay may request
  *   it again.
@@ -107,6 +108,7 @@ struct ipam_pool_info {
         const char *error;
         const char *overlaps_with; /* Name of the pool that this pool overlaps, or NULL. */
         bool auto_assign;
+        bool has_only_node_ips;
         struct ipam_counts counts;
         size_t n_services; /* Number of Services with an address from this pool. */
         uint64_t version; /* Changes whenever the counters or the error may have changed. */

@@ -306,22 +306,23 @@ static void report_allocation_failure(struct plan_builder *b, int code)
         b->p->pending_reason = ipam_rejection_label(&b->rejections);
 }
 
-/* Warns about each new address that belongs to a node. Only a request gets such an address. */
+/* Reports each new address that belongs to a node. Without a request it comes from a pool of
+ * nothing else, which is deliberate and needs no warning. */
 static void report_new_node_ips(struct plan_builder *b)
 {
         char text[IP_TEXT_MAX];
 
         for (const struct ip *ip = b->assigned.ips; ip < b->assigned.ips + b->assigned.n; ip++) {
-                bool is_new_node_ip =
-                        request_has_ip(&b->q, ip) && !in_status(&b->q, ip) && ipam_is_node_ip(b->m, ip);
+                const bool is_new_node_ip = !in_status(&b->q, ip) && ipam_is_node_ip(b->m, ip);
+                const bool is_requested = request_has_ip(&b->q, ip);
 
                 if (is_new_node_ip)
-                        add_event(b, true, "NodeIPAssigned",
+                        add_event(b, is_requested, "NodeIPAssigned",
                                 format_message(b->a,
-                                        "the requested IP %s is an address of a Node. If the node really has it, the Service's "
+                                        "the %s IP %s is an address of a Node. If the node really has it, the Service's "
                                         "ports hide the node's own, and the IP cannot fail over. Request another IP unless you "
                                         "intend that",
-                                        ip_format(ip, text)));
+                                        is_requested ? "requested" : "assigned", ip_format(ip, text)));
         }
 }
 
@@ -658,6 +659,8 @@ static void report_takeover(struct plan_builder *b)
 {
         const char *description = plan_describe_foreign_ips(b->a, b->m, b->q.key, b->s);
 
+        if (!*description) /* The other load balancer wrote the node's IP that a pool has now assigned. */
+                return;
         add_event(b, true, "ClearAssignment",
                 format_message(b->a,
                         "current IP for \"%s\" not allowed by config, will attempt for new IP assignment: %s. If "

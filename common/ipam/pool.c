@@ -114,7 +114,9 @@ bool ipam_pool_reserves(const struct ipam_pool *p, const struct ip *ip)
 enum ipam_reason ipam_pool_check_reserved(
         const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
-        if (ipam_is_node_ip(m, ip))
+        const bool is_reserved_for_node = !p->has_only_node_ips && ipam_is_node_ip(m, ip);
+
+        if (is_reserved_for_node)
                 return IPAM_NODE_IP;
         return ipam_pool_reserves(p, ip) ? IPAM_RESERVED_BY_POOL : 0;
 }
@@ -138,6 +140,7 @@ static void pool_info(const struct ipam_pool *p, struct ipam_pool_info *ret)
                 .error = p->error,
                 .overlaps_with = p->overlaps_with,
                 .auto_assign = p->spec->auto_assign,
+                .has_only_node_ips = p->has_only_node_ips,
                 .n_services = p->n_services,
                 .version = p->version,
         };

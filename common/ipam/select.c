@@ -26,7 +26,12 @@ struct selection {
         bool deferred[2];
 };
 
-enum pool_tier { TIER_PINNED = 1, TIER_UNPINNED = 2, TIER_ANY = TIER_PINNED | TIER_UNPINNED };
+enum pool_tier {
+        TIER_PINNED = 1,
+        TIER_UNPINNED = 2,
+        TIER_ANY = TIER_PINNED | TIER_UNPINNED,
+        TIER_NODE_IPS = 4, /* The last resort, and not part of TIER_ANY. */
+};
 
 static enum ipam_reason pool_reason(const struct selection *sel, const struct ipam_pool *p)
 {
@@ -111,7 +116,9 @@ static bool find_candidate(const struct selection *sel, struct ipam_pool *p, siz
 
 static bool is_in_tier(const struct ipam_pool *p, enum pool_tier tier)
 {
-        return p->marked && (tier & (p->spec->pinned ? TIER_PINNED : TIER_UNPINNED));
+        const enum pool_tier by_spec = p->spec->pinned ? TIER_PINNED : TIER_UNPINNED;
+
+        return p->marked && (tier & (p->has_only_node_ips ? TIER_NODE_IPS : by_spec));
 }
 
 /* True if MetalLB could choose either of the two pools. Only then does a sharing key decide between them. */
@@ -172,8 +179,7 @@ static bool best_pair(const struct selection *sel, enum pool_tier tier, struct c
 
 /* ---- dual-stack selection ---- */
 
-/* Selects an address of each family. @has says which entries of @cand were filled. */
-static void choose_both(const struct selection *sel, struct candidate cand[2], bool has[2])
+static void choose_both_without_node_ips(const struct selection *sel, struct candidate cand[2], bool has[2])
 {
         static const enum pool_tier prefer[] = { TIER_PINNED, TIER_UNPINNED };
         bool require = sel->q->policy == SERVICE_REQUIRE_DUAL_STACK;
@@ -201,6 +207,16 @@ static void choose_both(const struct selection *sel, struct candidate cand[2], b
         }
 }
 
+/* Selects an address of each family. @has says which entries of @cand were filled. */
+static void choose_both(const struct selection *sel, struct candidate cand[2], bool has[2])
+{
+        choose_both_without_node_ips(sel, cand, has);
+        const bool is_pair_of_node_ips = !has[0] && !has[1] && best_pair(sel, TIER_NODE_IPS, cand);
+
+        for (size_t f = 0; f < 2; f++)
+                has[f] = has[f] || is_pair_of_node_ips || best_single(sel, f, TIER_NODE_IPS, &cand[f]);
+}
+
 /* Returns the pool of the address that the Service keeps, if the Service may get another address from it. That
  * needs no autoAssign. */
 static struct ipam_pool *usable_kept_pool(const struct selection *sel)
@@ -219,7 +235,9 @@ static bool choose_one(const struct selection *sel, size_t f, struct candidate *
 
         if (found)
                 return true;
-        return !sel->only_pool && best_single(sel, f, TIER_ANY, cand);
+        if (sel->only_pool)
+                return false;
+        return best_single(sel, f, TIER_ANY, cand) || best_single(sel, f, TIER_NODE_IPS, cand);
 }
 
 /* True if the Service has lost an address of the family with index @f, and has no replacement yet. */
@@ -358,8 +376,10 @@ static int error_code_of(const struct ipam_rejection_list *list)
 static enum ipam_reason check_reserved_on_request(
         const struct selection *sel, const struct ipam_pool *p, const struct ip *ip)
 {
-        if (sel->q->node_ip_is_refused)
-                return ipam_pool_check_reserved(sel->m, p, ip);
+        const bool is_refused = sel->q->node_ip_is_refused && ipam_is_node_ip(sel->m, ip);
+
+        if (is_refused)
+                return IPAM_NODE_IP;
         return ipam_pool_reserves(p, ip) ? IPAM_RESERVED_BY_POOL : 0;
 }
 

@@ -195,9 +195,25 @@ static bool requests(const struct model_svc *s, int ip)
         return (s->n_ips > 0 && s->ips[0] == ip) || (s->n_ips > 1 && s->ips[1] == ip);
 }
 
+bool model_has_only_nodes(const struct model *m, const struct model_pool *p)
+{
+        int n = 0;
+
+        for (int k = 0; k < p->n; k++)
+                for (int ip = p->r[k].first; ip <= p->r[k].last; ip++) {
+                        if (p->buggy && model_is_buggy(ip))
+                                continue;
+                        if (!is_node(m, ip))
+                                return false;
+                        n++;
+                }
+        return n > 0;
+}
+
 static bool is_reserved(const struct model *m, const struct model_pool *p, const struct model_svc *s, int ip)
 {
-        return (is_node(m, ip) && !requests(s, ip)) || (p->has_reserved && in_range(&p->reserved, ip));
+        return (is_node(m, ip) && !requests(s, ip) && !model_has_only_nodes(m, p)) ||
+                (p->has_reserved && in_range(&p->reserved, ip));
 }
 
 bool model_had(const struct model_svc *s, int ip)
@@ -371,13 +387,15 @@ bool model_could_swap(struct model *m, struct model_svc *a, struct model_svc *b)
         return could;
 }
 
-/* Order of automatic selection: pinned pools by priority, then all others. Ties are broken by index, which is
+/* Order of automatic selection: pinned pools by priority, then all others, and pools of node IPs last. Ties are broken by index, which is
  * also the name order. */
 static bool is_tried_before(const struct model *m, int a, int b)
 {
         const struct model_pool *p = &m->pools[a], *q = &m->pools[b];
         int pa = p->prio > 0 ? p->prio : 1000000, pb = q->prio > 0 ? q->prio : 1000000;
 
+        if (model_has_only_nodes(m, p) != model_has_only_nodes(m, q))
+                return model_has_only_nodes(m, q);
         if (p->pinned != q->pinned)
                 return p->pinned;
         if (p->pinned && pa != pb)

@@ -385,8 +385,10 @@ TEST(ip_lost_during_write_is_reused_only_after_status_update, .rows = 2)
 static const struct {
         const char *name, *pool, *resource, *then;
 } unblock_cases[] = {
-        { "a node gives an address up", POOL("", "\"addresses\":[\"10.0.0.1/32\"]"), "nodes",
-                NODE("10.0.0.9") },
+        { "a node gives an address up",
+                POOL(",\"annotations\":{\"metallb.io/reserved-addresses\":\"10.0.0.0\"}",
+                        "\"addresses\":[\"10.0.0.0/31\"]"),
+                "nodes", NODE("10.0.0.9") },
         { "it is not reserved any more",
                 POOL(",\"annotations\":{\"metallb.io/reserved-addresses\":\"10.0.5.0\"}",
                         "\"addresses\":[\"10.0.5.0/32\"]"),

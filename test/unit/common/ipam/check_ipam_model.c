@@ -421,6 +421,11 @@ static void pick_ranges(struct run *r, struct model_pool *p)
                 p->r[i].first = some_ip(r, chance(r, 35));
                 p->r[i].last = p->r[i].first + below(r, 6);
         }
+        if (!chance(r, 10))
+                return;
+        p->n = 1 + below(r, MODEL_NODES);
+        for (int i = 0; i < p->n; i++)
+                p->r[i].first = p->r[i].last = r->m.nodes[i];
 }
 
 static void pick_rules(struct run *r, struct model_pool *p)
@@ -828,7 +833,7 @@ static void check_counters(struct run *r)
                                         continue;
                                 is_reserved |= model_is_external(&r->m, ip);
                                 for (int n = 0; n < MODEL_NODES; n++)
-                                        is_reserved |= r->m.nodes[n] == ip;
+                                        is_reserved |= r->m.nodes[n] == ip && !model_has_only_nodes(&r->m, p);
                                 all[ip >= MODEL_V6]++;
                                 assigned[ip >= MODEL_V6] += is_allocated(r, ip);
                                 reserved[ip >= MODEL_V6] += is_reserved && !is_allocated(r, ip);

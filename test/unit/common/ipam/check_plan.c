@@ -164,6 +164,7 @@ TRANSCRIPTS(plan, pool_changes, run_command)
 TRANSCRIPTS(plan, sharing, run_command)
 TRANSCRIPTS(plan, annotations, run_command)
 TRANSCRIPTS(plan, external_ips, run_command)
+TRANSCRIPTS(plan, node_pools, run_command)
 
 /* Another client chooses the length of the ingress list, and an arena that grows too large ends the process. */
 TEST(describing_a_long_ingress_list_takes_linear_memory)
