@@ -8,7 +8,8 @@
  *     orphan, pool_spec, sharing, reason
  *   pool                                      pool lookups
  *   reserved                                  reservation lookups
- *   free_ranges, availability, reason_hint    which addresses are free, and for which Service
+ *   free_ranges, availability, reason_hint,   which addresses are free, and for which Service
+ *     address_check
  *   dirty                                     Services that must be planned again
  *   waitqueue                                 Services that wait for an address
  *   assign, reserved_update, node_update,     changes of ownership, of reserved addresses and of namespaces
@@ -36,6 +37,7 @@
 
 struct ipam_svc;
 struct ipam_pool;
+struct ipam_target;
 
 /* ---- 128-bit numbers, used for addresses of either family and for address counts ---- */
 
@@ -596,6 +598,11 @@ bool ipam_available_from_pool(
  * @s. */
 bool ipam_own_external_ip(
         const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret);
+
+/* ---- address_check.c ---- */
+/* Checks a request for @ip. @s may be NULL. Returns 0 with @to filled in, or the reason for the rejection. */
+enum ipam_reason ipam_check_address(const struct ipam *m, struct ipam_svc *s, const struct request *q,
+        const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection);
 
 /* ---- reason_hint.c ---- */
 /* Finds the shared address that best matches @q, among the @missing families in the pools with

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/fnv.h"
 #include "common/ipam/internal.h"
 
 struct selection {
@@ -373,77 +372,6 @@ static int error_code_of(const struct ipam_rejection_list *list)
 
 /* ---- requests for specific addresses ---- */
 
-static enum ipam_reason check_reserved_on_request(
-        const struct selection *sel, const struct ipam_pool *p, const struct ip *ip)
-{
-        const bool is_refused = sel->q->node_ip_is_refused && ipam_is_node_ip(sel->m, ip);
-
-        if (is_refused)
-                return IPAM_NODE_IP;
-        return ipam_pool_reserves(p, ip) ? IPAM_RESERVED_BY_POOL : 0;
-}
-
-/* Checks whether a Service that does not own the address of @to may get it. @alloc is its allocation, or NULL. */
-static enum ipam_reason check_new_address(const struct selection *sel, const struct ipam_target *to,
-        const struct ipam_alloc *alloc, struct ipam_rejection *rejection)
-{
-        const struct request *q = sel->q;
-        const struct ipam_reservation *reservation =
-                ipam_reserved_for_ports(sel->m, &to->ip, q->key, q->ports, q->n_ports);
-        bool is_in_reuse_delay =
-                alloc && alloc->reuse_at_ms > 0 && alloc->last_owner_hash != fnv_text(FNV_BASIS, q->key);
-        const struct ipam_svc *blocker = NULL;
-        enum ipam_reason reason;
-
-        if (to->pool->error)
-                return IPAM_INVALID_POOL;
-        if (to->pool->spec->avoid_buggy && ip_is_buggy(&to->ip))
-                return IPAM_BUGGY_IP;
-        reason = ipam_pool_check_allowed(to->pool, q);
-        if (!reason)
-                reason = check_reserved_on_request(sel, to->pool, &to->ip);
-        if (reason)
-                return reason;
-        if (is_in_reuse_delay)
-                return IPAM_IN_REUSE_DELAY;
-        if (alloc)
-                reason = ipam_share_check_request(sel->m, alloc, sel->svc, q, &blocker, &rejection->port);
-        if (blocker) {
-                rejection->other = blocker->key;
-                return reason;
-        }
-        if (!reservation)
-                return 0;
-        rejection->other = reservation->key;
-        return ipam_reservation_reason(reservation);
-}
-
-/* Checks the request for @ip. Returns 0 with @to filled in, or the reason for the rejection. */
-static enum ipam_reason check_address(
-        struct selection *sel, const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection)
-{
-        const struct ipam_range *r = ipam_range_at(sel->m, ip);
-        struct ipam_alloc *alloc = ipam_alloc_find(sel->m, ip);
-        bool is_owner = ipam_svc_slot_for(sel->svc, alloc) != NULL;
-
-        *rejection = (struct ipam_rejection){ .ip = *ip };
-        *to = (struct ipam_target){ .ip = *ip };
-        if (is_owner)
-                to->pool = alloc->pool;
-        else
-                to->pool = r ? r->pool : ipam_invalid_pool_at(sel->m, ip);
-        if (!to->pool) {
-                rejection->pool = ipam_pool_nearest(sel->m, ip);
-                return IPAM_NOT_COVERED;
-        }
-        rejection->pool = to->pool->spec->name;
-        if (*sel->q->pool && strcmp(rejection->pool, sel->q->pool) != 0) {
-                rejection->other = sel->q->pool;
-                return IPAM_OTHER_POOL;
-        }
-        return is_owner ? 0 : check_new_address(sel, to, alloc, rejection);
-}
-
 /* True if the rejection can end when another Service releases something. All other rejections end only with a
  * configuration change. */
 static bool may_clear_on_release(enum ipam_reason r)
@@ -465,7 +393,8 @@ static int allocate_addresses(
                 return ERR_MISSING;
         }
         for (size_t i = 0; i < sel->q->n_ips; i++) {
-                rejection.reason = check_address(sel, &sel->q->ips[i], &to[i], &rejection);
+                rejection.reason =
+                        ipam_check_address(sel->m, sel->svc, sel->q, &sel->q->ips[i], &to[i], &rejection);
                 if (!rejection.reason)
                         continue;
                 ipam_rejections_add(sel->rejections, &rejection);
