@@ -444,23 +444,27 @@ static int reserve_external_ips(void *ctx, const struct object *o)
         return 0;
 }
 
-/* The external IPs are reserved at once, because a Service that is planned earlier could take one of them. */
-static int enqueue_if_in_namespace(void *ctx, const struct object *o)
-{
-        struct reconciler_item **item = ctx;
+struct namespace_change {
+        struct reconciler *s;
+        const char *ns;
+};
 
-        if (strcmp((*item)->ns, o->ns) != 0)
+/* The external IPs are reserved at once, because a Service that is planned earlier could take one of them. */
+static int apply_namespace_change(void *ctx, const struct object *o)
+{
+        const struct namespace_change *change = ctx;
+
+        if (strcmp(change->ns, o->ns) != 0)
                 return 0;
-        reconciler_enqueue((*item)->reconciler, o->ns, o->name);
-        return reserve_external_ips((*item)->reconciler, o);
+        reconciler_enqueue(change->s, o->ns, o->name);
+        return reserve_external_ips(change->s, o);
 }
 
 void reconciler_enqueue_namespace(struct reconciler *s, const char *ns)
 {
-        struct reconciler_item probe = { .reconciler = s, .ns = ns }, *at = &probe;
-
         if (s->started) /* The callback always returns 0. */
-                (void)informer_each(s->conf.services, enqueue_if_in_namespace, &at);
+                (void)informer_each(
+                        s->conf.services, apply_namespace_change, &(struct namespace_change){ s, ns });
 }
 
 void reconciler_resume(struct reconciler *s)

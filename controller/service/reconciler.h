@@ -58,7 +58,7 @@ bool reconciler_is_started(const struct reconciler *s);
 
 /* Call when a Service has changed or was deleted. */
 void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name);
-/* Call when the labels of a namespace have changed. */
+/* Call when the labels of a namespace have changed. Also repeats the reservations of its external IPs. */
 void reconciler_enqueue_namespace(struct reconciler *s, const char *ns);
 /* Call after the allocator has got other pools, before the next plan. */
 void reconciler_notify_pools_changed(struct reconciler *s);
