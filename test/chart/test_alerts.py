@@ -81,6 +81,8 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "full": ({**used("16x5"), **total(16)}, 2, FULL),
     "full, as two controllers say": (
         {**used("16x5"), **total(16), **used("16x5", target=OTHER_CTL), **total(16, target=OTHER_CTL)}, 2, FULL),
+    "full in one of two clusters": ({**used("16x5"), **total(16), **used("1x5", target=CTL + ',cluster="b"'),
+                                     **total(999, target=CTL + ',cluster="b"')}, 2, FULL),
     "full but for a reserved one": ({**used("3x5"), **total(3), **reserved_ips(1)}, 2, FULL),
     "one left beside a reserved one": ({**used("2x5"), **total(3), **reserved_ips(1)}, 2, set()),
     "80 percent of what may be given out": ({**used("60x5"), **total(75), **reserved_ips(25)}, 0, {"MetalLBAddressPoolUsage75Percent"}),
@@ -208,15 +210,16 @@ def test_each_alert_has_a_case(groups: list[dict[str, Any]]) -> None:
 
 
 def test_pool_alert_labels_and_annotations(groups: list[dict[str, Any]], tmp_path: Path) -> None:
-    """A pool alert has the same labels as in upstream MetalLB."""
-    series, _, _ = CASES["full"]
+    """A pool alert has all labels that do not tell the replicas of the controller apart."""
+    series, _, _ = CASES["full, as two controllers say"]
     annotations = {"summary": "Pool web has no free IP address",
                    "description": "New Services that need an IP from web stay pending. "
                                   "Add addresses to the pool, or delete unused Services."}
     r = promtool(tmp_path, groups, [{
         "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
         "alert_rule_test": [{"eval_time": "2m", "alertname": "MetalLBAddressPoolExhausted", "exp_alerts": [
-            {"exp_labels": {"severity": "critical", "pool": "web"}, "exp_annotations": annotations}]}]}])
+            {"exp_labels": {"severity": "critical", "pool": "web", "namespace": "metallb-system", "container": "controller",
+                            "job": "metallb-controller-monitor-service"}, "exp_annotations": annotations}]}]}])
     assert r.returncode == 0, r.stdout + r.stderr
 
 

@@ -8,7 +8,9 @@
 {{- $job := printf "job=~%q" (printf "%s.*|%s" $full (include "metallb.name" .)) }}
 {{- $speakers := .Values.speaker.enabled }}
 {{- $bgp := and $speakers (include "metallb.bgp" .) }}
-{{- $total := "max by (pool) (metallb_allocator_addresses_total)" }}
+{{- /* Merges the replicas of the controller, and keeps the labels by which alerts are routed, such as namespace or cluster. */}}
+{{- $merged := "max without (instance, pod)" }}
+{{- $total := print $merged " (metallb_allocator_addresses_total)" }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -55,7 +57,7 @@ spec:
           annotations:
             summary: {{ `'Pool {{ $labels.pool }} has no free IP address'` }}
             description: {{ `'New Services that need an IP from {{ $labels.pool }} stay pending. Add addresses to the pool, or delete unused Services.'` }}
-          expr: max by (pool) (metallb_allocator_addresses_in_use_total{{ $pools }}) >= {{ $total }}
+          expr: {{ $merged }} (metallb_allocator_addresses_in_use_total{{ $pools }}) >= {{ $total }}
           for: 1m
           {{- with .labels }}
           labels:
@@ -71,7 +73,7 @@ spec:
           annotations:
             summary: {{ `'Pool {{ $labels.pool }} is filling up'` }}
             message: {{ printf "'More than %v %% of the addresses of {{ $labels.pool }} are in use.'" .percent }}
-          expr: max by (pool) (metallb_allocator_addresses_in_use_total{{ $pools }}) / {{ $total }} * 100 > {{ .percent }}
+          expr: {{ $merged }} (metallb_allocator_addresses_in_use_total{{ $pools }}) / {{ $total }} * 100 > {{ .percent }}
           {{- with .labels }}
           labels:
             {{- toYaml . | nindent 12 }}
@@ -90,7 +92,7 @@ spec:
             {{- dig "bgpSessionDown" "labels" (dict "severity" "critical") $rule | toYaml | nindent 12 }}
         {{- end }}
         {{- /* MetalLB does not have the alerts below. Reused values lack their keys, so they are read with dig. */}}
-        {{- $rising := printf "max by (pool) (metallb_allocator_addresses_in_use_total{pool!~%q})" (dig "addressPoolExhaustionPredicted" "excludePools" "" $rule | toString) }}
+        {{- $rising := printf "%s (metallb_allocator_addresses_in_use_total{pool!~%q})" $merged (dig "addressPoolExhaustionPredicted" "excludePools" "" $rule | toString) }}
         {{- if dig "addressPoolExhaustionPredicted" "enabled" true $rule }}
         - alert: MetalLBAddressPoolExhaustionPredicted
           annotations:
