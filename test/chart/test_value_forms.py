@@ -139,6 +139,20 @@ def test_invalid_value_names_the_key_and_the_fix(path: str, given: str, fix: str
     assert f"{path.replace('[]', '[0]')}: " in output and fix in output, output
 
 
+@pytest.mark.parametrize("timers,error", [
+    ({"holdTime": "3 minutes"}, 'holdTime: "3 minutes" is not a duration'), ({"spec": {"keepaliveTime": "30"}}, "keepaliveTime: "),
+    ({"holdTime": "2s"}, "at least 3s"), ({"keepaliveTime": "500ms"}, "at least 3s"), ({"holdTime": "-3s"}, "at least 3s"),
+    ({"holdTime": "1m", "keepaliveTime": "61s"}, "longer than holdTime"), ({"connectTime": "0s"}, "from 1s"),
+    ({"connectTime": "19h"}, "to 65535s"), ({"holdTime": "0"}, ""), ({"holdTime": "3s", "connectTime": "1s"}, ""),
+    ({"holdTime": "1m30.5s", "keepaliveTime": "90000ms"}, ""), ({}, "")], ids=str)
+def test_timers_of_a_peer_are_checked(timers: dict[str, Any], error: str) -> None:
+    values = {"bgpPeers": [{"name": "r", "myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.1", **timers}]}
+    if error:
+        assert error in render_error(values)
+    else:
+        assert any(o["kind"] == "BGPPeer" for o in render(values))
+
+
 @pytest.mark.parametrize("values,error", [
     ({"controller": {"onconflict": "keep"}}, "controller.onconflict: unknown key, which would have no effect. Rename it to onConflict"),
     ({"speaker": {"ignore-exclude-lb": True}}, "Rename it to ignoreExcludeLB"), ({"speaker": {"wan_config": False}}, "to wanConfig"),

@@ -76,3 +76,36 @@ replaced for the check. */}}
 {{- end }}
 {{- include "metallb.checkPattern" (append . $re2) }}
 {{- end }}
+
+{{/* Returns the seconds of a duration in Go's syntax. */}}
+{{- define "metallb.goSeconds" -}}
+{{- $text := toString (index . 1) }}
+{{- $units := dict "ns" 1e-9 "us" 1e-6 "µs" 1e-6 "μs" 1e-6 "ms" 1e-3 "s" 1 "m" 60 "h" 3600 }}
+{{- $part := `([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h)` }}
+{{- if not (regexMatch (printf "^[-+]?(0|(%s)+)$" $part) $text) }}
+{{- fail (printf "%s: %q is not a duration. Use a value such as 90s or 3m." (index . 0) (trunc 60 $text)) }}
+{{- end }}
+{{- $sum := 0 }}
+{{- range regexFindAll $part $text -1 }}
+{{- $sum = addf $sum (mulf (regexReplaceAll $part . "${1}") (get $units (regexReplaceAll $part . "${2}"))) }}
+{{- end }}
+{{- mulf $sum (ternary -1 1 (hasPrefix "-" $text)) }}
+{{- end }}
+
+{{/* (key of the entry, spec of a BGPPeer) */}}
+{{- define "metallb.checkTimers" -}}
+{{- $key := index . 0 }}
+{{- $s := dict }}
+{{- range $field, $value := pick (index . 1) "holdTime" "keepaliveTime" "connectTime" }}
+{{- $_ := set $s $field (include "metallb.goSeconds" (list (print $key "." $field) $value) | float64) }}
+{{- end }}
+{{- $keepalive := float64 $s.keepaliveTime }}
+{{- $hold := ternary (float64 $s.holdTime) (mulf 3 $keepalive) (hasKey $s "holdTime") }}
+{{- if and (lt $hold 3.0) (or (ge $hold 1.0) (le $hold -1.0)) }}
+{{- fail (printf "%s.holdTime: the hold time, by default three times keepaliveTime, is too short. Use 0 or at least 3s." $key) }}
+{{- else if gt $keepalive $hold }}
+{{- fail (printf "%s.keepaliveTime: it is longer than holdTime. Use a third of holdTime, or remove this key." $key) }}
+{{- else if and (hasKey $s "connectTime") (or (lt (float64 $s.connectTime) 1.0) (gt (float64 $s.connectTime) 65535.0)) }}
+{{- fail (printf "%s.connectTime: it is out of range. Use a value from 1s to 65535s." $key) }}
+{{- end }}
+{{- end }}

@@ -31,6 +31,9 @@
 {{- fail (printf "%s[%d].%s: unknown field of %s. Use one of %s." $key $n $field $kind (join ", " (index $fields $kind))) }}
 {{- end }}
 {{- end }}
+{{- if eq $kind "BGPPeer" }}
+{{- include "metallb.checkTimers" (list (printf "%s[%d]" $key $n) $spec) }}
+{{- end }}
 {{- $argo := dict "argocd.argoproj.io/sync-options" "SkipDryRunOnMissingResource=true" }}
 ---
 apiVersion: metallb.io/{{ ternary "v1beta2" "v1beta1" (eq $kind "BGPPeer") }}
