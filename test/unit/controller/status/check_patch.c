@@ -74,9 +74,11 @@ TEST(builds_service_patches, .rows = ARRAY_LEN(service_cases))
         struct condition old = { PLAN_CONDITION, service_cases[_i].old_status, "R", "m", 0, 1000000000 };
         struct kv old_annotation = { PLAN_OLD_POOL_ANNOTATION, "q" };
         bool has_old_annotation = strcmp(service_cases[_i].name, OLD_ANNOTATION) == 0;
-        struct service s = { .meta = { .resource_version = "77",
-                                     .annotations = { &old_annotation, has_old_annotation ? 1 : 0 } },
-                .conditions = { &old, service_cases[_i].old_status ? 1 : 0 } };
+        struct service s = {
+                .meta = { .resource_version = "77",
+                        .annotations = { .v = &old_annotation, .n = has_old_annotation ? 1 : 0 } },
+                .conditions = { &old, service_cases[_i].old_status ? 1 : 0 }
+        };
 
         patch_service(&out, &s, &service_cases[_i].plan, NULL, NOW_S);
         ck_assert_msg(strcmp(buf_str(&out), service_cases[_i].want) == 0, "%s:\n%s\n%s",
