@@ -259,6 +259,8 @@ def test_bgp_objects_are_checked_against_each_other(lab: Lab) -> None:
     assert "Warning" not in apply(lab, obj("IPAddressPool", "routed", {"addresses": ["10.77.0.0/24"]}))
     assert "invalid aggregation length 23" in denied(lab, "bgpadvertisements", advertisement("wide", aggregationLength=23))
     assert "first sets 5" in denied(lab, "bgpadvertisements", advertisement("second", aggregationLength=24))
+    assert "serviceSelectors and aggregationLength are mutually exclusive" in apply(
+        lab, advertisement("selective", aggregationLength=24, serviceSelectors=[{"matchLabels": {"a": "b"}}]))
     lab.api.create(f"{METALLB_NS}/bgpadvertisements", advertisement("hosts"))
     edited = lab.api.get(f"{METALLB_NS}/bgpadvertisements/first")
     edited["spec"]["aggregationLength"] = 32

@@ -435,7 +435,7 @@ spec:
               description: The routes to announce, and the peers to announce them to. An empty spec selects all.
               x-kubernetes-validations:
                 - rule: "!has(self.serviceSelectors) || self.serviceSelectors.size() == 0 || ((!has(self.aggregationLength) || self.aggregationLength == 32) && (!has(self.aggregationLengthV6) || self.aggregationLengthV6 == 128))"
-                  message: serviceSelectors require aggregationLength 32 and aggregationLengthV6 128
+                  message: serviceSelectors and aggregationLength are mutually exclusive; remove one of them, or use the lengths 32 and 128
               properties:
                 aggregationLength:
                   type: integer
