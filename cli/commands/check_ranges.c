@@ -179,6 +179,16 @@ static void end_rows(struct check_pool_rows *r)
 
 /* ---- Checking the pools ---- */
 
+static bool has_only_node_ips(const struct check_pool_rows *rows)
+{
+        struct model *m = rows->c->model;
+        struct ipam_pool_info info;
+
+        if (!m->ipam)
+                model_load_ipam(m);
+        return ipam_pool_get(m->ipam, rows->pool->meta.name, &info) && info.has_only_node_ips;
+}
+
 /* Reports the used IPs and networks that one range of the pool overlaps, in at most one row per enum
  * used_range_kind. A row names the first overlap and counts the others of the same kind. */
 static void check_range(struct check_pool_rows *rows, const struct used_range_list *used, size_t range)
@@ -192,6 +202,8 @@ static void check_range(struct check_pool_rows *rows, const struct used_range_li
                 if (ip_range_overlaps(&rows->pool->ranges[range], &x->range) && n[x->kind]++ == 0)
                         first[x->kind] = x;
         }
+        if (has_only_node_ips(rows))
+                first[NODE_IP] = NULL;
         for (enum used_range_kind k = 0; k < N_RANGE_KINDS; k++) {
                 bool is_redundant =
                         (k == POD_CIDR && first[POD_NET]) || (k == CLUSTER_IP && first[SERVICE_NET]);
