@@ -35,6 +35,24 @@ static const char *explain_no_endpoints(struct diagnose_context *ctx)
         return "the Service has no endpoints: no running Pod matches its selector";
 }
 
+/* True if the policy Local can use no ready endpoint, because none names its node. */
+static bool lacks_node_names(const struct diagnose_context *ctx)
+{
+        size_t n[2] = { 0, 0 }; /* With and without a node. */
+
+        for (const struct model_endpoints *e = ctx->result->service->endpointslices; e; e = e->next)
+                for (size_t i = 0; i < e->eps->n_nodes; i++)
+                        n[e->eps->nodes[i].node[0] == '\0'] += e->eps->nodes[i].usable;
+        return ctx->service->local_policy && n[0] == 0 && n[1] > 0;
+}
+
+static const char *explain_no_node_names(struct diagnose_context *ctx)
+{
+        ctx->reason = "NoNode";
+        ctx->fix = "Set nodeName in the EndpointSlice, or set externalTrafficPolicy to Cluster";
+        return "externalTrafficPolicy is Local, and every ready endpoint lacks a nodeName";
+}
+
 static const char *explain_no_pool(struct diagnose_context *ctx, const struct ip *ip)
 {
         struct model *m = ctx->model;
@@ -117,6 +135,8 @@ static int diagnose_address(
                 diagnose_add_not_announced(ctx, a, explain_no_pool(ctx, &c->ip));
         else if (!model_has_endpoints(m, c->service))
                 diagnose_add_not_announced(ctx, a, explain_no_endpoints(ctx));
+        else if (lacks_node_names(ctx))
+                diagnose_add_not_announced(ctx, a, explain_no_node_names(ctx));
         else
                 diagnose_protocols(ctx, a);
         ctx->claim = NULL;
