@@ -194,12 +194,6 @@ static void alloc_owner_removed(struct ipam *m, struct ipam_svc *s, struct ipam_
                 ipam_wait_notify_ip(m, alloc->pool, &alloc->ip);
 }
 
-static bool has_family(const struct ipam_svc *s, uint8_t family)
-{
-        return (s->slot[0].alloc && s->slot[0].alloc->ip.family == family) ||
-                (s->slot[1].alloc && s->slot[1].alloc->ip.family == family);
-}
-
 /* Takes the new addresses before releasing the old ones, so that an address which stays is never released. */
 static void replace_addresses(
         struct ipam *m, struct ipam_svc *s, const struct ipam_target *to, size_t n, uint64_t now_ms)
@@ -211,7 +205,7 @@ static void replace_addresses(
         for (size_t i = 0; i < 2; i++) {
                 if (!old[i])
                         continue;
-                if (!has_family(s, old[i]->ip.family))
+                if (!ipam_svc_has_family(s, old[i]->ip.family))
                         ipam_svc_set_previous_ip(s, &old[i]->ip);
                 alloc_owner_removed(m, s, old[i], now_ms);
         }
@@ -257,6 +251,15 @@ static void set_sharing(struct ipam *m, struct ipam_svc *s, const struct request
                 ipam_wait_notify_ip(m, s->slot[i].alloc->pool, &s->slot[i].alloc->ip);
 }
 
+static bool lacks_requested_ip(const struct request *q, const struct ipam_target *to, size_t n)
+{
+        size_t n_met = 0;
+
+        for (size_t i = 0; i < n; i++)
+                n_met += request_has_ip(q, &to[i].ip);
+        return n_met < q->n_ips;
+}
+
 struct ipam_svc *ipam_svc_assign(struct ipam *m, struct ipam_svc *s, const struct request *q,
         const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
@@ -277,6 +280,8 @@ struct ipam_svc *ipam_svc_assign(struct ipam *m, struct ipam_svc *s, const struc
         } else if (!has_exactly(s, to, n)) {
                 replace_addresses(m, s, to, n, now_ms);
         }
+        s->lacks_requested_ip = lacks_requested_ip(q, to, n);
+        ipam_restore_track(m, s, q, now_ms);
         return s;
 }
 
@@ -325,8 +330,10 @@ void ipam_svc_swap(struct ipam *m, const struct ipam_swap_member *v, size_t n, u
                 x[i] = swap_update_of(m, &v[i]);
                 slots_clear(m, x[i].svc, x[i].old);
         }
-        for (size_t i = 0; i < n; i++)
+        for (size_t i = 0; i < n; i++) {
                 slots_fill(m, x[i].svc, x[i].to, v[i].need->n_ips);
+                x[i].svc->lacks_requested_ip = false;
+        }
         swap_release_old(m, x, n, now_ms);
 }
 

@@ -3,16 +3,13 @@
  * logging. */
 #include "common/ipam/internal.h"
 
-/* Orders the dirty Services. Services that own an address come first, because their addresses may need to be
- * confirmed before other Services choose. Services that lost an address which is available again also belong
- * to this first group. Within each group, the oldest Service comes first. */
 static int dirty_cmp(struct tree_node *a, struct tree_node *b)
 {
         const struct ipam_svc *x = container_of(a, struct ipam_svc, by_dirty);
         const struct ipam_svc *y = container_of(b, struct ipam_svc, by_dirty);
 
-        if (x->has_priority != y->has_priority)
-                return x->has_priority ? -1 : 1;
+        if (x->rank != y->rank)
+                return x->rank - y->rank;
         return ipam_svc_cmp_age(x, y);
 }
 
@@ -26,11 +23,29 @@ static bool previous_ip_available(const struct ipam *m, struct ipam_svc *s)
         return false;
 }
 
+/* Owners come before other Services, because their addresses may need to be confirmed before those choose. */
+static enum ipam_rank rank_of(const struct ipam *m, struct ipam_svc *s)
+{
+        if (s->lacks_requested_ip)
+                return IPAM_RANK_REQUEST;
+        if (previous_ip_available(m, s))
+                return IPAM_RANK_PREVIOUS;
+        return s->slot[0].alloc ? IPAM_RANK_OWNER : IPAM_RANK_OTHER;
+}
+
 void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s)
 {
         ipam_svc_clear_dirty(m, s);
         s->is_dirty = true;
-        s->has_priority = s->slot[0].alloc || previous_ip_available(m, s);
+        s->rank = rank_of(m, s);
         /* The tree cannot contain an equal node, because Service keys are unique. */
         ipam_tree_add(&m->dirty, &s->by_dirty, dirty_cmp);
+}
+
+void ipam_serve_specific_first(struct ipam *m)
+{
+        for (size_t i = 0; i < m->n_buckets; i++)
+                for (struct ipam_svc *s = m->buckets[i]; s; s = s->next)
+                        if (rank_of(m, s) < IPAM_RANK_OWNER)
+                                ipam_svc_mark_dirty(m, s);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Releases addresses when their reuse delay, their orphan grace period or the time for which they are set
- * aside ends. Pure: no I/O, clock or logging. */
+ * aside ends, and ends a restore. Pure: no I/O, clock or logging. */
 #include "common/ipam/internal.h"
 
 static void revoke_allocs(struct ipam *m, struct ipam_pool *p)
@@ -38,12 +38,24 @@ static void expire_orphans(struct ipam *m, uint64_t now_ms)
                 ipam_wait_mark_all_dirty(m);
 }
 
+static void end_restore_if_due(struct ipam *m, uint64_t now_ms)
+{
+        const bool is_due = m->has_restore_waiters && m->restore_until_ms <= now_ms;
+
+        if (!is_due)
+                return;
+        m->has_restore_waiters = false;
+        ipam_wait_mark_all_dirty(m);
+}
+
 uint64_t ipam_deadline(const struct ipam *m)
 {
         uint64_t due = m->reuse_queue ? m->reuse_queue->reuse_at_ms : UINT64_MAX;
 
         for (const struct ipam_orphan_pool *orphan = m->orphan_pools; orphan; orphan = orphan->next)
                 due = MIN(due, orphan->until_ms);
+        if (m->has_restore_waiters)
+                due = MIN(due, m->restore_until_ms);
         return MIN(due, m->set_aside_due_ms);
 }
 
@@ -60,4 +72,5 @@ void ipam_tick(struct ipam *m, uint64_t now_ms)
                 ipam_set_aside_expire(m, now_ms);
         if (m->orphan_pools)
                 expire_orphans(m, now_ms);
+        end_restore_if_due(m, now_ms);
 }

@@ -10,6 +10,7 @@
  *   reserved                                  reservation lookups
  *   free_ranges, availability, reason_hint,   which addresses are free, and for which Service
  *     address_check
+ *   restore                                   recorded addresses, and the duration of a restore
  *   dirty                                     Services that must be planned again
  *   waitqueue                                 Services that wait for an address
  *   assign, reserved_update, node_update,     changes of ownership, of reserved addresses and of namespaces
@@ -17,7 +18,7 @@
  *   claim, swap, expiry                       operations that change ownership
  *   select, pool_update                       ipam_allocate() and ipam_set_pools()
  *   ipam                                      creating and freeing the allocator
- * plan, plan_foreign, conflict and overlap use only ipam.h. request does not use the allocator.
+ * plan, plan_foreign, plan_record, conflict and overlap use only ipam.h. request does not use the allocator.
  *
  * Links between the structures:
  *   Service -> 2 slots -> allocation   Each allocation lists its owners' slots. An allocation
@@ -339,6 +340,9 @@ struct ipam_waiter {
         bool request_is_stale; /* Set by ipam_invalidate_request(). */
 };
 
+/* The order in which Services are planned. Whoever needs a specific address chooses before those who can take any. */
+enum ipam_rank { IPAM_RANK_REQUEST, IPAM_RANK_PREVIOUS, IPAM_RANK_OWNER, IPAM_RANK_OTHER };
+
 struct ipam_svc {
         struct ipam_svc *next; /* Next Service in the same hash bucket. */
         uint32_t hash, n_ports; /* @hash is stored next to @next because a lookup reads both. */
@@ -348,7 +352,9 @@ struct ipam_svc {
         struct ipam_share_group *group;
         uint32_t *ports; /* Stored only if the Service is in a share group. */
         bool is_dirty; /* The Service is in ipam.dirty. */
-        bool has_priority; /* While dirty: the Service is planned before those without this flag. */
+        uint8_t rank; /* While dirty: an enum ipam_rank. */
+        bool lacks_requested_ip : 1;
+        bool is_restoring : 1; /* The Service was seen with recorded addresses and no status, and has none yet. */
         bool must_clear_status; /* See ipam_must_clear_status(). */
         uint8_t previous4[4], previous6[16]; /* See ipam_svc_previous_ip(); all zero if there is none. */
         struct ipam_waiter *waiter;
@@ -379,6 +385,8 @@ struct ipam {
         struct ipam_alloc *reuse_queue, **reuse_queue_tail;
         size_t n_reuse_delayed;
         struct ipam_orphan_pool *orphan_pools;
+        uint64_t restore_since_ms, restore_until_ms; /* The last restore; see ipam_conf.orphan_grace_ms. */
+        bool has_restore_waiters; /* A Service waits for @restore_until_ms. */
         struct tree dirty; /* Services that must be planned again, in the order of ipam_next_runnable(). */
         /* Two indexes of all wait queues. The first is sorted by acceptable pools and families, then by
          * oldest waiter. The second is sorted by the complete request, starting with the share group. */
@@ -430,6 +438,12 @@ static inline struct ipam_slot *ipam_svc_slot_for(struct ipam_svc *s, const stru
                 if (s->slot[i].alloc == alloc)
                         return &s->slot[i];
         return NULL;
+}
+
+static inline bool ipam_svc_has_family(const struct ipam_svc *s, uint8_t family)
+{
+        return (s->slot[0].alloc && s->slot[0].alloc->ip.family == family) ||
+                (s->slot[1].alloc && s->slot[1].alloc->ip.family == family);
 }
 
 /* An all-zero @ip clears the previous address of its family. */
@@ -613,6 +627,12 @@ bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const st
 /* Finds the first node address in the pools with ipam_pool.marked set that needs a request. */
 bool ipam_hint_node_ip(
         const struct ipam *m, const struct request *q, const bool missing[2], struct ipam_rejection *ret);
+
+/* ---- restore.c ---- */
+/* Begins or prolongs a restore. */
+void ipam_restore_note_arrival(struct ipam *m, uint64_t now_ms);
+/* Takes note of the recorded addresses in @q, after the addresses of @s were set. */
+void ipam_restore_track(struct ipam *m, struct ipam_svc *s, const struct request *q, uint64_t now_ms);
 
 /* ---- dirty.c ---- */
 /* Queues @s to be returned by ipam_next_runnable(), so that it is planned again. */

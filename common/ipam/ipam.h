@@ -46,6 +46,9 @@
  *   from the same pool, unless that replaces a lost address.
  * - Services can share an address if they have the same non-empty sharing key, the same backend key and no
  *   port in common. The sole owner of an address may change its keys and ports freely.
+ * - A Service that lacks a family and requests no address gets its recorded address (request.recorded), if automatic
+ *   selection could give it that address now, whatever the pool's priority. If it cannot, it is served as usual. A
+ *   Service that arrived without a status first waits until the restore has ended, see ipam_conf.orphan_grace_ms.
  * - A Service that lost an address and got no replacement receives the same address again, if that is still
  *   available, when it is next served from that pool.
  * - A node address is allocated only to a Service that requests that address, unless its pool has nothing but
@@ -63,10 +66,15 @@
 struct ipam;
 struct buf;
 
+#define IPAM_RESTORE_WAITS_MAX 10
+
 struct ipam_conf {
         uint64_t reuse_delay_ms; /* Time before a released address can be allocated again; 0: no delay. */
         /* Time for which a Service keeps an address that is no longer in any pool; 0: the address is released
-         * at once. */
+         * at once. Pools arrive one by one in a restore too, so this time also defines its end: a restore has ended when no
+         * pool and no Service with recorded addresses has arrived for this long, or after IPAM_RESTORE_WAITS_MAX times as
+         * long. Until then, a Service that cannot have its recorded addresses takes no others: its pool may still come, and
+         * the next free address may be that of a later Service. */
         uint64_t orphan_grace_ms;
 };
 
@@ -233,10 +241,15 @@ size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips,
  * request is satisfied; @rejections may still explain why a PreferDualStack Service lacks one family.
  * Otherwise the addresses are unchanged and the result is ERR_FULL (no free address), ERR_CONFLICT (another
  * Service owns the address), ERR_MISSING (no such pool, or the address is in no pool) or ERR_REJECTED
- * (not allowed). A Service that did not get everything it requested is put into a wait queue for the missing
+ * (not allowed), or -EAGAIN (it waits for the end of a restore). A Service that did not get everything it requested is put into a wait queue for the missing
  * part. */
 int ipam_allocate(
         struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections);
+
+/* Returns why the Service of @q cannot have its recorded address @ip. The reason is 0 if it can. */
+struct ipam_rejection ipam_check_recorded(const struct ipam *m, const struct request *q, const struct ip *ip);
+/* True if the Service of @q may have @ip, which another client wrote into its status, instead of its own. */
+bool ipam_may_accept(const struct ipam *m, const struct request *q, const struct ip *ip);
 
 /* Replaces @ip, which only the Service of @q owns, with the next address that automatic selection finds, and
  * calls ipam_set_aside() for @ip. Returns false if no address is free. */
@@ -304,15 +317,19 @@ const char *ipam_next_set_aside(const struct ipam *m, const char *pool, struct i
 /* Returns the key of a Service other than @self that owns @ip, or NULL. */
 const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const char *self);
 
-/* Returns the key of the next Service that must be planned again, or NULL if there is none. Services whose
- * addresses were affected by a pool change come first. They are followed by waiting Services whose request
+/* Makes ipam_next_runnable() return the Services that lack a specific address: one that they request, or a previous or
+ * recorded one that is available. Call it before many Services are planned in some other order. */
+void ipam_serve_specific_first(struct ipam *m);
+/* Returns the key of the next Service that must be planned again, or NULL if there is none. Services that lack a
+ * requested address come first, then those that can have a previous or recorded address again, then those whose
+ * addresses were affected by a pool change. They are followed by other waiting Services whose request
  * can now be satisfied, and by Services that wait for an address which has a new owner (only a few of these
  * per change). Within each group the oldest Service comes first (by creation time, then key).
  * Each Service is returned once per change. Plan it before calling this function again. The key is valid
  * until the allocator next changes. */
 const char *ipam_next_runnable(struct ipam *m);
 
-/* ipam_deadline() returns the time at which the next reuse delay, orphan grace period or ipam_set_aside()
+/* ipam_deadline() returns the time at which the next reuse delay, orphan grace period, restore or ipam_set_aside()
  * ends, or UINT64_MAX if none is running. ipam_tick() releases the addresses that are due; call ipam_next_runnable() afterwards,
  * as after a pool change. */
 uint64_t ipam_deadline(const struct ipam *m);

@@ -11,6 +11,7 @@
  * of the events for this purpose. */
 #include "common/ipam/plan.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -184,6 +185,30 @@ static size_t ips_to_claim(
         return n;
 }
 
+/* Replaces each of the @n addresses in @ips by the one that another client has written in its place, if the Service may
+ * have that. A backup tool restores the status just after it has created the Service. */
+static void accept_status(struct plan_builder *b, struct ip *ips, size_t n)
+{
+        char old[IP_TEXT_MAX], written[IP_TEXT_MAX];
+
+        for (size_t i = 0; i < n * b->q.n_current; i++) {
+                const struct ip *theirs = &b->q.current[i / n];
+                struct ip *own = &ips[i % n];
+                const bool is_accepted = own->family == theirs->family && !ip_equal(own, theirs) &&
+                        ipam_may_accept(b->m, &b->q, theirs);
+
+                if (!is_accepted)
+                        continue;
+                add_event(b, false, "StatusAccepted",
+                        format_message(b->a,
+                                "another client wrote the IP %s into the status. It is free, so it replaces %s",
+                                ip_format(theirs, written), ip_format(own, old)));
+                add_log(b, PLAN_INFO, "clearAssignment", "statusAccepted", "",
+                        "accepting the IP that another client wrote");
+                *own = *theirs;
+        }
+}
+
 static bool keeps_nothing(const struct request *q)
 {
         return q->error == REQUEST_NO_CLUSTER_IPS || q->error == REQUEST_NOT_ENOUGH_CLUSTER_IPS;
@@ -326,6 +351,34 @@ static void report_new_node_ips(struct plan_builder *b)
         }
 }
 
+static void report_unrestored(struct plan_builder *b)
+{
+        const struct condition *c = condition_get(&b->s->conditions, PLAN_CONDITION);
+        const bool ends_swap = c && strcmp(c->reason, REASON_SWAP) == 0;
+        const char *reason = ends_swap ? "" : plan_explain_unrestored(b->a, b->m, &b->q, &b->assigned);
+
+        if (!*reason)
+                return;
+        add_event(b, true, "IPNotRestored",
+                format_message(b->a,
+                        "the annotation " REQUEST_RECORD_ANNOTATION " \"%.100s\" was not followed: %s",
+                        kv_get(&b->s->meta.annotations, REQUEST_RECORD_ANNOTATION), reason));
+        add_fix_to_last_event(b,
+                "Update DNS records and firewall rules, or request the old IP with the annotation metallb.io/loadBalancerIPs");
+}
+
+static void report_restore_wait(struct plan_builder *b)
+{
+        char reasons[IPAM_MESSAGE_MAX];
+
+        b->p->state = PLAN_PENDING;
+        b->p->pending_reason = ipam_rejection_label(&b->rejections);
+        set_condition(b, false, "WaitingForRestore",
+                format_message(b->a,
+                        "the Service gets a new IP in a few seconds, unless the rest of a restore makes its recorded IP available: %s",
+                        ipam_format_rejections(&b->rejections, reasons)));
+}
+
 static void report_assigned(struct plan_builder *b)
 {
         char reasons[IPAM_MESSAGE_MAX], ip[IP_TEXT_MAX];
@@ -334,6 +387,7 @@ static void report_assigned(struct plan_builder *b)
         size_t n_new = 0;
 
         b->p->state = PLAN_ASSIGNED;
+        report_unrestored(b);
         for (size_t i = 0; i < b->assigned.n; i++)
                 if (!in_status(&b->q, &b->assigned.ips[i])) {
                         new_ip = &b->assigned.ips[i];
@@ -542,6 +596,18 @@ static void plan_pool_annotation(struct plan_builder *b)
         compare_pool(b);
 }
 
+/* The record outlives the addresses, because a restored Service may have to wait for its pool. */
+static void plan_record(struct plan_builder *b)
+{
+        const char *existing = kv_get(&b->s->meta.annotations, REQUEST_RECORD_ANNOTATION);
+
+        b->p->record = existing;
+        if (b->assigned.n == 0)
+                return;
+        b->p->record = plan_format_record(b->a, &b->q, &b->assigned);
+        b->p->record_differs = !existing || strcmp(existing, b->p->record) != 0;
+}
+
 static void compare_condition(struct plan_builder *b)
 {
         const struct condition *existing = condition_get(&b->s->conditions, PLAN_CONDITION);
@@ -611,6 +677,7 @@ static void finish(struct plan_builder *b)
 {
         plan_ingress(b);
         plan_pool_annotation(b);
+        plan_record(b);
         compare_condition(b);
         report_annotation_problems(b);
         b->p->needs_write = b->p->ingress_differs || b->p->pool_differs || b->p->condition_differs;
@@ -618,14 +685,10 @@ static void finish(struct plan_builder *b)
 
 /* ---- Services that another load balancer serves ---- */
 
+/* An object has only annotations with MetalLB's prefixes. The record does not count, because it outlives the addresses. */
 static bool has_metallb_annotation(const struct object *o)
 {
-        for (size_t i = 0; i < o->annotations.n; i++)
-                for (size_t j = 0; object_annotation_prefixes[j]; j++)
-                        if (strncmp(o->annotations.v[i].key, object_annotation_prefixes[j],
-                                    strlen(object_annotation_prefixes[j])) == 0)
-                                return true;
-        return false;
+        return o->annotations.n > (kv_get(&o->annotations, REQUEST_RECORD_ANNOTATION) ? 1U : 0U);
 }
 
 /* True if the Service has ingress entries, but no sign that it belongs to this controller: no
@@ -720,6 +783,8 @@ static void plan_managed(struct plan_builder *b, uint64_t now_ms)
 
         drop_late_replacement(b, now_ms);
         n = keeps_nothing(&b->q) ? 0 : ips_to_claim(b->m, b->s, &b->q, before);
+        if (b->conf->follows_status)
+                accept_status(b, before, n);
         ipam_claim(b->m, &b->q, before, n, now_ms, &b->lost);
         if (b->lost.n > 0 || b->q.current_is_malformed)
                 report_lost_ips(b);
@@ -736,6 +801,8 @@ static void plan_managed(struct plan_builder *b, uint64_t now_ms)
         if (ipam_must_clear_status(b->m, b->q.key, status_has_old_ips(b))) {
                 /* Other Services wait for this status to be cleared, whatever this Service requests now. */
                 report_swap(b);
+        } else if (r == -EAGAIN) {
+                report_restore_wait(b);
         } else if (r < 0 && (b->p->blocked_by = pending_release_blocker(b))) {
                 keep_condition(b);
         } else if (r < 0) {
@@ -835,7 +902,7 @@ static void report_external_ip_conflicts(struct plan_builder *b)
         }
 }
 
-/* Plans a Service that is not, or no longer, of type LoadBalancer. Its ingress list, pool annotation and
+/* Plans a Service that is not, or no longer, of type LoadBalancer. Its ingress list, annotations and
  * condition are removed, whatever its class was. */
 static void plan_not_lb(struct plan_builder *b, uint64_t now_ms)
 {
@@ -843,6 +910,7 @@ static void plan_not_lb(struct plan_builder *b, uint64_t now_ms)
 
         p->state = PLAN_UNMANAGED;
         p->ingress_differs = b->s->n_ingress > 0;
+        p->record_differs = kv_get(&b->s->meta.annotations, REQUEST_RECORD_ANNOTATION) != NULL;
         compare_pool(b);
         compare_condition(b);
         p->needs_write = p->ingress_differs || p->pool_differs || p->condition_differs;
@@ -1005,4 +1073,5 @@ void plan_claim_all(
                         claim_one(m, in, i >= n, now_ms);
         }
         put_foreign_last(m, v, n);
+        ipam_serve_specific_first(m);
 }

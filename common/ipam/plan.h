@@ -40,6 +40,8 @@ struct plan_conf {
         /* For plan_service(): this process has not yet written or accepted the IPs in the status, so the other
          * fields of the ingress list may come from a former load balancer. */
         bool is_takeover;
+        /* For plan_service(): the status has had the allocator's IPs, so any others are from another client. */
+        bool follows_status;
 };
 
 struct plan_input {
@@ -102,6 +104,8 @@ struct plan {
         const struct service_ingress *ingress;
         size_t n_ingress;
         const char *pool; /* Desired value of the pool annotation; NULL: no annotation. */
+        const char *record; /* Desired value of REQUEST_RECORD_ANNOTATION; NULL: no annotation. */
+        bool record_differs; /* This alone does not set @needs_write, because such a write is not urgent. */
         const struct plan_condition *condition; /* Desired condition; NULL: no condition. */
         /* Key of a Service whose status is about to lose an address that this Service needs, or NULL. The
          * request may succeed after that update, so the plan reports no failure yet. If the update takes too
@@ -122,8 +126,8 @@ struct plan {
  * first (by creation time, then key), so that the older of two Services with the same address keeps it.
  * Services whose addresses differ from their request claim after all others.
  * Addresses that a Service has recently skipped are set aside again.
- * This produces no status updates. Call plan_service() afterwards for each Service in the resulting order of
- * @v, in which Services with another load balancer's address come last. */
+ * This produces no status updates. Call plan_service() afterwards for the runnable Services, then for each Service
+ * in the resulting order of @v, in which Services with another load balancer's address come last. */
 void plan_claim_all(
         struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n, uint64_t now_ms);
 
@@ -147,6 +151,15 @@ void plan_allocate_only(
  * allocated in @a. */
 const char *plan_describe_foreign_ips(
         struct arena *a, const struct ipam *m, const char *key, const struct service *s);
+
+/* Returns the value of REQUEST_RECORD_ANNOTATION for the Service of @q, which has the addresses @assigned (at least
+ * one). A family that it lacks keeps its recorded address. The string is allocated in @a. */
+const char *plan_format_record(
+        struct arena *a, const struct request *q, const struct ipam_assignment *assigned);
+/* Says why the Service of @q gets the addresses @assigned instead of its recorded ones. Returns "" if it does not, or if
+ * its status has the address that is being replaced. The string is allocated in @a. */
+const char *plan_explain_unrestored(struct arena *a, const struct ipam *m, const struct request *q,
+        const struct ipam_assignment *assigned);
 
 /* Plans the deletion of the Service @key ("namespace/name"). The rules of plan_service() apply; the plan
  * never needs a write. */

@@ -378,6 +378,7 @@ bool ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, u
                 return false;
         accept_all(&update);
         commit(&update, now_ms);
+        ipam_restore_note_arrival(m, now_ms);
         return true;
 }
 

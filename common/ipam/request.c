@@ -180,6 +180,20 @@ static void read_current(struct request *q, const struct service *s)
         }
 }
 
+static void read_record(struct request *q, struct arena *a, const struct service *s)
+{
+        const char *text = kv_get(&s->meta.annotations, REQUEST_RECORD_ANNOTATION);
+        struct request list = { .n_ips = 0 }; /* The record has the syntax of a request. */
+
+        if (!text)
+                return;
+        read_ip_list(&list, a, text);
+        q->record_is_malformed = list.error != REQUEST_OK || list.ips[0].family == list.ips[1].family;
+        for (size_t i = 0; i < list.n_ips && !q->record_is_malformed; i++)
+                if (list.ips[i].family == IP_V4 ? q->want4 : q->want6)
+                        q->recorded[q->n_recorded++] = list.ips[i];
+}
+
 static void read_refusal(struct request *q, const struct service *s)
 {
         const struct condition *c = condition_get(&s->conditions, CONDITION_IPS_TYPE);
@@ -253,6 +267,7 @@ void request_init(
         if (q.error == REQUEST_OK)
                 read_ips(&q, a, s);
         read_current(&q, s);
+        read_record(&q, a, s);
         read_refusal(&q, s);
         read_ports(&q, a, s);
         *ret = q;

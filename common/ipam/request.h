@@ -18,6 +18,10 @@ enum request_error {
         REQUEST_BAD_FAMILY,
 };
 
+/* Records the last IPs of a Service, separated by a comma, so that a backup without the status has them. This is a
+ * stored format. */
+#define REQUEST_RECORD_ANNOTATION "metallb.io/" ASSIGNED_IPS_SUFFIX
+
 /* Ends the ports of a Service whose ports or backends were read only in part. It may conflict with any port. */
 #define REQUEST_PORT_UNREAD UINT32_MAX
 
@@ -49,6 +53,10 @@ struct request {
         bool current_is_malformed;
         /* Value of the ip-allocated-from-pool annotation (with either prefix), or "" if it is absent. */
         const char *current_pool;
+        /* The addresses in REQUEST_RECORD_ANNOTATION, in their order, as far as the Service has their families. */
+        struct ip recorded[2];
+        size_t n_recorded;
+        bool record_is_malformed;
         /* Other evidence shows that this controller assigned the addresses in the status. The annotation
          * alone is not enough, because it can be lost when the object is replaced. */
         bool current_is_confirmed;

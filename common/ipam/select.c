@@ -3,6 +3,7 @@
  * why none is available. Pure: no I/O, clock or logging.
  *
  * During a call, ipam_pool.marked is set on the pools that may serve the request. */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,8 +18,11 @@ struct selection {
         struct ipam_share_group *group;
         struct ipam_rejection_list *rejections;
         bool missing[2]; /* Families that still need an address. */
-        /* The allocation that the Service keeps, if it already has one of its families. */
-        struct ipam_alloc *kept;
+        /* The pool of the address that the Service keeps or gets back, if that is one of its families. */
+        struct ipam_pool *kept_pool;
+        uint64_t now_ms;
+        struct ipam_rejection
+                refusal; /* Why the Service cannot have a recorded address; the reason is 0 if it can. */
         /* If not NULL, the only pool that may supply the missing family; see only_pool_for_second(). */
         const struct ipam_pool *only_pool;
         /* Allocation is postponed, because the owners of orphaned addresses may need the free addresses. */
@@ -220,7 +224,7 @@ static void choose_both(const struct selection *sel, struct candidate cand[2], b
  * needs no autoAssign. */
 static struct ipam_pool *usable_kept_pool(const struct selection *sel)
 {
-        struct ipam_pool *p = sel->kept ? sel->kept->pool : NULL;
+        struct ipam_pool *p = sel->kept_pool;
         bool is_usable = p && !p->error && !ipam_pool_check_allowed(p, sel->q);
 
         return is_usable ? p : NULL;
@@ -289,7 +293,7 @@ static void add_pool_rejections(const struct selection *sel, const struct ipam_p
         struct ipam_rejection r = { .pool = p->spec->name, .reason = pool_reason(sel, p) };
         enum ipam_reason by_family[2] = { 0, 0 };
 
-        if (sel->kept && sel->kept->pool == p && r.reason == IPAM_NO_AUTO_ASSIGN)
+        if (sel->kept_pool == p && r.reason == IPAM_NO_AUTO_ASSIGN)
                 r.reason = 0; /* The pool of the kept address is tried even without autoAssign. */
         if (r.reason) {
                 ipam_rejections_add(sel->rejections, &r);
@@ -428,6 +432,7 @@ static size_t find_missing(struct selection *sel, struct ipam_target *to)
         bool any_pool = !*sel->q->pool || owns_orphan(sel->svc);
         size_t n = 0;
 
+        sel->kept_pool = NULL;
         sel->missing[0] = sel->q->want4;
         sel->missing[1] = sel->q->want6;
         for (size_t i = 0; i < 2; i++) {
@@ -439,7 +444,7 @@ static size_t find_missing(struct selection *sel, struct ipam_target *to)
                         continue;
                 to[n++] = (struct ipam_target){ .ip = alloc->ip, .pool = alloc->pool };
                 sel->missing[ipam_family_index(alloc->ip.family)] = false;
-                sel->kept = alloc;
+                sel->kept_pool = alloc->pool;
         }
         return n;
 }
@@ -516,7 +521,40 @@ static size_t add_missing(struct selection *sel, struct ipam_target *to, size_t 
         return n;
 }
 
-static int allocate_any(struct selection *sel, struct ipam_need *need, struct ipam_target *to, size_t *n)
+/* Adds the recorded address of each missing family to the @n addresses in @to, if the Service may have it. Returns
+ * their new number. */
+static size_t add_recorded(struct selection *sel, struct ipam_target *to, size_t n)
+{
+        for (size_t i = 0; i < sel->q->n_recorded; i++) {
+                const struct ip *ip = &sel->q->recorded[i];
+                struct ipam_rejection rejection;
+                size_t at = n;
+
+                if (!sel->missing[ipam_family_index(ip->family)])
+                        continue;
+                rejection = ipam_check_recorded(sel->m, sel->q, ip);
+                if (rejection.reason) {
+                        sel->refusal = rejection;
+                        continue;
+                }
+                if (i < n) /* The address was the first of two. */
+                        to[at--] = to[0];
+                sel->kept_pool = ipam_range_at(sel->m, ip)->pool;
+                to[at] = (struct ipam_target){ .ip = *ip, .pool = sel->kept_pool };
+                sel->missing[ipam_family_index(ip->family)] = false;
+                n++;
+        }
+        return n;
+}
+
+/* True if the Service must not take other addresses than its recorded ones yet. */
+static bool must_wait_for_restore(const struct selection *sel)
+{
+        return sel->refusal.reason && sel->svc && sel->svc->is_restoring &&
+                sel->now_ms < sel->m->restore_until_ms;
+}
+
+static int select_any(struct selection *sel, struct ipam_need *need, struct ipam_target *to, size_t *n)
 {
         bool has_contradictory_policy =
                 sel->q->want4 && sel->q->want6 && sel->q->policy == SERVICE_SINGLE_STACK;
@@ -530,6 +568,9 @@ static int allocate_any(struct selection *sel, struct ipam_need *need, struct ip
                         sel->rejections, &(struct ipam_rejection){ .reason = IPAM_SINGLE_STACK_POLICY });
                 return ERR_REJECTED;
         }
+        *n = add_recorded(sel, to, *n);
+        if (has_all_families(sel))
+                return 0;
         mark_candidate_pools(sel);
         for (size_t f = 0; f < 2; f++)
                 sel->deferred[f] = must_defer(sel, f);
@@ -552,6 +593,21 @@ static int allocate_any(struct selection *sel, struct ipam_need *need, struct ip
         return enough ? 0 : error_code_of(sel->rejections);
 }
 
+static int allocate_any(struct selection *sel, struct ipam_need *need, struct ipam_target *to, size_t *n)
+{
+        const int r = select_any(sel, need, to, n);
+        const bool must_wait = r == 0 && must_wait_for_restore(sel);
+
+        if (!must_wait)
+                return r;
+        *need = (struct ipam_need){ .n_ips =
+                                            0 }; /* All waiting Services are retried when the restore ends. */
+        sel->m->has_restore_waiters = true;
+        sel->rejections->n = sel->rejections->n_omitted = 0;
+        ipam_rejections_add(sel->rejections, &sel->refusal);
+        return -EAGAIN;
+}
+
 int ipam_allocate(
         struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections)
 {
@@ -561,7 +617,8 @@ int ipam_allocate(
                 .q = q,
                 .svc = ipam_svc_find(m, q->key),
                 .group = ipam_group_find(m, q),
-                .rejections = &local };
+                .rejections = &local,
+                .now_ms = now_ms };
         struct ipam_target to[2];
         size_t n = 0;
         int r;
@@ -605,7 +662,7 @@ bool ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, 
                 if (ip_equal(&alloc->ip, ip))
                         at = n;
                 else
-                        sel.kept = alloc;
+                        sel.kept_pool = alloc->pool;
         }
         mark_candidate_pools(&sel);
         if (!choose_one(&sel, ipam_family_index(ip->family), &cand) || ip_equal(&cand.target.ip, ip))

@@ -77,12 +77,28 @@ static struct ipam_waitqueue *awake_queue_of(struct tree_node *n)
         return container_of(n, struct ipam_waitqueue, by_wake_state);
 }
 
+static enum ipam_rank queue_rank(const struct ipam_waitqueue *queue)
+{
+        const bool may_get_request = queue->wake_state == IPAM_QUEUE_RUNNABLE && queue->need.n_ips > 0;
+
+        return may_get_request ? IPAM_RANK_REQUEST : IPAM_RANK_OTHER;
+}
+
+static bool comes_before(const struct ipam_waiter *w, enum ipam_rank rank, const struct ipam_svc *other)
+{
+        return queue_rank(w->queue) != rank ? queue_rank(w->queue) < rank
+                                            : ipam_svc_cmp_age(w->svc, other) < 0;
+}
+
 static int awake_cmp(struct tree_node *a, struct tree_node *b)
 {
         const struct ipam_waitqueue *x = awake_queue_of(a), *y = awake_queue_of(b);
 
-        return x->wake_state != y->wake_state ? (int)y->wake_state - (int)x->wake_state
-                                              : ipam_svc_cmp_age(x->oldest, y->oldest);
+        if (x->wake_state != y->wake_state)
+                return (int)y->wake_state - (int)x->wake_state;
+        if (queue_rank(x) != queue_rank(y))
+                return (int)queue_rank(x) - (int)queue_rank(y);
+        return ipam_svc_cmp_age(x->oldest, y->oldest);
 }
 
 static int watch_key_cmp(const void *key, struct tree_node *node)
@@ -531,18 +547,18 @@ static struct ipam_waiter *next_from_freed_pools(struct ipam *m)
         return best;
 }
 
-/* Returns the key of the oldest waiting Service that should be planned now, or NULL. If @before is set, only
- * a Service older than @before qualifies. */
+/* Returns the key of the first waiting Service that should be planned now, or NULL. If @before is set, only
+ * a Service that comes before that dirty Service qualifies. */
 static const char *next_runnable_waiter(struct ipam *m, const struct ipam_svc *before)
 {
         struct ipam_waiter *w = next_from_awake_queues(m), *any = next_from_freed_pools(m);
         bool is_blocker_update = w && w->queue->wake_state == IPAM_QUEUE_BLOCKER_CHANGED;
 
-        if (any && (!w || is_blocker_update || ipam_svc_cmp_age(any->svc, w->svc) < 0)) {
+        if (any && (!w || is_blocker_update || comes_before(any, queue_rank(w->queue), w->svc))) {
                 w = any;
                 is_blocker_update = false;
         }
-        if (!w || (before && ipam_svc_cmp_age(w->svc, before) >= 0))
+        if (!w || (before && !comes_before(w, before->rank, before)))
                 return NULL;
         m->n_blocker_updates += is_blocker_update;
         assert(w->svc->waiter == w);
@@ -551,14 +567,14 @@ static const char *next_runnable_waiter(struct ipam *m, const struct ipam_svc *b
 }
 
 /* Waiting Services that a pool change marked dirty, and waiting Services for which an address was released,
- * are merged in order of age. */
+ * are merged by rank, then age. */
 const char *ipam_next_runnable(struct ipam *m)
 {
         struct tree_node *n = tree_first(&m->dirty);
         struct ipam_svc *s = n ? container_of(n, struct ipam_svc, by_dirty) : NULL;
         const char *older = NULL;
 
-        if ((m->any_pool_freed || m->awake_queues.root) && !(s && s->has_priority))
+        if (m->any_pool_freed || m->awake_queues.root)
                 older = next_runnable_waiter(m, s);
         if (older || !s)
                 return older;

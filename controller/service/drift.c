@@ -42,9 +42,9 @@ static uint32_t hash_entries(const struct service_ingress *v, size_t n)
         return part_hash(h);
 }
 
-static uint32_t hash_annotations(const char *pool, const char *old_pool)
+static uint32_t hash_annotations(const char *pool, const char *old_pool, const char *record)
 {
-        return part_hash(hash_text(hash_text(FNV_BASIS, pool), old_pool));
+        return part_hash(hash_text(hash_text(hash_text(FNV_BASIS, pool), old_pool), record));
 }
 
 /* @reason is NULL for an absent condition. The history of conflict.h, which follows a semicolon, is left out,
@@ -69,7 +69,8 @@ static uint32_t hash_stored_part(const struct service *service, enum drift_part 
                 return hash_entries(service->ingress, service->n_ingress);
         if (part == DRIFT_POOL)
                 return hash_annotations(kv_get(annotations, PLAN_POOL_ANNOTATION),
-                        kv_get(annotations, PLAN_OLD_POOL_ANNOTATION));
+                        kv_get(annotations, PLAN_OLD_POOL_ANNOTATION),
+                        kv_get(annotations, REQUEST_RECORD_ANNOTATION));
         return hash_stored_condition(service, part == DRIFT_ALLOCATED ? PLAN_CONDITION : ANNOUNCED_CONDITION);
 }
 
@@ -78,12 +79,13 @@ struct drift_write drift_describe_write(
 {
         const struct plan_condition *c = p->condition;
         const uint32_t absent = hash_condition(NULL, "");
+        const bool annotations_differ = p->pool_differs || p->record_differs;
         struct drift_write w = { .reverted = 0 };
 
         if (p->ingress_differs)
                 w.content[DRIFT_INGRESS] = hash_entries(p->ingress, p->n_ingress);
-        if (p->pool_differs)
-                w.content[DRIFT_POOL] = hash_annotations(p->pool, NULL);
+        if (annotations_differ)
+                w.content[DRIFT_POOL] = hash_annotations(p->pool, NULL, p->record);
         if (p->condition_differs)
                 w.content[DRIFT_ALLOCATED] = c ? hash_condition(c->reason, c->message) : absent;
         if (patch_announced_differs(service, announced))
@@ -105,7 +107,10 @@ unsigned drift_changed_parts(const struct drift_write *w)
 static uint64_t hash_kv(uint64_t h, const struct kv_list *l)
 {
         for (size_t i = 0; i < l->n; i++) {
-                if (strcmp(l->v[i].key, PLAN_POOL_ANNOTATION) != 0)
+                const bool is_output = strcmp(l->v[i].key, PLAN_POOL_ANNOTATION) == 0 ||
+                        strcmp(l->v[i].key, REQUEST_RECORD_ANNOTATION) == 0;
+
+                if (!is_output)
                         h = hash_text(hash_text(h, l->v[i].key), l->v[i].value);
         }
         return h;

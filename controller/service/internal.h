@@ -66,6 +66,7 @@ struct reconciler_item { /* The work item for one Service that the controller ma
         /* If n_rejections > 0: when to record an event about the rejected writes. */
         uint64_t rejection_event_ms;
         uint64_t retry_ms; /* If n_rejections > 0: when the rejected write may be repeated. */
+        uint64_t record_due_ms; /* The turn that reconciler_pace_record() has given the item; 0 if none. */
         struct drift_tracker drift;
         struct drift_write write; /* The last write that was sent. */
         uint64_t base_rv_hash; /* Hash of the resourceVersion that the last write was based on. */
@@ -99,6 +100,7 @@ struct reconciler {
         /* Waiting items by @due_ms: those with RECONCILER_WAIT_RELEASE, and all others. */
         struct tree waiting_for_release, waiting;
         size_t n_queued, n_writing, n_large_writes;
+        uint64_t next_record_ms; /* The next free turn of reconciler_pace_record(). */
         uint64_t second; /* The current second, by reconciler_now(). */
         /* Number of plans in the current second and in the previous second. */
         unsigned n_plans, n_plans_previous;
@@ -154,6 +156,9 @@ bool reconciler_release_blocks_write(
         struct reconciler_item *item, const struct service *service, const struct plan *p);
 
 /* ---- throttle.c ---- */
+/* Postpones a write that changes only REQUEST_RECORD_ANNOTATION until its turn, and returns true if it must wait. After
+ * an upgrade every Service needs such a write, and they must leave the writer and the API server to new IPs. */
+bool reconciler_pace_record(struct reconciler_item *item);
 /* Postpones the write @w and returns true if it must wait. */
 bool reconciler_throttle_write(
         struct reconciler_item *item, const struct service *service, struct drift_write *w);

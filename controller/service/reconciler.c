@@ -168,7 +168,7 @@ static bool reports_new_failure(const struct plan *p)
         return *p->pending_reason && p->condition_differs && !p->is_clearing;
 }
 
-/* Defers a write that changes only the Announced condition, and returns true, if other Services are queued. The
+/* Defers a write that changes only the Announced condition or the record, and returns true, if other Services are queued. The
  * failure of one router or node changes that condition in thousands of Services, and no IP may wait for those
  * writes. */
 static bool defer_condition_write(struct reconciler_item *item, const struct plan *p)
@@ -183,10 +183,21 @@ static bool defer_condition_write(struct reconciler_item *item, const struct pla
         return true;
 }
 
+/* An admission policy may allow only the annotations that MetalLB writes. After two rejections the record therefore gets a
+ * write of its own, so that it cannot cost the Service its IP. */
+static void leave_out_record(struct plan *p, const struct service *service)
+{
+        p->record = kv_get(&service->meta.annotations, REQUEST_RECORD_ANNOTATION);
+        p->record_differs = false;
+}
+
 /* Sends the status update that @p needs, or postpones it, or finishes the item if none is needed. */
-static void apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
+static void apply_plan(struct reconciler_item *item, const struct service *service, struct plan *p)
 {
         struct patch_announced announced = desired_announced_condition(item, service, p);
+        const bool is_urgent = service && (p->needs_write || patch_announced_differs(service, &announced));
+        const bool needs_write = is_urgent || p->record_differs;
+        const bool follows_rejection = is_urgent && item->n_rejections > 1;
         struct reconciler *s = item->reconciler;
         struct drift_write write;
 
@@ -197,13 +208,17 @@ static void apply_plan(struct reconciler_item *item, const struct service *servi
         remember_plan(item, service, p);
         if (service && reconciler_release_blocks_write(item, service, p))
                 return;
-        if (!service || (!p->needs_write && !patch_announced_differs(service, &announced))) {
+        if (!needs_write) {
                 reconciler_item_finish(item);
                 reconciler_item_set_state(item, RECONCILER_IDLE);
                 return;
         }
+        if (!is_urgent && reconciler_pace_record(item))
+                return;
         if (defer_condition_write(item, p))
                 return;
+        if (follows_rejection)
+                leave_out_record(p, service);
         write = drift_describe_write(service, p, &announced);
         if (reconciler_throttle_write(item, service, &write))
                 return;
@@ -253,6 +268,7 @@ static void plan_existing(
                 (void)ipam_release(s->conf.ipam, item->key, reconciler_now(s));
         conf.evidence = has_evidence ? &evidence : NULL;
         conf.is_takeover = !item->owns_ingress;
+        conf.follows_status = item->owns_ingress && reconciler_cache_is_newer(item);
         plan_service(ret, a, s->conf.ipam, &conf, &in, reconciler_now(s));
 }
 
@@ -462,9 +478,12 @@ static int apply_namespace_change(void *ctx, const struct object *o)
 
 void reconciler_enqueue_namespace(struct reconciler *s, const char *ns)
 {
-        if (s->started) /* The callback always returns 0. */
-                (void)informer_each(
-                        s->conf.services, apply_namespace_change, &(struct namespace_change){ s, ns });
+        if (!s->started)
+                return;
+        if (ipam_uses_namespace_selectors(s->conf.ipam))
+                ipam_serve_specific_first(s->conf.ipam);
+        /* The callback always returns 0. */
+        (void)informer_each(s->conf.services, apply_namespace_change, &(struct namespace_change){ s, ns });
 }
 
 void reconciler_resume(struct reconciler *s)

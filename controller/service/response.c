@@ -93,7 +93,7 @@ static void on_accepted(struct reconciler_item *item, const struct writer_respon
                         "the update is accepted but not stored: a mutating webhook or policy reverts it");
                 return;
         }
-        item->replaced_ingress_hash = 0;
+        item->replaced_ingress_hash = item->record_due_ms = 0;
         item->owns_ingress = item->is_assigned;
         drift_record_write(&item->drift, &item->write, reconciler_now(item->reconciler));
         reconciler_release_on_written(item, response);

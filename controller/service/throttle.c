@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Postpones a write that another client keeps reverting, that the API server has just rejected, or that would
- * occupy the writer with large objects. Reports the other client. drift.c detects the reverts. */
+ * occupy the writer with large objects or with writes that are not urgent. Reports the other client. drift.c detects the reverts. */
 #include <string.h>
 
 #include "common/runtime/log.h"
@@ -9,6 +9,7 @@
 /* The API server needs up to a second to write a large Service, so the other requests are left to small ones. */
 #define LARGE_WRITES_MAX    2
 #define LARGE_WRITE_WAIT_MS 250
+#define RECORD_INTERVAL_MS  20
 #define FIND_CLIENT         "Find the client with kubectl get service --show-managed-fields -o yaml, and stop it"
 
 /* Returns the message about @conflict, allocated in @a. */
@@ -20,9 +21,10 @@ static const char *describe_conflict(struct arena *a, const struct reconciler_it
 
         if (conflict == DRIFT_CONFLICT_ANNOTATION)
                 return arena_printf(a,
-                        "another client keeps reverting the annotation %s, so the controller corrects it less "
+                        "another client keeps reverting the annotation %s or " REQUEST_RECORD_ANNOTATION
+                        ", so the controller corrects them less "
                         "often. The Service's IPs are not affected. Make that client, such as an operator or a "
-                        "GitOps tool, ignore the annotation",
+                        "GitOps tool, ignore both annotations",
                         has_old_annotation ? PLAN_OLD_POOL_ANNOTATION : PLAN_POOL_ANNOTATION);
         if (conflict == DRIFT_CONFLICT_CONDITIONS)
                 return "another client keeps reverting this Service's status conditions, so the controller "
@@ -66,6 +68,21 @@ static bool postpone_large_write(struct reconciler_item *item, const struct serv
         if (must_wait)
                 reconciler_item_wait(item, RECONCILER_WAIT_THROTTLE, LARGE_WRITE_WAIT_MS);
         return must_wait;
+}
+
+bool reconciler_pace_record(struct reconciler_item *item)
+{
+        struct reconciler *s = item->reconciler;
+        const uint64_t now_ms = reconciler_now(s);
+
+        if (item->record_due_ms == 0) {
+                item->record_due_ms = MAX(now_ms, s->next_record_ms);
+                s->next_record_ms = item->record_due_ms + RECORD_INTERVAL_MS;
+        }
+        if (item->record_due_ms <= now_ms)
+                return false;
+        reconciler_item_wait(item, RECONCILER_WAIT_THROTTLE, item->record_due_ms - now_ms);
+        return true;
 }
 
 bool reconciler_throttle_write(

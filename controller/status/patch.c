@@ -94,16 +94,28 @@ bool patch_announced_differs(const struct service *s, const struct patch_announc
                 strcmp(old->reason, announced->reason) != 0 || strcmp(old->message, announced->message) != 0;
 }
 
-/* Appends the metadata.annotations member that sets or removes the pool annotation. */
-static void add_pool_annotation(struct buf *out, const struct service *s, const char *pool)
+/* A NULL @value removes the annotation. */
+static void add_annotation(struct buf *out, const char *key, const char *value)
 {
-        buf_adds(out, ",\"annotations\":{\"" PLAN_POOL_ANNOTATION "\":");
-        if (pool)
-                buf_add_json(out, pool);
+        if (value)
+                add_member(out, key, value);
         else
-                buf_adds(out, "null");
-        if (kv_get(&s->meta.annotations, PLAN_OLD_POOL_ANNOTATION))
-                buf_adds(out, ",\"" PLAN_OLD_POOL_ANNOTATION "\":null");
+                buf_addf(out, "%s\"%s\":null", out->p[out->len - 1] == '{' ? "" : ",", key);
+}
+
+/* Appends the metadata.annotations member with the annotations that @p changes. */
+static void add_annotations(struct buf *out, const struct service *s, const struct plan *p)
+{
+        const bool removes_old_pool =
+                p->pool_differs && kv_get(&s->meta.annotations, PLAN_OLD_POOL_ANNOTATION);
+
+        buf_adds(out, ",\"annotations\":{");
+        if (p->pool_differs)
+                add_annotation(out, PLAN_POOL_ANNOTATION, p->pool);
+        if (removes_old_pool)
+                add_annotation(out, PLAN_OLD_POOL_ANNOTATION, NULL);
+        if (p->record_differs)
+                add_annotation(out, REQUEST_RECORD_ANNOTATION, p->record);
         buf_addc(out, '}');
 }
 
@@ -122,11 +134,12 @@ void patch_service(struct buf *out, const struct service *s, const struct plan *
 {
         bool announced_differs = announced && patch_announced_differs(s, announced);
         bool conditions_differ = p->condition_differs || announced_differs;
+        bool annotations_differ = p->pool_differs || p->record_differs;
 
         buf_adds(out, "{\"metadata\":{\"resourceVersion\":");
         buf_add_json(out, s->meta.resource_version);
-        if (p->pool_differs)
-                add_pool_annotation(out, s, p->pool);
+        if (annotations_differ)
+                add_annotations(out, s, p);
         buf_addc(out, '}');
         if (p->ingress_differs || conditions_differ)
                 buf_adds(out, ",\"status\":{");

@@ -36,6 +36,7 @@ def test_allocation_and_announcement_work_with_upstream_roles(lab: Lab, block: s
     for name in names[1:]:
         service = lab.api.get(f"/api/v1/namespaces/default/services/{name}")
         assert service["metadata"]["annotations"]["metallb.io/ip-allocated-from-pool"] == "pool"
+        assert service["metadata"]["annotations"]["metallb.io/assigned-ips"] == lab.addresses(name)[0]
 
     written = [e for e in lab.audit.writes(since, user="controller", resource="services/status") if e.code == 200]
     assert sorted((e.verb, e.name) for e in written) == [("update", n) for n in names]

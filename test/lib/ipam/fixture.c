@@ -28,6 +28,7 @@ static void svc_fini(struct ipam_fixture_svc *s)
         free(s->annotations);
         free(s->ingress);
         free(s->pool);
+        free(s->record);
         free(s->condition);
         object_free(s->o);
         memset(s, 0, sizeof(*s));
@@ -394,6 +395,8 @@ const struct service *ipam_fixture_service(struct ipam_fixture_svc *s)
         buf_addf(&meta, "%s,'annotations':{%s", s->meta, s->annotations);
         if (s->pool)
                 buf_addf(&meta, "'%s':'%s',", PLAN_POOL_ANNOTATION, s->pool);
+        if (s->record)
+                buf_addf(&meta, "'%s':'%s',", REQUEST_RECORD_ANNOTATION, s->record);
         buf_adds(&meta, "'x':''}");
         if (s->ingress)
                 buf_addf(&status, "'loadBalancer':{'ingress':%s}", s->ingress);
@@ -412,6 +415,13 @@ static void cmd_nosvc(struct ipam_fixture *w, const char *key)
         svc_fini(s);
         *s = w->svcs[--w->n_svcs];
         memset(&w->svcs[w->n_svcs], 0, sizeof(*s));
+}
+
+static void cmd_record(struct ipam_fixture_svc *s, const char *text)
+{
+        free(s->record);
+        s->record = strdup(text);
+        s->o = object_free(s->o);
 }
 
 bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
@@ -440,6 +450,12 @@ bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
                 cmd_nosvc(w, key);
         } else if (strcmp(verb, "tick") == 0) {
                 ipam_tick(w->m, w->now_ms += strtoull(name, NULL, 10));
+        } else if (strcmp(verb, "record") == 0) {
+                cmd_record(ipam_fixture_find_svc(w, key), args);
+        } else if (strcmp(verb, "restores") == 0) {
+                w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
+                w->show_records = true;
+                ipam_fixture_restart(w);
         } else if (strcmp(verb, "orphans") == 0) {
                 w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
                 ipam_fixture_restart(w);

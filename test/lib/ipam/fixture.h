@@ -13,6 +13,8 @@
  *   nodes IP...               set the node addresses
  *   ns NAME k:v...            set the labels of a namespace
  *   tick MS                   advance the clock
+ *   record KEY TEXT           set the annotation that records the Service's IPs, as a backup has it
+ *   restores MS               like orphans, and also print changes of the record
  *   orphans MS                set ipam_conf.orphan_grace_ms; must be the first command
  *
  * Arguments are separated by spaces; in pool ranges, "_" stands for a space. A KEY without "/" is in the
@@ -39,6 +41,7 @@ struct ipam_fixture_svc {
         /* The fields that the controller writes. */
         char *ingress; /* JSON list, or NULL. */
         char *pool; /* Value of the pool annotation, or NULL. */
+        char *record; /* Value of REQUEST_RECORD_ANNOTATION, or NULL. */
         char *condition; /* JSON list, or NULL. */
         struct object *o; /* The decoded object; NULL if it must be decoded again. */
 };
@@ -58,7 +61,7 @@ struct ipam_fixture {
         uint64_t now_ms;
         struct buf out; /* The transcript. */
         bool stale; /* Discard writes, to simulate a stale cache. */
-        bool show_logs;
+        bool show_logs, show_records;
         size_t n_writes, n_events;
 };
 

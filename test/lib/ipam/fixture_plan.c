@@ -54,6 +54,10 @@ static void store(struct ipam_fixture_svc *s, const struct plan *p)
                 s->pool = p->pool ? strdup(p->pool) : NULL;
                 drop_old_pool(s);
         }
+        if (p->record_differs) {
+                free(s->record);
+                s->record = p->record ? strdup(p->record) : NULL;
+        }
         if (p->condition_differs) {
                 free(s->condition);
                 s->condition = NULL;
@@ -104,6 +108,8 @@ static void show_plan(struct ipam_fixture *w, const struct plan *p)
                 show_ingress(w, p);
         if (p->pool_differs)
                 buf_addf(&w->out, " pool=%s", p->pool ? p->pool : "-");
+        if (p->record_differs && w->show_records)
+                buf_addf(&w->out, " record=%s", p->record ? p->record : "-");
         if (p->condition_differs && p->condition)
                 buf_addf(&w->out, "\n  %s %s: %s.", p->condition->status, p->condition->reason,
                         p->condition->message);
@@ -157,7 +163,7 @@ void ipam_fixture_plan(struct ipam_fixture *w, const char *key)
         show_plan(w, &p);
         w->n_writes += p.needs_write;
         w->n_events += p.n_events;
-        if (s && p.needs_write && !w->stale)
+        if (s && (p.needs_write || p.record_differs) && !w->stale)
                 store(s, &p);
 }
 

@@ -464,7 +464,7 @@ static void apply_request(struct fake_cluster *f, struct fake_conn *c, int fault
 static void on_request(void *ctx, struct fake_conn *c, const struct fake_request *http)
 {
         struct fake_cluster *f = ctx;
-        struct fake_cluster_request q = { http->method, http->target, "", "", "", "" };
+        struct fake_cluster_request q = { http->method, http->target, "", "", "", "", http->body };
         CLEANUP(freep) char *parts = strdup(http->target);
         int fault;
 
@@ -522,7 +522,7 @@ void fake_cluster_release(struct fake_cluster *f)
                 struct delayed_request *w = &f->delayed_requests[i];
                 const struct fake_request http = { w->method, w->target, w->headers, w->body,
                         strlen(w->body) };
-                struct fake_cluster_request q = { w->method, w->target, "", "", "", "" };
+                struct fake_cluster_request q = { w->method, w->target, "", "", "", "", w->body };
                 CLEANUP(freep) char *parts = strdup(w->target);
 
                 if (parse_path(&q, parts))

@@ -33,6 +33,7 @@ enum fake_cluster_fault {
 struct fake_cluster_request {
         const char *method, *target;
         const char *resource, *ns, *name, *sub; /* A part that is not in the path is "". */
+        const char *body; /* "" if there is none. */
 };
 
 struct fake_cluster *fake_cluster_new(uv_loop_t *loop);

@@ -7,6 +7,8 @@
  * - A Service is written only if it was edited, was affected by a pool change, or was not satisfied.
  * - No Service lacks an address that is available to it, and of equal Services the oldest is served first.
  * - A PreferDualStack Service with one address gains a family that it never had only from the same pool.
+ * - After a restore, every Service has its old addresses if it could have got them anyway.
+ * - An address that another client writes is accepted if the Service could request it.
  * - The pool counters are exact.
  * - A new Service without special requests gets exactly the first free address.
  *
@@ -40,6 +42,7 @@ struct run {
         bool is_start;
         bool may_collide[MODEL_SVCS]; /* A lost write left the same address in two statuses. */
         int injected_ip[MODEL_SVCS]; /* An address that another client wrote into the Service's status. */
+        bool must_accept[MODEL_SVCS]; /* That address must replace the one of its family. */
         unsigned written[MODEL_SVCS];
         /* A new Service without special requests, and the address that it must get. */
         int expect_svc, expect_ip;
@@ -205,7 +208,7 @@ static void snapshot(struct run *r)
                 }
                 r->injected_ip[i] = MODEL_NONE;
                 r->written[i] = 0;
-                r->may_collide[i] = false;
+                r->may_collide[i] = r->must_accept[i] = false;
         }
         r->is_start = r->pools_changed = false;
         r->expect_svc = MODEL_NONE;
@@ -254,8 +257,10 @@ static void run_until_stable(struct run *r)
         drain(r);
         if (r->w.ipam_conf.orphan_grace_ms > 0)
                 ipam_audit(r->w.m);
-        ipam_tick(r->w.m, r->w.now_ms += r->w.ipam_conf.orphan_grace_ms);
-        drain(r);
+        for (int i = 0; i < 2; i++) { /* The end of a grace period may begin a restore. */
+                ipam_tick(r->w.m, r->w.now_ms += r->w.ipam_conf.orphan_grace_ms);
+                drain(r);
+        }
 }
 
 /* ---- operations ---- */
@@ -339,9 +344,8 @@ static void op_create(struct run *r)
         plan(r, i);
 }
 
-static void op_delete(struct run *r)
+static void delete_svc(struct run *r, int i)
 {
-        int i = some_svc(r);
         char key[16];
 
         if (i == MODEL_NONE)
@@ -351,6 +355,11 @@ static void op_delete(struct run *r)
         };
         run_command(r, "nosvc %s", model_key_text(i, key));
         plan(r, i);
+}
+
+static void op_delete(struct run *r)
+{
+        delete_svc(r, some_svc(r));
 }
 
 static void op_edit(struct run *r)
@@ -574,6 +583,18 @@ static void op_crash(struct run *r)
         op_restart(r);
 }
 
+/* True if the Service has an address of the family of @ip, and could request @ip in its place. */
+static bool must_accept(const struct run *r, const struct model_svc *s, int ip)
+{
+        bool has_family = false;
+
+        for (int a = 0; a < s->n_now; a++)
+                has_family |= (s->now[a] >= MODEL_V6) == (ip >= MODEL_V6);
+        return has_family && model_is_managed(s) && !model_request_is_invalid(s) && s->n_ips == 0 &&
+                ip != r->m.nodes[0] && ip != r->m.nodes[1] && model_can_have(&r->m, s, ip, true) &&
+                (s->pool == MODEL_NONE || s->pool == model_pool_of(&r->m, ip));
+}
+
 static void op_status(struct run *r)
 {
         int i = some_svc(r);
@@ -591,8 +612,131 @@ static void op_status(struct run *r)
                 (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", model_ip_text(r->injected_ip[i], ip));
                 run_command(r, "-- %s: another client writes %s", model_key_text(i, key), text);
                 ipam_fixture_set_status(&r->w, key, text);
+                r->must_accept[i] = must_accept(r, &r->m.svcs[i], r->injected_ip[i]);
         }
+        r->w.conf.follows_status = true;
         plan(r, i);
+        r->w.conf.follows_status = false;
+}
+
+struct backup {
+        char *record, *ingress, *condition;
+        bool must_return; /* The Service could get its addresses anyway. */
+};
+
+static bool could_get_again(const struct run *r, const struct model_svc *s)
+{
+        bool could = true;
+
+        for (int a = 0; a < s->n_now; a++)
+                could &= model_can_have(&r->m, s, s->now[a], s->n_ips > 0 || s->pool != MODEL_NONE) &&
+                        (s->pool == MODEL_NONE || s->pool == model_pool_of(&r->m, s->now[a]));
+        return could;
+}
+
+/* Saves and deletes the Services. Those that could rightly take or withhold the address of another are not saved. */
+static void save_and_delete_services(struct run *r, struct backup *v)
+{
+        char key[16];
+
+        for (int i = 0; i < MODEL_SVCS; i++) {
+                const struct model_svc *s = &r->m.svcs[i];
+                const struct ipam_fixture_svc *stored = ipam_fixture_find_svc(&r->w, model_key_text(i, key));
+                const bool is_plain = model_is_managed(s) && s->was_satisfied && s->external == MODEL_NONE &&
+                        s->was_pool[0] != MODEL_NONE && s->was_pool[s->n_was - 1] != MODEL_NONE;
+
+                v[i].must_return = is_plain && could_get_again(r, s);
+                if (v[i].must_return || (is_plain && r->w.ipam_conf.orphan_grace_ms > 0)) {
+                        v[i].record = strdup(stored->record);
+                        v[i].ingress = strdup(stored->ingress);
+                        v[i].condition = strdup(stored->condition);
+                }
+        }
+        for (int i = 0; i < MODEL_SVCS; i++) {
+                if (v[i].record) {
+                        run_command(r, "nosvc %s", model_key_text(i, key));
+                        plan(r, i);
+                } else if (r->m.svcs[i].exists) {
+                        delete_svc(r, i);
+                }
+        }
+}
+
+static void drain_uncounted(struct run *r)
+{
+        drain(r);
+        memset(r->written, 0, sizeof(r->written));
+}
+
+static void restore_pools(struct run *r)
+{
+        const int first = below(r, MODEL_POOLS);
+
+        for (int n = 0; n < MODEL_POOLS; n++) {
+                if (r->m.pools[(first + n) % MODEL_POOLS].exists)
+                        send_pool(r, (first + n) % MODEL_POOLS);
+                if (r->w.ipam_conf.orphan_grace_ms > 0)
+                        drain_uncounted(r);
+        }
+        drain_uncounted(r);
+}
+
+static void restore_service(struct run *r, int i, const struct backup *b, bool with_status)
+{
+        char key[16];
+
+        r->m.svcs[i].was_edited = r->may_collide[i] = true;
+        send_svc(r, i);
+        run_command(r, "record %s %s", model_key_text(i, key), b->record);
+        if (chance(r, 50))
+                plan(r, i);
+        if (with_status) {
+                struct ipam_fixture_svc *stored = ipam_fixture_find_svc(&r->w, key);
+
+                free(stored->condition);
+                stored->condition = strdup(b->condition);
+                ipam_fixture_set_status(&r->w, key, b->ingress);
+        }
+        r->w.conf.follows_status = true;
+        plan(r, i);
+        r->w.conf.follows_status = false;
+        drain_uncounted(r);
+}
+
+/* Empties the cluster, and restores it in random order. Invalid pools are lost. */
+static void op_restore(struct run *r)
+{
+        const int first = below(r, MODEL_SVCS), n_before_pools = below(r, 3) * (MODEL_SVCS - 1) / 2;
+        const bool with_status = chance(r, 50);
+        struct backup v[MODEL_SVCS] = { 0 };
+
+        run_command(r, "-- restore");
+        save_and_delete_services(r, v);
+        for (int i = 0; i < MODEL_POOLS; i++) {
+                run_command(r, "nopool p%d", i);
+                r->m.pools[i].exists &= !r->m.pools[i].is_invalid;
+        }
+        r->pools_changed = true;
+        for (int n = 0; n < MODEL_SVCS; n++) {
+                const int i = (first + n * 7) % MODEL_SVCS;
+
+                if (n == n_before_pools)
+                        restore_pools(r);
+                if (v[i].record)
+                        restore_service(r, i, &v[i], with_status);
+        }
+        run_until_stable(r);
+        read_status(r);
+        for (int i = 0; i < MODEL_SVCS; i++) {
+                const struct model_svc *s = &r->m.svcs[i];
+
+                for (int a = 0; v[i].must_return && a < s->n_was; a++)
+                        if (!model_has(s, s->was[a]))
+                                fail_run(r, "s%02d did not get %s back", i, v[i].record);
+                free(v[i].record);
+                free(v[i].ingress);
+                free(v[i].condition);
+        }
 }
 
 /* Plans a Service from a cache that has an outdated status. This must have no effect. */
@@ -624,7 +768,7 @@ static void operate(struct run *r)
         static const struct {
                 void (*run)(struct run *r);
                 int weight;
-        } ops[] = { { op_create, 26 }, { op_delete, 14 }, { op_edit, 20 }, { op_pool, 10 },
+        } ops[] = { { op_create, 27 }, { op_delete, 12 }, { op_restore, 1 }, { op_edit, 20 }, { op_pool, 10 },
                 { op_delete_pool, 2 }, { op_toggle_broken, 5 }, { op_ns, 2 }, { op_nodes, 3 },
                 { op_restart, 3 }, { op_takeover, 2 }, { op_crash, 3 }, { op_status, 4 }, { op_stale, 4 },
                 { op_swap, 2 } };
@@ -732,10 +876,13 @@ static void check_kept(struct run *r, int i)
         char ip[32];
         bool sure;
 
+        if (r->must_accept[i] && !model_has(s, r->injected_ip[i]))
+                fail_run(r, "s%02d did not accept %s", i, model_ip_text(r->injected_ip[i], ip));
         if (!model_is_managed(s) || model_keeps_nothing(s) || r->may_collide[i])
                 return;
         for (int a = 0; a < s->n_was; a++) {
-                if (model_has(s, s->was[a]))
+                if (model_has(s, s->was[a]) ||
+                        (r->must_accept[i] && (s->was[a] >= MODEL_V6) == (r->injected_ip[i] >= MODEL_V6)))
                         continue;
                 r->n_moved++;
                 /* The address belongs to an invalid pool. */
@@ -787,6 +934,8 @@ static void check_not_starved(struct run *r, int i)
                         fail_run(r, "s%02d and s%02d could exchange their addresses", j, i);
         if (r->is_start || !model_is_plain(s) || s->n_now > 0 || s->was_edited)
                 return;
+        if (s->ever_had_ip && r->w.ipam_conf.orphan_grace_ms > 0)
+                return; /* It may have waited for its recorded address. */
         for (int j = 0; j < MODEL_SVCS; j++) {
                 t = &r->m.svcs[j];
                 if (model_is_plain(t) && !t->was_edited && !(t->ever_had_ip && r->pools_changed) &&

@@ -10,6 +10,7 @@
  *   replace KEY       another client replaces the object, which drops the pool annotation
  *   refused KEY TEXT  store a False condition with the message TEXT, as an earlier version did
  *   stale, fresh      stop or resume storing writes in the cache
+ *   follow            set plan_conf.follows_status
  *   logs              also print log entries
  *   class C           set --lb-class
  *   pools             print the pool counters */
@@ -144,6 +145,8 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 w->stale = true;
         else if (strcmp(verb, "fresh") == 0)
                 w->stale = false;
+        else if (strcmp(verb, "follow") == 0)
+                w->conf.follows_status = true;
         else if (strcmp(verb, "logs") == 0)
                 w->show_logs = true;
         else if (strcmp(verb, "class") == 0)
@@ -165,6 +168,7 @@ TRANSCRIPTS(plan, sharing, run_command)
 TRANSCRIPTS(plan, annotations, run_command)
 TRANSCRIPTS(plan, external_ips, run_command)
 TRANSCRIPTS(plan, node_pools, run_command)
+TRANSCRIPTS(plan, restores, run_command)
 
 /* Another client chooses the length of the ingress list, and an arena that grows too large ends the process. */
 TEST(describing_a_long_ingress_list_takes_linear_memory)

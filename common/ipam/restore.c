@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides whether a Service may have an address that it brings along, in its annotation or its status, and how long
+ * a restore lasts. Pure: no I/O, clock or logging. */
+#include "common/ipam/internal.h"
+
+/* Like a request, except that no reservation gives way. */
+static struct ipam_rejection check_unrequested(
+        const struct ipam *m, const struct request *q, const struct ip *ip)
+{
+        const struct ipam_reservation *reservation = ipam_reserved_by_other(m, ip, q->key);
+        struct ipam_rejection r;
+        struct ipam_target to;
+        const enum ipam_reason reason = ipam_check_address(m, ipam_svc_find(m, q->key), q, ip, &to, &r);
+
+        r.reason = reason ? reason : ipam_pool_check_reserved(m, to.pool, ip);
+        if (r.reason)
+                return r;
+        if (!reservation)
+                return r;
+        r.reason = ipam_reservation_reason(reservation);
+        r.other = reservation->kind == IPAM_KIND_SET_ASIDE ? reservation->mac : reservation->key;
+        return r;
+}
+
+struct ipam_rejection ipam_check_recorded(const struct ipam *m, const struct request *q, const struct ip *ip)
+{
+        struct ipam_rejection r = check_unrequested(m, q, ip);
+        const struct ipam_range *range = ipam_range_at(m, ip);
+        const bool needs_request = !r.reason && !*q->pool && !(range && range->pool->spec->auto_assign);
+
+        if (needs_request)
+                r.reason = IPAM_NO_AUTO_ASSIGN;
+        return r;
+}
+
+/* Writing a status takes more permissions than annotating, so autoAssign does not count, as at startup. Other load
+ * balancers write the nodes' addresses. */
+bool ipam_may_accept(const struct ipam *m, const struct request *q, const struct ip *ip)
+{
+        const bool accepts_any_ip = q->error == REQUEST_OK && q->n_ips == 0;
+
+        return accepts_any_ip && !ipam_is_node_ip(m, ip) && !check_unrequested(m, q, ip).reason;
+}
+
+void ipam_restore_note_arrival(struct ipam *m, uint64_t now_ms)
+{
+        const uint64_t wait_ms = m->conf.orphan_grace_ms;
+
+        if (now_ms >= m->restore_until_ms)
+                m->restore_since_ms = now_ms;
+        m->restore_until_ms = MIN(now_ms + wait_ms, m->restore_since_ms + IPAM_RESTORE_WAITS_MAX * wait_ms);
+}
+
+void ipam_restore_track(struct ipam *m, struct ipam_svc *s, const struct request *q, uint64_t now_ms)
+{
+        const bool lacks_recorded_ips = q->n_recorded > 0 && !s->slot[0].alloc;
+        const bool arrives = lacks_recorded_ips && q->n_current == 0 && !s->is_restoring;
+
+        if (arrives)
+                ipam_restore_note_arrival(m, now_ms);
+        s->is_restoring = arrives || (s->is_restoring && lacks_recorded_ips);
+        for (size_t i = 0; i < q->n_recorded; i++)
+                if (!ipam_svc_has_family(s, q->recorded[i].family))
+                        ipam_svc_set_previous_ip(s, &q->recorded[i]);
+}

@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that Services get their IPs back from a backup, as Velero and kubectl make it, and that other writers leave the record intact."""
+from __future__ import annotations
+
+import json
+import random
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from test.lab.lab import Lab
+from test.lab.process import NotYet
+
+LAB = {"nodes": 1}
+PROGRAMS = False
+SERVICES = "/api/v1/namespaces/default/services"
+RECORD = "metallb.io/assigned-ips"
+POOLS: dict[str, list[str]] = {"a": ["10.99.0.0/26"], "b": ["10.99.1.0/24", "fd00:99::/124"], "c": ["fd00:99:1::/120"]}
+N = 200
+
+
+@pytest.fixture(autouse=True)
+def controller_only(lab: Lab) -> None:
+    if not lab.controller:
+        lab.prepare_programs()
+    assert lab.controller
+    if not lab.controller.alive:
+        lab.controller.start()
+    lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
+
+
+def services(lab: Lab) -> list[dict[str, Any]]:
+    return [s for s in lab.api.items(SERVICES) if s["spec"]["type"] == "LoadBalancer"]
+
+
+def ips(lab: Lab) -> dict[str, list[str]]:
+    return {s["metadata"]["name"]: [i["ip"] for i in s["status"]["loadBalancer"].get("ingress", [])] for s in services(lab)}
+
+
+def record(lab: Lab, name: str) -> str:
+    return str(lab.api.get(f"{SERVICES}/{name}")["metadata"].get("annotations", {}).get(RECORD, ""))
+
+
+def create_pools(lab: Lab, names: list[str]) -> None:
+    for name in names:
+        lab.pool(name, *POOLS[name])
+
+
+def create_original(lab: Lab, i: int) -> None:
+    kinds: list[dict[str, Any]] = [
+        {}, {"annotations": {"metallb.io/loadBalancerIPs": f"10.99.1.{255 - i // 4}"}},
+        {"annotations": {"metallb.io/allow-shared-ip": f"key{i // 12}"}, "port": 1000 + i}, {"ipFamilyPolicy": "RequireDualStack"}]
+    lab.api.create(SERVICES, lab.service_object(f"s{i}", allocateLoadBalancerNodePorts=False, **kinds[i % 4]))
+
+
+def restore(lab: Lab, saved: dict[str, Any], with_status: bool) -> None:
+    """Like Velero, drops what the API server has assigned, and writes the status in a second request."""
+    metadata = {key: saved["metadata"][key] for key in ("name", "annotations")}
+    spec = {key: value for key, value in saved["spec"].items() if not key.startswith("clusterIP")}
+    lab.api.create(SERVICES, {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec})
+    if with_status:
+        lab.api.patch(f"{SERVICES}/{metadata['name']}/status", {"status": saved["status"]})
+
+
+def test_every_service_gets_its_ips_back(lab: Lab) -> None:
+    create_pools(lab, list(POOLS))
+    for i in range(N):
+        create_original(lab, i)
+    lab.wait_for("all have their IPs", lambda: all(ips(lab).values()), 60, pause=0.5)
+    before, backup, rng = ips(lab), services(lab), random.Random(1)
+    assert len(before) == N
+    for pools_first, with_status in (True, False), (False, False), (True, True), (False, True):
+        for name in before:
+            lab.api.delete(f"{SERVICES}/{name}")
+        for name in POOLS:
+            lab.remove("ipaddresspools", name)
+        pools = rng.sample(list(POOLS), len(POOLS))
+        create_pools(lab, pools if pools_first else [])
+        for saved in rng.sample(backup, N):
+            restore(lab, saved, with_status)
+        create_pools(lab, [] if pools_first else pools)
+        lab.wait_for(f"all have their old IPs (pools first: {pools_first}, with status: {with_status})",
+                     lambda: not (wrong := {n: v for n, v in ips(lab).items() if v != before[n]}) or NotYet(wrong), 60, pause=0.5)
+
+
+def test_status_from_an_older_backup_is_accepted(lab: Lab) -> None:
+    create_pools(lab, ["a"])
+    for name, old in ("x", "10.99.0.1"), ("y", "10.99.0.0"):
+        lab.service(name)
+        lab.wait_address(name)
+        lab.api.patch(f"{SERVICES}/{name}/status", {"status": {"loadBalancer": {"ingress": [{"ip": old}]}}})
+        lab.wait_for("the IP is recorded", lambda n=name, ip=old: record(lab, n) == ip)
+    assert ips(lab) == {"x": ["10.99.0.1"], "y": ["10.99.0.0"]}
+
+
+def test_copy_takes_nothing_and_is_told_why(lab: Lab) -> None:
+    create_pools(lab, ["a"])
+    lab.service("web")
+    ip = lab.wait_address("web")
+    lab.service("copy", annotations={RECORD: record(lab, "web")})
+    assert lab.wait_address("copy") != ip and lab.addresses("web") == [ip]
+    lab.wait_for("an event names the owner",
+                 lambda: any(e["reason"] == "IPNotRestored" and "default/web" in e["message"] for e in lab.events("copy")))
+
+
+@pytest.mark.parametrize("command", ["apply", "apply --server-side", "replace"])
+@pytest.mark.parametrize("stale", [False, True])
+def test_manifest_changes_no_ip(lab: Lab, tmp_path: Path, command: str, stale: bool) -> None:
+    create_pools(lab, ["a"])
+    manifest = lab.service_object("web")
+    lab.api.create(SERVICES, manifest)
+    ip = lab.wait_address("web")
+    manifest["metadata"]["annotations"] = {RECORD: "10.99.0.9"} if stale else {}
+    (tmp_path / "web.json").write_text(json.dumps(manifest))
+    force = ["--force-conflicts"] if stale and "server-side" in command else []
+    lab.kubectl(*command.split(), *force, "-f", str(tmp_path / "web.json"))
+    lab.wait_for("the record is right", lambda: record(lab, "web") == ip)
+    assert lab.addresses("web") == [ip]
