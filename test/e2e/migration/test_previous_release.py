@@ -25,7 +25,10 @@ from test.lab.scenario_checks import assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
 LAST_WITHOUT_BGP = "9b647acd"  # version 1.0.0
-RESTARTS_GRACEFULLY = [LAST_WITHOUT_BGP, "139e170f"]  # the earlier releases hand their IPs over when a speaker stops
+LAST_WITHOUT_RECORD = "58987dfe"  # version 1.2.0
+RECORD = "metallb.io/assigned-ips"
+# The earlier releases hand their IPs over when a speaker stops.
+RESTARTS_GRACEFULLY = [LAST_WITHOUT_BGP, "139e170f", LAST_WITHOUT_RECORD]
 RELEASES = ["3e554c8", "d1bc387", *RESTARTS_GRACEFULLY]
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]
@@ -112,7 +115,8 @@ def wait_all_announced(lab: Lab) -> None:
 def persistent_state(lab: Lab) -> dict[str, Any]:
     """Returns the state that an upgrade must not change."""
     services = [s for s in lab.api.items("/api/v1/namespaces/default/services") if s["metadata"]["name"] in SERVICES]
-    return {"services": [(s["metadata"]["annotations"], s["status"]["loadBalancer"]) for s in services],
+    return {"services": [({k: v for k, v in s["metadata"]["annotations"].items() if k != RECORD}, s["status"]["loadBalancer"])
+                         for s in services],
             "lease": [o["metadata"]["uid"] for o in lab.api.items(LEASES)],
             "key": lab.api.get(f"/api/v1/namespaces/{NAMESPACE}/secrets/memberlist")["data"],
             **{kind: [o.get("spec") for o in lab.api.items(f"{METALLB}/{kind}")] for kind in ("ipaddresspools", "l2advertisements")}}
@@ -129,10 +133,10 @@ def series(lab: Lab, programs: list[Program]) -> set[tuple[str, ...]]:
     return {(s.split("{")[0], *re.findall(r'[{,](\w+)="', s)) for p in programs for s in lab.metrics(p)}
 
 
-def replace_programs(lab: Lab) -> None:
+def replace_programs(lab: Lab, build: Path | None = None) -> None:
     for p in lab.programs():
         p.stop()
-        p.binary = lab.build / p.binary.name
+        p.binary = (build or lab.build) / p.binary.name
         p.reload()
         p.start(args=PLAIN)
         lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 90)  # confirming a missing permission takes up to a minute
@@ -176,6 +180,29 @@ def test_upgrade_keeps_ips_conditions_and_metrics(running: Lab, how: str) -> Non
     lab.wait_for("each Service has one status", lambda: (names := sorted(
         s.get("status", {}).get("serviceName", "") for s in lab.api.items(f"{METALLB}/servicel2statuses"))) == sorted([*SERVICES, "new"])
         or NotYet(names), 40)
+
+
+def wait_all_recorded(lab: Lab) -> None:
+    for name in SERVICES:
+        lab.wait_for(f"the IPs of {name} are recorded", lambda n=name: ",".join(lab.addresses(n)) == lab.api.get(
+            f"/api/v1/namespaces/default/services/{n}")["metadata"]["annotations"].get(RECORD))
+
+
+@pytest.mark.parametrize("release", [LAST_WITHOUT_RECORD], indirect=True)
+def test_upgrade_and_rollback_change_no_ip(running: Lab, release: Path) -> None:
+    """The record becomes stale under the previous release, and must not undo what happened there."""
+    lab, before = running, persistent_state(running)
+    replace_programs(lab)
+    wait_all_recorded(lab)
+    assert persistent_state(lab) == before
+    replace_programs(lab, release / "build")
+    assert persistent_state(lab) == before
+    for request in "10.4.15.12", None:
+        lab.api.patch("/api/v1/namespaces/default/services/any", {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": request}}})
+        lab.wait_for("the Service has moved", lambda: lab.addresses("any") == ["10.4.15.12"])
+    replace_programs(lab)
+    wait_all_recorded(lab)
+    assert lab.addresses("any") == ["10.4.15.12"]
 
 
 @pytest.mark.parametrize("gap", [1, 8], ids=["image-present", "image-pulled"])
