@@ -160,22 +160,19 @@ static void resolve_kind(struct bgpconf *conf, const struct bgpconf_input *in, c
 
 /* ---- deletions ---- */
 
-/* Returns the time until which a deleted object stays. A renamed peer makes way at once, because a router keeps one
- * session for each address. It stays for as long as its successor is unusable, so that the router keeps its routes. */
+/* Returns the time until which a deleted object stays. A renamed peer stays for as long as its successor is unusable, so
+ * that the router keeps its routes. */
 static uint64_t end_of_delay(const struct bgpconf *conf, const struct bgpconf_input *in,
         enum bgpconf_kind kind, const struct bgpconf_entry *deleted)
 {
         CLEANUP(arena_freep) struct arena *scratch = arena_new(256);
         const bool is_active_peer = kind == BGPCONF_PEERS && deleted->active;
-        const enum bgpconf_successor successor = is_active_peer
-                ? bgpconf_find_successor(
-                          &(struct bgpconf_resolver){ in, conf, NULL, scratch }, bgppeer_of(deleted->active))
-                : BGPCONF_NO_SUCCESSOR;
+        const bool awaits_successor = is_active_peer &&
+                bgpconf_awaits_successor(
+                        &(struct bgpconf_resolver){ in, conf, NULL, scratch }, bgppeer_of(deleted->active));
         const uint64_t latest_ms = in->now_ms + BGPCONF_DELETION_DELAY_MS;
 
-        if (successor == BGPCONF_SUCCESSOR_IN_EFFECT)
-                return 0;
-        if (successor == BGPCONF_SUCCESSOR_UNUSABLE)
+        if (awaits_successor)
                 return UINT64_MAX;
         return deleted->deleted_until_ms != 0 ? MIN(deleted->deleted_until_ms, latest_ms) : latest_ms;
 }

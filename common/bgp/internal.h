@@ -22,10 +22,8 @@ void bgpconf_resolve_adv(const struct bgpconf_resolver *r);
 void bgpconf_resolve_profile(const struct bgpconf_resolver *r);
 void bgpconf_resolve_peer(const struct bgpconf_resolver *r);
 
-enum bgpconf_successor { BGPCONF_NO_SUCCESSOR, BGPCONF_SUCCESSOR_UNUSABLE, BGPCONF_SUCCESSOR_IN_EFFECT };
-/* Looks for a peer that connects one of the nodes of @deleted to the same router, as after a rename. */
-enum bgpconf_successor bgpconf_find_successor(
-        const struct bgpconf_resolver *r, const struct bgppeer *deleted);
+/* True if only unusable peers connect a node of @deleted to the same router, as after a rename with a mistake. */
+bool bgpconf_awaits_successor(const struct bgpconf_resolver *r, const struct bgppeer *deleted);
 
 /* ---- config.c ---- */
 

@@ -85,11 +85,9 @@ static const struct bgppeer *find_twin(
         return NULL;
 }
 
-enum bgpconf_successor bgpconf_find_successor(const struct bgpconf_resolver *r, const struct bgppeer *deleted)
+bool bgpconf_awaits_successor(const struct bgpconf_resolver *r, const struct bgppeer *deleted)
 {
-        if (find_twin(r, deleted, true))
-                return BGPCONF_SUCCESSOR_IN_EFFECT;
-        return find_twin(r, deleted, false) ? BGPCONF_SUCCESSOR_UNUSABLE : BGPCONF_NO_SUCCESSOR;
+        return find_twin(r, deleted, false) && !find_twin(r, deleted, true);
 }
 
 static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)

@@ -108,22 +108,21 @@ static void set_session(struct bgp_peer *p, struct bgp_shared_session *session)
 /* Returns false if the thread could not be started. */
 static bool configure_sessions(struct bgp_peers *ps)
 {
-        CLEANUP(freep) struct bgp_settings *settings = xcalloc(ps->n_active + 1, sizeof(*settings));
-        const struct bgp_settings *usable[BGPCONF_NODE_PEERS_MAX] = { NULL };
-        struct bgp_shared_session *sessions[BGPCONF_NODE_PEERS_MAX];
+        CLEANUP(freep) struct bgp_sharing_user *users = xcalloc(ps->n_active + 1, sizeof(*users));
         bool ok = true;
 
         for (size_t i = 0; i < ps->n_active; i++) {
-                struct bgp_peer_state *state = &ps->active[i]->state;
+                struct bgp_peer_state *p = &ps->active[i]->state;
 
-                if (bgp_peer_settings(&settings[i], state->entry, &ps->conf.options, &state->refusal) < 0)
+                if (bgp_peer_settings(&users[i].settings, p->entry, &ps->conf.options, &p->refusal) < 0)
                         continue;
-                usable[i] = start_thread(ps, &state->refusal) == 0 ? &settings[i] : NULL;
-                ok &= usable[i] != NULL;
+                users[i].is_deleted = p->entry->deleted_until_ms != 0;
+                users[i].wants_session = start_thread(ps, &p->refusal) == 0;
+                ok &= users[i].wants_session;
         }
-        bgp_sharing_assign(&ps->sessions, ps->thread, usable, ps->n_active, sessions);
+        bgp_sharing_assign(&ps->sessions, ps->thread, users, ps->n_active);
         for (size_t i = 0; i < ps->n_active; i++)
-                set_session(ps->active[i], sessions[i]);
+                set_session(ps->active[i], users[i].session);
         return ok;
 }
 

@@ -36,12 +36,12 @@ static struct bgp_shared_session *find_or_add(struct bgp_sharing *all, const str
         return s;
 }
 
-static void use(struct bgp_shared_session *s, const struct bgp_settings *settings, size_t user)
+static void use(const struct bgp_sharing_user *user, size_t index)
 {
-        if (s->first_user < user)
+        if (user->session->first_user < index)
                 return;
-        s->first_user = user;
-        s->settings = *settings;
+        user->session->first_user = index;
+        user->session->settings = user->settings;
 }
 
 static void remove_unused(struct bgp_sharing *all)
@@ -66,22 +66,36 @@ static void pass_settings(struct bgp_sharing *all, struct bgp_thread *thread)
         }
 }
 
+static void yield_to_successor(
+        struct bgp_sharing_user *deleted, const struct bgp_sharing_user *users, size_t n)
+{
+        for (const struct bgp_sharing_user *u = users; u < users + n; u++) {
+                const bool succeeds = u->wants_session && !u->is_deleted &&
+                        bgp_settings_same_ends(&u->settings, &deleted->settings);
+
+                if (succeeds)
+                        deleted->settings = u->settings;
+        }
+}
+
 /* The sessions that fit as they are come first, so that no other settings reset them. */
-void bgp_sharing_assign(struct bgp_sharing *all, struct bgp_thread *thread,
-        const struct bgp_settings *const *settings, size_t n, struct bgp_shared_session **ret)
+void bgp_sharing_assign(
+        struct bgp_sharing *all, struct bgp_thread *thread, struct bgp_sharing_user *users, size_t n)
 {
         for (struct bgp_shared_session *s = LIST_FIRST(all); s; s = LIST_NEXT(s, link))
                 s->first_user = NO_USER;
         for (size_t i = 0; i < n; i++) {
-                ret[i] = settings[i] ? find_sharable(all, settings[i]) : NULL;
-                if (ret[i])
-                        use(ret[i], settings[i], i);
+                if (users[i].is_deleted)
+                        yield_to_successor(&users[i], users, n);
+                users[i].session = users[i].wants_session ? find_sharable(all, &users[i].settings) : NULL;
+                if (users[i].session)
+                        use(&users[i], i);
         }
         for (size_t i = 0; i < n; i++) {
-                if (!settings[i])
+                if (!users[i].wants_session)
                         continue;
-                ret[i] = find_or_add(all, settings[i]);
-                use(ret[i], settings[i], i);
+                users[i].session = find_or_add(all, &users[i].settings);
+                use(&users[i], i);
         }
         remove_unused(all);
         pass_settings(all, thread);

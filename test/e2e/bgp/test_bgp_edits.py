@@ -27,7 +27,7 @@ def test_new_timers_and_a_new_router_id_change_no_route(s: BgpScenario, bfd: dic
 
 
 def rename(s: BgpScenario, old: str, new: str, *, deletes_first: bool) -> None:
-    """The arguments are the suffixes after the routers' names. The advertisement follows while both names exist."""
+    """The arguments are the suffixes after the routers' names. The advertisement names the new peers a second after their creation."""
     specs = {router.name: s.lab.api.get(bgp.path(s.lab, "BGPPeer", router.name + old))["spec"] for router in s.routers}
 
     def delete() -> None:
@@ -49,6 +49,6 @@ def rename(s: BgpScenario, old: str, new: str, *, deletes_first: bool) -> None:
 def test_a_renamed_peer_keeps_its_sessions(s: BgpScenario, bfd: dict[str, Any] | None) -> None:
     s.serve(bfd=bfd)
     resets = [router.resets() for router in s.routers]
-    assert s.disruption(lambda: rename(s, "", "-b", deletes_first=True)) == {}
-    assert s.disruption(lambda: rename(s, "-b", "-a", deletes_first=False)) == {}
+    assert s.disruption(lambda: rename(s, "", "-b", deletes_first=False)) == {}
+    assert s.disruption(lambda: rename(s, "-b", "-a", deletes_first=True)) == {}
     assert [router.resets() for router in s.routers] == resets

@@ -262,13 +262,18 @@ TEST(deletion_takes_effect_after_a_delay)
         ck_assert_str_eq(decide("10.0.0.77", 0), "y=10.0.0.77/32;");
 }
 
-TEST(renamed_peer_makes_way_at_once)
+/* In case 1, a further peer for the router is unusable. */
+TEST(renamed_peer_stays_only_for_the_usual_delay, .rows = 2)
 {
         advance(1000);
         put(BGPCONF_PEERS, "old", PEER);
         drop(BGPCONF_PEERS, "old");
         put(BGPCONF_PEERS, "new", PEER);
-        ck_assert(!bgpconf_find(f.conf, BGPCONF_PEERS, "old") && !valid(BGPCONF_PEERS, "new")->warning);
+        if (_i == 1)
+                put(BGPCONF_PEERS, "unusable", PEER ",'bfdProfile':'b'");
+        ck_assert(valid(BGPCONF_PEERS, "old")->active && !valid(BGPCONF_PEERS, "new")->warning);
+        advance(BGPCONF_DELETION_DELAY_MS);
+        ck_assert_ptr_null(bgpconf_find(f.conf, BGPCONF_PEERS, "old"));
 }
 
 TEST(renamed_peer_stays_while_its_successor_is_unusable, .rows = 2)
@@ -285,9 +290,9 @@ TEST(renamed_peer_stays_while_its_successor_is_unusable, .rows = 2)
         } else {
                 drop(BGPCONF_PEERS, "new");
                 advance(0);
-                valid(BGPCONF_PEERS, "old");
-                advance(BGPCONF_DELETION_DELAY_MS);
         }
+        valid(BGPCONF_PEERS, "old");
+        advance(BGPCONF_DELETION_DELAY_MS);
         ck_assert_ptr_null(bgpconf_find(f.conf, BGPCONF_PEERS, "old"));
 }
 

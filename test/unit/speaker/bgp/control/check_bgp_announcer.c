@@ -116,6 +116,56 @@ TEST(running_speaker_follows_the_service_despite_an_invalid_advertisement)
         EXPECT_IN(stored(STATES), "changes to the BGPAdvertisements of its pools wait");
 }
 
+static void put_twin(const char *name, const char *more)
+{
+        put(PEERS,
+                "{'metadata':{'namespace':'lb','name':'%s'},'spec':{'myASN':100,'peerASN':1,'peerAddress':'10.0.0.1'%s}}",
+                name, more);
+}
+
+/* The thread applies only the last change of a prefix. */
+static const char *last_route(void)
+{
+        return buf_str(&f.routes) + f.routes.len - strlen("1+192.0.2.1/32 ");
+}
+
+/* The fake thread forgets `is_marked` when it adds a peer. In case 1, the new object also has a new password. */
+TEST(session_passes_to_a_renamed_peer, .rows = 2)
+{
+        put_announcement();
+        put_config(ADVS, "all", "'peers':['r1']");
+        start();
+        establish(1);
+        f.peers[1].is_marked = true;
+        fake_kube_remove(f.api, PEERS, "lb", "r1");
+        run_for(500);
+        put_twin("new", _i ? ",'password':'x'" : "");
+        run_for(500);
+        ck_assert_uint_eq(f.peers[1].settings.password_len, _i);
+        ck_assert_str_eq(last_route(), "1+192.0.2.1/32 ");
+        put_config(ADVS, "all", "'peers':['new']");
+        run_for(BGPCONF_DELETION_DELAY_MS + 3000);
+        ck_assert(f.peers[1].ctx && f.peers[1].is_marked);
+        ck_assert_str_eq(last_route(), "1+192.0.2.1/32 ");
+        EXPECT_IN(stored(STATES), "sessions:[{n:new,s:Established");
+}
+
+TEST(peers_for_one_router_share_a_session_with_the_routes_of_both, .rows = 2)
+{
+        put_announcement();
+        put_config(ADVS, "all", "'peers':['r1']");
+        put_twin(_i ? "a" : "z", "");
+        start();
+        EXPECT_ROUTES(_i ? "1-192.0.2.1/32 1+192.0.2.1/32 " : "1+192.0.2.1/32 ");
+        establish(1);
+        ck_assert(is_ready());
+        f.peers[1].is_marked = true;
+        fake_kube_remove(f.api, PEERS, "lb", "r1");
+        run_for(BGPCONF_DELETION_DELAY_MS + 500);
+        ck_assert_str_eq(last_route(), "1-192.0.2.1/32 ");
+        ck_assert(f.peers[1].ctx && f.peers[1].is_marked);
+}
+
 TEST(failing_watch_recomputes_nothing)
 {
         put_announcement();
