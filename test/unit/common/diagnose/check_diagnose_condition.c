@@ -46,7 +46,7 @@ static void fixture_fini(struct fixture *s)
 {
         for (size_t i = 0; list_at(s, i); i++)
                 for (size_t k = 0; k < list_at(s, i)->n; k++)
-                        (void)arena_free(s->v[i][k]->arena);
+                        object_free((struct object *)(uintptr_t)s->v[i][k]);
 }
 
 static void put(struct announced_list *l, struct object *o)
