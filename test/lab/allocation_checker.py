@@ -24,6 +24,7 @@ POOLS = f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools"
 SERVICES = "/api/v1/services"
 METALLB_PREFIXES = ("metallb.io/", "metallb.universe.tf/")
 POOL_ANNOTATION = "metallb.io/ip-allocated-from-pool"
+WRITTEN_ANNOTATIONS = (POOL_ANNOTATION, "metallb.io/assigned-ips")
 LAG_S = 5.0  # how stale the controller's view may be; generous, for a busy machine
 
 
@@ -43,7 +44,8 @@ def inputs_of(service: dict[str, Any]) -> str:
     """Serializes the user-set fields of a Service that can affect its IP."""
     annotations = service["metadata"].get("annotations") or {}
     return json.dumps([service["spec"], service["metadata"].get("labels"),
-                       {k: v for k, v in annotations.items() if k.startswith(METALLB_PREFIXES) and k != POOL_ANNOTATION}], sort_keys=True)
+                       {k: v for k, v in annotations.items() if k.startswith(METALLB_PREFIXES) and k not in WRITTEN_ANNOTATIONS}],
+                      sort_keys=True)
 
 
 def sharing_key(service: dict[str, Any]) -> str:
@@ -295,7 +297,7 @@ class AllocationChecker:
 
 def is_plain(service: dict[str, Any]) -> bool:
     annotations = service["metadata"].get("annotations") or {}
-    return not any(k.startswith(METALLB_PREFIXES) and k != POOL_ANNOTATION
+    return not any(k.startswith(METALLB_PREFIXES) and k not in WRITTEN_ANNOTATIONS
                    for k in annotations) and not service["spec"].get("loadBalancerIP")
 
 
