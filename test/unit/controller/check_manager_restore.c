@@ -147,9 +147,9 @@ TEST(client_that_keeps_reverting_the_record_causes_no_loop)
         for (int i = 0; i < 300; i++) {
                 fake_run_for(&s.loop, 100);
                 ck_assert_str_eq(service_ip(&s, "a"), "10.0.1.0");
-                if (strcmp(record_of(&s, "a"), "10.0.1.9") == 0)
+                if (strcmp(record_of(&s, "a"), "10.0.1.0") != 0)
                         continue;
-                set_record(&s, "a", "10.0.1.9");
+                set_record(&s, "a", n_reverts % 2 ? "10.0.1.9" : NULL);
                 n_reverts++;
         }
         ck_assert_uint_le(n_reverts, 10);
