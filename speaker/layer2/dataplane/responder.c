@@ -116,44 +116,45 @@ static bool handle_claim(
         return true;
 }
 
-/* Returns 0 if the request should be answered with the MAC address *ret_mac, otherwise HELD or the reason for
- * dropping the request. */
-static unsigned drop_reason(struct responder *r, struct dataplane_iface *iface, const struct frame_info *info,
-        bool was_held, struct dataplane_vip **ret, const uint8_t **ret_mac)
+/* Passes a request to the failover state machine. Returns the MAC address to answer with, or NULL. */
+static const uint8_t *submit_request(
+        struct responder *r, struct dataplane_iface *iface, size_t vip, const struct frame_info *info)
 {
-        const struct desired_vip *v = desired_find(r->vips->desired, &info->target);
-        size_t vip = v ? vips_index(r->vips, v) : 0;
+        const struct failover_request request = { .lan = iface->index,
+                .lan_mac = iface->mac,
+                .lan_address = iface_address(iface),
+                .sender = info->eth_src,
+                .is_probe = info->sender.family == IP_NONE };
+        const uint8_t *mac = failover_on_request(r->failover, vip, &request, uv_now(r->loop));
+        const bool is_unanswered_probe = !mac && request.is_probe;
+
+        if (is_unanswered_probe)
+                handle_probe(r, iface, vip, info);
+        return mac;
+}
+
+/* Returns 0 if @iface should send the reply for a VIP that this node answers for, otherwise HELD or the reason for
+ * dropping the request. */
+static unsigned drop_reason(const struct responder *r, const struct dataplane_iface *iface,
+        const struct desired_vip *v, const struct frame_info *info, bool was_held)
+{
+        const bool kernel_replies = iface->has_vip && linktab_link_has_ip(iface->link, &info->target);
+
+        if (kernel_replies)
+                return DATAPLANE_DROP_KERNEL;
         /* A Pod on an ipvlan receives a reply only from another ipvlan, which need not be the preferred
          * interface. */
-        const bool is_local = frame_is_local_request(info, iface->mac);
-
-        if (!v)
-                return DATAPLANE_DROP_UNOWNED;
-        *ret = &r->vips->v[vip];
-        if (!iface_is_allowed(v, iface))
-                return DATAPLANE_DROP_INTERFACE;
-        *ret_mac = failover_on_request(r->failover, vip,
-                &(struct failover_request){ .lan = iface->index,
-                        .lan_mac = iface->mac,
-                        .lan_address = iface_address(iface),
-                        .sender = info->eth_src,
-                        .is_probe = info->sender.family == IP_NONE },
-                uv_now(r->loop));
-        if (!*ret_mac) {
-                if (info->sender.family == IP_NONE)
-                        handle_probe(r, iface, vip, info);
-                return DATAPLANE_DROP_UNOWNED;
-        }
-        if (iface->has_vip && linktab_link_has_ip(iface->link, &info->target))
-                return DATAPLANE_DROP_KERNEL;
-        if (!is_local && !iface_is_preferred(v, iface)) {
-                if (iface_preferred_one_hears(v, iface, &r->senders, info->eth_src) ||
-                        ifaces_is_local_mac(r->ifaces, info->eth_src))
-                        return DATAPLANE_DROP_SEGMENT;
-                if (!was_held)
-                        return r->n_held < ARRAY_LEN(r->held) ? HELD : DATAPLANE_DROP_SEGMENT;
-        }
-        return ratelimit_allow(r->limit, info->eth_src, uv_now(r->loop)) ? 0 : DATAPLANE_DROP_RATE;
+        if (frame_is_local_request(info, iface->mac))
+                return 0;
+        if (iface_is_preferred(v, iface))
+                return 0;
+        if (iface_preferred_one_hears(v, iface, &r->senders, info->eth_src))
+                return DATAPLANE_DROP_SEGMENT;
+        if (ifaces_is_local_mac(r->ifaces, info->eth_src))
+                return DATAPLANE_DROP_SEGMENT;
+        if (was_held)
+                return 0;
+        return r->n_held < ARRAY_LEN(r->held) ? HELD : DATAPLANE_DROP_SEGMENT;
 }
 
 /* Logs a reply with the same text as MetalLB, because users search for that text. */
@@ -207,43 +208,69 @@ static void hold_request(struct responder *r, const struct dataplane_iface *ifac
         r->held[r->n_held++] = (struct responder_held_request){ *info, at_ns, iface->index, false };
 }
 
+/* Returns 0, or the reason why no reply was sent. */
+static unsigned send_reply(struct responder *r, struct dataplane_iface *iface, const struct frame_info *info,
+        const uint8_t mac[static 6])
+{
+        const unsigned family = family_index(&info->target);
+        const size_t len = family == FAMILY_V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN;
+        uint8_t out[FRAME_MAX];
+
+        if (!ratelimit_allow(r->limit, info->eth_src, uv_now(r->loop)))
+                return DATAPLANE_DROP_RATE;
+        if (family == FAMILY_V4)
+                arp_build_reply(out, info, mac);
+        else
+                ndp_build_reply(out, info, mac);
+        /* A reply on the owner's behalf keeps this node's Ethernet source. Otherwise switches would learn the
+         * owner's MAC address on the wrong port. */
+        memcpy(out + 6, iface->mac, 6);
+        return packet_socket_send(iface->family[family].socket, out, len) < 0 ? DATAPLANE_DROP_SEND : 0;
+}
+
+/* Returns 0 if the request was answered, otherwise HELD or the reason for dropping it. */
+static unsigned answer_request(struct responder *r, struct dataplane_iface *iface,
+        const struct frame_info *info, uint64_t at_ns, bool was_held)
+{
+        const struct desired_vip *v = desired_find(r->vips->desired, &info->target);
+        const uint8_t *mac;
+        unsigned why;
+        uint64_t now;
+        size_t vip;
+
+        if (!v)
+                return DATAPLANE_DROP_UNOWNED;
+        if (!iface_is_allowed(v, iface))
+                return DATAPLANE_DROP_INTERFACE;
+        vip = vips_index(r->vips, v);
+        mac = submit_request(r, iface, vip, info);
+        if (!mac)
+                return DATAPLANE_DROP_UNOWNED;
+        why = drop_reason(r, iface, v, info, was_held);
+        if (why != 0)
+                return why;
+        why = send_reply(r, iface, info, mac);
+        /* Update the metrics last, so that they do not delay the reply. */
+        series_count(r->vips->v[vip].counters, DATAPLANE_VIP_REQUESTS);
+        if (why != 0)
+                return why;
+        series_count(r->vips->v[vip].counters, DATAPLANE_VIP_RESPONSES);
+        log_reply(iface, family_index(&info->target), info, mac);
+        now = now_ns();
+        series_observe(r->metrics->latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);
+        return 0;
+}
+
 static void handle_request(struct responder *r, struct dataplane_iface *iface, const struct frame_info *info,
         uint64_t at_ns, bool was_held)
 {
-        const unsigned family = family_index(&info->target);
-        uint8_t out[FRAME_MAX];
-        struct dataplane_vip *vip = NULL;
-        const uint8_t *mac = NULL;
-        unsigned why = drop_reason(r, iface, info, was_held, &vip, &mac);
-        uint64_t now;
+        const unsigned why = answer_request(r, iface, info, at_ns, was_held);
 
-        if (why == HELD) {
+        if (why == HELD)
                 hold_request(r, iface, info, at_ns);
-                return;
-        }
-        if (why == 0) {
-                if (family == FAMILY_V4)
-                        arp_build_reply(out, info, mac);
-                else
-                        ndp_build_reply(out, info, mac);
-                /* A reply on the owner's behalf keeps this node's Ethernet source. Otherwise switches would learn
-                 * the owner's MAC address on the wrong port. */
-                memcpy(out + 6, iface->mac, 6);
-                if (packet_socket_send(iface->family[family].socket, out,
-                            family == FAMILY_V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN) < 0)
-                        why = DATAPLANE_DROP_SEND;
-        }
-        /* Update the metrics last, so that they do not delay the reply. */
-        if (why == 0 || why >= DATAPLANE_DROP_RATE)
-                series_count(vip->counters, DATAPLANE_VIP_REQUESTS);
-        if (why != 0) {
-                dataplane_metrics_drop(r->metrics, family == FAMILY_V6, (enum dataplane_drop_reason)why);
-                return;
-        }
-        series_count(vip->counters, DATAPLANE_VIP_RESPONSES);
-        log_reply(iface, family, info, mac);
-        now = now_ns();
-        series_observe(r->metrics->latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);
+        else if (why != 0)
+                dataplane_metrics_drop(
+                        r->metrics, info->target.family == IP_V6, (enum dataplane_drop_reason)why);
 }
 
 static void on_hold_timer(uv_timer_t *t)
