@@ -110,8 +110,6 @@ struct l2view {
         char *lb_class, *node;
         bool use_candidate_lists, probe_new_vips, desired_changed;
         bool node_ineligible; /* This node may not announce any VIP; see desired.node_ineligible. */
-        /* The last version of this node's Node is cordoned or not Ready, and l2view_run() has yet to apply a
-         * change of that, respectively. */
         struct tree draining_nodes; /* See draining.c. */
         struct cluster *cluster;
         struct elect *elect;
