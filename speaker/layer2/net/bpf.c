@@ -10,7 +10,8 @@
 #include <linux/if_packet.h>
 #include <string.h>
 
-#include "speaker/layer2/net/eth.h"
+#include "speaker/layer2/net/arp.h"
+#include "speaker/layer2/net/ndp.h"
 
 /* Bytes to keep of an accepted frame: all of them. The capture buffer's frame size truncates it. */
 #define ACCEPT 0xffff
@@ -68,11 +69,45 @@ static void emit_load(struct bpf_socket_filter *f, unsigned size, uint32_t at)
         emit(f, (uint16_t)(BPF_LD | BPF_ABS | size), at, 0, 0);
 }
 
+enum bpf_skip_when { SKIP_IF_EQUAL, SKIP_UNLESS_EQUAL, SKIP_ALWAYS };
+
+struct bpf_skip { /* A forward jump whose target has not been emitted yet. */
+        enum bpf_skip_when when;
+        unsigned at;
+};
+
+/* Emits a jump over the code up to end_skip(). A conditional one compares the loaded value with @k. */
+static struct bpf_skip begin_skip(struct bpf_socket_filter *f, enum bpf_skip_when when, uint32_t k)
+{
+        emit(f, when == SKIP_ALWAYS ? BPF_JMP | BPF_JA : BPF_JMP | BPF_JEQ | BPF_K, k, 0, 0);
+        return (struct bpf_skip){ when, f->n - 1 };
+}
+
+static void end_skip(struct bpf_socket_filter *f, struct bpf_skip skip)
+{
+        const unsigned distance = f->n - skip.at - 1;
+
+        assert(skip.when == SKIP_ALWAYS || distance <= 255);
+        switch (skip.when) {
+        case SKIP_IF_EQUAL: f->v[skip.at].jt = (uint8_t)distance; break;
+        case SKIP_UNLESS_EQUAL: f->v[skip.at].jf = (uint8_t)distance; break;
+        case SKIP_ALWAYS: f->v[skip.at].k = distance; break;
+        }
+}
+
+/* Emits code that drops the frame unless the drop is skipped. */
+static void emit_drop(struct bpf_socket_filter *f, enum bpf_skip_when when, uint32_t k)
+{
+        const struct bpf_skip keep = begin_skip(f, when, k);
+
+        emit(f, BPF_RET | BPF_K, 0, 0, 0);
+        end_skip(f, keep);
+}
+
 /* Emits code that drops the frame unless the loaded value equals @k. */
 static void emit_require(struct bpf_socket_filter *f, uint32_t k)
 {
-        emit(f, BPF_JMP | BPF_JEQ | BPF_K, k, 1, 0);
-        emit(f, BPF_RET | BPF_K, 0, 0, 0);
+        emit_drop(f, SKIP_IF_EQUAL, k);
 }
 
 static size_t search_size(size_t n)
@@ -121,10 +156,11 @@ static void emit_accept_ranges(struct bpf_socket_filter *f, const struct bpf_ran
 
 static void emit_prologue(struct bpf_socket_filter *f, enum ip_family family)
 {
+        struct bpf_skip is_solicitation;
+
         f->n = 0;
         emit_load(f, BPF_W, (uint32_t)(SKF_AD_OFF + SKF_AD_PKTTYPE));
-        emit(f, BPF_JMP | BPF_JEQ | BPF_K, PACKET_OTHERHOST, 0, 1);
-        emit(f, BPF_RET | BPF_K, 0, 0, 0);
+        emit_drop(f, SKIP_UNLESS_EQUAL, PACKET_OTHERHOST);
         emit_load(f, BPF_H, 12);
         emit_require(f, family == IP_V4 ? ETH_TYPE_ARP : ETH_TYPE_IPV6);
         if (family == IP_V4)
@@ -134,9 +170,9 @@ static void emit_prologue(struct bpf_socket_filter *f, enum ip_family family)
         emit_load(f, BPF_B, IP6_HOP_LIMIT);
         emit_require(f, 255);
         emit_load(f, BPF_B, ICMP_TYPE);
-        emit(f, BPF_JMP | BPF_JEQ | BPF_K, 135, 2, 0);
-        emit(f, BPF_JMP | BPF_JEQ | BPF_K, 136, 1, 0);
-        emit(f, BPF_RET | BPF_K, 0, 0, 0);
+        is_solicitation = begin_skip(f, SKIP_IF_EQUAL, NDP_SOLICIT);
+        emit_require(f, NDP_ADVERT);
+        end_skip(f, is_solicitation);
 }
 
 void bpf_ranges_add(struct bpf_ranges *r, const struct ip *ip)
@@ -144,35 +180,50 @@ void bpf_ranges_add(struct bpf_ranges *r, const struct ip *ip)
         add_value(r, eth_get_be32(ip->b + (ip->family == IP_V4 ? 0 : 12)));
 }
 
+static void emit_arp(
+        struct bpf_socket_filter *f, const struct bpf_ranges *vips, const struct bpf_ranges *active)
+{
+        struct bpf_skip has_sender;
+
+        emit_load(f, BPF_W, ARP_SENDER);
+        /* Sender address 0 marks a probe; match its target address instead. */
+        has_sender = begin_skip(f, SKIP_UNLESS_EQUAL, 0);
+        emit_load(f, BPF_W, ARP_TARGET);
+        end_skip(f, has_sender);
+        emit_accept_ranges(f, vips);
+        emit_load(f, BPF_H, ARP_OP);
+        emit_require(f, ARP_REQUEST);
+        emit_load(f, BPF_W, ARP_TARGET);
+        emit_accept_ranges(f, active);
+}
+
+/* emit_prologue() has left the ICMPv6 type in the accumulator. */
+static void emit_ndp(
+        struct bpf_socket_filter *f, const struct bpf_ranges *vips, const struct bpf_ranges *active)
+{
+        const struct bpf_skip is_advertisement = begin_skip(f, SKIP_IF_EQUAL, NDP_ADVERT);
+        struct bpf_skip is_probe, is_request;
+
+        emit_load(f, BPF_W, IP6_SOURCE);
+        is_probe = begin_skip(f, SKIP_IF_EQUAL, 0); /* The source :: marks a probe. */
+        is_request = begin_skip(f, SKIP_ALWAYS, 0);
+        end_skip(f, is_advertisement);
+        end_skip(f, is_probe);
+        emit_load(f, BPF_W, ND_TARGET_LOW32);
+        emit_accept_ranges(f, vips);
+        end_skip(f, is_request);
+        emit_load(f, BPF_W, ND_TARGET_LOW32);
+        emit_accept_ranges(f, active);
+}
+
 void bpf_build_filter(struct bpf_socket_filter *ret, enum ip_family family, const struct bpf_ranges *vips,
         const struct bpf_ranges *active)
 {
         emit_prologue(ret, family);
-        if (family == IP_V4) {
-                emit_load(ret, BPF_W, ARP_SENDER);
-                /* Sender address 0 marks a probe; match its target address instead. */
-                emit(ret, BPF_JMP | BPF_JEQ | BPF_K, 0, 0, 1);
-                emit_load(ret, BPF_W, ARP_TARGET);
-                emit_accept_ranges(ret, vips);
-                emit_load(ret, BPF_H, ARP_OP);
-                emit_require(ret, 1);
-                emit_load(ret, BPF_W, ARP_TARGET);
-                emit_accept_ranges(ret, active);
-        } else {
-                unsigned jump;
-
-                /* emit_prologue() left the ICMPv6 type in the accumulator. */
-                emit(ret, BPF_JMP | BPF_JEQ | BPF_K, 136, 3, 0);
-                emit_load(ret, BPF_W, IP6_SOURCE);
-                emit(ret, BPF_JMP | BPF_JEQ | BPF_K, 0, 1, 0); /* source :: marks a probe */
-                jump = ret->n;
-                emit(ret, BPF_JMP | BPF_JA, 0, 0, 0);
-                emit_load(ret, BPF_W, ND_TARGET_LOW32);
-                emit_accept_ranges(ret, vips);
-                ret->v[jump].k = ret->n - jump - 1;
-                emit_load(ret, BPF_W, ND_TARGET_LOW32);
-                emit_accept_ranges(ret, active);
-        }
+        if (family == IP_V4)
+                emit_arp(ret, vips, active);
+        else
+                emit_ndp(ret, vips, active);
         emit(ret, BPF_RET | BPF_K, 0, 0, 0);
 }
 
