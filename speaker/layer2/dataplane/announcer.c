@@ -3,6 +3,7 @@
 #include "speaker/layer2/dataplane/announcer.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 #include "common/runtime/timer.h"
 #include "speaker/layer2/net/arp.h"
@@ -125,6 +126,21 @@ static int send_frame(const struct dataplane_iface_family *fam, const struct ip 
         return packet_socket_send(fam->socket, out, ARP_FRAME_LEN);
 }
 
+static void update_own_cache(
+        struct dataplane_announcer *a, const struct dataplane_iface *iface, const struct ip *ip)
+{
+        const int r = own_cache_update(&a->own_cache, iface->index, ip, iface->mac);
+        char message[256];
+
+        if (r == 0)
+                return;
+        (void)snprintf(message, sizeof(message),
+                "%s: cannot update this node's IPv6 neighbor cache (%s), so a client may be redirected to an IP's "
+                "former node. Allow neighbor advertisements to ff01::1 in the node's firewall",
+                iface->name, err_name(r));
+        events_warn(a->ifaces->events, message);
+}
+
 /* Returns false if the announcement must be retried. */
 static bool send_announcement(struct dataplane_announcer *a, const struct announce_item *item)
 {
@@ -138,6 +154,8 @@ static bool send_announcement(struct dataplane_announcer *a, const struct announ
  * drop the requests that the announcement may trigger. */
         if (iface->family[f].filter_gen != a->filters->current[f].gen)
                 return false;
+        if (f == FAMILY_V6) /* This comes first, because clients may follow the announcement at once. */
+                update_own_cache(a, iface, &item->ip);
         for (unsigned form = ANNOUNCE_AS_REQUEST; form <= ANNOUNCE_AS_REPLY; form <<= 1) {
                 if (!(item->forms & form))
                         continue;
@@ -198,6 +216,7 @@ int announcer_init(struct dataplane_announcer *a, const struct dataplane_conf *c
                 .ctx = a,
         };
 
+        a->own_cache = OWN_CACHE_INIT;
         a->has_rate_limit = conf->announce_rate > 0;
         (void)uv_timer_init(a->loop, &a->timer); /* Never fails. */
         return announce_new(&a->schedule, &schedule);
@@ -211,4 +230,5 @@ void announcer_close(struct dataplane_announcer *a, struct closer *closer)
 void announcer_fini(struct dataplane_announcer *a)
 {
         a->schedule = announce_free(a->schedule);
+        own_cache_fini(&a->own_cache);
 }

@@ -5,6 +5,7 @@
 #include "speaker/layer2/dataplane/filters.h"
 #include "speaker/layer2/dataplane/stall.h"
 #include "speaker/layer2/net/announce.h"
+#include "speaker/layer2/net/own_cache.h"
 
 struct dataplane_announcer {
         uv_loop_t *loop;
@@ -14,6 +15,7 @@ struct dataplane_announcer {
         struct dataplane_ifaces *ifaces;
         const struct dataplane_filters *filters;
         struct announce *schedule;
+        struct own_cache own_cache;
         bool has_rate_limit; /* --announce-rate is set. */
         /* No announcement is sent until the failover state machine has acted on a change of the links. A link that has
  * come back may belong to a node that has been replaced meanwhile. */

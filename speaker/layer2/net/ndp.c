@@ -3,7 +3,7 @@
 #include "speaker/layer2/net/ndp.h"
 
 #define IP6       ETH_HEADER_LEN /* IP6, ICMP6 and OPTIONS are byte offsets in the frame. */
-#define ICMP6     (IP6 + 40)
+#define ICMP6     NDP_MESSAGE_AT
 #define OPTIONS   (ICMP6 + 24)
 #define NDP_FIXED 24 /* length of the fixed fields: type, code, checksum, flags and target */
 #define NEXT_ICMP 58

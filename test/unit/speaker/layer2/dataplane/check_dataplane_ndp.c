@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "speaker/layer2/net/ndp.h"
+#include "speaker/layer2/net/neigh.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
@@ -366,6 +367,35 @@ TEST(replies_with_ipv6_disabled_on_interface)
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, b0, "fd00::10"), A0);
+        dataplane_fixture_until_announced(&b, b0, "fd00::10", A0);
+        ck_assert_msg(!strstr(b.last_warning, "neighbor cache"), "%s", b.last_warning);
+        dataplane_fixture_stop(&b);
+}
+
+static void count_own_entry(void *ctx, const struct ip *ip, const uint8_t mac[static 6])
+{
+        *(unsigned *)ctx += ip->b[0] == 0xfd && eth_mac_equal(mac, a0_mac);
+}
+
+/* The kernel would put the former owner's MAC address into Redirects. The second VIP has no entry, and gets none. */
+TEST(announcement_corrects_the_nodes_own_neighbor_entry)
+{
+        struct dataplane_fixture b;
+        int b0 = lan_new_with_link();
+        unsigned n_entries = 0;
+        struct ndp_msg m;
+
+        lan_ip("addr add fd00::1/64 dev a0 nodad");
+        lan_ip("neigh add fd00::10 lladdr 02:00:00:00:00:99 dev a0 nud stale");
+        dataplane_fixture_start(&b, NULL);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "fd00::10", "fd00::11");
+        for (unsigned i = 0; i < 2; i++) {
+                m = next_advert(&b, b0, "fd00::10");
+                ck_assert_mem_eq(m.src, m.target, 16); /* The kernel's copy stays off the LAN. */
+        }
+        ck_assert_int_eq(neigh_read(count_own_entry, &n_entries), 0);
+        ck_assert_uint_eq(n_entries, 1);
+        ck_assert_msg(b.n_warnings == 0, "%s", b.last_warning);
         dataplane_fixture_stop(&b);
 }
 
