@@ -3,8 +3,10 @@
  *
  * Messages settle a conflict with a peer, and a mute speaker may just have learned of a move earlier or later than
  * this node. So a claim counts only if it persists. Between two peers that cannot exchange messages, the lower node
- * name wins. */
+ * name wins. Whoever the other host is, an owner that keeps the VIP announces it again. */
 #include "speaker/layer2/failover/internal.h"
+
+#define NODE_BACKOFF 16 /* A Node that keeps answering is probed again after this fraction of that time. */
 
 /* Gives the VIP up to a host that answers for it without stating so. The rules for first use follow. */
 static void back_off(struct failover *fo, struct failover_vip *v, struct failover_peer *by, uint64_t now_ms)
@@ -32,8 +34,6 @@ static void back_off(struct failover *fo, struct failover_vip *v, struct failove
 
 static void on_foreign_host(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        if (failover_recognize_node(fo, v, v->rival.mac, now_ms))
-                return;
         v->rival.foreign = true;
         if (fo->conf.policy == FAILOVER_POLICY_YIELD) {
                 back_off(fo, v, NULL, now_ms);
@@ -95,18 +95,63 @@ static void step_without_messages(
         }
 }
 
+void failover_owner_on_node_claim(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
+{
+        if (v->state != FAILOVER_ACTIVE)
+                return;
+        track_since(&v->in.active.node_first_ms, true, now_ms);
+        v->in.active.node_last_ms = now_ms;
+        v->in.active.node_probed_ms = 0;
+        failover_wake_vip(fo, v, now_ms);
+}
+
+/* Without memberlist, another speaker may have taken the clients for a while. The owner announces the VIP only when
+ * that Node has stopped answering, because two speakers would otherwise answer each other's announcements without end. */
+static void step_with_node(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
+{
+        const uint64_t last_ms = v->in.active.node_last_ms;
+        const uint64_t pause_ms =
+                MAX((last_ms - v->in.active.node_first_ms) / NODE_BACKOFF, FAILOVER_REPLY_MS);
+
+        if (!failover_wait_until(fo, v, last_ms + pause_ms, now_ms))
+                return;
+        if (v->in.active.node_probed_ms == 0) {
+                (void)failover_send_probe(fo, v, NULL, now_ms);
+                v->in.active.node_probed_ms = now_ms;
+        }
+        if (!failover_wait_until(fo, v, v->in.active.node_probed_ms + FAILOVER_REPLY_MS, now_ms))
+                return;
+        v->in.active.node_first_ms = 0;
+        correct_caches(fo, v, now_ms);
+}
+
+/* The lookup of an unknown MAC address ends after its first claim. */
+static bool has_turned_out_a_node(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
+{
+        return failover_wait_until(fo, v, v->in.active.lookup_ms, now_ms) &&
+                failover_recognize_node(fo, v, v->rival.mac, now_ms);
+}
+
 void failover_step_conflict(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
         struct failover_peer *by;
+        bool is_node;
 
         assert(v->state == FAILOVER_ACTIVE);
+        if (v->in.active.node_first_ms != 0)
+                step_with_node(fo, v, now_ms);
         if (v->in.active.decide_ms == 0)
                 return;
         by = failover_peer_by_mac(fo, v->rival.mac);
-        if (failover_peer_is_in_contact(by))
+        is_node = !by && has_turned_out_a_node(fo, v, now_ms);
+        if (is_node) {
+                v->in.active.decide_ms = 0;
+                failover_owner_on_node_claim(fo, v, now_ms);
+        } else if (failover_peer_is_in_contact(by)) {
                 step_with_peer(fo, v, by, now_ms);
-        else if (failover_wait_until(fo, v, v->in.active.decide_ms, now_ms))
+        } else if (failover_wait_until(fo, v, v->in.active.decide_ms, now_ms)) {
                 step_without_messages(fo, v, by, now_ms);
+        }
 }
 
 /* Returns how long the host has to state its claim, to stop, or to say that it is a speaker. */
@@ -148,6 +193,7 @@ static void on_claim_while_active(struct failover *fo, struct failover_vip *v, c
         if (sends_but_does_not_receive(by, now_ms))
                 correct_caches(fo, v, now_ms);
         v->in.active.probed = v->in.active.replied = v->in.active.replied_before = false;
+        v->in.active.lookup_ms = now_ms + FAILOVER_VERIFY_GAP_MS;
         v->in.active.decide_ms = now_ms + patience_ms(fo, by, now_ms);
 }
 

@@ -242,6 +242,9 @@ union failover_state_data { /* Zeroed when a state is entered. */
                 uint64_t decide_ms; /* When the rival's claim is judged; 0 if there is no claim. */
                 bool probed, replied;
                 bool replied_before; /* An earlier probe was answered too. */
+                uint64_t lookup_ms; /* By when it is known whether the rival is a Node. */
+                /* When a Node that is no peer first and last claimed the VIP, and when it was probed after that. */
+                uint64_t node_first_ms, node_last_ms, node_probed_ms;
         } active;
         struct {
                 struct failover_peer *successor; /* The node that the VIP is offered to, if any. */
@@ -633,6 +636,8 @@ void failover_first_use_on_claim(struct failover *fo, struct failover_vip *v, st
         const uint8_t mac[static 6], uint64_t now_ms);
 
 void failover_step_conflict(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
+/* A Node that is no peer has claimed the VIP. Only the state ACTIVE acts on that. */
+void failover_owner_on_node_claim(struct failover *fo, struct failover_vip *v, uint64_t now_ms);
 void failover_owner_on_claim(struct failover *fo, struct failover_vip *v, struct failover_peer *by,
         const uint8_t mac[static 6], uint64_t now_ms);
 void failover_step_owner(struct failover *fo, struct failover_vip *v, uint64_t now_ms);

@@ -72,7 +72,7 @@ void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static
         struct failover_peer *by = failover_peer_by_mac(fo, mac);
         struct failover_vip *v = &fo->vips[vip];
         const bool is_new = v->due_ms <= now_ms && v->fitness == FITNESS_N;
-        bool is_harmless_node;
+        bool is_other_node, is_probed_peer;
 
         if (is_new)
                 failover_evaluate(fo, v, now_ms);
@@ -81,8 +81,13 @@ void failover_on_claim(struct failover *fo, size_t vip, const uint8_t mac[static
         if (is_indirect(fo, v, by, mac, eth_src))
                 return;
         /* No node is a foreign host. */
-        is_harmless_node = by ? v->probe_only : failover_recognize_node(fo, v, mac, now_ms);
-        if (is_harmless_node)
+        is_other_node = !by && failover_recognize_node(fo, v, mac, now_ms);
+        is_probed_peer = by && v->probe_only;
+        if (is_other_node) {
+                failover_owner_on_node_claim(fo, v, now_ms);
+                return;
+        }
+        if (is_probed_peer)
                 return;
         if (by)
                 failover_decoy_on_claim(by);
