@@ -42,6 +42,7 @@ struct dataplane_node_status *node_status_snapshot(const struct node_status *ns)
                 s->n_failures = selftest_get_failures(ns->selftest, s->failures);
         s->n_unfit = failover_get_unfit(ns->failover, s->unfit, ARRAY_LEN(s->unfit));
         s->n_unchecked = failover_get_unchecked(ns->failover, s->unchecked, ARRAY_LEN(s->unchecked));
+        s->n_unproven = failover_get_unproven(ns->failover, s->unproven, ARRAY_LEN(s->unproven));
         copy = (struct failover_blocked_vip *)(s + 1);
         names = (char *)(copy + n) + 1; /* The first byte is the empty string used for unknown nodes. */
         for (size_t i = 0; i < n; i++) {

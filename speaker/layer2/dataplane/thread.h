@@ -101,6 +101,9 @@ struct dataplane_node_status {
         /* VIPs whose owner this node checks, but which have never answered a SYN of the forwarding check. */
         struct ip unchecked[DATAPLANE_STATUS_MAX];
         size_t n_unchecked;
+        /* One VIP for each peer, LAN and address family with a recent FAILOVER_EVENT_UNPROVEN_FAILURE. */
+        struct ip unproven[DATAPLANE_STATUS_MAX];
+        size_t n_unproven;
 };
 
 struct dataplane_event {

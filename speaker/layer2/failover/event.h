@@ -87,6 +87,8 @@ enum failover_event_type {
         FAILOVER_EVENT_PROXY_ARP,
         /* `node` has failed the forwarding check for the VIP. Also emitted with --forwarding-check=warn. */
         FAILOVER_EVENT_NOT_FORWARDING,
+        /* SYNs for the VIP fail only through `node`, but the policy of its local Pods can explain that. No VIP moves. */
+        FAILOVER_EVENT_UNPROVEN_FAILURE,
         /* Clients now follow a provisional takeover, whose ACQUIRED event had no `move`. Sets `move`, and `node` to the
          * previous owner. */
         FAILOVER_EVENT_MOVED,

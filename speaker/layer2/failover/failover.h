@@ -233,10 +233,11 @@ struct failover_flags { /* The flags of this node's metadata, for speakers of ea
  * does not know. */
 struct failover_flags failover_get_flags(const struct failover *fo);
 
-/* These three functions store up to @max entries and return their number. Each takes time proportional to the
+/* These four functions store up to @max entries and return their number. Each takes time proportional to the
  * size of the desired set. The entries are described in dataplane_node_status. */
 size_t failover_get_blocked(const struct failover *fo, struct failover_blocked_vip *v, size_t max);
 size_t failover_get_unfit(const struct failover *fo, struct failover_fitness_entry *v, size_t max);
 size_t failover_get_unchecked(const struct failover *fo, struct ip *v, size_t max);
+size_t failover_get_unproven(const struct failover *fo, struct ip *v, size_t max);
 /* True if the results of those functions may have changed since the last call to this function. */
 bool failover_status_changed(struct failover *fo);

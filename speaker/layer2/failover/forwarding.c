@@ -120,9 +120,10 @@ static void start_burst(
 {
         struct failover_burst *b = &s->burst;
         const bool back_on_lan = s->verdict == VERDICT_NO_PINGS && b->evidence.answers_pings;
+        const bool is_still_unproven = s->verdict == VERDICT_LOCAL_PODS && b->evidence.answers_pings;
+        const bool has_failed = is_still_unproven || (failover_verdict_fails(s->verdict) && !back_on_lan);
         /* A node that has failed is rarely compared again, only to learn whether other nodes still pass. */
-        const bool verdict_stands =
-                failover_verdict_fails(s->verdict) && !back_on_lan && s->n_checks % REPEATS != 0;
+        const bool verdict_stands = has_failed && s->n_checks % REPEATS != 0;
         const struct failover_vip *v;
         const struct failover_peer *third;
 
@@ -144,6 +145,7 @@ static void start_burst(
         }
         third = forwarding_choose_third_node(fo, v, p, s, now_ms);
         b->compared = failover_desired(fo, v)->ip;
+        b->evidence.local_percent = forwarding_local_percent(fo, v, p);
         b->third_node = third ? third->id : 0;
         send_round(fo, p, s, now_ms);
 }
@@ -174,6 +176,7 @@ void failover_forwarding_tick(struct failover *fo, struct failover_peer *p, uint
         for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && s->lan != 0; s++) {
                 const bool runs = s->wanted || s->burst.round > 0 || failover_verdict_fails(s->verdict);
 
+                forwarding_expire_unproven(fo, s, now_ms);
                 if (!runs)
                         continue;
                 if (now_ms >= s->next_ms)

@@ -20,9 +20,13 @@
 /* A token is the check's token, plus one of these, plus the round. */
 enum { TOKEN_COMPARED = 0, TOKEN_OTHER = 32, TOKEN_REFERENCE = 64, TOKEN_PING = 96, TOKEN_END = 128 };
 
-enum { HAS_PORT = 1, ANSWERS = 2, COMPARABLE = 4 }; /* What a VIP must have to be chosen. */
+/* What a VIP must have to be chosen. With ALIKE, some SYNs of a burst leave the tested node. */
+enum { HAS_PORT = 1, ANSWERS = 2, COMPARABLE = 4, ALIKE = 8 };
 
 /* ---- forwarding_choice.c ---- */
+/* Returns the node's entry of desired_vip.local_pods, or 0 if it is no candidate. */
+uint8_t forwarding_local_percent(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_peer *p);
 bool forwarding_is_in_scope(
         const struct failover *fo, const struct failover_vip *v, const struct failover_scope *s);
 struct failover_scope *forwarding_scope_of(
@@ -60,5 +64,6 @@ void forwarding_end_burst(
  * the burst ends, so it needs fewer SYNs than a failure. */
 void forwarding_judge_failback_early(
         struct failover *fo, const struct failover_peer *p, struct failover_scope *s, uint64_t now_ms);
+void forwarding_expire_unproven(struct failover *fo, struct failover_scope *s, uint64_t now_ms);
 bool forwarding_acts_on_verdict(const struct failover *fo, const struct failover_scope *s);
 void forwarding_mark_answered(struct failover *fo, const struct ip *ip);

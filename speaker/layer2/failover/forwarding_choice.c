@@ -3,6 +3,17 @@
 #include "speaker/layer2/failover/forwarding.h"
 #include "speaker/layer2/failover/internal.h"
 
+uint8_t forwarding_local_percent(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_peer *p)
+{
+        const struct desired_vip *vip = failover_desired(fo, v);
+
+        for (size_t i = 0; i < candidate_list_count(vip->candidates); i++)
+                if (strcmp(vip->candidates->entries[i].node, p->name) == 0)
+                        return vip->local_pods.percent[i];
+        return 0;
+}
+
 bool forwarding_is_in_scope(
         const struct failover *fo, const struct failover_vip *v, const struct failover_scope *s)
 {
@@ -38,8 +49,9 @@ static bool suits(const struct failover *fo, const struct failover_vip *v, const
         const struct failover_scope *s, unsigned needs)
 {
         const struct desired_vip *vip = failover_desired(fo, v);
+        const bool is_alike = needs & ALIKE && forwarding_local_percent(fo, v, p) != DESIRED_ALL_LOCAL;
         const unsigned has = (vip->tcp_port ? HAS_PORT : 0) | (v->answers ? ANSWERS : 0) |
-                (vip->comparable ? COMPARABLE : 0);
+                (vip->comparable ? COMPARABLE : 0) | (is_alike ? ALIKE : 0);
 
         return (has & needs) == needs && forwarding_is_in_scope(fo, v, s) &&
                 can_test(v, failover_slot_find(v, p));
@@ -84,15 +96,15 @@ struct failover_vip *forwarding_choose_first(
 struct failover_vip *forwarding_choose_compared(
         struct failover *fo, const struct failover_peer *p, struct failover_scope *s)
 {
-        static const unsigned choices[] = { HAS_PORT | COMPARABLE | ANSWERS, HAS_PORT | COMPARABLE,
-                HAS_PORT | ANSWERS, HAS_PORT };
+        static const unsigned choices[] = { ALIKE | COMPARABLE | ANSWERS, ALIKE | COMPARABLE, ALIKE | ANSWERS,
+                COMPARABLE | ANSWERS, COMPARABLE, ANSWERS, 0 };
         struct failover_vip *v = NULL;
 
         for (size_t i = 0; i < ARRAY_LEN(choices) && !v; i++) {
                 const bool allowed = choices[i] & COMPARABLE || s->burst.for_failback;
 
                 if (allowed)
-                        v = forwarding_next_vip(fo, p, s, &s->compared_cursor, choices[i]);
+                        v = forwarding_next_vip(fo, p, s, &s->compared_cursor, HAS_PORT | choices[i]);
         }
         return v;
 }

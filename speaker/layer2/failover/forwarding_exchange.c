@@ -126,7 +126,8 @@ void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, s
         /* The peer asks only while no SYN passes through this node. Even if it lacks a trusted reference to fail
          * this node, this node must not serve as one. */
         fo->self->burst_failed_ms = now_ms;
-        peer_forwards = failover_desired(fo, v)->comparable && 2 * t->passed > t->sent;
+        peer_forwards = failover_desired(fo, v)->comparable && 2 * t->passed > t->sent &&
+                forwarding_local_percent(fo, v, fo->self) != DESIRED_ALL_LOCAL;
         if (peer_forwards)
                 fo->self->check_failed_ms = now_ms;
 }

@@ -21,6 +21,32 @@ static void report_verdict(struct failover *fo, struct failover_peer *p, const s
         failover_wake_all(fo);
 }
 
+static void report_unproven(struct failover *fo, const struct failover_peer *p, struct failover_scope *s,
+        const struct failover_vip *v, uint64_t now_ms)
+{
+        const bool is_reported = s->unproven_ms != 0 && failover_find_vip(fo, &s->unproven);
+
+        s->unproven_ms = now_ms;
+        if (is_reported)
+                return;
+        s->unproven = s->burst.compared;
+        fo->status_changed = true;
+        failover_emit(
+                fo, v, (struct failover_event){ .type = FAILOVER_EVENT_UNPROVEN_FAILURE, .node = p->name });
+}
+
+void forwarding_expire_unproven(struct failover *fo, struct failover_scope *s, uint64_t now_ms)
+{
+        if (s->unproven_ms == 0)
+                return;
+        if (is_within(s->unproven_ms, FAILOVER_UNPROVEN_MS, now_ms)) {
+                failover_wake(fo, s->unproven_ms + FAILOVER_UNPROVEN_MS);
+                return;
+        }
+        s->unproven_ms = 0;
+        fo->status_changed = true;
+}
+
 /* A peer with more than two scopes is checked less often, so that the number of SYNs stays the same. */
 static uint64_t period_ms(const struct failover_peer *p)
 {
@@ -69,6 +95,7 @@ void forwarding_end_burst(
          * or the Pods may still be starting. */
         const bool futile =
                 !passed_elsewhere && !(v && v->answers) && !is_within(s->failback_ms, 2 * fo->ms.m, now_ms);
+        bool is_unproven;
 
         e->comparable = v && failover_desired(fo, v)->comparable && v->endpoints_ms + fo->ms.m <= now_ms;
         e->has_failed = failover_verdict_fails(s->verdict);
@@ -80,6 +107,9 @@ void forwarding_end_burst(
         if (v)
                 v->answers = passed_elsewhere;
         forwarding_conclude(fo, p, s, failover_forwarding_verdict(e), now_ms);
+        is_unproven = s->verdict == VERDICT_LOCAL_PODS && e->comparable;
+        if (is_unproven)
+                report_unproven(fo, p, s, v, now_ms);
         if (s->verdict != VERDICT_INCONCLUSIVE)
                 return;
         if (futile)

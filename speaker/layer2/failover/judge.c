@@ -100,8 +100,42 @@ static bool proves_difference(const struct failover_reference *r)
         return r->trusted && most_passed(r);
 }
 
+/* True if the count is 3.5 standard deviations above that share, which chance does about once in 3,000 bursts. */
+static bool exceeds_share(unsigned passed, unsigned sent, unsigned percent)
+{
+        const int64_t excess = INT64_C(100) * passed - (int64_t)percent * sent;
+        const int64_t variance = (int64_t)percent * (100 - percent) * sent;
+
+        return excess > 0 && 4 * excess * excess > 49 * variance;
+}
+
+/* True if more SYNs have passed elsewhere than the tested node's own Pods can have answered. Otherwise those may be
+ * the only Pods that still work, and their policy may reject the prober. */
+static bool reaches_remote_pods(const struct failover_burst_evidence *e)
+{
+        const struct failover_reference *a = &e->third_node, *b = &e->this_node;
+
+        return exceeds_share(a->passed, a->sent, e->local_percent) ||
+                exceeds_share(b->passed, b->sent, e->local_percent) ||
+                exceeds_share(a->passed + b->passed, a->sent + b->sent, e->local_percent);
+}
+
+static bool differs(const struct failover_burst_evidence *e)
+{
+        const bool passes_elsewhere = proves_difference(&e->third_node) || proves_difference(&e->this_node);
+
+        return e->comparable && passes_elsewhere && (e->local_percent == 100 || reaches_remote_pods(e));
+}
+
+/* Returns what a difference between the nodes proves, which is @verdict only if the paths of the SYNs are alike. */
+static enum failover_verdict if_paths_are_alike(
+        const struct failover_burst_evidence *e, enum failover_verdict verdict)
+{
+        return e->local_percent == 100 ? VERDICT_LOCAL_PODS : verdict;
+}
+
 /* Rule "Not forwarding": a node fails only in a controlled comparison. That verdict stands until the node passes, or
- * until no other node passes either. */
+ * until the comparison shows no such difference any more. */
 enum failover_verdict failover_forwarding_verdict(const struct failover_burst_evidence *e)
 {
         const bool left_lan = e->used_to_ping && !e->answers_pings;
@@ -110,16 +144,16 @@ enum failover_verdict failover_forwarding_verdict(const struct failover_burst_ev
         const bool has_path = e->answers_pings || e->this_node.passed > 0;
         const bool is_meaningful = has_path || only_here_witnessed;
         const bool still_differs = e->has_failed && e->third_node.passed + e->this_node.passed > 0;
-        const bool differs =
-                e->comparable && (proves_difference(&e->third_node) || proves_difference(&e->this_node));
 
         if (left_lan)
                 return only_here_witnessed ? VERDICT_NO_PINGS : VERDICT_INCONCLUSIVE;
         if (!is_meaningful)
                 return VERDICT_INCONCLUSIVE;
-        if (differs)
-                return VERDICT_NO_FORWARDING;
+        if (differs(e))
+                return if_paths_are_alike(e, VERDICT_NO_FORWARDING);
         if (still_differs)
-                return VERDICT_NO_FORWARDING;
-        return most_passed(&e->this_node) || !has_path ? VERDICT_WORSE : VERDICT_INCONCLUSIVE;
+                return if_paths_are_alike(e, VERDICT_NO_FORWARDING);
+        if (!has_path)
+                return VERDICT_WORSE;
+        return most_passed(&e->this_node) ? if_paths_are_alike(e, VERDICT_WORSE) : VERDICT_INCONCLUSIVE;
 }

@@ -90,6 +90,9 @@ struct failover_reference { /* What became of the burst's SYNs through another n
 
 struct failover_burst_evidence { /* A burst in which no SYN passed through the tested node. */
         bool comparable; /* Every node treats the Service alike, and its endpoints have not changed for M. */
+        /* The share of the SYNs that may have gone to the node's own Pods. A local Pod's NetworkPolicy sees the prober's
+         * address, whereas a remote Pod's may see a tunnel address, so the paths to those Pods are not alike. */
+        uint8_t local_percent;
         bool has_failed; /* The node has failed an earlier burst, and has not passed since. */
         bool used_to_ping, answers_pings;
         bool witnessed; /* This node reached the clients' side of the LAN, early and late in the burst. */
@@ -103,6 +106,9 @@ enum failover_verdict {
         VERDICT_INCONCLUSIVE,
         /* Only this node passes the SYNs, or only it reaches the clients. That decides a failback, but is no failure. */
         VERDICT_WORSE,
+        /* The SYNs pass through another node, but the node's local Pods can explain that. This is no failure, and can
+         * end a failback delay but not prolong it, because that is what MetalLB would do. */
+        VERDICT_LOCAL_PODS,
         VERDICT_NO_FORWARDING, /* Failed: the SYNs pass through another node. */
         VERDICT_NO_PINGS, /* Failed: the node has left the LAN. */
 };

@@ -161,7 +161,7 @@ static bool serves_as_well(
 {
         const enum failover_verdict verdict = failover_forwarding_compare(fo, v, p, now_ms);
 
-        return verdict == VERDICT_PASSED || verdict == VERDICT_INCONCLUSIVE;
+        return verdict == VERDICT_PASSED || verdict == VERDICT_INCONCLUSIVE || verdict == VERDICT_LOCAL_PODS;
 }
 
 /* Rule "Failback": the VIP works where it is, so a node that merely ranks higher must serve it as well. */

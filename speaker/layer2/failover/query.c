@@ -261,6 +261,17 @@ size_t failover_get_unchecked(const struct failover *fo, struct ip *ret, size_t 
         return n;
 }
 
+size_t failover_get_unproven(const struct failover *fo, struct ip *ret, size_t max)
+{
+        size_t n = 0;
+
+        for (const struct failover_peer *p = fo->peers; p; p = p->hh.next)
+                for (const struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX && n < max; s++)
+                        if (s->unproven_ms != 0)
+                                ret[n++] = s->unproven;
+        return n;
+}
+
 bool failover_status_changed(struct failover *fo)
 {
         bool changed = fo->status_changed;

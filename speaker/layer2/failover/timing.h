@@ -33,6 +33,8 @@
 #define FAILOVER_FORGET_MS 3600000
 /* Interval between forwarding checks. With the burst that follows, a fault is found within 3 s. */
 #define FAILOVER_CHECK_PERIOD_MS 1400
+/* A failure that local Pods can explain is reported for this long, because some checks in between may pass. */
+#define FAILOVER_UNPROVEN_MS 60000
 /* Interval at which the self-test repeats a failed test. An operator sees a repair this soon. */
 #define FAILOVER_RETEST_MS 15000
 /* A host on the LAN answers a probe within this time. It is the interval of --conflict-probe=quick. */

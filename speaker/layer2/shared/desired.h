@@ -6,8 +6,24 @@
  * The control loop builds a set and publishes it to the dataplane thread, which tracks which candidates are
  * alive (failover.h). A set is either full or partial. A partial set contains only the changes since the
  * previous set, and the dataplane thread merges these changes into its full set. */
+#include <string.h>
+
 #include "common/base/ip.h"
 #include "speaker/layer2/shared/candidate_list.h"
+
+#define DESIRED_ALL_LOCAL 100
+
+/* For each candidate, the share of the SYNs that it passes to its own Pods, which other nodes reach remotely. The value
+ * is DESIRED_ALL_LOCAL if that may be a whole burst, and 0 with the policy Local, where all paths are local. */
+struct desired_local_pods {
+        uint8_t percent[CANDIDATE_LIST_MAX];
+};
+
+static inline int desired_local_pods_cmp(
+        const struct desired_local_pods *a, const struct desired_local_pods *b)
+{
+        return memcmp(a->percent, b->percent, sizeof(a->percent));
+}
 
 struct desired_vip {
         struct ip ip;
@@ -25,6 +41,7 @@ struct desired_vip {
         /* A TCP port of a Service that has the VIP, for the forwarding check; 0 if there is none. */
         uint16_t tcp_port;
         uint16_t endpoints_digest; /* If `comparable`: changes with the endpoints of that Service. */
+        struct desired_local_pods local_pods; /* Of that Service. */
         uint32_t n_interfaces; /* 0 means all interfaces. */
         /* Names of the interfaces that this node may use, sorted and without duplicates. */
         const char *const *interfaces;

@@ -239,6 +239,24 @@ static void report_not_forwarding(
                 l2view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
+static void report_unproven_failure(
+        struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
+{
+        const char *node = ev->node ? ev->node : "unknown";
+        char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX];
+        struct failover_warning warning = { fe, "forwardingFailed", message };
+
+        (void)snprintf(message, sizeof(message),
+                "test connections to %s fail through node \"%s\", which runs most of the Service's Pods. A NetworkPolicy "
+                "can cause that, so no IP moves. Admit the nodes' addresses in that policy. If clients cannot connect "
+                "either, check the node's forwarding rules",
+                ip_format(&ev->ip, ip), node);
+        log_warn("the forwarding check cannot test a node", F_STR("reason", message),
+                F_STR("event", warning.reason), F_STR("ip", ip), F_STR("node", node));
+        if (fe->events)
+                l2view_each_service_of(view, &ev->ip, record_service_event, &warning);
+}
+
 /* Logs at debug level only, because the serviceAnnounced line already reports each move. */
 static void report_move(struct failover_events *fe, const struct failover_event *ev)
 {
@@ -333,6 +351,7 @@ void failover_events_report(struct failover_events *fe, struct l2view *view, con
         case FAILOVER_EVENT_CONFLICT: report_conflict(fe, view, ev); break;
         case FAILOVER_EVENT_PROXY_ARP: report_proxy_arp(fe, view, ev); break;
         case FAILOVER_EVENT_NOT_FORWARDING: report_not_forwarding(fe, view, ev); break;
+        case FAILOVER_EVENT_UNPROVEN_FAILURE: report_unproven_failure(fe, view, ev); break;
         case FAILOVER_EVENT_MOVED: report_move(fe, ev); break;
         case FAILOVER_EVENT_NODE_ANSWERS: report_node_answers(fe, view, ev); break;
         case FAILOVER_EVENT_REASSIGNED:

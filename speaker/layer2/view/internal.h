@@ -84,6 +84,7 @@ struct l2view_vip {
         enum eligibility_status local_reason : 8;
         uint8_t n_candidates; /* Number of eligible nodes, up to L2VIEW_CANDIDATES_MAX; or L2VIEW_NOT_ELECTED. */
         uint16_t tcp_port, endpoints_digest; /* See desired_vip. */
+        struct desired_local_pods local_pods;
         /* Set only with l2view_conf.use_candidate_lists, and only if `published` is set. */
         struct candidate_list *candidates;
         /* This node's interfaces for the VIP. Set if this node is elected or is a candidate, and kept during
@@ -181,7 +182,7 @@ bool l2view_is_published(const struct l2view *v, const struct l2view_vip *vip);
 
 /* ---- forwarding.c ---- */
 
-/* Sets tcp_port, comparable and endpoints_digest from the Services that take part in the election @in. */
+/* Sets tcp_port, comparable, endpoints_digest and local_pods from the Services that take part in the election @in. */
 void l2view_update_forwarding_check(struct l2view *v, struct l2view_vip *vip, const struct elect_input *in);
 
 /* ---- draining.c ---- */

@@ -50,6 +50,7 @@ static void add_vip(struct desired *d, const struct l2view_vip *vip)
                 .tcp_port = vip->tcp_port,
                 .comparable = vip->comparable,
                 .endpoints_digest = vip->endpoints_digest,
+                .local_pods = vip->local_pods,
                 .n_interfaces = (uint32_t)ifset_count(interfaces),
                 .interfaces = ifset_names(interfaces),
                 .candidates = vip->candidates };

@@ -65,6 +65,7 @@ static void on_event(void *ctx, const struct failover_event *ev)
                 n->conflicts_while_active += failover_state_answers(ev->state);
                 break;
         case FAILOVER_EVENT_PROXY_ARP: n->proxy_warnings++; break;
+        case FAILOVER_EVENT_UNPROVEN_FAILURE:
         case FAILOVER_EVENT_NOT_FORWARDING: n->forwarding_warnings++; break;
         case FAILOVER_EVENT_MOVED: break;
         case FAILOVER_EVENT_NODE_ANSWERS: n->node_warnings++; break;

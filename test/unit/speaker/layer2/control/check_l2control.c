@@ -1131,6 +1131,12 @@ TEST(proxy_arp_and_forwarding_failure_only_warn)
         ck_assert_uint_eq(events(&r, "ipMoved"), 0);
         ck_assert_uint_eq(logged(&r, "\"event\":\"proxyARP\"", "\"mac\":\"02:00:00:00:00:09\""), 1);
         ck_assert_uint_eq(logged(&r, "\"event\":\"forwardingFailed\"", "\"node\":\"n2\""), 1);
+        ev.type = FAILOVER_EVENT_UNPROVEN_FAILURE;
+        send_event(&r, ev);
+        fake_run_for(&r.loop, 500);
+        ck_assert(has_metric(&r, "metallb_layer2_forwarding_failures_total{node=\"n2\"} 1\n"));
+        ck_assert_uint_eq(events(&r, "forwardingFailed"), 2);
+        ck_assert_uint_eq(logged(&r, "\"event\":\"forwardingFailed\"", "NetworkPolicy"), 1);
         fixture_fini(&r);
 }
 

@@ -282,6 +282,65 @@ TEST(failover_follows_partial_sets, .rows = 10)
         failover_fixture_fini(&w);
 }
 
+static const struct {
+        const char *lines[4], *nodes;
+} placements[] = {
+        { { "slice a a n2=ready" }, "n2" },
+        { { "slice a a n1=ready n2=ready" }, NULL },
+        { { "slice a a n1=ready n2=ready n3=ready" }, NULL },
+        { { "slice a a n1=ready n2=ready", "slice a2 a n2=ready" }, "n2" },
+        { { "slice a a n1=ready n1=ready n1=ready n2=ready n3=ready" }, "n1" },
+        { { "slice a a n1=ready n2=ready n3=ready n3=ready" }, NULL },
+        { { "slice a a n1=ready n2=no n2=no" }, "n1" },
+        { { "slice a a n1=ready n2=serving n2=serving" }, "n1" },
+        { { "slice a a n1=serving n2=serving n2=serving" }, "n2" },
+        { { "slice a a n1=serving n2=serving" }, NULL },
+        { { "slice a a n1=ready n2=ready", "svc a 192.168.1.200 affinity port=80" }, "n1 n2" },
+        { { "slice a a n1=ready", "svc a 192.168.1.200 local port=80" }, NULL },
+        { { "slice a a n1=ready", "slice b b n1=ready n2=ready", "svc b 192.168.1.200 port=443" }, NULL },
+};
+
+TEST(nodes_whose_local_pods_may_get_a_whole_burst_are_marked, .rows = ARRAY_LEN(placements))
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        static struct view_script w;
+
+        start_view(&w, true);
+        d = published_after(&w, "svc a 192.168.1.200 port=80");
+        for (const char *const *line = placements[_i].lines; *line; line++) {
+                struct desired *next = published_after(&w, *line);
+
+                if (!next)
+                        continue;
+                (void)desired_free(d);
+                d = next;
+        }
+        for (size_t i = 0; i < d->vips[0].candidates->n; i++) {
+                const char *node = d->vips[0].candidates->entries[i].node;
+                const bool is_marked = placements[_i].nodes && strstr(placements[_i].nodes, node);
+
+                ck_assert_msg(
+                        (d->vips[0].local_pods.percent[i] == DESIRED_ALL_LOCAL) == is_marked, "%s", node);
+        }
+        view_script_fini(&w);
+}
+
+TEST(share_of_local_pods_is_published)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        static struct view_script w;
+
+        start_view(&w, true);
+        view_script_exec(&w, "slice a a n1=ready n1=ready n2=ready n9=ready", "");
+        d = published_after(&w, "svc a 192.168.1.200 port=80");
+        for (size_t i = 0; i < d->vips[0].candidates->n; i++) {
+                const int number = d->vips[0].candidates->entries[i].node[1] - '0';
+
+                ck_assert_int_eq(d->vips[0].local_pods.percent[i], number <= 2 ? 50 / number : 0);
+        }
+        view_script_fini(&w);
+}
+
 TEST(comparable_service_is_preferred)
 {
         static const struct {
@@ -299,7 +358,7 @@ TEST(comparable_service_is_preferred)
         uint16_t digest = 0;
 
         start_view(&w, true);
-        view_script_exec(&w, "slice a a n1=ready", "");
+        view_script_exec(&w, "slice a a n1=ready n1=ready n2=ready", "");
         view_script_exec(&w, "slice b b n1=ready", "");
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
                 if (i == ARRAY_LEN(steps) - 1) /* The policy Local must not change the candidates. */
