@@ -78,6 +78,9 @@ static void describe_service(const struct sim_failover_member *m, struct desired
 {
         if (service == SIM_NOBODY)
                 return;
+        for (size_t i = 0; i < v->candidates->n; i++)
+                v->local_pods.percent[i] = sim_local_percent(&m->cluster->services[service],
+                        m->view.endpoints[service], sim_member_index(v->candidates->entries[i].node));
         v->tcp_port = 80;
         v->comparable = sim_service_is_comparable(&m->cluster->services[service]);
         v->endpoints_digest = v->comparable ? (uint16_t)(m->view.endpoints[service] % 65521) : 0;
@@ -129,7 +132,8 @@ static void apply_changes(struct sim_failover_member *m, const struct desired *s
                 const struct desired_vip *old = desired_find(m->set, &v->ip);
                 size_t at;
 
-                if (old && old->candidates == v->candidates && old->endpoints_digest == v->endpoints_digest)
+                if (old && old->candidates == v->candidates && old->endpoints_digest == v->endpoints_digest &&
+                        desired_local_pods_cmp(&old->local_pods, &v->local_pods) == 0)
                         continue;
                 at = desired_put(m->set, v);
                 failover_put_vip(m->failover, at, !old, now_ms);

@@ -38,6 +38,7 @@ enum sim_pod_state {
 struct sim_service { /* A zeroed struct is a TCP Service with the policy Cluster. */
         bool udp, local, affinity;
         bool source_ranges; /* They admit the client, but not the nodes. */
+        bool policy; /* A NetworkPolicy admits the client and the tunnel addresses, but not the nodes. */
         uint64_t nodes; /* The nodes that run its Pods. */
 };
 
@@ -247,6 +248,8 @@ enum sim_syn_reply { SIM_NO_REPLY, SIM_SYN_ACK, SIM_RST };
 /* Returns the Service whose TCP port the speakers test for the VIP, or SIM_NOBODY. */
 unsigned sim_tested_service(const struct sim_failover *cluster, unsigned vip);
 bool sim_service_is_comparable(const struct sim_service *s);
+/* Returns the entry of desired_vip.local_pods for node @k, given these @endpoints. */
+uint8_t sim_local_percent(const struct sim_service *s, uint64_t endpoints, unsigned k);
 bool sim_has_pod(const struct sim_failover *cluster, unsigned service, unsigned k);
 /* True if node @k exchanges IP packets with the client, and has NAT rules. */
 bool sim_carries_traffic(const struct sim_failover *cluster, unsigned k);

@@ -33,11 +33,19 @@ static bool passes_syns(const struct sim_failover *cluster, unsigned k, unsigned
                 !cluster->isolated_ports && sim_serves(cluster, k, service);
 }
 
-/* "With --failback-delay=never, only a comparison that proves the owner notForwarding counts." */
-static bool comparison_counts(const struct sim_failover *cluster, unsigned service)
+/* "With --failback-delay=never, only a comparison that proves the owner notForwarding counts." An owner that runs most
+ * of the Pods cannot be proven so, and then also keeps the IP from a node @k that has failed a check itself. */
+static bool comparison_counts(
+        const struct sim_failover *cluster, unsigned service, unsigned k, unsigned owner)
 {
-        return cluster->failback_ms != FAILOVER_NO_FAILBACK ||
-                sim_service_is_comparable(&cluster->services[service]);
+        const struct sim_service *s = &cluster->services[service];
+        const bool never = cluster->failback_ms == FAILOVER_NO_FAILBACK;
+
+        if (!sim_service_is_comparable(s))
+                return !never;
+        if (sim_local_percent(s, cluster->api.endpoints[service], owner) != DESIRED_ALL_LOCAL)
+                return true;
+        return !never && !cluster->nodes[k].failed_check;
 }
 
 /* True if the SYNs of a Service for which both are candidates pass through node @k, and not through @owner. */
@@ -49,7 +57,7 @@ static bool can_be_compared(const struct sim_failover *cluster, unsigned k, unsi
                 const bool differs =
                         both_eligible && passes_syns(cluster, k, vip) && !passes_syns(cluster, owner, vip);
 
-                if (differs && comparison_counts(cluster, sim_tested_service(cluster, vip)))
+                if (differs && comparison_counts(cluster, sim_tested_service(cluster, vip), k, owner))
                         return true;
         }
         return false;

@@ -33,12 +33,16 @@ static bool has_witness(const struct schedule *r)
         return can_test(r) && (cluster->no_gateway ? by_host : !faults_include(r, FAULT_ROUTER_DOWN));
 }
 
+/* One burst may not be enough if the owner runs half of the Pods and SYNs get lost, or if a NetworkPolicy drops some
+ * of those through the other nodes. */
 static bool is_comparable(const struct schedule *r, unsigned vip)
 {
         const unsigned service = sim_tested_service(&r->cluster, vip);
+        const struct sim_service *s = service == SIM_NOBODY ? NULL : &r->cluster.services[service];
+        const unsigned percent_max = r->s->loss ? 49 : 50;
 
-        return can_test(r) && service != SIM_NOBODY &&
-                sim_service_is_comparable(&r->cluster.services[service]);
+        return can_test(r) && s && sim_service_is_comparable(s) && !s->policy &&
+                sim_local_percent(s, s->nodes, r->cluster.clients[vip].at) <= percent_max;
 }
 
 /* True if another candidate can answer on behalf of the owner. */

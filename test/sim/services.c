@@ -17,6 +17,16 @@ bool sim_service_is_comparable(const struct sim_service *s)
         return !s->udp && !s->local && !s->affinity && !s->source_ranges;
 }
 
+uint8_t sim_local_percent(const struct sim_service *s, uint64_t endpoints, unsigned k)
+{
+        const bool has_pod = k < SIM_POD_NODES && sim_bit(endpoints, k); /* A node runs at most one. */
+
+        if (!has_pod || s->local)
+                return 0;
+        return sim_service_is_comparable(s) ? (uint8_t)(100 / __builtin_popcountll(endpoints))
+                                            : DESIRED_ALL_LOCAL;
+}
+
 bool sim_has_pod(const struct sim_failover *cluster, unsigned service, unsigned k)
 {
         const struct sim_host *h = &cluster->nodes[k].host;
@@ -86,10 +96,14 @@ enum sim_syn_reply sim_forward_syn(struct sim_failover *cluster, unsigned from, 
         const unsigned service = sim_tested_service(cluster, vip);
         const bool dropped = service == SIM_NOBODY || sim_bit(cluster->api.deleted, vip) ||
                 cluster->services[service].source_ranges || endpoints_of(cluster, k, service) == 0;
+        unsigned at;
 
         if (dropped)
                 return SIM_NO_REPLY;
-        switch (pod_state(cluster, k, service, pick_endpoint(cluster, from, k, service))) {
+        at = pick_endpoint(cluster, from, k, service);
+        if (cluster->services[service].policy && at == k)
+                return SIM_NO_REPLY;
+        switch (pod_state(cluster, k, service, at)) {
         case SIM_POD_SERVES: return SIM_SYN_ACK;
         case SIM_POD_FULL: return full_pod_reply(cluster, k, service, vip);
         case SIM_POD_REFUSES: return SIM_RST;

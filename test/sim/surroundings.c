@@ -60,11 +60,14 @@ static uint64_t draw_pods(struct schedule *r, unsigned n)
 static struct sim_service draw_service(struct schedule *r, unsigned n)
 {
         struct sim_service s = { .nodes = draw_pods(r, n) };
+        uint64_t filter;
 
         s.udp = schedule_one_in(r, 6);
         s.local = n <= SMALL_MAX && schedule_one_in(r, 3);
         s.affinity = schedule_one_in(r, 6);
-        s.source_ranges = schedule_one_in(r, 8);
+        filter = schedule_below(r, 8);
+        s.source_ranges = filter == 0;
+        s.policy = filter == 1 && !s.local; /* With only local Pods, a policy acts like source ranges. */
         return s;
 }
 
@@ -147,6 +150,7 @@ static void print_service(const struct sim_failover *cluster, unsigned i)
         print_if(s->local, "Local");
         print_if(s->affinity, "affinity");
         print_if(s->source_ranges, "source ranges");
+        print_if(s->policy, "NetworkPolicy");
 }
 
 static void print_surroundings(const struct schedule *r)
