@@ -71,6 +71,7 @@ struct manager {
         uint64_t nodes_relist_ms; /* When Nodes are listed again; UINT64_MAX while they are watched. */
         bool nodes_denial_logged; /* The missing permission for Nodes has been logged. */
         struct log_limit failure_log_limit;
+        int logged_failure; /* The code of the last failure that was logged; 0 after a recovery. */
         struct series *config_loaded;
         bool stopped;
         struct closer closer;
@@ -446,6 +447,27 @@ static void on_nodes_denied(struct watched_resource *res, const char *message)
         arm_timer(mgr, now(mgr));
 }
 
+static void log_failure(struct watched_resource *res, int code, const char *message, uint64_t n_suppressed)
+{
+        res->failure_logged = true;
+        res->mgr->logged_failure = code;
+        log_warn("cannot list or watch, retrying", F_STR("resource", kinds[res->kind].type->plural),
+                F_STR("server", kube_server(res->mgr->conf.kube)), F_STR("error", message),
+                F_STR("mend", kube_error_hint(code)), F_UINT("more", n_suppressed));
+}
+
+/* Each informer reports the new cause, which is logged once. */
+static void on_new_cause(void *ctx, int code, const char *message)
+{
+        struct watched_resource *res = ctx;
+
+        if (res->mgr->closer.closing)
+                return;
+        (void)snprintf(res->error_message, sizeof(res->error_message), "%s", message);
+        if (code != res->mgr->logged_failure)
+                log_failure(res, code, message, 0);
+}
+
 static void on_state(void *ctx, bool ok, int code, const char *message)
 {
         struct watched_resource *res = ctx;
@@ -463,6 +485,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
                         F_STR("resource", kinds[res->kind].type->plural));
         if (ok) {
                 res->failure_logged = false;
+                mgr->logged_failure = 0;
                 if (was_maybe_denied)
                         on_synced(res); /* Treat the end of a denial like a newly completed list. */
                 return;
@@ -481,9 +504,7 @@ static void on_state(void *ctx, bool ok, int code, const char *message)
         res->failure_logged = code == ERR_DENIED || code == ERR_MISSING ||
                 log_limit_ok(&mgr->failure_log_limit, now(mgr), LOG_INTERVAL_MS, &n_suppressed);
         if (res->failure_logged)
-                log_warn("cannot list or watch, retrying", F_STR("resource", kinds[res->kind].type->plural),
-                        F_STR("server", kube_server(mgr->conf.kube)), F_STR("error", message),
-                        F_STR("mend", kube_error_hint(code)), F_UINT("more", n_suppressed));
+                log_failure(res, code, message, n_suppressed);
 }
 
 static void on_decode_error(void *ctx, const char *ns, const char *name, const char *message)
@@ -513,6 +534,7 @@ static int resource_open(struct watched_resource *res)
                 .on_raw_event = on_raw_event,
                 .on_synced = on_synced,
                 .on_state = on_state,
+                .on_new_cause = on_new_cause,
                 /* After the missing permission for Nodes has been logged, each periodic list of Nodes ends at
                  * its first 403, without waiting for the denial to be confirmed. */
                 .debounce_denials = res->kind != NODES || !mgr->nodes_denial_logged,

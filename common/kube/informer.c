@@ -139,6 +139,7 @@ struct informer {
         /* Severity of the last failure passed to on_state(): 2 for ERR_DENIED or ERR_MISSING, 1 for -EAGAIN,
          * otherwise 0. */
         int notified_severity;
+        int notified_code; /* The last code passed to on_state() or on_new_cause(). */
         struct closer closer;
 };
 
@@ -152,6 +153,18 @@ static void on_done(void *ctx, const struct kube_response *res);
 
 /* ---- notifying the informer's owner (any callback may close the informer) ---- */
 
+static void notify_new_cause(struct informer *inf, int code, const char *message)
+{
+        const bool needs_action = code == ERR_UNAUTHENTICATED || code == ERR_REJECTED || code == -EPROTO;
+        const bool is_news = needs_action && code != inf->notified_code;
+
+        if (!is_news)
+                return;
+        inf->notified_code = code;
+        if (inf->conf.on_new_cause)
+                inf->conf.on_new_cause(inf->conf.ctx, code, message);
+}
+
 static void notify_state(struct informer *inf, bool ok, int code, const char *message)
 {
         int severity = code == ERR_DENIED || code == ERR_MISSING ? 2 : code == -EAGAIN;
@@ -163,8 +176,11 @@ static void notify_state(struct informer *inf, bool ok, int code, const char *me
          * temporarily. */
         if (inf->notified_failing == !ok &&
                 (severity <= inf->notified_severity ||
-                        (inf->synced && (severity < 2 || !inf->conf.debounce_denials))))
+                        (inf->synced && (severity < 2 || !inf->conf.debounce_denials)))) {
+                notify_new_cause(inf, code, message);
                 return;
+        }
+        inf->notified_code = code;
         inf->notified_failing = !ok;
         inf->notified_severity = severity;
         if (inf->conf.on_state)

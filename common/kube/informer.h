@@ -63,6 +63,9 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
          * @ok true when it works again. Before the first sync, the callback is also called when another kind
          * of failure turns into ERR_DENIED or ERR_MISSING. */
         void (*on_state)(void *ctx, bool ok, int code, const char *message);
+        /* Optional. Called in place of on_state() when a failure gets a new cause that waiting will not cure: the
+         * server rejects the credentials or the request, or the TLS handshake fails. */
+        void (*on_new_cause)(void *ctx, int code, const char *message);
         /* For callers that do not classify 403s themselves. If set, on_state() receives a 403 as -EAGAIN
          * while the denial may be transient, and as ERR_DENIED once the permission is known to be missing
          * (see permission.h). That ERR_DENIED is reported even after the first sync. Before the first sync,

@@ -73,6 +73,24 @@ static bool is_api_unreachable(const struct informer_set *s)
         return false;
 }
 
+static void log_failure(const struct informer_set_entry *inf, int code, const char *message)
+{
+        inf->set->logged_code = code;
+        log_warn("the API server is unavailable; retrying", F_STR("server", kube_server(inf->set->conf.kube)),
+                F_STR("resource", inf->resource->type->plural), F_STR("reason", message),
+                F_STR("mend", kube_error_hint(code)), F_ERR(code));
+}
+
+/* Each informer reports the new cause, which is logged once. */
+static void on_new_cause(void *ctx, int code, const char *message)
+{
+        const struct informer_set_entry *inf = ctx;
+        const bool is_news = !inf->set->closing && code != inf->set->logged_code;
+
+        if (is_news)
+                log_failure(inf, code, message);
+}
+
 static void on_informer_state(void *ctx, bool ok, int code, const char *message)
 {
         struct informer_set_entry *inf = ctx;
@@ -98,10 +116,7 @@ static void on_informer_state(void *ctx, bool ok, int code, const char *message)
         }
         /* Log a general outage once, rather than once for each resource. */
         if (!ok && (before == 0 || resource_specific || (inf->unreachable && !was_unreachable)))
-                log_warn("the API server is unavailable; retrying",
-                        F_STR("server", kube_server(s->conf.kube)),
-                        F_STR("resource", inf->resource->type->plural), F_STR("reason", message),
-                        F_STR("mend", kube_error_hint(code)), F_ERR(code));
+                log_failure(inf, code, message);
 }
 
 void informer_set_list_unsynced(const struct informer_set *s, struct buf *list)
@@ -149,6 +164,7 @@ int informer_set_add(struct informer_set *s, const struct informer_set_resource 
                         .on_change = on_change,
                         .on_synced = on_synced,
                         .on_state = on_informer_state,
+                        .on_new_cause = on_new_cause,
                         .debounce_denials = true,
                         .on_bad_object = on_decode_error,
                         .ctx = inf });

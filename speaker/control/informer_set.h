@@ -38,6 +38,7 @@ struct informer_set { /* The fields are private. */
         struct informer_set_entry entries[INFORMER_SET_MAX];
         size_t n, n_synced, n_failing;
         uint64_t failing_since_ms;
+        int logged_code; /* The cause of the failure that was logged last. */
         struct series *updates, *update_errors;
         uv_timer_t outage_log_timer;
         bool closing;

@@ -112,4 +112,21 @@ TEST(outage_is_logged_despite_missing_permission)
         fixture_close(&w);
 }
 
+/* An API server that has restarted with another key for service accounts rejects the token. */
+TEST(new_cause_of_an_outage_is_logged_once)
+{
+        struct fixture w;
+
+        fixture_open(&w);
+        fake_kube_fail(w.api, "GET", "", 500, 100000);
+        fake_kube_close_watches(w.api);
+        fake_run_for(&w.loop, 5000);
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "is unavailable; retrying"), 1);
+        fake_kube_fail(w.api, "GET", "", 401, 100000);
+        fake_run_for(&w.loop, 120000);
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "is unavailable; retrying"), 2);
+        ck_assert_uint_ge(unit_count_log_lines(w.log, "rejects the service account token"), 1);
+        fixture_close(&w);
+}
+
 UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);
