@@ -10,6 +10,8 @@
 struct join_peer {
         struct swim_addr addr;
         uint64_t due_ms;
+        uint64_t
+                overdue_ms; /* When the current series of failures has lasted too long; 0 if there is none. */
         /* Delay after the next attempt that connects without making the peer a member. */
         uint32_t backoff_ms;
         bool dialing, tried, is_member;
@@ -100,6 +102,7 @@ bool join_next(struct join_list *j, bool (*is_member)(void *ctx, const struct sw
                         /* Reset the backoff, so that the peer is dialed at once when it stops being a
                          * member. */
                         entry->due_ms = now_ms;
+                        entry->overdue_ms = 0;
                         entry->backoff_ms = JOIN_RETRY_MIN_MS;
                 } else if (!entry->dialing && entry->due_ms <= now_ms) {
                         entry->dialing = true;
@@ -144,6 +147,10 @@ void join_done(struct join_list *j, const struct swim_addr *peer, enum join_resu
         entry->listening = result != JOIN_UNREACHABLE;
         entry->is_member |= result == JOIN_OK;
         j->n_dialing--;
+        if (result == JOIN_OK)
+                entry->overdue_ms = 0;
+        else if (entry->overdue_ms == 0)
+                entry->overdue_ms = now_ms + JOIN_PATIENCE_MS;
         if (result == JOIN_UNREACHABLE) {
                 entry->backoff_ms = JOIN_RETRY_MIN_MS;
         } else {
@@ -151,6 +158,13 @@ void join_done(struct join_list *j, const struct swim_addr *peer, enum join_resu
                 entry->backoff_ms = MIN(entry->backoff_ms * 2, (uint32_t)JOIN_RETRY_MAX_MS);
         }
         j->first_pass_done |= all_tried(j);
+}
+
+bool join_is_overdue(const struct join_list *j, const struct swim_addr *peer, uint64_t now_ms)
+{
+        const struct join_peer *entry = find(j, peer);
+
+        return entry && entry->overdue_ms != 0 && now_ms >= entry->overdue_ms;
 }
 
 uint64_t join_deadline(const struct join_list *j)

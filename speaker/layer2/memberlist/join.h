@@ -16,6 +16,8 @@
 /* The retry interval grows by this much per listed peer. In a large cluster, some other member is always
  * dialing the same peer. */
 #define JOIN_RETRY_PER_PEER_MS 50
+/* A listed peer may have no speaker for this long, while its Pod is being replaced. */
+#define JOIN_PATIENCE_MS 60000
 
 struct join_list {
         struct join_peer *peers; /* sorted by address */
@@ -43,6 +45,8 @@ bool join_is_listening(const struct join_list *j, const struct swim_addr *peer);
 /* Outcome of a join attempt: no connection; connected, but the state exchange failed; state exchanged. */
 enum join_result { JOIN_UNREACHABLE, JOIN_EXCHANGE_FAILED, JOIN_OK };
 void join_done(struct join_list *j, const struct swim_addr *peer, enum join_result result, uint64_t now_ms);
+/* True if the attempts to join @peer have been failing for JOIN_PATIENCE_MS. */
+bool join_is_overdue(const struct join_list *j, const struct swim_addr *peer, uint64_t now_ms);
 uint64_t join_deadline(const struct join_list *j); /* UINT64_MAX: the list is empty */
 /* True once a list was set and each of its peers was tried or is a member, or once any attempt succeeded.
  * Never becomes false again. */

@@ -53,8 +53,10 @@ static void destroy(void *object)
         free(c);
 }
 
-static void report_join(struct memberlist *ml, bool ok)
+static void report_join(struct memberlist *ml, const struct swim_addr *peer, bool ok)
 {
+        const bool is_overdue = join_is_overdue(&ml->joins, peer, uv_now(ml->loop));
+        char ip[IP_TEXT_MAX];
         struct swim_stats n;
 
         swim_get_stats(ml->swim, &n);
@@ -62,12 +64,14 @@ static void report_join(struct memberlist *ml, bool ok)
         if (ok)
                 log_info("memberlist join successfully", F_STR("component", "Memberlist"),
                         F_STR("op", "memberDiscovery"), F_UINT("number of other nodes", n.alive - 1));
-        else if (log_limit_ok(&ml->metrics.join_limit, uv_now(ml->loop), JOIN_LOG_INTERVAL_MS, NULL))
+        if (!is_overdue)
+                return;
+        if (log_limit_ok(&ml->metrics.join_limit, uv_now(ml->loop), JOIN_LOG_INTERVAL_MS, NULL))
                 log_error("partial join", F_STR("component", "Memberlist"), F_STR("op", "memberDiscovery"),
                         F_UINT("joined", ml->joins.n - join_count_missing(&ml->joins)),
-                        F_UINT("expected", ml->joins.n),
+                        F_UINT("expected", ml->joins.n), F_STR("peer", ip_format(&peer->ip, ip)),
                         F_STR("error",
-                                "another speaker has not answered yet, retrying; if this persists, open the memberlist "
+                                "another speaker has not answered for a minute, retrying; if it runs, open the memberlist "
                                 "port (7946 by default) for TCP and UDP"));
 }
 
@@ -96,7 +100,7 @@ static void conn_close(struct memberlist_conn *c)
         closer_close_last(&c->closer, &c->timer);
         if (c->join && !ml->closer.closing) {
                 join_done(&ml->joins, &c->peer, join_result_of(c), uv_now(ml->loop));
-                report_join(ml, c->succeeded);
+                report_join(ml, &c->peer, c->succeeded);
         }
 }
 

@@ -54,6 +54,26 @@ static void expect_dials(
         }
 }
 
+/* In case 0 the peer joins this node, and in case 1 an attempt succeeds. */
+TEST(peer_is_overdue_after_a_minute_of_failures, .rows = 2)
+{
+        const struct swim_addr a = peer_addr('a'), unlisted = peer_addr('z');
+        struct join_list j;
+
+        join_list_init(&j, 1);
+        set_peers(&j, "a", 1000);
+        ck_assert(!join_is_overdue(&j, &a, 100000));
+        expect_dials(&j, 1000, "", "", "a");
+        expect_dials(&j, 30000, "", "", "a");
+        ck_assert(!join_is_overdue(&j, &a, 999 + JOIN_PATIENCE_MS));
+        ck_assert(join_is_overdue(&j, &a, 1000 + JOIN_PATIENCE_MS));
+        ck_assert(!join_is_overdue(&j, &unlisted, 1000 + JOIN_PATIENCE_MS));
+        expect_dials(&j, 70000, _i ? "" : "a", "a", _i ? "a" : "");
+        expect_dials(&j, 90000, "", "", "a");
+        ck_assert(!join_is_overdue(&j, &a, 90000));
+        join_list_fini(&j);
+}
+
 TEST(dials_peers_that_are_not_members)
 {
         struct join_list j;
