@@ -2,6 +2,8 @@
 /* Implements fitness.h. Pure: no I/O, clock or logging. */
 #include "common/election/fitness.h"
 
+#include <string.h>
+
 static const struct {
         const char *name, *message;
 } texts[FITNESS_N] = {
@@ -23,6 +25,25 @@ const char *fitness_name(enum fitness f)
 const char *fitness_message(enum fitness f)
 {
         return texts[f].message;
+}
+
+/* Names that administrators also choose, such as br-int, are left out, and so is br-ex, which is OVN's uplink. */
+bool fitness_is_pod_device(const char *name)
+{
+        static const char *const prefixes[] = {
+                "vxlan.calico", "vxlan-v6.calico", "bpfin.cali", "bpfout.cali", /* Calico */
+                "flannel.", "flannel-v6.", "cni0", /* flannel */
+                "cilium_", /* Cilium */
+                "kube-bridge", /* kube-router */
+                "antrea-gw", /* Antrea */
+                "ovn-k8s-mp", "ovn0", /* OVN-Kubernetes and Kube-OVN */
+                "genev_sys_", "vxlan_sys_", "ovs-system", /* Open vSwitch, for Antrea and OVN */
+        };
+
+        for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+                if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+                        return true;
+        return false;
 }
 
 enum fitness fitness_of_links(bool any_up, bool on_subnet, bool require_subnet)

@@ -25,6 +25,11 @@ static inline bool fitness_can_announce(enum fitness f)
         return f < FITNESS_NO_LINK;
 }
 
+/* True if the interface leads to Pods or through a tunnel of the Pod network. It keeps its carrier when the node's
+ * network fails, so it counts for a node's fitness only if an L2Advertisement names it. The speaker still answers on
+ * it, as MetalLB does. */
+bool fitness_is_pod_device(const char *name);
+
 /* Rates a node by those of its interfaces that may announce the VIP. @any_up: one of them is usable.
  * @on_subnet: a usable one is on the VIP's subnet. @require_subnet is false for --require-subnet=off. */
 enum fitness fitness_of_links(bool any_up, bool on_subnet, bool require_subnet);

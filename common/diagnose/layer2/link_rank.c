@@ -28,12 +28,12 @@ static bool iface_is_allowed(const struct model_election *e, size_t node, const 
 
                         if (!elect_bit(l2adv->selected_nodes, node))
                                 continue;
-                        if (l->n == 0 || str_list_has(l, name))
+                        if (l->n == 0 ? !fitness_is_pod_device(name) : str_list_has(l, name))
                                 return true;
                         any = true;
                 }
         }
-        return !any;
+        return !any && !fitness_is_pod_device(name);
 }
 
 const char *link_rank_allowed_ifaces(struct model *m, const struct model_election *e)

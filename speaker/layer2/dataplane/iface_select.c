@@ -25,7 +25,9 @@ struct dataplane_iface *ifaces_find(const struct dataplane_ifaces *t, unsigned i
 /* Returns a sort key. Of several interfaces on one LAN, the interface with the lowest key replies for @ip. */
 static uint64_t iface_rank(const struct dataplane_iface *iface, const struct ip *ip)
 {
-        return (linktab_link_subnet_contains(iface->link, ip) ? 0 : (uint64_t)1 << 32) + iface->index;
+        const bool is_off_subnet = !linktab_link_subnet_contains(iface->link, ip);
+
+        return (uint64_t)is_off_subnet << 33 | (uint64_t)iface->is_pod_device << 32 | iface->index;
 }
 
 bool iface_can_announce(const struct desired_vip *v, const struct dataplane_iface *iface)
@@ -84,7 +86,10 @@ const struct ip *iface_address(const struct dataplane_iface *iface)
 
 static bool is_usable_for(const struct desired_vip *v, const struct dataplane_iface *iface)
 {
-        return iface->running && !iface->family[family_index(&v->ip)].failed && iface_is_allowed(v, iface);
+        const bool leads_to_clients = v->n_interfaces > 0 || !iface->is_pod_device;
+
+        return iface->running && !iface->family[family_index(&v->ip)].failed && iface_is_allowed(v, iface) &&
+                leads_to_clients;
 }
 
 /* True if an interface other than @best may announce @v, and has no address. */

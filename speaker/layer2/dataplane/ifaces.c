@@ -212,6 +212,7 @@ static void iface_update(
                 if (iface->name[0] != '\0')
                         dataplane_metrics_link(t->metrics, iface->name, false, false);
                 memcpy(iface->name, l->name, sizeof(iface->name));
+                iface->is_pod_device = fitness_is_pod_device(iface->name);
                 for (unsigned f = 0; f < N_FAMILIES; f++)
                         if (iface->family[f].socket)
                                 packet_socket_rename(iface->family[f].socket, iface->name);

@@ -41,6 +41,7 @@ struct dataplane_iface {
         char name[LINKTAB_NAME_MAX];
         uint8_t mac[6];
         bool in_vrf, running;
+        bool is_pod_device; /* See fitness_is_pod_device(). */
         /* Last seen value of linktab_link.notify_seq. A change means that the LAN may have lost track of this
          * interface's MAC address, so all VIPs are announced again. */
         unsigned reannounce_gen;
@@ -127,7 +128,8 @@ bool ifaces_is_local_mac(
 /* True if a running interface has a packet socket that is neither open nor known to have failed. */
 bool ifaces_any_socket_opening(const struct dataplane_ifaces *t);
 /* Returns the index of the interface on which the VIP's clients are expected. Among the interfaces that can
- * announce the VIP, prefers one on the VIP's subnet, and then the lowest index. Returns 0 if no interface can
+ * announce the VIP, prefers one on the VIP's subnet, then one that is no device of the Pod network, and then the lowest
+ * index. Returns 0 if no interface can
  * announce the VIP. */
 unsigned ifaces_primary_index(const struct dataplane_ifaces *t, const struct desired_vip *v);
 /* Returns this node's best interface for the VIP, as the failover state machine needs it. */

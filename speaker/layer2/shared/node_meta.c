@@ -8,6 +8,7 @@
 
 #include "common/base/alloc.h"
 #include "common/base/fnv.h"
+#include "common/election/fitness.h"
 
 enum {
         FLAG_FAILBACK_DELAY = 1,
@@ -247,7 +248,7 @@ static bool is_named(const char *name, const char *const *names, size_t n)
         for (size_t i = 0; i < n; i++)
                 if (strcmp(names[i], name) == 0)
                         return true;
-        return n == 0;
+        return n == 0 && !fitness_is_pod_device(name);
 }
 
 bool node_meta_link_has(const struct node_meta_link *l, const struct ip *ip)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/election/fitness.h"
 
 #define REMOVED_MAX 32
 
@@ -141,7 +142,7 @@ static bool is_allowed(const struct link_state_iface *l, const char *const *name
         for (size_t i = 0; i < n; i++)
                 if (strcmp(names[i], l->name) == 0)
                         return true;
-        return n == 0 && !l->in_vrf;
+        return n == 0 && !l->in_vrf && !fitness_is_pod_device(l->name);
 }
 
 static bool is_on_subnet(const struct link_state_iface *l, const struct ip *ip)

@@ -121,4 +121,18 @@ TEST(names_and_values_are_stable, .rows = FITNESS_N)
         ck_assert_ptr_nonnull(fitness_message((enum fitness)_i));
 }
 
+TEST(devices_of_pod_networks_are_known_by_name)
+{
+        static const char *const pod_devices[] = { "vxlan.calico", "vxlan-v6.calico", "flannel.1",
+                "flannel-v6.1", "cilium_vxlan", "cilium_geneve", "cilium_host", "kube-bridge", "antrea-gw0",
+                "genev_sys_6081", "vxlan_sys_4789", "ovn-k8s-mp0", "ovn0" };
+        static const char *const links[] = { "", "eth0", "br-ex", "breth0", "br-int", "vxlan100",
+                "bond0.10" };
+
+        for (size_t i = 0; i < ARRAY_LEN(pod_devices); i++)
+                ck_assert_msg(fitness_is_pod_device(pod_devices[i]), "%s", pod_devices[i]);
+        for (size_t i = 0; i < ARRAY_LEN(links); i++)
+                ck_assert_msg(!fitness_is_pod_device(links[i]), "%s", links[i]);
+}
+
 UNIT_MAIN();

@@ -64,6 +64,9 @@ static const struct {
                 { { 0, "eth0=heard/net", "heard" }, { 10, "lan0=heard/net/was-eth0", "unknown" },
                         { 10 + DEBOUNCE, NULL, "link" } } },
         { "nobody is on its subnet: any will do", NULL, { { 0, "eth0=carrier eth1=heard", "heard" } } },
+        { "a tunnel of the Pod network is no substitute", NULL,
+                { { 0, "eth0=carrier vxlan.calico=heard", "unknown" }, { DEBOUNCE, NULL, "carrier" } } },
+        { "a tunnel that is named", "vxlan.calico", { { 0, "eth0=carrier vxlan.calico=heard", "heard" } } },
         { "a VRF is not used unless it is named", NULL, { { 0, "red0=heard/net/vrf", "link" } } },
         { "a VRF that is named", "red0", { { 0, "red0=heard/net/vrf", "heard" } } },
 };

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests what `why`, `status` and `check` say about Pod networks, dual-stack endpoints and the nodes' addresses. */
+#include "cli/commands/commands.h"
+#include "test/unit/cli/fixture.h"
+
+#define TUNNEL_ONLY(n) \
+        SPEAKER("n" n, \
+                "{\"v\":6,\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:0" n "\",\"up\":false}," \
+                "{\"n\":\"vxlan.calico\",\"mac\":\"66:00:00:00:00:0" n "\",\"up\":true}]}")
+
+enum command { WHY, STATUS, CHECK };
+
+static const struct {
+        enum command command;
+        const char *objects, *has, *lacks;
+} cases[] = {
+        { WHY, TUNNEL_ONLY("1"), "interface eth0 of node n1 is down", NULL },
+        { WHY, TUNNEL_ONLY("1") TUNNEL_ONLY("2") L2ADV("ad", "interfaces: [vxlan.calico]"),
+                "is announced by n1", "is down" },
+};
+
+static int run_command(struct cli_output *out, struct model *m, enum command command)
+{
+        switch (command) {
+        case WHY: return cli_cmd_why(out, m, "shop", "web", NULL);
+        case STATUS: return cli_cmd_status(out, m, CLI_FORMAT_TEXT, NULL);
+        default: return cli_cmd_check(out, m, NULL, NULL);
+        }
+}
+
+TEST(output_names_the_cause, .rows = ARRAY_LEN(cases))
+{
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        struct cli_output out = { .buf = &text };
+        struct snapshot s;
+        struct model m;
+
+        fixture_build(&s, cases[_i].objects);
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        out.arena = m.arena;
+        ck_assert_int_ge(run_command(&out, &m, cases[_i].command), 0);
+        ck_assert_msg(strstr(buf_str(&text), cases[_i].has), "%s", buf_str(&text));
+        ck_assert_msg(!cases[_i].lacks || !strstr(buf_str(&text), cases[_i].lacks), "%s", buf_str(&text));
+        model_fini(&m);
+        snapshot_fini(&s);
+}
+
+UNIT_MAIN();
