@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/commands/internal.h"
+#include "cli/commands/why_endpoints.h"
 #include "common/api/event.h"
 #include "common/base/alloc.h"
 #include "common/diagnose/condition.h"
@@ -71,23 +72,11 @@ static void print_address(
 
 static void print_endpoints(struct cli_output *out, const struct diagnose_result *result)
 {
-        const char *sep = "";
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
+        why_describe_endpoints(&text, result->service);
         cli_print(out, CLI_COLOR_DIM, "endpoints   ");
-        for (const struct model_endpoints *e = result->service->endpointslices; e; e = e->next)
-                for (size_t i = 0; i < e->eps->n_nodes; i++) {
-                        const struct endpointslice_node *n = &e->eps->nodes[i];
-
-                        cli_print(out, CLI_COLOR_NONE, "%s%s: %u ready", sep,
-                                n->node[0] ? n->node : "(no node)", n->ready);
-                        if (n->usable > n->ready)
-                                cli_print(out, CLI_COLOR_NONE, " and %u terminating but serving",
-                                        n->usable - n->ready);
-                        if (n->not_usable > 0)
-                                cli_print(out, CLI_COLOR_NONE, " and %u not ready", n->not_usable);
-                        sep = ", ";
-                }
-        cli_print_line(out, CLI_COLOR_NONE, "%s%s", sep[0] == '\0' ? "none" : "",
+        cli_print_line(out, CLI_COLOR_NONE, "%s%s", buf_str(&text),
                 result->service->object->local_policy ? "; externalTrafficPolicy is Local" : "");
 }
 

@@ -120,6 +120,7 @@ static void fill_endpointslice(struct object *o, const cJSON *json)
         size_t n = 0, n_nodes = 0;
 
         s->service = object_text(o->arena, labels, SERVICE_NAME_LABEL);
+        s->is_ipv6 = strcmp(json_str_at(json, "addressType", ""), "IPv6") == 0;
         if (json_arr(json, "endpoints", &list) < 0 || cJSON_GetArraySize(list) == 0)
                 return;
         s->api_servers = decode_api_servers(o, json, list);

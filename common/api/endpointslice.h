@@ -32,6 +32,7 @@ struct endpointslice {
          * not depend on which of them holds an endpoint. */
         uint16_t digest;
         bool has_hints; /* An endpoint has topology hints. */
+        bool is_ipv6; /* addressType is IPv6. */
         /* Set only for default/kubernetes, and only if that EndpointSlice has an endpoint and a port.
          * Otherwise NULL. */
         const struct endpointslice_api_servers *api_servers;

@@ -7,6 +7,10 @@
         SPEAKER("n" n, \
                 "{\"v\":6,\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:0" n "\",\"up\":false}," \
                 "{\"n\":\"vxlan.calico\",\"mac\":\"66:00:00:00:00:0" n "\",\"up\":true}]}")
+#define SLICE(name, type, endpoints) \
+        "---\napiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\naddressType: " type \
+        "\nmetadata: {name: " name \
+        ", namespace: shop, labels: {kubernetes.io/service-name: web}}\nendpoints: [" endpoints "]\n"
 
 enum command { WHY, STATUS, CHECK };
 
@@ -17,6 +21,13 @@ static const struct {
         { WHY, TUNNEL_ONLY("1"), "interface eth0 of node n1 is down", NULL },
         { WHY, TUNNEL_ONLY("1") TUNNEL_ONLY("2") L2ADV("ad", "interfaces: [vxlan.calico]"),
                 "is announced by n1", "is down" },
+        { WHY, SLICE("web-2", "IPv6", "{nodeName: n2}, {nodeName: n1}"),
+                "endpoints   n1: 1 ready, n2: 1 ready\n", NULL },
+        { WHY, SLICE("web-2", "IPv4", "{nodeName: n1}"), "endpoints   n1: 2 ready, n2: 1 ready\n", NULL },
+        { WHY, SLICE("web-1", "IPv6", "{nodeName: n1}"), "endpoints   n1: 1 ready\n", NULL },
+        { WHY, SLICE("web-1", "IPv4", ""), "endpoints   none\n", NULL },
+        { WHY, SLICE("web-2", "IPv6", "{nodeName: n2}"),
+                "endpoints   n1: 1 ready, n2: 1 ready (IPv4); n2: 1 ready (IPv6)\n", NULL },
 };
 
 static int run_command(struct cli_output *out, struct model *m, enum command command)
