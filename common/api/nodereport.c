@@ -180,6 +180,11 @@ static void put_unchecked(struct buf *b, const struct nodereport *r, size_t i)
         put_ip(b, &r->unchecked[i]);
 }
 
+static void put_unproven(struct buf *b, const struct nodereport *r, size_t i)
+{
+        put_ip(b, &r->unproven[i]);
+}
+
 static void put_move(struct buf *b, const struct nodereport *r, size_t i)
 {
         const struct nodereport_move *m = &r->moves[i];
@@ -244,6 +249,10 @@ static void put_memberlist(struct buf *b, struct nodereport *r)
         if (r->failback_until_s > 0)
                 buf_addf(b, ",\"withhold\":%lld", (long long)r->failback_until_s);
         buf_adds(b, r->no_failback ? ",\"nofailback\":true" : "");
+        if (r->lost_address.family != IP_NONE) {
+                buf_adds(b, ",\"unbound\":");
+                put_ip(b, &r->lost_address);
+        }
         memset(r->state_counts, 0, sizeof(r->state_counts));
         for (size_t i = 0; i < r->n_members; i++)
                 r->state_counts[r->members[i].state]++;
@@ -266,6 +275,7 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
                         compare_prefixes);
         sort_array(r->unfit, r->n_unfit, sizeof(*r->unfit), compare_unfit);
         sort_array(r->unchecked, r->n_unchecked, sizeof(*r->unchecked), compare_ips);
+        sort_array(r->unproven, r->n_unproven, sizeof(*r->unproven), compare_ips);
         sort_array(r->watched, r->n_watched, sizeof(*r->watched), compare_watched);
         sort_array(r->absent, r->n_absent, sizeof(*r->absent), compare_names);
         r->truncated = false;
@@ -286,6 +296,7 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
         put_list(out, "links", r, r->n_links, put_link);
         put_list(out, "unfit", r, r->n_unfit, put_unfit);
         put_list(out, "unchecked", r, r->n_unchecked, put_unchecked);
+        put_list(out, "unproven", r, r->n_unproven, put_unproven);
         put_list(out, "moves", r, r->n_moves, put_move);
         put_list(out, "absent", r, r->n_absent, put_absent);
         buf_adds(out, r->truncated ? ",\"cut\":true}" : "}");
@@ -369,6 +380,8 @@ static void get_memberlist(struct nodereport *r, struct arena *a, const cJSON *m
         r->leaving = get_flag(memberlist, "leaving");
         r->failback_until_s = get_nonnegative(memberlist, "withhold");
         r->no_failback = get_flag(memberlist, "nofailback");
+        if (ip_parse(&r->lost_address, json_str_at(memberlist, "unbound", "")) < 0)
+                r->lost_address = (struct ip){ .family = IP_NONE };
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 r->state_counts[i] =
                         (size_t)MIN(get_nonnegative(memberlist, state_names[i]), (int64_t)UINT32_MAX);
@@ -441,19 +454,29 @@ static void get_unfit(struct nodereport *r, struct arena *a, const cJSON *tree)
         }
 }
 
+static struct ip *get_ips(struct arena *a, const cJSON *tree, const char *key, size_t *ret_n)
+{
+        const cJSON *list, *item;
+        struct ip *ips = alloc_for_list(a, tree, key, sizeof(*ips), &list);
+
+        *ret_n = 0;
+        cJSON_ArrayForEach (item, list) {
+                const bool is_ip = cJSON_IsString(item) && ip_parse(&ips[*ret_n], item->valuestring) == 0;
+
+                *ret_n += is_ip;
+        }
+        return ips;
+}
+
 static void get_forwarding(struct nodereport *r, struct arena *a, const cJSON *tree)
 {
         size_t mode =
                 index_of(json_str_at(tree, "fwdcheck", ""), forwarding_names, NODEREPORT_N_FORWARDING_MODES);
-        const cJSON *list, *item;
 
         if (mode < NODEREPORT_N_FORWARDING_MODES)
                 r->forwarding = (enum nodereport_forwarding)mode;
-        r->unchecked = alloc_for_list(a, tree, "unchecked", sizeof(*r->unchecked), &list);
-        cJSON_ArrayForEach (item, list) {
-                if (cJSON_IsString(item) && ip_parse(&r->unchecked[r->n_unchecked], item->valuestring) == 0)
-                        r->n_unchecked++;
-        }
+        r->unchecked = get_ips(a, tree, "unchecked", &r->n_unchecked);
+        r->unproven = get_ips(a, tree, "unproven", &r->n_unproven);
 }
 
 static void get_moves(struct nodereport *r, struct arena *a, const cJSON *tree)

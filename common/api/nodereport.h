@@ -4,15 +4,16 @@
  * object "speaker-<node>". The report is JSON with short keys in a fixed order. Pure: no I/O, clock or
  * logging.
  *
- *   {"v":5,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off","spread":"waiting|on",
+ *   {"v":6,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off","spread":"waiting|on",
  *    "speakernodes":true,"bgp":{...},
- *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"alive":N,"suspect":N,"dead":N,"left":N,
+ *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"unbound":IP,
+ *            "alive":N,"suspect":N,"dead":N,"left":N,
  *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B,"awaited":B}]},
  *    "watched":[{"n":NODE,"silent":B}],
  *    "held":[{"ip":IP,"s":"hold|conflict","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME,"first":B}],
  *    "wrong":[{"ip":IP,"s":"silent|other|more|kernel","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
  *    "links":[{"n":NAME,"mac":MAC,"up":B,"nets":[PREFIX]}],
- *    "unfit":[{"ip":IP,"s":FITNESS}],"unchecked":[IP],
+ *    "unfit":[{"ip":IP,"s":FITNESS}],"unchecked":[IP],"unproven":[IP],
  *    "moves":[{"ip":IP,"from":NODE,"cause":CAUSE,"at":TIME}],"absent":[NODE]}
  *
  * "ring" describes the memberlist cluster and is omitted without memberlist. "withhold" is the end of the
@@ -25,7 +26,7 @@
  * Version 2 adds "anysubnet" (--require-subnet=off), "fwdcheck" (--forwarding-check, unless it is "act"),
  * "nofailback", "awaited", "first", "unfit", "unchecked", "moves" and "spread"; struct nodereport describes them.
  * Version 3 adds "speakernodes" and "absent". Version 4 adds "bgp" (nodereport_bgp.h), and version 5 its keys
- * "expects", "paused", "detect" and "nodetect".
+ * "expects", "paused", "detect" and "nodetect". Version 6 adds "unbound" and "unproven".
  * Every reader accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
  *
  * Only a speaker with --report-dead-nodes writes "watched". */
@@ -35,7 +36,7 @@
 #include "common/base/ip.h"
 
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
-#define NODEREPORT_FORMAT     5 /* The "v" that the encoder writes. */
+#define NODEREPORT_FORMAT     6 /* The "v" that the encoder writes. */
 #define NODEREPORT_MAX        32768 /* Maximum size of the encoded report in bytes. */
 /* With more members than this, only members that are not alive are listed. */
 #define NODEREPORT_MEMBERS_MAX 64
@@ -142,6 +143,8 @@ struct nodereport {
         int64_t failback_until_s;
         /* The failback delay is running and never ends (--failback-delay=never). failback_until_s is 0. */
         bool no_failback;
+        /* The address to which memberlist is bound, if the node no longer has it. Otherwise the family is IP_NONE. */
+        struct ip lost_address;
         size_t state_counts[NODEREPORT_N_MEMBER_STATES]; /* Number of members in each state. */
         struct nodereport_member *members;
         size_t n_members;
@@ -154,6 +157,9 @@ struct nodereport {
         /* VIPs whose owner this node checks, but which have never answered the forwarding check. */
         struct ip *unchecked;
         size_t n_unchecked;
+        /* VIPs for which another node fails the forwarding check, although a NetworkPolicy can explain that. */
+        struct ip *unproven;
+        size_t n_unproven;
         struct nodereport_move *moves; /* The last moves since the speaker started, newest first. */
         size_t n_moves;
         struct nodereport_watched *watched;

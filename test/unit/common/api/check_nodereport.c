@@ -83,7 +83,7 @@ TEST(encodes_all_fields)
                 .n_links = 2 };
 
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report(a, 5));
+        ck_assert_str_eq(buf_str(&b), full_report(a, 6));
 }
 
 /* A report in format 1 decodes without loss. */
@@ -109,7 +109,7 @@ TEST(decode_and_encode_round_trip)
         ck_assert_str_eq(r.anomalies[0].node, "n2");
         ck_assert(r.links[0].up && r.links[0].n_subnets == 2 && !r.links[1].up);
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report(a, 5));
+        ck_assert_str_eq(buf_str(&b), full_report(a, 6));
 }
 
 TEST(format2_keys_round_trip)
@@ -145,7 +145,22 @@ TEST(format3_keys_round_trip)
         ck_assert_int_eq(
                 nodereport_decode(&r, a, "{\"v\":3,\"speakernodes\":true,\"absent\":[\"n2\",7,\"n1\"]}"), 0);
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), "{\"v\":5,\"speakernodes\":true,\"absent\":[\"n1\",\"n2\"]}");
+        ck_assert_str_eq(buf_str(&b), "{\"v\":6,\"speakernodes\":true,\"absent\":[\"n1\",\"n2\"]}");
+}
+
+TEST(format6_keys_round_trip)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(16);
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        struct nodereport r;
+
+        ck_assert_int_eq(
+                nodereport_decode(&r, a,
+                        "{\"v\":6,\"ring\":{\"unbound\":\"fd00::1\"},\"unproven\":[\"10.0.0.2\",7,\"x\",\"10.0.0.1\"]}"),
+                0);
+        nodereport_encode(&b, &r);
+        ck_assert_str_eq(buf_str(&b),
+                "{\"v\":6,\"ring\":{\"joined\":false,\"unbound\":\"fd00::1\"},\"unproven\":[\"10.0.0.1\",\"10.0.0.2\"]}");
 }
 
 static const struct {

@@ -374,7 +374,7 @@ TEST(reports_without_memberlist)
         send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LEFT });
         run_until_idle(&r);
         ck_assert_uint_eq(r.n_reports, 1);
-        ck_assert_str_eq(r.text, "{\"v\":5,\"ver\":\"" VERSION "\",\"allnodes\":true}");
+        ck_assert_str_eq(r.text, "{\"v\":6,\"ver\":\"" VERSION "\",\"allnodes\":true}");
         fixture_fini(&r);
 }
 
