@@ -71,6 +71,26 @@ static bool check_unfit_nodes(struct check_report *c)
         return all_forward;
 }
 
+/* Adds a row for the failed checks that a NetworkPolicy can explain. Returns false if there are any. */
+static bool check_unproven_failures(struct check_report *c)
+{
+        struct check_name_list ips = { "", 0 };
+        struct model *m = c->model;
+        char ip[IP_TEXT_MAX];
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = checker_report(m, i);
+
+                for (size_t k = 0; r && k < r->n_unproven; k++)
+                        add_name(m, &ips, ip_format(&r->unproven[k], ip));
+        }
+        if (ips.n > 0)
+                check_add_row(c, CHECK_WARN, "forwarding",
+                        "test connections to %s fail through the node that runs most of the Pods. A NetworkPolicy can cause that, so no IP moves. Admit the nodes' addresses in that policy. If clients cannot connect either, check that node's forwarding rules",
+                        format_names(m, &ips));
+        return ips.n == 0;
+}
+
 static bool has_tcp_port(const struct model_address *address)
 {
         for (const struct model_claim *c = address->claims; c; c = c->next)
@@ -140,6 +160,7 @@ void check_fitness(struct check_report *c)
         bool all_forward = check_unfit_nodes(c);
         struct model *m = c->model;
 
+        all_forward &= check_unproven_failures(c);
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct nodereport *r = checker_report(m, i);
 

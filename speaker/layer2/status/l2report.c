@@ -174,6 +174,11 @@ static struct nodereport_unfit *copy_unfit(struct arena *a, const struct datapla
         return v;
 }
 
+static struct ip *copy_ips(struct arena *a, const struct ip *ips, size_t n)
+{
+        return memcpy(arena_calloc(a, n + 1, sizeof(*ips)), ips, n * sizeof(*ips));
+}
+
 static bool is_reported(const struct nodereport *r, const struct ip *ip)
 {
         for (size_t i = 0; i < r->n_blocked; i++)
@@ -187,7 +192,6 @@ static void update_self(struct l2report *nr, const struct dataplane_node_status 
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         struct nodereport_address *v = arena_calloc(a, self->n_blocked + 1, sizeof(*v)), *failures;
         struct nodereport_unfit *unfit = copy_unfit(a, self);
-        struct ip *unchecked = arena_calloc(a, self->n_unchecked + 1, sizeof(*unchecked));
         bool is_urgent = false;
 
         for (size_t i = 0; i < self->n_blocked; i++) {
@@ -205,11 +209,11 @@ static void update_self(struct l2report *nr, const struct dataplane_node_status 
         failures = arena_calloc(a, self->n_failures + 1, sizeof(*failures));
         for (size_t i = 0; i < self->n_failures; i++)
                 failures[i] = convert_selftest_failure(nr, a, &self->failures[i]);
-        for (size_t i = 0; i < self->n_unchecked; i++)
-                unchecked[i] = self->unchecked[i];
         nr->report->unfit = unfit;
         nr->report->n_unfit = self->n_unfit;
-        nr->report->unchecked = unchecked;
+        nr->report->unchecked = copy_ips(a, self->unchecked, self->n_unchecked);
+        nr->report->unproven = copy_ips(a, self->unproven, self->n_unproven);
+        nr->report->n_unproven = self->n_unproven;
         nr->report->n_unchecked = self->n_unchecked;
         nr->report->blocked = v;
         nr->report->n_blocked = self->n_blocked;

@@ -28,6 +28,9 @@ static const struct {
         { WHY, SLICE("web-1", "IPv4", ""), "endpoints   none\n", NULL },
         { WHY, SLICE("web-2", "IPv6", "{nodeName: n2}"),
                 "endpoints   n1: 1 ready, n2: 1 ready (IPv4); n2: 1 ready (IPv6)\n", NULL },
+        { CHECK, REPORT_WITH("2", "\"ring\":{\"joined\":true,\"alive\":2},\"unproven\":[\"192.168.1.240\"],"),
+                "warning   forwarding          test connections to 192.168.1.240 fail through the node that runs most of the Pods. A NetworkPolicy",
+                "ok        forwarding" },
 };
 
 static int run_command(struct cli_output *out, struct model *m, enum command command)
