@@ -11,6 +11,7 @@
 #include "speaker/layer2/control/publisher.h"
 #include "speaker/layer2/control/speakers.h"
 #include "speaker/layer2/control/warm_start.h"
+#include "speaker/layer2/status/bind_address.h"
 #include "speaker/layer2/status/failover_events.h"
 #include "speaker/layer2/status/l2status.h"
 #include "speaker/layer2/status/service_events.h"
@@ -400,6 +401,7 @@ static int open_announcer(void *self, const struct control_host *h)
                 .any_subnet = conf->any_subnet,
                 .forwarding = conf->forwarding,
                 .unannounced_ips = get_inactive_vips,
+                .is_address_gone = bind_address_is_gone,
                 .reg = h->reg,
                 .ctx = l });
         l->warm_start = warm_start_new(&(struct warm_start_conf){ .loop = h->loop,

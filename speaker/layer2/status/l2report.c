@@ -9,6 +9,7 @@
 
 #include "common/base/alloc.h"
 #include "common/runtime/closer.h"
+#include "speaker/layer2/status/bind_address.h"
 #include "speaker/layer2/status/kernel_arp.h"
 
 /* Delay for a conflict at the first use of a VIP, because the Service is down until the controller reads it. */
@@ -43,6 +44,7 @@ struct l2report {
         struct strictarp kernel;
         struct nodereport_address *anomalies;
         struct series *kernel_replies;
+        struct ip bind_address; /* Of memberlist; family IP_NONE if it is unknown. */
         uv_timer_t kernel_timer;
         struct closer closer;
 };
@@ -83,6 +85,20 @@ static void section_changed(struct l2report *nr, enum l2report_section section, 
                 node_reporter_schedule(nr->conf.reporter);
 }
 
+/* An address can change without a change of the interfaces' subnets, but the members are then lost soon. */
+static void check_bind_address(struct l2report *nr)
+{
+        const bool can_check = nr->conf.is_address_gone && nr->bind_address.family != IP_NONE;
+        const bool is_gone = can_check && nr->conf.is_address_gone(&nr->bind_address);
+        struct ip *lost = &nr->report->lost_address;
+
+        if (is_gone == (lost->family != IP_NONE))
+                return;
+        *lost = is_gone ? nr->bind_address : (struct ip){ .family = IP_NONE };
+        bind_address_log_change(lost);
+        node_reporter_schedule(nr->conf.reporter);
+}
+
 static void copy_iface(struct nodereport_link *to, struct arena *a, const struct link_state_iface *l)
 {
         to->name = arena_dup(a, l->name);
@@ -115,6 +131,7 @@ static void update_ifaces(struct l2report *nr, const struct link_state_iface *li
         nr->report->links = v;
         nr->report->n_links = n_copied;
         section_changed(nr, SECTION_IFACES, TAKE(a));
+        check_bind_address(nr);
 }
 
 static enum nodereport_member_state member_state(const struct dataplane_member *m)
@@ -138,11 +155,14 @@ static void update_members(struct l2report *nr, const struct dataplane_member *m
                 v[i].ip = members[i].ip;
                 v[i].is_native = members[i].native;
                 v[i].is_awaited = members[i].awaited;
+                if (members[i].self)
+                        nr->bind_address = members[i].ip;
         }
         nr->report->members = v;
         nr->report->n_members = n;
         nr->report->spread = spread[dataplane_members_spread(members, n)];
         section_changed(nr, SECTION_MEMBERS, TAKE(a));
+        check_bind_address(nr);
 }
 
 static enum nodereport_reason selftest_reason(const struct selftest_failure *failure)
@@ -318,6 +338,7 @@ static void on_kernel_timer(uv_timer_t *t)
 
         if (nr->closer.closing)
                 return;
+        check_bind_address(nr);
         n = nr->conf.unannounced_ips(nr->conf.ctx, ips, STRICTARP_MAX);
         if (kernel_arp_check(nr->report->links, nr->report->n_links, ips, n, &current) < 0)
                 return; /* Wait for the next check. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* l2report - layer 2's part of the node report (speaker/status/node_report.h). When nothing changes, the only
- * activity is a check of the kernel's ARP behavior twice a minute. */
+ * activity is a check of the kernel's ARP behavior and of memberlist's address twice a minute. */
 #include <uv.h>
 
 #include "common/api/nodereport.h"
@@ -20,6 +20,7 @@ struct l2report_conf { /* The struct is copied. */
          * number. The reporter checks whether the kernel replies to ARP for these addresses anyway
          * (kernel_arp.h), and logs a warning if so. NULL disables the check. */
         size_t (*unannounced_ips)(void *ctx, struct ip *ips, size_t max);
+        bool (*is_address_gone)(const struct ip *ip); /* bind_address_is_gone(); NULL disables that check. */
         struct metrics *reg; /* May be NULL. */
         void *ctx;
 };

@@ -9,6 +9,7 @@
 
 #include "common/api/nodereport.h"
 #include "common/runtime/log.h"
+#include "speaker/layer2/status/bind_address.h"
 #include "speaker/layer2/status/l2report.h"
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/speaker/lan.h"
@@ -80,6 +81,37 @@ static const struct dataplane_member members[] = {
         { .name = "n3", .ip = { IP_V4, { 10, 0, 0, 3 } }, .left = true },
         { .name = "n4", .ip = { IP_V4, { 10, 0, 0, 4 } } },
 };
+
+TEST(lost_bind_address_is_reported_until_it_returns, .rows = 2)
+{
+        const char *address = _i ? "fd00::1" : "10.0.0.1", *options = _i ? "nodad" : "scope global";
+        struct dataplane_member self = members[0];
+        const struct dataplane_event ev = { .type = DATAPLANE_MEMBERS, .members = &self, .n_members = 1 };
+        struct fixture r = { .n_reports = 0 };
+
+        ck_assert(lan_new());
+        lan_veth("a0", "b0", 0);
+        lan_ip("addr add 10.0.0.2/24 dev a0");
+        lan_ip("addr add %s dev a0 %s", address, options);
+        ck_assert_int_eq(ip_parse(&self.ip, address), 0);
+        ck_assert_int_eq(uv_loop_init(&r.loop), 0);
+        start(&r,
+                (struct l2report_conf){
+                        .loop = &r.loop, .memberlist = true, .is_address_gone = bind_address_is_gone },
+                1, false);
+        send_event(&r, ev);
+        run_until_idle(&r);
+        ck_assert_ptr_null(strstr(r.text, "unbound"));
+        lan_ip("addr delete %s/%d dev a0", address, _i ? 128 : 32);
+        send_event(&r, ev);
+        run_until_idle(&r);
+        ck_assert_ptr_nonnull(strstr(r.text, _i ? "\"unbound\":\"fd00::1\"" : "\"unbound\":\"10.0.0.1\""));
+        lan_ip("addr add %s dev a0 %s", address, options);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+        run_until_idle(&r);
+        ck_assert_ptr_null(strstr(r.text, "unbound"));
+        fixture_fini(&r);
+}
 
 TEST(writes_one_report_per_change)
 {
