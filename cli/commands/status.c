@@ -173,7 +173,9 @@ static void diagnose_speakers(struct cli_status *s)
                 else if (!x->alive && (x->pod || x->state))
                         add_problem(s, DIAGNOSE_WARNING, "Speaker", x->node,
                                 x->down_votes > x->alive_votes
-                                        ? "the other speakers cannot reach this speaker. If the node is up, open TCP and UDP port 7946 between the nodes"
+                                        ? bounded_printf(m->arena,
+                                                  "the other speakers cannot reach this speaker. %s",
+                                                  diagnose_gossip_advice(m, DIAGNOSE_OPEN_PORT_IF_UP))
                                         : "the speaker Pod is not ready. Check its log and its node");
         }
 }

@@ -132,6 +132,8 @@ struct announced_speakers {
         /* For each node, a bitmap of the nodes that its speaker can reach over memberlist, as in
          * model.reachable. */
         uint64_t **reachable;
+        const char
+                *gossip_advice; /* See diagnose_gossip_advice(). NULL stands for the advice about the port. */
         uint64_t ifaces_hash; /* Hash of the interface names of all nodes. */
         uint64_t bgp_hash; /* Hash of announced_node.bgp of all nodes; 0 without established sessions. */
         uint32_t restart_time_s; /* The longest of those sessions; 0 if none has graceful restart. */

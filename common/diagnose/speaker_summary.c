@@ -172,6 +172,8 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
         collect_conflicts(&s, m);
         collect_selftest_failures(&s, m);
         collect_nodes(&s, m);
+        if (diagnose_find_unbound(m))
+                s.gossip_advice = bounded_dup(s.arena, diagnose_gossip_advice(m, ""));
         if (bounded_is_full(s.arena) || bounded_is_full(m->arena)) {
                 announced_speakers_fini(&s);
                 return ERR_TOO_BIG;

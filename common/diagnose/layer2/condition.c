@@ -212,8 +212,9 @@ static bool check_split_brain(struct announced_result *ret, const struct announc
                         if (!is_split_brain(speakers, ip, nodes[i], nodes[k]))
                                 continue;
                         *ret = (struct announced_result){ .reason = ANNOUNCED_REASON_OTHER_REPLY };
-                        announced_append_message(
-                                ret, DIAGNOSE_SPLIT_BRAIN_FORMAT, address, nodes[i], nodes[k]);
+                        announced_append_message(ret, DIAGNOSE_SPLIT_BRAIN_FORMAT, address, nodes[i],
+                                nodes[k],
+                                speakers->gossip_advice ? speakers->gossip_advice : DIAGNOSE_OPEN_PORT);
                         return true;
                 }
         return false;

@@ -47,16 +47,23 @@ bool diagnose_is_unreliable(
  * list Pods cannot look for peers, but peers can still find it. */
 bool diagnose_is_joining(const struct nodereport *r);
 
+/* Returns a running speaker whose node no longer has the address to which memberlist is bound, or NULL. */
+const struct model_speaker *diagnose_find_unbound(const struct model *m);
+/* Says what to do about speakers that cannot reach each other: replace such a speaker if there is one, and else
+ * @otherwise, which is about port 7946. The string is @otherwise, or is allocated in m->arena. */
+const char *diagnose_gossip_advice(struct model *m, const char *otherwise);
+
 /* Detects a live speaker that reaches fewer than half of the other live speakers over memberlist. This
  * happens when port 7946 is blocked, and each part of the partitioned cluster then announces all IPs. Returns
  * "@subject can reach 0 of 2 other speakers ..." in m->arena, or NULL if the speaker is not isolated. */
 const char *diagnose_isolation(struct model *m, const struct model_speaker *s, const char *subject);
 
-/* Message for a split brain. Its arguments are an IP and two nodes that both announce it because they cannot
- * reach each other. */
+/* Message for a split brain. Its arguments are an IP, two nodes that both announce it because they cannot
+ * reach each other, and the advice. */
 #define DIAGNOSE_SPLIT_BRAIN_FORMAT \
-        "%s is announced by %s and %s at once (split brain), because their speakers cannot reach each other. " DIAGNOSE_OPEN_PORT
-#define DIAGNOSE_OPEN_PORT "Open TCP and UDP port 7946 between the nodes"
+        "%s is announced by %s and %s at once (split brain), because their speakers cannot reach each other. %s"
+#define DIAGNOSE_OPEN_PORT_IF_UP "If the node is up, open TCP and UDP port 7946 between the nodes"
+#define DIAGNOSE_OPEN_PORT       "Open TCP and UDP port 7946 between the nodes"
 /* Advice for a pool without an advertisement. Its arguments are diagnose_advertisement_kinds(), the install namespace
  * and the result of spare_pool_advice(). */
 #define DIAGNOSE_CREATE_L2ADV_FORMAT "Create an %s for the pool in namespace %s%s"

@@ -56,7 +56,7 @@ const char *diagnose_describe_selftest(
         return bounded_printf(m->arena, "node %s (MAC %s) replies for it%s (%s). %s", other->node, mac,
                 failure->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead", observer,
                 other->is_isolated || s->is_isolated
-                        ? DIAGNOSE_OPEN_PORT
+                        ? diagnose_gossip_advice(m, DIAGNOSE_OPEN_PORT)
                         : "Check that node for strictARP, proxy ARP and a blocked port 7946");
 }
 
@@ -153,7 +153,8 @@ bool l2_check_replies(struct diagnose_context *ctx, const struct diagnose_addres
 
         if (peer)
                 diagnose_add_finding(ctx, DIAGNOSE_ERROR,
-                        bounded_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, announcer, peer));
+                        bounded_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, announcer, peer,
+                                diagnose_gossip_advice(m, DIAGNOSE_OPEN_PORT)));
         else if (conflict)
                 diagnose_add_not_announced(ctx, a, conflict);
         else if (failure && is_announced)

@@ -11,6 +11,13 @@
         "---\napiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\naddressType: " type \
         "\nmetadata: {name: " name \
         ", namespace: shop, labels: {kubernetes.io/service-name: web}}\nendpoints: [" endpoints "]\n"
+/* The speaker of node n@n reaches only itself. */
+#define ALONE(n, other, keys) \
+        REPORT_WITH(n, \
+                "\"ring\":{\"joined\":true," keys "\"alive\":1,\"dead\":1,\"members\":[{\"n\":\"n" n \
+                "\",\"s\":\"alive\"},{\"n\":\"n" other "\",\"s\":\"dead\"}]},")
+#define NEW_ADDRESS    ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "\"unbound\":\"192.168.1.2\",")
+#define ADDRESS_ADVICE "Node n2 no longer has its speaker's bind address 192.168.1.2. Delete that speaker Pod"
 
 enum command { WHY, STATUS, CHECK };
 
@@ -28,6 +35,10 @@ static const struct {
         { WHY, SLICE("web-1", "IPv4", ""), "endpoints   none\n", NULL },
         { WHY, SLICE("web-2", "IPv6", "{nodeName: n2}"),
                 "endpoints   n1: 1 ready, n2: 1 ready (IPv4); n2: 1 ready (IPv6)\n", NULL },
+        { WHY, NEW_ADDRESS, ADDRESS_ADVICE, "7946" },
+        { WHY, NEW_ADDRESS L2STATUS_NAMED("l2-b", "n2"), ADDRESS_ADVICE, "7946" },
+        { STATUS, NEW_ADDRESS, ADDRESS_ADVICE, "7946" },
+        { STATUS, NEW_ADDRESS COMPONENT_POD("s2", "speaker", "n2", "False", ""), "Speaker", "bind address" },
         { CHECK, REPORT_WITH("2", "\"ring\":{\"joined\":true,\"alive\":2},\"unproven\":[\"192.168.1.240\"],"),
                 "warning   forwarding          test connections to 192.168.1.240 fail through the node that runs most of the Pods. A NetworkPolicy",
                 "ok        forwarding" },
