@@ -9,6 +9,19 @@ static bool is_true(const cJSON *condition)
         return strcmp(json_str_at(condition, "status", ""), "True") == 0;
 }
 
+/* Calico's preStop hook sets this reason during every update. Calico also uses it for failing health checks. */
+static int64_t calico_down_since(const cJSON *condition)
+{
+        const bool is_shutdown = is_true(condition) &&
+                strcmp(json_str_at(condition, "reason", ""), "CalicoIsDown") == 0 &&
+                !strstr(json_str_at(condition, "message", ""), "health checks");
+        int64_t since_s = 0;
+
+        if (!is_shutdown)
+                return 0;
+        return json_time(json_str_at(condition, "lastTransitionTime", ""), &since_s) < 0 ? 0 : since_s;
+}
+
 static void add_addresses(struct node *n, const cJSON *list, const char *type)
 {
         const cJSON *item;
@@ -107,10 +120,12 @@ static void fill_node(struct object *o, const cJSON *json)
                 cJSON_ArrayForEach (item, conditions) {
                         const char *type = json_str_at(item, "type", "");
 
-                        if (strcmp(type, "NetworkUnavailable") == 0)
+                        if (strcmp(type, "NetworkUnavailable") == 0) {
                                 n->network_unavailable = is_true(item);
-                        else if (strcmp(type, "Ready") == 0)
+                                n->calico_down_s = calico_down_since(item);
+                        } else if (strcmp(type, "Ready") == 0) {
                                 n->unready = !(n->ready = is_true(item));
+                        }
                 }
         }
         n->unschedulable = cJSON_IsTrue(json_at(json, "spec.unschedulable"));

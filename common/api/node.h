@@ -12,6 +12,8 @@
 struct node {
         struct object meta;
         bool network_unavailable; /* The NetworkUnavailable condition is "True". */
+        /* If that is only because Calico is shutting down: the Unix time at which it began. Otherwise 0. */
+        int64_t calico_down_s;
         bool ready; /* The Ready condition is "True". */
         bool unready; /* The Ready condition is present but not "True". */
         bool unschedulable; /* spec.unschedulable: the node is cordoned. */

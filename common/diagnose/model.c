@@ -263,6 +263,7 @@ static int build(struct model *m)
 
         m->elect = elect_new();
         m->inventory = inventory_new("", false, 0);
+        inventory_set_clock(m->inventory, m->snap->now_s * 1000);
         m->cluster = cluster_new(m->inventory, 0, &m->members);
         SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE) {
                 inventory_update_node(m->inventory, NULL, o, 0);

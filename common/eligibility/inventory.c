@@ -15,6 +15,7 @@
 #include "common/base/table.h"
 
 #define OLD_POOL_GRACE_MS 10000
+#define CALICO_GRACE_MS   60000
 /* Limit on the total number of ranges in old pool versions. If large pools change often, only their most
  * recent versions are kept. */
 #define OLD_POOL_RANGES_MAX 20000
@@ -28,6 +29,9 @@ struct inventory_node_entry {
         size_t n_addresses, n_internal;
         bool deleted; /* The Node was deleted from the API server. */
         uint64_t expires_ms; /* Time at which a deleted Node is removed from the tables. */
+        int64_t calico_down_s; /* See node.calico_down_s. */
+        /* When the condition NetworkUnavailable takes effect; UINT64_MAX if the Node does not have it. */
+        uint64_t unavailable_ms;
         size_t index; /* Index in inventory_tables.nodes. */
 };
 
@@ -58,6 +62,7 @@ struct inventory_node_ip {
 struct inventory {
         char *self;
         uint32_t grace_ms;
+        int64_t unix_ms;
         bool ignore_exclude;
         uint64_t version, state_version, built_version;
         struct inventory_node_entry *nodes;
@@ -239,15 +244,39 @@ static bool state_is_same(const struct inventory_node *n, const struct node *cur
         return same && kv_list_equal(&n->values, &cur->values);
 }
 
-static void add_node(struct inventory *inv, const struct node *from)
+void inventory_set_clock(struct inventory *inv, int64_t unix_ms)
+{
+        inv->unix_ms = unix_ms;
+}
+
+/* Returns inventory_node_entry.unavailable_ms. The time of a condition is converted once, so that neither a step of
+ * the clock nor a timestamp in the future can prolong the wait. */
+static uint64_t unavailable_from(const struct inventory *inv, const struct inventory_node_entry *old,
+        const struct node *cur, uint64_t now_ms)
+{
+        const bool is_known = old && old->calico_down_s == cur->calico_down_s;
+        const int64_t left_ms = cur->calico_down_s * 1000 + CALICO_GRACE_MS - inv->unix_ms;
+
+        if (!cur->network_unavailable)
+                return UINT64_MAX;
+        if (cur->calico_down_s == 0)
+                return 0;
+        if (is_known)
+                return old->unavailable_ms;
+        return now_ms + (uint64_t)MIN(MAX(left_ms, (int64_t)0), (int64_t)CALICO_GRACE_MS);
+}
+
+static void add_node(struct inventory *inv, const struct node *from, uint64_t unavailable_ms, uint64_t now_ms)
 {
         struct inventory_node_entry *n = xcalloc(1, sizeof(*n));
         struct arena *a = arena_new(1024);
 
         n->arena = a;
+        n->calico_down_s = from->calico_down_s;
+        n->unavailable_ms = unavailable_ms;
         n->node = (struct inventory_node){ .name = arena_dup(a, from->meta.name),
                 .labels = copy_map(a, &from->meta.labels),
-                .network_unavailable = from->network_unavailable,
+                .network_unavailable = now_ms >= unavailable_ms,
                 .excluded = from->excluded && !inv->ignore_exclude };
         set_state(n, from);
         n->addresses = arena_calloc(a, from->n_addresses, sizeof(*n->addresses));
@@ -271,8 +300,9 @@ static bool addresses_equal(const struct inventory_node_entry *n, const struct n
 /* Ignores the state, which has its own version. */
 static bool node_is_same(const struct inventory_node_entry *n, const struct node *cur)
 {
-        return n->node.network_unavailable == cur->network_unavailable &&
-                kv_list_equal(&n->node.labels, &cur->meta.labels) && addresses_equal(n, cur);
+        return (n->unavailable_ms != UINT64_MAX) == cur->network_unavailable &&
+                n->calico_down_s == cur->calico_down_s && kv_list_equal(&n->node.labels, &cur->meta.labels) &&
+                addresses_equal(n, cur);
 }
 
 void inventory_update_node(
@@ -280,6 +310,7 @@ void inventory_update_node(
 {
         const char *name = cur ? cur->name : old->name;
         struct inventory_node_entry *n;
+        uint64_t unavailable_ms;
 
         HASH_FIND_STR(inv->nodes, name, n);
         if (!cur) {
@@ -298,18 +329,22 @@ void inventory_update_node(
                 inv->state_version++;
                 return;
         }
+        unavailable_ms = unavailable_from(inv, n, node_of(cur), now_ms);
         if (n)
                 drop_node(inv, n);
-        add_node(inv, node_of(cur));
+        add_node(inv, node_of(cur), unavailable_ms, now_ms);
 }
 
 uint64_t inventory_deadline(const struct inventory *inv)
 {
         uint64_t due = inv->n_old_pools > 0 ? oldest_old_pool(inv)->expires_ms : UINT64_MAX;
 
-        for (const struct inventory_node_entry *n = inv->nodes; n; n = n->hh.next)
+        for (const struct inventory_node_entry *n = inv->nodes; n; n = n->hh.next) {
                 if (n->deleted)
                         due = MIN(due, n->expires_ms);
+                if (!n->node.network_unavailable)
+                        due = MIN(due, n->unavailable_ms);
+        }
         return due;
 }
 
@@ -317,9 +352,16 @@ void inventory_expire(struct inventory *inv, uint64_t now_ms)
 {
         struct inventory_node_entry *n, *next;
 
-        HASH_ITER (hh, inv->nodes, n, next)
+        HASH_ITER (hh, inv->nodes, n, next) {
+                const bool becomes_unavailable = !n->node.network_unavailable && now_ms >= n->unavailable_ms;
+
+                if (becomes_unavailable) {
+                        n->node.network_unavailable = true;
+                        inv->version++;
+                }
                 if (n->deleted && now_ms >= n->expires_ms)
                         drop_node(inv, n);
+        }
         while (inv->n_old_pools > 0 && oldest_old_pool(inv)->expires_ms <= now_ms)
                 drop_oldest_old_pool(inv);
 }

@@ -14,6 +14,8 @@
 struct inventory_node {
         const char *name;
         struct kv_list labels;
+        /* The Node has the condition NetworkUnavailable. An update of Calico sets it while the node keeps forwarding, so
+         * that reason counts only a minute after the condition's lastTransitionTime, which all speakers read alike. */
         bool network_unavailable;
         bool excluded; /* The Node has NODE_EXCLUDE_LABEL. Always false with --ignore-exclude-lb. */
 
@@ -43,12 +45,14 @@ struct inventory;
 struct inventory *inventory_new(const char *self, bool ignore_exclude, uint32_t grace_ms);
 struct inventory *inventory_free(struct inventory *inv);
 
+/* Sets the Unix time for the next updates of Nodes. */
+void inventory_set_clock(struct inventory *inv, int64_t unix_ms);
 /* Each applies one change: @old is NULL for an added object and @cur is NULL for a deleted object. */
 void inventory_update_node(
         struct inventory *inv, const struct object *old, const struct object *cur, uint64_t now_ms);
 void inventory_update_pool(
         struct inventory *inv, const struct object *old, const struct object *cur, uint64_t now_ms);
-/* Returns the time at which the next deleted or replaced object expires, or UINT64_MAX if there is none. */
+/* Returns the time at which the next deleted or replaced object expires or a condition takes effect, or UINT64_MAX. */
 uint64_t inventory_deadline(const struct inventory *inv);
 void inventory_expire(struct inventory *inv, uint64_t now_ms);
 

@@ -187,7 +187,10 @@ static void on_endpointslice(void *ctx, const struct object *old, const struct o
 static void on_node(void *ctx, const struct object *old, const struct object *now)
 {
         struct control *c = ctx;
+        uv_timeval64_t clock = { 0 };
 
+        (void)uv_gettimeofday(&clock); /* Fails only without an argument. */
+        inventory_set_clock(view_inventory(c->host.view), clock.tv_sec * 1000 + clock.tv_usec / 1000);
         inventory_update_node(view_inventory(c->host.view), old, now, uv_now(c->host.loop));
         pass_on(c, &resource_nodes, old, now);
 }

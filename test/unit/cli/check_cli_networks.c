@@ -18,6 +18,11 @@
                 "\",\"s\":\"alive\"},{\"n\":\"n" other "\",\"s\":\"dead\"}]},")
 #define NEW_ADDRESS    ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "\"unbound\":\"192.168.1.2\",")
 #define ADDRESS_ADVICE "Node n2 no longer has its speaker's bind address 192.168.1.2. Delete that speaker Pod"
+/* The fixture's time is 08:00:00. */
+#define CALICO_DOWN(time) \
+        NODE(META( \
+                "n2") "status: {conditions: [{type: NetworkUnavailable, status: 'True', reason: CalicoIsDown, " \
+                      "lastTransitionTime: '2027-01-15T" time "Z'}]}\n")
 
 enum command { WHY, STATUS, CHECK };
 
@@ -35,6 +40,8 @@ static const struct {
         { WHY, SLICE("web-1", "IPv4", ""), "endpoints   none\n", NULL },
         { WHY, SLICE("web-2", "IPv6", "{nodeName: n2}"),
                 "endpoints   n1: 1 ready, n2: 1 ready (IPv4); n2: 1 ready (IPv6)\n", NULL },
+        { WHY, CALICO_DOWN("07:59:01"), "is announced by n1", "NetworkUnavailable" },
+        { WHY, CALICO_DOWN("07:59:00"), "NetworkUnavailable", NULL },
         { WHY, NEW_ADDRESS, ADDRESS_ADVICE, "7946" },
         { WHY, NEW_ADDRESS L2STATUS_NAMED("l2-b", "n2"), ADDRESS_ADVICE, "7946" },
         { STATUS, NEW_ADDRESS, ADDRESS_ADVICE, "7946" },

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests when the condition NetworkUnavailable of a Node takes effect. */
+#include "common/eligibility/inventory.h"
+#include "test/lib/unit.h"
+
+#define NOON_MS  INT64_C(1767268800000) /* 2026-01-01T12:00:00Z */
+#define START_MS 500000
+#define NEVER    UINT64_MAX
+#define CONDITION(status, reason, message, time) \
+        "\"status\":\"" status "\",\"reason\":\"" reason "\",\"message\":\"" message \
+        "\",\"lastTransitionTime\":\"2026-01-01T" time "Z\""
+#define SHUTDOWN(time) CONDITION("True", "CalicoIsDown", "Calico is shutting down on this node", time)
+
+static struct inventory *inv;
+
+static void setup(void)
+{
+        inv = inventory_new("n1", false, 0);
+        inventory_set_clock(inv, NOON_MS);
+}
+
+static void teardown(void)
+{
+        inv = inventory_free(inv);
+}
+
+static void update(const char *condition, const char *rack, uint64_t now_ms)
+{
+        CLEANUP(json_deletep) cJSON *json = NULL;
+        struct object *node = NULL;
+        char text[512];
+
+        (void)snprintf(text, sizeof(text),
+                "{\"metadata\":{\"name\":\"n1\",\"labels\":{\"rack\":\"%s\"}},"
+                "\"status\":{\"conditions\":[{\"type\":\"NetworkUnavailable\",%s}]}}",
+                rack, condition);
+        json = cJSON_Parse(text);
+        ck_assert_int_eq(node_decode(&node, json), 0);
+        inventory_update_node(inv, NULL, node, now_ms);
+        (void)object_free(node);
+}
+
+static bool is_unavailable_at(uint64_t now_ms)
+{
+        inventory_expire(inv, now_ms);
+        inventory_build(inv);
+        return inventory_own_node(inv)->network_unavailable;
+}
+
+static const struct {
+        const char *name, *condition;
+        uint64_t wait_ms;
+} cases[] = {
+        { "Calico has just stopped", SHUTDOWN("12:00:00"), 60000 },
+        { "this speaker starts later", SHUTDOWN("11:59:15"), 15000 },
+        { "it stopped long ago", SHUTDOWN("11:00:00"), 0 },
+        { "the node's clock is ahead", SHUTDOWN("13:00:00"), 60000 },
+        { "the time is invalid", SHUTDOWN("noon"), 0 },
+        { "Calico is unhealthy",
+                CONDITION("True", "CalicoIsDown", "Calico node health checks are failing on this node",
+                        "12:00:00"),
+                0 },
+        { "another reason", CONDITION("True", "NoRouteCreated", "", "12:00:00"), 0 },
+        { "the condition is false", CONDITION("False", "CalicoIsDown", "", "12:00:00"), NEVER },
+};
+
+TEST(condition_takes_effect, .rows = ARRAY_LEN(cases))
+{
+        const uint64_t wait_ms = cases[_i].wait_ms;
+        uint64_t version;
+
+        update(CONDITION("False", "CalicoIsUp", "", "10:00:00"), "a", 1);
+        update(cases[_i].condition, "a", START_MS);
+        ck_assert_msg(is_unavailable_at(START_MS) == (wait_ms == 0), "%s", cases[_i].name);
+        if (wait_ms == 0 || wait_ms == NEVER) {
+                ck_assert_uint_eq(inventory_deadline(inv), NEVER);
+                return;
+        }
+        version = inventory_version(inv);
+        ck_assert_uint_eq(inventory_deadline(inv), START_MS + wait_ms);
+        ck_assert(!is_unavailable_at(START_MS + wait_ms - 1));
+        ck_assert(is_unavailable_at(START_MS + wait_ms));
+        ck_assert(is_unavailable_at(START_MS + wait_ms + 1));
+        ck_assert_uint_eq(inventory_version(inv), version + 1);
+        ck_assert_uint_eq(inventory_deadline(inv), NEVER);
+}
+
+TEST(other_changes_of_the_node_do_not_prolong_the_wait)
+{
+        update(SHUTDOWN("13:00:00"), "a", START_MS);
+        update(SHUTDOWN("13:00:00"), "b", START_MS + 30000);
+        ck_assert(is_unavailable_at(START_MS + 60000));
+}
+
+TEST(wait_ends_with_another_reason_or_with_calico, .rows = 2)
+{
+        update(SHUTDOWN("12:00:00"), "a", START_MS);
+        update(_i ? CONDITION("True", "NoRouteCreated", "", "12:00:00")
+                  : CONDITION("False", "CalicoIsUp", "", "12:00:10"),
+                "a", START_MS + 10000);
+        ck_assert_int_eq(is_unavailable_at(START_MS + 10000), _i);
+        ck_assert_int_eq(is_unavailable_at(START_MS + 70000), _i);
+}
+
+UNIT_MAIN(.setup = setup, .teardown = teardown);
