@@ -150,7 +150,7 @@ struct failover_peer {
         enum failover_contact contact;
         uint64_t
                 stale_request_ms; /* When the peer last sent a request which showed that it does not hear this node. */
-        uint64_t returned_ms; /* When the peer last answered after it had been lost. */
+        uint64_t returned_ms; /* When the peer last answered after it had been lost, or had restarted. */
         uint64_t silent_ms; /* When the first request that is still unanswered was sent; 0 if none. */
         uint64_t sent_ms; /* When the last request was sent. */
         uint64_t missed_ms; /* When memberlist last reported a missed fast ping to the mute peer. */

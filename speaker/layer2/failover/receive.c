@@ -37,8 +37,10 @@ static void forget_statements(struct failover *fo, const struct failover_peer *p
 
 static void begin_session(struct failover *fo, struct failover_peer *p, uint64_t session, uint64_t now_ms)
 {
-        if (p->stamp != 0)
+        if (p->stamp != 0) {
                 forget_statements(fo, p);
+                p->returned_ms = now_ms;
+        }
         p->session = session;
         p->stamp = p->udp_stamp = 0;
         p->uses_messages = true;

@@ -878,6 +878,20 @@ TEST(returning_node_waits_while_one_that_may_be_better_is_missing_or_has_just_jo
         EXPECT_EQ(successor(), 2);
 }
 
+/* n2 is no candidate while its speaker is away, so this node never loses contact with it. */
+TEST(restarted_speaker_has_returned_even_if_it_was_not_missed)
+{
+        start_as_owner("n1");
+        (void)tell(2);
+        ck_assert(peer(2)->returned_ms == 0);
+        set_status(0, FAILOVER_PEER_DEAD);
+        run(M_MS);
+        t.hosts[2].session++;
+        (void)tell(2);
+        set_lists("n2,n1");
+        EXPECT_NEAR(run_until(FAILOVER_YIELDING, 2 * M_MS), M_MS, FAILOVER_REPLY_MS + 10);
+}
+
 /* ---- An owner that is out of touch ---- */
 
 TEST(owner_without_heartbeats_announces_nothing_until_m, .rows = 4)
