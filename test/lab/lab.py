@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from test.lab import audit, network, pki
+from test.lab import audit, network, pki, vxlan
 from test.lab.api import METALLB, Api
 from test.lab.client import Client
 from test.lab.faultproxy import FaultProxy
@@ -118,6 +118,7 @@ class Lab:
     gossip_on_mgmt     implies mgmt and also moves node traffic, including gossip, to that link, leaving the first to the Services
     cp_proxy           runs kube-proxy next to the API server, which webhooks need
     proxy_mode         the mode of kube-proxy: "nftables" or "iptables"
+    pod_network        "routed": the Pods' IPs are on their node's loopback interface; "vxlan": see vxlan.py
     kubernetes         "oldest" or "newest": the version of the API server and kube-proxy (see `test/deps --versions`)
     webhooks           keeps the ValidatingWebhookConfiguration, which is otherwise removed because nothing would serve it
     api_args           extra kube-apiserver arguments
@@ -130,7 +131,8 @@ class Lab:
     def __init__(self, nodes: int = 3, *, mgmt: bool = False, gossip_on_mgmt: bool = False, cp_proxy: bool = False,
                  webhooks: bool = False, api_args: list[str] | None = None, build: Path | str | None = None,
                  manifests: Path | None = ROOT / "manifests/metallb.yaml", namespace: str = NAMESPACE,
-                 prefix: str = "", proxy_mode: str = "nftables", kubernetes: str = "") -> None:
+                 prefix: str = "", proxy_mode: str = "nftables", kubernetes: str = "", pod_network: str = "routed") -> None:
+        self.pod_network = pod_network
         self.namespace, self.prefix, self.proxy_mode, self.kubernetes = namespace, prefix, proxy_mode, kubernetes
         self.mgmt, self.gossip_on_mgmt, self.cp_proxy = mgmt or gossip_on_mgmt, gossip_on_mgmt, cp_proxy
         self.api_args, self.manifests = api_args or [], manifests
@@ -195,6 +197,8 @@ class Lab:
         self._write_files()
         self.hosts = [self.cp, network.CLIENT, *(n.host for n in self.nodes)]
         self.sandbox.run(["sh", "-s"], input=network.script(self.hosts, self.mgmt))
+        if self.pod_network == "vxlan":
+            self.sandbox.run(["sh", "-s"], input=vxlan.script([n.host for n in self.nodes]))
         self.etcd = self.process("etcd", [
             tool("etcd"), "--data-dir", f"{self.dir}/etcd/data", "--listen-client-urls", "http://127.0.0.1:2379",
             "--advertise-client-urls", "http://127.0.0.1:2379", "--listen-peer-urls", "http://127.0.0.1:2380",
@@ -423,12 +427,17 @@ class Lab:
         n = self.nodes[node - 1]
         n.pods += 1
         ip, ip6 = n.host.pod_ip(9 + n.pods), n.host.pod_ip6(9 + n.pods)
-        n.exec("ip", "addr", "add", f"{ip}/32", "dev", "lo")
-        n.exec("ip", "-6", "addr", "add", f"{ip6}/128", "dev", "lo", "nodad")
+        if self.pod_network == "vxlan":
+            netns = f"{n.name}-pod{n.pods}"
+            self.sandbox.run(["sh", "-s"], input=vxlan.pod_script(n.host, netns, 9 + n.pods))
+        else:
+            netns = n.name
+            n.exec("ip", "addr", "add", f"{ip}/32", "dev", "lo")
+            n.exec("ip", "-6", "addr", "add", f"{ip6}/128", "dev", "lo", "nodad")
         server = str(ROOT / "test/lab/podserver.py")
-        process = self.process(f"pod-{name}", ["python3", "-S", server, name, str(port), ip, ip6], netns=n.name)
+        process = self.process(f"pod-{name}", ["python3", "-S", server, name, str(port), ip, ip6], netns=netns)
         process.start()
-        self.wait_for(f"pod {name} listens", lambda: f"{ip}:{port}" in n.exec("ss", "-Hltn"))
+        self.wait_for(f"pod {name} listens", lambda: f"{ip}:{port}" in self.sandbox.run(["ss", "-Hltn"], netns=netns).stdout)
         self.pods.append(Pod(name, n, port, process, ip, ip6))
         return self.pods[-1]
 

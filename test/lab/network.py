@@ -3,7 +3,7 @@
 
     switch:  br0 = the LAN, 10.4.0.0/20 and fd00:10:4::/64      (br1 = an optional management LAN)
     cp       10.4.0.2     the API server
-    node1..  10.4.0.11..  eth0 on the LAN; Pod IPs from 10.244.N.0/24 and fd00:10:244:N::/64, assigned to lo
+    node1..  10.4.0.11..  eth0 on the LAN; Pod IPs from 10.244.N.0/24 and fd00:10:244:N::/64, assigned to lo (but see vxlan.py)
     client   10.4.0.100   has a route to its own subnet only
 
 Each MAC address ends in the last octet of the host's IPv4 address, which makes packet traces readable."""
@@ -44,6 +44,10 @@ class Host:
     @property
     def mac(self) -> str:
         return f"02:00:0a:04:00:{self.number:02x}"
+
+    @property
+    def mgmt_mac(self) -> str:
+        return self.mac.replace("02:00:0a", "02:01:0a")
 
     def pod_ip(self, n: int) -> str:
         return f"10.244.{self.number - 10}.{n}"
@@ -108,7 +112,7 @@ def host_commands(host: Host, hosts: list[Host], mgmt: bool) -> list[str]:
     commands = [f"ip netns add {n}", f"ip netns exec {n} sh -e <<'EOF'", SYSCTLS + (FORWARD if host.is_node else ""),
                 "EOF", f"ip -n {n} link set lo up", *lan_link(host, hosts)]
     if mgmt and host != CLIENT:
-        commands += [*_link(host, "eth1", "br1", f"{n}-m", host.mac.replace("02:00:0a", "02:01:0a")),
+        commands += [*_link(host, "eth1", "br1", f"{n}-m", host.mgmt_mac),
                      f"ip -n {n} addr add {host.mgmt_ip}/24 dev eth1"]
     return commands
 
