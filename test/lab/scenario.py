@@ -18,7 +18,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from test.lab import failover, network
+from test.lab import failover, lingering, network
 from test.lab.client_traffic import EstablishedConnections, TcpProber
 from test.lab.election import ranking
 from test.lab.lab import Lab, Node, Pod
@@ -29,6 +29,7 @@ SHORT_FAILBACK = "--failback-delay=1"
 METRICS_ARGS = ["--metrics-plain-http", "--port=9120"]
 SETTLE_S = 1.5  # longer than SHORT_FAILBACK, and than one round of the forwarding check
 CONNECTIONS = 20  # established connections per IP
+AFTERMATH_OUTAGE_S = 3  # a later outage than the fault's own may come from a second move, or from a busy machine
 NEVER = float("inf")
 MOVES_METRIC = "metallb_layer2_moves_total"
 
@@ -71,6 +72,7 @@ class Outcome:
 
     scenario: Scenario = field(repr=False)
     ips: dict[str, Measurement]
+    aftermath: list[lingering.Aftermath] = field(default_factory=list)  # for each lingering client that was served after the fault
 
     def worst(self, key: str) -> float:
         return max(getattr(m, key) for m in self.ips.values())
@@ -90,6 +92,8 @@ class Scenario:
         self.spec: dict[str, Any] = {}  # further fields for the spec of new Services
         self.undo = contextlib.ExitStack()
         self.reusable = True  # False: the next scenario needs a new lab
+        self.watch_s: float = 0  # for how long measure() watches the lingering clients after a fault
+        self.lingering_hosts = [network.CLIENT]
 
     @property
     def ips(self) -> list[str]:
@@ -205,12 +209,25 @@ class Scenario:
     # ---- measuring ----
 
     def measure(self, fault: Callable[[], Any], seconds: float, *, connect: bool = True, interval: float = 0.01,
-                patience: float = 0.2) -> Outcome:
-        """Measures all IPs from shortly before `fault` is called until `seconds` after it returns.
+                patience: float = 0.2, linger: bool = False) -> Outcome:
+        """Measures all IPs from shortly before `fault` is called until `seconds` after it returns. Then watches the lingering clients for
+        `watch_s`, and asserts that each IP that works again stays usable.
 
         connect   False: the client only sends ARP and NDP requests
         interval  seconds between two requests or connection attempts, which is the resolution of the times
-        patience  seconds for which an established connection may wait for its last response"""
+        patience  seconds for which an established connection may wait for its last response
+        linger    True: there are lingering clients even without `connect`"""
+        hosts = self.lingering_hosts if self.watch_s and (connect or linger) else []
+        clients = [lingering.LingeringClient(self.lab, ip, host) for ip in self.ips for host in hosts]
+        try:
+            outcome = self._measure_fault(fault, seconds, connect, interval, patience)
+            outcome.aftermath = lingering.watch_all(clients, self.watch_s)
+        finally:
+            self._abort_pod_connections()
+        assert all(seen.is_harmless(AFTERMATH_OUTAGE_S) for seen in outcome.aftermath), f"{outcome.aftermath}\nafter {outcome}"
+        return outcome
+
+    def _measure_fault(self, fault: Callable[[], Any], seconds: float, connect: bool, interval: float, patience: float) -> Outcome:
         lab, ips = self.lab, self.ips
         observer = failover.Observer(lab, *ips, interval_ms=interval * 1000)
         established: dict[str, EstablishedConnections] = {}
@@ -232,7 +249,6 @@ class Scenario:
             hung = {ip: connections.stop(patience) for ip, connections in established.items()}
             for prober in probers.values():
                 prober.stop()
-            self._abort_pod_connections()
         names = {n.mac: n.name for n in lab.nodes}
         outcome = Outcome(self, {})
         for ip, seen in lan.items():
@@ -260,6 +276,11 @@ class Scenario:
         return [e for e in self.lab.events(service) if e["reason"] == reason and named.search(e["message"])
                 for _ in range(e.get("count") or 1)]
 
+    def plugin(self, *args: str) -> str:
+        """Returns the output of a command of the kubectl plugin, whatever its exit status."""
+        return self.lab.sandbox.run([str(self.lab.build / "kubectl-metallb"), *args], netns=self.lab.cp.name,
+                                    env={"KUBECONFIG": str(self.lab.kubeconfig)}, check=False).stdout
+
     def counted_moves(self) -> dict[tuple[str, ...], float]:
         """Returns the running speakers' move counters that are not 0, by (the speaker's node, from, to, cause)."""
         counts: dict[tuple[str, ...], float] = {}
@@ -276,6 +297,9 @@ class Labs:
 
     def __init__(self) -> None:
         self.lab: Lab | None = None
+        self.watch_s: float = 0  # see Scenario.watch_s
+        self.pod_network = ""  # replaces Lab's default for new scenarios
+        self.has_remote_client = False  # new scenarios also have a lingering client behind a router
         self._options: dict[str, Any] = {}
         self._scenario: Scenario | None = None
 
@@ -296,11 +320,17 @@ class Labs:
         """Ends the previous scenario and returns a new one, in which no speaker runs yet. `args` are speaker arguments, and `options` are
         arguments for Lab. Unless `default_failback` is set, the failback delay is short, so that the cluster is soon at rest."""
         self.end_scenario()
+        if self.pod_network:
+            options["pod_network"] = self.pod_network
         if not self.lab or options != self._options:
             self._close_lab()
             self.lab, self._options = Lab(**options), options
             self._prepare(self.lab)
         self._scenario = Scenario(self.lab, [*([] if default_failback else [SHORT_FAILBACK]), *args])
+        self._scenario.watch_s = self.watch_s
+        if self.has_remote_client:
+            lingering.add_remote_client(self.lab, self._scenario.undo)
+            self._scenario.lingering_hosts.append(lingering.REMOTE)
         return self._scenario
 
     def end_scenario(self) -> None:

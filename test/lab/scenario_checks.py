@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from test.lab import lingering
 from test.lab.process import NotYet
 from test.lab.sandbox import ROOT
 from test.lab.scenario import Labs, Outcome
@@ -24,6 +25,7 @@ def shared_labs() -> Iterator[Labs]:
 @pytest.fixture
 def labs(shared_labs: Labs, request: pytest.FixtureRequest) -> Iterator[Labs]:
     """Ends the test's scenario afterwards. The logs of a failed test go to build/lab-logs."""
+    shared_labs.watch_s, shared_labs.has_remote_client, shared_labs.pod_network = lingering.SHORT_WATCH_S, False, ""
     yield shared_labs
     lab = shared_labs.lab
     speakers = list(lab.speakers.values()) if lab else []
