@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -179,6 +180,22 @@ def test_node_state_withdraws_routes(lab: Lab, peers: list[Router]) -> None:
     wait_nodes(peers, ip, 3)
     set_state(False)
     wait_table(peers, ip)
+
+
+def test_calico_shutdown_withdraws_routes_only_after_a_minute(lab: Lab, peers: list[Router]) -> None:
+    def set_condition(status: str, reason: str, ago_s: float) -> None:
+        since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - ago_s))
+        condition = {"type": "NetworkUnavailable", "status": status, "reason": reason, "lastTransitionTime": since}
+        lab.api.patch(lab.nodes[0].path() + "/status", {"status": {"conditions": [condition]}}, "application/strategic-merge-patch+json")
+
+    lab.after_test.append(lambda: set_condition("False", "CalicoIsUp", 0))
+    bgp.advertisement(lab)
+    ip = service(lab, "web")
+    wait_table(peers, ip)
+    started = time.monotonic()
+    set_condition("True", "CalicoIsDown", 52)
+    wait_nodes(peers, ip, 2, 3)
+    assert time.monotonic() - started > 6.9
 
 
 def test_routes_follow_endpoints(lab: Lab, peers: list[Router]) -> None:
