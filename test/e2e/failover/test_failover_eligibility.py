@@ -103,6 +103,29 @@ def test_a_speaker_without_the_api_is_no_foreign_host_without_memberlist(labs: L
     assert not [e for name in s.services for e in s.lab.events(name) if e["type"] == "Warning"]
 
 
+def test_owner_announces_again_after_another_node_did_without_memberlist(labs: Labs) -> None:
+    """The owner's speaker is paused while the only Pod moves away and back, so it never sees a reason to withdraw the IPs. The second
+    time, it already knows the other node's MAC address."""
+    s = labs.scenario("--ml-bindaddr=")
+    s.use_local_pods(s.owner)
+    replacement, speaker = s.start_pod(s.standby), s.lab.speakers[s.owner.name]
+    failover.restart_speakers(s.lab, s.args)
+    s.add_services(s.owner)
+
+    def wait_cached(node: Node, timeout: float) -> None:
+        s.lab.wait_for(f"the client sends to {node.name}", lambda: all(s.lab.client.neighbour(ip) == node.mac for ip in s.ips), timeout)
+    for _ in range(2):
+        time.sleep(6)  # The owner repeats its announcements for 5 s.
+        speaker.pause()
+        s.set_endpoints([replacement])
+        wait_cached(s.standby, 2)
+        s.set_endpoints(s.pods)
+        time.sleep(0.3)
+        speaker.resume()
+        wait_cached(s.owner, 1.5)
+        assert all(s.lab.client.tcp(ip) for ip in s.ips)
+
+
 def test_requests_that_arrive_during_a_pause_are_answered(labs: Labs) -> None:
     s = labs.scenario("--ml-bindaddr=")  # No other speaker takes over.
     failover.restart_speakers(s.lab, s.args)
