@@ -9,6 +9,7 @@ import pytest
 
 from test.lab import lan, network
 from test.lab.lab import Node
+from test.lab.process import NotYet
 from test.lab.scenario import Labs, Outcome, Scenario
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
 
@@ -78,3 +79,17 @@ def test_one_of_two_nodes_dies_with_the_router(labs: Labs) -> None:
     outcome = s.measure(fail, 9, interval=0.05)
     assert_moved_once(outcome, 7)
     assert_move_reported(outcome, "nodeDown", events=False)
+
+
+def test_new_address_of_a_running_node_is_named(labs: Labs) -> None:
+    """The API server is on another link, so that the speaker can report at once."""
+    s = labs.scenario(mgmt=True)
+    s.serve()
+    s.reusable = False
+    s.shell(s.owner.name, f"sysctl -w net.ipv4.conf.eth0.promote_secondaries=1; ip addr add 10.4.0.61/20 dev eth0; "
+            f"ip addr delete {s.owner.ip}/20 dev eth0")
+    for command in (["check"], ["status"], ["why", "-n", "default", *s.services]):
+        def names_the_address(command: list[str] = command) -> bool | NotYet:
+            output = s.plugin(*command)
+            return f"bind address {s.owner.ip}" in output and "port 7946" not in output or NotYet(output)
+        s.lab.wait_for(f"{command[0]} names the address", names_the_address, 45, 1)
