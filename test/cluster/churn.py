@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Seeded random churn for the soak test and the soak benchmark. Services are created and deleted; Pods are scaled and killed; nodes are
 excluded, disconnected and powered off; the API server is restarted; the programs are killed, rolled and upgraded. Every IP is
-announced with layer 2, and with BGP to a router.
+announced with layer 2, and with BGP to a router. Lingering clients (test/lab/lingering.py) use one more Service throughout.
 
 A soak has a disruptive phase, in which the programs also restart, and a calm phase, over which their memory and file descriptors are
 compared."""
@@ -11,8 +11,10 @@ import collections
 import json
 import random
 import re
+import threading
 import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, fields
 from datetime import datetime
 from typing import Any
@@ -20,7 +22,7 @@ from typing import Any
 from test.chart.chart import CHART
 from test.cluster.cluster import CORE, DEFAULT_TOLERATIONS, Cluster
 from test.cluster.test_install import POOL_YAML, proc_status
-from test.lab import bgp
+from test.lab import bgp, lingering
 from test.lab.api import ApiError
 from test.lab.failover import EXCLUDE, Observer
 from test.lab.lab import NAMESPACE
@@ -28,6 +30,7 @@ from test.lab.process import NotYet
 from test.lab.routers import Router, new_router
 from test.lab.routers.fib import RouteChange
 from test.lab.routers.model import as_prefix
+from test.lab.sandbox import ROOT
 
 STABLE_SERVICES = {"steady0": {}, "steady1": {}, "steady2": {"ipFamilyPolicy": "RequireDualStack"},
                    "steady3": {"ipFamilyPolicy": "RequireDualStack"}}
@@ -209,6 +212,7 @@ class SoakResult:
     route_changes: int = 0  # of the stable Services, in the router's kernel
     unrouted_ms: float = 0  # longest time in which the router had no route for a stable Service
     timelines: list[str] = field(default_factory=list)  # see timeline()
+    aftermath: list[lingering.Aftermath] = field(default_factory=list)
 
     def worst(self, what: str) -> float:
         return max(a[what] for a in self.lan.values())
@@ -217,6 +221,7 @@ class SoakResult:
         return "\n".join([f"done: {dict(self.done)}", *(
             f"{ip}: no reply for {a['longest_silence_ms']:.0f} ms, split brain for {a['longest_double_ms']:.0f} ms"
             for ip, a in self.lan.items()),
+            *(str(seen) for seen in self.aftermath if not seen.is_harmless(1)),
             *self.timelines, f"{self.route_changes} changes of next hops, no route for {self.unrouted_ms:.0f} ms",
             *(f"{pod}: {self.early.get(pod)} -> {now}" for pod, now in self.late.items()),
             f"{sum(self.written.values())} writes for {self.calm_count} operations in {self.calm_s:.0f} s: {dict(self.written)}"])
@@ -279,6 +284,22 @@ def prepare(cluster: Cluster) -> None:
             cluster.wait_response(ip, 80)
 
 
+def serve_from_outside(cluster: Cluster) -> list[str]:
+    """Creates a Service whose server is on the control plane's host, so that no churn stops it. Returns its IPs."""
+    host = cluster.cp
+    cluster.process("server", ["python3", "-S", str(ROOT / "test/lab/podserver.py"), "server", "8080", host.ip, host.ip6],
+                    netns=host.name).start()
+    cluster.api.create(SERVICES_PATH, cluster.service_object("outside", ipFamilyPolicy="RequireDualStack"))
+    for family, ip in ((4, host.ip), (6, host.ip6)):
+        cluster.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", {
+            **cluster.endpoint_slice_object("outside", [], family=family),
+            "endpoints": [{"addresses": [ip], "conditions": {"ready": True}}]})
+    cluster.wait_address("outside")
+    for ip in cluster.addresses("outside"):
+        cluster.wait_response(ip, 80)
+    return cluster.addresses("outside")
+
+
 def start_bgp(cluster: Cluster, ips: list[str]) -> Router:
     router = new_router(cluster, "bird")
     router.configure()
@@ -324,9 +345,12 @@ def soak(cluster: Cluster, seed: int, disruptive_s: float, calm_s: float) -> Soa
     prepare(cluster)
     result, churn = SoakResult(ips_before=addresses(cluster)), Churn(cluster, seed)
     stable_ips = [ip for ips in result.ips_before.values() for ip in ips.split(",")]
+    outside_ips, ended = serve_from_outside(cluster), threading.Event()
     router = start_bgp(cluster, stable_ips)
     routes = router.watch_routes()
     observer = Observer(cluster, *stable_ips, ms=(disruptive_s + calm_s) * 1000 + 900000)
+    pool = ThreadPoolExecutor(1)
+    clients = pool.submit(lingering.watch_until, cluster, outside_ips, ended)
     started, since, calm_from = time.monotonic(), 0, 0.0
 
     def run_churn(seconds: float, disruptive: bool) -> None:
@@ -354,6 +378,9 @@ def soak(cluster: Cluster, seed: int, disruptive_s: float, calm_s: float) -> Soa
     finally:
         result.lan = observer.stop()
         routes.stop()
+        ended.set()
+        pool.shutdown()
+    result.aftermath = clients.result()
     result.route_changes = sum(len(routes.of(ip)) for ip in stable_ips)
     result.unrouted_ms = max(longest_without_route(routes.of(ip)) for ip in stable_ips) * 1000
     result.timelines = (timeline(churn, started, result.lan, "silence", MEASURED.silent_ms)

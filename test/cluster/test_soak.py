@@ -30,6 +30,7 @@ def test_soak_stays_within_bounds(cluster: Cluster) -> None:
     assert result.unrouted_ms < TESTED.silent_ms
     for a in result.lan.values():
         assert a["longest_silence_ms"] < TESTED.silent_ms and a["longest_double_ms"] < TESTED.double_ms, a
+    assert result.aftermath and all(seen.is_harmless(TESTED.silent_ms / 1000) for seen in result.aftermath), result.aftermath
     for pod, now in result.late.items():
         then = result.early[pod]
         assert now.own - then.own < then.resident * TESTED.memory / 100 + 512, (pod, then, now)
