@@ -45,15 +45,35 @@ static bool is_comparable(const struct schedule *r, unsigned vip)
                 sim_local_percent(s, s->nodes, r->cluster.clients[vip].at) <= percent_max;
 }
 
+/* Returns when a rolling update stops the speaker of node @k, or 0 if it does not. */
+static uint64_t update_ms(const struct schedule *r, unsigned k)
+{
+        for (const struct fault *f = r->faults; f < r->faults + r->n_faults; f++)
+                if (f->kind == FAULT_SIGTERM && sim_bit(f->nodes, k % 64))
+                        return f->begin_ms;
+        return 0;
+}
+
+static bool are_updated_together(const struct schedule *r, unsigned a, unsigned b)
+{
+        const uint64_t a_ms = update_ms(r, a), b_ms = update_ms(r, b);
+
+        return r->events[0].kind == EVENT_ROLLING_UPDATE && MIN(a_ms, b_ms) != 0 &&
+                MAX(a_ms, b_ms) - MIN(a_ms, b_ms) < r->events[0].duration_ms;
+}
+
 /* True if another candidate can answer on behalf of the owner. */
 static bool has_proxy(const struct schedule *r, unsigned vip)
 {
         const struct sim_failover *cluster = &r->cluster;
+        const unsigned owner = cluster->clients[vip].at;
 
-        for (unsigned k = 0; k < cluster->n && can_test(r); k++)
-                if (k != cluster->clients[vip].at && k != r->broken_node &&
-                        sim_api_is_eligible(cluster, &cluster->api, vip, k))
+        for (unsigned k = 0; k < cluster->n && can_test(r); k++) {
+                const bool runs = k != owner && k != r->broken_node && !are_updated_together(r, k, owner);
+
+                if (runs && sim_api_is_eligible(cluster, &cluster->api, vip, k))
                         return true;
+        }
         return false;
 }
 
