@@ -68,7 +68,8 @@ int sim_failover_run_event(uint64_t seed, unsigned members, bool trace)
 {
         struct schedule *r = schedule_new(
                 seed, members ? members : draw_members(seed, false), "--event-seed", 0x6576656e74, trace);
-        const enum event_kind kind = event_pick(r);
+        /* Few surroundings can prove that an owner does not forward, so that event needs more seeds than the others. */
+        const enum event_kind kind = seed % 16 == 15 ? EVENT_NO_FORWARDING : event_pick(r);
 
         begin_episode(r);
         (void)event_plan(r, kind, draw_begin_ms(r));
