@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/api/service.h"
 #include "common/base/alloc.h"
@@ -82,31 +83,74 @@ void annotation_warn_about_typo(const char **warning, enum annotation_kind kind,
                 object_set_error(warning, o->arena, "%s", typo);
 }
 
+static bool is_one_of(const char *word, const char *const *words)
+{
+        for (; *words; words++)
+                if (strcasecmp(word, *words) == 0)
+                        return true;
+        return false;
+}
+
+static bool is_effect(const char *word)
+{
+        return is_one_of(word, (const char *const[]){ "NoSchedule", "PreferNoSchedule", "NoExecute", NULL });
+}
+
+/* True if @word is a valid key, but reads like a switch, a wildcard or an effect. */
+static bool is_unlikely_key(const char *word)
+{
+        return is_effect(word) ||
+                is_one_of(word,
+                        (const char *const[]){
+                                "true", "false", "yes", "no", "on", "off", "all", "any", "none", NULL });
+}
+
+/* Returns "key" or "key=value" for an @entry of the form key[=value][:effect], and otherwise NULL. */
+static const char *parse_taint(struct arena *a, const char *entry)
+{
+        CLEANUP(freep) char *key = xstrdup(entry);
+        char *effect = key, *value = strsep(&effect, ":");
+        const char *name = strsep(&value, "=");
+        const bool is_valid = selector_is_label_key(name) && (!effect || is_effect(effect));
+
+        if (!is_valid)
+                return NULL;
+        return value && *value ? arena_printf(a, "%s=%s", name, value) : arena_dup(a, name);
+}
+
+#define TAINTS_PROBLEM "annotation " ADV_TAINTS_ANNOTATION ": "
+#define TAINTS_FIX     "; list taints such as node.kubernetes.io/unschedulable"
+
 struct str_list annotation_taints(const struct object *adv, const char **warning)
 {
         static const char separators[] = ", \t\r\n";
         const char *text = service_annotation(adv, ADV_TAINTS_ANNOTATION);
-        struct str_list keys = { .n = 0 };
+        struct str_list taints = { .n = 0 };
         CLEANUP(freep) char *copy = NULL;
-        char *rest, *key;
+        char *rest, *entry;
 
         if (!text)
-                return keys;
-        keys.v = arena_calloc(adv->arena, ADV_TAINTS_MAX, sizeof(*keys.v));
+                return taints;
+        taints.v = arena_calloc(adv->arena, ADV_TAINTS_MAX, sizeof(*taints.v));
         copy = xstrdup(text);
-        for (key = strtok_r(copy, separators, &rest); key; key = strtok_r(NULL, separators, &rest)) {
-                if (!selector_is_label_key(key))
+        for (entry = strtok_r(copy, separators, &rest); entry; entry = strtok_r(NULL, separators, &rest)) {
+                if (taints.n == ADV_TAINTS_MAX) {
                         object_set_error(warning, adv->arena,
-                                "annotation " ADV_TAINTS_ANNOTATION
-                                ": \"%.60s\" is ignored, because it is no taint key; leave out the value and the effect",
-                                key);
-                else if (keys.n == ADV_TAINTS_MAX)
-                        object_set_error(warning, adv->arena,
-                                "annotation " ADV_TAINTS_ANNOTATION
-                                ": only the first %d keys apply; remove the others",
+                                TAINTS_PROBLEM "only the first %d taints apply; remove the others",
                                 ADV_TAINTS_MAX);
-                else
-                        keys.v[keys.n++] = arena_dup(adv->arena, key);
+                        break;
+                }
+                taints.v[taints.n] = parse_taint(adv->arena, entry);
+                if (!taints.v[taints.n]) {
+                        object_set_error(warning, adv->arena,
+                                TAINTS_PROBLEM "\"%.60s\" is ignored, because it is no taint" TAINTS_FIX,
+                                entry);
+                        continue;
+                }
+                taints.n++;
+                if (is_unlikely_key(entry))
+                        object_set_error(warning, adv->arena,
+                                TAINTS_PROBLEM "\"%s\" matches only a taint with that key" TAINTS_FIX, entry);
         }
-        return keys;
+        return taints;
 }

@@ -91,7 +91,7 @@ static void fill_l2adv(struct object *o, const cJSON *json)
         sort_unique(&l->interfaces, o->arena);
         l->conditions = condition_list_from(o->arena, json_at(json, "status.conditions"));
         fill_preferences(l, spec);
-        l->avoided_taints = annotation_taints(o, &l->warning);
+        l->avoided_taints = annotation_taints(o, &l->taints_warning);
         annotation_warn_about_typo(&l->warning, ANNOTATION_OF_L2ADV, o);
 }
 

@@ -4,6 +4,10 @@
 
 #include <string.h>
 
+#include "common/base/alloc.h"
+
+#define VALUE_MAX 48 /* Room for any IP address. A longer annotation is kept only for an error message. */
+
 static bool is_true(const cJSON *condition)
 {
         return strcmp(json_str_at(condition, "status", ""), "True") == 0;
@@ -44,15 +48,13 @@ static void fill_addresses(struct node *n, const cJSON *list)
         add_addresses(n, list, "ExternalIP");
 }
 
-static bool is_address_or_number(const cJSON *item)
+/* Kubernetes' own annotations are many, and hardly hold a mistyped value. */
+static bool may_be_setting(const char *key, const char *value)
 {
-        const char *text = cJSON_IsString(item) ? item->valuestring : "";
-        const size_t digits = strspn(text, "0123456789");
         struct ip ip;
 
-        if (text[digits] == '\0')
-                return digits > 0 && digits <= strlen("4294967295");
-        return ip_parse(&ip, text) == 0;
+        return !strstr(key, "kubernetes.io/") || value[strspn(value, "0123456789")] == '\0' ||
+                ip_parse(&ip, value) == 0;
 }
 
 static void fill_values(struct node *n, const cJSON *annotations)
@@ -62,9 +64,14 @@ static void fill_values(struct node *n, const cJSON *annotations)
 
         if (!cJSON_IsObject(annotations))
                 return;
-        cJSON_ArrayForEach (item, annotations)
-                if (is_address_or_number(item))
-                        (void)cJSON_AddStringToObject(kept, item->string, item->valuestring);
+        cJSON_ArrayForEach (item, annotations) {
+                CLEANUP(freep) char *value = kv_trim(cJSON_IsString(item) ? item->valuestring : "");
+
+                if (strlen(value) > VALUE_MAX)
+                        memcpy(value + VALUE_MAX - 3, "...", sizeof("..."));
+                if (may_be_setting(item->string, value))
+                        (void)cJSON_AddStringToObject(kept, item->string, value);
+        }
         n->values = kv_list_from(n->meta.arena, kept);
 }
 
@@ -91,7 +98,8 @@ static void fill_taints(struct node *n, const cJSON *list)
         struct str_list *evicting = &n->evicting_taints, *blocking = &n->blocking_taints;
         const cJSON *item;
 
-        n->taints.v = arena_calloc(n->meta.arena, (size_t)cJSON_GetArraySize(list) + 1, sizeof(*n->taints.v));
+        n->taints.v =
+                arena_calloc(n->meta.arena, 2 * (size_t)cJSON_GetArraySize(list) + 1, sizeof(*n->taints.v));
         if (n->unschedulable)
                 n->taints.v[n->taints.n++] = NODE_CORDON_TAINT;
         if (!cJSON_IsArray(list))
@@ -104,6 +112,9 @@ static void fill_taints(struct node *n, const cJSON *list)
 
                 n->is_being_removed |= str_list_has(&removal, key);
                 n->taints.v[n->taints.n++] = key;
+                if (*json_str_at(item, "value", ""))
+                        n->taints.v[n->taints.n++] =
+                                arena_printf(n->meta.arena, "%s=%s", key, json_str_at(item, "value", ""));
                 if (strcmp(effect, "NoExecute") == 0)
                         evicting->v[evicting->n++] = key;
                 if (strcmp(effect, "NoSchedule") == 0)

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 struct bgpconf_peer_copy {
         struct bgpconf_entry entry;
@@ -25,26 +26,54 @@ static const char *value_of(const struct bgpconf_node_reader *r, const struct bg
         return text ? text : "";
 }
 
-static void report_missing(
+static void report_unusable(
         const struct bgpconf_node_reader *r, const struct bgppeer_source *from, const char *what)
 {
-        object_set_error(r->error, r->arena,
-                "the Node has no %s %.100s with %s, so it has no session; set that, or leave the node out with nodeSelectors",
-                from->origin == BGPPEER_FROM_LABEL ? "label" : "annotation", from->key, what);
+        const char *kind = from->origin == BGPPEER_FROM_LABEL ? "label" : "annotation",
+                   *text = value_of(r, from);
+
+        if (*text)
+                object_set_error(r->error, r->arena,
+                        "the Node's %s %.100s is \"%.60s\", which is not %s, so it has no session; correct it",
+                        kind, from->key, text, what);
+        else
+                object_set_error(r->error, r->arena,
+                        "the Node has no %s %.100s with %s, so it has no session; set that, or leave the node out with nodeSelectors",
+                        kind, from->key, what);
+}
+
+/* Reads the digits at *@p and advances past them. Returns UINT64_MAX if there are none, or too many. */
+static uint64_t take_number(const char **p)
+{
+        const size_t n = strspn(*p, "0123456789");
+        const uint64_t value = n > 0 ? strtoull(*p, NULL, 10) : UINT64_MAX;
+
+        *p += n;
+        return value;
+}
+
+/* Accepts the notations asplain and asdot (RFC 5396), with or without "AS" in front. Returns 0 for anything else. */
+static uint32_t parse_asn(const char *p)
+{
+        uint64_t high, low;
+
+        if (strncasecmp(p, "AS", 2) == 0)
+                p += strspn(p, "ASNasn ");
+        high = take_number(&p);
+        if (*p != '.')
+                return *p == '\0' && high <= UINT32_MAX ? (uint32_t)high : 0;
+        p++;
+        low = take_number(&p);
+        return *p == '\0' && MAX(high, low) <= UINT16_MAX ? (uint32_t)(high << 16 | low) : 0;
 }
 
 static void read_asn(uint32_t *asn, const struct bgpconf_node_reader *r, const struct bgppeer_source *from)
 {
-        const char *text = value_of(r, from);
-        const unsigned long long value = strtoull(text, NULL, 10);
-        const bool is_asn = text[strspn(text, "0123456789")] == '\0' && value >= 1 && value <= UINT32_MAX;
-
         if (from->origin == BGPPEER_FROM_SPEC)
                 return;
-        if (is_asn)
-                *asn = (uint32_t)value;
-        else
-                report_missing(r, from, "an AS number");
+        *asn = parse_asn(value_of(r, from));
+        if (*asn == 0)
+                report_unusable(r, from, "an AS number");
 }
 
 static void read_gateway(
@@ -76,7 +105,7 @@ static void read_address(
         if (ip_parse(&ip, value_of(r, &p->address_from)) == 0)
                 p->address = ip;
         else
-                report_missing(r, &p->address_from, "an IP address");
+                report_unusable(r, &p->address_from, "an IP address");
 }
 
 const struct bgpconf_entry *bgpconf_peer_on_node(const struct bgpconf *conf, const struct bgpconf_entry *peer,

@@ -150,13 +150,14 @@ static void report_problem(
         const struct event_object involved = { "metallb.io/v1beta1", "L2Advertisement", s->conf.ns,
                 l->meta.name, l->meta.uid };
         const struct condition *current = condition_get(&l->conditions, PATCH_CONDITION_EFFECTIVE);
+        const bool needs_event = (l2adv_config_error(l) || l->taints_warning) &&
+                (!current || strncmp(current->message, result->message, strlen(result->message)) != 0);
 
         if (!is_new_problem(s, "ad", l->meta.name, result))
                 return;
         log_warn("all or part of an L2Advertisement has no effect", F_STR("advertisement", l->meta.name),
                 F_STR("reason", result->reason), F_STR("error", result->message));
-        if (l2adv_config_error(l) &&
-                (!current || strncmp(current->message, result->message, strlen(result->message)) != 0))
+        if (needs_event)
                 events_record(
                         s->conf.events, &involved, EVENT_WARNING, result->reason, "%s", result->message);
 }

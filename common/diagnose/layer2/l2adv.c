@@ -207,6 +207,10 @@ static void evaluate_l2adv(
                 begin_problem(ret, "InvalidSpec");
                 append_message(ret, "partly ignored: %s", l2adv->warning);
         }
+        if (l2adv->taints_warning) {
+                begin_problem(ret, "InvalidSpec");
+                append_message(ret, "%s", l2adv->taints_warning);
+        }
         for (size_t i = 0; i < in->n_pools && !any; i++)
                 any = l2adv_selects_pool(l2adv, in->pools[i]);
         if (!any) {

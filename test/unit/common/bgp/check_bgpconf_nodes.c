@@ -5,6 +5,7 @@
 #include "common/api/l2adv.h"
 #include "common/base/buf.h"
 #include "common/bgp/decide.h"
+#include "common/eligibility/eligibility.h"
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
@@ -91,10 +92,11 @@ static const struct {
         { FROM("peer-asn", "annotation:asn"), "'myASN':1,'peerAddress':'10.0.0.1'", "10.0.0.1 1 7 4" },
         { FROM("my-asn", "annotation:asn"),
                 "'myASN':1,'peerASN':1,'ebgpMultiHop':true,'peerAddress':'10.0.0.1'", "10.0.0.1 7 1 4" },
-        { FROM("peer-address", "label:asn"), ASNS, "no label asn with an IP address" },
-        { FROM("my-asn", "label:router"), ROUTER, "no label router with an AS number" },
-        { FROM("my-asn", "label:large"), ROUTER, "no label large with an AS number" },
-        { FROM("my-asn", "annotation:zero"), ROUTER, "no annotation zero with an AS number" },
+        { FROM("peer-address", "label:asn"), ASNS,
+                "label asn is \"4294967295\", which is not an IP address" },
+        { FROM("my-asn", "label:router"), ROUTER, "label router is \"10.0.0.2\", which is not an AS number" },
+        { FROM("my-asn", "label:large"), ROUTER, "label large is \"" },
+        { FROM("my-asn", "annotation:zero"), ROUTER, "annotation zero is \"0\"" },
         { FROM("peer-asn", "annotation:absent"), ROUTER, "no annotation absent with an AS number" },
         { FROM("my-asn", "default-gateway"), ROUTER, "use label:KEY or annotation:KEY" },
         { FROM("peer-address", "label:a b"), ROUTER, "use default-gateway, " },
@@ -116,6 +118,36 @@ static const char *describe_peer(void)
                 p->peer_asn, bgppeer_has_family(p, IP_V4) ? "4" : "",
                 bgppeer_has_family(p, IP_V6) ? "6" : "");
         return buf_str(&f.text);
+}
+
+static const struct {
+        const char *written, *want;
+} asns[] = {
+        { "64513\\n", " 64513 " },
+        { "AS64513", " 64513 " },
+        { " asn 64513", " 64513 " },
+        { "64086.59905", " 4200000001 " },
+        { "AS0.1", " 1 2 " },
+        { "65536.1", "is \"65536.1\", which is not an AS number" },
+        { "1.65536", "is \"1.65536\"" },
+        { "1.", "is \"1.\"" },
+        { "1.2.3", "is \"1.2.3\"" },
+        { "64513x", "is \"64513x\"" },
+        { "auto", "is \"auto\"" },
+        { "00000000000000000000000000000000000000000000000000000000000000100000", "is \"000" },
+};
+
+TEST(as_number_is_read_as_people_type_it, .rows = ARRAY_LEN(asns))
+{
+        char metadata[128];
+        const char *got;
+
+        (void)snprintf(metadata, sizeof(metadata), "'annotations':{'asn':'%s'}", asns[_i].written);
+        set_node("a", metadata, "'spec':{}");
+        f.peers[0] = make(bgppeer_decode, FROM("my-asn", "annotation:asn\\n"), ROUTER);
+        resolve(NULL);
+        got = describe_peer();
+        ck_assert_msg(strstr(got, asns[_i].want), "%s", got);
 }
 
 TEST(peer_takes_settings_from_the_node, .rows = ARRAY_LEN(peers))
@@ -236,12 +268,37 @@ TEST(taint_counts_if_any_advertisement_of_the_service_avoids_it, .rows = ARRAY_L
                 ck_assert_pstr_eq(routes[i].taint, pairs[_i].taint);
 }
 
-TEST(entry_that_is_no_taint_key_causes_a_warning)
+static const struct {
+        const char *annotation;
+        bool is_avoided; /* The node has the taint example.com/a=b:NoSchedule. */
+        const char *warning;
+} spellings[] = {
+        { AVOID("example.com/a:NoSchedule"), true, NULL },
+        { AVOID("x\\nexample.com/a=b:NoSchedule\\n"), true, NULL },
+        { AVOID("example.com/a=:noexecute"), true, NULL },
+        { AVOID("example.com/a=c:NoSchedule"), false, NULL },
+        { AVOID("example.com/a:Never"), false, "\"example.com/a:Never\" is ignored" },
+        { AVOID("*, example.com/a"), true, "\"*\" is ignored" },
+        { AVOID("true"), false, "\"true\" matches only a taint with that key" },
+        { AVOID("All"), false, "\"All\" matches only" },
+        { AVOID("NoSchedule"), false, "\"NoSchedule\" matches only" },
+};
+
+TEST(both_advertisements_read_taints_as_kubectl_prints_them, .rows = ARRAY_LEN(spellings))
 {
-        f.advs[0] = make(l2adv_decode, AVOID("a=b:NoSchedule\\nexample.com/c"), "");
-        ck_assert_uint_eq(l2adv_of(f.advs[0])->avoided_taints.n, 1);
-        ck_assert_str_eq(l2adv_of(f.advs[0])->avoided_taints.v[0], "example.com/c");
-        ck_assert_ptr_nonnull(strstr(l2adv_of(f.advs[0])->warning, "is no taint key"));
+        const char *want = spellings[_i].warning;
+
+        set_node("a", "'uid':'a'",
+                "'spec':{'taints':[{'key':'example.com/a','value':'b','effect':'NoSchedule'}]}");
+        f.advs[0] = make(l2adv_decode, spellings[_i].annotation, "");
+        f.advs[1] = make(bgpadv_decode, spellings[_i].annotation, "");
+        ck_assert_int_eq(eligibility_avoided_taint(inventory_tables(f.inventory)->nodes[0],
+                                 &l2adv_of(f.advs[0])->avoided_taints) != NULL,
+                spellings[_i].is_avoided);
+        ck_assert_ptr_null(l2adv_config_error(l2adv_of(f.advs[0])));
+        ck_assert_pstr_eq(l2adv_of(f.advs[0])->taints_warning, bgpadv_of(f.advs[1])->warning);
+        ck_assert(
+                want ? strstr(bgpadv_of(f.advs[1])->warning, want) != NULL : !bgpadv_of(f.advs[1])->warning);
 }
 
 TEST(taint_changes_only_the_state_of_a_node)
@@ -251,7 +308,7 @@ TEST(taint_changes_only_the_state_of_a_node)
         set_node("a", "'uid':'a'", TAINT("a"));
         version = inventory_version(f.inventory);
         state = inventory_state_version(f.inventory);
-        set_node("a", "'annotations':{'note':'text'}", TAINT("a"));
+        set_node("a", "'annotations':{'node.kubernetes.io/note':'text'}", TAINT("a"));
         ck_assert_uint_eq(inventory_state_version(f.inventory), state);
         set_node("a", "'uid':'a'", TAINT("b"));
         set_node("a", "'annotations':{'asn':'1'}", TAINT("b"));

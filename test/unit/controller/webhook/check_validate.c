@@ -328,6 +328,12 @@ static const struct row l2adv_rows[] = {
                 "resource must be created in ", NULL, 0 },
         { "a bad one's labels", L2ADVS, "L2Advertisement", "UPDATE", NULL, "'ipAddressPools':['a','a']",
                 "'ipAddressPools':['a','a']", NULL, "is still invalid", 0 },
+        { "a taint with its effect", L2ADVS, "L2Advertisement", "CREATE", NULL,
+                "{'metadata':{'name':'new','annotations':{'metallb.io/avoid-taints':'a:NoSchedule'}}}", NULL,
+                NULL, NULL, 0 },
+        { "no taint", L2ADVS, "L2Advertisement", "CREATE", NULL,
+                "{'metadata':{'name':'new','annotations':{'metallb.io/avoid-taints':'true'}}}", NULL, NULL,
+                "matches only a taint with that key", 0 },
         { "deleted", L2ADVS, "L2Advertisement", "DELETE", NULL, NULL, "", NULL, NULL, 0 },
 };
 
