@@ -8,6 +8,7 @@
 
 #include "cli/commands/check_metallb.h"
 #include "cli/commands/check_migration.h"
+#include "cli/commands/check_migration_source.h"
 #include "cli/commands/internal.h"
 #include "common/base/flags.h"
 #include "common/base/yaml.h"
@@ -58,17 +59,20 @@ static bool is_needed(const struct check_report *c, const struct check_rbac_rule
 
 struct check_rbac_counts {
         size_t n_known, n_denied; /* Numbers of rules. */
+        size_t n_pending; /* The denied rules that MetalLB does not need, while it has not been replaced. */
 };
 
-/* Adds a row for each rule of @component that is denied. */
+/* Adds a row for each rule of @component that is denied and not pending. */
 static struct check_rbac_counts check_component_permissions(
         struct check_report *c, const struct cli_check_probes *probes, const char *component)
 {
         size_t n_rules = marks_dead_pods(c) ? CHECK_RBAC_N_RULES : CHECK_RBAC_N_DEFAULT_RULES;
-        struct check_rbac_counts counts = { 0, 0 };
+        const struct migration_source from = migration_source_of(c->model);
+        struct check_rbac_counts counts = { 0 };
 
         for (size_t i = 0; i < n_rules; i++) {
                 const char *verbs = missing_verbs(c, probes, i), *impact = check_rbac_rules[i].impact;
+                const bool is_pending = impact && migration_source_is_untouched(&from);
 
                 if (strcmp(check_rbac_rules[i].component, component) != 0)
                         continue;
@@ -78,6 +82,9 @@ static struct check_rbac_counts check_component_permissions(
                 if (verbs[0] == '\0')
                         continue;
                 counts.n_denied++;
+                counts.n_pending += is_pending;
+                if (is_pending)
+                        continue;
                 check_add_row(c, impact ? CHECK_WARN : CHECK_FAIL, "RBAC",
                         "the %s lacks permission to %s %s: %s. Apply the RBAC rules of the chart or manifests",
                         component, verbs, check_rbac_rules[i].resource, impact ? impact : "it cannot run");
@@ -90,7 +97,7 @@ static void check_permissions(struct check_report *c, const struct cli_check_pro
         static const char *const unchecked[2][2] = { { NULL, "speakers" },
                 { "the controller", "controller and speakers" } };
         const bool has_speakers = !c->model->speakers_disabled;
-        struct check_rbac_counts controller, speaker = { 0, 0 };
+        struct check_rbac_counts controller, speaker = { 0 };
         const char *whom;
 
         if (!probes) {
@@ -100,6 +107,10 @@ static void check_permissions(struct check_report *c, const struct cli_check_pro
         controller = check_component_permissions(c, probes, "controller");
         if (has_speakers)
                 speaker = check_component_permissions(c, probes, "speaker");
+        if (controller.n_pending + speaker.n_pending > 0)
+                check_add_row(c, CHECK_NOTE, "RBAC",
+                        "MetalLB's roles lack %zu of metallb-c's permissions. The migration adds them",
+                        controller.n_pending + speaker.n_pending);
         whom = unchecked[controller.n_known == 0][has_speakers && speaker.n_known == 0];
         if (whom)
                 check_add_row(c, CHECK_UNKNOWN, "RBAC",
@@ -127,7 +138,7 @@ static void check_images(struct check_report *c)
         }
         if (n > 0)
                 check_add_row(c, CHECK_FAIL, "images",
-                        "the image was never loaded for %s%s, as on a node that joined later. Run `make deploy` again, or use a registry",
+                        "the kubelet cannot use the image for %s%s. If it was never loaded, as on a node that joined later, run `make deploy` again (`make load-images` without Helm). If the kubelet has imagePullCredentialsVerificationPolicy: AlwaysVerify, change that or use a registry",
                         nodes, n > MISSING_IMAGES_MAX ? " and others" : "");
 }
 

@@ -11,18 +11,20 @@
 void check_metallb_permissions(struct check_report *c, const struct cli_check_probes *probes)
 {
         const bool is_known = probes && probes->permissions[CHECK_RBAC_METALLB_PROBE].known;
-        bool runs_metallb, is_allowed;
+        const struct migration_source from = migration_source_of(c->model);
+        /* On the way back, the DaemonSet is MetalLB's before any Pod is. */
+        const bool expects_metallb = from.speakers && !from.speakers->is_metallb_c;
+        bool is_allowed;
 
         if (!is_known || !snapshot_knows(c->model->snap, SNAP_POD))
                 return;
-        runs_metallb = migration_source_of(c->model).is_metallb;
         is_allowed = probes->permissions[CHECK_RBAC_METALLB_PROBE].allowed;
-        if (runs_metallb == is_allowed)
+        if (from.is_metallb == is_allowed)
                 return;
-        if (runs_metallb)
+        if (from.is_metallb)
                 check_add_row(c, CHECK_WARN, "migration",
                         "MetalLB's speakers have lost their permissions, so one that restarts cannot work. Set the chart value rbac.keepMetalLB=true, or apply " MIGRATION_ROLES);
-        else
+        else if (!expects_metallb)
                 check_add_row(c, CHECK_NOTE, "migration",
                         "no speaker of MetalLB is left, so its permissions can be removed. Run `helm upgrade` again without rbac.keepMetalLB, or delete the objects of " MIGRATION_ROLES);
 }

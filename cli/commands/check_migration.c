@@ -11,17 +11,18 @@
 #include "common/api/bgppeer.h"
 #include "common/diagnose/pods.h"
 
-#define TOPIC        "migration"
-#define FRRK8S_STEPS "see \"From FRR-K8s\" in docs/migrate.md"
+#define TOPIC  "migration"
+#define PREFIX "metallb-" /* MetalLB's speaker writes the FRRConfiguration metallb-NODE. */
 
-/* Adds a row if a list that a check depends on could not be read. */
-static void require_list(struct check_report *c, enum snapshot_kind kind, const char *what)
+/* Returns true if a list that a check depends on could be read. Otherwise adds a row. */
+static bool require_list(struct check_report *c, enum snapshot_kind kind, const char *what)
 {
         enum snapshot_list_state state = c->model->snap->lists[kind].state;
         bool is_complete = state == SNAP_KNOWN || state == SNAP_NOT_SERVED;
 
         if (!is_complete)
                 check_add_row(c, CHECK_UNKNOWN, TOPIC, "%s could not be read", what);
+        return is_complete;
 }
 
 /* ---- Configuration that only FRR understands ---- */
@@ -38,13 +39,10 @@ static void check_raw_text(struct check_report *c)
                         " has raw FRR configuration, which metallb-c ignores. Move those settings to the router or to BGPPeers and BGPAdvertisements, and delete the ConfigMap");
 }
 
-/* MetalLB's speaker writes the FRRConfiguration metallb-NODE. */
 static bool is_written_by_speaker(const struct snapshot *s, const struct object *o)
 {
-        static const char prefix[] = "metallb-";
-
-        return strncmp(o->name, prefix, strlen(prefix)) == 0 &&
-                snapshot_find(s, SNAP_NODE, "", o->name + strlen(prefix));
+        return strncmp(o->name, PREFIX, strlen(PREFIX)) == 0 &&
+                snapshot_find(s, SNAP_NODE, "", o->name + strlen(PREFIX));
 }
 
 static void check_own_frr_configurations(struct check_report *c)
@@ -55,6 +53,37 @@ static void check_own_frr_configurations(struct check_report *c)
                                 "FRRConfiguration %s/%s needs FRR-K8s, which metallb-c does not use. Replace it with BGPPeers and BGPAdvertisements, and delete it. metallb-c cannot import routes",
                                 o->ns, o->name);
         }
+}
+
+static bool has_frr_configuration(const struct snapshot *s, const char *node)
+{
+        SNAPSHOT_FOREACH (o, s, SNAP_FRRCONFIG) {
+                const bool is_for_node =
+                        is_written_by_speaker(s, o) && strcmp(o->name + strlen(PREFIX), node) == 0;
+
+                if (is_for_node)
+                        return true;
+        }
+        return false;
+}
+
+static void check_missing_frr_configurations(struct check_report *c)
+{
+        struct diagnose_name_list nodes = { .model = c->model };
+
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_POD) {
+                const char *node = pod_of(o)->node;
+                const bool needs_one = node[0] != '\0' && migration_source_uses_frrk8s(c->model, pod_of(o));
+
+                if (!needs_one)
+                        continue;
+                if (!has_frr_configuration(c->model->snap, node))
+                        diagnose_add_name(&nodes, node);
+        }
+        if (nodes.n > 0)
+                check_add_row(c, CHECK_FAIL, TOPIC,
+                        "MetalLB's speaker on %s has no FRRConfiguration, so the routers get no route from there. Restore FRR-K8s and restart that speaker, or replace it with `make migrate`",
+                        diagnose_names_text(&nodes));
 }
 
 /* ---- BGPPeers ---- */
@@ -113,8 +142,8 @@ static void check_0_14_families(struct check_report *c, const struct bgppeer *pe
         if (!loses_family)
                 return;
         if (is_offered_family(c->model->snap, peer, other))
-                check_add_row(c, CHECK_FAIL, TOPIC,
-                        "BGPPeer %s: MetalLB 0.14 also sends IPv%d routes over this session, and metallb-c only with dualStackAddressFamily: true. Upgrade with speaker.updateStrategy.type=OnDelete, set that field, and then restore RollingUpdate",
+                check_add_row(c, CHECK_WARN, TOPIC,
+                        "BGPPeer %s: MetalLB 0.14 also sends IPv%d routes over this session, and metallb-c only with dualStackAddressFamily: true. Run `make migrate`, which sets that field in time",
                         peer->meta.name, (int)other);
 }
 
@@ -166,28 +195,15 @@ static void check_update_strategy(struct check_report *c, const struct snapshot_
                         speakers->meta.name, speakers->max_unavailable);
 }
 
-static bool is_deleted_by_upgrade(const struct snapshot_summary *workload)
-{
-        const char *manager = kv_get(&workload->meta.labels, "app.kubernetes.io/managed-by");
-
-        return manager && strcmp(manager, "Helm") == 0 && !workload->is_kept;
-}
-
 static void check_frrk8s_removal(struct check_report *c, const struct migration_source *from)
 {
-        bool is_deleted = from->frrk8s && is_deleted_by_upgrade(from->frrk8s);
-
         if (from->external_ns)
-                check_add_row(c, CHECK_FAIL, TOPIC,
-                        "MetalLB shares the sessions of the external FRR-K8s in namespace %s, but metallb-c opens its own, and a router accepts one from each address. Migrate only if nothing else needs those sessions; " FRRK8S_STEPS,
-                        from->external_ns);
-        else if (is_deleted)
-                check_add_row(c, CHECK_FAIL, TOPIC,
-                        "the upgrade would delete FRR-K8s (DaemonSet %s) from all nodes at once, and with it every route. Annotate its objects with helm.sh/resource-policy=keep, upgrade with speaker.updateStrategy.type=OnDelete, and then replace one node at a time; " FRRK8S_STEPS,
-                        from->frrk8s->meta.name);
-        else
                 check_add_row(c, CHECK_WARN, TOPIC,
-                        "FRR-K8s and a new speaker on one node would displace each other's sessions. Upgrade with the update strategy OnDelete, and delete both Pods on one node at a time; " FRRK8S_STEPS);
+                        "MetalLB shares the sessions of the external FRR-K8s in namespace %s, but metallb-c opens its own, and a router accepts one from each address. Run `make migrate`, which stops if anything else needs those sessions",
+                        from->external_ns);
+        else
+                check_add_row(c, CHECK_NOTE, TOPIC,
+                        "FRR-K8s and a new speaker on one node would displace each other's sessions. Run `make migrate`, which replaces one node at a time and then removes FRR-K8s");
 }
 
 /* ---- Before and after ---- */
@@ -201,13 +217,14 @@ static void check_before(struct check_report *c, const struct migration_source *
         };
 
         check_add_row(c, CHECK_NOTE, TOPIC,
-                "MetalLB runs BGP in mode %s. To keep its defaults, use the chart value %s, or METALLB_BGP_TYPE=%s in the manifest",
+                "MetalLB runs BGP in mode %s. `make migrate` keeps its defaults. By hand, use the chart value %s, or METALLB_BGP_TYPE=%s in the manifest",
                 bgp_mode_name(from->mode), values[from->mode], bgp_mode_name(from->mode));
         require_list(c, SNAP_WORKLOAD, "DaemonSets");
         if (from->mode == BGP_MODE_FRR) {
                 require_list(c, SNAP_BGP_EXTRAS, "ConfigMap " SNAPSHOT_BGP_EXTRAS);
         } else if (from->mode == BGP_MODE_FRR_K8S) {
-                require_list(c, SNAP_FRRCONFIG, "FRRConfigurations");
+                if (require_list(c, SNAP_FRRCONFIG, "FRRConfigurations"))
+                        check_missing_frr_configurations(c);
                 check_frrk8s_removal(c, from);
         }
         check_peers(c, from);
@@ -219,7 +236,7 @@ static void check_after(struct check_report *c)
                 if (!is_written_by_speaker(c->model->snap, o))
                         continue;
                 check_add_row(c, CHECK_WARN, TOPIC,
-                        "MetalLB's FRRConfiguration %s/%s still exists, so FRR-K8s may hold the node's sessions with outdated routes. Remove it one node at a time; " FRRK8S_STEPS,
+                        "MetalLB's FRRConfiguration %s/%s still exists, so FRR-K8s may hold the node's sessions with outdated routes. Delete it if that node runs a speaker of metallb-c",
                         o->ns, o->name);
                 return;
         }

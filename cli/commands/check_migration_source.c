@@ -7,12 +7,12 @@
 
 #include "common/diagnose/pods.h"
 
-static const struct snapshot_summary *find_daemonset(const struct snapshot *s, const char *component)
+static const struct snapshot_summary *find_speakers(const struct snapshot *s)
 {
         SNAPSHOT_FOREACH (o, s, SNAP_WORKLOAD) {
                 bool is_installed_here = strcmp(o->ns, s->ns) == 0;
 
-                if (is_installed_here && strcmp(pods_component(o), component) == 0)
+                if (is_installed_here && strcmp(pods_component(o), "speaker") == 0)
                         return snapshot_summary_of(o);
         }
         return NULL;
@@ -76,8 +76,7 @@ static const char *external_ns_of(const struct snapshot_summary *speakers)
 struct migration_source migration_source_of(const struct model *m)
 {
         const struct snapshot *s = m->snap;
-        struct migration_source from = { .speakers = find_daemonset(s, "speaker"),
-                .frrk8s = find_daemonset(s, "frr-k8s") };
+        struct migration_source from = { .speakers = find_speakers(s) };
         bool has_pod = false;
 
         SNAPSHOT_FOREACH (o, s, SNAP_POD) {
@@ -95,4 +94,20 @@ struct migration_source migration_source_of(const struct model *m)
         if (!from.external_ns)
                 from.external_ns = external_ns_of(from.speakers);
         return from;
+}
+
+bool migration_source_uses_frrk8s(const struct model *m, const struct pod *p)
+{
+        struct migration_source from = { .is_metallb = false };
+
+        if (pods_is_speaker(p))
+                read_pod(&from, m, p);
+        return from.is_metallb && from.mode == BGP_MODE_FRR_K8S;
+}
+
+bool migration_source_is_untouched(const struct migration_source *from)
+{
+        const bool is_applied = from->speakers && from->speakers->is_metallb_c;
+
+        return from->is_metallb && !is_applied;
 }

@@ -6,8 +6,8 @@
 #include "common/diagnose/model.h"
 
 struct migration_source {
-        /* The DaemonSets of the speakers and of FRR-K8s in the install namespace. NULL if not found. */
-        const struct snapshot_summary *speakers, *frrk8s;
+        /* The DaemonSet of the speakers in the install namespace. NULL if not found. */
+        const struct snapshot_summary *speakers;
         bool is_metallb; /* At least one speaker is MetalLB's. The fields below describe it. */
         enum bgp_mode mode;
         bool is_0_14;
@@ -17,3 +17,7 @@ struct migration_source {
 
 /* The result borrows from @m. */
 struct migration_source migration_source_of(const struct model *m);
+/* Returns true if @p is a speaker of MetalLB that leaves BGP to FRR-K8s. */
+bool migration_source_uses_frrk8s(const struct model *m, const struct pod *p);
+/* Returns true if MetalLB runs, and neither metallb-c's chart nor its manifest has been applied. */
+bool migration_source_is_untouched(const struct migration_source *from);

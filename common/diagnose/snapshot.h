@@ -153,7 +153,8 @@ struct snapshot_summary {
         /* SNAP_WEBHOOK: every webhook has a CA bundle or failurePolicy Ignore. SNAP_WORKLOAD: the Pods do not
          * use host port 7946. SNAP_BGP_EXTRAS: it has no FRR configuration. */
         bool is_ok;
-        bool is_kept; /* SNAP_WORKLOAD: an annotation tells Helm or Argo CD not to delete it. */
+        /* SNAP_WORKLOAD: it is from metallb-c's chart or manifest, which pass a flag that MetalLB lacks. */
+        bool is_metallb_c;
         int64_t desired, ready; /* SNAP_WORKLOAD: number of desired and of ready Pods. */
         const char *service_account; /* SNAP_WORKLOAD: the ServiceAccount of the Pods. */
         /* SNAP_WORKLOAD: the variables METALLB_BGP_TYPE and FRRK8S_NAMESPACE, and the type and maxUnavailable of

@@ -99,11 +99,20 @@ static const char *copy_int_or_string(struct arena *a, const cJSON *json, const 
                                             : object_text(a, json, key);
 }
 
-static bool annotation_contains(const cJSON *json, const char *key, const char *text)
+static bool has_flag(const cJSON *workload, const char *flag)
 {
-        const cJSON *value = cJSON_GetObjectItemCaseSensitive(json_at(json, "metadata.annotations"), key);
+        const cJSON *container, *arg;
 
-        return cJSON_IsString(value) && strstr(value->valuestring, text);
+        cJSON_ArrayForEach (container, json_at(workload, "spec.template.spec.containers")) {
+                cJSON_ArrayForEach (arg, json_at(container, "args")) {
+                        const bool is_flag =
+                                cJSON_IsString(arg) && strncmp(arg->valuestring, flag, strlen(flag)) == 0;
+
+                        if (is_flag)
+                                return true;
+                }
+        }
+        return false;
 }
 
 static void fill_workload(struct object *o, const cJSON *json)
@@ -117,8 +126,7 @@ static void fill_workload(struct object *o, const cJSON *json)
         summary->ready =
                 json_int_clamped(status, "numberReady", json_int_clamped(status, "readyReplicas", 0));
         summary->is_ok = !uses_host_port(json_at(json, "spec.template.spec"), 7946);
-        summary->is_kept = annotation_contains(json, "helm.sh/resource-policy", "keep") ||
-                annotation_contains(json, "argocd.argoproj.io/sync-options", "Prune=false");
+        summary->is_metallb_c = has_flag(json, "--metrics-plain-http");
         summary->bgp_type = copy_variable(o->arena, json, "METALLB_BGP_TYPE");
         summary->frrk8s_ns = copy_variable(o->arena, json, "FRRK8S_NAMESPACE");
         summary->update_strategy = object_text(o->arena, json_at(json, "spec.updateStrategy"), "type");

@@ -46,6 +46,12 @@
 #define NOT_COMPARABLE_ROW        "note      forwarding          no Service can show that a node does not forward."
 #define FORWARDING_OK_ROW         "ok        forwarding          no speaker reports a failed forwarding check\n"
 
+#define METALLB_POD \
+        "---\napiVersion: v1\nkind: Pod\nmetadata: {name: old, namespace: metallb-system, labels: {component: speaker}}\n" \
+        "spec: {containers: [{image: 'quay.io/metallb/speaker:v0.16.1'}]}\n"
+#define OWN_DAEMONSET \
+        "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: speaker, namespace: metallb-system, labels: {component: speaker}}\n" \
+        "spec: {template: {spec: {containers: [{args: [1, --metrics-plain-http=false]}]}}}\n"
 #define POD_WITHOUT_IMAGE(component) \
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: late, namespace: metallb-system, labels: {component: " component \
         "}}\nspec: {nodeName: n3, containers: [{name: speaker, image: 'metallb-c/speaker:1'}]}\n" \
@@ -56,7 +62,7 @@ static const struct {
         int code;
 } cases[] = {
         { "a new node lacks the image", POD_WITHOUT_IMAGE("speaker"),
-                "FAIL      images              the image was never loaded for late on node n3,",
+                "FAIL      images              the kubelet cannot use the image for late on node n3. If it was never loaded,",
                 CLI_EXIT_FINDINGS },
         { "another Pod lacks its image", POD_WITHOUT_IMAGE("other"),
                 "ok        speakers            2 of 2 ready", CLI_EXIT_OK },
@@ -244,6 +250,15 @@ static const struct {
                 "ok        RBAC                the controller and the speakers have all", CLI_EXIT_OK },
         { "a permission for a feature that is on", MARKING_CONTROLLER(""), 403, DENIED, "controller",
                 "pods/status", "lacks permission to patch pods/status: --mark-dead-pods has no effect",
+                CLI_EXIT_OK },
+        { "MetalLB lacks a permission of metallb-c", METALLB_POD, 403, DENIED, "controller", "events",
+                "note      RBAC                MetalLB's roles lack 1 of metallb-c's permissions. The migration adds them\n",
+                CLI_EXIT_OK },
+        { "MetalLB lacks a required permission", METALLB_POD, 403, DENIED, "speaker", "nodes",
+                "FAIL      RBAC                the speaker lacks permission to list nodes",
+                CLI_EXIT_FINDINGS },
+        { "a permission is missing during a migration", METALLB_POD OWN_DAEMONSET, 403, DENIED, "controller",
+                "events", "warning   RBAC                the controller lacks permission to create events",
                 CLI_EXIT_OK },
         { "an optional permission is missing", "", 403, DENIED, "controller", "events",
                 "warning   RBAC                the controller lacks permission to create events: it records no events. Apply the RBAC rules of the chart or manifests\n",

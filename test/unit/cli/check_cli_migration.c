@@ -30,10 +30,10 @@
 #define STRATEGY(type, limit, nodes) \
         SPEAKERS("updateStrategy: {type: " type ", rollingUpdate: {maxUnavailable: " limit "}}") \
         "status: {desiredNumberScheduled: " nodes "}\n"
-#define FRRK8S(ns, manager, annotations) \
-        DAEMONSET "metadata: {name: frr, namespace: " ns ", annotations: {" annotations \
-                  "}, labels: {app.kubernetes.io/component: frr-k8s, app.kubernetes.io/managed-by: " manager \
-                  "}}\n"
+#define FRRK8S_SPEAKER(node, image, args) \
+        "---\napiVersion: v1\nkind: Pod\nmetadata: {name: " node \
+        ", namespace: metallb-system, labels: {component: speaker}}\nspec: {nodeName: " node \
+        ", " CONTAINER(image, MODE("frr-k8s"), args) "}\n"
 #define PEER_AT(address, more) \
         "---\napiVersion: metallb.io/v1beta2\nkind: BGPPeer\n" INSTALL_META( \
                 "tor") "spec: {myASN: 1, peerASN: 2, peerAddress: '" address "', " more "}\n"
@@ -54,7 +54,7 @@ static const struct {
 } cases[] = {
         /* Which speakers are MetalLB's. */
         { RUNS(V16, "") TOR, CHECK_NOTE,
-                "mode native. To keep its defaults, use the chart value frrk8s.enabled=false" },
+                "mode native. `make migrate` keeps its defaults. By hand, use the chart value frrk8s.enabled=false" },
         { RUNS("mirror:5000/speaker:0.15.2@sha256:5e", "frr") TOR, CHECK_NOTE, "speaker.frr.enabled=true" },
         { RUNS("quay.io/metallb/speaker:main", "other") TOR, CHECK_NOTE, "mode native" },
         { RUNS(V16, "frr") POD("s2", OWN, "native", "") TEMPLATE(OWN, "") TOR, CHECK_NOTE, "mode frr." },
@@ -65,8 +65,7 @@ static const struct {
         { ON_NODE("n3", OWN) READY TOR, CHECK_OK, "" },
         { RUNS(OWN, "frr") TOR EXTRAS("router bgp 1"), CHECK_OK, "" },
         { POD("s1", "mine/speaker:v0.16.1", "", "--metrics-plain-http=false") TOR, CHECK_OK, "" },
-        { RUNS(V16, "frr-k8s") FRRK8S("metallb-system", "Helm", "") STRATEGY("RollingUpdate", "100%", "3"),
-                CHECK_OK, "" },
+        { RUNS(V16, "frr-k8s") STRATEGY("RollingUpdate", "100%", "3"), CHECK_OK, "" },
 
         /* FRR's own configuration. */
         { RUNS(V16, "frr") EXTRAS("router bgp 1"), CHECK_FAIL, "bgpextras has raw FRR configuration" },
@@ -77,12 +76,12 @@ static const struct {
         { RUNS(V16, "frr-k8s") FRR_CONFIG("metallb-extra"), CHECK_FAIL, "metallb-extra needs FRR-K8s" },
         { EXTERNAL FRR_CONFIG("mine"), CHECK_OK, "" },
         { EXTERNAL FRR_CONFIG("mine") TOR, CHECK_FAIL, "mine needs FRR-K8s" },
-        { EXTERNAL TOR, CHECK_FAIL, "external FRR-K8s in namespace frr," },
-        { RUNS(V16, "frr-k8s") TEMPLATE(V16, "{name: FRRK8S_NAMESPACE, value: frr}") TOR, CHECK_FAIL,
+        { EXTERNAL TOR, CHECK_WARN, "external FRR-K8s in namespace frr," },
+        { RUNS(V16, "frr-k8s") TEMPLATE(V16, "{name: FRRK8S_NAMESPACE, value: frr}") TOR, CHECK_WARN,
                 "in namespace frr," },
         { RUNS(V16, "frr-k8s") TEMPLATE(V16, "{name: FRRK8S_NAMESPACE, value: metallb-system}") TOR,
-                CHECK_WARN, "" },
-        { RUNS(V16, "frr-k8s") TEMPLATE(V16, "") TOR, CHECK_WARN, "" },
+                CHECK_NOTE, "" },
+        { RUNS(V16, "frr-k8s") TEMPLATE(V16, "") TOR, CHECK_NOTE, "" },
 
         /* Fields that FRR-K8s treats differently. */
         { RUNS(V16, "frr-k8s") PEER_WITH("sourceAddress: 10.0.0.2"), CHECK_FAIL,
@@ -91,17 +90,17 @@ static const struct {
         { RUNS(V16, "frr") PEER_WITH("sourceAddress: 10.0.0.2, localASN: 3"), CHECK_NOTE, "" },
         { POD("s1", V16, "frr-k8s", "--frrk8s-secret-passthrough") PEER_WITH("passwordSecret: {name: key}"),
                 CHECK_FAIL, "Secret key is read in the namespace of FRR-K8s" },
-        { POD("s1", V16, "frr-k8s", "--frrk8s-secret-passthrough") TOR, CHECK_WARN, "" },
+        { POD("s1", V16, "frr-k8s", "--frrk8s-secret-passthrough") TOR, CHECK_NOTE, "" },
         { POD("s1", V16, "frr-k8s", "--frrk8s-secret-passthrough=false")
                         PEER_WITH("passwordSecret: {name: key}"),
-                CHECK_WARN, "" },
+                CHECK_NOTE, "" },
 
         /* Version 0.14. */
         { RUNS(V14, "") PEER_WITH("holdTime: 0s"), CHECK_FAIL, "holdTime: 0s means 90 s" },
         { RUNS(V14, "") PEER_WITH("holdTime: 90s"), CHECK_NOTE, "" },
         { RUNS(V16, "frr") PEER_WITH("holdTime: 0s") POOL6 ADV(""), CHECK_NOTE, "" },
-        { RUNS(V14, "frr") TOR POOL6 ADV(""), CHECK_FAIL, "also sends IPv6 routes" },
-        { RUNS(V14, "frr-k8s") PEER_AT("fd00:1::1", "") ADV(""), CHECK_FAIL, "also sends IPv4 routes" },
+        { RUNS(V14, "frr") TOR POOL6 ADV(""), CHECK_WARN, "also sends IPv6 routes" },
+        { RUNS(V14, "frr-k8s") PEER_AT("fd00:1::1", "") ADV(""), CHECK_WARN, "also sends IPv4 routes" },
         { RUNS(V14, "") TOR POOL6 ADV(""), CHECK_NOTE, "" },
         { RUNS(V14, "frr") TOR POOL6 ADV("ipAddressPools: [lan]"), CHECK_NOTE, "" },
         { RUNS(V14, "frr") TOR POOL6 ADV("peers: [other]"), CHECK_NOTE, "" },
@@ -117,15 +116,14 @@ static const struct {
         { TOR STRATEGY("RollingUpdate", "1", "1"), CHECK_OK, "" },
         { ALL_PODS("True", "--bgp=false") TOR STRATEGY("RollingUpdate", "100%", "3"), CHECK_OK, "" },
         { TOR STRATEGY("OnDelete", "100%", "3"), CHECK_OK, "" },
-        { RUNS(V16, "frr-k8s") TOR FRRK8S("metallb-system", "Helm", ""), CHECK_FAIL,
-                "would delete FRR-K8s (DaemonSet frr)" },
-        { RUNS(V16, "frr-k8s") TOR FRRK8S("metallb-system", "Helm", "helm.sh/resource-policy: keep"),
-                CHECK_WARN, "update strategy OnDelete" },
-        { RUNS(V16, "frr-k8s")
-                        TOR FRRK8S("metallb-system", "Helm", "argocd.argoproj.io/sync-options: Prune=false"),
-                CHECK_WARN, "" },
-        { RUNS(V16, "frr-k8s") TOR FRRK8S("metallb-system", "kustomize", ""), CHECK_WARN, "" },
-        { RUNS(V16, "frr-k8s") TOR FRRK8S("other", "Helm", ""), CHECK_WARN, "" },
+        { FRRK8S_SPEAKER("n1", V16, "") TOR FRR_CONFIG("metallb-n1"), CHECK_NOTE, "Run `make migrate`" },
+        { FRRK8S_SPEAKER("n1", V16, "") TOR, CHECK_FAIL, "speaker on n1 has no FRRConfiguration" },
+        { FRRK8S_SPEAKER("n1", V16, "") FRRK8S_SPEAKER("n2", V16, "") TOR FRR_CONFIG("metallb-n1"),
+                CHECK_FAIL, "speaker on n2 has no FRRConfiguration" },
+        { FRRK8S_SPEAKER("n1", V16, "") FRRK8S_SPEAKER("n2", OWN, "--metrics-plain-http")
+                        TOR FRR_CONFIG("metallb-n1"),
+                CHECK_NOTE, "" },
+        { FRRK8S_SPEAKER("n1", V16, ""), CHECK_OK, "" },
         { RUNS(OWN, "frr-k8s") TOR FRR_CONFIG("metallb-n2"), CHECK_WARN, "metallb-n2 still exists" },
         { RUNS(OWN, "frr-k8s") TOR FRR_CONFIG("mine"), CHECK_OK, "" },
 };
@@ -179,7 +177,7 @@ static const struct {
 } denials[] = {
         { RUNS(V16, "") TOR, SNAP_WORKLOAD, CHECK_UNKNOWN },
         { RUNS(V16, "frr") TOR, SNAP_BGP_EXTRAS, CHECK_UNKNOWN },
-        { RUNS(V16, "frr-k8s") TOR, SNAP_FRRCONFIG, CHECK_WARN },
+        { FRRK8S_SPEAKER("n1", V16, "") TOR, SNAP_FRRCONFIG, CHECK_UNKNOWN },
 };
 
 TEST(denied_list_is_unknown, .rows = ARRAY_LEN(denials))
@@ -198,6 +196,9 @@ static const struct {
         { RUNS(V16, ""), true, false, CHECK_WARN, "have lost their permissions" },
         { RUNS(V16, ""), true, true, CHECK_OK, "" }, { RUNS(V16, ""), false, false, CHECK_OK, "" },
         { RUNS(OWN, ""), true, true, CHECK_NOTE, "its permissions can be removed" },
+        { RUNS(OWN, "") SPEAKERS("template: {spec: {" CONTAINER(OWN, "", "--metrics-plain-http") "}}"), true,
+                true, CHECK_NOTE, "its permissions can be removed" },
+        { RUNS(OWN, "") TEMPLATE("mirror/speaker:stable", ""), true, true, CHECK_OK, "" }, /* The way back. */
         { RUNS(OWN, ""), true, false, CHECK_OK, "" },
         { "", true, true, CHECK_OK, "" }, /* The Pods are unknown. */
 };
