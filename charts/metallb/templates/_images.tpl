@@ -72,7 +72,8 @@ global.imageRegistry is ignored, as in MetalLB: other charts of the release may 
 {{- if and $c.enabled $mirror (not (include "metallb.defaultRepository" .)) (not (include "metallb.upstreamImage" .)) }}yes{{ end }}
 {{- end }}
 
-{{- define "metallb.image" -}}
+{{/* The image that the values and the chart name. */}}
+{{- define "metallb.namedImage" -}}
 {{- $root := index . 0 }}
 {{- $image := (index $root.Values (index . 1)).image }}
 {{- $repository := include "metallb.repository" . }}
@@ -88,11 +89,65 @@ global.imageRegistry is ignored, as in MetalLB: other charts of the release may 
 {{- end }}
 {{- end }}
 
+{{/* {image, policy} that `make deploy` gave the running release, unless the values or a published chart name another image. Without
+this, `helm upgrade -f values.yaml` would fall back to an image that nobody has built. That command's tags end with a checksum. */}}
+{{- define "metallb.deployedImage" -}}
+{{- $root := index . 0 }}
+{{- $component := index . 1 }}
+{{- $values := (index $root.Values $component).image }}
+{{- $isPinned := and (or $values.tag $values.digest) (not (include "metallb.upstreamImage" .)) }}
+{{- $found := dict }}
+{{- if and $root.Release.IsUpgrade (not $isPinned) }}
+{{- $named := include "metallb.namedImage" . }}
+{{- $kind := ternary "Deployment" "DaemonSet" (eq $component "controller") }}
+{{- $live := lookup "apps/v1" $kind $root.Release.Namespace (printf "%s-%s" (include "metallb.fullname" $root) $component) }}
+{{- range dig "spec" "template" "spec" "containers" list $live }}
+{{- $tag := regexFind ":v[0-9]+\\.[0-9]+\\.[0-9]+(-[^:/@]+)?-[0-9a-f]{8}$" .image }}
+{{- $isDefault := hasPrefix "metallb-c/" $named }}
+{{- $isSameRepository := eq $named (printf "%s:%s" (trimSuffix $tag .image) $root.Chart.AppVersion) }}
+{{- if and (eq .name $component) $tag (or $isDefault $isSameRepository) }}
+{{- $version := semver $root.Chart.AppVersion }}
+{{- if not (semverCompare (printf ">=%d.%d.0-0" $version.Major $version.Minor) (trimPrefix ":" $tag)) }}
+{{- fail (printf "%s.image: the release runs %s, which is too old for version %s of this chart. Upgrade with `make deploy`, which builds the new images and takes your values as HELM_ARGS=\"-f values.yaml\"." $component .image $root.Chart.Version) }}
+{{- end }}
+{{- $found = dict "image" .image "policy" .imagePullPolicy }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- toYaml $found }}
+{{- end }}
+
+{{- define "metallb.image" -}}
+{{- default (include "metallb.namedImage" .) (include "metallb.deployedImage" . | fromYaml).image }}
+{{- end }}
+
+{{/* "yes" if `make deploy` has loaded the image into the nodes. No registry has it. */}}
+{{- define "metallb.loadedImage" -}}
+{{- if hasPrefix "local.invalid/" (include "metallb.image" .) }}yes{{ end }}
+{{- end }}
+
+{{/* (root): the nodeSelector of the Pods that run the controller's image. `make deploy` labels each node that has a loaded image. Version
+1.2.0 did not, so the label is required only if a node has it. */}}
+{{- define "metallb.controllerNodeSelector" -}}
+{{- $selector := merge (dict "kubernetes.io/os" "linux") (default dict .Values.controller.nodeSelector) }}
+{{- if include "metallb.loadedImage" (list . "controller") }}
+{{- $label := print "images.metallb.io/" (include "metallb.image" (list . "controller") | splitList ":" | last) }}
+{{- range (lookup "v1" "Node" "" "").items }}
+{{- if hasKey (default dict .metadata.labels) $label }}{{ $_ := set $selector $label "loaded" }}{{ end }}
+{{- end }}
+{{- end }}
+{{- toYaml $selector }}
+{{- end }}
+
 {{/* A pull policy for MetalLB's image is dropped with that image, because the replacement may exist only on the nodes. The default
 name is never pulled by default, because this project does not own it in any public registry. */}}
 {{- define "metallb.pullPolicy" -}}
 {{- $policy := ternary "" (index (index . 0).Values (index . 1)).image.pullPolicy (eq (include "metallb.upstreamImage" .) "yes") }}
-{{- default (ternary "Never" "" (hasPrefix "metallb-c/" (include "metallb.image" .))) $policy }}
+{{- if include "metallb.loadedImage" . }}Never
+{{- else if $policy }}{{ $policy }}
+{{- else if hasPrefix "metallb-c/" (include "metallb.image" .) }}Never
+{{- else }}{{ default "" (include "metallb.deployedImage" . | fromYaml).policy }}
+{{- end }}
 {{- end }}
 
 {{/* The image pull Secrets from all three keys. Other charts also allow plain names, or a single name. */}}

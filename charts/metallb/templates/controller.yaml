@@ -57,7 +57,7 @@ spec:
         {{- . | trim | nindent 8 }}
       {{- end }}
       nodeSelector:
-        {{- merge (dict "kubernetes.io/os" "linux") (default dict .Values.controller.nodeSelector) | toYaml | nindent 8 }}
+        {{- include "metallb.controllerNodeSelector" . | nindent 8 }}
       {{- with .Values.controller.affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}

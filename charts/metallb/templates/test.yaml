@@ -29,7 +29,7 @@ spec:
     {{- . | trim | nindent 4 }}
   {{- end }}
   nodeSelector:
-    {{- merge (dict "kubernetes.io/os" "linux") (default dict .Values.controller.nodeSelector) | toYaml | nindent 4 }}
+    {{- include "metallb.controllerNodeSelector" . | nindent 4 }}
   {{- with .Values.controller.tolerations }}
   tolerations:
     {{- toYaml . | nindent 4 }}
