@@ -99,7 +99,8 @@ PY      = $(shell test/deps --python)
 PREFIX  ?= /usr/local
 MAN1    = $(DESTDIR)$(PREFIX)/share/man/man1
 
-.PHONY: all plugin install uninstall deploy demo images images-multiarch boards chart dist publish github-release test test-all unit e2e \
+.PHONY: all plugin install uninstall deploy migrate migrate-back load-images unload-images \
+	demo images images-multiarch boards chart dist publish github-release test test-all unit e2e \
 	replay fuzzers labtools sim fuzz bench lint format manifests docs site scan picture deps deps-all list-parts check-deps check-prefix \
 	check-tag help clean FORCE
 .SECONDARY:
@@ -118,6 +119,14 @@ uninstall: check-prefix ## remove the files of make install
 # make exports the variables of its command line, such as REGISTRY, to the scripts in packaging/.
 deploy: ## build the images, load them into the nodes, and install the chart in the current kubectl context; REGISTRY=registry.example/me pushes them instead
 	$(Q)VERSION=$(VERSION) packaging/deploy
+migrate: ## replace MetalLB in the current kubectl context, one node at a time; takes the variables of make deploy, and YES=1 skips the question
+	$(Q)VERSION=$(VERSION) packaging/migrate forward
+migrate-back: ## return to the MetalLB that make migrate has replaced, one node at a time
+	$(Q)VERSION=$(VERSION) packaging/migrate back
+load-images: ## build the images and load them into the nodes, without installing anything
+	$(Q)VERSION=$(VERSION) packaging/node-images load
+unload-images: ## remove the loaded images from the nodes, after an uninstallation
+	$(Q)VERSION=$(VERSION) packaging/node-images unload
 images: ## build controller.tar, speaker.tar and their SBOMs in build/images, with docker, podman or buildah
 	$(Q)VERSION=$(VERSION) packaging/images $(BUILD)/images
 images-multiarch: ## build images for amd64, arm64 and ARMv7: controller.oci.tar and speaker.oci.tar in build/images
