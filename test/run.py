@@ -85,6 +85,7 @@ LONG: dict[str, Part] = {
     "images": stages.images_test_stage,
     "cluster": stages.cluster_stage,
     "release-pipeline": lambda: after_setup("--containerd", stages.release_pipeline_stage),
+    "make-migrate": lambda: after_setup("--containerd", stages.migrate_stage),
     "soak": stages.soak_stage,
     "platforms": stages.platforms_stage,
 }
@@ -106,7 +107,7 @@ BESIDE_LAB: dict[str, Part] = {
 # The order of the long parts. Most of them wait on a lab, so two run at a time. More would delay the tests' timers on two cores.
 LONG_AT_ONCE = 2
 # These parts share build/images and the container store, so they run one after the other. Together they take longest, so they start first.
-WITH_IMAGES = ("images", "cluster", "soak", "release-pipeline", "platforms")
+WITH_IMAGES = ("images", "cluster", "soak", "release-pipeline", "make-migrate", "platforms")
 # The other parts run in the order of LONG, except for these. The timing-sensitive ones run before the images are cross-compiled, and the
 # CPU-bound ones run after the labs.
 TIMING_SENSITIVE = ("failover", "bgp", "controller", "speaker", "kernel")

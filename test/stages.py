@@ -317,6 +317,12 @@ def release_pipeline_stage() -> Iterator[Result]:
     yield from run_pytest("test/release", limit_s=3600)
 
 
+def migrate_stage() -> Iterator[Result]:
+    """Runs `make migrate` and `make migrate-back` on a cluster with real kubelets."""
+    yield from built("the migration", "release")
+    yield from run_pytest("test/migrate", limit_s=5400)
+
+
 def soak_stage() -> Iterator[Result]:
     yield from images_stage()
     yield from built("the soak", "release")

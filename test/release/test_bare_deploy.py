@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from test.cluster.churn import wait_rollout
 from test.cluster.cluster import CORE, Cluster, write_image
 from test.cluster.node import Machine
 from test.cluster.test_release_upgrade import FAILBACK_S, create_services, rollout_under_traffic
@@ -140,21 +141,73 @@ def test_a_node_that_is_down_or_joins_later(user: Workstation, cluster: Cluster)
 
     def check() -> str:
         return user.run(str(cluster.build / "kubectl-metallb"), "check", check=False).stdout
-    cluster.wait_for("check names the cause", lambda: re.search(r"never loaded for \S+ on node node3.*make deploy", check()), 90, 1)
+    cluster.wait_for("check names the cause", lambda: re.search(r"cannot use the image for \S+ on node node3.*make deploy", check()), 90, 1)
+    for name in ("node1", "node2"):
+        cluster.kubectl("cordon", name)
+    try:
+        cluster.kubectl("delete", "pods", "-n", NAMESPACE, "-l", "component=controller")
+        cluster.wait_for("the controller avoids the node without its image", lambda: "didn't match Pod's node affinity" in str(
+            [p["status"] for p in cluster.program_pods("controller")]))
+    finally:
+        cluster.kubectl("uncordon", "node1", "node2")
+    cluster.kubectl("rollout", "status", "-n", NAMESPACE, "deployment/metallb-controller", timeout=90)
     before = pod_uids(cluster)
     output = deploy(user)
     assert "node1 already has" in output and "node3 has the images now" in output
-    assert pod_uids(cluster) == before and "never loaded" not in check()
+    assert pod_uids(cluster) == before and "cannot use the image" not in check()
 
 
-def start_deploy(user: Workstation) -> subprocess.Popen:
-    argv = ["env", user.path_with(*TOOLS), "make", "-s", "-C", str(user.checkout), "deploy"]
+def test_the_second_day(user: Workstation, cluster: Cluster) -> None:
+    deploy(user)
+    images, values = running_images(cluster), cluster.dir / "values.yaml"
+    values.write_text("speaker: {logLevel: debug}")
+    cluster.helm("upgrade", "metallb", str(user.checkout / "charts/metallb"), "-n", NAMESPACE, "-f", str(values))
+    wait_rollout(cluster)
+    assert running_images(cluster) == images and "--log-level=debug" in str(cluster.program_pods("speaker"))
+
+    assert "is ready" in deploy(user, "HELM_ARGS=--set speaker.updateStrategy.type=OnDelete")
+    output = deploy(user, "HELM_ARGS=--set speaker.logLevel=info")
+    assert "metallb-c " + VERSION not in output and "kubectl delete pod" in output
+    assert all(f"{p['metadata']['name']} on node {p['spec']['nodeName']}" in output for p in cluster.program_pods("speaker"))
+
+    assert "still uses the loaded images" in only_error(user.make("unload-images", tools=TOOLS, check=False))
+    cluster.uninstall()
+    user.make("unload-images", tools=TOOLS)
+    assert not cluster.api.find(f"{CORE}/{NAMESPACE}") and "images.metallb.io" not in str(cluster.api.items("/api/v1/nodes"))
+    for machine in cluster.machines.values():
+        assert len({line.split()[2] for line in machine.run("ctr", "-n", "k8s.io", "images", "list").splitlines()[1:]}) == 2
+
+
+@pytest.mark.parametrize("install,advice", [
+    (("helm", "install", "metallb", "charts/metallb", "-n", NAMESPACE, "--set=speaker.image.repository=registry.example/me/speaker"),
+     "make deploy REGISTRY=registry.example/me; .*REGISTRY=none"),
+    (("helm", "install", "other", "charts/metallb", "-n", NAMESPACE), f"add: RELEASE=other NAMESPACE={NAMESPACE}"),
+    (("kubectl", "apply", "-f", "manifests/metallb.yaml"), "make load-images")], ids=["registry", "release", "manifests"])
+def test_another_installation_is_left_alone(user: Workstation, cluster: Cluster, install: tuple[str, ...], advice: str) -> None:
+    cluster.make_namespace(NAMESPACE)
+    user.run("-C", str(user.checkout), tool(install[0]), *install[1:])
+    r = user.make("deploy", tools=TOOLS, check=False)
+    assert re.search(f"already runs metallb-c.*{advice}.*use-context", only_error(r)) and "PRIVILEGED" not in r.stdout
+
+
+def test_a_kubelet_that_verifies_every_image_is_named(user: Workstation, cluster: Cluster) -> None:
+    machine = cluster.machines["node2"]
+    machine.restart_kubelet(featureGates={"KubeletEnsureSecretPulledImages": True}, imagePullCredentialsVerificationPolicy="AlwaysVerify")
+    try:
+        error = only_error(user.make("deploy", tools=TOOLS, check=False))
+    finally:
+        machine.restart_kubelet()
+    assert re.search("node node2 cannot use the loaded images.*AlwaysVerify", error) and not cluster.api.find(f"{CORE}/{NAMESPACE}")
+
+
+def start_make(user: Workstation, *args: str) -> subprocess.Popen:
+    argv = ["env", user.path_with(*TOOLS), "make", "-s", "-C", str(user.checkout), *args]
     return user.cluster.sandbox.popen(["setsid", "--wait", "env", "--default-signal=INT", *argv], netns=user.cluster.cp.name, env=user.env,
                                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
 
 def test_loading_is_quick(user: Workstation) -> None:
-    process = start_deploy(user)
+    process = start_make(user, "deploy")
     times = {line.split()[0]: time.monotonic() for line in process.stdout if line.strip()}
     seconds = times["Installing"] - times["Loading"]
     print(f"loading three nodes took {seconds:.1f} s")
@@ -166,7 +219,7 @@ def descendants(pid: int) -> list[int]:
 
 
 def test_ctrl_c_leaves_nothing(user: Workstation, cluster: Cluster) -> None:
-    process = start_deploy(user)
+    process = start_make(user, "deploy")
     next(line for line in process.stdout if line.startswith("Loading"))
     cluster.wait_for("the Pods exist", lambda: cluster.api.items(f"{CORE}/{NAMESPACE}/pods"))
     make = next(pid for pid in descendants(process.pid) if Path(f"/proc/{pid}/comm").read_text() == "make\n")
