@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Upgrades each BGP mode of MetalLB, and version 1.0.0, with Helm on a real API server. The mode stays, and the chart and the plugin refuse
+"""Upgrades each BGP mode of MetalLB, and version 1.0.0, with Helm on a real API server. The mode stays, and the chart refuses
 an order that would drop every route. test/e2e/bgp/test_bgp_migration.py shows that the accepted order keeps a route."""
 from __future__ import annotations
 
@@ -93,17 +93,16 @@ def test_deleting_frrk8s_is_refused_with_the_commands_that_keep_it(lab: Lab, tmp
     install(lab, old)
     add_peer(lab)
     lab.apply(upstream_bgp.frr_configuration("metallb-node1"))
-    assert "would delete FRR-K8s" in check_failures(lab)
+    assert not check_failures(lab), "make migrate handles it"
     assert "Set it to OnDelete" in refusal(lab, "frrk8s.external=true")
     assert not refusal(lab, "frrk8s.external=true", ON_DELETE), "a parent chart keeps its own FRR-K8s"
     keep = re.findall(r"^(?:helm|kubectl) .*", refusal(lab), re.M)
     assert [run_doc_command(lab, command, lab.dir).returncode for command in keep] == [0, 0]
     assert "metallb-speaker" not in (lab.dir / "frr-k8s.yaml").read_text()
-    assert not check_failures(lab)
     assert "Set it to OnDelete" in refusal(lab)
 
     remove = re.findall(r"^kubectl delete .*", upgrade(lab, "--set", ON_DELETE), re.M)
-    assert len(remove) == 3 and {*keep, *remove} <= set((ROOT / "docs/migrate.md").read_text().splitlines())
+    assert len(remove) == 2 and {*keep, *remove} <= set((ROOT / "docs/migrate.md").read_text().splitlines())
     lab.kubectl("get", "-n", NAMESPACE, "daemonset/metallb-frr-k8s", "frrconfiguration/metallb-node1",
                 "clusterrolebinding/metallb-frr-k8s-controller")
 

@@ -141,7 +141,7 @@ def test_custom_kustomization(lab: Lab, tmp_path: Path) -> None:
 
 
 def test_documented_kustomize_images(lab: Lab, tmp_path: Path) -> None:
-    (documented,) = re.findall(r"^```yaml\n(apiVersion: kustomize.*?)^```$", (ROOT / "docs/migrate.md").read_text(), re.M | re.S)
+    (documented,) = re.findall(r"^```yaml\n(apiVersion: kustomize.*?)^```$", (ROOT / "docs/install.md").read_text(), re.M | re.S)
     shutil.copytree(ROOT / "manifests", tmp_path / "manifests")
     (tmp_path / "kustomization.yaml").write_text(documented)
     found = objects(lab.kubectl("kustomize", str(tmp_path)))
@@ -322,7 +322,7 @@ INSTALL_COMMANDS = [c for c in commands() if c.is_install]
 @pytest.mark.parametrize("heading", dict.fromkeys(c.heading for c in INSTALL_COMMANDS if c.kind == "sh"))
 def test_the_commands_of_install_md(lab: Lab, heading: str) -> None:
     """Each section starts with an empty cluster, or with an installed release if the section needs one."""
-    if heading in ("Upgrade", "Uninstall"):
+    if heading in ("Changing a Helm value", "Upgrade", "Uninstall"):
         helm(lab, "install", "metallb", str(CHART), "-n", "metallb-system", "--create-namespace")
     for command in (c.text for c in INSTALL_COMMANDS if c.heading == heading):
         assert "error" not in run(lab, command).lower(), command

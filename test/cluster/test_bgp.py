@@ -148,16 +148,16 @@ def test_documented_commands_remove_frrk8s_one_node_at_a_time(cluster: Cluster, 
         r = run_doc_command(cluster, command, directory, 300)
         assert r.returncode == 0, f"{command}: {r.stderr}"
 
-    *upgrade, remove_pod, remove_rest, restore = (c.text for c in commands() if (c.heading, c.kind) == (FRRK8S_HEADING, "sh"))
+    *upgrade, remove_pod, finish = (c.text for c in commands() if (c.heading, c.kind) == (FRRK8S_HEADING, "sh"))
     for command in upgrade:
         run(command)
-    assert "Set it to OnDelete" in run_doc_command(cluster, restore, directory).stderr
+    assert "Set it to OnDelete" in run_doc_command(cluster, finish, directory).stderr
+    assert cluster.api.find("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/frrconfigurations.frrk8s.metallb.io")
     for done, node in enumerate(cluster.nodes):
         assert {p["spec"]["nodeName"] for p in cluster.program_pods("frr-k8s")} == {n.name for n in cluster.nodes[done:]}
         run(remove_pod.replace("NODE", node.name))
         for router in routers:
             router.wait_established([n.name for n in cluster.nodes[:done + 1]], 120)
-    run(remove_rest)
-    run(restore)
+    run(finish)
     assert "frr" not in cluster.kubectl("get", "pods,daemonsets,clusterroles,crds", "-n", NAMESPACE, "-o", "name")
     serve(cluster, routers)

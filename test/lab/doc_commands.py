@@ -21,7 +21,7 @@ MARKDOWN_PART = re.compile(r"^#+ (?P<heading>[^\n]*)$|^```(?P<kind>\w*)\n(?P<bod
                            re.M | re.S)
 COMMAND_LINE = re.compile(r"^(?:kubectl|helm) (?:[^\n]*<<EOF\n.*?^EOF|[^\n]*)$", re.M | re.S)
 QUERY = re.compile(r"kubectl (get|describe|explain|label node|metallb)\b")
-PLACEHOLDERS = {"SERVICE": "web", "NODE": "node1", "REVISION": "1"}  # values that a reader would substitute
+PLACEHOLDERS = {"SERVICE": "web", "NODE": "node1", "REVISION": "1", "NAMESPACE": "metallb-system"}  # values that a reader would substitute
 
 
 class Command(NamedTuple):

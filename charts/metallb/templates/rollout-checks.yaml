@@ -24,7 +24,7 @@ Rejects an upgrade that would take the BGP routes of all nodes away at once. Ren
 
 {{- with include "metallb.ownFRRK8s" . | fromYaml }}
 {{- if not .kept }}
-{{- fail (printf "Helm would delete FRR-K8s (DaemonSet %s) from all nodes at once, so the BGP routers would lose every route. Tell Helm to keep it:\n\n%s\n\nThen repeat the upgrade with --set speaker.updateStrategy.type=OnDelete. Its notes show how to replace one node at a time." .name (include "metallb.keepFRRK8s" $)) }}
+{{- fail (printf "Helm would delete FRR-K8s (DaemonSet %s) from all nodes at once, so the BGP routers would lose every route. Run `make migrate` instead. To migrate by hand, tell Helm to keep it:\n\n%s\n\nThen repeat the upgrade with --set speaker.updateStrategy.type=OnDelete. Its notes show how to replace one node at a time." .name (include "metallb.keepFRRK8s" $)) }}
 {{- end }}
 {{- end }}
 {{- if and $rolls (include "metallb.frrk8sHasSessions" .) }}
