@@ -27,7 +27,8 @@ function is_added_by_server(section, key, line) {
         if (kind == "Service" && section == "spec") return matches(key, "  clusterIPs?") && line !~ /None/
         if (section != "metadata") return 0
         return matches(key, "  (uid|resourceVersion|creationTimestamp|generation|ownerReferences|managedFields)") ||
-                matches(key, "    (kubectl.kubernetes.io/last-applied-configuration|deployment.kubernetes.io/revision|deprecated.daemonset.*)")
+                matches(key, "    (kubectl.kubernetes.io/last-applied-configuration|deployment.kubernetes.io/revision)") ||
+                key == "    deprecated.daemonset.template.generation"
 }
 
 function print_object(    i, key, section, indent, dropped, is_target) {

@@ -104,7 +104,8 @@ class Site:
         return self.cluster.api.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets/{self.old.prefix}speaker")
 
     def pod_uids(self) -> set[str]:
-        return {p["metadata"]["uid"] for p in self.cluster.api.items(f"{CORE}/{NAMESPACE}/pods") if "deletionTimestamp" not in p["metadata"]}
+        pods = self.cluster.api.items(f"{CORE}/{NAMESPACE}/pods")
+        return {p["metadata"]["uid"] for p in pods if "deletionTimestamp" not in p["metadata"]}
 
     def names(self) -> set[str]:
         kinds = "daemonsets,deployments,configmaps,serviceaccounts,roles,rolebindings,clusterroles,clusterrolebindings,crds"

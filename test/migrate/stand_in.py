@@ -106,7 +106,8 @@ class StandIn:
     def _add_frr(self, pod: dict[str, Any], startup: str) -> None:
         volumes = [{"name": "startup", "configMap": {"name": startup}}]
         volumes += [{"name": "control", "hostPath": {"path": str(self._control)}}] * (self.mode == "frr-k8s")
-        env = [upstream.field("NODE", "spec.nodeName"), {"name": "ROUTER", "value": self.router.ip}, {"name": "BFD", "value": "1" * self.bfd}]
+        env = [upstream.field("NODE", "spec.nodeName"), {"name": "ROUTER", "value": self.router.ip},
+               {"name": "BFD", "value": "1" * self.bfd}]
         pod["volumes"] = pod.get("volumes", []) + volumes
         pod["containers"] = [
             {"name": "frr", "image": FRR_IMAGE, "args": ["-c", RUN_FRR], "env": env, "securityContext": {"privileged": True},
@@ -121,14 +122,16 @@ class StandIn:
         crd = copy.deepcopy(upstream_bgp.FRRK8S_CRD)
         crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["x-kubernetes-preserve-unknown-fields"] = True
         return [crd, self._frr_startup(f"{name}-frr-startup"), *upstream.binding("Cluster", name, name),
-                *({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": NAMESPACE}} for kind in ("ServiceAccount", "Secret")),
+                *({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": NAMESPACE}}
+                  for kind in ("ServiceAccount", "Secret")),
                 {"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": name, "namespace": NAMESPACE, "labels": labels},
                  "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}}]
 
     def objects(self) -> Objects:
         version, rendered = VERSIONS[self.method], render()
         release = upstream.UpstreamRelease(version, {c: f"quay.io/metallb/{c}:v{version}" for c in ("controller", "speaker")})
-        found = Objects([*upstream.crds(Objects(rendered.of("CustomResourceDefinition")), self.cluster.ca, version), *release.objects(rendered)])
+        found = Objects([*upstream.crds(Objects(rendered.of("CustomResourceDefinition")), self.cluster.ca, version),
+                         *release.objects(rendered)])
         for kind in ("Deployment", "DaemonSet"):
             container = found.container(kind)
             container["env"] = [e for e in container["env"] if e["name"] != "METALLB_BGP_TYPE"]
