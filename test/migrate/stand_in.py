@@ -54,9 +54,11 @@ def write_frr_image(directory: Path) -> Path:
     linked = subprocess.run(["ldd", *files.values()], env={"LD_LIBRARY_PATH": libraries}, capture_output=True, text=True, check=True).stdout
     for path in re.findall(r"(/\S+) \(0x", linked):
         files[path[1:] if "/ld-" in path else f"usr/lib/{Path(path).name}"] = Path(path)
-    for name, text in (("passwd", "root:x:0:0::/:/bin/sh\n"), ("group", "root:x:0:\nfrrvty:x:0:root\n")):
-        (directory / name).write_text(text)
-        files[f"etc/{name}"] = directory / name
+    files["pam_permit.so"] = next(Path("/usr/lib").glob("*/security/pam_permit.so"))
+    for name, text in {"passwd": "root:x:0:0::/:/bin/sh\n", "group": "root:x:0:\nfrrvty:x:0:root\n",
+                       "pam.d/frr": "auth sufficient /pam_permit.so\naccount sufficient /pam_permit.so\n"}.items():
+        files[f"etc/{name}"] = directory / f"frr-image-{Path(name).name}"
+        files[f"etc/{name}"].write_text(text)
     write_image(directory / "frr.tar", FRR_IMAGE, files["bin/sh"], files)
     return directory / "frr.tar"
 
