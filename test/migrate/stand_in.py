@@ -141,8 +141,10 @@ class StandIn:
             container["readinessProbe"] |= {"initialDelaySeconds": 2, "periodSeconds": 2}
             if self.method == "helm":
                 found.get(kind)["metadata"]["labels"] = {"helm.sh/chart": f"metallb-{version}", **found.get(kind)["metadata"]["labels"]}
-        found.container("DaemonSet")["args"] += ["--failback-delay=0", "--bgp-graceful-restart=false", "--bgp-protect-rollout=false",
-                                                 *["--bgp=false"] * (self.mode != "native")]
+        # The migration carries the arguments over to metallb-c, but not the command.
+        found.container("DaemonSet")["command"] = ["/speaker", "--bgp-graceful-restart=false", "--bgp-protect-rollout=false",
+                                                   *["--bgp=false"] * (self.mode != "native")]
+        found.container("DaemonSet")["args"] += ["--failback-delay=0"]
         if self.mode == "frr":
             self._add_frr(found.get("DaemonSet")["spec"]["template"]["spec"], f"{self.prefix}frr-startup")
             found.append(self._frr_startup(f"{self.prefix}frr-startup"))
