@@ -136,13 +136,15 @@ static const cJSON **last_valid_peer(const cJSON *peer)
         return &f.last_valid_peers[reference_name(peer)[1] - '0'];
 }
 
+/* A speaker does not read the Secret of a peer that does not select its node. */
 static void remember_valid_peers(void)
 {
         for (size_t i = 0; i < ARRAY_LEN(f.last_valid_peers); i++)
                 if (f.last_valid_peers[i] && !has_invalid_successor(f.last_valid_peers[i]))
                         f.last_valid_peers[i] = NULL;
         REFERENCE_FOREACH (peer, &f.walk.store.now, REFERENCE_PEERS) {
-                if (reference_is_valid_peer(&f.walk.store.now, peer))
+                if (reference_is_valid_peer(&f.walk.store.now, peer) ||
+                        !reference_selects_node(peer, own_node()))
                         *last_valid_peer(peer) = peer;
         }
 }
