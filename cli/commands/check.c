@@ -259,6 +259,16 @@ static const char *describe_kernel_reply(struct model *m)
         return NULL;
 }
 
+/* True if there is a live speaker, and each has a report, which would name the replies of its kernel. */
+static bool all_speakers_report(const struct model *m)
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                n += m->speakers[i].alive && m->speakers[i].report;
+        return n > 0 && n == m->n_alive_speakers;
+}
+
 /* Checks kube-proxy's strictARP setting. The check also fails if a speaker reports that its node's kernel
  * replies for another node's IP. That report counts even if the configuration looks correct, because the
  * ConfigMap may not exist or kube-proxy may not have loaded it yet. */
@@ -277,13 +287,16 @@ static void check_kube_proxy(struct check_report *c)
                         "kube-proxy uses IPVS without strictARP, so every node replies to ARP for every IP. Set ipvs.strictARP: true in ConfigMap kube-system/kube-proxy, and restart kube-proxy");
         else if (kernel_reply)
                 check_add_row(c, CHECK_FAIL, "strictARP", "%s", kernel_reply);
-        else if (!known)
+        else if (known)
+                check_add_row(c, CHECK_OK, "strictARP", "kube-proxy is in mode %s%s",
+                        mode[0] ? mode : "iptables", strcmp(mode, "ipvs") == 0 ? " with strictARP" : "");
+        else if (all_speakers_report(c->model))
+                check_add_row(c, CHECK_OK, "strictARP",
+                        "no speaker reports that its kernel replies to ARP for another node's IP");
+        else
                 check_add_row(c, CHECK_UNKNOWN, "strictARP",
                         text[0] ? "the configuration of kube-proxy cannot be read"
                                 : "ConfigMap kube-system/kube-proxy is missing or unreadable");
-        else
-                check_add_row(c, CHECK_OK, "strictARP", "kube-proxy is in mode %s%s",
-                        mode[0] ? mode : "iptables", strcmp(mode, "ipvs") == 0 ? " with strictARP" : "");
 }
 
 /* Returns true if @o is in the install namespace. That namespace may be kube-system, so @o may still be
