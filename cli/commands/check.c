@@ -519,8 +519,13 @@ static void check_members(struct check_report *c, const struct model_speaker *re
  * nodes. */
 static void check_memberlist_connectivity(struct check_report *c)
 {
+        const struct model_speaker *unbound = diagnose_find_unbound(c->model);
         size_t reports = 0, n_unreachable = 0;
 
+        if (unbound) { /* That explains the missing members, so they say nothing about the port. */
+                check_add_row(c, CHECK_FAIL, "bind address", "%s", diagnose_gossip_advice(c->model, ""));
+                return;
+        }
         for (size_t i = 0; i < c->model->tables->n_nodes; i++) {
                 const struct model_speaker *reporter = &c->model->speakers[i];
                 const struct nodereport *r = reporter->report;

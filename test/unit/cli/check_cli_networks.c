@@ -44,6 +44,7 @@ static const struct {
         { WHY, CALICO_DOWN("07:59:00"), "NetworkUnavailable", NULL },
         { WHY, NEW_ADDRESS, ADDRESS_ADVICE, "7946" },
         { WHY, NEW_ADDRESS L2STATUS_NAMED("l2-b", "n2"), ADDRESS_ADVICE, "7946" },
+        { CHECK, NEW_ADDRESS, "FAIL      bind address        " ADDRESS_ADVICE, "7946" },
         { STATUS, NEW_ADDRESS, ADDRESS_ADVICE, "7946" },
         { STATUS, NEW_ADDRESS COMPONENT_POD("s2", "speaker", "n2", "False", ""), "Speaker", "bind address" },
         { CHECK, REPORT_WITH("2", "\"ring\":{\"joined\":true,\"alive\":2},\"unproven\":[\"192.168.1.240\"],"),
