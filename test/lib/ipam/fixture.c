@@ -419,7 +419,7 @@ static void cmd_nosvc(struct ipam_fixture *w, const char *key)
 
 static void cmd_record(struct ipam_fixture_svc *s, const char *text)
 {
-        ck_assert_ptr_nonnull(s);
+        assert(s);
         free(s->record);
         s->record = strdup(text);
         s->o = object_free(s->o);
