@@ -172,5 +172,6 @@ def check_parts() -> list[str]:
     """Each Python test file runs in a part of `make test-all`."""
     listed = (ROOT / "test/run.py").read_text()
     return [f"{rel(p)}: no part of test/run.py names it" for p in sources(".py") if p.name.startswith("test_")
-            and p.parent.name not in ("bgp", "cluster", "platforms", "release") and f'"{p.stem.removeprefix("test_")}"' not in listed
+            and p.parent.name not in ("bgp", "cluster", "migrate", "platforms", "release")
+            and f'"{p.stem.removeprefix("test_")}"' not in listed
             and rel(p) not in listed]
