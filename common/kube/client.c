@@ -352,8 +352,8 @@ static void arm_timeout_timer(struct kube *k)
                 return;
         }
         due = liveness_due(k);
-        TAILQ_FOREACH(r, &k->running, link)
-        due = MIN(due, r->deadline_ms);
+        TAILQ_FOREACH (r, &k->running, link)
+                due = MIN(due, r->deadline_ms);
         timer_at(&k->timeout_timer, on_timeout_timer, due);
 }
 
@@ -639,8 +639,8 @@ void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx)
         if (!closer_begin(&k->closer, closed, ctx))
                 return;
         /* The loop may poll before it runs the dispatch timer, so a transfer can still receive data or end. */
-        TAILQ_FOREACH(r, &k->running, link)
-        r->cancelled = true;
+        TAILQ_FOREACH (r, &k->running, link)
+                r->cancelled = true;
         schedule_dispatch(k);
 }
 
@@ -673,9 +673,9 @@ bool kube_has_authorized_stream(const struct kube *k)
 {
         const struct kube_request *r;
 
-        TAILQ_FOREACH(r, &k->running, link)
-        if (r->deadline_ms == UINT64_MAX) /* Only a stream with a 2xx response has no deadline. */
-                return true;
+        TAILQ_FOREACH (r, &k->running, link)
+                if (r->deadline_ms == UINT64_MAX) /* Only a stream with a 2xx response has no deadline. */
+                        return true;
         return false;
 }
 

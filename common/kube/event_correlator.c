@@ -440,8 +440,8 @@ void event_correlator_flush(struct event_correlator *c, uint64_t now_ms)
 {
         struct event_entry *e;
 
-        TAILQ_FOREACH(e, &c->delayed, link)
-        e->due_ms = MIN(e->due_ms, now_ms);
+        TAILQ_FOREACH (e, &c->delayed, link)
+                e->due_ms = MIN(e->due_ms, now_ms);
 }
 
 /* ---- building the Event object ---- */

@@ -907,8 +907,7 @@ void informer_report_restore(struct kube *k, const char *resource, uint64_t expe
                 F_STR("event", "etcdRestored"), F_STR("resource", resource), F_UINT("expected", expected),
                 F_UINT("found", found));
         /* A callback may close informers, but they stay in the list until control returns to the loop. */
-        LIST_FOREACH(inf, &all_informers, link)
-        {
+        LIST_FOREACH (inf, &all_informers, link) {
                 if (inf->k != k || inf->closer.closing)
                         continue;
                 require_relist(inf);

@@ -241,9 +241,9 @@ static void update_stale_deadline(struct announced_status *a)
         struct announced_entry *entry;
 
         a->stale_due_ms = UINT64_MAX;
-        TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
-        if (entry->is_stale)
-                mark_stale(a, entry);
+        TAILQ_FOREACH (entry, &a->unannounced, unannounced_link)
+                if (entry->is_stale)
+                        mark_stale(a, entry);
 }
 
 static void set_unannounced(struct announced_status *a, struct announced_entry *entry, bool is_unannounced)
@@ -508,12 +508,11 @@ static void collect_unannounced(
         const struct announced_entry *entry;
         size_t n = 1;
 
-        TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
-        n++;
+        TAILQ_FOREACH (entry, &a->unannounced, unannounced_link)
+                n++;
         l->known = true;
         l->v = arena_calloc(arena, n, sizeof(const struct object *));
-        TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
-        {
+        TAILQ_FOREACH (entry, &a->unannounced, unannounced_link) {
                 const struct object *o = informer_get(a->conf.services, entry->ns, entry->name);
 
                 if (o)
@@ -624,8 +623,7 @@ static int diagnose_batch(struct announced_status *a, struct announced_context *
         uint64_t end_ms = thread_cpu_ms() + BATCH_CPU_MS;
         struct announced_entry *entry;
 
-        TAILQ_FOREACH(entry, &a->unannounced, unannounced_link)
-        {
+        TAILQ_FOREACH (entry, &a->unannounced, unannounced_link) {
                 if (entry->diagnosed_list_ms == a->list_started_ms)
                         continue;
                 if (thread_cpu_ms() > end_ms)

@@ -543,8 +543,7 @@ void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx)
         if (!closer_begin(&w->closer, closed, ctx))
                 return;
         writer_stop(w);
-        TAILQ_FOREACH(j, &w->in_flight, next)
-        {
+        TAILQ_FOREACH (j, &w->in_flight, next) {
                 if (j->request)
                         kube_cancel(j->request);
         }

@@ -270,8 +270,7 @@ static bool may_list(const struct webhook_server *w, enum webhook_kind kind)
         const struct webhook_request *req;
         unsigned n = 0;
 
-        TAILQ_FOREACH(req, &w->waiting_for_list, next)
-        {
+        TAILQ_FOREACH (req, &w->waiting_for_list, next) {
                 n += lists_whole_cluster(req);
         }
         return kinds[kind].own_namespace || n < CLUSTER_LISTS_MAX;

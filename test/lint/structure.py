@@ -10,6 +10,7 @@ from test.lint.files import ROOT, code_of, rel, sources
 
 FOLDER_FILES = 45
 LOOP_MACRO = re.compile(r"^#define (\w+)\([^)]*\)[\s\\]+for \(", re.M)
+LIBRARY_LOOP_MACRO = re.compile(r"\b([A-Z]+_FOREACH[A-Z_]*) ?\(")  # such as those of <sys/queue.h>
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 TYPE_DEFINITION = re.compile(r"\b(?:struct|union|enum) (\w+) \{|\b(?:TAILQ|STAILQ|LIST|SLIST)_HEAD\((\w+),")
 TOP_COMMENT = re.compile(r"/\* SPDX.*\n(#pragma once\n)?/\* ")
@@ -159,7 +160,8 @@ def check_loop_macros() -> list[str]:
     """clang-format indents the body of a loop macro only if it knows the name."""
     known = (ROOT / ".clang-format").read_text()
     return [f"{rel(p)}: {name} is a loop; add it to ForEachMacros in .clang-format" for p in sources(".c", ".h")
-            for name in LOOP_MACRO.findall(p.read_text()) if f"'{name}'" not in known]
+            for pattern in (LOOP_MACRO, LIBRARY_LOOP_MACRO) for name in sorted(set(pattern.findall(p.read_text())))
+            if f"'{name}'" not in known]
 
 
 def check_unit_test_names() -> list[str]:

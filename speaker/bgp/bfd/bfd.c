@@ -41,9 +41,9 @@ static struct bfd_client *next_to_call(const struct bfd_group *g)
 {
         struct bfd_client *c;
 
-        LIST_FOREACH(c, &g->clients, of_group)
-        if (c->awaits_callback)
-                return c;
+        LIST_FOREACH (c, &g->clients, of_group)
+                if (c->awaits_callback)
+                        return c;
         return NULL;
 }
 
@@ -53,8 +53,8 @@ static void call_clients(void *ctx, bool path_failed)
         struct bfd_group *g = ctx;
         struct bfd_client *c;
 
-        LIST_FOREACH(c, &g->clients, of_group)
-        c->awaits_callback = true;
+        LIST_FOREACH (c, &g->clients, of_group)
+                c->awaits_callback = true;
         while ((c = next_to_call(g))) {
                 c->awaits_callback = false;
                 c->on_change(c->ctx, path_failed);
@@ -80,9 +80,9 @@ static struct bfd_group *group_for(
 {
         struct bfd_group *g;
 
-        LIST_FOREACH(g, &bfd->groups, of_bfd)
-        if (bfd_neighbor_serves(g->neighbor, target))
-                return g;
+        LIST_FOREACH (g, &bfd->groups, of_bfd)
+                if (bfd_neighbor_serves(g->neighbor, target))
+                        return g;
         g = xcalloc(1, sizeof(*g));
         g->bfd = bfd;
         g->neighbor = bfd_neighbor_new(&(struct bfd_neighbor_conf){
@@ -103,8 +103,8 @@ static void apply_settings(struct bfd_group *g)
         struct bfd_settings merged = LIST_FIRST(&g->clients)->settings;
         struct bfd_client *c;
 
-        LIST_FOREACH(c, &g->clients, of_group)
-        bfd_settings_merge(&merged, &c->settings);
+        LIST_FOREACH (c, &g->clients, of_group)
+                bfd_settings_merge(&merged, &c->settings);
         bfd_neighbor_configure(g->neighbor, &merged);
 }
 

@@ -90,17 +90,17 @@ static void deliver(void *ctx, const struct datagram *d)
         struct bfd_listener *l = ctx;
         struct bfd_channel *c;
 
-        LIST_FOREACH(c, &l->channels, of_listener)
-        c->on_datagram(c->ctx, d);
+        LIST_FOREACH (c, &l->channels, of_listener)
+                c->on_datagram(c->ctx, d);
 }
 
 static struct bfd_listener *find_listener(const struct bfd_channel *c)
 {
         struct bfd_listener *l;
 
-        LIST_FOREACH(l, c->listeners, of_loop)
-        if (endpoint_equal(&l->at, &c->local))
-                return l;
+        LIST_FOREACH (l, c->listeners, of_loop)
+                if (endpoint_equal(&l->at, &c->local))
+                        return l;
         return NULL;
 }
 

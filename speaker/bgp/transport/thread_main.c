@@ -61,8 +61,8 @@ static void begin_exit(struct bgp_thread *t)
 
         if (!closer_begin(&t->context.closer, NULL, NULL))
                 return;
-        TAILQ_FOREACH(peer, &t->running, running_link)
-        bgp_neighbor_close(peer->neighbor, t->exit_reason);
+        TAILQ_FOREACH (peer, &t->running, running_link)
+                bgp_neighbor_close(peer->neighbor, t->exit_reason);
         closer_close_last(&t->context.closer, &t->wake);
 }
 
