@@ -24,8 +24,8 @@ from test.lab.lab import NAMESPACE, Node
 from test.lab.routers import Router
 from test.lab.sandbox import ROOT
 
-FIRST_WITH_BGP = "139e170f"
-RELEASES = ["d1bc387", "9b647acd", FIRST_WITH_BGP]
+WITH_BGP = ["139e170f", "58987dfe"]
+RELEASES = ["d1bc387", "9b647acd", *WITH_BGP]
 REPOSITORY = "previous"  # tells the Pods of the two releases apart
 FAILBACK_S = 5
 ARGS = ("--set", f"speaker.extraArgs={{--failback-delay={FAILBACK_S}}}")
@@ -113,7 +113,7 @@ def test_upgrade_restart_and_rollback(release: Path, cluster: Cluster) -> None:
         assert i.moves == i.broken == i.cut == i.refused == 0 and set(i.owners) == {elected[ip].mac}, restart
 
 
-@pytest.mark.parametrize("release", [FIRST_WITH_BGP], indirect=True)
+@pytest.mark.parametrize("release", WITH_BGP, indirect=True)
 def test_upgrade_and_rollback_break_no_bgp_connection(release: Path, cluster: Cluster, routers: list[Router]) -> None:
     install_release(cluster, release)
     for router in routers:
