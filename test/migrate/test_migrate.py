@@ -138,6 +138,9 @@ def test_under_argo_cd_the_user_commits_and_the_command_does_the_nodes(site: Sit
     def sync(values: dict) -> None:
         site.cluster.kubectl("apply", "--server-side", "--force-conflicts", "--field-manager=argocd-controller", "-f", "-",
                              input=json.dumps({"apiVersion": "v1", "kind": "List", "items": render(values)}))
+        # Helm owns the command of the stand-in, so another field manager does not remove it. MetalLB has no command.
+        site.cluster.kubectl("patch", "-n", NAMESPACE, "daemonset/metallb-speaker", "--type=json",
+                             "-p", json.dumps([{"op": "remove", "path": "/spec/template/spec/containers/0/command"}]))
 
     spec = site.daemonset()["spec"]
     with site.serving():
