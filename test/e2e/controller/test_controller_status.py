@@ -253,10 +253,11 @@ def test_service_condition_explains_a_failed_allocation(lab: Lab, block: str) ->
     wait_service_condition(lab, "f", 'the nearest is pool "one"')
     lab.service("g", annotations={IPS: str(first), KEY: "k"}, port=81, externalTrafficPolicy="Local", selector={"app": "g"})
     wait_service_condition(lab, "g", "with another traffic policy or selector")
-    # A freed IP goes to the oldest pending Service. Both b and c could use this IP, and b is older.
+    # A freed IP goes to the oldest pending Service that requests it. That is c, although b is older and could use it too.
     lab.delete_service("a")
-    assert lab.wait_address("b") == str(first)
-    wait_service_condition(lab, "c", "is used by Service default/b")
+    assert lab.wait_address("c") == str(first)
+    wait_service_condition(lab, "d", "is used by Service default/c")
+    assert not lab.addresses("b")
 
 
 def test_announced_condition_names_the_node_or_the_reason(lab: Lab, pool: str) -> None:

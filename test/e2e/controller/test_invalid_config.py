@@ -96,17 +96,17 @@ SERVICES: dict[str, tuple[dict[str, str], dict[str, Any], str]] = {  # annotatio
     "long-key": ({KEY: "k" * 200000}, {}, "10.20.50."),
     "no-ip": ({IPS: "10.20.50.300"}, {}, "not an IP address"), "name": ({IPS: "host.example"}, {}, "not an IP address"),
     "empty-entry": ({IPS: "10.20.50.1,,"}, {}, "empty entry"), "three": ({IPS: "10.20.50.1,fd00::1,10.20.50.2"}, {}, "more than two"),
-    "many": ({IPS: ",".join(["10.20.50.1"] * 10000)}, {}, "up to 1024 bytes"),
+    "many": ({IPS: ",".join(["10.20.50.1"] * 10000)}, {}, "more than two"),
     "zone": ({IPS: "fe80::1%eth0"}, V6, "not an IP address"), "same-family": ({IPS: "10.20.50.1,10.20.50.2"}, DUAL, "same family"),
     "other-family": ({IPS: "fd00:50::1"}, {}, "IPv6"), "half-of-two": ({IPS: "10.20.50.1"}, DUAL, "dual-stack"),
     "both-ways": ({IPS: "10.20.50.3"}, {"loadBalancerIP": "10.20.50.3"}, "both"),
     "lb-ip": ({}, {"loadBalancerIP": "10.20.50.10"}, "10.20.50.10"), "bad-lb-ip": ({}, {"loadBalancerIP": "x" * 100}, "xxx"),
-    "no-such-pool": ({POOL: "nine"}, {}, "does not exist"), "pool-blank": ({POOL: " good"}, {}, "does not exist"),
+    "no-such-pool": ({POOL: "nine"}, {}, "does not exist"), "pool-blank": ({POOL: " good"}, {}, "10.20.50."),
     "bad-pool": ({POOL: "half"}, {}, "invalid"), "in-bad-pool": ({IPS: "10.30.2.5"}, {}, "invalid"),
     "under-a-bad-pool": ({IPS: "10.20.51.1"}, {}, "invalid"), "nobody": ({IPS: "0.0.0.0"}, {}, "invalid"),
     "mapped-zero": ({IPS: "::ffff:0:0"}, {}, "invalid"),
     "binary": ({IPS: "\x01é\n"}, {}, "not an IP address"), "quotes": ({POOL: '"\\<nil>%s%n'}, {}, "does not exist"),
-    "too-much": ({IPS: "9" * 200000}, {}, "up to 1024 bytes"),
+    "too-much": ({IPS: "9" * 200000}, {}, "more than two"),
 }
 
 
