@@ -106,7 +106,7 @@ SERVICES: dict[str, tuple[dict[str, str], dict[str, Any], str]] = {  # annotatio
     "under-a-bad-pool": ({IPS: "10.20.51.1"}, {}, "invalid"), "nobody": ({IPS: "0.0.0.0"}, {}, "invalid"),
     "mapped-zero": ({IPS: "::ffff:0:0"}, {}, "invalid"),
     "binary": ({IPS: "\x01é\n"}, {}, "not an IP address"), "quotes": ({POOL: '"\\<nil>%s%n'}, {}, "does not exist"),
-    "too-much": ({IPS: "9" * 200000}, {}, "more than two"),
+    "too-much": ({IPS: "9" * 200000}, {}, "not an IP address"),
 }
 
 
