@@ -21,7 +21,7 @@ from test.cluster.test_release_upgrade import FAILBACK_S, create_services, rollo
 from test.lab import linux
 from test.lab.lab import NAMESPACE, tool
 from test.lab.process import NotYet
-from test.release.workstation import VERSION, Workstation, clone, only_error, running_images
+from test.release.workstation import TRUSTED, VERSION, Workstation, clone, only_error, running_images
 
 TOOLS = ("kubectl", "helm", "buildah")
 LOADER = "docker.io/library/busybox:1.37"
@@ -151,10 +151,11 @@ def test_a_node_that_is_down_or_joins_later(user: Workstation, cluster: Cluster)
     finally:
         cluster.kubectl("uncordon", "node1", "node2")
     cluster.kubectl("rollout", "status", "-n", NAMESPACE, "deployment/metallb-controller", timeout=90)
+    (never_started,) = (p["metadata"]["uid"] for p in cluster.program_pods("speaker") if p["spec"]["nodeName"] == "node3")
     before = pod_uids(cluster)
     output = deploy(user)
     assert "node1 already has" in output and "node3 has the images now" in output
-    assert pod_uids(cluster) == before and "cannot use the image" not in check()
+    assert before - pod_uids(cluster) == {never_started} and "cannot use the image" not in check()
 
 
 def test_the_second_day(user: Workstation, cluster: Cluster) -> None:
@@ -190,11 +191,13 @@ def test_another_installation_is_left_alone(user: Workstation, cluster: Cluster,
     assert re.search(f"already runs metallb-c.*{advice}.*use-context", only_error(r)) and "PRIVILEGED" not in r.stdout
 
 
-def test_a_kubelet_that_verifies_every_image_is_named(user: Workstation, cluster: Cluster) -> None:
-    machine = cluster.machines["node2"]
+def test_a_kubelet_that_verifies_every_image_is_named(user: Workstation, cluster: Cluster, registries: None) -> None:
+    """Such a kubelet does not use the imported loader image either, so that image comes from a registry, as it does for users."""
+    machine, loader = cluster.machines["node2"], f"{TRUSTED}/busybox:1.37"
+    machine.run("ctr", "-n", "k8s.io", "images", "push", f"--hosts-dir={machine.files / 'registries'}", loader, LOADER)
     machine.restart_kubelet(featureGates={"KubeletEnsureSecretPulledImages": True}, imagePullCredentialsVerificationPolicy="AlwaysVerify")
     try:
-        error = only_error(user.make("deploy", tools=TOOLS, check=False))
+        error = only_error(user.make("deploy", f"LOADER_IMAGE={loader}", tools=TOOLS, check=False))
     finally:
         machine.restart_kubelet()
     assert re.search("node node2 cannot use the loaded images.*AlwaysVerify", error) and not cluster.api.find(f"{CORE}/{NAMESPACE}")
