@@ -626,7 +626,8 @@ struct backup {
 
 static bool could_get_again(const struct run *r, const struct model_svc *s)
 {
-        bool could = true;
+        /* A SingleStack Service of both families keeps two addresses, but gets them only on request. */
+        bool could = s->n_now < 2 || s->policy != MODEL_SINGLE || s->n_ips > 0;
 
         for (int a = 0; a < s->n_now; a++)
                 could &= model_can_have(&r->m, s, s->now[a], s->n_ips > 0 || s->pool != MODEL_NONE) &&
