@@ -250,6 +250,26 @@ static void drain(struct run *r)
         }
 }
 
+static bool any_waits_for_restore(struct run *r)
+{
+        char key[16];
+
+        for (int i = 0; i < MODEL_SVCS; i++) {
+                const struct ipam_fixture_svc *s = ipam_fixture_find_svc(&r->w, model_key_text(i, key));
+                const bool waits = s && s->condition && strstr(s->condition, "WaitingForRestore");
+
+                if (waits)
+                        return true;
+        }
+        return false;
+}
+
+static void pass_grace_period(struct run *r)
+{
+        ipam_tick(r->w.m, r->w.now_ms += r->w.ipam_conf.orphan_grace_ms);
+        drain(r);
+}
+
 /* Plans all runnable Services, lets the orphan grace period expire, and plans again. No orphaned address may
  * remain afterwards. */
 static void run_until_stable(struct run *r)
@@ -257,9 +277,14 @@ static void run_until_stable(struct run *r)
         drain(r);
         if (r->w.ipam_conf.orphan_grace_ms > 0)
                 ipam_audit(r->w.m);
-        for (int i = 0; i < 2; i++) { /* The end of a grace period may begin a restore. */
-                ipam_tick(r->w.m, r->w.now_ms += r->w.ipam_conf.orphan_grace_ms);
-                drain(r);
+        pass_grace_period(r);
+        pass_grace_period(r); /* The end of a grace period may begin a restore. */
+        if (r->lossy) /* A condition may be outdated. */
+                return;
+        for (int i = 0; any_waits_for_restore(r); i++) {
+                if (i == IPAM_RESTORE_WAITS_MAX)
+                        fail_run(r, "a Service waits for a restore beyond the limit");
+                pass_grace_period(r);
         }
 }
 
