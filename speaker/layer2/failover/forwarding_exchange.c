@@ -74,6 +74,14 @@ static struct failover_test *get_test(
         return t;
 }
 
+/* Heartbeats repeat the request, so the number of SYNs alone does not show that the peer has sent that many. */
+static bool is_whole_burst(const struct failover *fo, const struct failover_test *t)
+{
+        const uint64_t shortest_ms = (REFERENCE_UNTIL - 2) * fo->ms.burst_gap;
+
+        return t->sent >= REFERENCE_UNTIL && t->sent_ms - t->started_ms >= shortest_ms;
+}
+
 /* A node that has never heard the gateway takes any host for a witness, so this node's knowledge decides. */
 static bool states_witness(
         const struct failover *fo, const struct failover_scope *s, const struct ownership_entry *e)
@@ -121,7 +129,7 @@ void failover_forwarding_on_entry(struct failover *fo, struct failover_vip *v, s
         (void)failover_send_syn(fo, v, e->mac, t->token + t->sent++);
         if (t->passed == 0) /* The peer may be unable to tell which of the two nodes has lost the LAN. */
                 failover_ask_witnesses(fo, v, FIRST_WAIT * fo->ms.burst_gap, now_ms);
-        if (t->sent < REFERENCE_UNTIL)
+        if (!is_whole_burst(fo, t))
                 return;
         /* The peer asks only while no SYN passes through this node. Even if it lacks a trusted reference to fail
          * this node, this node must not serve as one. */

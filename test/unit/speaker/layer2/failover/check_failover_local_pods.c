@@ -90,17 +90,32 @@ TEST(another_service_still_fails_the_node, .rows = 2)
         EXPECT_EQ(t.seen.n_events, 1);
 }
 
+static void ask_for_syns(unsigned n, uint64_t gap_ms)
+{
+        for (unsigned i = 0; i < n; i++) {
+                (void)say(0, OWNERSHIP_STANDBY, 3, OWNERSHIP_TEST_ME);
+                t.hosts[0].says.flags = 0;
+                run(gap_ms);
+        }
+}
+
 /* n0 asks for the SYNs of a whole burst, and they pass through it. */
 TEST(tested_node_does_not_distrust_itself_for_its_local_pods, .rows = 2)
 {
         t.vips[0].local_pods.percent[_i ? FIRST : SECOND] = DESIRED_ALL_LOCAL;
         start_as_owner("n1,n0");
-        for (int i = 0; i < 17; i++) {
-                (void)say(0, OWNERSHIP_STANDBY, 3, OWNERSHIP_TEST_ME);
-                t.hosts[0].says.flags = 0;
-                run(35);
-        }
+        ask_for_syns(17, 35);
         EXPECT_EQ(failover_peer_has_failed(t.fo->self, t.now_ms), !_i);
+}
+
+/* Heartbeats repeat the request, so a few SYNs that a policy has dropped in a row can bring as many as a whole burst. */
+TEST(tested_node_does_not_distrust_itself_for_a_short_burst)
+{
+        t.vips[0].local_pods.percent[FIRST] = 50;
+        start_as_owner("n1,n0");
+        ask_for_syns(17, 9);
+        EXPECT_EQ(failover_peer_has_failed(t.fo->self, t.now_ms), false);
+        EXPECT_EQ(t.fo->self->burst_failed_ms, 0);
 }
 
 /* n0 ranks higher, and only the SYNs through this node pass. A Service that is not comparable gives no warning. */
