@@ -20,8 +20,8 @@
 /* A token is the check's token, plus one of these, plus the round. */
 enum { TOKEN_COMPARED = 0, TOKEN_OTHER = 32, TOKEN_REFERENCE = 64, TOKEN_PING = 96, TOKEN_END = 128 };
 
-/* What a VIP must have to be chosen. With ALIKE, some SYNs of a burst leave the tested node. */
-enum { HAS_PORT = 1, ANSWERS = 2, COMPARABLE = 4, ALIKE = 8 };
+/* What a VIP must have to be chosen. REMOTE_PODS: at least half of its Pods run on other nodes than the tested one. */
+enum { HAS_PORT = 1, ANSWERS = 2, COMPARABLE = 4, REMOTE_PODS = 8 };
 
 /* ---- forwarding_choice.c ---- */
 /* Returns the node's entry of desired_vip.local_pods, or 0 if it is no candidate. */

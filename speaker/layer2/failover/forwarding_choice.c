@@ -49,9 +49,10 @@ static bool suits(const struct failover *fo, const struct failover_vip *v, const
         const struct failover_scope *s, unsigned needs)
 {
         const struct desired_vip *vip = failover_desired(fo, v);
-        const bool is_alike = needs & ALIKE && forwarding_local_percent(fo, v, p) != DESIRED_ALL_LOCAL;
+        const bool has_remote_pods =
+                needs & REMOTE_PODS && forwarding_local_percent(fo, v, p) != DESIRED_ALL_LOCAL;
         const unsigned has = (vip->tcp_port ? HAS_PORT : 0) | (v->answers ? ANSWERS : 0) |
-                (vip->comparable ? COMPARABLE : 0) | (is_alike ? ALIKE : 0);
+                (vip->comparable ? COMPARABLE : 0) | (has_remote_pods ? REMOTE_PODS : 0);
 
         return (has & needs) == needs && forwarding_is_in_scope(fo, v, s) &&
                 can_test(v, failover_slot_find(v, p));
@@ -96,8 +97,8 @@ struct failover_vip *forwarding_choose_first(
 struct failover_vip *forwarding_choose_compared(
         struct failover *fo, const struct failover_peer *p, struct failover_scope *s)
 {
-        static const unsigned choices[] = { ALIKE | COMPARABLE | ANSWERS, ALIKE | COMPARABLE, ALIKE | ANSWERS,
-                COMPARABLE | ANSWERS, COMPARABLE, ANSWERS, 0 };
+        static const unsigned choices[] = { REMOTE_PODS | COMPARABLE | ANSWERS, REMOTE_PODS | COMPARABLE,
+                REMOTE_PODS | ANSWERS, COMPARABLE | ANSWERS, COMPARABLE, ANSWERS, 0 };
         struct failover_vip *v = NULL;
 
         for (size_t i = 0; i < ARRAY_LEN(choices) && !v; i++) {

@@ -96,8 +96,8 @@ struct failover_scope { /* The forwarding check of one peer, for the VIPs of one
         uint64_t verdict_ms; /* When a check that is valid for a failback last ended; 0 if none has. */
         uint64_t failback_ms; /* Since when the checks decide a failback; 0 if they do not. */
         uint64_t next_ms; /* When the next round or check is due. */
-        uint64_t
-                unproven_ms; /* When a comparison last ended with VERDICT_LOCAL_PODS; 0 if none has recently. */
+        /* When a comparison last ended with VERDICT_LOCAL_PODS; 0 if none has recently. */
+        uint64_t unproven_ms;
         struct ip unproven; /* The VIP of the first such comparison. */
         size_t first_cursor, compared_cursor, other_cursor; /* Where each search for a VIP goes on. */
         unsigned n_checks;

@@ -35,7 +35,7 @@ static const char *pick(struct walk *w, const char *const *choices)
         return choices[draw(w, n)];
 }
 
-/* ---- the kinds; @i tells the objects of one kind apart, whatever their names ---- */
+/* ---- Drafts of each kind of object. @i is its index within the kind, which a rename does not change. ---- */
 
 static void draft_pool(struct walk *w, struct draft *d, unsigned i, bool is_mistake)
 {
