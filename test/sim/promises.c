@@ -6,6 +6,7 @@
 #define PROXY_MAX_MS   400 /* Longest silence of a speaker before a standby answers on its behalf. */
 #define HANDOVER_MS    500
 #define FORWARDING_MS  3000
+#define POLICY_MS      12000 /* The same, if a NetworkPolicy rejects the nodes. */
 #define STALE_OWNER_MS 3000
 #define SPEAKER_START_MS \
         1500 /* From the start of a speaker until it has resumed its IPs, with the exit of the old one. */
@@ -31,18 +32,6 @@ static bool has_witness(const struct schedule *r)
         const bool by_host = cluster->has_neighbor || (!cluster->management && cluster->n > 2);
 
         return can_test(r) && (cluster->no_gateway ? by_host : !faults_include(r, FAULT_ROUTER_DOWN));
-}
-
-/* One burst may not be enough if the owner runs half of the Pods and SYNs get lost, or if a NetworkPolicy drops some
- * of those through the other nodes. */
-static bool is_comparable(const struct schedule *r, unsigned vip)
-{
-        const unsigned service = sim_tested_service(&r->cluster, vip);
-        const struct sim_service *s = service == SIM_NOBODY ? NULL : &r->cluster.services[service];
-        const unsigned percent_max = r->s->loss ? 49 : 50;
-
-        return can_test(r) && s && sim_service_is_comparable(s) && !s->policy &&
-                sim_local_percent(s, s->nodes, r->cluster.clients[vip].at) <= percent_max;
 }
 
 /* Returns when a rolling update stops the speaker of node @k, or 0 if it does not. */
@@ -102,6 +91,23 @@ static uint64_t forwarding_ms(const struct schedule *r, bool provable)
         return provable ? FORWARDING_MS + (SIM_T(r) > FAILOVER_TIME_MS ? SIM_T(r) : 0) : NO_PROMISE;
 }
 
+/* SYNs through the other nodes must pass clearly more often than the owner's Pods can explain. If a NetworkPolicy drops
+ * some of them, that takes several bursts and a third node. It may never happen if the owner runs half of the Pods. */
+static uint64_t comparison_ms(const struct schedule *r, unsigned vip)
+{
+        const unsigned service = sim_tested_service(&r->cluster, vip);
+        const struct sim_service *s = service == SIM_NOBODY ? NULL : &r->cluster.services[service];
+        const bool is_comparable = can_test(r) && s && sim_service_is_comparable(s);
+        unsigned percent;
+
+        if (!is_comparable)
+                return NO_PROMISE;
+        percent = sim_local_percent(s, s->nodes, r->cluster.clients[vip].at);
+        if (s->policy)
+                return percent < 50 && r->cluster.n > 2 ? POLICY_MS : NO_PROMISE;
+        return forwarding_ms(r, percent < 50 || (percent == 50 && !r->s->loss));
+}
+
 static uint64_t link_drop_ms(const struct schedule *r)
 {
         const bool both_ways = faults_include(r, FAULT_NO_TX) && faults_include(r, FAULT_NO_RX);
@@ -124,7 +130,7 @@ static uint64_t time_ms(const struct schedule *r, unsigned vip)
         case EVENT_POWER_LOSS:
         case EVENT_CARRIER_LOSS: return takeover_ms(r);
         case EVENT_LINK_DROP: return link_drop_ms(r);
-        case EVENT_NO_FORWARDING: return forwarding_ms(r, is_comparable(r, vip));
+        case EVENT_NO_FORWARDING: return comparison_ms(r, vip);
         case EVENT_CRASH:
         case EVENT_PAUSE: return proxy_ms(r, vip);
         case EVENT_REBOOT:
