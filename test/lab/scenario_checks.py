@@ -2,6 +2,7 @@
 """The pytest fixture and the assertions that the failover scenario tests share. A test file loads this module with `pytest_plugins`."""
 from __future__ import annotations
 
+import os
 import re
 import shutil
 from collections.abc import Iterator
@@ -14,6 +15,7 @@ from test.lab.sandbox import ROOT
 from test.lab.scenario import Labs, Outcome
 
 SANITIZERS = re.compile(r"(Address|Leak|Thread|UndefinedBehavior)Sanitizer|runtime error:")
+WATCH_S = float(os.environ.get("WATCH_S", lingering.SHORT_WATCH_S))
 
 
 @pytest.fixture(scope="module")
@@ -25,7 +27,7 @@ def shared_labs() -> Iterator[Labs]:
 @pytest.fixture
 def labs(shared_labs: Labs, request: pytest.FixtureRequest) -> Iterator[Labs]:
     """Ends the test's scenario afterwards. The logs of a failed test go to build/lab-logs."""
-    shared_labs.watch_s, shared_labs.has_remote_client, shared_labs.pod_network = lingering.SHORT_WATCH_S, False, ""
+    shared_labs.watch_s, shared_labs.has_remote_client, shared_labs.pod_network = WATCH_S, False, ""
     yield shared_labs
     lab = shared_labs.lab
     speakers = list(lab.speakers.values()) if lab else []

@@ -50,6 +50,10 @@ SITUATIONS: dict[str, Callable[[Labs], Outcome]] = {
     "standby_cut_off": situations.standby_cut_off,
     "flushed_rules": lambda labs: situations.forwarding_fault(labs, situations.flush_rules),
     "carrier_loss": situations.carrier_loss,
+    "rolling_update": situations.rolling_update,
+    "short_link_loss": situations.short_link_loss,
+    "cut_off": lambda labs: situations.cut_off_but_forwarding(labs, 8),
+    "power_loss_behind_proxy": situations.power_loss_behind_proxy,
 }
 
 
