@@ -116,6 +116,17 @@ def lab(shared_lab: Lab, request: pytest.FixtureRequest) -> Iterator[Lab]:
 
 
 @pytest.fixture
+def controller_only(lab: Lab) -> None:
+    """Runs the controller without speakers, in a file that sets PROGRAMS to False."""
+    if not lab.controller:
+        lab.prepare_programs()
+    assert lab.controller
+    if not lab.controller.alive:
+        lab.controller.start()
+    lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
+
+
+@pytest.fixture
 def block(lab: Lab) -> str:
     """A range of 16 addresses that no other test in this lab uses, such as "10.4.11.16-10.4.11.31"."""
     third, n = divmod(next(lab.blocks), 16)

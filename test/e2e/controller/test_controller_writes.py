@@ -21,17 +21,7 @@ PROGRAMS = False
 SERVICES_PATH = "/api/v1/namespaces/default/services"
 N = 200
 POOL_ANNOTATION = "metallb.io/ip-allocated-from-pool"
-
-
-@pytest.fixture(autouse=True)
-def controller_only(lab: Lab) -> None:
-    """Runs only the controller, so that no speaker writes are counted."""
-    if not lab.controller:
-        lab.prepare_programs()
-    assert lab.controller
-    if not lab.controller.alive:
-        lab.controller.start()
-    lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
+pytestmark = pytest.mark.usefixtures("controller_only")
 
 
 def writes(lab: Lab, since: int) -> Counter[tuple[str, str]]:

@@ -85,20 +85,14 @@ BOTH = pytest.mark.parametrize("name, reconcile", [("k3s", service_lb), ("kube-v
 
 
 @pytest.fixture
-def start_other_lb(lab: Lab) -> Iterator[Callable[..., OtherLoadBalancer]]:
-    """Waits until the controller is ready, and yields a function that starts a simulated load balancer for this test."""
+def start_other_lb(lab: Lab, controller_only: None) -> Iterator[Callable[..., OtherLoadBalancer]]:
+    """Yields a function that starts a simulated load balancer for this test."""
     running: list[OtherLoadBalancer] = []
 
     def start(name: str, reconcile: Callable[[OtherLoadBalancer, dict[str, Any]], None]) -> OtherLoadBalancer:
         running.append(OtherLoadBalancer(lab, name, reconcile))
         return running[-1]
 
-    if not lab.controller:
-        lab.prepare_programs()
-    assert lab.controller
-    if not lab.controller.alive:
-        lab.controller.start()
-    lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
     yield start
     for r in running:
         r.stop()

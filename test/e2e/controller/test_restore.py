@@ -18,16 +18,7 @@ SERVICES = "/api/v1/namespaces/default/services"
 RECORD = "metallb.io/assigned-ips"
 POOLS: dict[str, list[str]] = {"a": ["10.99.0.0/26"], "b": ["10.99.1.0/24", "fd00:99::/124"], "c": ["fd00:99:1::/120"]}
 N = 200
-
-
-@pytest.fixture(autouse=True)
-def controller_only(lab: Lab) -> None:
-    if not lab.controller:
-        lab.prepare_programs()
-    assert lab.controller
-    if not lab.controller.alive:
-        lab.controller.start()
-    lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
+pytestmark = pytest.mark.usefixtures("controller_only")
 
 
 def services(lab: Lab) -> list[dict[str, Any]]:
