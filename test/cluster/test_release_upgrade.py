@@ -4,6 +4,7 @@ are built from Git history, so this test needs a full clone."""
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import shutil
 import subprocess
@@ -32,14 +33,20 @@ ARGS = ("--set", f"speaker.extraArgs={{--failback-delay={FAILBACK_S}}}")
 SILENT_MS = 1000
 
 
-@pytest.fixture(scope="module", params=RELEASES)
-def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Returns the source tree of the previous release, with its images in build/images."""
-    tree = tmp_path_factory.mktemp("release")
-    subprocess.run(["git", "archive", "-o", tree / "all.tar", request.param], cwd=ROOT, check=True)
+@functools.cache
+def build_release(commit: str, temporary: Path) -> Path:
+    """Returns the source tree of a previous release, with its images in build/images."""
+    tree = temporary / f"release-{commit}"
+    tree.mkdir(exist_ok=True)
+    subprocess.run(["git", "archive", "-o", tree / "all.tar", commit], cwd=ROOT, check=True)
     subprocess.run(["tar", "-xf", "all.tar"], cwd=tree, check=True)
     subprocess.run(["make", "-s", "images"], cwd=tree, env={**os.environ, "PREFIX": f"docker.io/{REPOSITORY}"}, check=True)
     return tree
+
+
+@pytest.fixture(params=RELEASES)
+def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return build_release(request.param, tmp_path_factory.getbasetemp())
 
 
 def install_release(cluster: Cluster, tree: Path) -> None:
