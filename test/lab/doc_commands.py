@@ -4,7 +4,9 @@
 Every command is assigned to a test automatically. test/chart/test_install.py and test/cluster/test_install.py run the install commands,
 test/e2e/docs/test_docs_live.py runs the quick start and the queries that need only the API server, and
 test/cluster/test_docs.py runs the rest.
-test/release runs the commands of docs/releasing.md, and test/e2e/bgp those of docs/bgp.md."""
+test/release runs the commands of docs/releasing.md, and test/e2e/bgp those of docs/bgp.md.
+
+test/release/test_guides.py runs the helm and make commands again, in the state that the quick start leaves."""
 from __future__ import annotations
 
 import os
