@@ -25,8 +25,8 @@ struct l2adv {
         /* A problem that leaves the L2Advertisement usable, or NULL. The valid parts of the spec are decoded
          * and take effect. */
         const char *warning;
-        const char *
-                taints_warning; /* About ADV_TAINTS_ANNOTATION, or NULL. It does not make the object invalid. */
+        /* About ADV_TAINTS_ANNOTATION, or NULL. It does not make the object invalid. */
+        const char *taints_warning;
         /* At least one selector could not be parsed. Such a selector matches nothing. */
         bool has_invalid_selector;
         struct condition_list conditions;

@@ -31,8 +31,8 @@ struct pod {
         struct str_list args; /* Arguments of the first container. */
         const char *bgp_type; /* METALLB_BGP_TYPE of the first container that sets it; "" if none does. */
         const char *daemon_set; /* The name of the DaemonSet that owns the Pod; "" if none does. */
-        struct str_list
-                tolerated_taints; /* The keys of the tolerations that cover NoExecute. "" stands for all. */
+        /* The keys of the tolerations that cover NoExecute. "" stands for all. */
+        struct str_list tolerated_taints;
         struct kv_list node_selector; /* spec.nodeSelector */
 };
 

@@ -26,7 +26,8 @@ struct node {
         size_t n_pod_cidrs;
         struct str_list evicting_taints; /* The keys of the taints with the effect NoExecute. */
         struct str_list blocking_taints; /* Those with the effect NoSchedule. */
-        /* All taints, as "key" and, if they have a value, also as "key=value". A cordoned node has its taint here even before Kubernetes has added it. */
+        /* All taints, as "key" and, if they have a value, also as "key=value". A cordoned node has its taint here even
+         * before Kubernetes has added it. */
         struct str_list taints;
         /* The annotations that a BGPPeer may name, trimmed, and cut off if they are too long for an IP address. */
         struct kv_list values;

@@ -45,10 +45,10 @@ struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const c
 struct kv_list kv_list_digest(struct arena *a, const cJSON *json, uint16_t max);
 
 struct kv_filter {
-        const char *const
-                *prefixes; /* As for kv_list_from_prefixed(). NULL keeps all keys, and trims nothing. */
-        const char *const
-                *known; /* Keys that do not count towards @max_entries, followed by NULL; or NULL. */
+        /* As for kv_list_from_prefixed(). NULL keeps all keys, and trims nothing. */
+        const char *const *prefixes;
+        /* Keys that do not count towards @max_entries, followed by NULL; or NULL. */
+        const char *const *known;
         size_t max_entries; /* Further entries are dropped. */
         size_t max_value; /* A longer value is replaced by its beginning and a hash of the whole. */
         bool is_exceeded; /* Set if an entry was dropped. */

@@ -48,8 +48,8 @@ struct service {
         bool ipv6_first; /* spec.ipFamilies[0] is IPv6. */
         bool node_dependent; /* See comparable.h. */
         enum service_ip_policy ip_policy : 4;
-        enum service_limit
-                exceeded : 4; /* The first limit that the Service exceeds, starting with the labels. */
+        /* The first limit that the Service exceeds, starting with the labels. */
+        enum service_limit exceeded : 4;
         bool lacks_ports : 1; /* Not all of spec.ports were read. */
         uint16_t tcp_port; /* The lowest TCP port in spec.ports; 0 if there is none. */
         const char *lb_class; /* spec.loadBalancerClass; NULL if absent. */

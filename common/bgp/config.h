@@ -61,8 +61,8 @@ enum bgpconf_state { /* From the least to the most serious. */
 struct bgpconf_entry { /* One object of the input. */
         const struct object *latest; /* The version in the input, which state and error describe. */
         enum bgpconf_state state;
-        const char
-                *error; /* NULL if valid or pending. Printable ASCII that does not name the object itself. */
+        /* NULL if valid or pending. Printable ASCII that does not name the object itself. */
+        const char *error;
         const char *warning; /* A problem that leaves the object in effect, or NULL. */
         /* 0, or the time until which a deleted object stays as it was. It loses every conflict meanwhile. */
         uint64_t deleted_until_ms;

@@ -15,8 +15,8 @@ struct bgpconf_node { /* The entries that are in effect and select one node. */
          * ignored because of BGPCONF_NODE_PEERS_MAX. The caller reports those. */
         const struct bgpconf_entry **peers;
         size_t n_peers, n_excess;
-        const struct bgpconf_entry *
-                *lacking_peers; /* Those for which the node lacks a value; see node_peer.h. */
+        /* Those for which the node lacks a value; see node_peer.h. */
+        const struct bgpconf_entry **lacking_peers;
         size_t n_lacking_peers;
         struct bgpconf_offers offers;
         bool network_unavailable, excluded;

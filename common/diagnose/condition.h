@@ -116,8 +116,8 @@ struct announced_node {
         struct str_list ifaces; /* Interfaces on which the node can announce. */
         struct ip_prefix *subnets; /* Subnets of those interfaces. */
         size_t n_subnets;
-        struct nodereport_bgp
-                bgp; /* Only the established sessions of a live speaker, with their peers and families. */
+        /* Only the established sessions of a live speaker, with their peers and families. */
+        struct nodereport_bgp bgp;
 };
 
 /* A summary of the speakers' reports about each other, their own nodes and the network. */
@@ -132,8 +132,8 @@ struct announced_speakers {
         /* For each node, a bitmap of the nodes that its speaker can reach over memberlist, as in
          * model.reachable. */
         uint64_t **reachable;
-        const char
-                *gossip_advice; /* See diagnose_gossip_advice(). NULL stands for the advice about the port. */
+        /* See diagnose_gossip_advice(). NULL stands for the advice about the port. */
+        const char *gossip_advice;
         uint64_t ifaces_hash; /* Hash of the interface names of all nodes. */
         uint64_t bgp_hash; /* Hash of announced_node.bgp of all nodes; 0 without established sessions. */
         uint32_t restart_time_s; /* The longest of those sessions; 0 if none has graceful restart. */

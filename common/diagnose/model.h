@@ -122,8 +122,8 @@ struct model {
          * its own index. */
         struct spread_groups own_groups;
         const struct spread_groups *groups;
-        const char
-                *spread_off; /* Why the speakers ignore spread groups, with advice; NULL if they use them. */
+        /* Why the speakers ignore spread groups, with advice; NULL if they use them. */
+        const char *spread_off;
         struct model_bgp bgp;
         struct ipam *ipam; /* Set by model_load_ipam(). */
         bool is_simulated; /* model_simulate_allocation() has completed. */

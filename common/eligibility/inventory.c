@@ -66,8 +66,8 @@ struct inventory {
         bool ignore_exclude;
         uint64_t version, state_version, built_version;
         struct inventory_node_entry *nodes;
-        struct inventory_node_entry
-                *last_self; /* The entry of the local node that was dropped last, or NULL. */
+        /* The entry of the local node that was dropped last, or NULL. */
+        struct inventory_node_entry *last_self;
         struct inventory_pool_entry *pools;
         /* Newest first, so that the version that most recently contained an IP takes precedence. */
         TAILQ_HEAD(inventory_old_pool_list, inventory_old_pool) old_pools;

@@ -241,8 +241,8 @@ size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips,
  * request is satisfied; @rejections may still explain why a PreferDualStack Service lacks one family.
  * Otherwise the addresses are unchanged and the result is ERR_FULL (no free address), ERR_CONFLICT (another
  * Service owns the address), ERR_MISSING (no such pool, or the address is in no pool) or ERR_REJECTED
- * (not allowed), or -EAGAIN (it waits for the end of a restore). A Service that did not get everything it requested is put into a wait queue for the missing
- * part. */
+ * (not allowed), or -EAGAIN (it waits for the end of a restore). A Service that did not get everything it requested
+ * is put into a wait queue for the missing part. */
 int ipam_allocate(
         struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections);
 

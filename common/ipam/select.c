@@ -21,8 +21,8 @@ struct selection {
         /* The pool of the address that the Service keeps or gets back, if that is one of its families. */
         struct ipam_pool *kept_pool;
         uint64_t now_ms;
-        struct ipam_rejection
-                refusal; /* Why the Service cannot have a recorded address; the reason is 0 if it can. */
+        /* Why the Service cannot have a recorded address; the reason is 0 if it can. */
+        struct ipam_rejection refusal;
         /* If not NULL, the only pool that may supply the missing family; see only_pool_for_second(). */
         const struct ipam_pool *only_pool;
         /* Allocation is postponed, because the owners of orphaned addresses may need the free addresses. */
@@ -600,8 +600,8 @@ static int allocate_any(struct selection *sel, struct ipam_need *need, struct ip
 
         if (!must_wait)
                 return r;
-        *need = (struct ipam_need){ .n_ips =
-                                            0 }; /* All waiting Services are retried when the restore ends. */
+        /* All waiting Services are retried when the restore ends. */
+        *need = (struct ipam_need){ .n_ips = 0 };
         sel->m->has_restore_waiters = true;
         sel->rejections->n = sel->rejections->n_omitted = 0;
         ipam_rejections_add(sel->rejections, &sel->refusal);

@@ -23,8 +23,8 @@ struct control_host { /* What the control loop lends to an announcer. Valid unti
         struct view *view;
         struct informer_set *informers; /* No batch runs until each informer that is added here has synced. */
         const struct informer *services, *endpointslices, *nodes, *pools;
-        struct speaker_pods
-                *speaker_pods; /* An announcer that may call control_find_successor() starts this. */
+        /* An announcer that may call control_find_successor() starts this. */
+        struct speaker_pods *speaker_pods;
         struct events *events;
         const struct announcements *announcements;
         struct node_reporter *node_reporter;

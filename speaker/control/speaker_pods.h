@@ -17,8 +17,8 @@ struct speaker_pods_listener {
 struct speaker_pods { /* Set the first five fields, which are borrowed, and the rest to zero. Must not be moved. */
         struct kube *kube;
         const char *ns, *node, *pod;
-        const char *
-                labels; /* The label selector of the speaker Pods. With "", all Pods of DaemonSets are watched. */
+        /* The label selector of the speaker Pods. With "", all Pods of DaemonSets are watched. */
+        const char *labels;
 
         struct informer *informer; /* NULL while the watch does not run. */
         bool is_refused;

@@ -17,8 +17,8 @@ struct successor_evidence {
         enum successor_pod_state pod_state;
         const struct pod *pod; /* The last version of this speaker's Pod that was seen, or NULL. */
         bool is_daemon_set_deleted; /* False if the DaemonSet was not read. */
-        const cJSON
-                *template_spec; /* The spec of the DaemonSet's Pod template, or NULL if it was not read. */
+        /* The spec of the DaemonSet's Pod template, or NULL if it was not read. */
+        const cJSON *template_spec;
 };
 
 enum successor_verdict {

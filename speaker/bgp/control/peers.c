@@ -13,8 +13,8 @@
 
 struct bgp_peer {
         struct tree_node node;
-        struct bgp_shared_session
-                *session; /* NULL if the peer is ignored, or its Secret has not been read. */
+        /* NULL if the peer is ignored, or its Secret has not been read. */
+        struct bgp_shared_session *session;
         struct bgp_peer_state state;
         struct bgp_peer_events events;
         struct bgp_peer_metrics metrics;

@@ -9,8 +9,8 @@
 
 struct gateways_family {
         bool is_used, has_failed;
-        uint64_t
-                replace_ms; /* While each read finds other gateways only, when one of them is chosen. Otherwise 0. */
+        /* While each read finds other gateways only, when one of them is chosen. Otherwise 0. */
+        uint64_t replace_ms;
         struct default_route route; /* The last that had the chosen gateway. */
         uint64_t due_ms;
 };

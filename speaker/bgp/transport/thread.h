@@ -21,8 +21,8 @@ struct bgp_thread;
 struct bgp_thread_peer;
 
 struct bgp_thread_conf {
-        const char
-                *node; /* The node's name, from which a node without an IPv4 address derives its router ID. */
+        /* The node's name, from which a node without an IPv4 address derives its router ID. */
+        const char *node;
         /* Reports a changed status. A change of the counters alone is reported within a second. */
         void (*on_status)(void *ctx, void *peer_ctx, const struct bgp_session_status *status);
         void (*on_left)(void *ctx); /* See bgp_thread_leave(). */

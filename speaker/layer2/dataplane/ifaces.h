@@ -72,16 +72,16 @@ struct dataplane_ifaces {
         size_t n, cap;
         struct segment *segment;
         uv_loop_t *loop;
-        struct closer
-                *closer; /* Of the object that contains this one. Each closing socket holds a reference. */
+        /* Of the object that contains this one. Each closing socket holds a reference. */
+        struct closer *closer;
         struct dataplane_events *events;
         struct dataplane_metrics *metrics;
         const struct dataplane_vips *vips;
         /* The IPv6 multicast groups of the interfaces must be determined anew. Whoever does so clears the flag. */
         bool groups_changed;
         bool warned_idle; /* The warning that no interface is usable has been issued. */
-        uint64_t
-                opening_ms; /* When packet sockets were last found to be opening, or a desired set was applied. */
+        /* When packet sockets were last found to be opening, or a desired set was applied. */
+        uint64_t opening_ms;
         struct packet_socket_batcher batcher;
         struct exclude *exclude;
         struct ifaces_exclude_cache_entry
@@ -129,8 +129,7 @@ bool ifaces_is_local_mac(
 bool ifaces_any_socket_opening(const struct dataplane_ifaces *t);
 /* Returns the index of the interface on which the VIP's clients are expected. Among the interfaces that can
  * announce the VIP, prefers one on the VIP's subnet, then one that is no device of the Pod network, and then the lowest
- * index. Returns 0 if no interface can
- * announce the VIP. */
+ * index. Returns 0 if no interface can announce the VIP. */
 unsigned ifaces_primary_index(const struct dataplane_ifaces *t, const struct desired_vip *v);
 /* Returns this node's best interface for the VIP, as the failover state machine needs it. */
 struct failover_link ifaces_best_link(

@@ -76,13 +76,13 @@ struct failover_burst { /* The current or last forwarding check of a scope. */
         bool for_failback;
         bool by_syn; /* The check waits for a SYN-ACK. Otherwise a reply to a ping ends it. */
         bool early_witness;
-        uint64_t
-                witness_mark_ms; /* A witness counts for the current half of the burst if it answers later. */
+        /* A witness counts for the current half of the burst if it answers later. */
+        uint64_t witness_mark_ms;
         struct ip first; /* The VIP of the first round. */
         struct ip compared; /* The VIP of the later rounds, for which the peer is asked to test this node. */
         uint64_t third_node; /* failover_peer.id of the third node through which it is tested; 0 if none. */
-        uint64_t
-                third_party; /* Bit i is set if the SYN with token + i was for a VIP that a third node owns. */
+        /* Bit i is set if the SYN with token + i was for a VIP that a third node owns. */
+        uint64_t third_party;
         struct failover_burst_evidence evidence;
 };
 
@@ -148,8 +148,8 @@ struct failover_peer {
         uint32_t rtt_ms; /* Round-trip time of the last answered request. */
         uint64_t heard_ms, udp_ms, lan_ms; /* When it arrived: by any carrier, by UDP, on the LAN. */
         enum failover_contact contact;
-        uint64_t
-                stale_request_ms; /* When the peer last sent a request which showed that it does not hear this node. */
+        /* When the peer last sent a request which showed that it does not hear this node. */
+        uint64_t stale_request_ms;
         uint64_t returned_ms; /* When the peer last answered after it had been lost, or had restarted. */
         uint64_t silent_ms; /* When the first request that is still unanswered was sent; 0 if none. */
         uint64_t sent_ms; /* When the last request was sent. */
@@ -274,8 +274,8 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         uint64_t changed_stamp; /* A reply confirms the statement only if it echoes a later stamp. */
         uint64_t since_ms; /* When the current state was entered. */
         uint64_t best_ms; /* Since when this node, as a standby, is first in the order; 0 if it is not. */
-        uint64_t
-                unowned_ms; /* Since when this node waits for another one to claim the VIP; 0 if it does not. */
+        /* Since when this node waits for another one to claim the VIP; 0 if it does not. */
+        uint64_t unowned_ms;
         uint64_t recovering_until_ms; /* This node displaces no running owner until then; 0 if it may. */
         uint64_t owner_unfit_ms; /* Since when the owner states that it is not fit; 0 if it does not. */
         uint64_t endpoints_ms; /* When desired_vip.endpoints_digest last changed. */
@@ -285,8 +285,8 @@ struct failover_vip { /* The state of the VIP at the same index in the desired s
         struct failover_link link;
         unsigned link_gen; /* `link` is current if this equals failover.link_gen. */
         uint16_t endpoints_digest;
-        uint16_t
-                flags_for_owner; /* The flags that this node states only to the owner, such as OWNERSHIP_WANTED. */
+        /* The flags that this node states only to the owner, such as OWNERSHIP_WANTED. */
+        uint16_t flags_for_owner;
         uint8_t fitness; /* This node's own fitness; FITNESS_N before the first evaluation. */
         uint8_t stated_flags; /* OWNERSHIP_HELD and OWNERSHIP_NO_PROXY, as last stated. */
         uint8_t syns; /* Number of forwarding checks that began with this VIP, up to UNCHECKED_SYNS. */

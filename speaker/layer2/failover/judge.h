@@ -41,8 +41,8 @@ enum failover_witness failover_witness(
 struct failover_node_evidence { /* The signs of life of a peer, apart from its own messages. */
         uint64_t ping_ms; /* When its node last answered a ping, on any LAN. */
         uint64_t claim_ms; /* When a probe was last answered with its MAC address. */
-        uint64_t
-                contested_ms; /* The same, but only since this node gave way to it in a conflict on the LAN. */
+        /* The same, but only since this node gave way to it in a conflict on the LAN. */
+        uint64_t contested_ms;
         uint64_t peer_heard_ms; /* When another peer last heard its speaker. */
         unsigned rounds; /* Number of checks since the last evidence that the node is alive. */
 };

@@ -10,8 +10,8 @@
 struct join_peer {
         struct swim_addr addr;
         uint64_t due_ms;
-        uint64_t
-                overdue_ms; /* When the current series of failures has lasted too long; 0 if there is none. */
+        /* When the current series of failures has lasted too long; 0 if there is none. */
+        uint64_t overdue_ms;
         /* Delay after the next attempt that connects without making the peer a member. */
         uint32_t backoff_ms;
         bool dialing, tried, is_member;

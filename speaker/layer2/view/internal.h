@@ -40,8 +40,8 @@ struct l2view_claim { /* The slot of a view_claim. */
         enum l2view_state state : 8; /* The state last reported to on_change. */
         enum announce_reason reason : 8; /* The result of the election, or why the claim was lost. */
         enum announce_reason reported_reason : 8; /* The reason last reported to on_change. */
-        enum announce_reason
-                counted : 8; /* The reason under which l2view_counts.reasons counts this claim. */
+        /* The reason under which l2view_counts.reasons counts this claim. */
+        enum announce_reason counted : 8;
         /* The value of l2view_address.local_reason last reported to on_change. */
         enum eligibility_status local_reason : 8;
         bool has_l2adv; /* An L2Advertisement selects the pool and the Service, as of the last election. */
