@@ -150,7 +150,8 @@ static const char *describe_overlap(struct model *m, const struct used_range *us
                 return bounded_printf(m->arena, "contains the cluster IP %s of Service %s/%s", ip,
                         used->owner->ns, used->owner->name);
         default:
-                return bounded_printf(m->arena, "contains the IP %s of node %s, which is never assigned", ip,
+                return bounded_printf(m->arena,
+                        "contains the IP %s of node %s, which is assigned only on request", ip,
                         used->owner->name);
         }
 }
@@ -281,6 +282,11 @@ void check_ranges(struct check_report *c)
                         check_range(&rows, &used, i);
                 end_rows(&rows);
                 n += rows.n;
+                if (!has_only_node_ips(&rows))
+                        continue;
+                check_add_row(c, CHECK_NOTE, "ranges",
+                        "pool %s has only node IPs, so its Services cannot fail over", o->name);
+                n++;
         }
         if (n == 0)
                 check_add_row(

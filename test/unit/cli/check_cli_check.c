@@ -157,7 +157,12 @@ static const struct {
                 POOL("x", "addresses: [10.9.9.0/24, 10.0.0.0/24]") NODE(
                         META("n1") "status: {addresses: [{type: InternalIP, address: 10.0.0.1}]}\n")
                         NODE(META("n2") "status: {addresses: [{type: InternalIP, address: 10.0.0.2}]}\n"),
-                "warning   ranges              pool x: 10.0.0.0/24 contains the IP 10.0.0.1 of node n1, which is never assigned (and 1 more). Choose another range\n",
+                "warning   ranges              pool x: 10.0.0.0/24 contains the IP 10.0.0.1 of node n1, which is assigned only on request (and 1 more). Choose another range\n",
+                CLI_EXIT_OK },
+        { "a pool has only node IPs",
+                POOL("x", "addresses: [10.0.0.1/32]")
+                        NODE(META("n1") "status: {addresses: [{type: InternalIP, address: 10.0.0.1}]}\n"),
+                "note      ranges              pool x has only node IPs, so its Services cannot fail over\n",
                 CLI_EXIT_OK },
         { "a range overlaps the Pod network",
                 POOL("x", "addresses: [10.9.9.0/24, 10.244.1.9/32]")
@@ -360,6 +365,8 @@ TEST(check_prints_expected_row, .rows = ARRAY_LEN(cases))
         p.arena = m.arena;
         r = cli_cmd_check(&p, &m, NULL, NULL);
         ck_assert_msg(strstr(buf_str(&out), cases[_i].row), "%s:\n%s", cases[_i].name, buf_str(&out));
+        ck_assert_int_eq(
+                !strstr(buf_str(&out), " contains the IP "), !strstr(cases[_i].row, " contains the IP "));
         ck_assert_int_eq(r, cases[_i].code);
         ck_assert_int_eq(
                 strncmp(buf_str(&out), "FAIL", 4) == 0, r == CLI_EXIT_FINDINGS); /* Failures come first. */
