@@ -100,13 +100,14 @@ static bool proves_difference(const struct failover_reference *r)
         return r->trusted && most_passed(r);
 }
 
-/* True if the count is 3.5 standard deviations above that share, which chance does about once in 3,000 bursts. */
+/* True if the count is at least 3.5 standard deviations above that share, which chance does about once in 3,000 bursts.
+ * With a share of one half, that is 15 of 16, so the report of the last SYN may still be missing. */
 static bool exceeds_share(unsigned passed, unsigned sent, unsigned percent)
 {
         const int64_t excess = INT64_C(100) * passed - (int64_t)percent * sent;
         const int64_t variance = (int64_t)percent * (100 - percent) * sent;
 
-        return excess > 0 && 4 * excess * excess > 49 * variance;
+        return excess > 0 && 4 * excess * excess >= 49 * variance;
 }
 
 /* True if more SYNs have passed elsewhere than the tested node's own Pods can have answered. Otherwise those may be
