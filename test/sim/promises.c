@@ -6,7 +6,7 @@
 #define PROXY_MAX_MS   400 /* Longest silence of a speaker before a standby answers on its behalf. */
 #define HANDOVER_MS    500
 #define FORWARDING_MS  3000
-#define POLICY_MS      12000 /* The same, if a NetworkPolicy rejects the nodes. */
+#define SLOW_PROOF_MS  12000 /* The same, if that takes several bursts. */
 #define STALE_OWNER_MS 3000
 #define SPEAKER_START_MS \
         1500 /* From the start of a speaker until it has resumed its IPs, with the exit of the old one. */
@@ -91,21 +91,37 @@ static uint64_t forwarding_ms(const struct schedule *r, bool provable)
         return provable ? FORWARDING_MS + (SIM_T(r) > FAILOVER_TIME_MS ? SIM_T(r) : 0) : NO_PROMISE;
 }
 
-/* SYNs through the other nodes must pass clearly more often than the owner's Pods can explain. If a NetworkPolicy drops
- * some of them, that takes several bursts and a third node. It may never happen if the owner runs half of the Pods. */
-static uint64_t comparison_ms(const struct schedule *r, unsigned vip)
+enum proof_speed { PROOF_NONE, PROOF_UNSURE, PROOF_SLOW, PROOF_AT_ONCE };
+
+/* SYNs through the other nodes must pass clearly more often than the Pods of @owner can explain. If a NetworkPolicy
+ * drops some of them, that takes several bursts and a third node. With half of the Pods there, few may get lost. */
+static enum proof_speed proof_by(const struct schedule *r, unsigned vip, unsigned owner)
 {
         const unsigned service = sim_tested_service(&r->cluster, vip);
         const struct sim_service *s = service == SIM_NOBODY ? NULL : &r->cluster.services[service];
-        const bool is_comparable = can_test(r) && s && sim_service_is_comparable(s);
-        unsigned percent;
+        const unsigned percent = s ? sim_local_percent(s, s->nodes, owner) : 0;
+        const bool is_comparable = s && sim_service_is_comparable(s) && percent != DESIRED_ALL_LOCAL;
 
         if (!is_comparable)
-                return NO_PROMISE;
-        percent = sim_local_percent(s, s->nodes, r->cluster.clients[vip].at);
+                return PROOF_NONE;
         if (s->policy)
-                return percent < 50 && r->cluster.n > 2 ? POLICY_MS : NO_PROMISE;
-        return forwarding_ms(r, percent < 50 || (percent == 50 && !r->s->loss));
+                return percent < 50 && r->cluster.n > 2 ? PROOF_SLOW : PROOF_UNSURE;
+        return percent == 50 && r->s->loss ? PROOF_UNSURE : PROOF_AT_ONCE;
+}
+
+/* The bursts take the Services in turn, so a poor one delays the proof by any other. */
+static uint64_t comparison_ms(const struct schedule *r, unsigned vip)
+{
+        const unsigned owner = r->cluster.clients[vip].at;
+        const bool provable = can_test(r) && proof_by(r, vip, owner) >= PROOF_SLOW;
+
+        for (unsigned other = 0; provable && other < r->cluster.n_vips; other++) {
+                const enum proof_speed speed = proof_by(r, other, owner);
+
+                if (speed == PROOF_UNSURE || speed == PROOF_SLOW)
+                        return SLOW_PROOF_MS;
+        }
+        return forwarding_ms(r, provable);
 }
 
 static uint64_t link_drop_ms(const struct schedule *r)
