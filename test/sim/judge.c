@@ -33,6 +33,13 @@ static bool passes_syns(const struct sim_failover *cluster, unsigned k, unsigned
                 !cluster->isolated_ports && sim_serves(cluster, k, service);
 }
 
+/* "The other node must not have failed a comparison within ten minutes." That rules out node @k, and an owner without
+ * the LAN cannot send SYNs through the third node, which checks it. */
+static bool lacks_reference(const struct sim_failover *cluster, unsigned k, unsigned owner)
+{
+        return cluster->n == 3 && cluster->nodes[k].failed_check && cluster->nodes[owner].host.no_tx;
+}
+
 /* "With --failback-delay=never, only a comparison that proves the owner notForwarding counts." An owner that runs most
  * of the Pods cannot be proven so, and then also keeps the IP from a node @k that has failed a check itself. */
 static bool comparison_counts(
@@ -43,6 +50,8 @@ static bool comparison_counts(
 
         if (!sim_service_is_comparable(s))
                 return !never;
+        if (lacks_reference(cluster, k, owner))
+                return false;
         if (sim_local_percent(s, cluster->api.endpoints[service], owner) != DESIRED_ALL_LOCAL)
                 return true;
         return !never && !cluster->nodes[k].failed_check;
