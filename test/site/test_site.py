@@ -61,6 +61,12 @@ def test_descriptions_of_helm_values_need_no_scrolling_on_a_phone(site: str, bro
     assert len(edges) > 100 and (max(edges) <= browser.width or not is_phone(browser))
 
 
+def test_keys_and_descriptions_of_helm_values_have_room(site: str, browser: Browser) -> None:
+    browser.open(site + "charts/metallb/")
+    key, default, description = browser.evaluate("all('article tbody tr:first-child td').map(cell => cell.offsetWidth)")
+    assert description >= key >= 1.5 * default or is_phone(browser)
+
+
 def test_search_for_pending_leads_to_the_fix(site: str, browser: Browser) -> None:
     browser.open(site)
     browser.element(".md-search-result__meta", "Type to start")
