@@ -41,6 +41,12 @@ def test_an_image_of_make_deploy_that_is_too_old_is_refused(lab: Lab) -> None:
     assert re.search("too old .* `make deploy`", refusal(lab, "speaker.logLevel=debug"))
 
 
+@pytest.mark.parametrize("tag,is_older", [("v1.1.0-0123abcd", True), (DEPLOYED, False)])
+def test_an_upgrade_that_keeps_the_values_names_an_old_image(lab: Lab, tag: str, is_older: bool) -> None:
+    deployed_release(lab, "registry.example", tag)
+    assert ("the program is not upgraded" in upgrade(lab)) == is_older
+
+
 def test_the_controller_requires_the_label_of_its_loaded_image_once_a_node_has_it(lab: Lab) -> None:
     label = f"images.metallb.io/{DEPLOYED}"
     deployed_release(lab, "local.invalid/metallb-c")

@@ -89,6 +89,14 @@ global.imageRegistry is ignored, as in MetalLB: other charts of the release may 
 {{- end }}
 {{- end }}
 
+{{/* (root, image): "yes" if the tag names an earlier minor version than the chart's. */}}
+{{- define "metallb.isOlderRelease" -}}
+{{- $version := semver (index . 0).Chart.AppVersion }}
+{{- with regexFind ":v[1-9][0-9]{0,5}\\.(0|[1-9][0-9]{0,5})\\." (index . 1) }}
+{{- if semverCompare (printf "<%d.%d.0" $version.Major $version.Minor) (print (trimPrefix ":" .) 0) }}yes{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* {image, policy} that `make deploy` gave the running release, unless the values or a published chart name another image. Without
 this, `helm upgrade -f values.yaml` would fall back to an image that nobody has built. That command's tags end with a checksum. */}}
 {{- define "metallb.deployedImage" -}}
@@ -106,8 +114,7 @@ this, `helm upgrade -f values.yaml` would fall back to an image that nobody has 
 {{- $isDefault := hasPrefix "metallb-c/" $named }}
 {{- $isSameRepository := eq $named (printf "%s:%s" (trimSuffix $tag .image) $root.Chart.AppVersion) }}
 {{- if and (eq .name $component) $tag (or $isDefault $isSameRepository) }}
-{{- $version := semver $root.Chart.AppVersion }}
-{{- if not (semverCompare (printf ">=%d.%d.0-0" $version.Major $version.Minor) (trimPrefix ":" $tag)) }}
+{{- if include "metallb.isOlderRelease" (list $root .image) }}
 {{- fail (printf "%s.image: the release runs %s, which is too old for version %s of this chart. Upgrade with `make deploy`, which builds the new images and takes your values as HELM_ARGS=\"-f values.yaml\"." $component .image $root.Chart.Version) }}
 {{- end }}
 {{- $found = dict "image" .image "policy" .imagePullPolicy }}
