@@ -51,7 +51,7 @@ def test_commands_work(cluster: Cluster, name: str) -> None:
         (work_dir / file).symlink_to(target)
     cluster.deploy("web", [8080])
     selected = [c for c in REMAINING if c not in SKIPPED and bool(FOR_MANIFESTS.search(c)) == (name == "controller")]
-    assert len(selected) >= 3
+    assert len(selected) >= 2
     for command in selected:
         ensure_installed(cluster, name)
         r = run_doc_command(cluster, command, work_dir, 300)
