@@ -155,6 +155,11 @@ def test_from_1_2_0(release: Path, cluster: Cluster, routers: list[Router], tain
         cluster.api.patch(pool_of_nodes, {"spec": {"autoAssign": True}})
         assert cluster.wait_address("pending") == node_ip
 
+    reader.step("Before a rollback", "remove the taint")
+    cluster.kubectl("taint", "node", tainted, f"{TAINT}-")
+    for router in routers:
+        router.wait_next_hops(ip)
+    with clients_behind(routers, ip):
         reader.run(reader.rollback_command)
         wait_rollout(cluster)
     reader.leave_to("test/release/test_guides.py", "`REGISTRY=none`")
