@@ -31,6 +31,7 @@ REFUSED = {"make migrate-back": "MetalLB",
 # These do not use the reader's cluster, or are only the start of a command.
 NOT_TYPED = re.compile(r"make (demo|dist|install|manifests|publish|site|test)\b|helm (\w+|dependency update|install --wait"
                        r"|upgrade --install --take-ownership)$")
+WITH_VALUES = ("install.md", "migrate.md")  # only a reader who changes a value or comes from MetalLB has a values.yaml
 UNINSTALL = ["helm uninstall metallb -n metallb-system", "make unload-images"]
 
 
@@ -51,12 +52,13 @@ def code_of_guides() -> Iterator[Code]:
 
 
 def helm_and_make_commands() -> list[Code]:
-    """Returns each command once. Those that need a registry or remove the release come last, because they leave the reader's state."""
-    pages: dict[str, str] = {}
+    """Leaves out repetitions. The commands that need a registry or remove the release come last, because they leave the reader's state."""
+    unique: dict[tuple[str, bool], Code] = {}
     for code in code_of_guides():
         for line in re.findall(r"(?m)^(?:helm|make) .*$", code.text):
-            pages.setdefault(re.sub(r" +# [a-z ]+$", "", line), code.page)
-    found = [Code(page, text) for text, page in pages.items() if not NOT_TYPED.match(text)]
+            text = re.sub(r" +# [a-z ]+$", "", line)
+            unique.setdefault((text, "values.yaml" in text and code.page in WITH_VALUES), Code(code.page, text))
+    found = [code for code in unique.values() if not NOT_TYPED.match(code.text)]
     return sorted(found, key=lambda code: (code.text in UNINSTALL, EXAMPLE_REGISTRY in code.text))
 
 
@@ -99,10 +101,9 @@ def test_a_block_with_a_placeholder_does_no_harm(user: Workstation, cluster: Clu
 
 
 def write_values(workstation: Workstation, page: str) -> None:
-    """Only a reader who changes a value or comes from MetalLB has the file."""
     path = workstation.checkout / "values.yaml"
     path.unlink(missing_ok=True)
-    if page in ("install.md", "migrate.md"):
+    if page in WITH_VALUES:
         section = (ROOT / "docs/install.md").read_text().partition("\n## Changing a Helm value\n")[2]
         path.write_text(next(found["block"] for found in CODE.finditer(section) if found["kind"] == "yaml"))
 
