@@ -5,14 +5,13 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from test.chart import test_install, upstream_bgp
 from test.chart.chart import CHART, ROOT, helm_in
-from test.lab import bgp
+from test.lab import bgp, history
 from test.lab.doc_commands import run_doc_command
 from test.lab.lab import NAMESPACE, Lab
 
@@ -121,8 +120,7 @@ def test_check_finds_raw_frr_text(lab: Lab, tmp_path: Path) -> None:
 
 def test_peer_left_behind_under_1_0_0_gets_a_note(lab: Lab, tmp_path: Path) -> None:
     """That version has no routes to lose, so any update strategy is accepted. The chart comes from Git history."""
-    subprocess.run(["git", "archive", "-o", tmp_path / "chart.tar", VERSION_1_0_0, "charts/metallb"], cwd=ROOT, check=True)
-    subprocess.run(["tar", "-xf", "chart.tar"], cwd=tmp_path, check=True)
+    history.extract(VERSION_1_0_0, tmp_path, "charts/metallb")
     install(lab, tmp_path / "charts/metallb", f"--set=controller.webhookMode=disabled,{LIMIT}=100%")
     add_peer(lab)
     assert "left behind under version 1.0.0" in upgrade(lab, "--reuse-values")

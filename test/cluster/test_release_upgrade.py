@@ -19,11 +19,11 @@ from test.cluster.cluster import DEFAULT_TOLERATIONS, Cluster
 from test.cluster.test_bgp import assert_rollout_breaks_nothing, configure, serve
 from test.cluster.test_install import POOL_YAML
 from test.cluster.traffic import TrafficImpact, traffic
+from test.lab import history
 from test.lab.election import winner
 from test.lab.failover import wait_owner
 from test.lab.lab import NAMESPACE, Node
 from test.lab.routers import Router
-from test.lab.sandbox import ROOT
 
 WITH_BGP = ["139e170f", "58987dfe"]
 RELEASES = ["d1bc387", "9b647acd", *WITH_BGP]
@@ -34,19 +34,16 @@ SILENT_MS = 1000
 
 
 @functools.cache
-def build_release(commit: str, temporary: Path) -> Path:
+def build_images_of(commit: str, temporary: Path) -> Path:
     """Returns the source tree of a previous release, with its images in build/images."""
-    tree = temporary / f"release-{commit}"
-    tree.mkdir(exist_ok=True)
-    subprocess.run(["git", "archive", "-o", tree / "all.tar", commit], cwd=ROOT, check=True)
-    subprocess.run(["tar", "-xf", "all.tar"], cwd=tree, check=True)
+    tree = history.extract(commit, temporary / f"release-{commit}")
     subprocess.run(["make", "-s", "images"], cwd=tree, env={**os.environ, "PREFIX": f"docker.io/{REPOSITORY}"}, check=True)
     return tree
 
 
 @pytest.fixture(params=RELEASES)
 def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_release(request.param, tmp_path_factory.getbasetemp())
+    return build_images_of(request.param, tmp_path_factory.getbasetemp())
 
 
 def install_release(cluster: Cluster, tree: Path) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from test.lab import bgp
+from test.lab import bgp, history
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
@@ -47,10 +47,7 @@ def run(*argv: str | Path, cwd: Path = ROOT) -> str:
 
 @functools.cache
 def build_release(commit: str, temporary: Path) -> Path:
-    tree = temporary / commit
-    tree.mkdir(exist_ok=True)
-    run("git", "archive", "-o", tree / "all.tar", commit)
-    run("tar", "-xf", "all.tar", cwd=tree)
+    tree = history.extract(commit, temporary / commit)
     run("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # newer compilers add warnings
     return tree
 
