@@ -155,7 +155,7 @@ def test_from_1_2_0(release: Path, cluster: Cluster, routers: list[Router], tain
         cluster.api.patch(pool_of_nodes, {"spec": {"autoAssign": True}})
         assert cluster.wait_address("pending") == node_ip
 
-    reader.step("Before a rollback", "remove the taint")
+    reader.step("Roll back only while no node has such a taint")
     cluster.kubectl("taint", "node", tainted, f"{TAINT}-")
     for router in routers:
         router.wait_next_hops(ip)
