@@ -365,8 +365,9 @@ TEST(check_prints_expected_row, .rows = ARRAY_LEN(cases))
         p.arena = m.arena;
         r = cli_cmd_check(&p, &m, NULL, NULL);
         ck_assert_msg(strstr(buf_str(&out), cases[_i].row), "%s:\n%s", cases[_i].name, buf_str(&out));
-        ck_assert_int_eq(
-                !strstr(buf_str(&out), " contains the IP "), !strstr(cases[_i].row, " contains the IP "));
+        if (strstr(cases[_i].row, "has only node IPs")) /* No other row calls that wrong, or denies it. */
+                ck_assert(!strstr(buf_str(&out), "contains the IP") &&
+                        !strstr(buf_str(&out), "no pool overlaps"));
         ck_assert_int_eq(r, cases[_i].code);
         ck_assert_int_eq(
                 strncmp(buf_str(&out), "FAIL", 4) == 0, r == CLI_EXIT_FINDINGS); /* Failures come first. */

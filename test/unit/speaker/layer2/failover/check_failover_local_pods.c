@@ -108,12 +108,13 @@ TEST(tested_node_does_not_distrust_itself_for_its_local_pods, .rows = 2)
         EXPECT_EQ(failover_peer_has_failed(t.fo->self, t.now_ms), !_i);
 }
 
-/* Heartbeats repeat the request, so a few SYNs that a policy has dropped in a row can bring as many as a whole burst. */
-TEST(tested_node_does_not_distrust_itself_for_a_short_burst)
+/* Heartbeats repeat the request, so a few SYNs that a policy has dropped in a row can bring as many as a whole burst.
+ * In the second row, a few requests last as long as one. */
+TEST(tested_node_does_not_distrust_itself_for_a_short_burst, .rows = 2)
 {
         t.vips[0].local_pods.percent[FIRST] = 50;
         start_as_owner("n1,n0");
-        ask_for_syns(17, 9);
+        ask_for_syns(_i ? 5 : 17, _i ? 150 : 9);
         EXPECT_EQ(failover_peer_has_failed(t.fo->self, t.now_ms), false);
         EXPECT_EQ(t.fo->self->burst_failed_ms, 0);
 }
