@@ -94,7 +94,8 @@ static uint64_t forwarding_ms(const struct schedule *r, bool provable)
 enum proof_speed { PROOF_NONE, PROOF_UNSURE, PROOF_SLOW, PROOF_AT_ONCE };
 
 /* SYNs through the other nodes must pass clearly more often than the Pods of @owner can explain. If a NetworkPolicy
- * drops some of them, that takes several bursts and a third node. With half of the Pods there, few may get lost. */
+ * drops some of them, that takes several bursts and a third node. If @owner runs half of the Pods, nearly all
+ * SYNs must pass, which packet loss can prevent. */
 static enum proof_speed proof_by(const struct schedule *r, unsigned vip, unsigned owner)
 {
         const unsigned service = sim_tested_service(&r->cluster, vip);
@@ -109,7 +110,7 @@ static enum proof_speed proof_by(const struct schedule *r, unsigned vip, unsigne
         return percent == 50 && r->s->loss ? PROOF_UNSURE : PROOF_AT_ONCE;
 }
 
-/* The bursts take the Services in turn, so a poor one delays the proof by any other. */
+/* The bursts take the Services in turn, so one that needs several bursts delays the move of every VIP. */
 static uint64_t comparison_ms(const struct schedule *r, unsigned vip)
 {
         const unsigned owner = r->cluster.clients[vip].at;

@@ -74,7 +74,8 @@ static struct failover_test *get_test(
         return t;
 }
 
-/* Heartbeats repeat the request, so the number of SYNs alone does not show that the peer has sent that many. */
+/* The peer asks for a SYN in each round of its burst, but its heartbeats repeat the request. So the requests must also
+ * have lasted as long as those rounds, less one gap for jitter. */
 static bool is_whole_burst(const struct failover *fo, const struct failover_test *t)
 {
         const uint64_t shortest_ms = (REFERENCE_UNTIL - 2) * fo->ms.burst_gap;

@@ -101,7 +101,7 @@ static bool proves_difference(const struct failover_reference *r)
 }
 
 /* True if the count is at least 3.5 standard deviations above that share, which chance does about once in 3,000 bursts.
- * With a share of one half, that is 15 of 16, so the report of the last SYN may still be missing. */
+ * With a share of one half, 15 of 16 are enough, because the report of the last SYN often comes too late. */
 static bool exceeds_share(unsigned passed, unsigned sent, unsigned percent)
 {
         const int64_t excess = INT64_C(100) * passed - (int64_t)percent * sent;
