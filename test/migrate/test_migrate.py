@@ -91,6 +91,21 @@ def test_a_node_with_a_wrong_password_is_given_back(site: Site, method: str, mod
         site.assert_migrated()
 
 
+def test_going_back_names_the_lost_settings_and_works_without_the_controller(site: Site) -> None:
+    site.start("manifests", "native")
+    site.make("migrate", REGISTRY, "YES=1")
+    site.cluster.kubectl("annotate", "-n", NAMESPACE, "l2advertisement/on-link", "metallb.io/avoid-taints=maintenance")
+    plan = site.make("migrate-back", check=False).stdout
+    assert re.search(r"^  - L2Advertisement \S*on-link\S* MetalLB ignores avoid-taints", plan, re.M) and "did not say" not in plan
+
+    site.cluster.kubectl("set", "image", "-n", NAMESPACE, "deployment/controller", f"controller={PLAIN}/missing")
+    site.cluster.kubectl("delete", "-n", NAMESPACE, "replicasets", "-l", "component=controller", "--cascade=foreground")
+    plan = site.make("migrate-back", "YES=1").stdout
+    assert "The controller did not say which of your settings MetalLB ignores" in plan
+    assert site.nodes_with_metallb() == ALL_NODES
+    site.assert_settled()
+
+
 def test_an_unpeered_node_needs_no_session(site: Site) -> None:
     site.start("manifests", "native", peered=["node2", "node3"])
     with site.serving():
