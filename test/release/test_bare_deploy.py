@@ -44,8 +44,9 @@ def provision(cluster: Cluster, machine: Machine) -> None:
 
 
 @pytest.fixture(scope="module")
-def builder(shared_cluster: Cluster) -> Workstation:
-    checkout = clone(shared_cluster.dir / "bare")
+def builder(shared_cluster: Cluster, request: pytest.FixtureRequest) -> Workstation:
+    """Each file of tests gets its own clone, because the cluster and its directory last for the whole run."""
+    checkout = clone(shared_cluster.dir / request.path.stem)
     subprocess.run(["make", "-s", "images", "CONTAINER_TOOL=buildah"], cwd=checkout, check=True)  # fills the layer cache
     write_loader_image(shared_cluster.dir / "loader.tar")
     return Workstation(shared_cluster, checkout)
