@@ -337,6 +337,31 @@ TEST(node_that_is_identified_late_is_no_foreign_host)
         EXPECT_EQ(t.seen.event.type, FAILOVER_EVENT_NODE_ANSWERS);
 }
 
+TEST(peer_is_never_taken_for_a_node_without_a_speaker)
+{
+        t.hosts[3].speaker = SPEAKER_LEGACY;
+        start_as_owner(OWNED);
+        failover_add_peer_macs(t.fo, "n3", &t.hosts[FOREIGN].mac, 1);
+        t.foreign_node = "n3";
+        claim(FOREIGN);
+        run(1000);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NODE_ANSWERS], 0);
+}
+
+TEST(claim_of_a_node_does_not_disturb_a_standby_that_answers_for_the_owner)
+{
+        union failover_state_data before;
+
+        start_as_standby("n0,n1,n2");
+        lose(0);
+        EXPECT_EQ(state(), FAILOVER_PROXYING);
+        t.foreign_node = "n7";
+        memcpy(&before, &vip()->in, sizeof(before));
+        failover_on_claim(t.fo, 0, t.hosts[FOREIGN].mac, t.hosts[FOREIGN].mac, t.now_ms);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NODE_ANSWERS], 1);
+        ck_assert_mem_eq(&vip()->in, &before, sizeof(before));
+}
+
 TEST(impersonated_peer_that_is_lost_can_claim_only_by_message, .rows = 4)
 {
         t.hosts[0].speaker = _i == 3 ? SPEAKER_EARLIER : SPEAKER_CURRENT;

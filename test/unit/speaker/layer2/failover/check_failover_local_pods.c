@@ -66,6 +66,18 @@ TEST(report_ends_a_minute_after_the_last_failure)
         ck_assert(!failover_status_changed(t.fo));
 }
 
+TEST(failure_that_returns_is_reported_again)
+{
+        fail_with_pods_on(FIRST);
+        t.hosts[0].no_forwarding = false;
+        run(2 * FAILOVER_UNPROVEN_MS);
+        forget();
+        t.hosts[0].no_forwarding = true;
+        run(3000);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_UNPROVEN_FAILURE], 1);
+        ck_assert(failover_status_changed(t.fo));
+}
+
 TEST(report_names_another_vip_when_its_own_is_gone)
 {
         struct ip reported;
