@@ -385,6 +385,18 @@ class Lab:
             "ports": [{"name": "", "port": 9443, "protocol": "TCP"}],
             "endpoints": [{"addresses": [ip or self.cp.ip], "conditions": {"ready": True}}]})
 
+    def connect_webhooks(self) -> None:
+        """Returns when the API server reaches the running controller's webhooks. It learns of new endpoints with a short delay."""
+        pool = {"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "dry-run"},
+                "spec": {"addresses": ["192.0.2.0/30"]}}
+
+        def is_admitted() -> bool | NotYet:
+            status, body = self.api.exchange("POST", f"{METALLB}/namespaces/{self.namespace}/ipaddresspools?dryRun=All", pool)
+            return status == 201 or NotYet(f"{status} {body}")
+
+        self.webhook_endpoints()
+        self.wait_for("the webhooks answer", is_admitted, 30)
+
     def program_ready(self, program: Program, path: str = "/readyz", port: int = 17472) -> bool | NotYet:
         """Returns the result of the kubelet's readiness probe."""
         if not program.alive:

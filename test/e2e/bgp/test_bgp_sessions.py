@@ -26,7 +26,7 @@ KEEPALIVE = b"\xff" * 16 + b"\x00\x13\x04"
 
 @pytest.fixture(scope="module", autouse=True)
 def webhook(shared_lab: Lab) -> None:
-    shared_lab.webhook_endpoints()
+    shared_lab.connect_webhooks()
 
 
 @pytest.fixture

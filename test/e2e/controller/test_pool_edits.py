@@ -19,7 +19,7 @@ ANNOTATION = "metallb.io/ip-allocated-from-pool"
 
 @pytest.fixture(scope="module", autouse=True)
 def reachable(shared_lab: Lab) -> None:
-    shared_lab.webhook_endpoints()
+    shared_lab.connect_webhooks()
 
 
 def pool(name: str, *addresses: str, **spec: Any) -> dict[str, Any]:

@@ -36,7 +36,7 @@ def peak_mib(program: Program) -> float:
 
 @pytest.fixture(scope="module", autouse=True)
 def webhook_is_routed(shared_lab: Lab) -> None:
-    shared_lab.webhook_endpoints()
+    shared_lab.connect_webhooks()
 
 
 @pytest.fixture(autouse=True)

@@ -27,7 +27,7 @@ DNS = f"metallb-webhook-service.{NAMESPACE}.svc"
 
 @pytest.fixture(scope="module", autouse=True)
 def reachable(shared_lab: Lab) -> None:
-    shared_lab.webhook_endpoints()
+    shared_lab.connect_webhooks()
 
 
 def obj(kind: str, name: str, spec: dict[str, Any], version: str = "v1beta1", **meta: Any) -> dict[str, Any]:

@@ -37,12 +37,7 @@ EXAMPLES = dict(objects())
 
 @pytest.fixture(scope="module")
 def lab_with_webhooks(shared_lab: Lab) -> Lab:
-    """Waits until the API server reaches the webhooks. Its proxy learns of new endpoints with a short delay."""
-    shared_lab.webhook_endpoints()
-    pool = '{"apiVersion":"metallb.io/v1beta1","kind":"IPAddressPool","metadata":{"name":"x","namespace":"metallb-system"},' \
-        '"spec":{"addresses":["192.0.2.0/30"]}}'
-    shared_lab.wait_for("the webhooks answer", lambda: "created" in shared_lab.kubectl(
-        "apply", "--dry-run=server", "-f", "-", input=pool, check=False), 30)
+    shared_lab.connect_webhooks()
     return shared_lab
 
 
