@@ -386,7 +386,7 @@ class Lab:
             "endpoints": [{"addresses": [ip or self.cp.ip], "conditions": {"ready": True}}]})
 
     def connect_webhooks(self) -> None:
-        """Returns when the API server reaches the running controller's webhooks. It learns of new endpoints with a short delay."""
+        """Creates the webhooks' endpoints, and waits until the API server has seen them. The controller must be running."""
         pool = {"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "dry-run"},
                 "spec": {"addresses": ["192.0.2.0/30"]}}
 

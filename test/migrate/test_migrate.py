@@ -98,6 +98,7 @@ def test_going_back_names_the_lost_settings_and_works_without_the_controller(sit
     plan = site.make("migrate-back", check=False).stdout
     assert re.search(r"^  - L2Advertisement \S*on-link\S* MetalLB ignores avoid-taints", plan, re.M) and "did not say" not in plan
 
+    # The old ReplicaSet would keep a working controller, because the Pod with the missing image never becomes ready.
     site.cluster.kubectl("set", "image", "-n", NAMESPACE, "deployment/controller", f"controller={PLAIN}/missing")
     site.cluster.kubectl("delete", "-n", NAMESPACE, "replicasets", "-l", "component=controller", "--cascade=foreground")
     plan = site.make("migrate-back", "YES=1").stdout
