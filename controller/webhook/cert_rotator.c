@@ -25,7 +25,8 @@
 #define RETRY_CAP_MS 30000
 /* Time for the API servers to load a new CA bundle. The old certificate is served meanwhile. */
 #define BUNDLE_PROPAGATION_MS 5000
-/* Minimum time between two writes of one CA bundle, in case another client keeps removing it. */
+/* Minimum time between two writes of one object. The watch can deliver a write later than its response, and another
+ * client may keep undoing it. */
 #define REWRITE_INTERVAL_MS 1000
 #define DENIED_RETRY_MS     600000 /* Wait before retrying a write whose permission is missing. */
 /* Retry interval after a 403, until the permission is confirmed to be missing. */
@@ -44,7 +45,7 @@ struct cert_resource {
         bool known; /* The informer has synced, or the object is known to be unreadable. */
         bool denied; /* Reading the object is denied. */
         bool is_foreign; /* The object belongs to another installation, and this has been logged. */
-        uint64_t written_ms; /* When the CA bundle was last written; 0 if never. */
+        uint64_t written_ms; /* When the object was last written; 0 if never. */
         struct permission_state write_permission; /* Permission to write the object. */
         uint64_t denied_until_ms; /* After a denied write: when to try again. */
 };
@@ -146,6 +147,20 @@ static void retry_after_failure(struct cert_rotator *rotator, const char *op, co
 
 /* ---- writes ---- */
 
+/* Returns true if @target may be written now. Otherwise a response or the timer triggers reconcile() again. */
+static bool may_write(struct cert_rotator *rotator, enum cert_target target)
+{
+        const uint64_t written_ms = rotator->resources[target].written_ms;
+        const bool is_busy = rotator->request || now(rotator) < rotator->not_before_ms;
+        const bool was_just_written = written_ms != 0 && now(rotator) - written_ms < REWRITE_INTERVAL_MS;
+
+        if (is_busy)
+                return false;
+        if (was_just_written)
+                arm_timer(rotator, REWRITE_INTERVAL_MS);
+        return !was_just_written;
+}
+
 /* Postpones the next write of a CA bundle after a 403. The certificate is served anyway, because another tool
  * may inject the bundle. */
 static void handle_write_denied(struct cert_resource *resource, const char *message)
@@ -216,6 +231,7 @@ static int send_body(struct cert_rotator *rotator, enum cert_target target, cons
         buf_adds(&path, "?fieldManager=" FIELD_MANAGER);
         call.path = buf_str(&path);
         rotator->writing = target;
+        rotator->resources[target].written_ms = now(rotator);
         r = kube_send(rotator->conf.kube, &rotator->request, &call);
         if (r == 0)
                 closer_ref(&rotator->closer);
@@ -252,7 +268,6 @@ static void write_bundle(struct cert_rotator *rotator, enum cert_target target, 
                 cert_objects_webhook_config_patch(&body, o, ca_crt);
         else
                 cert_objects_crd_patch(&body, o, ca_crt);
-        rotator->resources[target].written_ms = now(rotator);
         r = send_body(rotator, target, "PATCH",
                 target == WEBHOOK_CONFIG ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, &body);
         if (r < 0)
@@ -331,7 +346,9 @@ static void renew(struct cert_rotator *rotator, const struct cert_set *set, cons
 {
         int r;
 
-        if (rotator->job || rotator->request || now(rotator) < rotator->not_before_ms)
+        if (rotator->job)
+                return;
+        if (!may_write(rotator, SECRET))
                 return;
         log_info("generating webhook certificates", F_STR("secret", rotator->secret),
                 F_STR("reason", result->reason), F_BOOL("ca", result->renewal == CERT_RENEW_ALL));
@@ -380,11 +397,7 @@ static bool ensure_ca_bundles(struct cert_rotator *rotator, const char *ca_crt)
                         continue;
                 }
                 all = false;
-                if (rotator->request || now(rotator) < rotator->not_before_ms)
-                        continue;
-                if (resource->written_ms != 0 && now(rotator) - resource->written_ms < REWRITE_INTERVAL_MS)
-                        arm_timer(rotator, REWRITE_INTERVAL_MS);
-                else
+                if (may_write(rotator, target))
                         write_bundle(rotator, target, ca_crt);
         }
         return all;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests for cert_rotator when RBAC denies reading the webhook Secret, temporarily or permanently. The other
+/* Tests for cert_rotator when it cannot read the webhook Secret, because RBAC denies that or the watch is late. The other
  * cert_rotator tests are in check_webhook.c. */
 #include "controller/webhook/cert_rotator.h"
 
@@ -16,6 +16,7 @@
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
+#include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
 
 struct fixture {
@@ -156,6 +157,52 @@ TEST(files_are_served_while_denial_is_unconfirmed, .rows = 3)
         cluster_close(&loop, &r, conf.kube, api);
         tlsopt_fini(&tls);
         ck_assert_int_eq(rmdir(dir), 0);
+}
+
+static int delay_secret_watch(void *ctx UNUSED, const struct fake_cluster_request *q)
+{
+        const bool is_secret_watch = strcmp(q->resource, "secrets") == 0 && strstr(q->target, "watch=");
+
+        return is_secret_watch ? FAKE_CLUSTER_DELAY_REQUEST : FAKE_CLUSTER_NONE;
+}
+
+static bool has_secret(void *ctx)
+{
+        return fake_cluster_count(ctx, "secrets") > 0;
+}
+
+TEST(generates_once_if_response_arrives_before_watch_event)
+{
+        struct fixture r = { .denials = 0 };
+        struct cert_rotator_conf conf = { .ns = "lb",
+                .secret = "cert",
+                .dns = "hook.lb.svc",
+                .lifetime_s = 365LL * 86400,
+                .on_cert = on_cert,
+                .on_denied = on_denied,
+                .ctx = &r };
+        struct fake_cluster *api;
+        struct cert_rotator *s;
+        FILE *log = tmpfile();
+        uv_loop_t loop;
+
+        log_set_fd(fileno(log));
+        api = cluster_open(&loop, &r, &conf.kube);
+        fake_cluster_set_fault(api, delay_secret_watch, NULL);
+        ck_assert_int_eq(cert_rotator_new(&s, &conf), 0);
+        tcp_client_run_until(&loop, has_secret, api);
+        fake_run_for(&loop, 200);
+        ck_assert_uint_eq(unit_count_log_lines(log, "webhook certificates written"), 1);
+        ck_assert_uint_eq(r.n_certs, 0);
+        fake_cluster_set_fault(api, NULL, NULL);
+        fake_cluster_release(api);
+        fake_run_for(&loop, 5000);
+        ck_assert_uint_eq(r.n_certs, 1);
+        ck_assert_uint_eq(unit_count_log_lines(log, "generating webhook certificates"), 1);
+        cert_rotator_close(s, on_closed, &r);
+        cluster_close(&loop, &r, conf.kube, api);
+        log_set_fd(STDOUT_FILENO);
+        ck_assert_int_eq(fclose(log), 0);
 }
 
 static const struct {
