@@ -46,7 +46,7 @@ def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     return build_images_of(request.param, tmp_path_factory.getbasetemp())
 
 
-def install_release(cluster: Cluster, tree: Path) -> None:
+def install_release(cluster: Cluster, tree: Path, *args: str) -> None:
     shared = cluster.dir / tree.name  # the nodes cannot see the host's temporary directory
     shutil.copytree(tree / "charts/metallb", shared / "chart", dirs_exist_ok=True)
     for program in ("controller", "speaker"):
@@ -54,7 +54,7 @@ def install_release(cluster: Cluster, tree: Path) -> None:
         for machine in cluster.machines.values():
             machine.run("ctr", "-n", "k8s.io", "images", "import", "--no-unpack", str(image), timeout=120)
     cluster.make_namespace(NAMESPACE)
-    cluster.helm("install", "metallb", str(shared / "chart"), "-n", NAMESPACE, "--wait", "--timeout=120s", *ARGS, "--set",
+    cluster.helm("install", "metallb", str(shared / "chart"), "-n", NAMESPACE, "--wait", "--timeout=120s", *ARGS, *args, "--set",
                  f"controller.image.repository={REPOSITORY}/controller,speaker.image.repository={REPOSITORY}/speaker")
 
 

@@ -112,6 +112,10 @@ def hold_times(routers: list[Router]) -> set[int | None]:
     return {session.hold_time for router in routers for session in router.wait_established().values()}
 
 
+def max_unavailable(value: int | str) -> dict[str, Any]:
+    return {"updateStrategy": {"rollingUpdate": {"maxUnavailable": value}}}
+
+
 @pytest.fixture
 def tainted(cluster: Cluster) -> Iterator[str]:
     name = cluster.nodes[0].name
@@ -201,7 +205,7 @@ def test_from_1_1_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
 @pytest.mark.parametrize("release", ["9b647acd"], indirect=True)
 def test_from_1_0_0(release: Path, cluster: Cluster, routers: list[Router]) -> None:  # noqa: F811
     reader, router, node_ip = Reader(cluster, "From 1.0.0"), routers[0], cluster.nodes[1].ip
-    install_release(cluster, release)
+    install_release(cluster, release, "--set", "speaker.updateStrategy.rollingUpdate.maxUnavailable=100%")
     elected = create_services(cluster)
     router.configure()
     bgp.peer(cluster, router)
@@ -221,12 +225,12 @@ def test_from_1_0_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
         reader.step("`kubectl get bgppeers,bgpadvertisements -A`", "`speaker.bgp.enabled=false`")
         assert router.ip in reader.run("kubectl get bgppeers,bgpadvertisements -A")
         reader.step("images together with the chart")
-        reader.upgrade({"speaker": {**speaker, "bgp": {"enabled": False}}})
+        reader.upgrade({"speaker": {**speaker, **max_unavailable("100%"), "bgp": {"enabled": False}}})
         assert not router.established()
 
         reader.step("`maxUnavailable` back to 1")
         reader.step("the namespace's Secrets")
-        reader.upgrade({"speaker": {**speaker, "updateStrategy": {"rollingUpdate": {"maxUnavailable": 1}}, "bgp": {"passwordSecrets": []}}})
+        reader.upgrade({"speaker": {**speaker, **max_unavailable(1), "bgp": {"passwordSecrets": []}}})
         router.wait_paths(next(iter(elected)))
     assert not any(impact.broken or impact.refused for impact in impacts.values()), impacts
 
