@@ -45,7 +45,7 @@ struct cert_resource {
         bool known; /* The informer has synced, or the object is known to be unreadable. */
         bool denied; /* Reading the object is denied. */
         bool is_foreign; /* The object belongs to another installation, and this has been logged. */
-        uint64_t written_ms; /* When the object was last written; 0 if never. */
+        uint64_t written_ms; /* When the last write of the object ended; 0 if never. */
         struct permission_state write_permission; /* Permission to write the object. */
         uint64_t denied_until_ms; /* After a denied write: when to try again. */
 };
@@ -191,6 +191,7 @@ static void on_written(void *ctx, const struct kube_response *res)
         rotator->request = NULL;
         if (!closer_finish_job(&rotator->closer))
                 return;
+        resource->written_ms = now(rotator);
         if (code >= 0) {
                 backoff_reset(&rotator->backoff);
                 permission_note_granted(&resource->write_permission);
@@ -231,7 +232,6 @@ static int send_body(struct cert_rotator *rotator, enum cert_target target, cons
         buf_adds(&path, "?fieldManager=" FIELD_MANAGER);
         call.path = buf_str(&path);
         rotator->writing = target;
-        rotator->resources[target].written_ms = now(rotator);
         r = kube_send(rotator->conf.kube, &rotator->request, &call);
         if (r == 0)
                 closer_ref(&rotator->closer);

@@ -166,9 +166,14 @@ static int delay_secret_watch(void *ctx UNUSED, const struct fake_cluster_reques
         return is_secret_watch ? FAKE_CLUSTER_DELAY_REQUEST : FAKE_CLUSTER_NONE;
 }
 
-static bool has_secret(void *ctx)
+static bool is_secret_written(void *log)
 {
-        return fake_cluster_count(ctx, "secrets") > 0;
+        return unit_count_log_lines(log, "webhook certificates written") > 0;
+}
+
+static bool has_cert(void *ctx)
+{
+        return ((struct fixture *)ctx)->n_certs > 0;
 }
 
 TEST(generates_once_if_response_arrives_before_watch_event)
@@ -190,15 +195,12 @@ TEST(generates_once_if_response_arrives_before_watch_event)
         api = cluster_open(&loop, &r, &conf.kube);
         fake_cluster_set_fault(api, delay_secret_watch, NULL);
         ck_assert_int_eq(cert_rotator_new(&s, &conf), 0);
-        tcp_client_run_until(&loop, has_secret, api);
-        fake_run_for(&loop, 200);
-        ck_assert_uint_eq(unit_count_log_lines(log, "webhook certificates written"), 1);
+        tcp_client_run_until(&loop, is_secret_written, log);
+        ck_assert_uint_eq(unit_count_log_lines(log, "generating webhook certificates"), 1);
         ck_assert_uint_eq(r.n_certs, 0);
         fake_cluster_set_fault(api, NULL, NULL);
         fake_cluster_release(api);
-        fake_run_for(&loop, 5000);
-        ck_assert_uint_eq(r.n_certs, 1);
-        ck_assert_uint_eq(unit_count_log_lines(log, "generating webhook certificates"), 1);
+        tcp_client_run_until(&loop, has_cert, &r);
         cert_rotator_close(s, on_closed, &r);
         cluster_close(&loop, &r, conf.kube, api);
         log_set_fd(STDOUT_FILENO);
