@@ -323,6 +323,13 @@ TEST(reads_a_notification_that_a_reset_follows)
         ck_assert_ptr_nonnull(strstr(a->status.last_failure.text, "\"maintenance\""));
 }
 
+static enum bgp_failure_kind reject_and_get_failure(struct router *r)
+{
+        hang_up(r);
+        r->fd = accept(r->listener, NULL, NULL);
+        return r->status.last_failure.kind;
+}
+
 TEST(waits_for_another_session_with_the_router_to_end)
 {
         time_t removed_at;
@@ -331,8 +338,8 @@ TEST(waits_for_another_session_with_the_router_to_end)
         b->settings = a->settings;
         ck_assert_int_ge(dup2(a->listener, b->listener), 0);
         accept_next(b);
-        hang_up(b);
-        RUN_UNTIL (b->status.last_failure.kind == BGP_FAILURE_OTHER_DAEMON)
+        /* The router closes every connection, because the speaker discards a search that outlasts its retry. */
+        RUN_UNTIL (reject_and_get_failure(b) == BGP_FAILURE_OTHER_DAEMON)
                 ;
         bgp_thread_remove_peer(TAKE(a->peer));
         bgp_thread_commit(thread);
