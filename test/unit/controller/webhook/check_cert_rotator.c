@@ -96,6 +96,7 @@ TEST(only_persistent_denial_is_logged, .rows = 2)
         FILE *log = tmpfile();
         uv_loop_t loop;
 
+        ck_assert_int_eq(log_set_level("info"), 0);
         log_set_fd(fileno(log));
         api = cluster_open(&loop, &r, &conf.kube);
         ck_assert_int_eq(cert_rotator_new(&s, &conf), 0);
@@ -191,6 +192,7 @@ TEST(generates_once_if_response_arrives_before_watch_event)
         FILE *log = tmpfile();
         uv_loop_t loop;
 
+        ck_assert_int_eq(log_set_level("info"), 0);
         log_set_fd(fileno(log));
         api = cluster_open(&loop, &r, &conf.kube);
         fake_cluster_set_fault(api, delay_secret_watch, NULL);
