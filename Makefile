@@ -199,7 +199,7 @@ github-release: check-tag ## create a GitHub release with the files of make publ
 		$(BUILD)/dist/published/*
 
 help:
-	@awk -F':.*## ' '/^##@/{printf "\n%s\n", substr($$0, 5)} /^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' Makefile
+	@LC_ALL=C awk -F':.*## ' '/^##@/{printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' Makefile
 
 check-tag:
 	$(Q)for tag in $$(git tag --points-at HEAD --list 'v*' 2>/dev/null); do [ "$$tag" = "v$$(cat VERSION)" ] || { \
@@ -287,7 +287,7 @@ $(BUILD)/compile_commands.json: $(O)/flags FORCE
 		done; printf '\n]\n'; } >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
 
 $(BUILD)/kubectl-metallb.1: packaging/man-page.awk docs/flags.md $(O)/flags # the flags contain the version
-	$(Q)awk -v version=$(VERSION) -f $< docs/flags.md >$@.partial && mv $@.partial $@
+	$(Q)LC_ALL=C awk -v version=$(VERSION) -f packaging/man-page.awk docs/flags.md >$@.partial && mv $@.partial $@
 
 $(O)/lean: FORCE
 	@mkdir -p $(@D); echo '$(LEANLIBS)' | cmp -s - $@ || echo '$(LEANLIBS)' >$@
