@@ -5,9 +5,12 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <time.h>
 
 #include "test/lib/clock.h"
+
+#define OPEN_FILES 8192 /* Some tests flood a server with more connections than a login's limit of 1,024. */
 
 static struct unit_test *tests;
 static bool forks; /* Set once, before the first test. */
@@ -93,6 +96,16 @@ static int run_tests(const struct unit_options *options)
         return failed == 0 ? 0 : 1;
 }
 
+static void raise_open_files_limit(void)
+{
+        struct rlimit limit;
+
+        if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
+                return;
+        limit.rlim_cur = MIN(limit.rlim_max, (rlim_t)OPEN_FILES);
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 int unit_main(struct unit_options options)
 {
         const char *wanted = getenv("CASE") ?: "";
@@ -106,6 +119,7 @@ int unit_main(struct unit_options options)
         }
         if (options.virtual_clock)
                 clock_enable_virtual();
+        raise_open_files_limit();
         return run_tests(&options);
 }
 
