@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the dataplane thread on a real LAN with IPv4: which requests get a reply and which do not. The tests
- * that use the LAN require root. */
+/* Tests the dataplane thread on a real LAN with IPv4: which requests get a reply and which do not. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/fsuid.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -344,18 +342,24 @@ static bool warned(struct dataplane_fixture *b, const void *arg)
 }
 
 /* The dataplane's threads inherit the capabilities of the test's thread. */
-TEST(missing_net_raw_is_reported_once)
+static void drop_capability(unsigned capability)
 {
         struct __user_cap_header_struct head = { _LINUX_CAPABILITY_VERSION_3, 0 };
         struct __user_cap_data_struct caps[2];
+
+        ck_assert_int_eq(syscall(SYS_capget, &head, caps), 0);
+        caps[0].effective &= ~(1u << capability);
+        caps[0].permitted &= ~(1u << capability);
+        ck_assert_int_eq(syscall(SYS_capset, &head, caps), 0);
+}
+
+TEST(missing_net_raw_is_reported_once)
+{
         struct dataplane_fixture b;
 
         (void)lan_new_with_link();
         lan_veth("a1", "b1", 1);
-        ck_assert_int_eq(syscall(SYS_capget, &head, caps), 0);
-        caps[0].effective &= ~(1u << CAP_NET_RAW);
-        caps[0].permitted &= ~(1u << CAP_NET_RAW);
-        ck_assert_int_eq(syscall(SYS_capset, &head, caps), 0);
+        drop_capability(CAP_NET_RAW);
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "fd00::10");
         dataplane_fixture_until(&b, warned, NULL, "it says so");
@@ -563,25 +567,21 @@ TEST(unreadable_exclusion_file_uses_default_list)
         int b0 = lan_new_with_link();
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
-        ck_assert_int_eq(chmod(dir, 0755), 0);
         (void)snprintf(path, sizeof(path), "%s/excludel2.yaml", dir);
         lan_veth("veth1", "b1", 1);
         files_write(path, "announcedInterfacesToExclude: []\n");
-        ck_assert_int_eq(chmod(path, 0400), 0);
-        (void)setfsuid(65534);
-        if (setfsuid((uid_t)-1) == 65534) { /* A user namespace may not have a second user. */
-                dataplane_fixture_start(&b, &conf);
-                DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
-                (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
-                dataplane_fixture_until(&b, has_n_links, &one, "one interface is left");
-                dataplane_fixture_until(&b, warned, NULL, "it is told");
-                ck_assert_msg(
-                        strstr(b.last_warning, path) && strstr(b.last_warning, "0444"), "%s", b.last_warning);
-                (void)setfsuid(0);
-                ck_assert_int_eq(chmod(path, 0444), 0);
-                dataplane_fixture_until(&b, has_n_links, &two, "it is read as soon as it may be");
-                dataplane_fixture_stop(&b);
-        }
+        ck_assert_int_eq(chmod(path, 0), 0); /* A user namespace may not have a second user. */
+        drop_capability(CAP_DAC_OVERRIDE);
+        drop_capability(CAP_DAC_READ_SEARCH);
+        dataplane_fixture_start(&b, &conf);
+        DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
+        (void)dataplane_fixture_until_answered(&b, b0, "192.0.2.10");
+        dataplane_fixture_until(&b, has_n_links, &one, "one interface is left");
+        dataplane_fixture_until(&b, warned, NULL, "it is told");
+        ck_assert_msg(strstr(b.last_warning, path) && strstr(b.last_warning, "0444"), "%s", b.last_warning);
+        ck_assert_int_eq(chmod(path, 0444), 0);
+        dataplane_fixture_until(&b, has_n_links, &two, "it is read as soon as it may be");
+        dataplane_fixture_stop(&b);
         ck_assert_int_eq(unlink(path), 0);
         ck_assert_int_eq(rmdir(dir), 0);
 }
