@@ -12,13 +12,13 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
-from test.lab import network
+from test.lab import linux, network
 from test.lab.sandbox import Sandbox
 
 ARP, IPV6, VLAN = 0x0806, 0x86DD, 0x8100
 BROADCAST = "ff:ff:ff:ff:ff:ff"
 ALL_NODES = "ff02::1"
-SO_ATTACH_FILTER, SO_RCVBUFFORCE = 26, 33  # Linux: asm-generic/socket.h, linux/if_packet.h
+SO_ATTACH_FILTER = 26  # Linux: asm-generic/socket.h, linux/if_packet.h
 SOL_PACKET, PACKET_STATISTICS = 263, 6
 # Classic BPF program that accepts packets whose type (SKF_AD_OFF + SKF_AD_PKTTYPE) is PACKET_HOST.
 UNICAST_FILTER = [(0x20, 0, 0, 0xFFFFF004), (0x15, 0, 1, 0), (0x06, 0, 0, 0xFFFF), (0x06, 0, 0, 0)]
@@ -178,7 +178,7 @@ class RawSocket:
     def __init__(self, sandbox: Sandbox, host: network.Host = network.CLIENT, device: str = "eth0", unicast_only: bool = False) -> None:
         with sandbox.in_netns(host.name):
             self.s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
-            self.s.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
+            linux.set_receive_buffer(self.s, 8 << 20)
             if unicast_only:
                 program = b"".join(struct.pack("HBBI", *i) for i in UNICAST_FILTER)
                 buffer = ctypes.create_string_buffer(program)  # only needed until the kernel has copied the program

@@ -12,7 +12,6 @@ from collections.abc import Callable
 
 from test.lab import frames, network
 from test.lab.lab import Node
-from test.lab.sandbox import ROOT
 from test.lab.scenario import Scenario
 
 Handler = Callable[[list[bytes]], list[bytes]]  # takes the frames that have arrived, and returns the frames to send
@@ -67,7 +66,7 @@ def insert_relay(s: Scenario, node: Node, drop_probes: bool = False) -> Callable
     s.shell(network.SWITCH, f"ip link add {port}-a type veth peer name {port}-b; ip link set {port}-a up; "
             f"ip link set {port}-b master br0 up; ip link set {port} nomaster",
             undo=f"ip link delete {port}-a; ip link set {port} master br0")
-    relay = s.lab.sandbox.popen(["python3", "-S", str(ROOT / "test/lab/relay.py"), port, f"{port}-a", *["drop-probes"] * drop_probes],
+    relay = s.lab.sandbox.popen(["python3", "-S", "-m", "test.lab.relay", port, f"{port}-a", *["drop-probes"] * drop_probes],
                                 netns=network.SWITCH, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     s.undo.callback(relay.communicate)
     assert relay.stdout and relay.stdout.readline() == "ready\n", "the relay did not start"

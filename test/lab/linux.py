@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import os
+import socket
 import time
 from pathlib import Path
 
@@ -13,6 +14,7 @@ CLONE_NEWUTS = 0x04000000
 CLONE_NEWIPC = 0x08000000
 CLONE_NEWPID = 0x20000000
 CLONE_NEWNET = 0x40000000
+SO_RCVBUFFORCE = 33
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -42,6 +44,13 @@ def copy_fd(pid: int, fd: int) -> int:
         return int(got)
     finally:
         os.close(handle)
+
+
+def set_receive_buffer(s: socket.socket, size: int) -> None:
+    try:
+        s.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, size)
+    except PermissionError:  # in a user namespace, net.core.rmem_max is the limit
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, size)
 
 
 def children(pid: int) -> list[int]:

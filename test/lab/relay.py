@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Copies frames between two interfaces after a delay. The lab's kernel may lack netem.
 
-Run as `python3 relay.py INTERFACE INTERFACE [drop-probes]`. Each line on standard input sets the delay in seconds, which starts at 0. With
-drop-probes, ARP probes from 0.0.0.0 and neighbor solicitations from :: are dropped."""
+Run as `python3 -m test.lab.relay INTERFACE INTERFACE [drop-probes]`. Each line on standard input sets the delay in seconds, which starts
+at 0. With drop-probes, ARP probes from 0.0.0.0 and neighbor solicitations from :: are dropped."""
 from __future__ import annotations
 
 import collections
@@ -12,7 +12,9 @@ import socket
 import sys
 import time
 
-SOL_PACKET, PACKET_VNET_HDR, PACKET_IGNORE_OUTGOING, SO_RCVBUFFORCE, ETH_P_ALL = 263, 15, 23, 33, 3
+from test.lab import linux
+
+SOL_PACKET, PACKET_VNET_HDR, PACKET_IGNORE_OUTGOING, ETH_P_ALL = 263, 15, 23, 3
 VNET_HEADER = 10  # bytes before each frame that carry its checksum and segmentation offload state
 
 
@@ -20,7 +22,7 @@ def open_interface(name: str) -> socket.socket:
     s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
     s.setsockopt(SOL_PACKET, PACKET_VNET_HDR, 1)
     s.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
-    s.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
+    linux.set_receive_buffer(s, 8 << 20)
     s.bind((name, ETH_P_ALL))
     s.setblocking(False)
     return s

@@ -2,10 +2,9 @@
 """Situations in which the election must offer another node, or only one: shared IPs, taints, a node's own address, and no memberlist."""
 from __future__ import annotations
 
-import socket
 import time
 
-from test.lab import failover, frames, situations
+from test.lab import failover, frames, linux, situations
 from test.lab.api import METALLB
 from test.lab.client import socket_for
 from test.lab.lab import NAMESPACE, Node
@@ -13,7 +12,6 @@ from test.lab.scenario import Labs, Scenario
 from test.lab.scenario_checks import assert_moved_once
 
 pytest_plugins = ["test.lab.scenario_checks"]
-SO_RCVBUFFORCE = 33
 
 
 def cordon(s: Scenario, node: Node) -> None:
@@ -133,7 +131,7 @@ def test_requests_that_arrive_during_a_pause_are_answered(labs: Labs) -> None:
     speaker = s.lab.speakers[s.owner.name]
     for ip in s.ips:
         with socket_for(s.lab.sandbox, ip) as client:
-            client._s.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
+            linux.set_receive_buffer(client._s, 8 << 20)
             speaker.pause()
             for _ in range(1000):
                 client.send_request(ip)

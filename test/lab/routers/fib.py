@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from test.lab import linux
 from test.lab.routers.model import as_prefix
 from test.lab.sandbox import Sandbox
 
@@ -19,7 +20,7 @@ DUMP_REQUEST = 0x301
 ROUTE_GROUPS = 0x40 | 0x400  # IPv4 and IPv6
 RTA_DST, RTA_GATEWAY, RTA_MULTIPATH, RTA_VIA = 1, 5, 9, 18
 PROTOCOLS = (12, 186)  # RTPROT_BIRD, RTPROT_BGP
-SO_RCVBUFFORCE, BUFFER_BYTES = 33, 64 << 20
+BUFFER_BYTES = 64 << 20
 
 NextHops = dict[str, int]  # the weight of each neighbor, by name; an unknown next hop appears as its address
 
@@ -87,10 +88,7 @@ class RouteWatch:
         self._names, self._ended = names, threading.Event()
         self._complete = False
         self._socket = _open(sandbox, netns)
-        try:
-            self._socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BUFFER_BYTES)
-        except PermissionError:  # in a user namespace
-            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)
+        linux.set_receive_buffer(self._socket, BUFFER_BYTES)
         self._socket.bind((0, ROUTE_GROUPS))
         self._routes = read(sandbox, netns, names)
         self._thread = threading.Thread(target=self._run, daemon=True)
