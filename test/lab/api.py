@@ -10,6 +10,7 @@ import threading
 from typing import Any
 from urllib.parse import quote
 
+from test.lab.process import wait_until
 from test.lab.sandbox import Sandbox
 
 MERGE = "application/merge-patch+json"
@@ -85,7 +86,13 @@ class Api:
             return response.status, raw.decode(errors="replace")
 
     def call(self, method: str, path: str, body: Any = None, content_type: str = "application/json") -> Any:
-        status, response = self.exchange(method, path, body, content_type)
+        """With etcd 3.5 the API server refuses the first list of a resource until its cache is filled. Like kubectl, this tries again."""
+        def attempt() -> tuple[int, Any] | None:
+            status, response = self.exchange(method, path, body, content_type)
+            is_starting = status == 429 and "storage is (re)initializing" in str(response)
+            return None if is_starting else (status, response)
+
+        status, response = wait_until(attempt, f"the API server has filled its cache for {path}", 30)
         if status >= 300:
             raise ApiError(method, path, status, response)
         return response
