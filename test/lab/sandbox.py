@@ -174,17 +174,12 @@ class Sandbox:
     @contextlib.contextmanager
     def in_netns(self, netns: str) -> Iterator[None]:
         """Switches this thread to the network namespace. Sockets opened in the block stay in that namespace afterwards."""
-        original = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
-        target = os.open(f"/proc/{self.init_pid}/root/run/netns/{netns}", os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            linux.setns(target, linux.CLONE_NEWNET)
+        with open("/proc/thread-self/ns/net", "rb") as original, open(f"/proc/{self.init_pid}/root/run/netns/{netns}", "rb") as target:
+            linux.setns(target.fileno(), linux.CLONE_NEWNET)
             try:
                 yield
             finally:
-                linux.setns(original, linux.CLONE_NEWNET)
-        finally:
-            os.close(target)
-            os.close(original)
+                linux.setns(original.fileno(), linux.CLONE_NEWNET)
 
     # ---- teardown ----
 
