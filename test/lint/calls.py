@@ -13,9 +13,9 @@ OBJECTS = ROOT / "build/obj/release"
 
 def callees() -> dict[str, set[str]]:
     """For each source file, the files whose symbols it uses."""
-    source_of = {str(OBJECTS / rel(p.with_suffix(".o"))): rel(p) for p in product_sources() if p.suffix == ".c"}
+    source_of = {rel(p.with_suffix(".o")): rel(p) for p in product_sources() if p.suffix == ".c"}
     listing = subprocess.run(["nm", "--extern-only", "--portability", "--print-file-name", *source_of], capture_output=True, text=True,
-                             check=True).stdout
+                             cwd=OBJECTS, check=True).stdout
     defined, used = {}, defaultdict(set)
     for path, symbol, kind, *_ in (line.split() for line in listing.splitlines()):
         source = source_of[path.removesuffix(":")]
