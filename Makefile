@@ -6,7 +6,7 @@
 
 VARIANT ?= release
 BUILD   ?= build
-CC      := $(if $(filter fuzz,$(VARIANT)),clang-14,$(if $(filter default undefined,$(origin CC)),gcc,$(CC)))
+CC      := $(if $(filter fuzz,$(VARIANT)),$(or $(shell command -v clang-14),clang),$(if $(filter default undefined,$(origin CC)),gcc,$(CC)))
 CCACHE  := $(shell command -v ccache 2>/dev/null)
 PROGS   := controller speaker
 APPS   := $(PROGS) cli
