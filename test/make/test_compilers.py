@@ -9,7 +9,11 @@ from pathlib import Path
 import pytest
 
 from test.lab.lab import tools_dir
+from test.lint.files import rel, sources
 from test.make.test_makefile import VERSION, make, output
+
+# Ubuntu 24.04 builds these options into its gcc 13.
+UBUNTU_DEFAULTS = "-D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -Wformat -Wformat-security"
 
 
 def compiler(name: str) -> str:
@@ -31,3 +35,12 @@ def test_the_programs_build_without_warnings(name: str, tmp_path: Path) -> None:
         r = subprocess.run([tmp_path / program, "--help"], capture_output=True, text=True)
         assert "--health-probe-port" in r.stdout + r.stderr
         assert "_chk" in output("nm", "--undefined-only", tmp_path / program).replace("__stack_chk", ""), "_FORTIFY_SOURCE is off"
+
+
+@pytest.mark.parametrize("variant", ["asan", "tsan"])
+def test_the_sanitized_tests_compile_with_the_defaults_of_ubuntu(variant: str, tmp_path: Path) -> None:
+    """Nothing is linked, because this gcc comes without the sanitizers' libraries."""
+    objects = [f"{tmp_path}/obj/{variant}/{rel(p.with_suffix('.o'))}" for p in sources(".c")]
+    r = make("-s", "-k", f"-j{os.cpu_count()}", f"CC={compiler('ubuntu/gcc')} {UBUNTU_DEFAULTS}", f"VARIANT={variant}", f"BUILD={tmp_path}",
+             "WERROR=1", "CFLAGS=-g0", *objects)
+    assert r.returncode == 0 and r.stderr == "", r.stderr

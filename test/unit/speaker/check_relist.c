@@ -42,7 +42,7 @@ static struct fixture w;
 
 static void ip_of(unsigned i, char out[static 16])
 {
-        (void)snprintf(out, 16, "10.0.%u.%u", i / 250, i % 250 + 1);
+        (void)snprintf(out, 16, "10.0.%u.%u", (uint8_t)(i / 250), i % 250 + 1);
 }
 
 static void add_service(struct buf *b, unsigned i)
