@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Static checks. Each check returns one line per finding. `make lint` prints the findings; `make test` counts each check as a test."""
 
-from test.lint import c_rules, calls, decisions, markdown, structure, tools
+from test.lint import awk, c_rules, calls, decisions, markdown, structure, tools
 from test.lint.files import ROOT, tool
 
 __all__ = ["CHECKS", "ROOT", "tool"]
@@ -23,6 +23,7 @@ CHECKS = [
     structure.check_unit_test_names,
     structure.check_parts,
     tools.check_shell,
+    awk.check_awk,
     tools.check_python,
     tools.check_python_types,
     tools.check_gcc,

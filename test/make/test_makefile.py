@@ -13,6 +13,7 @@ import pytest
 
 from test import run
 from test.lab.sandbox import ROOT
+from test.lint.awk import AWKS
 
 VERSION = (ROOT / "VERSION").read_text().strip()
 PLUGIN_LIBRARIES = ("libcurl", "libcjson", "yaml-0.1", "libuv", "openssl")
@@ -212,7 +213,8 @@ def test_the_demo_sets_up_only_what_it_uses(tmp_path: Path) -> None:
     def missing(*mode: str) -> set[str]:
         r = subprocess.run([ROOT / "test/deps", *mode, "--check"], env=os.environ | {"XDG_CACHE_HOME": str(tmp_path)},
                            capture_output=True, text=True)
-        return set(r.stderr.removeprefix("deps: missing:").split()) - {"etcd-server", "promtool|prometheus"}  # these may be installed
+        may_be_installed = {"etcd-server", "promtool|prometheus", "linters", *AWKS}
+        return set(r.stderr.removeprefix("deps: missing:").split()) - may_be_installed
 
     assert missing("--demo") == {"kube-apiserver", "kubectl", "kube-proxy", "bird"}
     assert missing() == missing("--demo") | {"helm", "memberlist-peer", "argodiff", "libcurl", "libpcap", "python"}

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ipaddress
 import json
 import re
-import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,7 +17,6 @@ from test.cluster.test_install import assert_dual_stack_service_works, assert_re
 from test.cluster.test_release_upgrade import FAILBACK_S, create_services, install_release, release  # noqa: F401 - a fixture
 from test.lab import network
 from test.lab.lab import NAMESPACE
-from test.lab.sandbox import ROOT
 from test.release.workstation import CLOSED, PLAIN, PRIVATE, TRUSTED, VERSION, Workstation, only_error, running_images
 
 BUILDAH = ("kubectl", "helm", "buildah")
@@ -121,18 +119,3 @@ def test_make_images_with_podman_and_basic_tools(user: Workstation) -> None:
     image = Image(user.checkout / "build/images/speaker.tar")
     assert image.tags == [f"docker.io/metallb-c/speaker:v{VERSION}"] and image.capability("speaker")
     assert (user.checkout / "build/images/speaker.spdx.json").read_bytes() == image.bytes["sbom.spdx.json"]
-
-
-@pytest.mark.parametrize("lines,expected", [
-    ("node 192.168.77.10", "192.168.77.240-192.168.77.250"),
-    ("node fd00::1,node 10.4.3.11,subnet 10.4.0.0/20,subnet 10.4.3.11/32", "10.4.3.240-10.4.3.250"),
-    ("node 10.0.0.245,node 10.0.0.238", "10.0.0.227-10.0.0.237"),
-    ("node 10.0.0.70,subnet 10.0.0.0/28,subnet 10.0.0.64/26", "10.0.0.112-10.0.0.122"),
-    ("node 203.0.113.10,subnet 203.0.113.8/29", "203.0.113.12-203.0.113.13"),
-    ("node 10.0.0.1,subnet 10.0.0.0/30", ""),
-    ("node fd00:1::11", "fd00:1::ff00-fd00:1::ff0f"),
-    ("", ""),
-])
-def test_example_pool(lines: str, expected: str) -> None:
-    r = subprocess.run(["awk", "-f", ROOT / "packaging/example-pool.awk"], input=lines.replace(",", "\n"), capture_output=True, text=True)
-    assert (r.stdout.strip(), r.stderr) == (expected, "")

@@ -38,6 +38,14 @@ def make_dist(checkout: Path, **env: str) -> Path:
     return checkout / "build/dist"
 
 
+def german_locale(directory: Path) -> dict[str, str]:
+    """Compiles a locale with a decimal comma and more letters between a and z. Returns the variables that select it."""
+    compiled = directory / "de_DE.UTF-8"
+    if not compiled.exists():
+        subprocess.run(["localedef", "--inputfile=de_DE", "--charmap=UTF-8", compiled], check=True)
+    return {"LOCPATH": str(directory), "LANG": compiled.name, "LC_ALL": ""}
+
+
 def start_registries(cluster: Cluster) -> None:
     tls = {"tls": {"certificate": f"{cluster.dir}/pki/server.crt", "key": f"{cluster.dir}/pki/server.key"}}
     login = {"auth": {"htpasswd": {"realm": "test", "path": f"{cluster.dir}/htpasswd"}}}
