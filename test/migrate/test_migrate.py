@@ -23,11 +23,14 @@ from test.release.workstation import PLAIN, only_error
 ALL_NODES = {"node1", "node2", "node3"}
 
 
-@pytest.mark.parametrize("method,mode,registry,bfd", [
-    ("helm", "frr-k8s", "REGISTRY=", False), ("helm", "frr", REGISTRY, False), ("helm", "native", REGISTRY, False),
-    ("manifests", "frr-k8s", REGISTRY, True), ("manifests", "frr", REGISTRY, False), ("manifests", "native", "REGISTRY=", False)],
+@pytest.mark.parametrize("method,mode,registry,bfd,awk,helm", [
+    ("helm", "frr-k8s", "REGISTRY=", False, "original-awk", "helm4"), ("helm", "frr", REGISTRY, False, "mawk", "helm"),
+    ("helm", "native", REGISTRY, False, "gawk", "helm4"), ("manifests", "frr-k8s", REGISTRY, True, "gawk", "helm"),
+    ("manifests", "frr", REGISTRY, False, "original-awk", "helm"), ("manifests", "native", "REGISTRY=", False, "mawk", "helm")],
     ids=lambda value: value.partition("=")[0] if isinstance(value, str) else None)
-def test_there_and_back(site: Site, method: str, mode: str, registry: str, bfd: bool) -> None:
+def test_there_and_back(site: Site, monkeypatch: pytest.MonkeyPatch, method: str, mode: str, registry: str, bfd: bool, awk: str,
+                        helm: str) -> None:
+    monkeypatch.setattr(site.user, "programs", {"awk": awk, "helm": helm})
     site.start(method, mode, bfd=bfd)
     names, template = site.names(), site.daemonset()["spec"]["template"]
     with site.serving():

@@ -12,6 +12,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from test.chart.chart import HELM
 from test.cluster.cluster import Cluster
 from test.lab import network
 from test.lab.lab import tool
@@ -67,7 +68,8 @@ class Workstation:
         self.home = cluster.dir / "home"
         self.env = {"KUBECONFIG": str(cluster.kubeconfig), "SSL_CERT_FILE": str(cluster.ca), "XDG_CACHE_HOME": str(CACHE),
                     "HELM_CACHE_HOME": str(self.home / "helm"), "COSIGN_PASSWORD": "test", "REPRODUCIBLE": "1",
-                    **containers_settings(self.home, CACHE)}
+                    **containers_settings(self.home, CACHE), **german_locale(self.home)}
+        self.programs = {"awk": "gawk", "helm": HELM}  # what these commands are in path_with()
 
     def run(self, *argv: str, check: bool = True, input: str | None = None, **env: str) -> subprocess.CompletedProcess[str]:
         """Runs a command in the home directory, outside the checkout."""
@@ -78,7 +80,7 @@ class Workstation:
         """Returns a PATH assignment for BASIC_TOOLS and these tools only."""
         directory = Path(tempfile.mkdtemp(dir=self.home))
         for name in (*BASIC_TOOLS, *names):
-            (directory / name).symlink_to(tool(name))
+            (directory / name).symlink_to(tool(self.programs.get(name, name)))
         (directory / "flock").symlink_to(tool("flock"))  # optional, but other runs on this machine share the image store
         return f"PATH={directory}"
 
