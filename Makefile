@@ -94,6 +94,11 @@ COMPILE_COMMANDS := $(if $(STATIC)$(filter-out $(BUILD),$(BIN)),,$(BUILD)/compil
 
 # The Python interpreter for the tests, created by test/deps.
 PY      = $(shell test/deps --python)
+# Runs all steps of a target in one shell, so that sudo asks for a password only once, and before the first step.
+WITH_PRIVILEGES := test/privileged --parent sh -ec
+QUIET_MAKE = $(MAKE) -s -j$$(nproc)
+# The sanitizers of clang 14 and gcc 12 can crash at startup if the kernel randomizes addresses with more than 28 bits.
+RUN_TESTS = setarch --addr-no-randomize $(PY) -m test.run
 
 # `make install` copies the plugin to $(DESTDIR)$(PREFIX)/bin.
 PREFIX  ?= /usr/local
@@ -142,20 +147,20 @@ clean: ## delete build/
 
 ##@ Try and test (Debian or Ubuntu)
 demo: ## show IP assignment, failover and BGP on a local three-node cluster; KEEP=1 leaves the cluster running
-	$(Q)test/deps --demo
-	@echo 'Building the programs (about 1 min the first time). The demo then takes about 1 min.'
-	$(Q)$(MAKE) -s $(if $(findstring -j,$(MAKEFLAGS)),,-j$$(nproc)) all $(BIN)/lab/probe >/dev/null
-	$(Q)/usr/bin/python3 -m test.lab.demo $(if $(KEEP),--keep)
-test: deps ## run the tests that every change must pass: lint, unit tests under sanitizers, fuzz corpora, end-to-end tests
-	$(Q)$(PY) -m test.run
-test-all: deps-all ## run all tests, which takes hours; PART=failover runs one part (docs/testing.md lists them)
-	$(Q)$(if $(filter all versions,$(or $(PART),all)),test/deps --versions)
-	$(Q)$(if $(filter all compilers,$(or $(PART),all)),test/deps --compilers)
-	$(Q)$(PY) -m test.run $(or $(PART),all)
-unit: $(if $(T),$(T:%=$(BIN)/unit/%),$(UNITS)) ## run the unit tests; T=check_ip runs one file and CASE=name one of its tests, VARIANT=asan adds sanitizers
-	$(Q)for t in $^; do $$t || exit 1; done
+	$(Q)$(WITH_PRIVILEGES) 'test/deps --demo; \
+		echo "Building the programs (about 1 min the first time). The demo then takes about 1 min."; \
+		$(QUIET_MAKE) all $(BIN)/lab/probe >/dev/null; \
+		exec /usr/bin/python3 -m test.lab.demo $(if $(KEEP),--keep)'
+test: ## run the tests that every change must pass: lint, unit tests under sanitizers, fuzz corpora, end-to-end tests
+	$(Q)$(WITH_PRIVILEGES) 'test/deps; exec $(RUN_TESTS)'
+test-all: ## run all tests, which takes hours; PART=failover runs one part (docs/testing.md lists them)
+	$(Q)$(WITH_PRIVILEGES) 'test/deps --all; \
+		$(foreach part,versions compilers,$(if $(filter all $(part),$(or $(PART),all)),test/deps --$(part);)) \
+		exec $(RUN_TESTS) $(or $(PART),all)'
+unit: $(T:%=$(BIN)/unit/%) ## run the unit tests; T=check_ip runs one file and CASE=name one of its tests, VARIANT=asan adds sanitizers
+	$(Q)$(if $(T),test/unit/run $^,$(WITH_PRIVILEGES) '$(QUIET_MAKE) unit T="$(notdir $(UNITS))"')
 e2e: ## run the Python test file T=test_webhook, or with CASE=name some of its tests
-	$(Q)$(PY) -m test.one "$(CASE)" $(T)
+	$(Q)test/privileged --parent $(PY) -m test.one "$(CASE)" $(T)
 lint: ## check formatting, includes, complexity, types and compiler warnings; CHECKS='format includes' runs some
 	$(Q)$(PY) -m test.lint $(CHECKS)
 fuzz: ## fuzz every target for FUZZ_SECONDS each (default 60); findings go to build/finds

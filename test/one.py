@@ -18,7 +18,7 @@ def main(expression: str, *names: str) -> int | str:
             return f"{name} names {len(paths)} test files. Choose one of: {' '.join(paths or sorted({p.stem for p in files}))}"
     if subprocess.run(["make", "-s", "-j2", "all", "labtools"], cwd=ROOT).returncode != 0:
         return 1
-    return subprocess.run([*root.prefix(), sys.executable, "-m", "pytest", "-k", expression, *(paths[0] for paths in found.values())],
+    return subprocess.run([root.PRIVILEGED, sys.executable, "-m", "pytest", "-k", expression, *(paths[0] for paths in found.values())],
                           cwd=ROOT).returncode
 
 

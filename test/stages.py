@@ -26,6 +26,7 @@ MAKE_LOCK = threading.Lock()  # concurrent parts share build/
 # These need a cluster of their own, because reflectors back off for up to a minute after them.
 ALONE = [ROOT / "test/cluster/test_soak.py"]
 NO_CONTAINER_TOOL = "no container tool found"  # in the error of packaging/images
+RUN_UNITS = ROOT / "test/unit/run"
 UNIT_TIMEOUT_S = 300
 QEMU_TIMEOUT_S = LOW_PRIORITY_TIMEOUT_S = 1800
 LATE_MESSAGE = re.compile(r"\bLate: not within ")  # the message of a timed-out wait in test/lab/process.py
@@ -71,7 +72,7 @@ def run_unit(path: Path, command: list[str] | None = None, timeout_s: int = UNIT
                    CK_DEFAULT_TIMEOUT="30", CK_FORK="yes" if fork else "no", ASAN_OPTIONS="detect_stack_use_after_return=1",
                    TSAN_OPTIONS="halt_on_error=1")
         try:
-            r = subprocess.run(command or [str(path)], cwd=ROOT, env=env, capture_output=True, text=True, timeout=timeout_s,
+            r = subprocess.run(command or [RUN_UNITS, path], cwd=ROOT, env=env, capture_output=True, text=True, timeout=timeout_s,
                                errors="replace")
         except subprocess.TimeoutExpired:
             return [Result(str(path), FAIL, f"still running after {timeout_s} s")]
@@ -234,7 +235,7 @@ def run_pytest(*what: str, limit_s: int = 1800, env: tuple[tuple[str, str], ...]
     with tempfile.TemporaryDirectory() as d:
         xml = Path(d) / "junit.xml"
         begun = time.monotonic()
-        prefix = root.prefix() if as_root else []
+        prefix = [root.PRIVILEGED] if as_root else []
         r = subprocess.run([*prefix, sys.executable, "-m", "pytest", "-q", f"--rootdir={ROOT}", f"--junitxml={xml}",
                             f"--timeout={limit_s}", *what], cwd=ROOT, capture_output=True, text=True, errors="replace",
                            stdin=subprocess.DEVNULL, env={**os.environ, **dict(env)})

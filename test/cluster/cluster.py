@@ -16,7 +16,7 @@ from typing import Any
 
 from test.chart.chart import pack
 from test.cluster.node import PAUSE, Machine, Runtime
-from test.lab import network
+from test.lab import network, root
 from test.lab.lab import API_PORT, NAMESPACE, Lab, Node, tool
 from test.lab.process import NotYet, Process
 from test.lab.sandbox import ROOT
@@ -64,6 +64,7 @@ class Cluster(Lab):
     def __init__(self, grace_s: int = 10, load_images: bool = True, runtimes: dict[str, Runtime] | None = None) -> None:
         """grace_s: seconds without a heartbeat after which a node and its Pods become not ready. The Kubernetes default is 50 s.
         load_images: imports the images of `make images` on every node. Otherwise the nodes must pull them."""
+        root.require("A kubelet")
         self.grace_s, self.runtimes = grace_s, runtimes or {}
         self.machines: dict[str, Machine] = {}
         self.tars, self.chart = images() if load_images else [], pack()

@@ -28,7 +28,7 @@ def overlay_etc() -> None:
     """Replaces /etc with symlinks to the real one, plus the directories where Pods mount their ConfigMaps and Secrets."""
     real = Path("/run/etc")
     real.mkdir()
-    mount("--bind", "/etc", str(real))
+    mount("--rbind", "/etc", str(real))
     mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", "/etc")
     for entry in real.iterdir():
         os.symlink(entry, Path("/etc", entry.name))
@@ -86,6 +86,7 @@ def clean_up(run_dir: Path) -> None:
 
 def main() -> None:
     run_dir, hostname = Path(sys.argv[1]), sys.argv[2]
+    os.setresuid(0, 0, os.getuid())  # mount(8) wants root, and the saved ID lets the user end a kept lab
     linux.unshare(linux.CLONE_NEWPID | linux.CLONE_NEWNS | linux.CLONE_NEWNET | linux.CLONE_NEWUTS | linux.CLONE_NEWIPC)
     pid = os.fork()
     if pid:

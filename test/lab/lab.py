@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from test.lab import audit, network, pki, vxlan
+from test.lab import audit, network, pki, root, vxlan
 from test.lab.api import METALLB, Api
 from test.lab.client import Client
 from test.lab.faultproxy import FaultProxy
@@ -170,7 +170,8 @@ class Lab:
 
     def keep(self) -> str:
         """Lets the lab outlive this process. Returns instructions for using and ending the lab."""
-        as_root = "U=''; [ $(id -u) = 0 ] || U='-U --preserve-credentials'\n"
+        otherwise = "U='-U --preserve-credentials'" if root.is_only_user() else 'exec sudo "$0" "$@"'
+        as_root = f"PATH={self.sandbox.env()['PATH']} U=''; [ $(id -u) = 0 ] || {otherwise}\n"
         nsenter = f"exec nsenter $U -t {self.sandbox.init_pid} -m -u -i -p -n -r -w -- ip netns exec"
         hosts = " ".join(p.name for p in self.hosts)
         for name, text in (

@@ -22,7 +22,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from test.lab import network
+from test.lab import network, root
 from test.lab.api import STRATEGIC, Api
 from test.lab.process import Process, wait_until
 from test.lab.sandbox import Sandbox
@@ -234,10 +234,12 @@ class Program(Process):
         caps = context.get("capabilities", {}).get("add", [])
         keep = ",".join(["-all"] + [f"+{c.lower().removeprefix('cap_')}" for c in caps])
         argv = ["setpriv", "--no-new-privs", f"--bounding-set={keep}"]
-        if user and Path("/proc/self/uid_map").read_text().split()[2] != "1":  # 1: a user namespace that maps only root
-            return argv + [f"--reuid={user}", f"--regid={user}", "--clear-groups", f"--inh-caps={keep}",
-                           f"--ambient-caps={keep}"]
-        return argv + ["--inh-caps=-all"]
+        if not user:
+            return argv + ["--inh-caps=-all"]
+        argv += [f"--inh-caps={keep}", f"--ambient-caps={keep}"]
+        if root.is_only_user():
+            return argv + ["--securebits=+noroot,+noroot_locked"]  # the ID 0 then gets no capability of its own
+        return argv + [f"--reuid={user}", f"--regid={user}", "--clear-groups"]
 
     def start(self, *, args: list[str] | None = None, env: dict[str, str] | None = None,
               server: tuple[str, int] | None = None) -> None:

@@ -1,30 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gets the privileges that the lab needs to create namespaces: real root, or root in a user namespace."""
+"""Gets the privileges that the lab needs to create namespaces. The script test/privileged explains the ways."""
 from __future__ import annotations
 
 import os
-import shutil
-import subprocess
 import sys
+from pathlib import Path
+
+PRIVILEGED = str(Path(__file__).resolve().parents[1] / "privileged")
+RESTARTED = "LAB_RESTARTED"
 
 
-def prefix() -> list[str]:
-    """Returns the argv prefix that lets a command run a lab. Empty if this process is already root."""
-    if os.geteuid() == 0:
-        return []
-    # Also unshare the network namespace, because a process can only return to a namespace that its own user namespace owns.
-    unshare = ["unshare", "--user", "--map-root-user", "--net"]
-    if subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0:
-        return unshare
-    if shutil.which("sudo"):
-        cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
-        return ["sudo", "env", f"XDG_CACHE_HOME={cache}"]
-    return []  # Sandbox reports the missing privileges
+def is_only_user() -> bool:
+    """Returns True in the user namespace of an ordinary user, which has no user ID but root's."""
+    return Path("/proc/self/uid_map").read_text().split()[2] == "1"
+
+
+def require(what: str) -> None:
+    if os.geteuid() != 0 or is_only_user():
+        raise RuntimeError(f"{what} needs root itself. Run this command with sudo.")
 
 
 def ensure(module: str) -> None:
-    """Re-executes `python3 -m module` as root, unless this process is already root."""
-    argv = prefix()
-    if argv:
-        sys.stdout.flush()
-        os.execvp(argv[0], [*argv, sys.executable, "-m", module, *sys.argv[1:]])
+    """Restarts `python3 -m module` through test/privileged, once."""
+    if os.environ.pop(RESTARTED, ""):
+        return
+    sys.stdout.flush()
+    os.execve(PRIVILEGED, [PRIVILEGED, sys.executable, "-m", module, *sys.argv[1:]], os.environ | {RESTARTED: "1"})

@@ -86,8 +86,6 @@ def end_run(run_dir: Path, timeout: float = 20) -> bool:
 
 class Sandbox:
     def __init__(self) -> None:
-        if os.geteuid() != 0:
-            raise SandboxError("creating network namespaces requires root. Run the command with sudo.")
         remove_stale_runs()
         self.run_id = secrets.token_hex(3)
         self.dir = runs_dir() / (PREFIX + self.run_id)
@@ -111,7 +109,7 @@ class Sandbox:
             reason = starter.stderr.read().decode(errors="replace").strip().split("\n")[-1]
             starter.wait()
             shutil.rmtree(self.dir, ignore_errors=True)
-            raise SandboxError(f"cannot create namespaces ({reason}). Run as root with CAP_SYS_ADMIN, for example in a virtual machine.")
+            raise SandboxError(f"cannot create namespaces ({reason}). Put test/privileged before the command.")
         starter.wait()
         starter.stdout.close()
         starter.stderr.close()
@@ -141,6 +139,8 @@ class Sandbox:
     def enter_argv(self, netns: str | None = None) -> list[str]:
         """Returns the argv prefix that runs a command in the sandbox, optionally in one of its network namespaces."""
         nsenter = ["nsenter", f"--target={self.init_pid}", "--mount", "--uts", "--ipc", "--net", "--root", "--wd"]
+        if os.geteuid() != 0:  # test/privileged has used sudo
+            nsenter += ["--setuid=0", "--setgid=0"]
         return nsenter + (["ip", "netns", "exec", netns] if netns else [])
 
     def popen(self, argv: list[str], *, netns: str | None = None, env: dict[str, str] | None = None,

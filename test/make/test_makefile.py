@@ -102,6 +102,7 @@ def test_the_gate_and_a_plain_build_share_their_objects(small_project: Path, ord
 def test_the_test_targets_make_warnings_errors(small_project: Path, target: str, expected: str) -> None:
     (small_project / "test").mkdir()
     (small_project / "test/deps").symlink_to(shutil.which("true") or "true")
+    shutil.copy(ROOT / "test/privileged", small_project / "test")
     r = make("-s", target, "MAKE=true", 'PY=echo "[$$WERROR]"', cwd=small_project)
     assert r.stdout.startswith(f"[{expected}]"), r.stdout + r.stderr
 

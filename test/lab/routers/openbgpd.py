@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
+from test.lab import root
 from test.lab.routers.model import Path, Session, as_prefix
 from test.lab.routers.router import Router, program_argv
 
@@ -18,6 +19,7 @@ class OpenBgpd(Router):
         yield "allow from any"
 
     def _start_daemons(self) -> None:
+        root.require("OpenBGPD")
         users = f"root:x:0:0::/:/bin/sh\n_openbgpd:x:65534:65534::{self.dir}:/bin/false\n"  # the child processes run as this user
         self._start_daemon("usr/sbin/bgpd", ["-d", "-v", "-f", str(self.config_file)], self.sessions, {"passwd": users})
 

@@ -35,7 +35,8 @@ bool lan_new(void)
         made = remote_ns >= 0 && unshare(CLONE_NEWNET) == 0;
         local_ns = made ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC) : -1;
         /* Fail rather than skip, so that a test which checked nothing does not pass. */
-        ck_assert_msg(local_ns >= 0, "no LAN of network namespaces, which takes root: %s", strerror(errno));
+        ck_assert_msg(
+                local_ns >= 0, "cannot create a network namespace (%s); use make unit", strerror(errno));
         return true;
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* lan - a private LAN for one test, made of two network namespaces that vanish with the process. The code
- * under test opens its sockets in the local namespace, and the remote namespace plays another host. Requires
- * root. */
+ * under test opens its sockets in the local namespace, and the remote namespace plays another host. The
+ * script test/unit/run provides the privileges. */
 #include <sys/types.h>
 
 #include "common/base/base.h"
