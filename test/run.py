@@ -83,6 +83,7 @@ LONG: dict[str, Part] = {
     "versions": lambda: stages.files_stage("test/versions/test_kubernetes.py", variants=("release",)),
     "makefile": lambda: stages.files_stage("test/make/test_makefile.py", "test/make/test_workflows.py", "test/make/test_runner.py",
                                            "test/make/test_deps.py", variants=("release",)),
+    "user": lambda: stages.files_stage("test/make/test_ordinary_user.py", variants=()),
     "compilers": lambda: stages.files_stage("test/make/test_compilers.py", variants=()),
     "images": stages.images_test_stage,
     "cluster": stages.cluster_stage,
