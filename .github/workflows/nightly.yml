@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Runs each long part of `make test-all` in a job of its own.
+# Runs each long part of `make test-all` in a job of its own. It waits for the set-up in docs/releasing.md.
 name: nightly
 on:
   schedule:
@@ -9,6 +9,7 @@ permissions:
   contents: read
 jobs:
   list:
+    if: vars.DEBIAN_MIRROR != ''
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     outputs:
@@ -32,7 +33,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build an earlier commit
           persist-credentials: false
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v5
         with:
           path: ~/.cache/metallb-c-lab
           key: tools-${{ hashFiles('test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
@@ -41,5 +42,4 @@ jobs:
       - run: sudo make test-all PART="$PART" CI=true DEBIAN_MIRROR="$DEBIAN_MIRROR" XDG_CACHE_HOME="$HOME/.cache"
         env:
           PART: ${{ matrix.part }}
-          # Set this repository variable to the URL of a Debian mirror, from which the part bgp takes its newer routers.
           DEBIAN_MIRROR: ${{ vars.DEBIAN_MIRROR }}

@@ -25,7 +25,7 @@ jobs:
       - uses: sigstore/cosign-installer@v3
         with:
           cosign-release: v2.6.0
-      - uses: docker/login-action@v3
+      - uses: docker/login-action@v4
         with:
           registry: ghcr.io
           username: ${{ github.actor }}

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Scans the published images of the version in the file VERSION. A failure means that they need a new release.
+# It waits for the set-up in docs/releasing.md.
 name: scan
 on:
   schedule:
@@ -9,6 +10,7 @@ permissions:
   contents: read
 jobs:
   scan:
+    if: vars.SCAN_IMAGES == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds the manual for each pull request, and publishes that of the branch main on GitHub Pages.
-# In the repository's settings, set the source of Pages to "GitHub Actions".
+# Publishing waits for the set-up in docs/releasing.md.
 name: site
 on:
   push:
@@ -21,16 +21,16 @@ jobs:
         with:
           persist-credentials: false
       - id: pages
-        if: github.event_name == 'push'
-        uses: actions/configure-pages@v5
+        if: github.event_name == 'push' && vars.PUBLISH_SITE == 'true'
+        uses: actions/configure-pages@v6
       - run: make site
         env:
           SITE_URL: ${{ steps.pages.outputs.base_url }}
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
   publish:
-    if: github.event_name == 'push'
+    if: github.event_name == 'push' && vars.PUBLISH_SITE == 'true'
     needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 10
@@ -42,4 +42,4 @@ jobs:
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
       - id: deploy
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

@@ -17,7 +17,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build an earlier commit
           persist-credentials: false
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/metallb-c-lab
           key: tools-${{ hashFiles('test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}

@@ -16,6 +16,9 @@ from test.lab.sandbox import ROOT
 
 WORKFLOWS = [ROOT / f".github/workflows/{name}.yml" for name in ("test", "nightly", "release", "site", "scan")]
 MAKE_CALL = re.compile(r'(?:sudo )?make (?P<target>[a-z-]+)(?: [A-Z_]+=[\w"$./]+)*(?: >>"\$GITHUB_OUTPUT")?')
+# The oldest major version of each action that does not need Node 20, which GitHub has retired.
+OLDEST_ACTIONS = {"actions/checkout": 5, "actions/cache": 5, "actions/cache/restore": 5, "actions/configure-pages": 6,
+                  "actions/upload-pages-artifact": 5, "actions/deploy-pages": 5, "docker/login-action": 4, "sigstore/cosign-installer": 3}
 
 
 def test_actionlint_accepts_the_workflows() -> None:
@@ -32,6 +35,22 @@ def test_every_command_is_a_make_target(path: Path) -> None:
     for command in commands:
         call = MAKE_CALL.fullmatch(command)
         assert call and call["target"] in targets, command
+
+
+@pytest.mark.parametrize("path", WORKFLOWS, ids=lambda p: p.stem)
+def test_no_action_needs_a_retired_node(path: Path) -> None:
+    used = re.findall(r"uses: (\S+)@v(\d+)", path.read_text())
+    assert used and [name for name, major in used if int(major) < OLDEST_ACTIONS[name]] == []
+
+
+@pytest.mark.parametrize("workflow,text,variable", [
+    ("site", "configure-pages", "PUBLISH_SITE"), ("site", "deploy-pages", "PUBLISH_SITE"), ("scan", "make scan", "SCAN_IMAGES"),
+    ("nightly", "make test-all", "DEBIAN_MIRROR")])
+def test_a_step_waits_for_its_documented_setup(workflow: str, text: str, variable: str) -> None:
+    jobs = yaml.safe_load((ROOT / f".github/workflows/{workflow}.yml").read_text())["jobs"]
+    ((job, step),) = ((job, step) for job in jobs.values() for step in job["steps"] if text in str(step))
+    assert any(f"vars.{variable}" in part.get("if", "") for part in (step, job, jobs.get(job.get("needs"), {})))
+    assert f"`{variable}`" in (ROOT / "docs/releasing.md").read_text()
 
 
 def test_the_nightly_matrix_has_every_long_part() -> None:
