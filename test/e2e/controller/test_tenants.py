@@ -167,9 +167,8 @@ def test_explain_stays_within_the_container_or_refuses(lab: Lab, cgroup: str, tm
                   | {"status": {"loadBalancer": {"ingress": [{"ip": "10.0.0.1"}]}}} for i in range(n_services)]
         (tmp_path / "cluster.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
         script = f'mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; {CGROUPS[cgroup]}; exec "$@"'
-        return subprocess.run(["unshare", "--mount", "sh", "-ec", script, str(CONTROLLER_MIB << 20), sys.executable, "-c", PEAK,
-                               lab.build / "controller", "explain", "status", "--from", tmp_path / "cluster.json"],
-                              capture_output=True, text=True)
+        return lab.sandbox.run(["unshare", "--mount", "sh", "-ec", script, str(CONTROLLER_MIB << 20), sys.executable, "-c", PEAK,
+                                f"{lab.build}/controller", "explain", "status", "--from", f"{tmp_path}/cluster.json"], check=False)
 
     assert "10.0.0.1" in explain(10).stdout
     refused = explain(1000)
