@@ -40,7 +40,7 @@ def in_terminal(options: tuple[str, ...], script: str, status: int = 0, knows_pa
 @pytest.fixture(params=["user namespace", "sudo"])
 def options(request: pytest.FixtureRequest) -> tuple[str, ...]:
     """A machine that denies user namespaces tests sudo twice."""
-    is_denied = subprocess.run([AS_USER, "test/privileged", "true"], capture_output=True).returncode != 0
+    is_denied = subprocess.run([AS_USER, "test/privileged", "true"], capture_output=True, start_new_session=True).returncode != 0
     return WITH_SUDO if is_denied or request.param == "sudo" else ()
 
 
