@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Prints the first thing that a node lacks after its speaker was replaced, or nothing. The variable `part` says what the next file holds:
-# the IPs of the Services with their traffic policies, or the facts (see speakers-lib) from before, from now, or from elsewhere.
+# the IPs of the Services with their traffic policies, or the facts (see speakers.sh) from before, from now, or from elsewhere.
 #
 # Routes are compared by number, because MetalLB also reports an IP as announced if no session carries it. A router may get one route
 # less for each IP that has left its Service, or that has followed the Pod of a Service with the policy Local to another node.

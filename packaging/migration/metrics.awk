@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Turns the metrics of a speaker of MetalLB or metallb-c into the facts that speakers-lib describes.
+# Turns the metrics of a speaker of MetalLB or metallb-c into the facts that speakers.sh describes.
 
 function label(name) {
         return match($0, "[{,]" name "=\"[^\"]*") ? substr($0, RSTART + length(name) + 3, RLENGTH - length(name) - 3) : ""

@@ -75,7 +75,7 @@ DAEMONLESS = [Builder(name, age) for name in ("buildah", "podman") for age in ("
 
 
 def containers_settings(home: Path, cache: Path) -> dict[str, str]:
-    """podman uses the store that packaging/container-lib chooses for buildah, and runs the build steps without an OCI runtime."""
+    """podman uses the store that packaging/lib/container.sh chooses for buildah, and runs the build steps without an OCI runtime."""
     store = cache / "metallb-c-lab/containers"
     driver = "overlay" if (store / "overlay-images").exists() else "vfs"
     (home / "storage.conf").write_text(f'[storage]\ndriver = "{driver}"\ngraphroot = "{store}"\nrunroot = "{store}/run"\n')

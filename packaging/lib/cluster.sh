@@ -3,14 +3,14 @@
 # What the scripts that change a cluster have in common. They source this file from the root of the repository, and packaging/deploy
 # describes its variables. They first set $COMMAND to the command that the user has typed, for messages.
 # shellcheck disable=SC2034,SC2154 # the variables are shared with the scripts and the other libraries
-# shellcheck source=packaging/container-lib
-. packaging/container-lib
-# shellcheck source=packaging/registry-lib
-. packaging/registry-lib
-# shellcheck source=packaging/node-lib
-. packaging/node-lib
-# shellcheck source=packaging/image-lib
-. packaging/image-lib
+# shellcheck source=packaging/lib/container.sh
+. packaging/lib/container.sh
+# shellcheck source=packaging/lib/registry.sh
+. packaging/lib/registry.sh
+# shellcheck source=packaging/lib/node.sh
+. packaging/lib/node.sh
+# shellcheck source=packaging/lib/image.sh
+. packaging/lib/image.sh
 NAMESPACE=${NAMESPACE:-metallb-system} RELEASE=${RELEASE:-metallb} TIMEOUT=${TIMEOUT:-300}
 PULL_GRACE_S=15 # the kubelet retries a failed pull after 10 s
 PROGRAMS="controller speaker"

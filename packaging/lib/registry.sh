@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # Functions that packaging/deploy and packaging/publish share: checking REGISTRY and reporting a failed push. Source this file after
-# packaging/container-lib. The caller sets $log to a file that receives the output of the tool.
+# packaging/lib/container.sh. The caller sets $log to a file that receives the output of the tool.
 
 read_registry() { # TARGET: validates and normalizes REGISTRY
         local host='(localhost|[a-z0-9-]+(\.[a-z0-9-]+)+)(:[0-9]+)?|[a-z0-9-]+:[0-9]+' valid

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # Functions that load images into the nodes' containerd through the Kubernetes API, and test that the nodes can use an image. For loading,
-# a privileged Pod on each node runs packaging/on-node. packaging/cluster-lib sources this file.
+# a privileged Pod on each node runs packaging/on-node. packaging/lib/cluster.sh sources this file.
 LOADER_IMAGE=${LOADER_IMAGE:-docker.io/library/busybox:1.37}
 LOADER_LABEL=metallb.io/image-loader
 # No registry can have a name in this top-level domain (RFC 2606).
