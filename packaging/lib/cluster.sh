@@ -1,22 +1,33 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-# What the scripts that change a cluster have in common. They source this file from the root of the repository, and packaging/deploy
-# describes its variables. They first set $COMMAND to the command that the user has typed, for messages.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with the scripts and the other libraries
-# shellcheck source=packaging/lib/container.sh
+# What the scripts that change a cluster have in common. They source this file from the root of the repository. packaging/deploy
+# describes the user's variables. These are the others that several files share:
+#
+#   COMMAND                        what the user has typed, for messages; a script sets it first
+#   work, log                      a temporary directory, and the file for the errors of the last tool (begin_work)
+#   context, architectures, down   the kubectl context, the CPUs of its nodes, and the nodes that are not Ready
+#   tool, container, tls           the image builder, its command line, and its option for the registry (check_builder)
+#   repository, tag, pull_policy   the images that the nodes can use (provide_images)
+#   libraries, kept_tags           a checksum of the images' libraries, and the loaded images that stay pinned
+#
+# Only packaging/migrate and its libraries have these:
+#
+#   direction, source, target      "forward" from MetalLB to metallb-c, or "back"; OPPOSITE is the other command
+#   daemonset, deployment, running the names of the workloads, and a description of their image (find_installation)
+#   method, installer, mode        helm, manifests or external; the same for messages; the BGP mode (read_installation)
+#   is_resumed, has_begun          an earlier run, or this one, has changed the cluster
+#   problem                        why the last check has failed
+#   those that $SPEAKER lists      one speaker Pod (select_speaker)
 . packaging/lib/container.sh
-# shellcheck source=packaging/lib/registry.sh
 . packaging/lib/registry.sh
-# shellcheck source=packaging/lib/node.sh
 . packaging/lib/node.sh
-# shellcheck source=packaging/lib/image.sh
 . packaging/lib/image.sh
 NAMESPACE=${NAMESPACE:-metallb-system} RELEASE=${RELEASE:-metallb} TIMEOUT=${TIMEOUT:-300}
 PULL_GRACE_S=15 # the kubelet retries a failed pull after 10 s
 PROGRAMS="controller speaker"
 POD_SECURITY="pod-security.kubernetes.io"
-REGISTRY=${REGISTRY:-} is_namespace_unused='' is_loading_chosen=''
-[ "$REGISTRY" != none ] || REGISTRY='' is_loading_chosen=yes
+REGISTRY=${REGISTRY:-} is_namespace_unused=''
+[ "$REGISTRY" != none ] || REGISTRY=''
 
 # Both name the context, so that switching contexts during the build does not redirect the installation.
 kube() {

@@ -204,7 +204,7 @@ build() { # ARCH IMAGE ARGUMENT...
         [ -z "$SOURCE_URL" ] || options+=(--label "org.opencontainers.image.source=$SOURCE_URL")
         output=$("${container[@]}" build "${options[@]}" --build-arg "VERSION=$VERSION" \
                 --build-arg "SOURCE_DATE_EPOCH=$SOURCE_DATE_EPOCH" --build-arg "FRESH=${FRESH:-}" \
-                --build-arg "LIBRARIES=${libraries:?}" -t "$image" "$@" . 2>&1) && return
+                --build-arg "LIBRARIES=$libraries" -t "$image" "$@" . 2>&1) && return
         echo "$output" | sed '/in statically linked applications/d' | tail -n 60 >&2
         die "the build of $image for $platform failed; the lines above give the reason"
 }

@@ -1,7 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # Functions that build the images for a cluster, and push them or load them into its nodes. packaging/lib/cluster.sh sources this file.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with that file
 
 # Finds an unreachable registry before the build, by pulling a tag that does not exist.
 check_registry() {

@@ -9,17 +9,16 @@ NODE_REPOSITORY=local.invalid/metallb-c
 # The prefix of the node label that says which tag a node has. The chart keeps the controller on those nodes.
 IMAGE_LABEL=images.metallb.io
 NODES_AT_ONCE=8
-USE_REGISTRY="use a registry instead: ${COMMAND:?} REGISTRY=registry.example/me"
+USE_REGISTRY="use a registry instead: $COMMAND REGISTRY=registry.example/me"
 has_loaders='' loading=''
 
 # Writes "NAME READY ARCHITECTURE RUNTIME SYSTEM" for each Linux node to $work/nodes. Sets $down to the nodes that are not Ready.
-# shellcheck disable=SC2034
 read_runtimes() {
         local name runtime system
         kube get nodes -l kubernetes.io/os=linux -o go-template='{{range .items}}{{$ready := "no"}}{{range .status.conditions}}
                 {{- if and (eq .type "Ready") (eq .status "True")}}{{$ready = "yes"}}{{end}}{{end}}
                 {{- .metadata.name}} {{$ready}} {{with .status.nodeInfo}}{{.architecture}} {{.containerRuntimeVersion}} {{.osImage}}{{end}}
-{{end}}' >"${work:?}/nodes" 2>"${log:?}" || die "cannot list the nodes: $(last_error)"
+{{end}}' >"$work/nodes" 2>"$log" || die "cannot list the nodes: $(last_error)"
         down=$(awk '$2 != "yes" { printf "%s%s", (n++ ? ", " : ""), $1 }' "$work/nodes")
         awk '$2 == "yes"' "$work/nodes" >"$work/ready"
         [ -s "$work/ready" ] || die "no node is Ready; see: kubectl get nodes"
@@ -118,7 +117,7 @@ on_node() { # NODE ARGUMENT...: without the timeout of kube(), which a transfer 
         local pod id
         read -r _ pod _ id < <(awk -v node="$1" '$1 == node' "$work/loaders")
         shift
-        kubectl --context "${context:?}" --namespace "$NAMESPACE" exec -i "$pod" -c loader -- \
+        kubectl --context "$context" --namespace "$NAMESPACE" exec -i "$pod" -c loader -- \
                 sh -c "$(cat packaging/on-node)" on-node "${id#*://}" "$@"
 }
 
@@ -160,15 +159,14 @@ check_nodes() {
 # $kept_tags are the tags that stay pinned. If it is empty, all do.
 load_node() { # NODE ARCH
         local program image images=() result="already has the images"
-        for program in ${PROGRAMS:?}; do
-                image=$NODE_REPOSITORY/$program:${tag:?}
+        for program in $PROGRAMS; do
+                image=$NODE_REPOSITORY/$program:$tag
                 images+=("$image")
                 if on_node "$1" has "$image" 2>/dev/null; then continue; fi
                 on_node "$1" import <"$work/$program-$2.tar"
                 result="has the images now"
         done
         on_node "$1" pin "${images[@]}"
-        # shellcheck disable=SC2086 # a list
         [ -z "${kept_tags:-}" ] || on_node "$1" unpin $NODE_REPOSITORY $kept_tags
         echo "  $1 $result."
 }
@@ -193,7 +191,6 @@ label_nodes() {
         # shellcheck disable=SC2046 # a list
         kube label --overwrite nodes $(awk '{ print $1 }' "$work/ready") "$IMAGE_LABEL/$tag=loaded" >/dev/null 2>"$log" ||
                 die "no Pod was replaced, because the nodes could not be labeled ($(last_error)); allow that, or $USE_REGISTRY"
-        # shellcheck disable=SC2086 # a list
         [ -z "${kept_tags:-}" ] || remove_labels $kept_tags
 }
 
@@ -249,7 +246,7 @@ test_images() { # NODES POLICY POD_FIELDS IMAGE...: fails unless each node has t
                 if read -r node state image message < <(awk '$2 ~ /Image|Registry/' "$work/missing"); then
                         [ "$state" != ErrImageNeverPull ] || die "$unchanged $(describe_unusable_image "$node")"
                         failing_since=${failing_since:-$SECONDS}
-                        [ $((SECONDS - failing_since)) -lt "${PULL_GRACE_S:?}" ] ||
+                        [ $((SECONDS - failing_since)) -lt "$PULL_GRACE_S" ] ||
                                 die "$unchanged node $node cannot pull $image. Every node must reach and trust the registry, and a" \
                                         "private one needs imagePullSecrets ($message)"
                 fi

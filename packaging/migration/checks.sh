@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The checks before the question. They change nothing. `kubectl metallb check` has the same rules (cli/commands/check_migration.c), but
 # the plugin is not built yet.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with packaging/migrate and its other libraries
 
 refuse() {
         die "nothing was changed, because $*"

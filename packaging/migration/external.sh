@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The method for Argo CD, Flux, a parent chart, and whatever else owns the workloads. The user changes them there, and this command
 # replaces the Pods.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with packaging/migrate and its other libraries
 
 is_chart() {
         [ -n "$(get_daemonset 'jsonpath={.metadata.labels.helm\.sh/chart}')" ]

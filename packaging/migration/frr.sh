@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The objects that only MetalLB needs (the leftovers), above all FRR-K8s. They must outlive the last speaker of MetalLB, so that
 # a node keeps its routes until its turn, and can be given back.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with packaging/migrate and its other libraries
 FRR_CONFIGURATIONS=frrconfigurations.frrk8s.metallb.io
 # Flux keeps the fields of this manager.
 FIELD_MANAGER=flux-client-side-apply
@@ -95,24 +94,21 @@ with_leftovers() { # VERB ARGUMENT...: runs kubectl on those that exist
         [ -s "$work/state/leftovers" ] || return 0
         # shellcheck disable=SC2046 # a list
         names=$(kube get $(recall leftovers) --ignore-not-found -o name 2>"$log") || die "cannot read MetalLB's objects: $(last_error)"
-        # shellcheck disable=SC2086 # a list
         [ -z "$names" ] || kube "$1" $names "${@:2}" 2>"$log" || die "cannot $1 MetalLB's objects: $(last_error)"
 }
 
 keep_leftovers() {
-        # shellcheck disable=SC2086 # a list
         with_leftovers annotate --overwrite --field-manager=$FIELD_MANAGER $KEEP >/dev/null
 }
 
 release_leftovers() {
-        # shellcheck disable=SC2046,SC2086 # a list
+        # shellcheck disable=SC2046 # a list
         with_leftovers annotate $(printf '%s\n' $KEEP | sed 's/=.*/-/') >/dev/null
 }
 
 delete_frrk8s_pods() { # ARGUMENT...: only those in MetalLB's namespace, because an external FRR-K8s has other users
         local names
         names=$(find_frrk8s pods "$@" | cut -d' ' -f2) || return
-        # shellcheck disable=SC2086 # a list
         [ -z "$names" ] || kube delete pods $names --ignore-not-found --request-timeout=0 --timeout="${TIMEOUT}s" >/dev/null
 }
 

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The method for a Helm release. Each method has the functions METHOD_check_DIRECTION, METHOD_begin_DIRECTION, METHOD_end_DIRECTION,
 # METHOD_print_metallb and METHOD_pull_fields.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with packaging/migrate and its other libraries
 # `helm rollback` would replace the speakers by a rolling update, and before FRR-K8s runs. So the way back passes through a chart that
 # holds MetalLB's manifest with OnDelete.
 RETURN_CHART=metallb-return

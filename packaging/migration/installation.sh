@@ -1,7 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # Finds the installation, and the method by which it was installed: helm, manifests, or external for a tool that would revert a change.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with packaging/migrate and its other libraries
 CONFIGURATION=$(echo {ipaddresspools,l2advertisements,bgppeers,bgpadvertisements,bfdprofiles,communities}.metallb.io | tr ' ' ,)
 
 count_lines() { # [FILE]

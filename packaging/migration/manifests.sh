@@ -1,7 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # The method for the plain manifests. Users patch those, so a kustomization carries their settings over to the manifest of metallb-c.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with packaging/migrate and its other libraries
 WORKLOADS='DaemonSet|Deployment'
 # The flags that the manifest of metallb-c sets itself, or that name something that it lacks.
 REPLACED_FLAGS='port|host|metrics-plain-http|health-probe-port|cert-service-name|webhook-secret'
@@ -28,21 +27,21 @@ print_arguments() { # WORKLOAD CONTAINER
 }
 
 print_workload_patch() { # KIND NAME
-        local field value container=/spec/template/spec/containers/0 selected=".spec.template.spec.containers[?(@.name==\"$2\")]"
+        local field value path=/spec/template/spec/containers/0 selected=".spec.template.spec.containers[?(@.name==\"$2\")]"
         printf '  - target: {kind: %s, name: %s}\n    patch: |\n' "$1" "$2"
         for field in nodeSelector tolerations affinity priorityClassName runtimeClassName imagePullSecrets topologySpreadConstraints; do
                 value=$(kube get "$1/$2" -o "jsonpath={.spec.template.spec.$field}")
                 [[ -z $value || $value == [[\{]* ]] || value="\"$value\""
                 print_operation "/spec/template/spec/$field" "$value"
         done
-        print_operation $container/resources "$(kube get "$1/$2" -o "jsonpath={$selected.resources}")"
-        print_operation $container/args "$(print_arguments "$1/$2" "$2")"
-        print_operation $container/imagePullPolicy "\"$pull_policy\""
+        print_operation $path/resources "$(kube get "$1/$2" -o "jsonpath={$selected.resources}")"
+        print_operation $path/args "$(print_arguments "$1/$2" "$2")"
+        print_operation $path/imagePullPolicy "\"$pull_policy\""
         value=$(kube get "$1/$2" -o "jsonpath={$selected.env}")
-        print_operation $container/env "${value:-[]}"
+        print_operation $path/env "${value:-[]}"
         [[ $value == *METALLB_POD_NAME* ]] ||
-                print_operation $container/env/- '{"name": "METALLB_POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}'
-        [[ $value == *METALLB_BGP_TYPE* ]] || print_operation $container/env/- '{"name": "METALLB_BGP_TYPE", "value": "native"}'
+                print_operation $path/env/- '{"name": "METALLB_POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}'
+        [[ $value == *METALLB_BGP_TYPE* ]] || print_operation $path/env/- '{"name": "METALLB_BGP_TYPE", "value": "native"}'
 }
 
 print_kustomization() { # STRATEGY

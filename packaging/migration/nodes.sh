@@ -1,7 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # Replaces the speakers one node at a time. A node is done when its new speaker does what the old one did, and is otherwise given back.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with packaging/migrate and its other libraries
 NODE_TIMEOUT=$((TIMEOUT < 120 ? TIMEOUT : 120))
 # Whether a speaker has lost its IPs to a new member of the memberlist cluster shows only after a moment.
 SETTLE_S=2
@@ -75,7 +74,6 @@ hand_over_frrk8s() { # NODE
 
 # Succeeds once a speaker of that implementation has all that the node had. Otherwise sets $problem.
 wait_for_node() { # NODE IMPLEMENTATION SECONDS
-        # shellcheck disable=SC2086 # a list
         local $SPEAKER deadline=$((SECONDS + $3)) good_since='' handed_over=''
         while :; do
                 read_speakers
@@ -127,7 +125,6 @@ delete_speaker() { # POD
 # A DaemonSet creates Pods only from its current template. It has the old one just long enough for this Pod, so that it still agrees
 # with Helm or Git afterwards. A GitOps tool may revert it sooner, so this repeats.
 give_back() { # NODE
-        # shellcheck disable=SC2086 # a list
         local $SPEAKER deadline=$((SECONDS + TIMEOUT))
         local template managers
         [ -s "$work/state/$source" ] || die "node $1 does not work with $target: $problem"
@@ -163,7 +160,6 @@ fail_node() { # NODE
 
 # A pause of any length is safe, provided that the DaemonSet has its template and that a node has only one BGP daemon.
 secure_current_node() (
-        # shellcheck disable=SC2086 # a list
         local $SPEAKER handed_over='' deadline=$((SECONDS + 10))
         [ -n "${has_begun:-}" ] || return 0
         restore_template
@@ -183,7 +179,6 @@ record_node() { # NODE
 }
 
 replace_node() { # NODE
-        # shellcheck disable=SC2086 # a list
         local $SPEAKER problem started=$SECONDS
         read_speakers
         select_speaker "$1"

@@ -5,7 +5,6 @@
 #   session ROUTER PREFIXES   an established BGP session, and the number of prefixes that it carries
 #   layer2 IP, bgp IP         an IP that the node announces
 #   invalid                   the speaker uses an earlier configuration, because the current one is invalid
-# shellcheck disable=SC2034,SC2154 # the variables are shared with packaging/migrate and its other libraries
 port_forward='' has_metrics_role='' token_time=''
 TOKEN_REUSE_S=300 # half of the shortest lifetime that Kubernetes allows
 
@@ -40,8 +39,7 @@ nodes_of() { # [IMPLEMENTATION]
 # Sets the variables of the node's speaker. All are empty if it has none. The caller declares them with `local $SPEAKER`.
 SPEAKER="pod revision implementation state ready port scheme pod_mode"
 select_speaker() { # NODE
-        # shellcheck disable=SC2086,SC2229 # a list of names
-        read -r _ $SPEAKER <<<"$(awk -v node="$1" '$1 == node' "$work/speakers")"
+        read -r _ pod revision implementation state ready port scheme pod_mode <<<"$(awk -v node="$1" '$1 == node' "$work/speakers")"
 }
 
 # ---- metrics ----
@@ -138,7 +136,6 @@ print_frrk8s_sessions() { # NODE
 
 # Writes the facts of the node's speaker to a file. If that fails, $log says why. A speaker that does not run announces nothing.
 read_facts() { # NODE FILE
-        # shellcheck disable=SC2086 # a list
         local $SPEAKER
         select_speaker "$1"
         : >"$2"

@@ -10,7 +10,6 @@
 #   restore, managers    which of those the DaemonSet must get back, and its managedFields
 #   orphaned     the DaemonSet of FRR-K8s, after it was deleted without its Pods
 # The ConfigMap $SAVED has the manifest of MetalLB, and stays until MetalLB runs again.
-# shellcheck disable=SC2034,SC2154 # the variables are shared with packaging/migrate and its other libraries
 PROGRESS=metallb-migration
 SAVED=metallb-migration-backup
 STATE_FORMAT=1

@@ -42,8 +42,10 @@ def check_format() -> list[str]:
 
 
 def check_shell() -> list[str]:
-    r = subprocess.run(["shellcheck", "--severity=warning", "--format=gcc", *scripts("(ba)?sh")], cwd=ROOT, capture_output=True, text=True)
-    return (r.stdout + r.stderr).split("\n")[:-1]
+    """A library (*.sh) is checked as part of each script that sources it, so that the checks of variables see both."""
+    r = subprocess.run(["shellcheck", "--external-sources", "--check-sourced", "--severity=warning", "--format=gcc", *scripts("(ba)?sh")],
+                       cwd=ROOT, capture_output=True, text=True)
+    return sorted(set((r.stdout + r.stderr).splitlines()))
 
 
 def check_python() -> list[str]:
