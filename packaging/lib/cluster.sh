@@ -74,16 +74,22 @@ has_release() { # fails for an installation without Helm
         [ "$RELEASE" != - ]
 }
 
+# A go-template for a container, whose output `identify` turns into the name of the implementation.
+PROGRAM='program={{.image}}{{range .args}}{{if eq (printf "%.20s" .) "--metrics-plain-http"}},flag{{end}}{{end}}'
+identify() {
+        awk -f packaging/lib/implementation.awk
+}
+
 # Writes "NAMESPACE COMPONENT NAME RELEASE IMAGE PULL_POLICY IMPLEMENTATION" for each controller and speaker workload of the cluster to
-# $work/workloads. RELEASE is "-" without Helm. Both implementations have variables named METALLB_*, and only metallb-c has the flag.
+# $work/workloads. RELEASE is "-" without Helm. Both implementations have variables named METALLB_*.
 find_workloads() {
         kube get daemonsets,deployments --all-namespaces -o go-template='{{range $workload := .items}}{{$release := "-"}}
                 {{- with .metadata.annotations}}{{with index . "meta.helm.sh/release-name"}}{{$release = .}}{{end}}{{end}}
                 {{- range .spec.template.spec.containers}}
                 {{- $workload.metadata.namespace}} {{.name}} {{$workload.metadata.name}} {{$release}} {{.image}} {{.imagePullPolicy}}
-                {{- range .env}} {{.name}}{{end}}{{range .args}} {{printf "%.21q" .}}{{end}}
-{{end}}{{end}}' 2>"$log" | awk '$2 ~ /^(metallb-)?(controller|speaker)$/ && / METALLB_/ {
-                print $1, $2, $3, $4, $5, $6, (/ "--metrics-plain-http/ ? "metallb-c" : "MetalLB") }' >"$work/workloads" ||
+                {{- ""}} '"$PROGRAM"'{{range .env}} {{.name}}{{end}}
+{{end}}{{end}}' 2>"$log" | identify | awk '$2 ~ /^(metallb-)?(controller|speaker)$/ && / METALLB_/ {
+                print $1, $2, $3, $4, $5, $6, $7 }' >"$work/workloads" ||
                 die "cannot list the DaemonSets and Deployments of context \"$context\": $(last_error)"
 }
 

@@ -15,11 +15,10 @@ get_daemonset() { # FORMAT
         kube get daemonset "$daemonset" --show-managed-fields -o "$1" 2>"$log" || die "cannot read DaemonSet $daemonset: $(last_error)"
 }
 
-# Prints the implementation that a new speaker Pod would run.
-template_implementation() {
-        local arguments
-        arguments=$(get_daemonset 'jsonpath={.spec.template.spec.containers[*].args}') || exit
-        if [[ $arguments == *--metrics-plain-http* ]]; then echo metallb-c; else echo MetalLB; fi
+template_implementation() { # [WORKLOAD]: prints what a new Pod would run; by default, a new speaker
+        kube get "${1:-daemonset/$daemonset}" -o go-template='{{range .spec.template.spec.containers}}
+                {{- if eq .name "speaker" "controller"}}'"$PROGRAM"'{{end}}{{end}}' 2>"$log" | identify ||
+                die "cannot read ${1:-daemonset/$daemonset}: $(last_error)"
 }
 
 find_installation() { # sets $NAMESPACE, $RELEASE, $daemonset, $deployment and $running
@@ -42,7 +41,7 @@ find_installation() { # sets $NAMESPACE, $RELEASE, $daemonset, $deployment and $
 }
 
 is_finished() {
-        [ -z "$is_resumed" ] && [ "$(template_implementation)" = "$target" ] && [ -z "$(nodes_of "$source")" ]
+        [ -z "$is_resumed" ] && [ "$(template_implementation)" = "$target" ] && [ "$(nodes_of "$target")" = "$(nodes_of)" ]
 }
 
 # Argo CD 2 marks its objects only with a label that the chart sets too. They are recognized by its field manager, or by the chart's
@@ -96,7 +95,7 @@ read_installation() { # also sets $mode
         : >"$work/values.yaml"
         find_method
         read_peers
-        mode=$(awk '$4 == "MetalLB" { print $9; exit }' "$work/speakers")
+        mode=$(awk '$4 != "metallb-c" { print $9; exit }' "$work/speakers")
         [ -n "$mode" ] || mode=$(get_daemonset 'jsonpath={.spec.template.spec.containers[*].env[?(@.name=="METALLB_BGP_TYPE")].value}')
         mode=${mode:-native}
         [ "$method" != helm ] || helm_release get values "$RELEASE" -o yaml >"$work/values.yaml" 2>"$log" ||

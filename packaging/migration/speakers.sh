@@ -19,16 +19,16 @@ read_speakers() {
                         {{- if .state.terminated}}{{$state = "Exited"}}{{end}}{{end}}{{end}}
                 {{- range .status.conditions}}{{if and (eq .type "Ready") (eq .status "True")}}{{$ready = "yes"}}{{end}}{{end}}
                 {{- .spec.nodeName}} {{.metadata.name}} {{index .metadata.labels "controller-revision-hash"}} {{$state}} {{$ready}}
-                {{- range .spec.containers}}{{if eq .name "speaker"}}{{range .args}} {{printf "%q" .}}{{end}}
+                {{- range .spec.containers}}{{if eq .name "speaker"}} '"$PROGRAM"'{{range .args}} {{printf "%q" .}}{{end}}
                         {{- range .ports}} port={{.name}}{{end}}
                         {{- range .env}}{{if eq .name "METALLB_BGP_TYPE"}} mode={{or .value "native"}}{{end}}{{end}}{{end}}{{end}}
-{{end}}{{end}}{{end}}{{end}}' 2>"$log" | awk '{
+{{end}}{{end}}{{end}}{{end}}' 2>"$log" | identify | awk '{
                 scheme = / port=metricshttps/ ? "https" : "http"; port = scheme == "https" ? 9120 : 7472; mode = "native"
-                for (i = 6; i <= NF; i++) {
+                for (i = 7; i <= NF; i++) {
                         if ($i ~ /^"--?port=/) { port = $i; gsub(/[^0-9]/, "", port) }
                         if ($i ~ /^mode=/) mode = substr($i, 6)
                 }
-                print $1, $2, $3, (/ "--metrics-plain-http/ ? "metallb-c" : "MetalLB"), $4, $5, port, scheme, mode
+                print $1, $2, $3, $6, $4, $5, port, scheme, mode
         }' | sort >"$work/speakers" || die "cannot list the speakers: $(last_error)"
 }
 

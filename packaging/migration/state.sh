@@ -61,7 +61,7 @@ save_metallb() {
         local implementation is_saved
         implementation=$(template_implementation)
         is_saved=$(read_key $SAVED format)
-        [ "$implementation" = MetalLB ] || return 0
+        [ "$implementation" != metallb-c ] || return 0
         [ -z "$is_resumed" ] || [ -z "$is_saved" ] || return 0
         mkdir "$work/saved"
         printf $STATE_FORMAT >"$work/saved/format"

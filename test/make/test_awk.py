@@ -75,6 +75,15 @@ def test_man_page(awk: Awk, given: str, expected: str) -> None:
     assert f".SH DESCRIPTION\n{lines(expected)}.SH SEE ALSO" in page
 
 
+@pytest.mark.parametrize("program,expected", [
+    ("quay.io/metallb/speaker:v0.16.1", "MetalLB"), ("mirror:5000/metallb-controller@sha256:12", "MetalLB"),
+    ("registry.example/speaker:latest,flag", "metallb-c"), ("local.invalid/metallb-c/speaker:latest", "MetalLB+metallb-c"),
+    ("registry.example/speaker:v1.3.0-0123abcd", "MetalLB+metallb-c"),
+])
+def test_implementation(awk: Awk, program: str, expected: str) -> None:
+    assert awk("lib/implementation", f"a program={program} b") == f"a {expected} b"
+
+
 @pytest.mark.parametrize("services,before,now,elsewhere,expected", [
     ("a Cluster", "session r 1,bgp a,layer2 a", "session r 1,bgp a,layer2 a", "", ""),
     ("", "session r 0", "", "session r 0", "no BGP session with r"),
