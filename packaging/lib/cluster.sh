@@ -74,6 +74,21 @@ has_release() { # fails for an installation without Helm
         [ "$RELEASE" != - ]
 }
 
+read_ownership() { # writes $work/ownership, which is empty if the chart of the release can be replaced
+        helm_release get manifest "$RELEASE" 2>"$log" | awk -f packaging/lib/release.awk >"$work/ownership" ||
+                die "cannot read the Helm release $RELEASE: $(last_error)"
+}
+
+# The controller recreates this Secret, even while it is being replaced by MetalLB 0.14.3, which has none. Helm would refuse to take it.
+adopt_webhook_secret() {
+        local owner
+        has_release || return 0
+        owner=$(kube get secret metallb-webhook-cert --ignore-not-found -o 'jsonpath=:{.metadata.annotations.meta\.helm\.sh/release-name}')
+        [ "$owner" = : ] || return 0
+        kube label --overwrite secret metallb-webhook-cert app.kubernetes.io/managed-by=Helm >/dev/null
+        kube annotate --overwrite secret metallb-webhook-cert meta.helm.sh/release-{name="$RELEASE",namespace="$NAMESPACE"} >/dev/null
+}
+
 # A go-template for a container, whose output `identify` turns into the name of the implementation.
 PROGRAM='program={{.image}}{{range .args}}{{if eq (printf "%.20s" .) "--metrics-plain-http"}},flag{{end}}{{end}}'
 identify() {

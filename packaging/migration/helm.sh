@@ -12,8 +12,9 @@ read_history() { # writes "REVISION STATUS CHART" to $work/history
                 die "cannot read the Helm release $RELEASE: $(last_error)"
 }
 
-is_parent_chart() {
-        [[ ! $(awk 'END { print $3 }' "$work/history") =~ ^(metallb|$RETURN_CHART)-v?[0-9] ]]
+is_chart_of_user() {
+        read_ownership
+        [[ -s $work/ownership || ! $(awk 'END { print $3 }' "$work/history") =~ ^(metallb|$RETURN_CHART)-v?[0-9] ]]
 }
 
 metallb_revision() {

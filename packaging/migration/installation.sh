@@ -74,7 +74,7 @@ find_method() { # sets $method and $installer
                 check_tools helm
                 read_history
                 method=helm installer="Helm as release $RELEASE"
-                ! is_parent_chart || method=external installer="a parent chart as release $RELEASE"
+                ! is_chart_of_user || method=external installer="your own chart as release $RELEASE"
         fi
 }
 

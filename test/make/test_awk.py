@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from test.chart.chart import CHART, helm
 from test.lab.lab import tool
 from test.lint.awk import AWKS, findings
 from test.lint.files import ROOT, sources
@@ -82,6 +83,24 @@ def test_man_page(awk: Awk, given: str, expected: str) -> None:
 ])
 def test_implementation(awk: Awk, program: str, expected: str) -> None:
     assert awk("lib/implementation", f"a program={program} b") == f"a {expected} b"
+
+
+@pytest.mark.parametrize("path,kind,name,expected", [
+    ("metallb/templates/speaker.yaml", "DaemonSet", "metallb-speaker", ""),
+    ("metallb/charts/frr-k8s/templates/controller.yaml", "DaemonSet", "metallb-frr-k8s", ""),
+    ("metallb/charts/metallb/templates/speaker.yaml", "DaemonSet", "metallb-speaker", "keys metallb"),
+    ("all/charts/net/charts/lb/templates/speaker.yaml", "DaemonSet", "all-lb-speaker", "keys net lb"),
+    ("metallb/templates/pools.yaml", "IPAddressPool", "home", "object IPAddressPool/home"),
+    ("metallb/templates/bgp.yaml", "Secret", "password", "object Secret/password"),
+])
+def test_release(awk: Awk, path: str, kind: str, name: str, expected: str) -> None:
+    assert awk("lib/release", f"---\n# Source: {path}\n{yaml.safe_dump(resource(kind, name))}") == expected
+
+
+def test_release_of_this_chart_has_no_object_of_the_user(awk: Awk) -> None:
+    values = "ipAddressPools[0].name=a,ipAddressPools[0].addresses[0]=10.0.0.0/24,networkpolicies.enabled=true,rbac.keepMetalLB=true"
+    manifest = helm("template", "lb", str(CHART), "--no-hooks", "--kube-version=1.34.0", f"--set={values}").stdout
+    assert "\nkind: IPAddressPool" in manifest and awk("lib/release", manifest) == ""
 
 
 @pytest.mark.parametrize("services,before,now,elsewhere,expected", [

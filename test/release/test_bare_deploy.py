@@ -184,7 +184,7 @@ def test_the_second_day(user: Workstation, cluster: Cluster) -> None:
     (("helm", "install", "metallb", "charts/metallb", "-n", NAMESPACE, "--set=speaker.image.repository=registry.example/me/speaker"),
      "make deploy REGISTRY=registry.example/me; .*REGISTRY=none"),
     (("helm", "install", "other", "charts/metallb", "-n", NAMESPACE), f"add: RELEASE=other NAMESPACE={NAMESPACE}"),
-    (("kubectl", "apply", "-f", "manifests/metallb.yaml"), "make load-images")], ids=["registry", "release", "manifests"])
+    (("kubectl", "apply", "-f", "manifests/metallb.yaml"), "make cluster-images")], ids=["registry", "release", "manifests"])
 def test_another_installation_is_left_alone(user: Workstation, cluster: Cluster, install: tuple[str, ...], advice: str) -> None:
     cluster.make_namespace(NAMESPACE)
     user.run("-C", str(user.checkout), tool(install[0]), *install[1:])
