@@ -12,7 +12,7 @@
 {{- end }}
 
 {{/* {mode, nodes, isMetalLB} of the release's speakers before this upgrade. The mode is "" if they do not run BGP, or if Helm is not
-connected. MetalLB's native mode sets no variable, and differs from metallb-c without BGP by a flag (see metallb.portArgs). */}}
+connected. MetalLB's native mode sets no variable. */}}
 {{- define "metallb.runningSpeakers" -}}
 {{- $live := dict }}
 {{- if and .Release.IsUpgrade .Values.speaker.enabled }}
@@ -22,7 +22,7 @@ connected. MetalLB's native mode sets no variable, and differs from metallb-c wi
 {{- $isMetalLB := false }}
 {{- range dig "spec" "template" "spec" "containers" list $live }}
 {{- if eq .name "speaker" }}
-{{- $isMetalLB = not (contains "--metrics-plain-http" (toJson .args)) }}
+{{- $isMetalLB = eq (include "metallb.isFromMetalLB" .) "yes" }}
 {{- if $isMetalLB }}{{ $mode = "native" }}{{ end }}
 {{- range .env }}
 {{- if eq .name "METALLB_BGP_TYPE" }}{{ $mode = default "native" .value }}{{ end }}

@@ -302,7 +302,12 @@ if the chart creates RBAC roles, because the user then has the permission to lis
 {{- printf "%s%d-%s%d" $prefix $start $prefix (add $start 10) }}
 {{- end }}
 
-{{/* "yes" if the release has a workload or a Pod of MetalLB, which lacks a flag of metallb.portArgs. Helm must be connected. */}}
+{{/* (container): "yes" if it is from MetalLB's chart, which lacks a flag of metallb.portArgs. */}}
+{{- define "metallb.isFromMetalLB" -}}
+{{- if not (contains "--metrics-plain-http" (toJson .args)) }}yes{{ end }}
+{{- end }}
+
+{{/* "yes" if the release has a workload or a Pod of MetalLB. Helm must be connected. */}}
 {{- define "metallb.hasMetalLBPods" -}}
 {{- $found := (include "metallb.runningSpeakers" . | fromYaml).isMetalLB }}
 {{- if .Release.IsUpgrade }}
@@ -311,7 +316,7 @@ if the chart creates RBAC roles, because the user then has the permission to lis
 {{- $isOwn := eq (get $labels "app.kubernetes.io/instance") $.Release.Name }}
 {{- range .spec.containers }}
 {{- $isProgram := and (has .name (list "controller" "speaker")) (eq (get $labels "app.kubernetes.io/name") (include "metallb.name" $)) }}
-{{- if and $isOwn $isProgram (not (contains "--metrics-plain-http" (toJson .args))) }}{{ $found = true }}{{ end }}
+{{- if and $isOwn $isProgram (include "metallb.isFromMetalLB" .) }}{{ $found = true }}{{ end }}
 {{- end }}
 {{- end }}
 {{- end }}

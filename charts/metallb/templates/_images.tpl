@@ -133,15 +133,23 @@ this, `helm upgrade -f values.yaml` would fall back to an image that nobody has 
 {{- if hasPrefix "local.invalid/" (include "metallb.image" .) }}yes{{ end }}
 {{- end }}
 
-{{/* (root): the nodeSelector of the Pods that run the controller's image. `make deploy` labels each node that has a loaded image. Version
-1.2.0 did not, so the label is required only if a node has it. */}}
+{{/* (root): the nodeSelector of the Pods that run the controller's image. Each node that has a loaded image has a label with its tag,
+except after version 1.2.0. If Helm can read the nodes, the label is therefore required only if one has it. Such a label in the values
+is ignored, because it names an old tag after an upgrade. */}}
 {{- define "metallb.controllerNodeSelector" -}}
 {{- $selector := merge (dict "kubernetes.io/os" "linux") (default dict .Values.controller.nodeSelector) }}
-{{- if include "metallb.loadedImage" (list . "controller") }}
-{{- $label := print "images.metallb.io/" (include "metallb.image" (list . "controller") | splitList ":" | last) }}
-{{- range (lookup "v1" "Node" "" "").items }}
-{{- if hasKey (default dict .metadata.labels) $label }}{{ $_ := set $selector $label "loaded" }}{{ end }}
+{{- range keys $selector }}
+{{- if hasPrefix "images.metallb.io/" . }}{{ $_ := unset $selector . }}{{ end }}
 {{- end }}
+{{- if include "metallb.loadedImage" (list . "controller") }}
+{{- $tag := include "metallb.image" (list . "controller") | splitList ":" | last }}
+{{- $label := print "images.metallb.io/" $tag }}
+{{- $nodes := lookup "v1" "Node" "" "" }}
+{{- $isLabeled := and (not $nodes) (not (hasPrefix "v1.2." $tag)) }}
+{{- range $nodes.items }}
+{{- if hasKey (default dict .metadata.labels) $label }}{{ $isLabeled = true }}{{ end }}
+{{- end }}
+{{- if $isLabeled }}{{ $_ := set $selector $label "loaded" }}{{ end }}
 {{- end }}
 {{- toYaml $selector }}
 {{- end }}
