@@ -104,7 +104,7 @@ RUN_TESTS = setarch --addr-no-randomize $(PY) -m test.run
 PREFIX  ?= /usr/local
 MAN1    = $(DESTDIR)$(PREFIX)/share/man/man1
 
-.PHONY: all plugin install uninstall deploy migrate migrate-back load-images unload-images \
+.PHONY: all plugin install uninstall deploy migrate migrate-back cluster-images load-images unload-images \
 	demo images images-multiarch boards chart dist publish github-release test test-all unit e2e \
 	replay fuzzers labtools sim fuzz bench lint format manifests docs site scan picture deps deps-all list-parts check-deps check-prefix \
 	check-tag help clean FORCE
@@ -128,10 +128,12 @@ migrate: ## replace MetalLB in the current kubectl context, one node at a time; 
 	$(Q)VERSION=$(VERSION) packaging/migrate forward
 migrate-back: ## return to the MetalLB that make migrate has replaced, one node at a time
 	$(Q)VERSION=$(VERSION) packaging/migrate back
-load-images: ## build the images and load them into the nodes, without installing anything
-	$(Q)VERSION=$(VERSION) packaging/node-images load
+cluster-images: ## build the images, load them into the nodes or push them to REGISTRY, and print the values to commit; changes no workload
+	$(Q)VERSION=$(VERSION) packaging/cluster-images cluster
+load-images: ## like make cluster-images, but always load the images into the nodes
+	$(Q)VERSION=$(VERSION) packaging/cluster-images load
 unload-images: ## remove the loaded images from the nodes, after an uninstallation
-	$(Q)VERSION=$(VERSION) packaging/node-images unload
+	$(Q)VERSION=$(VERSION) packaging/cluster-images unload
 images: ## build controller.tar, speaker.tar and their SBOMs in build/images, with docker, podman or buildah
 	$(Q)VERSION=$(VERSION) packaging/images $(BUILD)/images
 images-multiarch: ## build images for amd64, arm64 and ARMv7: controller.oci.tar and speaker.oci.tar in build/images

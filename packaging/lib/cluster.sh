@@ -22,6 +22,8 @@
 . packaging/lib/registry.sh
 . packaging/lib/node.sh
 . packaging/lib/image.sh
+. packaging/lib/values.sh
+chosen_namespace=${NAMESPACE:-} chosen_release=${RELEASE:-}
 NAMESPACE=${NAMESPACE:-metallb-system} RELEASE=${RELEASE:-metallb} TIMEOUT=${TIMEOUT:-300}
 PULL_GRACE_S=15 # the kubelet retries a failed pull after 10 s
 PROGRAMS="controller speaker"
@@ -106,6 +108,13 @@ find_workloads() {
 {{end}}{{end}}' 2>"$log" | identify | awk '$2 ~ /^(metallb-)?(controller|speaker)$/ && / METALLB_/ {
                 print $1, $2, $3, $4, $5, $6, $7 }' >"$work/workloads" ||
                 die "cannot list the DaemonSets and Deployments of context \"$context\": $(last_error)"
+}
+
+find_speakers() { # writes the lines of find_workloads for the DaemonSets that NAMESPACE and RELEASE allow to $work/found
+        find_workloads
+        awk -v ns="$chosen_namespace" -v release="$chosen_release" \
+                '$2 ~ /speaker/ && (ns == "" || $1 == ns) && (release == "" || $4 == release || $4 == "-")' \
+                "$work/workloads" >"$work/found"
 }
 
 check_pod_security() {

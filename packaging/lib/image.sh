@@ -107,7 +107,7 @@ print_sources() (
 )
 
 tags_of() { # KINDS: prints the tag of each container in the release's objects of these kinds
-        has_release || return 0 # so all images of the plain manifests stay pinned
+        has_release || return 0 # so all images stay pinned, because Git can go back to any of them
         kube get "$1" -l "app.kubernetes.io/instance=$RELEASE" -o 'jsonpath={..containers[*].image}' | tr ' ' '\n' | sed 's/.*://' | sort -u
 }
 

@@ -6,7 +6,8 @@ LOADER_IMAGE=${LOADER_IMAGE:-docker.io/library/busybox:1.37}
 LOADER_LABEL=metallb.io/image-loader
 # No registry can have a name in this top-level domain (RFC 2606).
 NODE_REPOSITORY=local.invalid/metallb-c
-# The prefix of the node label that says which tag a node has. The chart keeps the controller on those nodes.
+# The prefix of the node label that says which tag a node has. The chart keeps the controller on those nodes. A kustomization
+# cannot derive a label from a tag, so it selects the nodes by the name "any".
 IMAGE_LABEL=images.metallb.io
 NODES_AT_ONCE=8
 USE_REGISTRY="use a registry instead: $COMMAND REGISTRY=registry.example/me"
@@ -189,9 +190,9 @@ remove_labels() { # TAG...: removes the labels of all other tags from the nodes
 
 label_nodes() {
         # shellcheck disable=SC2046 # a list
-        kube label --overwrite nodes $(awk '{ print $1 }' "$work/ready") "$IMAGE_LABEL/$tag=loaded" >/dev/null 2>"$log" ||
+        kube label --overwrite nodes $(awk '{ print $1 }' "$work/ready") $IMAGE_LABEL/{"$tag",any}=loaded >/dev/null 2>"$log" ||
                 die "no Pod was replaced, because the nodes could not be labeled ($(last_error)); allow that, or $USE_REGISTRY"
-        [ -z "${kept_tags:-}" ] || remove_labels $kept_tags
+        [ -z "${kept_tags:-}" ] || remove_labels any $kept_tags
 }
 
 # ---- testing that the nodes can use an image ----

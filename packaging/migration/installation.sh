@@ -23,10 +23,7 @@ template_implementation() { # [WORKLOAD]: prints what a new Pod would run; by de
 
 find_installation() { # sets $NAMESPACE, $RELEASE, $daemonset, $deployment and $running
         local component image implementation
-        find_workloads
-        awk -v ns="$chosen_namespace" -v release="$chosen_release" \
-                '$2 ~ /speaker/ && (ns == "" || $1 == ns) && (release == "" || $4 == release || $4 == "-")' \
-                "$work/workloads" >"$work/found"
+        find_speakers
         [ -s "$work/found" ] || die "context \"$context\" has no speakers of MetalLB or metallb-c with that NAMESPACE and RELEASE; choose" \
                 "another with: kubectl config use-context NAME, or run make deploy"
         [ "$(count_lines "$work/found")" = 1 ] ||

@@ -45,12 +45,12 @@ print_workload_patch() { # KIND NAME
 }
 
 print_kustomization() { # STRATEGY
-        local program excluded
-        printf '%s\n' 'apiVersion: kustomize.config.k8s.io/v1beta1' 'kind: Kustomization' 'resources: [metallb.yaml]' 'images:'
-        for program in $PROGRAMS; do echo "  - {name: metallb-c/$program, newName: \"$repository/$program\", newTag: \"$tag\"}"; done
+        local excluded
+        printf '%s\n' 'apiVersion: kustomize.config.k8s.io/v1beta1' 'kind: Kustomization' 'resources: [metallb.yaml]'
+        kustomize_images
         echo 'patches:'
         print_workload_patch Deployment controller
-        [ -n "$REGISTRY" ] || print_operation "/spec/template/spec/nodeSelector/$IMAGE_LABEL~1$tag" '"loaded"'
+        [ -n "$REGISTRY" ] || print_operation "/spec/template/spec/nodeSelector/$IMAGE_LABEL~1any" '"loaded"'
         print_workload_patch DaemonSet speaker
         print_operation /spec/updateStrategy "$1"
         excluded=$(kube get configmap metallb-excludel2 --ignore-not-found -o 'jsonpath={.data}')
