@@ -16,7 +16,8 @@
 #   daemonset, deployment, running the names of the workloads, and a description of their image (find_installation)
 #   method, installer, mode        helm, manifests or external; the same for messages; the BGP mode (read_installation)
 #   is_resumed, has_begun          an earlier run, or this one, has changed the cluster
-#   problem                        why the last check has failed
+#   problem, last_words            why the last check has failed, and what the user must know or do after a success
+#   current_revision               the hash of the DaemonSet's template (read_speakers)
 #   those that $SPEAKER lists      one speaker Pod (select_speaker)
 . packaging/lib/container.sh
 . packaging/lib/registry.sh

@@ -21,6 +21,14 @@ check_nodes_are_ready() {
         [ -z "$node" ] || refuse "node $node is not Ready; wait for it, or delete a node that is gone for good (kubectl delete node)"
 }
 
+check_speakers_can_return() { # refuse|die
+        [ "$(get_daemonset 'jsonpath={.status.numberMisscheduled}')" != 0 ] && [ -n "$(nodes_left)" ] || return 0
+        "$1" "a node has a NoSchedule taint that is newer than its speaker, and would get no new one. Remove the taint, let the" \
+                "speakers tolerate it, or delete that Pod ($(kube get nodes -o go-template='{{range $node := .items}}{{range .spec.taints}}
+                {{- if eq .effect "NoSchedule"}}{{$node.metadata.name}}:{{.key}}
+{{end}}{{end}}{{end}}' | sed '/:node-role.kubernetes.io/d' | one_line))"
+}
+
 # A running speaker uses the last valid configuration, but a new one cannot. Before 0.15.3, only the metrics report this.
 check_configuration_is_valid() {
         local invalid
@@ -82,9 +90,10 @@ check_forward() {
         check_version
         check_pod_security
         check_nodes_are_ready
+        check_speakers_can_return refuse
         [ -n "$REGISTRY" ] || read_runtimes
         [ -n "$is_resumed" ] || find_leftovers
-        if [ -n "$(nodes_of MetalLB)" ]; then
+        if [ "$(nodes_of metallb-c)" != "$(nodes_of)" ]; then
                 check_configuration_is_valid
                 check_0_14
                 [ "$mode" != frr ] || check_raw_text
@@ -94,13 +103,32 @@ check_forward() {
         "${method}_check_forward"
 }
 
+# Prints each setting for which MetalLB's native mode rejects its whole configuration. It misses an IPv6 pool that is selected by its
+# labels, which wait_for_node notices.
+print_rejected_by_native_mode() {
+        kube get "$CONFIGURATION" -o go-template='{{range $object := .items}}{{.kind}} {{.metadata.name}} - -
+{{range $key, $value := .spec}}{{if $value}}{{$object.kind}} {{$object.metadata.name}} {{$key}} {{print $value | printf "%q"}}
+{{end}}{{end}}{{end}}' | awk -f packaging/migration/native.awk
+}
+
+check_metallb_manifest() { # $work/metallb.yaml
+        local rejected
+        [[ $(images_of "$work/metallb.yaml" | sed -n '/speaker/s/^/program=/p' | identify) != *metallb-c* ]] ||
+                refuse "MetalLB's objects already had the images of metallb-c before the migration; see docs/migrate.md, By hand"
+        ! grep -Eq 'value: *"?frr(-k8s)?"?$' "$work/metallb.yaml" || return 0
+        rejected=$(print_rejected_by_native_mode | sed -n 1p)
+        [ -z "$rejected" ] || refuse "MetalLB's native mode announces nothing while there is $rejected; remove that first"
+}
+
 check_back() {
         local names
         check_nodes_are_ready
+        check_speakers_can_return refuse
         check_configuration_is_valid
         names=$(peers_where '$2 == "-" || $2 == "default-gateway"')
         [ -z "$names" ] || refuse "BGPPeer $names has no peerAddress, so MetalLB would announce nothing; set it"
         "${method}_check_back"
+        [ "$method" = external ] || check_metallb_manifest
 }
 
 # The controller's image has the plugin. A controller that does not run cannot say, which is one reason to go back.

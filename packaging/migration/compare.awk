@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Prints the first thing that a node lacks after its speaker was replaced, or nothing. The variable `part` says what the next file holds:
-# the IPs of the Services with their traffic policies, or the facts (see speakers.sh) from before, from now, or from elsewhere.
+# the lines of read_services (see result.sh), or the facts (see speakers.sh) from before, from now, or from elsewhere.
 #
 # Routes are compared by number, because MetalLB also reports an IP as announced if no session carries it. A router may get one route
-# less for each IP that has left its Service, or that has followed the Pod of a Service with the policy Local to another node.
+# less for each IP that has left its Service, whose Service has lost its last endpoint, or that has followed the Pod of a Service with the
+# policy Local to another node.
 
-part == "services" { policy[$1] = $2; next }
+part == "services" { if ($4 != "idle") policy[$1] = $2; next }
 $1 == "session" { sent[part, $2] = $3; if (part == "before") routers[$2]; next }
 part == "before" { announced[$1, $2] = $1 " " $2 }
 { has[part, $1, $2] }

@@ -3,36 +3,37 @@
 # The method for Argo CD, Flux, a parent chart, and whatever else owns the workloads. The user changes them there, and this command
 # replaces the Pods.
 
-is_chart() {
-        [ -n "$(get_daemonset 'jsonpath={.metadata.labels.helm\.sh/chart}')" ]
+has_committed_template() { # WORKLOAD
+        local found
+        found=$(template_implementation "$1" 2>&1) || { problem=${found#*: } && return 1; }
+        problem="$1 still has $found"
+        [ "$direction $found" != "back MetalLB+metallb-c" ] ||
+                problem="$1 is MetalLB's again, but with the image of metallb-c; remove that image from your values"
+        [ "$found" = "$target" ]
 }
 
+# After a `git revert`, Kubernetes replaces the speakers itself, if there are any to replace.
 is_committed() {
-        [ "$(template_implementation)" = "$target" ] && [ "$(get_daemonset 'jsonpath={.spec.updateStrategy.type}')" = OnDelete ]
+        has_committed_template "daemonset/$daemonset" || return
+        [ -z "$deployment" ] || has_committed_template "deployment/$deployment" || return
+        [ "$(get_daemonset 'jsonpath={.spec.updateStrategy.type}')" != OnDelete ] || return 0
+        problem="daemonset/$daemonset has $target, but not the update strategy OnDelete; check your values and their nesting"
+        wait_until_observed "$daemonset" && read_speakers && [ -z "$(nodes_left)" ]
 }
 
 wait_for_commit() {
-        local deadline=$((SECONDS + TIMEOUT))
-        echo "Waiting for that change to reach the cluster."
-        until is_committed; do
-                [ $SECONDS -lt $deadline ] ||
-                        die "DaemonSet $daemonset does not have the template of $target and the update strategy OnDelete yet"
-                sleep 2
-        done
+        echo "Waiting for that change to reach the cluster. You can press Ctrl-C, and run $COMMAND again later."
+        wait_until "$commit_timeout" is_committed || die "the change has not arrived after $TIMEOUT s: $problem"
 }
 
-print_values() {
-        local program is_frr=false is_frrk8s=false is_external=false
+migration_values() {
+        local is_frr=false is_frrk8s=false is_external=false
         case $mode/$(recall frr-k8s) in
         frr/*) is_frr=true ;;
         frr-k8s/external) is_external=true ;;
         frr-k8s/*) is_frrk8s=true ;;
         esac
-        for program in $PROGRAMS; do
-                echo "$program:"
-                echo "  image: {repository: \"$repository/$program\", tag: \"$tag\", pullPolicy: $pull_policy}"
-                [ "$program" = speaker ] || [ -n "$REGISTRY" ] || echo "  nodeSelector: {$IMAGE_LABEL/$tag: loaded}"
-        done
+        image_values
         cat <<END
   frr: {enabled: $is_frr}
   updateStrategy: {type: OnDelete}
@@ -42,13 +43,14 @@ END
 }
 
 describe_commit() {
+        local chart
+        chart=$(chart_of "$daemonset")
         echo
         echo "MetalLB is installed by $installer. Make this change there, in ONE commit:"
-        if is_chart; then
-                echo "Replace MetalLB's chart with charts/metallb of this repository, keep the release name, and merge these values" \
-                        "into yours:"
-                echo
-                print_values
+        if [ -n "$chart" ]; then
+                echo "Replace MetalLB's chart with charts/metallb of this repository, version $VERSION. Keep the release name, an alias,"
+                echo "and your own objects."
+                print_values "$chart" "$(migration_values)"
         elif [ "$daemonset" = speaker ]; then
                 write_kustomization '{"type": "OnDelete"}'
                 in_namespace manifests/migration/rbac.yaml >"$BACKUP/metallb-c/migration-rbac.yaml"
@@ -82,25 +84,36 @@ external_begin_forward() {
 }
 
 external_end_forward() {
-        echo "Now commit the last change: set the speakers' update strategy back to $(strategy_type), and remove rbac.keepMetalLB" \
-                "or the roles of the migration. That restarts no Pod."
+        last_words="Now commit the last change: set the speakers' update strategy back to $(strategy_type), and remove rbac.keepMetalLB"
+        last_words+=" or the roles of the migration. That restarts no Pod."
 }
 
 external_check_back() {
-        :
+        : # the commit decides on MetalLB's mode and images
+}
+
+describe_return() {
+        local chart
+        chart=$(chart_of "$daemonset")
+        echo
+        echo "metallb-c is installed by $installer. Make this change there, in ONE commit:"
+        if [ -z "$chart" ]; then
+                echo "Restore MetalLB's manifest with its own images, and set the DaemonSet's update strategy to OnDelete."
+                return
+        fi
+        echo "Restore MetalLB's chart. Remove the values controller.image and speaker.image, and any $IMAGE_LABEL/ key of"
+        echo "controller.nodeSelector. If you run helm upgrade yourself, add --reset-values, because Helm would keep them."
+        print_values "$chart" "speaker: {updateStrategy: {type: OnDelete}}"
 }
 
 external_begin_back() {
         begin_migration
-        if ! is_committed; then
-                echo "metallb-c is installed by $installer. In ONE commit there, restore MetalLB's chart or manifest, and set the speakers'"
-                echo "update strategy to OnDelete (the value speaker.updateStrategy.type)."
-                wait_for_commit
-        fi
+        is_committed || { describe_return && wait_for_commit; }
         get_daemonset yaml >"$work/metallb.yaml"
         test_images_of "$work/metallb.yaml"
 }
 
 external_end_back() {
-        echo "Now commit the last change: set the speakers' update strategy back to $(strategy_type). That restarts no Pod."
+        [ "$(get_daemonset 'jsonpath={.spec.updateStrategy.type}')" = "$(strategy_type)" ] ||
+                last_words="Now commit the last change: set the speakers' update strategy back to $(strategy_type). That restarts no Pod."
 }

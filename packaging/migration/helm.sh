@@ -5,6 +5,7 @@
 # `helm rollback` would replace the speakers by a rolling update, and before FRR-K8s runs. So the way back passes through a chart that
 # holds MetalLB's manifest with OnDelete.
 RETURN_CHART=metallb-return
+ELSEWHERE="If the chart is also named elsewhere, as in a HelmChart of k3s or in Terraform, change it there too, or it will be restored."
 helm_job=''
 
 read_history() { # writes "REVISION STATUS CHART" to $work/history
@@ -102,6 +103,9 @@ helm_begin_forward() {
 helm_end_forward() {
         echo "Restoring the update strategy, and removing MetalLB's permissions."
         with_chart_arguments upgrade_with_strategy "$(strategy_type)"
+        last_words=$ELSEWHERE
+        [ -z "$(metallb_revision)" ] || last_words+="
+MetalLB is revision $(metallb_revision) of the release. A helm rollback without that number would only set the update strategy OnDelete."
 }
 
 # ---- back ----
@@ -134,6 +138,7 @@ helm_begin_back() {
 }
 
 helm_end_back() {
+        last_words=$ELSEWHERE
         if [ -n "$(metallb_revision)" ]; then
                 echo "Rolling back to revision $(metallb_revision), which restores MetalLB's chart and the update strategy."
                 run_helm rollback "$RELEASE" "$(metallb_revision)"

@@ -113,9 +113,12 @@ speaker_account() {
         echo "${name:-default}"
 }
 
+images_of() { # MANIFEST
+        filter_objects only='DaemonSet|Deployment' <"$1" | sed -n 's/^[ -]*image: *//p' | tr -d "\"'" | sort -u
+}
+
 # The nodes may have deleted MetalLB's images since the migration.
 test_images_of() { # MANIFEST
         # shellcheck disable=SC2046 # a list
-        test_images "$(nodes_of)" IfNotPresent "$(print_pull_fields "")" $(filter_objects only='DaemonSet|Deployment' <"$1" |
-                sed -n 's/^[ -]*image: *//p' | tr -d "\"'" | sort -u)
+        test_images "$(nodes_of)" IfNotPresent "$(print_pull_fields "")" $(images_of "$1")
 }

@@ -108,7 +108,7 @@ manifests_end_forward() {
         apply_kustomization "$(recall strategy)"
         in_namespace manifests/migration/rbac.yaml | kube delete --ignore-not-found -f - >/dev/null 2>"$log" ||
                 die "cannot delete MetalLB's permissions: $(last_error)"
-        echo "Replace your copy of MetalLB's manifest with the kustomization in $BACKUP/metallb-c, which has been applied."
+        last_words="Replace your copy of MetalLB's manifest with the kustomization in $BACKUP/metallb-c, which has been applied."
 }
 
 # ---- back ----

@@ -7,6 +7,7 @@ function label(name) {
 
 /^metallb_speaker_announced[{]/ && $NF == 1 && !seen[label("protocol") label("ip")]++ { print label("protocol"), label("ip") }
 /^metallb_k8s_client_config_stale_bool/ && $NF == 1 { print "invalid" }
+/^metallb_build_info[{]version="[1-9]/ { print "metallb-c" }
 /^metallb_bgp_session_up[{]/ && $NF == 1 { is_up[label("peer")] }
 /^metallb_bgp_announced_prefixes_total[{]/ { sent[label("peer")] += $NF }
 # Only the mode frr-k8s names a peer without its port.

@@ -4,14 +4,30 @@
 NODE_TIMEOUT=$((TIMEOUT < 120 ? TIMEOUT : 120))
 # Whether a speaker has lost its IPs to a new member of the memberlist cluster shows only after a moment.
 SETTLE_S=2
+# MetalLB also calls its configuration stale for a moment while FRR starts.
+REJECTED_S=5
+REPORT_S=15 reported=''
+
+# Says what a long wait is for, whenever that changes.
+report_wait() { # STARTED
+        [ $((SECONDS - $1)) -ge $REPORT_S ] && [ "$1 $problem" != "$reported" ] || return 0
+        reported="$1 $problem"
+        echo "  Still waiting: $problem."
+}
+
+wait_until() { # SECONDS CHECK: without a number, it waits for ever
+        local started=$SECONDS
+        until "$2"; do
+                [ -z "$1" ] || [ $((SECONDS - started)) -lt "$1" ] || return
+                report_wait $started
+                sleep 2
+        done
+}
 
 # ---- whether a node has all that it had ----
 
-# Writes "IP POLICY" for the IPs that Services have now.
-read_services() {
-        kube get services --all-namespaces -o go-template='{{range $service := .items}}{{with .status.loadBalancer}}{{range .ingress}}
-                {{- .ip}} {{$service.spec.externalTrafficPolicy}}
-{{end}}{{end}}{{end}}' >"$work/services" 2>"$log"
+is_rejecting() {
+        [ "$implementation $state" = "MetalLB running" ] && grep -q '^invalid' "$work/facts" && problem="MetalLB rejects the configuration"
 }
 
 compare_facts() { # prints what is missing
@@ -27,6 +43,7 @@ has_everything() { # NODE
                 problem="its state cannot be read ($(last_error))"
                 return 1
         fi
+        if is_rejecting || is_false_metallb "$implementation"; then return 1; fi
         for other in $(nodes_of) ""; do
                 problem=$(compare_facts)
                 [ -n "$problem" ] || return 0
@@ -47,16 +64,18 @@ is_ready() { # NODE
 }
 
 explain_problem() { # NODE
-        local cause=
+        local cause='' file=$BACKUP/$1-$implementation.log
+        # The log is gone once the node is given back.
+        kube logs "$pod" -c speaker --tail=1000 >"$file" 2>&1 || true # the file then has the error
         if [ "$state" != running ]; then
                 cause=$(kube get pod "$pod" -o 'jsonpath={..waiting.message}' 2>&1 | one_line)
         elif [ "$implementation" = metallb-c ]; then
                 cause=$(node_report "$1" | awk '{ gsub(/\\"/, "\047"); n = split($0, parts, /"(err|warn)":"|"problems":\["/)
-                        for (i = 2; i <= n; i++) print substr(parts[i], 1, index(parts[i], "\"") - 1) }' | one_line)
+                        if (n > 1) print substr(parts[2], 1, index(parts[2], "\"") - 1) }')
+        elif is_rejecting; then
+                cause=$(sed -n '/failed to parse the configuration/s/.*"error":"\([^"]*\).*/\1/p' "$file" | tail -n 1)
         fi
-        # The log is gone once the node is given back.
-        kube logs "$pod" -c speaker --tail=1000 >"$BACKUP/$1-$implementation.log" 2>&1 || true # the file then has the error
-        problem+=" (${cause:+$cause; }its log is in $BACKUP/$1-$implementation.log)"
+        problem+=" (${cause:+$cause; }its log is in ${file#"$PWD/"})"
 }
 
 # FRR-K8s serves the node until a speaker of metallb-c runs there, so a speaker that never starts costs no route.
@@ -74,11 +93,13 @@ hand_over_frrk8s() { # NODE
 
 # Succeeds once a speaker of that implementation has all that the node had. Otherwise sets $problem.
 wait_for_node() { # NODE IMPLEMENTATION SECONDS
-        local $SPEAKER deadline=$((SECONDS + $3)) good_since='' handed_over=''
+        local $SPEAKER started=$SECONDS accepted_at=$SECONDS good_since='' handed_over=''
         while :; do
                 read_speakers
                 select_speaker "$1"
-                problem="it has no speaker Pod"
+                # The node may have been deleted or tainted. verify_result finds what only that node could announce.
+                if [ -z "$pod" ] && has_desired_speakers; then return 0; fi
+                problem="it has no speaker of $2"
                 if [ "$implementation" = "$2" ]; then
                         hand_over_frrk8s "$1" || die "cannot hand the sessions of node $1 over; the lines above give the reason"
                         problem="its speaker $pod is not ready: $state"
@@ -90,7 +111,10 @@ wait_for_node() { # NODE IMPLEMENTATION SECONDS
                 else
                         good_since=
                 fi
-                [ $SECONDS -lt $deadline ] && [[ ! $state =~ ^(ErrImageNeverPull|ImagePullBackOff|InvalidImageName)$ ]] || break
+                is_rejecting || accepted_at=$SECONDS
+                [ $((SECONDS - started)) -lt "$3" ] && [ $((SECONDS - accepted_at)) -lt $REJECTED_S ] || break
+                [[ ! $state =~ ^(ErrImageNeverPull|ImagePullBackOff|InvalidImageName)$ ]] || break
+                report_wait $started
                 sleep 1
         done
         [ -z "$pod" ] || explain_problem "$1"
@@ -127,18 +151,20 @@ delete_speaker() { # POD
 give_back() { # NODE
         local $SPEAKER deadline=$((SECONDS + TIMEOUT))
         local template managers
-        [ -s "$work/state/$source" ] || die "node $1 does not work with $target: $problem"
+        problem="no template of it is left"
+        [ -s "$work/state/$source" ] || return
         template=$(get_daemonset 'jsonpath={.spec.template}') && managers=$(get_daemonset 'jsonpath={.metadata.managedFields}') || exit
         remember "$target" "{\"spec\":{\"template\":{\"\$patch\":\"replace\",${template#?}}}"
         remember managers "{\"metadata\":{\"managedFields\":$managers}}"
         remember restore "$target"
         save_state
-        while read_speakers && select_speaker "$1" && [ "$implementation" != "$source" ] && [ $SECONDS -lt $deadline ]; do
+        while read_speakers && select_speaker "$1" && [ "${implementation:-$target}" = "$target" ] && [ $SECONDS -lt $deadline ]; do
                 set_template "$source"
                 if [ -n "$pod" ]; then delete_speaker "$pod"; else sleep 1; fi
         done
         restore_template
-        wait_for_node "$1" "$source" "$TIMEOUT"
+        problem="its template was changed back each time"
+        [ "${implementation:-$target}" != "$target" ] && wait_for_node "$1" "$implementation" "$TIMEOUT"
 }
 
 forget_node() {
@@ -147,13 +173,13 @@ forget_node() {
         save_state
 }
 
+# If both implementations fail, the cause lies elsewhere. The next run then starts from what the node has at that time.
 fail_node() { # NODE
-        local reason=$problem
-        echo "  $1: $reason. Giving the node back to $source."
-        give_back "$1" || die "node $1 did not work with $target: $reason. It does not work with $source either: $problem." \
-                "No other node was touched; see: kubectl get pods -n $NAMESPACE --field-selector spec.nodeName=$1"
+        local reason=$problem result=", and runs $source again: $problem"
+        echo "  Giving node $1 back to $source."
+        give_back "$1" || result=": $reason. It does not work with $source either: ${problem%% (*}. The next run takes the node as it is"
         forget_node
-        die "node $1 did not work with $target, and runs $source again: $reason"
+        die "node $1 did not work with $target$result"
 }
 
 # ---- all nodes ----
@@ -170,32 +196,33 @@ secure_current_node() (
 
 # The record outlives an interruption, when the old speaker can no longer be asked.
 record_node() { # NODE
+        local previous=$revision
         if [ "$(recall node)" != "$1" ]; then
                 require_facts "$1" "$work/state/facts"
                 remember node "$1"
         fi
-        kube get controllerrevisions -l "controller-revision-hash=$revision" -o 'jsonpath={.items[0].data}' >"$work/state/$source"
+        [ "$implementation" != "$target" ] || previous=$(awk -v source="$source" '$4 == source { print $3; exit }' "$work/speakers")
+        [ -z "$previous" ] ||
+                kube get controllerrevisions -l "controller-revision-hash=$previous" -o 'jsonpath={.items[0].data}' >"$work/state/$source"
         save_state
 }
 
 replace_node() { # NODE
-        local $SPEAKER problem started=$SECONDS
-        read_speakers
+        local $SPEAKER started=$SECONDS
         select_speaker "$1"
-        if [ "$implementation" = "$source" ]; then
+        if [ -n "$pod" ] && [ "$implementation $revision" != "$target $current_revision" ]; then
+                check_speakers_can_return die
                 record_node "$1"
                 delete_speaker "$pod"
         fi
         wait_for_node "$1" "$target" $NODE_TIMEOUT || fail_node "$1"
-        echo "  $1 runs $target after $((SECONDS - started)) s: $(describe_facts "$work/facts")"
+        select_speaker "$1"
+        if [ -n "$pod" ]; then
+                echo "  $1 runs $target after $((SECONDS - started)) s: $(describe_facts "$work/state/facts" "$work/facts")"
+        else
+                echo "  $1 gets no speaker any more, because it is gone or has a taint that the speakers do not tolerate."
+        fi
         forget_node
-}
-
-next_node() {
-        local interrupted
-        interrupted=$(recall node)
-        [ -z "$interrupted" ] || interrupted=$(kube get node "$interrupted" --ignore-not-found -o 'jsonpath={.metadata.name}') || return
-        if [ -n "$interrupted" ]; then echo "$interrupted"; else nodes_of "$source" | sed -n 1p; fi
 }
 
 replace_nodes() {
@@ -203,9 +230,10 @@ replace_nodes() {
         wait_until_observed "$daemonset"
         while :; do
                 read_speakers
-                node=$(next_node)
+                node=$(recall node)
+                node=${node:-$(nodes_left | sed -n 1p)}
                 [ -n "$node" ] || return 0
-                echo "Replacing the speaker on node $node ($(nodes_of "$target" | count_lines) of $(nodes_of | count_lines) are done)."
+                echo "Replacing the speaker on node $node ($(nodes_left | count_lines) of $(nodes_of | count_lines) are left)."
                 replace_node "$node"
         done
 }

@@ -5,6 +5,7 @@
 #   session ROUTER PREFIXES   an established BGP session, and the number of prefixes that it carries
 #   layer2 IP, bgp IP         an IP that the node announces
 #   invalid                   the speaker uses an earlier configuration, because the current one is invalid
+#   metallb-c                 the program says that it is metallb-c
 port_forward='' has_metrics_role='' token_time=''
 TOKEN_REUSE_S=300 # half of the shortest lifetime that Kubernetes allows
 
@@ -30,10 +31,23 @@ read_speakers() {
                 }
                 print $1, $2, $3, $6, $4, $5, port, scheme, mode
         }' | sort >"$work/speakers" || die "cannot list the speakers: $(last_error)"
+        current_revision=$(kube get controllerrevisions -o go-template='{{range $revision := .items}}{{range .metadata.ownerReferences}}
+                {{- if eq .name "'"$daemonset"'"}}{{$revision.revision}} {{index $revision.metadata.labels "controller-revision-hash"}}
+{{end}}{{end}}{{end}}' 2>"$log" | sort -n | sed -n '$s/.* //p') || die "cannot list the revisions of the speakers: $(last_error)"
 }
 
 nodes_of() { # [IMPLEMENTATION]
         awk -v wanted="${1:-}" 'wanted == "" || $4 == wanted { print $1 }' "$work/speakers"
+}
+
+# Prints the nodes whose speaker must be replaced. Those whose speaker does not run come first, because they serve nothing.
+nodes_left() {
+        awk -v target="$target" -v current="$current_revision" '$4 != target || $3 != current { print ($5 == "running"), $1 }' \
+                "$work/speakers" | sort | cut -d' ' -f2
+}
+
+has_desired_speakers() {
+        [ "$(count_lines "$work/speakers")" -ge "$(get_daemonset 'jsonpath={.status.desiredNumberScheduled}')" ]
 }
 
 # Sets the variables of the node's speaker. All are empty if it has none. The caller declares them with `local $SPEAKER`.
@@ -149,12 +163,19 @@ read_facts() { # NODE FILE
         esac
 }
 
-describe_facts() { # FILE
-        awk '$1 == "session" { routers = routers (routers ? ", " : "") $2 } $1 == "layer2" { n++ }
-                END { printf "%s; layer 2 IPs: %d", (routers ? "BGP sessions with " routers : "no BGP session"), n }' "$1"
+# A layer 2 IP may now be on another node, so those from before are counted.
+describe_facts() { # BEFORE NOW
+        awk 'is_now && $1 == "session" { routers = routers (routers ? ", " : "") $2 } !is_now && $1 == "layer2" { n++ } END {
+                printf "%s", (routers ? "BGP sessions with " routers : "no BGP session")
+                if (n) printf "; its %s announced", (n == 1 ? "layer 2 IP is" : n " layer 2 IPs are") }' "$1" is_now=1 "$2"
 }
 
-require_facts() { # NODE FILE: for a speaker that is about to be replaced
+# The name of an image can hide which program it has.
+is_false_metallb() { # EXPECTED: looks at $work/facts, and sets $problem
+        [ "$1" = MetalLB ] && grep -q '^metallb-c' "$work/facts" && problem="the image under MetalLB's template is that of metallb-c"
+}
+
+require_facts() { # NODE FILE
         local deadline=$((SECONDS + 10)) # a new role takes a moment
         until read_facts "$@"; do
                 [ $SECONDS -lt $deadline ] ||
@@ -166,15 +187,4 @@ require_facts() { # NODE FILE: for a speaker that is about to be replaced
                 die "the speaker on node $1 uses an earlier configuration, because the current one is invalid, and a new" \
                         "speaker would lack routes. Correct the object that its log names: kubectl logs -n $NAMESPACE" \
                         "daemonset/$daemonset -c speaker"
-}
-
-survey_speakers() {
-        local node
-        create_metrics_role
-        echo "Reading what each speaker of $source announces."
-        for node in $(nodes_of "$source"); do
-                [ "$node" != "$(recall node)" ] || continue
-                require_facts "$node" "$work/facts"
-                echo "  $node: $(describe_facts "$work/facts")"
-        done
 }

@@ -10,7 +10,10 @@
 #   restore, managers    which of those the DaemonSet must get back, and its managedFields
 #   orphaned     the DaemonSet of FRR-K8s, after it was deleted without its Pods
 # The ConfigMap $SAVED has the manifest of MetalLB, and stays until MetalLB runs again.
+# The ConfigMap $BEFORE has the lines of read_services for the IPs that were announced before the first change. They are compressed, so
+# that about 40,000 fit. Version 1.3.0 did not write it.
 PROGRESS=metallb-migration
+BEFORE=metallb-migration-services
 SAVED=metallb-migration-backup
 STATE_FORMAT=1
 STATE_KEYS="format strategy leftovers frr-k8s dual-stack node facts MetalLB metallb-c restore managers orphaned"
@@ -20,7 +23,7 @@ read_key() { # CONFIGMAP KEY
                 die "cannot read ConfigMap $1: $(last_error)"
 }
 
-write_configmap() { # NAME DIRECTORY
+write_configmap() { # NAME DIRECTORY|KEY=FILE
         kube create configmap "$1" --from-file="$2" --dry-run=client -o json |
                 kube apply --server-side --force-conflicts -f - >"$log" 2>&1 || die "cannot write ConfigMap $1: $(last_error)"
 }
@@ -38,7 +41,7 @@ save_state() {
         write_configmap $PROGRESS "$work/state"
 }
 
-load_state() { # sets $is_resumed
+load_state() { # sets $is_resumed, and writes $work/before if the cluster has it
         local key
         mkdir "$work/state"
         is_resumed=$(read_key $PROGRESS format)
@@ -48,10 +51,15 @@ load_state() { # sets $is_resumed
                 [ -z "$is_resumed" ] || read_key $PROGRESS "$key" >"$work/state/$key"
         done
         remember format $STATE_FORMAT
+        [ -n "$is_resumed" ] || return 0
+        kube get configmap $BEFORE --ignore-not-found -o go-template='{{base64decode .binaryData.services}}' >"$work/before.gz"
+        [ ! -s "$work/before.gz" ] || gzip -d "$work/before.gz"
 }
 
 begin_migration() {
         [ -n "$is_resumed" ] || get_daemonset 'jsonpath={.spec.updateStrategy}' >"$work/state/strategy"
+        gzip -c "$work/before" >"$work/before.gz"
+        write_configmap $BEFORE "services=$work/before.gz"
         save_state
         has_begun=yes
 }
@@ -73,7 +81,7 @@ save_metallb() {
 
 end_migration() {
         [ "$direction" = forward ] || kube delete configmap $SAVED --ignore-not-found >/dev/null
-        kube delete configmap $PROGRESS --ignore-not-found >/dev/null
+        kube delete configmap $PROGRESS $BEFORE --ignore-not-found >/dev/null
 }
 
 strategy_type() {

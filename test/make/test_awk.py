@@ -32,6 +32,13 @@ def lines(text: str) -> str:
     return "".join(f"{line}\n" for line in text.split(",") if line)
 
 
+def parts(directory: Path, **texts: str) -> list[str | Path]:
+    """Writes each text to a file, and returns the operands that name them."""
+    for part, text in texts.items():
+        (directory / part).write_text(lines(text))
+    return [operand for part in texts for operand in (f"part={part}", directory / part)]
+
+
 def test_each_awk_file_has_a_test() -> None:
     assert [p.name for p in sources(".awk") if f"test_{p.stem.replace('-', '_')}" not in globals()] == []
 
@@ -110,6 +117,7 @@ def test_release_of_this_chart_has_no_object_of_the_user(awk: Awk) -> None:
     ("a Cluster", "layer2 a", "bgp a", "", "no node announces a"),
     ("a Cluster", "layer2 a", "", "layer2 a", ""),
     ("", "layer2 a", "", "", ""),
+    ("a Cluster web idle", "session r 1,bgp a,layer2 a", "session r 0", "", ""),
     ("", "session r 10", "session r 9", "", "router r gets 9 of 10 routes"),
     ("", "session r 9", "session r 10", "", ""),
     ("", "session r 1,bgp a", "session r 0", "", ""),
@@ -118,11 +126,41 @@ def test_release_of_this_chart_has_no_object_of_the_user(awk: Awk) -> None:
     ("a Cluster", "session r 1,bgp a", "session r 0", "bgp a", "router r gets 0 of 1 routes"),
 ])
 def test_compare(awk: Awk, tmp_path: Path, services: str, before: str, now: str, elsewhere: str, expected: str) -> None:
-    operands: list[str | Path] = []
-    for part, text in {"services": services, "before": before, "now": now, "elsewhere": elsewhere}.items():
-        (tmp_path / part).write_text(lines(text))
-        operands += [f"part={part}", tmp_path / part]
-    assert awk("migration/compare", "", *operands) == expected
+    assert awk("migration/compare", "", *parts(tmp_path, services=services, before=before, now=now, elsewhere=elsewhere)) == expected
+
+
+@pytest.mark.parametrize("now,announced,excused,expected", [
+    ("a Local web ready yes r", "a", "", ""),
+    ("a Local web ready yes r", "b", "", "no node announces a of Service web"),
+    ("a Local web idle yes r", "", "", ""),
+    ("- Local web idle yes r", "", "", "Service web no longer has the IP a"),
+    ("b Local web ready yes r,a Local other ready yes s", "a,b", "", "Service web no longer has the IP a"),
+    ("b Local web ready yes changed", "b", "", ""),
+    ("", "", "", ""),
+    ("- Local web ready yes r", "", "web", ""),
+])
+def test_losses(awk: Awk, tmp_path: Path, now: str, announced: str, excused: str, expected: str) -> None:
+    operands = parts(tmp_path, excused=excused, announced=announced, now=now, before="a Local web ready yes r")
+    assert awk("migration/losses", "", *operands) == expected
+
+
+WITH_IPV6 = 'IPAddressPool p addresses "[fd00::/64]",BGPAdvertisement a - -'
+
+
+@pytest.mark.parametrize("given,expected", [
+    ('BFDProfile f - -,BFDProfile f echoMode "true"', "BFDProfile f"),
+    ('BGPPeer r vrf "red"', "vrf in BGPPeer r"),
+    ('BGPPeer r keepaliveTime "10s"', "keepaliveTime in BGPPeer r"),
+    ('BGPPeer r keepaliveTime "0s",BGPPeer r peerAddress "10.0.0.1",BGPAdvertisement a communities "[1:2]"', ""),
+    ('BGPPeer r peerAddress "fd00::1"', "an IPv6 address in BGPPeer r"),
+    ('Community c communities "[map[name:a value:large:1:2:3]]"', "a large community in Community c"),
+    (WITH_IPV6, "the IPv6 pool p in BGPAdvertisement a"),
+    (f'{WITH_IPV6},BGPAdvertisement a ipAddressPools "[o p]"', "the IPv6 pool p in BGPAdvertisement a"),
+    (f'{WITH_IPV6},BGPAdvertisement a ipAddressPools "[o pp]"', ""),
+    ('IPAddressPool p addresses "[fd00::/64]",L2Advertisement a - -', ""),
+])
+def test_native(awk: Awk, given: str, expected: str) -> None:
+    assert awk("migration/native", lines(given)) == expected
 
 
 @pytest.mark.parametrize("ipv4,ipv6,expected", [
@@ -141,6 +179,7 @@ def test_frr_sessions(awk: Awk, ipv4: dict, ipv6: dict, expected: list[str]) -> 
       'metallb_speaker_announced{ip="10.0.0.1",protocol="layer2",service="b"} 1',
       'metallb_speaker_announced{ip="10.0.0.1",protocol="bgp"} 1',
       'metallb_speaker_announced{ip="10.0.0.2",protocol="bgp"} 0'], ["layer2 10.0.0.1", "bgp 10.0.0.1"]),
+    (['metallb_build_info{version="1.3.0"} 1'], ["metallb-c"]),
     (["metallb_k8s_client_config_stale_bool 1"], ["invalid"]),
     (["metallb_k8s_client_config_stale_bool 0", 'metallb_bgp_session_up{peer="10.0.0.1:179"} 0'], []),
     (['metallb_bgp_session_up{peer="10.0.0.1:179"} 1', 'metallb_bgp_announced_prefixes_total{peer="10.0.0.1:179"} 1.2e+01',
