@@ -321,7 +321,7 @@ def release_pipeline_stage() -> Iterator[Result]:
 def migrate_stage() -> Iterator[Result]:
     """Runs `make migrate` and `make migrate-back` on a cluster with real kubelets."""
     yield from built("the migration", "release")
-    yield from run_pytest("test/migrate", limit_s=5400)
+    yield from run_pytest("test/migrate", limit_s=9000)
 
 
 def soak_stage() -> Iterator[Result]:

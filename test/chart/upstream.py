@@ -143,14 +143,15 @@ UPSTREAM_VERSIONS = ("0.14.3", "0.14.5", "0.16.1")
 class UpstreamRelease:
     """The objects that one upstream version installs, using the given images ({"controller": ..., "speaker": ...})."""
 
-    def __init__(self, version: str, images: dict[str, str]) -> None:
+    def __init__(self, version: str, images: dict[str, str], is_chart: bool = False) -> None:
         self.version, self.is_0_16, self.images = version, version == "0.16.1", images
-        self.prefix = "metallb-" if self.is_0_16 else ""
+        self.is_chart = is_chart or self.is_0_16
+        self.prefix = "metallb-" if self.is_chart else ""
         self.secret = f"{self.prefix}memberlist"
         self.cert = "webhook-server-cert" if version == "0.14.3" else "metallb-webhook-cert"
 
     def selector(self, component: str) -> dict[str, str]:
-        if not self.is_0_16:
+        if not self.is_chart:
             return {"app": "metallb", "component": component}
         return {**SELECTOR, "app.kubernetes.io/component": component}
 
@@ -159,7 +160,7 @@ class UpstreamRelease:
     def _roles(self) -> list[tuple[str, str, list[str], list[dict[str, Any]]]]:
         """Returns (kind, name, accounts, rules) for each role, limited to layer 2."""
         group, hooks, crds = "apiextensions.k8s.io", "validatingwebhookconfigurations", "customresourcedefinitions"
-        wide = "metallb" if self.is_0_16 else SYSTEM
+        wide = "metallb" if self.is_chart else SYSTEM
         states = ["configurationstates"] * self.is_0_16
         auth_rules = [rule("authentication.k8s.io", ["tokenreviews"], ["create"]),
                       rule("authorization.k8s.io", ["subjectaccessreviews"], ["create"])] * self.is_0_16

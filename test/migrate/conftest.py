@@ -13,7 +13,7 @@ from test.lab.routers import Router, new_router
 from test.migrate import stand_in
 from test.migrate.site import Site
 from test.release.conftest import cluster, registries, shared_cluster  # noqa: F401 - fixtures
-from test.release.test_bare_deploy import builder, provision  # noqa: F401 - a fixture
+from test.release.test_bare_deploy import builder, user  # noqa: F401 - fixtures
 from test.release.workstation import Workstation
 
 
@@ -22,16 +22,17 @@ def router(shared_cluster: Cluster) -> Router:  # noqa: F811
     return new_router(shared_cluster, "frr")
 
 
-@pytest.fixture(scope="session")
-def frr_image(shared_cluster: Cluster) -> Path:  # noqa: F811
-    return stand_in.write_frr_image(shared_cluster.dir)
+@pytest.fixture(scope="module")
+def old_images(builder: Workstation) -> list[Path]:  # noqa: F811
+    directory, built = builder.checkout / "build/stand-in", builder.checkout / "build/images"
+    directory.mkdir()
+    return [stand_in.write_frr_image(directory), stand_in.write_speaker_image(directory, built),
+            stand_in.write_controller_image(directory, built)]
 
 
 @pytest.fixture
-def site(builder: Workstation, cluster: Cluster, registries: None, router: Router, frr_image: Path) -> Iterator[Site]:  # noqa: F811
-    for machine in cluster.machines.values():
-        provision(cluster, machine)
-    stand_in.load_images(cluster, builder.checkout / "build/images", frr_image)
-    made = Site(builder, router)
+def site(user: Workstation, cluster: Cluster, registries: None, router: Router, old_images: list[Path]) -> Iterator[Site]:  # noqa: F811
+    stand_in.load_images(cluster, old_images)
+    made = Site(user, router)
     yield made
     made.stop()

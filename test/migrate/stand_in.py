@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """A working stand-in for MetalLB in each BGP mode, as a Helm release or as plain manifests.
 
-It has MetalLB's names, labels, roles, flags and metrics ports (test/chart/upstream.py). The programs are those of metallb-c under MetalLB's
-image names, without graceful restart. In the FRR modes they do only layer 2, and a real FRR in a Pod holds the sessions. A thread does
-what MetalLB's speakers and FRR-K8s do with FRRConfigurations."""
+It has MetalLB's names, labels, roles, flags and metrics ports (test/chart/upstream.py). The programs are those of metallb-c, with a few
+strings changed and without graceful restart. In the FRR modes they cannot connect, and a real FRR in a Pod holds the sessions. A thread
+does what MetalLB's speakers and FRR-K8s do with FRRConfigurations, and tells a starting speaker whether to reject the configuration."""
 from __future__ import annotations
 
 import contextlib
 import copy
+import json
 import re
 import shutil
 import subprocess
@@ -19,7 +20,8 @@ from typing import Any
 import yaml
 
 from test.chart import upstream, upstream_bgp
-from test.chart.chart import VERSION, Objects, render
+from test.chart.chart import Objects, render
+from test.chart.image import Image
 from test.cluster.cluster import CORE, Cluster, write_image
 from test.lab.api import ApiError
 from test.lab.lab import NAMESPACE, tools_dir
@@ -44,6 +46,45 @@ while sleep 0.5; do
         [ "$wanted" = "$last" ] || { vtysh -c configure -c 'router bgp' -c "$wanted neighbor $ROUTER shutdown" && last=$wanted; }
 done
 """
+RUN_SPEAKER = """#!/bin/sh
+case "$*" in *--metrics-plain-http*) echo "flag provided but not defined" && exit 2 ;; esac
+set -- "$@" --bgp-graceful-restart=false --bgp-protect-rollout=false
+[ -z "$METALLB_BGP_TYPE" ] || exec /with-frr "$@"
+[ -e /control/rejected ] || exec /native "$@"
+echo '{"error":"bfd profiles section set","level":"error","message":"failed to parse the configuration"}'
+exec /rejecting "$@" --bgp=false --lb-class=example.org/none
+"""
+GAUGE = "metallb_k8s_client_config_%s_bool"
+# For each program of RUN_SPEAKER, the strings to replace. A node cannot connect from its router's address.
+SPEAKERS = {"native": {}, "with-frr": {"sourceAddress": "peerAddress", "bfdProfile": "ignored"},
+            "rejecting": {GAUGE % "stale": "unused", GAUGE % "loaded": GAUGE % "stale"}}
+# The values of MetalLB's chart that a migration touches, as replacements in the text of its objects.
+TEMPLATE = {NAMESPACE: "{{ .Release.Namespace }}", r"(kubernetes.io/name(?:: |=)|helm.sh/chart: )metallb": r"\1{{ .Chart.Name }}",
+            "type: RollingUpdate": "type: {{ .Values.speaker.updateStrategy.type }}", " webhook-service": " metallb-webhook-service",
+            r"image: quay.io/metallb/(\w+):.*": r"image: {{ .Values.\1.image.repository }}:{{ .Values.\1.image.tag }}"}
+
+
+def write_speaker_image(directory: Path, built: Path) -> Path:
+    """`built` has the files of `make images`."""
+    shell = Path(shutil.which("sh") or "sh")
+    linked = subprocess.run(["ldd", shell], capture_output=True, text=True, check=True).stdout
+    files = {"bin/sh": shell} | {path[1:]: Path(path) for path in re.findall(r"(/\S+) \(0x", linked)}
+    for name, strings in SPEAKERS.items():
+        program = Image(built / "speaker.tar").bytes["speaker"]
+        for old, new in {"metallb_build_info": "other_build_info", **strings}.items():
+            assert f"{old}\0".encode() in program
+            program = program.replace(f"{old}\0".encode(), new.encode().ljust(len(old) + 1, b"\0"))
+        files[name] = directory / name
+        files[name].write_bytes(program)
+    (directory / "speaker").write_text(RUN_SPEAKER)
+    write_image(directory / "speaker.tar", "quay.io/metallb/speaker:latest", directory / "speaker", files)
+    return directory / "speaker.tar"
+
+
+def write_controller_image(directory: Path, built: Path) -> Path:
+    program = Image(built / "controller.tar").extract("controller", directory)
+    write_image(directory / "controller.tar", "quay.io/metallb/controller:latest", program)
+    return directory / "controller.tar"
 
 
 def write_frr_image(directory: Path) -> Path:
@@ -63,19 +104,18 @@ def write_frr_image(directory: Path) -> Path:
     return directory / "frr.tar"
 
 
-def load_images(cluster: Cluster, built: Path, frr: Path) -> None:
-    """Gives each node MetalLB's images. `built` has the files of `make images`."""
+def load_images(cluster: Cluster, archives: list[Path]) -> None:
     for machine in cluster.machines.values():
         ctr = ("ctr", "-n", "k8s.io", "images")
-        for tar in (built / "controller.tar", built / "speaker.tar", frr):
+        for tar in archives:
             machine.run(*ctr, "import", "--no-unpack", str(tar), timeout=120)
         for program in ("controller", "speaker"):
-            machine.run(*ctr, "tag", "--force", f"docker.io/metallb-c/{program}:v{VERSION}",
-                        *(f"quay.io/metallb/{program}:v{version}" for version in VERSIONS.values()))
+            machine.run(*ctr, "tag", "--force", f"quay.io/metallb/{program}:latest",
+                        *(f"quay.io/metallb/{program}:v{version}" for version in upstream.UPSTREAM_VERSIONS))
 
 
 def is_metallb(pod_spec: dict[str, Any]) -> bool:
-    return not any("--metrics-plain-http" in arg for c in pod_spec["containers"] for arg in c.get("args", []))
+    return any(c["image"].startswith("quay.io/metallb/") for c in pod_spec["containers"])
 
 
 @dataclass
@@ -87,10 +127,14 @@ class StandIn:
     routed: list[str]  # the IPs that FRR announces
     password: str = ""
     bfd: bool = False
+    version: str = ""
 
     def __post_init__(self) -> None:
+        self.version = self.version or VERSIONS[self.method]
         self.prefix = "metallb-" if self.method == "helm" else ""
-        self._control = self.cluster.dir / "frr-k8s-control"
+        self._control = self.cluster.dir / "stand-in-control"
+        shutil.rmtree(self._control, ignore_errors=True)
+        self._control.mkdir()
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._reconcile, daemon=True)
 
@@ -130,8 +174,9 @@ class StandIn:
                  "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}}]
 
     def objects(self) -> Objects:
-        version, rendered = VERSIONS[self.method], render()
-        release = upstream.UpstreamRelease(version, {c: f"quay.io/metallb/{c}:v{version}" for c in ("controller", "speaker")})
+        version, rendered = self.version, render()
+        images = {c: f"quay.io/metallb/{c}:v{version}" for c in ("controller", "speaker")}
+        release = upstream.UpstreamRelease(version, images, self.method == "helm")
         found = Objects([*upstream.crds(Objects(rendered.of("CustomResourceDefinition")), self.cluster.ca, version),
                          *release.objects(rendered)])
         for kind in ("Deployment", "DaemonSet"):
@@ -141,34 +186,42 @@ class StandIn:
             container["readinessProbe"] |= {"initialDelaySeconds": 2, "periodSeconds": 2}
             if self.method == "helm":
                 found.get(kind)["metadata"]["labels"] = {"helm.sh/chart": f"metallb-{version}", **found.get(kind)["metadata"]["labels"]}
-        # The migration carries the arguments over to metallb-c, but not the command.
-        found.container("DaemonSet")["command"] = ["/speaker", "--bgp-graceful-restart=false", "--bgp-protect-rollout=false",
-                                                   *["--bgp=false"] * (self.mode != "native")]
+        found.get("DaemonSet")["spec"]["updateStrategy"] = {"type": "RollingUpdate"}
+        found.get("DaemonSet")["spec"]["template"]["spec"]["volumes"] += [{"name": "control", "hostPath": {"path": str(self._control)}}]
+        found.container("DaemonSet")["volumeMounts"] += [{"name": "control", "mountPath": "/control"}]
+        found.container("Deployment")["args"] += [f"--webhook-secret={release.cert}"]
         found.container("DaemonSet")["args"] += ["--failback-delay=0"]
         if self.mode == "frr":
             self._add_frr(found.get("DaemonSet")["spec"]["template"]["spec"], f"{self.prefix}frr-startup")
             found.append(self._frr_startup(f"{self.prefix}frr-startup"))
         return Objects(found + (self._frrk8s() if self.mode == "frr-k8s" else []))
 
+    def manifest(self) -> str:
+        return yaml.safe_dump_all([json.loads(json.dumps(o)) for o in self.objects()], width=1000)
+
+    def write_chart(self, directory: Path) -> Path:
+        text = self.manifest()
+        for pattern, replacement in TEMPLATE.items():
+            text = re.sub(pattern, replacement, text)
+        values = {c: {"image": {"repository": f"quay.io/metallb/{c}", "tag": f"v{self.version}"}} for c in ("controller", "speaker")}
+        values["speaker"]["updateStrategy"] = {"type": "RollingUpdate"}
+        (directory / "templates").mkdir(parents=True, exist_ok=True)
+        (directory / "Chart.yaml").write_text(f"apiVersion: v2\nname: metallb\nversion: {self.version}\n")
+        (directory / "values.yaml").write_text(yaml.safe_dump(values))
+        (directory / "templates/all.yaml").write_text(text)
+        return directory
+
     # ---- running ----
 
     def install(self) -> None:
-        shutil.rmtree(self._control, ignore_errors=True)
-        self._control.mkdir()
-        self.cluster.make_namespace(NAMESPACE)
-        text = yaml.safe_dump_all([copy.deepcopy(o) for o in self.objects()], width=1000)
         if self.method == "helm":
-            chart = self.cluster.dir / "stand-in"
-            (chart / "templates").mkdir(parents=True, exist_ok=True)
-            (chart / "Chart.yaml").write_text(f"apiVersion: v2\nname: metallb\nversion: {VERSIONS['helm']}\n")
-            (chart / "templates/all.yaml").write_text(text)
-            self.cluster.helm("install", "metallb", str(chart), "-n", NAMESPACE, f"--set={MODE_VALUES[self.mode]},speaker.logLevel=debug")
+            self.cluster.helm("install", "metallb", str(self.write_chart(self.cluster.dir / "stand-in")), "-n", NAMESPACE,
+                              f"--set={MODE_VALUES[self.mode]},speaker.logLevel=debug")
         else:
-            self.cluster.apply(text)
-        if self.mode == "frr-k8s":
-            self._thread.start()
-        for name in (f"deployment/{self.prefix}controller", f"daemonset/{self.prefix}speaker"):
-            self.cluster.kubectl("rollout", "status", name, "-n", NAMESPACE, "--timeout=180s", timeout=190)
+            self.cluster.apply(self.manifest())
+
+    def start(self) -> None:
+        self._thread.start()
 
     def stop(self) -> None:
         self._ended.set()
@@ -182,16 +235,22 @@ class StandIn:
 
     def _reconcile_once(self) -> None:
         api = self.cluster.api
+        self._signal("rejected", bool(api.items("/apis/metallb.io/v1beta1/bfdprofiles")))
+        if self.mode != "frr-k8s":
+            return
         configured = {o["metadata"]["name"].removeprefix("metallb-") for o in api.items(FRR_CONFIGURATIONS)}
         for pod in api.items(f"{CORE}/{NAMESPACE}/pods", fields="status.phase=Running"):
             is_speaker = pod["spec"]["containers"][0]["name"] == "speaker" and "deletionTimestamp" not in pod["metadata"]
             if is_speaker and is_metallb(pod["spec"]) and pod["spec"]["nodeName"] not in configured:
                 api.create(FRR_CONFIGURATIONS, frr_configuration(f"metallb-{pod['spec']['nodeName']}", self.router.ip))
         for node in self.cluster.nodes:
-            if node.name in configured:
-                (self._control / node.name).touch()
-            else:
-                (self._control / node.name).unlink(missing_ok=True)
+            self._signal(node.name, node.name in configured)
+
+    def _signal(self, name: str, is_set: bool) -> None:
+        if is_set:
+            (self._control / name).touch()
+        else:
+            (self._control / name).unlink(missing_ok=True)
 
 
 def frr_configuration(name: str, neighbor: str) -> dict[str, Any]:

@@ -2,25 +2,20 @@
 """Migrates each mode and installation method there and back, and with each fault, while clients open connections."""
 from __future__ import annotations
 
-import json
-import os
 import re
-import signal
+import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
-import yaml
 
-from test.chart.chart import render
-from test.lab import bgp
+from test.chart.chart import CHART_TESTS
+from test.lab import bgp, history
 from test.lab.lab import NAMESPACE
 from test.migrate import stand_in
-from test.migrate.site import REGISTRY, Site
-from test.release.test_bare_deploy import descendants, start_make
-from test.release.workstation import PLAIN, only_error
-
-ALL_NODES = {"node1", "node2", "node3"}
+from test.migrate.command import Command, printed_values
+from test.migrate.site import ALL_NODES, ON_LINK, REGISTRY, Site
+from test.migrate.sources import Umbrella
+from test.release.workstation import PLAIN, Workstation, clone, only_error
 
 
 @pytest.mark.parametrize("method,mode,registry,bfd,awk,helm", [
@@ -36,7 +31,8 @@ def test_there_and_back(site: Site, monkeypatch: pytest.MonkeyPatch, method: str
     with site.serving():
         output = site.make("migrate", registry, "YES=1").stdout
         assert output.index(f"BGP mode: {mode}") < output.index("Open connections are reset") < output.index("Building")
-        assert output.count(f"BGP sessions with {site.router.ip};") == 6 and "make migrate-back" in output.splitlines()[-1]
+        assert output.count(f"BGP sessions with {site.router.ip}") == 6 and "make migrate-back" in output.splitlines()[-1]
+        assert ("MetalLB is revision 1 " in output) == ("Terraform" in output) == (method == "helm") and "IPs: 0" not in output
         site.assert_migrated()
         assert "kind: BGPPeer" in (site.backup / "configuration-before-metallb-c.yaml").read_text()
         assert "--log-level=debug" in str(site.daemonset()) or "--failback-delay=0" in str(site.daemonset()), "the user's settings stay"
@@ -86,6 +82,7 @@ def test_a_node_with_a_wrong_password_is_given_back(site: Site, method: str, mod
     with site.serving():
         error = only_error(site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=45", check=False))
         assert f"node node1 did not work with metallb-c, and runs MetalLB again: no BGP session with {site.router.ip} (" in error
+        assert len(error) < 600
         assert site.nodes_with_metallb() == ALL_NODES and site.router.established() == ALL_NODES
         assert not stand_in.is_metallb(site.daemonset()["spec"]["template"]["spec"]), "the template still agrees with its source"
 
@@ -98,7 +95,12 @@ def test_going_back_names_the_lost_settings_and_works_without_the_controller(sit
     site.start("manifests", "native")
     site.make("migrate", REGISTRY, "YES=1")
     site.cluster.kubectl("annotate", "-n", NAMESPACE, "l2advertisement/on-link", "metallb.io/avoid-taints=maintenance")
+    bgp.create(site.cluster, "BFDProfile", "unused")
+    assert "announces nothing while there is BFDProfile unused" in only_error(site.make("migrate-back", check=False))
+    site.cluster.kubectl("delete", "-n", NAMESPACE, "bfdprofile/unused")
+    site.cluster.kubectl("annotate", "--overwrite", "service/on-link", "metallb.io/loadBalancerIPs=192.0.2.1")
     plan = site.make("migrate-back", check=False).stdout
+    assert re.findall(r"Service (\S+) LOSES", plan) == ["default/on-link"]
     assert re.search(r"^  - L2Advertisement \S*on-link\S* MetalLB ignores avoid-taints", plan, re.M) and "did not say" not in plan
 
     # The old ReplicaSet would keep a working controller, because the Pod with the missing image never becomes ready.
@@ -119,17 +121,11 @@ def test_an_unpeered_node_needs_no_session(site: Site) -> None:
 
 def interrupt(site: Site, step: str, *args: str) -> None:
     """Presses Ctrl-C a moment after the line that begins the step."""
-    process = start_make(site.user, *args, "YES=1")
-    lines = []
-    while not lines or not lines[-1].startswith(step):
-        lines.append(process.stdout.readline())
-        assert lines[-1], "".join(lines)
-    make = next(pid for pid in descendants(process.pid) if Path(f"/proc/{pid}/comm").read_text() == "make\n")
+    command = site.begin(*args)
+    command.wait_for(f"^{step}")
     with pytest.raises(subprocess.TimeoutExpired):
-        process.wait(1.5 if step.startswith("Replacing") else 0.3)
-    os.killpg(os.getpgid(make), signal.SIGINT)
-    print("".join(lines), "^C", process.communicate(timeout=120)[0])
-    assert process.returncode != 0 and "clusterrole.rbac.authorization.k8s.io/metallb-system:migration-metrics" not in site.names()
+        command.process.wait(1.5 if step.startswith("Replacing") else 0.3)
+    assert command.interrupt() != 0 and "clusterrole.rbac.authorization.k8s.io/metallb-system:migration-metrics" not in site.names()
 
 
 def test_ctrl_c_at_every_step(site: Site) -> None:
@@ -148,29 +144,92 @@ def test_ctrl_c_at_every_step(site: Site) -> None:
         site.assert_settled()
 
 
-def test_under_argo_cd_the_user_commits_and_the_command_does_the_nodes(site: Site) -> None:
-    """Argo CD's part is played by `kubectl apply` of the rendered chart. test/e2e/migration/test_gitops.py runs its real engine."""
-    site.start("helm", "frr-k8s")
-    site.cluster.kubectl("annotate", "-n", NAMESPACE, "daemonset/metallb-speaker", "argocd.argoproj.io/tracking-id=")
-    site.cluster.kubectl("delete", "secrets", "-n", NAMESPACE, "-l", "owner=helm")
-
-    def sync(values: dict) -> None:
-        site.cluster.kubectl("apply", "--server-side", "--force-conflicts", "--field-manager=argocd-controller", "-f", "-",
-                             input=json.dumps({"apiVersion": "v1", "kind": "List", "items": render(values)}))
-        # Helm owns the command of the stand-in, so another field manager does not remove it. MetalLB has no command.
-        site.cluster.kubectl("patch", "-n", NAMESPACE, "daemonset/metallb-speaker", "--type=json",
-                             "-p", json.dumps([{"op": "remove", "path": "/spec/template/spec/containers/0/command"}]))
-
-    spec = site.daemonset()["spec"]
+def test_a_migration_that_1_3_0_has_begun_is_undone_or_continued(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The scripts are those of 1.3.0, but they build the current sources."""
+    released = Workstation(site.cluster, clone(site.cluster.dir / "released"))
+    released.programs["awk"] = "mawk"
+    history.extract("7ac14e9d", released.checkout, "packaging/migrate", "packaging/migration", "packaging/*-lib", "manifests")
+    site.start("manifests", "native")
     with site.serving():
-        r = site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=20", check=False)
-        assert "installed by Argo CD" in r.stdout and "does not have the template of metallb-c" in only_error(r)
-        assert site.daemonset()["spec"] == spec
-        assert "Prune=false" in site.cluster.kubectl("get", "daemonset/metallb-frr-k8s", "-n", NAMESPACE, "-o", "yaml")
-        values = yaml.safe_load(r.stdout[r.stdout.index("\ncontroller:"):r.stdout.index("\nWaiting for that change")])
-        sync(values)
-        spec = site.daemonset()["spec"]
-        assert "Now commit the last change" in site.make("migrate", REGISTRY, "YES=1").stdout
-        assert site.daemonset()["spec"] == spec and not site.nodes_with_metallb()
-        assert not any("frr" in name for name in site.names())
-        site.wait_routes()
+        for command, nodes in ((("migrate-back",), ALL_NODES), (("migrate", REGISTRY), set())):
+            with monkeypatch.context() as patch:
+                patch.setattr(site, "user", released)
+                interrupt(site, "Replacing the speaker on node node2", "migrate", REGISTRY)
+            assert "is continued" in site.make(*command, "YES=1").stdout and site.nodes_with_metallb() == nodes
+        site.assert_migrated()
+        site.make("migrate-back", "YES=1")  # from the manifest that 1.3.0 has saved
+        assert site.nodes_with_metallb() == ALL_NODES
+
+
+def test_a_node_that_fails_with_both_does_not_block_the_migration(site: Site) -> None:
+    site.start("manifests", "native")
+    site.cluster.kubectl("taint", "node", "node2", "later:NoSchedule")
+    try:
+        site.cluster.wait_for("the taint shows", lambda: site.daemonset()["status"]["numberMisscheduled"])
+        error = only_error(site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=30", check=False))
+        assert re.search("nothing was changed, because a node has a NoSchedule taint.*node2:later", error)
+    finally:
+        site.cluster.kubectl("taint", "node", "node2", "later-")
+
+    site.cluster.nodes[0].exec("nft", "add table ip refuse; add chain ip refuse out { type filter hook output priority 0; }; "
+                                      "add rule ip refuse out tcp dport 179 tcp flags == syn reject")
+    try:
+        r = site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=30", check=False)
+        assert "It does not work with MetalLB either" in only_error(r) and "Still waiting: no BGP session" in r.stdout
+        command = site.begin("migrate", REGISTRY)
+        command.wait_for("^Replacing the speaker on node node2")
+        site.cluster.wait_for("node2 has lost its speaker", lambda: "node2" not in site.nodes_with_metallb(), 60)
+        site.cluster.kubectl("scale", "deployment/web", "--replicas=0")
+        assert command.finish() == 0 and not site.nodes_with_metallb()
+    finally:
+        site.cluster.nodes[0].exec("nft", "delete table ip refuse")
+
+
+def test_a_service_that_loses_its_ip_is_no_success(site: Site) -> None:
+    site.start("manifests", "native")
+    interrupt(site, "Waiting for the controller", "migrate", REGISTRY)
+    site.cluster.kubectl("rollout", "status", "-n", NAMESPACE, "deployment/controller", timeout=90)
+    site.cluster.wait_for("the pool is deleted", lambda: "deleted" in site.cluster.kubectl(
+        "delete", "-n", NAMESPACE, "ipaddresspool/on-link", check=False))
+    site.cluster.kubectl("delete", "service/local")
+    error = only_error(site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=30", check=False))
+    assert f"migrate: Service default/on-link no longer has the IP {ON_LINK}. " in error and "ACCEPT_LOSS=1" in error
+    assert "Accepted: Service default/on-link" in site.make("migrate", REGISTRY, "YES=1", "ACCEPT_LOSS=1").stdout
+
+
+def test_a_parent_chart_that_is_named_metallb(site: Site) -> None:
+    """It has a pool, and calls its dependency by an alias. MetalLB 0.14.3 has no Secret metallb-webhook-cert."""
+    parent = Umbrella(site.cluster.dir / "parent", "metallb", "lb")
+
+    def upgrade(*args: str) -> None:
+        site.cluster.helm("dependency", "update", "--skip-refresh", str(parent.directory))
+        site.cluster.helm("upgrade", "--install", "metallb", str(parent.directory), "-n", NAMESPACE, *args)
+
+    def install(old: stand_in.StandIn) -> None:
+        parent.use(old.write_chart(site.cluster.dir / "stand-in"))
+        upgrade()
+
+    def migrate() -> Command:
+        command = site.begin("migrate", REGISTRY)
+        parent.use(site.user.checkout / "charts/metallb")
+        parent.merge(printed_values(command.wait_for("^Waiting for that change"), "Merge these values"))
+        upgrade()
+        return command
+
+    site.start("helm", "native", version="0.14.3", install=install)
+    shutil.copytree(CHART_TESTS / "users/umbrella/templates", parent.directory / "templates")
+    upgrade()
+    assert "IPAddressPool/default" in only_error(site.make("deploy", REGISTRY, check=False))
+    with site.serving():
+        assert migrate().finish() == 0 and not site.nodes_with_metallb()
+        command = site.begin("migrate-back")
+        parent.use(site.cluster.dir / "stand-in")
+        parent.merge(printed_values(command.wait_for("^Waiting for that change"), "Merge these values"))
+        parent.remove("controller.image", "speaker.image")
+        upgrade("--reset-values")
+        assert command.finish() == 0 and site.nodes_with_metallb() == ALL_NODES
+        # The ending controller does this only if it is quick enough.
+        site.cluster.kubectl("delete", "secret", "metallb-webhook-cert", "-n", NAMESPACE, "--ignore-not-found")
+        site.cluster.kubectl("create", "secret", "generic", "metallb-webhook-cert", "-n", NAMESPACE)
+        migrate().wait_for("^Replacing the speaker")
+    site.cluster.kubectl("get", "ipaddresspool/default", "-n", NAMESPACE)

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The two places in which users name a chart and keep its values: an umbrella chart, and an Application of Argo CD."""
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+
+@contextlib.contextmanager
+def editing(path: Path) -> Iterator[dict[str, Any]]:
+    document = yaml.safe_load(path.read_text()) if path.exists() else {}
+    yield document
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(yaml.safe_dump(document))
+
+
+def merge(values: dict[str, Any], more: dict[str, Any]) -> None:
+    for key, value in more.items():
+        if isinstance(value, dict):
+            merge(values.setdefault(key, {}), value)
+        else:
+            values[key] = value
+
+
+class Source:
+    heading: str  # of the printed values that apply
+    prefix = ""
+
+    def use(self, chart: Path) -> None:
+        raise NotImplementedError
+
+    def values(self) -> contextlib.AbstractContextManager[dict[str, Any]]:
+        raise NotImplementedError
+
+    def merge(self, more: dict[str, Any]) -> None:
+        with self.values() as values:
+            merge(values, more)
+
+    def remove(self, *names: str) -> None:
+        with self.values() as values:
+            for name in names:
+                *parents, key = (self.prefix + name).split(".")
+                del functools.reduce(dict.__getitem__, parents, values)[key]
+
+
+class Umbrella(Source):
+    heading = "an umbrella chart"
+
+    def __init__(self, directory: Path, name: str, alias: str = "") -> None:
+        self.directory, self.name, self.alias, self.prefix = directory, name, alias, f"{alias or 'metallb'}."
+
+    def use(self, chart: Path) -> None:
+        dependency = {"name": "metallb", "version": yaml.safe_load((chart / "Chart.yaml").read_text())["version"],
+                      "repository": f"file://{os.path.relpath(chart, self.directory)}", **({"alias": self.alias} if self.alias else {})}
+        with editing(self.directory / "Chart.yaml") as document:
+            document.update(apiVersion="v2", name=self.name, version="0.1.0", dependencies=[dependency])
+
+    def values(self) -> contextlib.AbstractContextManager[dict[str, Any]]:
+        return editing(self.directory / "values.yaml")
+
+
+class Application(Source):
+    """The chart is its first source."""
+    heading = "use the chart directly"
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+
+    def use(self, chart: Path) -> None:
+        with editing(self.path) as document:
+            document["spec"]["sources"][0]["path"] = str(chart.relative_to(self.path.parents[1]))
+
+    @contextlib.contextmanager
+    def values(self) -> Iterator[dict[str, Any]]:
+        with editing(self.path) as document:
+            yield document["spec"]["sources"][0].setdefault("helm", {}).setdefault("valuesObject", {})
