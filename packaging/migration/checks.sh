@@ -21,6 +21,7 @@ check_nodes_are_ready() {
         [ -z "$node" ] || refuse "node $node is not Ready; wait for it, or delete a node that is gone for good (kubectl delete node)"
 }
 
+# Kubernetes updates this number only when the DaemonSet or a Pod changes, so it is read again before each node.
 check_speakers_can_return() { # refuse|die
         [ "$(get_daemonset 'jsonpath={.status.numberMisscheduled}')" != 0 ] && [ -n "$(nodes_left)" ] || return 0
         "$1" "a node has a NoSchedule taint that is newer than its speaker, and would get no new one. Remove the taint, let the" \

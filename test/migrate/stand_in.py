@@ -197,7 +197,9 @@ class StandIn:
         return Objects(found + (self._frrk8s() if self.mode == "frr-k8s" else []))
 
     def manifest(self) -> str:
-        return yaml.safe_dump_all([json.loads(json.dumps(o)) for o in self.objects()], width=1000)
+        def as_stored(o: dict[str, Any]) -> dict[str, Any]:  # Argo CD would otherwise see a difference
+            return {key: value for key, value in o.items() if value or key not in ("additionalPrinterColumns", "properties")}
+        return yaml.safe_dump_all(json.loads(json.dumps(self.objects()), object_hook=as_stored), width=1000)
 
     def write_chart(self, directory: Path) -> Path:
         text = self.manifest()

@@ -165,9 +165,9 @@ def test_a_node_that_fails_with_both_does_not_block_the_migration(site: Site) ->
     site.start("manifests", "native")
     site.cluster.kubectl("taint", "node", "node2", "later:NoSchedule")
     try:
-        site.cluster.wait_for("the taint shows", lambda: site.daemonset()["status"]["numberMisscheduled"])
-        error = only_error(site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=30", check=False))
-        assert re.search("nothing was changed, because a node has a NoSchedule taint.*node2:later", error)
+        for start in ("", "nothing was changed, because "):  # Kubernetes may count the Pod only after the first run's change
+            error = only_error(site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=45", check=False))
+            assert re.search(f"{start}a node has a NoSchedule taint.*node2:later", error) and site.nodes_with_metallb() == ALL_NODES
     finally:
         site.cluster.kubectl("taint", "node", "node2", "later-")
 
