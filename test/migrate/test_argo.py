@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from test.chart.chart import CHART_TESTS
+from test.cluster.cluster import DEFAULT_TOLERATIONS
 from test.lab import bgp
 from test.lab.lab import NAMESPACE
 from test.migrate.argo import ArgoCD
@@ -106,7 +107,7 @@ def test_a_user_migrates_upgrades_twice_and_goes_back(site: Site, owner: Owner, 
     cluster = site.cluster
     owner.set_up(name)
     site.install(StandIn(cluster, site.router, "helm", "native", [], version=version), owner.install)
-    cluster.deploy("web", [8080], replicas=3)
+    cluster.deploy("web", [8080], replicas=3, tolerations=DEFAULT_TOLERATIONS)
     cluster.apply(cluster.service_object("web", selector={"app": "web"}))
     ip = cluster.wait_address("web")
     cluster.wait_response(ip, 80, 60)

@@ -222,6 +222,8 @@ def test_a_parent_chart_that_is_named_metallb(site: Site) -> None:
     assert "IPAddressPool/default" in only_error(site.make("deploy", REGISTRY, check=False))
     with site.serving():
         assert migrate().finish() == 0 and not site.nodes_with_metallb()
+        # Unlike MetalLB, the stand-in recreates its Secret too.
+        site.cluster.kubectl("delete", "secret", "webhook-server-cert", "-n", NAMESPACE, "--ignore-not-found")
         command = site.begin("migrate-back")
         parent.use(site.cluster.dir / "stand-in")
         parent.merge(printed_values(command.wait_for("^Waiting for that change"), "Merge these values"))
