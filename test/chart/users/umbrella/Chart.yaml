@@ -3,5 +3,5 @@ name: metallb-system
 version: 0.0.0
 dependencies:
   - name: metallb
-    version: 1.3.0
+    version: 1.4.0
     repository: file://../metallb
