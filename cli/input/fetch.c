@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/annotation.h"
 #include "common/api/field_mask.h"
 #include "common/api/misc.h"
 #include "common/api/service.h"

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/api/service.h"
 #include "common/base/alloc.h"
 #include "common/base/typo.h"
 
@@ -153,4 +152,20 @@ struct str_list annotation_taints(const struct object *adv, const char **warning
                                 TAINTS_PROBLEM "\"%s\" matches only a taint with that key" TAINTS_FIX, entry);
         }
         return taints;
+}
+
+const char *service_annotation(const struct object *o, const char *suffix)
+{
+        for (size_t i = 0; object_annotation_prefixes[i]; i++) {
+                size_t len = strlen(object_annotation_prefixes[i]);
+
+                for (size_t j = 0; j < o->annotations.n; j++) {
+                        const struct kv *kv = &o->annotations.v[j];
+
+                        if (strncmp(kv->key, object_annotation_prefixes[i], len) == 0 &&
+                                strcmp(kv->key + len, suffix) == 0)
+                                return kv->value;
+                }
+        }
+        return NULL;
 }

@@ -59,3 +59,8 @@ void annotation_warn_about_typo(const char **warning, enum annotation_kind kind,
 /* Returns the taints in ADV_TAINTS_ANNOTATION as "key" or "key=value", without any effect. Sets *@warning about an
  * entry that is left out, or that is valid but probably meant as something else. */
 struct str_list annotation_taints(const struct object *adv, const char **warning);
+
+/* Returns the annotation "metallb.io/<suffix>" of an object of any kind, falling back to
+ * "metallb.universe.tf/<suffix>". The metallb.io key wins even if its value is empty. Returns NULL if neither
+ * key is present. */
+const char *service_annotation(const struct object *o, const char *suffix);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decodes an IPAddressPool and validates its ranges, reserved addresses and selectors. */
 #include "common/api/pool.h"
+#include "common/api/annotation.h"
 
 #include <errno.h>
 #include <stdio.h>

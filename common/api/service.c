@@ -394,19 +394,3 @@ bool service_class_matches(const struct service *s, const char *lb_class)
                 return lb_class[0] == '\0';
         return lb_class[0] != '\0' && strcmp(s->lb_class, lb_class) == 0;
 }
-
-const char *service_annotation(const struct object *o, const char *suffix)
-{
-        for (size_t i = 0; object_annotation_prefixes[i]; i++) {
-                size_t len = strlen(object_annotation_prefixes[i]);
-
-                for (size_t j = 0; j < o->annotations.n; j++) {
-                        const struct kv *kv = &o->annotations.v[j];
-
-                        if (strncmp(kv->key, object_annotation_prefixes[i], len) == 0 &&
-                                strcmp(kv->key + len, suffix) == 0)
-                                return kv->value;
-                }
-        }
-        return NULL;
-}

@@ -93,7 +93,3 @@ const struct service_ingress *service_find_ingress(
 /* True if spec.loadBalancerClass matches the --lb-class flag: either both are unset, or both are set and
  * equal. An @lb_class of "" means unset. */
 bool service_class_matches(const struct service *s, const char *lb_class);
-/* Returns the annotation "metallb.io/<suffix>" of an object of any kind, falling back to
- * "metallb.universe.tf/<suffix>". The metallb.io key wins even if its value is empty. Returns NULL if neither
- * key is present. */
-const char *service_annotation(const struct object *o, const char *suffix);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "common/api/annotation.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
 #include "common/base/flags.h"

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/annotation.h"
 #include "common/base/alloc.h"
 
 #define GROUP_NAME_MAX 63

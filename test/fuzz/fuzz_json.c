@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/annotation.h"
 #include "common/api/bgpstatus.h"
 #include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"

@@ -2,6 +2,7 @@
 /* Implements spare_pool.h. Pure: no I/O, clock or logging. */
 #include "common/diagnose/layer2/spare_pool.h"
 
+#include "common/api/annotation.h"
 #include "common/api/l2adv.h"
 
 static unsigned families_of(const struct pool *p)

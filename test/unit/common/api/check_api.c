@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/annotation.h"
 #include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
