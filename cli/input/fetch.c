@@ -405,7 +405,7 @@ static bool is_fully_allocated(const struct service *v)
 
         return !v->is_load_balancer ||
                 (v->n_ingress > 0 && c && strcmp(c->status, "True") == 0 &&
-                        !service_annotation(&v->meta, REQUEST_SHARE_SUFFIX) && !spread_group_name(v));
+                        !annotation_get(&v->meta, REQUEST_SHARE_SUFFIX) && !spread_group_name(v));
 }
 
 /* Returns true if another Service has one of the target's IPs. The endpoints of that Service then affect the

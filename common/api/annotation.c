@@ -65,7 +65,7 @@ bool annotation_find_typo(
 
                 if (!meant)
                         continue;
-                if (service_annotation(o, meant))
+                if (annotation_get(o, meant))
                         continue;
                 (void)snprintf(out, ANNOTATION_TYPO_MAX,
                         "annotation %.63s is ignored: did you mean metallb.io/%s?", slash + 1, meant);
@@ -123,7 +123,7 @@ static const char *parse_taint(struct arena *a, const char *entry)
 struct str_list annotation_taints(const struct object *adv, const char **warning)
 {
         static const char separators[] = ", \t\r\n";
-        const char *text = service_annotation(adv, ADV_TAINTS_ANNOTATION);
+        const char *text = annotation_get(adv, ADV_TAINTS_ANNOTATION);
         struct str_list taints = { .n = 0 };
         CLEANUP(freep) char *copy = NULL;
         char *rest, *entry;
@@ -154,7 +154,7 @@ struct str_list annotation_taints(const struct object *adv, const char **warning
         return taints;
 }
 
-const char *service_annotation(const struct object *o, const char *suffix)
+const char *annotation_get(const struct object *o, const char *suffix)
 {
         for (size_t i = 0; object_annotation_prefixes[i]; i++) {
                 size_t len = strlen(object_annotation_prefixes[i]);

@@ -63,4 +63,4 @@ struct str_list annotation_taints(const struct object *adv, const char **warning
 /* Returns the annotation "metallb.io/<suffix>" of an object of any kind, falling back to
  * "metallb.universe.tf/<suffix>". The metallb.io key wins even if its value is empty. Returns NULL if neither
  * key is present. */
-const char *service_annotation(const struct object *o, const char *suffix);
+const char *annotation_get(const struct object *o, const char *suffix);

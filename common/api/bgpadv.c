@@ -24,7 +24,7 @@ static void fill_aggregation(struct bgpadv *adv, const struct spec_reader *r)
 
 static void fill_link_bandwidth(struct bgpadv *adv)
 {
-        const char *value = service_annotation(&adv->meta, BGPADV_BANDWIDTH_ANNOTATION);
+        const char *value = annotation_get(&adv->meta, BGPADV_BANDWIDTH_ANNOTATION);
 
         if (!value)
                 return;

@@ -69,7 +69,7 @@ static struct bgppeer_source read_source(
         const struct bgppeer *p, const struct spec_reader *r, const char *name)
 {
         const bool allows_gateway = strcmp(name, BGPPEER_ADDRESS_ANNOTATION) == 0;
-        const char *text = service_annotation(&p->meta, name);
+        const char *text = annotation_get(&p->meta, name);
         const struct bgppeer_source source = parse_source(text ? text : "");
         const bool is_valid = *source.key != '\0' || (allows_gateway && source.origin != BGPPEER_FROM_SPEC);
 

@@ -114,7 +114,7 @@ static int parse_reserved(struct ip_range *ret, const char *text, struct err *e)
 
 static void fill_reserved(struct pool *p)
 {
-        const char *text = service_annotation(&p->meta, POOL_RESERVED_ANNOTATION);
+        const char *text = annotation_get(&p->meta, POOL_RESERVED_ANNOTATION);
         CLEANUP(freep) char *copy = NULL;
         size_t capacity = 1;
         char *cursor;
@@ -198,7 +198,7 @@ static void fill_pool(struct object *o, const cJSON *json)
 {
         struct pool *p = (struct pool *)o;
         const cJSON *spec = json_at(json, "spec"), *allocation = NULL;
-        const char *routed = service_annotation(o, POOL_ROUTED_ANNOTATION);
+        const char *routed = annotation_get(o, POOL_ROUTED_ANNOTATION);
 
         p->is_routed = routed && strcmp(routed, "true") == 0;
         p->auto_assign = true;

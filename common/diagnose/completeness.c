@@ -55,7 +55,7 @@ int completeness_check_cluster(const struct snapshot *s, unsigned kinds, const c
 int completeness_check_pools(const struct snapshot *s, struct err *e)
 {
         SNAPSHOT_FOREACH (o, s, SNAP_SERVICE) {
-                const char *pool = service_annotation(o, "ip-allocated-from-pool");
+                const char *pool = annotation_get(o, "ip-allocated-from-pool");
 
                 if (pool && completeness_files_lack(s, SNAP_POOL))
                         return err_set(e, ERR_MISSING,

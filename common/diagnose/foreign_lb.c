@@ -47,8 +47,7 @@ bool foreign_lb_controller_has_allocated(const struct service *s)
 {
         const struct condition *c = condition_get(&s->conditions, PLAN_CONDITION);
 
-        return service_annotation(&s->meta, "ip-allocated-from-pool") ||
-                (c && strcmp(c->status, "True") == 0);
+        return annotation_get(&s->meta, "ip-allocated-from-pool") || (c && strcmp(c->status, "True") == 0);
 }
 
 /* ---- Evidence from the status ---- */

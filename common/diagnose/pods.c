@@ -154,7 +154,7 @@ static const char *class_from_services(const struct snapshot *s, bool *any_has_c
                 const char *service_class = service_of(o)->lb_class ? service_of(o)->lb_class : "";
 
                 *any_has_class |= service_of(o)->is_load_balancer && service_class[0] != '\0';
-                if (!service_of(o)->is_load_balancer || !service_annotation(o, "ip-allocated-from-pool"))
+                if (!service_of(o)->is_load_balancer || !annotation_get(o, "ip-allocated-from-pool"))
                         continue;
                 if (class && strcmp(class, service_class) != 0)
                         return NULL;

@@ -19,7 +19,7 @@ struct spread_entry {
 
 const char *spread_group_name(const struct service *s)
 {
-        const char *name = s ? service_annotation(&s->meta, SPREAD_ANNOTATION) : NULL;
+        const char *name = s ? annotation_get(&s->meta, SPREAD_ANNOTATION) : NULL;
 
         return name && name[0] != '\0' ? name : NULL;
 }

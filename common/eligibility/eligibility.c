@@ -72,7 +72,7 @@ size_t eligibility_pool_of(const struct inventory *inv, const bool *advertised, 
         if (containing != SIZE_MAX && !is_node)
                 return containing;
         while ((s = next(ctx)) != NULL) {
-                const char *name = service_annotation(&s->meta, "ip-allocated-from-pool");
+                const char *name = annotation_get(&s->meta, "ip-allocated-from-pool");
                 size_t named = name ? inventory_invalid_pool(inv, name) : SIZE_MAX;
 
                 is_allocated |= name != NULL;

@@ -139,7 +139,7 @@ static void check_requested_families(struct request *q, struct arena *a)
 
 static void read_ips(struct request *q, struct arena *a, const struct service *s)
 {
-        const char *list = service_annotation(&s->meta, REQUEST_IPS_SUFFIX);
+        const char *list = annotation_get(&s->meta, REQUEST_IPS_SUFFIX);
 
         if (list && *list && *s->lb_ip) {
                 set_error(q, REQUEST_BAD_IPS,
@@ -245,9 +245,9 @@ static const char *backend_key(struct arena *a, const struct service *s)
 void request_init(
         struct request *ret, struct arena *a, const struct service *s, const struct kv_list *ns_labels)
 {
-        const char *pool = service_annotation(&s->meta, REQUEST_POOL_SUFFIX);
-        const char *share = service_annotation(&s->meta, REQUEST_SHARE_SUFFIX);
-        const char *from = service_annotation(&s->meta, FROM_POOL_SUFFIX);
+        const char *pool = annotation_get(&s->meta, REQUEST_POOL_SUFFIX);
+        const char *share = annotation_get(&s->meta, REQUEST_SHARE_SUFFIX);
+        const char *from = annotation_get(&s->meta, FROM_POOL_SUFFIX);
         struct request q = {
                 .key = arena_printf(a, "%s/%s", s->meta.ns, s->meta.name),
                 .ns = s->meta.ns,

@@ -65,7 +65,7 @@ static void walk_service(const struct object *o)
                 require(strlen(s->ports[i].protocol) < SIZE_MAX);
         for (size_t i = 0; i < s->n_ingress; i++)
                 require(strlen(s->ingress[i].ip) + strlen(s->ingress[i].hostname) < SIZE_MAX);
-        (void)service_annotation(o, "address-pool");
+        (void)annotation_get(o, "address-pool");
 }
 
 static void walk_endpointslice(const struct object *o)

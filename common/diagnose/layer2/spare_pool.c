@@ -38,8 +38,8 @@ bool spare_pool_is_likely(const struct pool *pool, const struct spare_pool_confi
 
 static bool requests_pool_or_ip(const struct service *s)
 {
-        return s->lb_ip[0] != '\0' || service_annotation(&s->meta, REQUEST_IPS_SUFFIX) ||
-                service_annotation(&s->meta, REQUEST_POOL_SUFFIX);
+        return s->lb_ip[0] != '\0' || annotation_get(&s->meta, REQUEST_IPS_SUFFIX) ||
+                annotation_get(&s->meta, REQUEST_POOL_SUFFIX);
 }
 
 const char *spare_pool_advice(

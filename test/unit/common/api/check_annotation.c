@@ -81,7 +81,7 @@ TEST(values_are_trimmed, .rows = ARRAY_LEN(values))
                         "{'metadata':{'name':'s','annotations':{'metallb.io/address-pool':'%s'}}}",
                         values[_i].written);
 
-                ck_assert_str_eq(service_annotation(o, REQUEST_POOL_SUFFIX), values[_i].read);
+                ck_assert_str_eq(annotation_get(o, REQUEST_POOL_SUFFIX), values[_i].read);
         }
 }
 

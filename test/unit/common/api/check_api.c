@@ -400,7 +400,7 @@ TEST(annotation_precedence, .rows = ARRAY_LEN(annotations))
         (void)snprintf(
                 text, sizeof(text), "{" META(",\"annotations\":{%s}") "}", annotations[_i].annotations);
         o = decode_json(service_decode, text);
-        got = service_annotation(o, "address-pool");
+        got = annotation_get(o, "address-pool");
         if (annotations[_i].want)
                 ck_assert_str_eq(got, annotations[_i].want);
         else
