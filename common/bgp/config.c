@@ -261,6 +261,8 @@ struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf
         conf->advertised = arena_calloc(a, n_pools + 1, sizeof(*conf->advertised));
         conf->pools = arena_calloc(a, n_pools, sizeof(*conf->pools));
         conf->n_pools = n_pools;
+        conf->n_refs = arena_calloc(a, 1, sizeof(*conf->n_refs));
+        bgpconf_ref(conf);
         for (size_t i = 0; i < n_pools; i++) {
                 conf->pools[i] = object_ref(*in->inventory->pools[i].object);
                 conf->advertised[i] = is_advertised(&conf->lists[BGPCONF_ADVS], conf->pools[i]);
@@ -276,22 +278,16 @@ static void release(const struct object *o)
 
 void bgpconf_ref(const struct bgpconf *conf)
 {
-        ((struct bgpconf *)(uintptr_t)conf)->extra_refs++;
+        ++*conf->n_refs;
 }
 
-void bgpconf_unref(const struct bgpconf *conf)
-{
-        (void)bgpconf_free((struct bgpconf *)(uintptr_t)conf);
-}
-
-struct bgpconf *bgpconf_free(struct bgpconf *conf)
+struct bgpconf *bgpconf_unref(const struct bgpconf *conf)
 {
         if (!conf)
                 return NULL;
-        if (conf->extra_refs > 0) {
-                conf->extra_refs--;
+        --*conf->n_refs;
+        if (*conf->n_refs > 0)
                 return NULL;
-        }
         for (size_t i = 0; i < conf->n_pools; i++)
                 release(conf->pools[i]);
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)

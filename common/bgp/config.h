@@ -98,13 +98,15 @@ struct bgpconf {
         bool *advertised;
         bool reads_node_state; /* An object in effect depends on what inventory_state_version() counts. */
         uint64_t deadline_ms; /* When the next deletion takes effect, or UINT64_MAX. */
-        size_t extra_refs; /* See bgpconf_ref(). */
+        size_t *n_refs; /* Outside the struct, so that a reader can hold a reference. */
 };
 
 struct bgpconf *bgpconf_new(
         const struct bgpconf_input *in, const struct bgpconf *previous); /* @previous may be NULL. */
-struct bgpconf *bgpconf_free(struct bgpconf *conf); /* Accepts NULL. Always returns NULL. */
-DEFINE_CLEANUP(struct bgpconf, bgpconf_free);
+void bgpconf_ref(const struct bgpconf *conf);
+/* Frees @conf with its last reference; bgpconf_new() returns the first. Accepts NULL. Always returns NULL. */
+struct bgpconf *bgpconf_unref(const struct bgpconf *conf);
+DEFINE_CLEANUP(struct bgpconf, bgpconf_unref);
 
 /* Returns NULL if there is no such object, or if @conf is NULL. */
 const struct bgpconf_entry *bgpconf_find(

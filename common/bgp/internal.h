@@ -25,12 +25,6 @@ void bgpconf_resolve_peer(const struct bgpconf_resolver *r);
 /* True if only unusable peers connect a node of @deleted to the same router, as after a rename with a mistake. */
 bool bgpconf_awaits_successor(const struct bgpconf_resolver *r, const struct bgppeer *deleted);
 
-/* ---- config.c ---- */
-
-/* A reference keeps a configuration alive after bgpconf_free(). */
-void bgpconf_ref(const struct bgpconf *conf);
-void bgpconf_unref(const struct bgpconf *conf);
-
 /* ---- rules.c ---- */
 
 /* Records a problem, unless the entry already has one that is at least as serious. */

@@ -75,7 +75,7 @@ static void warn_about_invalidated_advs(
 
 void webhook_warn_bgp_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot)
 {
-        CLEANUP(bgpconf_freep) struct bgpconf *before = NULL, *after = NULL;
+        CLEANUP(bgpconf_unrefp) struct bgpconf *before = NULL, *after = NULL;
 
         if (snapshot->lists[WEBHOOK_BGP_ADVS].n == 0)
                 return;
@@ -106,7 +106,7 @@ static void report(struct webhook_review *review, const struct bgpconf_entry *en
 static void validate(
         struct webhook_review *review, const struct webhook_snapshot *snapshot, enum bgpconf_kind kind)
 {
-        CLEANUP(bgpconf_freep) struct bgpconf *before = NULL, *after = NULL;
+        CLEANUP(bgpconf_unrefp) struct bgpconf *before = NULL, *after = NULL;
 
         if (review->op == WEBHOOK_OP_DELETE)
                 return;

@@ -88,7 +88,7 @@ static void check_routes(const struct bgpconf_node *node, const struct pool *poo
 
 static void resolve(struct fixture *f)
 {
-        CLEANUP(bgpconf_freep) struct bgpconf *previous = f->conf;
+        CLEANUP(bgpconf_unrefp) struct bgpconf *previous = f->conf;
         CLEANUP(bgpconf_node_fini) struct bgpconf_node before = f->node;
         const struct inventory_node own = { .name = "n" };
         struct bgpconf_input in = {
@@ -126,7 +126,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 resolve(&f);
         }
         bgpconf_node_fini(&f.node);
-        bgpconf_free(f.conf);
+        bgpconf_unref(f.conf);
         inventory_free(f.inventory);
         for (size_t k = 0; k < N_KINDS; k++)
                 for (size_t i = 0; i < f.n[k]; i++)

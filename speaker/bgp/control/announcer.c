@@ -190,7 +190,7 @@ static void update_read_batching(const struct bgp_announcer *b)
 
 static void configure(struct bgp_announcer *b)
 {
-        CLEANUP(bgpconf_freep) struct bgpconf *previous = b->conf;
+        CLEANUP(bgpconf_unrefp) struct bgpconf *previous = b->conf;
 
         b->conf = bgp_sources_resolve(&b->sources, previous);
         b->inventory_version = inventory_version(b->routes.inventory);
@@ -375,7 +375,7 @@ static void close_announcer(void *self, struct closer *owner UNUSED)
         bgp_sources_close(&b->sources);
         bgp_rollout_guard_stop(&b->guard);
         bgp_routes_fini(&b->routes);
-        b->conf = bgpconf_free(b->conf);
+        b->conf = bgpconf_unref(b->conf);
 }
 
 /* ---- setup ---- */

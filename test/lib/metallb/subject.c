@@ -19,7 +19,7 @@ void subject_init(struct subject *s, const char *node)
 void subject_fini(struct subject *s)
 {
         bgp_routes_fini(&s->routes);
-        bgpconf_free(s->conf);
+        bgpconf_unref(s->conf);
         view_free(s->view);
         for (size_t kind = 0; kind < REFERENCE_N_KINDS; kind++)
                 for (size_t i = 0; i < REFERENCE_OBJECTS_MAX; i++)
@@ -127,7 +127,7 @@ static struct bgpconf_objects list_of(
 
 static void configure(struct subject *s)
 {
-        CLEANUP(bgpconf_freep) struct bgpconf *previous = s->conf;
+        CLEANUP(bgpconf_unrefp) struct bgpconf *previous = s->conf;
         const struct object *communities[REFERENCE_OBJECTS_MAX], *advs[REFERENCE_OBJECTS_MAX],
                 *peers[REFERENCE_OBJECTS_MAX];
         const struct bgpconf_input in = { .lists = { [BGPCONF_COMMUNITIES] =
@@ -188,7 +188,7 @@ void subject_restart(struct subject *s)
         const char *node = s->routes.node_name;
 
         bgp_routes_fini(&s->routes);
-        s->conf = bgpconf_free(s->conf);
+        s->conf = bgpconf_unref(s->conf);
         s->n_sent = 0;
         bgp_routes_init(&s->routes, view_inventory(s->view), node);
         subject_run(s, true);

@@ -39,12 +39,12 @@ static void rebuild(void)
 
         inventory_build(f.inventory);
         f.conf = bgpconf_new(&f.in, previous);
-        bgpconf_free(previous);
+        bgpconf_unref(previous);
 }
 
 static void restart(void)
 {
-        f.conf = bgpconf_free(f.conf);
+        f.conf = bgpconf_unref(f.conf);
         rebuild();
 }
 
@@ -126,7 +126,7 @@ static void teardown(void)
         for (size_t k = 0; k < BGPCONF_N_KINDS; k++)
                 for (size_t i = 0; i < f.in.lists[k].n; i++)
                         object_free(f.objects[k][i]);
-        bgpconf_free(f.conf);
+        bgpconf_unref(f.conf);
         inventory_free(f.inventory);
         object_free(f.pool);
         object_free(f.secret);

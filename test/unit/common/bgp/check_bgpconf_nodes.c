@@ -45,7 +45,7 @@ static void setup(void)
 static void teardown(void)
 {
         bgpconf_node_fini(&f.node);
-        bgpconf_free(f.conf);
+        bgpconf_unref(f.conf);
         inventory_free(f.inventory);
         for (size_t i = 0; i < 2; i++) {
                 object_free(f.peers[i]);

@@ -35,7 +35,7 @@ static struct fixture {
 
 static void configure(void)
 {
-        CLEANUP(bgpconf_freep) struct bgpconf *previous = f.conf;
+        CLEANUP(bgpconf_unrefp) struct bgpconf *previous = f.conf;
         CLEANUP(bgpconf_node_fini) struct bgpconf_node before = f.node;
         struct bgpconf_input in = {
                 .inventory = inventory_tables(f.inventory), .delays_deletions = true, .now_ms = f.now_ms
@@ -124,7 +124,7 @@ static void expect(const char *ip, const char *want)
 static void restart(void)
 {
         bgpconf_node_fini(&f.node);
-        f.conf = bgpconf_free(f.conf);
+        f.conf = bgpconf_unref(f.conf);
 }
 
 static void run(const struct step *s)

@@ -119,7 +119,7 @@ static void present(void *ctx UNUSED, const struct view_change *change)
 
 static void run_batch(void)
 {
-        CLEANUP(bgpconf_freep) struct bgpconf *previous = f.conf;
+        CLEANUP(bgpconf_unrefp) struct bgpconf *previous = f.conf;
         struct bgpconf_input in = { .inventory = inventory_tables(view_inventory(f.view)),
                 .delays_deletions = true,
                 .now_ms = f.now_ms };
@@ -142,7 +142,7 @@ static void run_batch(void)
 static void restart(void)
 {
         bgp_routes_fini(&f.routes);
-        f.conf = bgpconf_free(f.conf);
+        f.conf = bgpconf_unref(f.conf);
         bgp_routes_init(&f.routes, view_inventory(f.view), "n");
         memset(f.sent, 0, sizeof(f.sent));
         memset(f.had_session, 0, sizeof(f.had_session));
@@ -258,7 +258,7 @@ static void setup(void)
 static void teardown(void)
 {
         bgp_routes_fini(&f.routes);
-        bgpconf_free(f.conf);
+        bgpconf_unref(f.conf);
         view_free(f.view);
         object_free(f.pool);
         for (size_t i = 0; i < N; i++) {
