@@ -191,7 +191,9 @@ static void build_nodes(struct cluster *c, const struct inventory_tables *from)
                 t->nodes[i] = (struct elect_node){
                         .name = arena_dup(t->arena, node->name),
                         .has_speaker = members_is_alive(c->members, node->name),
-                        .network_unavailable = node->network_unavailable,
+                        /* Speakers may disagree about the wait for Calico, and can settle that only with memberlist. */
+                        .network_unavailable =
+                                uses_readiness(c) ? node->has_condition : node->network_unavailable,
                         .excluded = node->excluded,
                         .last_resort = uses_readiness(c) && node->unready,
                         .control_plane =

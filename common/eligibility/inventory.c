@@ -250,18 +250,21 @@ void inventory_set_clock(struct inventory *inv, int64_t unix_ms)
 }
 
 /* Returns inventory_node_entry.unavailable_ms. The time of a condition is converted once, so that neither a step of
- * the clock nor a timestamp in the future can prolong the wait. */
+ * the clock nor a later timestamp can prolong the wait. */
 static uint64_t unavailable_from(const struct inventory *inv, const struct inventory_node_entry *old,
         const struct node *cur, uint64_t now_ms)
 {
-        const bool is_known = old && old->calico_down_s == cur->calico_down_s;
+        const bool had_condition = old && old->node.has_condition;
+        const bool may_have_rebooted = !old && strcmp(cur->meta.name, inv->self) == 0;
         const int64_t left_ms = cur->calico_down_s * 1000 + CALICO_GRACE_MS - inv->unix_ms;
 
         if (!cur->network_unavailable)
                 return UINT64_MAX;
         if (cur->calico_down_s == 0)
                 return 0;
-        if (is_known)
+        if (may_have_rebooted)
+                return 0;
+        if (had_condition)
                 return old->unavailable_ms;
         return now_ms + (uint64_t)MIN(MAX(left_ms, (int64_t)0), (int64_t)CALICO_GRACE_MS);
 }
@@ -276,6 +279,7 @@ static void add_node(struct inventory *inv, const struct node *from, uint64_t un
         n->unavailable_ms = unavailable_ms;
         n->node = (struct inventory_node){ .name = arena_dup(a, from->meta.name),
                 .labels = copy_map(a, &from->meta.labels),
+                .has_condition = from->network_unavailable,
                 .network_unavailable = now_ms >= unavailable_ms,
                 .excluded = from->excluded && !inv->ignore_exclude };
         set_state(n, from);
@@ -300,9 +304,8 @@ static bool addresses_equal(const struct inventory_node_entry *n, const struct n
 /* Ignores the state, which has its own version. */
 static bool node_is_same(const struct inventory_node_entry *n, const struct node *cur)
 {
-        return (n->unavailable_ms != UINT64_MAX) == cur->network_unavailable &&
-                n->calico_down_s == cur->calico_down_s && kv_list_equal(&n->node.labels, &cur->meta.labels) &&
-                addresses_equal(n, cur);
+        return n->node.has_condition == cur->network_unavailable && n->calico_down_s == cur->calico_down_s &&
+                kv_list_equal(&n->node.labels, &cur->meta.labels) && addresses_equal(n, cur);
 }
 
 void inventory_update_node(

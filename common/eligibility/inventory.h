@@ -14,8 +14,10 @@
 struct inventory_node {
         const char *name;
         struct kv_list labels;
-        /* The Node has the condition NetworkUnavailable. An update of Calico sets it while the node keeps forwarding, so
-         * that reason counts only a minute after the condition's lastTransitionTime, which all speakers read alike. */
+        bool has_condition; /* The Node has the condition NetworkUnavailable. */
+        /* That condition is in effect. An update of Calico sets it while the node keeps forwarding, so that reason counts
+         * only a minute after its first lastTransitionTime. A speaker that starts with the condition on its own node does
+         * not wait, because Calico may not have run since the boot. */
         bool network_unavailable;
         bool excluded; /* The Node has NODE_EXCLUDE_LABEL. Always false with --ignore-exclude-lb. */
 

@@ -197,6 +197,17 @@ def test_calico_shutdown_withdraws_routes_only_after_a_minute(lab: Lab, peers: l
     wait_nodes(peers, ip, 2, 3)
     assert time.monotonic() - started > 6.9
 
+    # The preStop hook writes a new time, and the speaker is back before Calico.
+    set_condition("True", "CalicoIsDown", 0)
+    lab.speakers["node1"].restart()
+    for router in peers:
+        lab.wait_for("node1 has its session", lambda router=router: "node1" in router.established())
+    started = time.monotonic()
+    wait_nodes(peers, service(lab, "later"), 2, 3)
+    time.sleep(1)
+    wait_nodes(peers, ip, 2, 3)
+    assert time.monotonic() - started < 30
+
 
 def test_routes_follow_endpoints(lab: Lab, peers: list[Router]) -> None:
     def set_conditions(*by_node: dict[str, bool]) -> None:

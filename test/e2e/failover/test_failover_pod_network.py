@@ -114,6 +114,21 @@ def test_speakers_agree_when_calico_has_been_down_for_a_minute(labs: Labs) -> No
     assert_move_reported(outcome, "ineligible")
 
 
+def test_one_owner_if_its_speaker_starts_during_an_update_of_calico(labs: Labs) -> None:
+    """That speaker takes its node for unavailable, while the others still wait for Calico."""
+    s = scenario(labs)
+    s.serve()
+
+    def restart() -> None:
+        set_calico_down(s, 0)
+        s.lab.speakers[s.owner.name].kill()
+        s.lab.speakers[s.owner.name].start()
+    assert_moved_once(s.measure(restart, 8, interval=0.05), 0)
+    name = s.reserve()
+    s.create(name)
+    s.wait_owner(s.standby, s.services[name], 10)
+
+
 def serve_off_subnet(s: Scenario, **advertisement: object) -> None:
     """Creates a Service whose IP is on no node's subnet, and which only the owner may announce."""
     s.start_speakers()

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests when the condition NetworkUnavailable of a Node takes effect. */
+#include "common/election/cluster.h"
 #include "common/eligibility/inventory.h"
 #include "test/lib/unit.h"
 
@@ -85,8 +86,48 @@ TEST(condition_takes_effect, .rows = ARRAY_LEN(cases))
         ck_assert_uint_eq(inventory_deadline(inv), NEVER);
 }
 
+#define CALICO_UP CONDITION("False", "CalicoIsUp", "", "10:00:00")
+
+/* Another node's speaker must agree with those that have seen the update begin. */
+TEST(starting_speaker_waits_only_for_other_nodes, .rows = 2)
+{
+        teardown();
+        inv = inventory_new(_i ? "n1" : "n2", false, 0);
+        inventory_set_clock(inv, NOON_MS);
+        update(SHUTDOWN("11:59:30"), "a", START_MS);
+        inventory_build(inv);
+        ck_assert_int_eq(inventory_tables(inv)->nodes[0]->network_unavailable, _i);
+}
+
+TEST(new_time_does_not_renew_the_wait)
+{
+        update(CALICO_UP, "a", 1);
+        update(SHUTDOWN("11:00:00"), "a", START_MS);
+        update(SHUTDOWN("12:00:00"), "a", START_MS + 1);
+        ck_assert(is_unavailable_at(START_MS + 1));
+}
+
+static bool is_alive(void *ctx UNUSED, const char *node UNUSED)
+{
+        return true;
+}
+
+TEST(election_waits_only_with_memberlist, .rows = 2)
+{
+        const struct members members = { .is_alive = _i ? is_alive : NULL };
+        struct cluster *cluster = cluster_new(inv, 0, &members);
+
+        update(CALICO_UP, "a", 1);
+        update(SHUTDOWN("12:00:00"), "a", START_MS);
+        inventory_build(inv);
+        cluster_build(cluster);
+        ck_assert_int_eq(cluster_tables(cluster)->nodes[0].network_unavailable, !_i);
+        cluster_free(cluster);
+}
+
 TEST(other_changes_of_the_node_do_not_prolong_the_wait)
 {
+        update(CALICO_UP, "a", 1);
         update(SHUTDOWN("13:00:00"), "a", START_MS);
         update(SHUTDOWN("13:00:00"), "b", START_MS + 30000);
         ck_assert(is_unavailable_at(START_MS + 60000));
@@ -94,6 +135,7 @@ TEST(other_changes_of_the_node_do_not_prolong_the_wait)
 
 TEST(wait_ends_with_another_reason_or_with_calico, .rows = 2)
 {
+        update(CALICO_UP, "a", 1);
         update(SHUTDOWN("12:00:00"), "a", START_MS);
         update(_i ? CONDITION("True", "NoRouteCreated", "", "12:00:00")
                   : CONDITION("False", "CalicoIsUp", "", "12:00:10"),
