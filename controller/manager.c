@@ -144,7 +144,7 @@ static bool apply_pools(struct manager *mgr)
 
 struct collected_ips {
         struct ip *v;
-        size_t n;
+        size_t n, n_nodes;
 };
 
 static int count_ips(void *ctx, const struct object *o)
@@ -158,6 +158,7 @@ static int collect_ips(void *ctx, const struct object *o)
         struct collected_ips *g = ctx;
         const struct node *n = node_of(o);
 
+        g->n_nodes++;
         for (size_t i = 0; i < n->n_addresses; i++)
                 g->v[g->n++] = n->addresses[i];
         return 0;
@@ -178,6 +179,7 @@ static void apply_nodes(struct manager *mgr)
                 free(mgr->node_ips);
                 mgr->node_ips = g.v;
                 mgr->n_node_ips = g.n;
+                ipam_set_several_nodes(mgr->ipam, g.n_nodes > 1);
         }
         ipam_set_nodes(mgr->ipam, mgr->node_ips, mgr->n_node_ips);
         mgr->nodes_dirty = false;

@@ -180,14 +180,15 @@ static void end_rows(struct check_pool_rows *r)
 
 /* ---- Checking the pools ---- */
 
-static bool has_only_node_ips(const struct check_pool_rows *rows)
+static bool has_only_node_ips(const struct check_pool_rows *rows, enum ip_family family)
 {
         struct model *m = rows->c->model;
         struct ipam_pool_info info;
 
         if (!m->ipam)
                 model_load_ipam(m);
-        return ipam_pool_get(m->ipam, rows->pool->meta.name, &info) && info.has_only_node_ips;
+        return ipam_pool_get(m->ipam, rows->pool->meta.name, &info) &&
+                info.has_only_node_ips[family == IP_V6];
 }
 
 /* Reports the used IPs and networks that one range of the pool overlaps, in at most one row per enum
@@ -203,7 +204,7 @@ static void check_range(struct check_pool_rows *rows, const struct used_range_li
                 if (ip_range_overlaps(&rows->pool->ranges[range], &x->range) && n[x->kind]++ == 0)
                         first[x->kind] = x;
         }
-        if (has_only_node_ips(rows))
+        if (has_only_node_ips(rows, rows->pool->ranges[range].first.family))
                 first[NODE_IP] = NULL;
         for (enum used_range_kind k = 0; k < N_RANGE_KINDS; k++) {
                 bool is_redundant =
@@ -282,10 +283,14 @@ void check_ranges(struct check_report *c)
                         check_range(&rows, &used, i);
                 end_rows(&rows);
                 n += rows.n;
-                if (!has_only_node_ips(&rows))
+                const bool assigns_node_ips =
+                        has_only_node_ips(&rows, IP_V4) || has_only_node_ips(&rows, IP_V6);
+
+                if (!assigns_node_ips)
                         continue;
                 check_add_row(c, CHECK_NOTE, "ranges",
-                        "pool %s has only node IPs, so its Services cannot fail over", o->name);
+                        "pool %s has only node IPs of one family or both, and those cannot fail over",
+                        o->name);
                 n++;
         }
         if (n == 0)

@@ -109,7 +109,7 @@ static struct blocked_iter blocked_iter_start(
                 .reserved_ip = ipam_reserved_search(m, &first),
                 .nodes = m->nodes,
                 .i_node = search_nodes(m->nodes, m->n_nodes, &first),
-                .n_nodes = p->has_only_node_ips ? 0 : m->n_nodes,
+                .n_nodes = p->has_only_node_ips[f] ? 0 : m->n_nodes,
                 .reserved = spec->reserved[f],
                 .n_reserved = spec->n_reserved[f],
         };
@@ -194,9 +194,9 @@ static void build_range(const struct ipam *m, struct ipam_pool *p, const struct 
         add_free_range(p, r, at, r->last);
 }
 
-static bool has_only_node_ips(const struct ipam *m, const struct ipam_pool_spec *spec)
+static bool has_only_node_ips(const struct ipam *m, const struct ipam_pool_spec *spec, size_t f)
 {
-        const struct u128 capacity = ipam_u128_add_sat(spec->capacity[0], spec->capacity[1]);
+        const struct u128 capacity = spec->capacity[f];
         uint64_t n = 0;
 
         if (ipam_u128_cmp(capacity, ipam_u128_of(m->n_nodes)) > 0)
@@ -204,7 +204,8 @@ static bool has_only_node_ips(const struct ipam *m, const struct ipam_pool_spec 
         for (size_t i = 0; i < m->n_nodes; i++) {
                 const struct ip *ip = &m->nodes[i];
 
-                n += ipam_spec_covers(spec, ip) && !is_buggy(spec, ip->family, ipam_ip_to_u128(ip));
+                if (ipam_family_index(ip->family) == f)
+                        n += ipam_spec_covers(spec, ip) && !is_buggy(spec, ip->family, ipam_ip_to_u128(ip));
         }
         return n > 0 && n == capacity.lo;
 }
@@ -212,7 +213,8 @@ static bool has_only_node_ips(const struct ipam *m, const struct ipam_pool_spec 
 void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p)
 {
         ipam_free_ranges_clear(p);
-        p->has_only_node_ips = !p->error && has_only_node_ips(m, p->spec);
+        for (size_t f = 0; f < 2; f++)
+                p->has_only_node_ips[f] = !p->error && has_only_node_ips(m, p->spec, f);
         if (p->error)
                 return;
         for (size_t i = 0; i < p->spec->n_ranges; i++)

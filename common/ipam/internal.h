@@ -178,7 +178,7 @@ struct ipam_pool {
         struct ipam_pool *orphan_pool;
         struct tree free[2]; /* Free ranges by family, sorted by (order, address). */
         struct u128 n_free[2];
-        bool has_only_node_ips; /* Such a pool is deliberate, so its addresses are not reserved. */
+        bool has_only_node_ips[2]; /* By family. That is deliberate, so those addresses are not reserved. */
         uint64_t n_assigned[2];
         size_t n_services; /* Number of Services with an address from this pool. */
         uint64_t version;
@@ -378,6 +378,7 @@ struct ipam {
         size_t n_pools;
         struct ip *nodes; /* Node addresses, ascending and unique. */
         size_t n_nodes;
+        bool has_several_nodes;
         /* Reservations by (kind, Service key), and their addresses in ascending order. */
         struct tree reservations, reserved_ips;
         uint64_t set_aside_due_ms; /* The earliest ipam_reservation.until_ms; UINT64_MAX if there is none. */

@@ -52,7 +52,7 @@
  * - A Service that lost an address and got no replacement receives the same address again, if that is still
  *   available, when it is next served from that pool.
  * - A node address is allocated only to a Service that requests that address, unless its pool has nothing but
- *   node addresses. Automatic selection takes a family from such a pool only if no other pool has it.
+ *   node addresses of that family. Automatic selection takes a family from such a pool only if no other pool has it.
  * - Addresses reserved by the pool, and addresses in their reuse delay, are never allocated, even on request.
  *   An existing owner keeps such an address, and the last owner of an address in its reuse delay may request
  *   it again.
@@ -96,6 +96,9 @@ bool ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, u
 void ipam_set_namespaces(struct ipam *m, const struct object *const *namespaces, size_t n);
 /* Replaces the set of node addresses. Returns true if this affected a pool. */
 bool ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n);
+/* A node can have several addresses, so those do not tell this. Only messages depend on it. */
+void ipam_set_several_nodes(struct ipam *m, bool has_several);
+bool ipam_has_several_nodes(const struct ipam *m);
 
 #define IPAM_COUNT_MAX ((int64_t)9007199254740991) /* 2^53 - 1, which every JSON parser represents exactly. */
 
@@ -116,7 +119,7 @@ struct ipam_pool_info {
         const char *error;
         const char *overlaps_with; /* Name of the pool that this pool overlaps, or NULL. */
         bool auto_assign;
-        bool has_only_node_ips;
+        bool has_only_node_ips[2]; /* By family. */
         struct ipam_counts counts;
         size_t n_services; /* Number of Services with an address from this pool. */
         uint64_t version; /* Changes whenever the counters or the error may have changed. */

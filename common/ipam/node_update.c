@@ -68,3 +68,13 @@ bool ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n)
         }
         return n_affected > 0;
 }
+
+void ipam_set_several_nodes(struct ipam *m, bool has_several)
+{
+        m->has_several_nodes = has_several;
+}
+
+bool ipam_has_several_nodes(const struct ipam *m)
+{
+        return m->has_several_nodes;
+}

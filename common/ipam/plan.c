@@ -332,9 +332,13 @@ static void report_allocation_failure(struct plan_builder *b, int code)
 }
 
 /* Reports each new address that belongs to a node. Without a request it comes from a pool of
- * nothing else, which is deliberate and needs no warning. */
+ * nothing else, which is deliberate and needs no warning on a single node. */
 static void report_new_node_ips(struct plan_builder *b)
 {
+        const bool has_other_nodes = ipam_has_several_nodes(b->m);
+        const char *risk = has_other_nodes
+                ? "If kube-proxy uses IPVS, the other nodes can no longer reach that node. "
+                : "";
         char text[IP_TEXT_MAX];
 
         for (const struct ip *ip = b->assigned.ips; ip < b->assigned.ips + b->assigned.n; ip++) {
@@ -342,12 +346,12 @@ static void report_new_node_ips(struct plan_builder *b)
                 const bool is_requested = request_has_ip(&b->q, ip);
 
                 if (is_new_node_ip)
-                        add_event(b, is_requested, "NodeIPAssigned",
+                        add_event(b, is_requested || has_other_nodes, "NodeIPAssigned",
                                 format_message(b->a,
                                         "the %s IP %s is an address of a Node. If the node really has it, the Service's "
-                                        "ports hide the node's own, and the IP cannot fail over. Request another IP unless you "
+                                        "ports hide the node's own, and the IP cannot fail over. %sRequest another IP unless you "
                                         "intend that",
-                                        is_requested ? "requested" : "assigned", ip_format(ip, text)));
+                                        is_requested ? "requested" : "assigned", ip_format(ip, text), risk));
         }
 }
 

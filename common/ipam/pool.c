@@ -114,7 +114,8 @@ bool ipam_pool_reserves(const struct ipam_pool *p, const struct ip *ip)
 enum ipam_reason ipam_pool_check_reserved(
         const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
-        const bool is_reserved_for_node = !p->has_only_node_ips && ipam_is_node_ip(m, ip);
+        const bool is_reserved_for_node =
+                !p->has_only_node_ips[ipam_family_index(ip->family)] && ipam_is_node_ip(m, ip);
 
         if (is_reserved_for_node)
                 return IPAM_NODE_IP;
@@ -140,7 +141,7 @@ static void pool_info(const struct ipam_pool *p, struct ipam_pool_info *ret)
                 .error = p->error,
                 .overlaps_with = p->overlaps_with,
                 .auto_assign = p->spec->auto_assign,
-                .has_only_node_ips = p->has_only_node_ips,
+                .has_only_node_ips = { p->has_only_node_ips[0], p->has_only_node_ips[1] },
                 .n_services = p->n_services,
                 .version = p->version,
         };

@@ -96,7 +96,8 @@ bool ipam_hint_node_ip(
                 const struct ip *ip = &m->nodes[i];
                 const struct ipam_range *r =
                         missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
-                const bool is_withheld = r && r->pool->marked && !r->pool->has_only_node_ips &&
+                const bool is_withheld = r && r->pool->marked &&
+                        !r->pool->has_only_node_ips[ipam_family_index(ip->family)] &&
                         (*q->share_key || !ipam_alloc_find(m, ip));
 
                 if (!is_withheld)

@@ -117,11 +117,13 @@ static bool find_candidate(const struct selection *sel, struct ipam_pool *p, siz
         return ipam_free_ranges_first(p, f, &cand->target.ip);
 }
 
-static bool is_in_tier(const struct ipam_pool *p, enum pool_tier tier)
+/* Judges @p for the @n families from the index @first on. */
+static bool is_in_tier(const struct ipam_pool *p, enum pool_tier tier, size_t first, size_t n)
 {
+        const bool needs_node_ip = p->has_only_node_ips[first] || p->has_only_node_ips[first + n - 1];
         const enum pool_tier by_spec = p->spec->pinned ? TIER_PINNED : TIER_UNPINNED;
 
-        return p->marked && (tier & (p->has_only_node_ips ? TIER_NODE_IPS : by_spec));
+        return p->marked && (tier & (needs_node_ip ? TIER_NODE_IPS : by_spec));
 }
 
 /* True if MetalLB could choose either of the two pools. Only then does a sharing key decide between them. */
@@ -161,7 +163,7 @@ static bool best_of_one_pool(
 
                 if (has_lower_priority)
                         break;
-                n_shared = is_in_tier(p, tier) ? find_candidates(sel, p, first, n, cand) : -1;
+                n_shared = is_in_tier(p, tier, first, n) ? find_candidates(sel, p, first, n, cand) : -1;
                 if (n_shared <= best)
                         continue;
                 memcpy(ret, cand, n * sizeof(*ret));
@@ -344,9 +346,15 @@ static void add_rejections(const struct selection *sel, struct ipam_need *need)
                 for (size_t i = 0; i < sel->m->n_pools; i++)
                         add_pool_rejections(sel, sel->m->by_order[i]);
         }
+        const bool has_node_ip =
+                node_hint_may_apply(sel) && ipam_hint_node_ip(sel->m, sel->q, sel->missing, &hint);
+
+        if (has_node_ip) {
+                ipam_rejections_add_hint(sel->rejections, &hint);
+                need->hint_ip = hint.ip;
+        }
         if (ipam_hint_shared_ip(sel->m, sel->q, sel->svc, sel->missing, &hint) ||
-                ipam_hint_reserved_ip(sel->m, sel->q->key, sel->missing, &hint) ||
-                (node_hint_may_apply(sel) && ipam_hint_node_ip(sel->m, sel->q, sel->missing, &hint))) {
+                ipam_hint_reserved_ip(sel->m, sel->q->key, sel->missing, &hint)) {
                 ipam_rejections_add_hint(sel->rejections, &hint);
                 need->hint_ip = hint.ip;
         }

@@ -453,6 +453,8 @@ bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
                 ipam_tick(w->m, w->now_ms += strtoull(name, NULL, 10));
         } else if (strcmp(verb, "record") == 0) {
                 cmd_record(ipam_fixture_find_svc(w, key), args);
+        } else if (strcmp(verb, "several-nodes") == 0) {
+                ipam_set_several_nodes(w->m, true);
         } else if (strcmp(verb, "restores") == 0) {
                 w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
                 w->show_records = true;

@@ -195,13 +195,15 @@ static bool requests(const struct model_svc *s, int ip)
         return (s->n_ips > 0 && s->ips[0] == ip) || (s->n_ips > 1 && s->ips[1] == ip);
 }
 
-bool model_has_only_nodes(const struct model *m, const struct model_pool *p)
+bool model_has_only_nodes(const struct model *m, const struct model_pool *p, bool v6)
 {
         int n = 0;
 
         for (int k = 0; k < p->n; k++)
                 for (int ip = p->r[k].first; ip <= p->r[k].last; ip++) {
                         if (p->buggy && model_is_buggy(ip))
+                                continue;
+                        if ((ip >= MODEL_V6) != v6)
                                 continue;
                         if (!is_node(m, ip))
                                 return false;
@@ -212,7 +214,7 @@ bool model_has_only_nodes(const struct model *m, const struct model_pool *p)
 
 static bool is_reserved(const struct model *m, const struct model_pool *p, const struct model_svc *s, int ip)
 {
-        return (is_node(m, ip) && !requests(s, ip) && !model_has_only_nodes(m, p)) ||
+        return (is_node(m, ip) && !requests(s, ip) && !model_has_only_nodes(m, p, ip >= MODEL_V6)) ||
                 (p->has_reserved && in_range(&p->reserved, ip));
 }
 
@@ -389,13 +391,13 @@ bool model_could_swap(struct model *m, struct model_svc *a, struct model_svc *b)
 
 /* Order of automatic selection: pinned pools by priority, then all others, and pools of node IPs last. Ties are broken by index, which is
  * also the name order. */
-static bool is_tried_before(const struct model *m, int a, int b)
+static bool is_tried_before(const struct model *m, int a, int b, bool v6)
 {
         const struct model_pool *p = &m->pools[a], *q = &m->pools[b];
         int pa = p->prio > 0 ? p->prio : 1000000, pb = q->prio > 0 ? q->prio : 1000000;
 
-        if (model_has_only_nodes(m, p) != model_has_only_nodes(m, q))
-                return model_has_only_nodes(m, q);
+        if (model_has_only_nodes(m, p, v6) != model_has_only_nodes(m, q, v6))
+                return model_has_only_nodes(m, q, v6);
         if (p->pinned != q->pinned)
                 return p->pinned;
         if (p->pinned && pa != pb)
@@ -411,7 +413,7 @@ int model_first_fit(const struct model *m, const struct model_svc *s, bool v6)
                 int best = MODEL_NONE;
 
                 for (int i = 0; i < MODEL_POOLS; i++)
-                        if (!tried[i] && (best == MODEL_NONE || is_tried_before(m, i, best)))
+                        if (!tried[i] && (best == MODEL_NONE || is_tried_before(m, i, best, v6)))
                                 best = i;
                 tried[best] = true;
                 if (!m->pools[best].exists || m->pools[best].is_invalid)

@@ -69,7 +69,7 @@ void model_validate_pools(struct model *m);
 /* Returns the valid pool that contains @ip, or MODEL_NONE. */
 int model_pool_of(const struct model *m, int ip);
 bool model_is_buggy(int ip);
-bool model_has_only_nodes(const struct model *m, const struct model_pool *p);
+bool model_has_only_nodes(const struct model *m, const struct model_pool *p, bool v6);
 bool model_pool_allows(const struct model *m, const struct model_pool *p, const struct model_svc *s);
 bool model_is_managed(const struct model_svc *s);
 /* True if the Service accepts any address of its families and shares none. */

@@ -1008,7 +1008,8 @@ static void check_counters(struct run *r)
                                         continue;
                                 is_reserved |= model_is_external(&r->m, ip);
                                 for (int n = 0; n < MODEL_NODES; n++)
-                                        is_reserved |= r->m.nodes[n] == ip && !model_has_only_nodes(&r->m, p);
+                                        is_reserved |= r->m.nodes[n] == ip &&
+                                                !model_has_only_nodes(&r->m, p, ip >= MODEL_V6);
                                 all[ip >= MODEL_V6]++;
                                 assigned[ip >= MODEL_V6] += is_allocated(r, ip);
                                 reserved[ip >= MODEL_V6] += is_reserved && !is_allocated(r, ip);
