@@ -107,7 +107,9 @@ static struct ipam_alloc *alloc_new(struct ipam *m, const struct ipam_target *to
 {
         struct ipam_alloc *alloc = xmalloc(sizeof(*alloc));
 
-        *alloc = (struct ipam_alloc){ .pool = to->pool, .ip = to->ip, .is_new = to->is_first_free };
+        *alloc = (struct ipam_alloc){
+                .pool = to->pool, .ip = to->ip, .is_new = to->is_first_free || to->is_last_free
+        };
         if (to->is_first_free)
                 ipam_free_ranges_take_first(to->pool, ipam_family_index(to->ip.family));
         else

@@ -231,6 +231,21 @@ bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret)
         return true;
 }
 
+bool ipam_free_ranges_last(const struct ipam_pool *p, size_t f, struct ip *ret)
+{
+        static const struct ipam_pool_spec avoiding = { .avoid_buggy = true };
+
+        for (struct tree_node *n = tree_last(&p->free[f]); n; n = tree_prev(n)) {
+                struct ipam_free_range range = *container_of(n, struct ipam_free_range, node);
+
+                if (!trim_buggy_ends(&avoiding, ipam_family_at(f), &range.first, &range.last))
+                        continue;
+                *ret = ip_from_u128(ipam_family_at(f), range.last);
+                return true;
+        }
+        return ipam_free_ranges_first(p, f, ret);
+}
+
 /* Returns the free range that contains @ip, or NULL. */
 static struct ipam_free_range *free_range_at(
         const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)

@@ -354,6 +354,7 @@ struct ipam_svc {
         bool is_dirty; /* The Service is in ipam.dirty. */
         uint8_t rank; /* While dirty: an enum ipam_rank. */
         bool lacks_requested_ip : 1;
+        bool has_had_ip : 1;
         bool is_restoring : 1; /* The Service was seen with recorded addresses and no status, and has none yet. */
         bool must_clear_status; /* See ipam_must_clear_status(). */
         uint8_t previous4[4], previous6[16]; /* See ipam_svc_previous_ip(); all zero if there is none. */
@@ -595,6 +596,8 @@ void ipam_free_ranges_clear(struct ipam_pool *p);
 void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p);
 /* Finds the first free address of the family with index @f. Returns false if there is none. */
 bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret);
+/* Finds the free address that would be allocated last. It ends in .0 or .255 only if all free addresses do. */
+bool ipam_free_ranges_last(const struct ipam_pool *p, size_t f, struct ip *ret);
 void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f);
 /* Removes @ip from the free ranges if it is free. */
 void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip);
@@ -665,6 +668,7 @@ struct ipam_target {
         struct ipam_pool *pool;
         /* The address came from ipam_free_ranges_first(), so it is known to be free and needs no lookup. */
         bool is_first_free;
+        bool is_last_free; /* It came from ipam_free_ranges_last(). */
 };
 /* Sets the addresses of the Service of @q to exactly @to, in that order. @s is the result of
  * ipam_svc_find(); if it is NULL, the Service is created. The caller must have checked that the assignment is

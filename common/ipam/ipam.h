@@ -48,7 +48,8 @@
  *   port in common. The sole owner of an address may change its keys and ports freely.
  * - A Service that lacks a family and requests no address gets its recorded address (request.recorded), if automatic
  *   selection could give it that address now, whatever the pool's priority. If it cannot, it is served as usual. A
- *   Service that arrived without a status first waits until the restore has ended, see ipam_conf.orphan_grace_ms.
+ *   Service that arrived without a status first waits until the restore has ended, see ipam_conf.orphan_grace_ms. It then
+ *   takes the last free address of a pool instead of the first.
  * - A Service that lost an address and got no replacement receives the same address again, if that is still
  *   available, when it is next served from that pool.
  * - A node address is allocated only to a Service that requests that address, unless its pool has nothing but

@@ -58,6 +58,7 @@ void ipam_restore_track(struct ipam *m, struct ipam_svc *s, const struct request
 
         if (arrives)
                 ipam_restore_note_arrival(m, now_ms);
+        s->has_had_ip |= q->n_current > 0 || s->slot[0].alloc;
         s->is_restoring = arrives || (s->is_restoring && lacks_recorded_ips);
         for (size_t i = 0; i < q->n_recorded; i++)
                 if (!ipam_svc_has_family(s, q->recorded[i].family))

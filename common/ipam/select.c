@@ -97,6 +97,12 @@ static bool owns_orphan(const struct ipam_svc *s)
         return false;
 }
 
+/* True if a restored Service cannot have its address. The next free one probably belongs to a Service that follows. */
+static bool is_displaced(const struct selection *sel)
+{
+        return sel->refusal.reason && sel->svc && !sel->svc->has_had_ip;
+}
+
 static bool find_candidate(const struct selection *sel, struct ipam_pool *p, size_t f, struct candidate *cand)
 {
         struct ip previous;
@@ -113,6 +119,10 @@ static bool find_candidate(const struct selection *sel, struct ipam_pool *p, siz
         /* Prefer the Service's own external IP, which its clients already use. */
         if (sel->svc && ipam_own_external_ip(sel->m, sel->svc, p, f, &cand->target.ip))
                 return true;
+        if (is_displaced(sel)) {
+                cand->target.is_last_free = true;
+                return ipam_free_ranges_last(p, f, &cand->target.ip);
+        }
         cand->target.is_first_free = true;
         return ipam_free_ranges_first(p, f, &cand->target.ip);
 }

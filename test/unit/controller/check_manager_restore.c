@@ -83,7 +83,7 @@ TEST(service_whose_ip_is_taken_is_served_after_the_restore)
         put(&s, "b", RECORD("10.0.1.1"), NULL);
         fake_run_for(&s.loop, 3200);
         ck_assert_str_eq(service_ip(&s, "b"), "10.0.1.1");
-        ck_assert_str_eq(service_ip(&s, "a"), "10.0.1.2");
+        ck_assert_str_eq(service_ip(&s, "a"), "10.0.1.254");
         controller_fixture_fini(&s);
 }
 

@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/rng.h"
 #include "test/lib/ipam/audit.h"
 #include "test/lib/ipam/fixture.h"
@@ -1097,6 +1098,57 @@ TEST(random_operations_satisfy_model, .rows = 2)
 {
         run_model(
                 env_number("MODEL_SEED", 20261122), (unsigned)env_number("MODEL_OPS", 10000), _i ? 3000 : 0);
+}
+
+static int ip_of(const struct run *r, int i)
+{
+        struct ipam_assignment assigned;
+        char key[16], text[IP_TEXT_MAX];
+
+        (void)ipam_get_assignment(r->w.m, model_key_text(i, key), &assigned);
+        return assigned.n > 0 ? model_ip_number(ip_format(&assigned.ips[0], text)) : MODEL_NONE;
+}
+
+/* Creates a Service, and waits for up to three times as long as a restore lasts. */
+static void arrive(struct run *r, int i, int recorded)
+{
+        char key[16], text[32];
+
+        run_command(r, "svc %s", model_key_text(i, key));
+        if (recorded != MODEL_NONE)
+                run_command(r, "record %s %s", key, model_ip_text(recorded, text));
+        plan(r, i);
+        ipam_tick(r->w.m, r->w.now_ms += (uint64_t)below(r, 9000));
+        drain_uncounted(r);
+}
+
+/* Service i had the address i. New Services arrive before and during the restore. */
+TEST(slow_restore_changes_only_what_new_services_have_taken, .rows = 50)
+{
+        enum { N_OLD = 10 };
+        CLEANUP(freep) struct run *r = xcalloc(1, sizeof(*r));
+        bool is_taken[256] = { false };
+        int next_new = N_OLD;
+
+        ipam_fixture_init(&r->w, 0);
+        r->w.ipam_conf.orphan_grace_ms = 3000;
+        ipam_fixture_restart(&r->w);
+        r->seed = r->rng.state = (uint64_t)_i;
+        run_command(r, "pool p0 10.0.0.0/24");
+        for (int i = 0; i < N_OLD; i++) {
+                if (i == 0 || chance(r, 20)) {
+                        arrive(r, next_new, MODEL_NONE);
+                        is_taken[ip_of(r, next_new++)] = true;
+                }
+                arrive(r, i, i);
+        }
+        pass_grace_period(r);
+        for (int i = 0; i < N_OLD; i++) {
+                ck_assert_int_eq(ip_of(r, i) != i, is_taken[i]);
+                ck_assert(ip_of(r, i) != MODEL_NONE && ip_of(r, i) != 255);
+        }
+        ipam_audit(r->w.m);
+        ipam_fixture_fini(&r->w);
 }
 
 int main(void)
