@@ -58,6 +58,10 @@ static void resolve_bfd(const struct bgpconf_resolver *r, const struct bgppeer *
 
 /* ---- warnings ---- */
 
+#define SESSION_SETTINGS(p) \
+        (p)->port, (p)->my_asn, (p)->local_asn, (p)->peer_asn, (p)->dynamic_asn, (p)->multihop, \
+                (p)->dual_stack, (p)->has_password, (p)->bfd_profile[0] != '\0'
+
 static bool has_same_addresses(const struct bgppeer *a, const struct bgppeer *b)
 {
         const bool has_same_origin = a->address_from.origin == b->address_from.origin &&
@@ -90,11 +94,20 @@ bool bgpconf_awaits_successor(const struct bgpconf_resolver *r, const struct bgp
         return find_twin(r, deleted, false) && !find_twin(r, deleted, true);
 }
 
+/* Mirrors bgp_settings_can_share(). Only a speaker knows the passwords, and the AS numbers that come from its node. */
+static bool can_share_session(const struct bgppeer *a, const struct bgppeer *b)
+{
+        const uint32_t x[] = { SESSION_SETTINGS(a) }, y[] = { SESSION_SETTINGS(b) };
+
+        return memcmp(x, y, sizeof(x)) == 0;
+}
+
 static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
 {
         const struct bgppeer *other = find_twin(r, p, true);
+        const bool needs_two_sessions = other && !can_share_session(p, other);
 
-        if (other)
+        if (needs_two_sessions)
                 object_set_error(&r->entry->warning, r->conf->arena,
                         "BGPPeer %.60s connects the same node to the same router, which keeps only one of the sessions; "
                         "remove one, or change nodeSelectors or sourceAddress",

@@ -202,6 +202,7 @@ static void configure(struct bgp_announcer *b)
         b->retry_ms = b->conf->deadline_ms;
         if (!bgp_peers_configure(&b->peers, b->conf, &b->routes.node))
                 b->retry_ms = MIN(b->retry_ms, uv_now(b->host->loop) + THREAD_RETRY_MS);
+        bgp_peers_share_routes(&b->peers, &b->routes.table);
         if (bgp_peers_has_sessions(&b->peers))
                 (void)speaker_pods_start(b->host->speaker_pods); /* The Pod is also read at the exit. */
         b->has_routed_service = false;

@@ -211,12 +211,20 @@ bool bgp_peers_configure(struct bgp_peers *ps, const struct bgpconf *conf, const
 
 /* ---- routes ---- */
 
-/* A shared session gets the routes of all its peers. The first of them decides anew, and the others only add. */
+void bgp_peers_share_routes(const struct bgp_peers *ps, struct bgp_prefixes *table)
+{
+        for (size_t a = 0; a < ps->n_active; a++)
+                for (size_t b = 0; ps->active[a]->session && b < a; b++)
+                        if (ps->active[a]->session == ps->active[b]->session)
+                                bgp_prefixes_share(table, a, b);
+}
+
+/* All peers of a session have the same routes. */
 static void send_route(
         void *ctx, size_t peer, const struct ip_prefix *prefix, const struct bgp_attributes *attributes)
 {
         const struct bgp_shared_session *session = ((const struct bgp_peers *)ctx)->active[peer]->session;
-        const bool applies = session && (attributes || session->first_user == peer);
+        const bool applies = session && session->first_user == peer;
 
         if (applies)
                 bgp_thread_set_route(session->handle, prefix, attributes);

@@ -34,6 +34,8 @@ struct bgp_peers { /* Set `conf`, and the rest to zero. The other fields are pri
  * Returns false if the thread could not be started, so that the call should be repeated. */
 bool bgp_peers_configure(
         struct bgp_peers *ps, const struct bgpconf *conf, const struct bgpconf_node *node) MUST_CHECK;
+/* Tells @table, which has just been reset, which peers share a session. */
+void bgp_peers_share_routes(const struct bgp_peers *ps, struct bgp_prefixes *table);
 /* Flushes @table to the sessions, and returns the result of bgp_prefixes_flush(). @is_complete allows End-of-RIB. */
 bool bgp_peers_send(struct bgp_peers *ps, struct bgp_prefixes *table, bool is_complete) MUST_CHECK;
 

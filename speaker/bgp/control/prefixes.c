@@ -3,6 +3,7 @@
 #include "speaker/bgp/control/prefixes.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/alloc.h"
 #include "speaker/bgp/control/merge.h"
@@ -80,14 +81,28 @@ static void mark(struct bgp_prefixes *t, struct bgp_prefixes_entry *p)
         t->dirty = p;
 }
 
+/* Returns those of @peer and its partners that carry @family. */
+static uint64_t carriers(const struct bgp_prefixes *t, size_t peer, enum ip_family family)
+{
+        uint64_t found = 0;
+
+        for (uint64_t left = t->partners[peer] | UINT64_C(1) << peer; left != 0; left &= left - 1) {
+                const int i = __builtin_ctzll(left);
+
+                if (bgppeer_has_family(bgppeer_of(t->node->peers[i]->active), family))
+                        found |= UINT64_C(1) << i;
+        }
+        return found;
+}
+
 static void merge_sources(
         struct bgp_merge *m, const struct bgp_prefixes *t, const struct bgp_prefixes_entry *p, size_t peer)
 {
+        const uint64_t peers = carriers(t, peer, p->key.ip.family);
+
         bgp_merge_init(m);
-        if (!bgppeer_has_family(bgppeer_of(t->node->peers[peer]->active), p->key.ip.family))
-                return;
         for (const struct bgp_prefixes_source *s = LIST_FIRST(&p->sources); s; s = LIST_NEXT(s, link))
-                if (s->peers & UINT64_C(1) << peer)
+                if (s->peers & peers)
                         bgp_merge_add(m, s->adv, p->weight, s->is_last_resort);
 }
 
@@ -215,6 +230,14 @@ void bgp_prefixes_reset(struct bgp_prefixes *t)
 {
         for (struct tree_node *node; (node = tree_pop_any(&t->claims)) != NULL;)
                 free_claim(t, claim_at(node));
+        memset(t->partners, 0, sizeof(t->partners));
+}
+
+void bgp_prefixes_share(struct bgp_prefixes *t, size_t a, size_t b)
+{
+        assert(t->claims.n == 0);
+        t->partners[a] |= UINT64_C(1) << b;
+        t->partners[b] |= UINT64_C(1) << a;
 }
 
 /* ---- weights ---- */

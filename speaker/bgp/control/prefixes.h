@@ -16,6 +16,7 @@
 
 struct bgp_prefixes { /* Only prefixes.c writes the fields. */
         const struct bgpconf_node *node;
+        uint64_t partners[BGPCONF_NODE_PEERS_MAX]; /* For each peer, the set of the others on its session. */
         struct tree claims, prefixes;
         struct bgp_prefixes_entry *dirty; /* Stack of the prefixes that the next flush sends. */
         TAILQ_HEAD(, bgp_prefixes_entry) damped; /* Ordered by time, because all delays are equal. */
@@ -33,6 +34,9 @@ void bgp_prefixes_fini(struct bgp_prefixes *t);
 /* Forgets all claims. Call this when the node's configuration changes, and set each claim again before the next
  * flush. A prefix that is set again is not withdrawn. */
 void bgp_prefixes_reset(struct bgp_prefixes *t);
+/* Gives the peers @a and @b, which share a session, the united routes of both until the next reset. Call this for each
+ * such pair before a claim is set. */
+void bgp_prefixes_share(struct bgp_prefixes *t, size_t a, size_t b);
 /* Replaces the routes of @claim, which is only a key. @weight must not be 0. Returns 0, ERR_FULL for too many
  * prefixes, or ERR_TOO_BIG if a route would have too many communities. After an error the claim has no route. */
 int bgp_prefixes_set(struct bgp_prefixes *t, const void *claim, const struct bgpconf_route *routes, size_t n,

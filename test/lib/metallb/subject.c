@@ -87,6 +87,17 @@ static void on_send(void *ctx, size_t index, const struct ip_prefix *prefix, con
         s->sent[s->n_sent++] = route;
 }
 
+static void share_sessions(struct subject *s)
+{
+        const struct bgpconf_node *node = &s->routes.node;
+
+        for (size_t a = 0; a < node->n_peers; a++)
+                for (size_t b = 0; b < a; b++)
+                        if (ip_equal(&bgppeer_of(node->peers[a]->active)->address,
+                                    &bgppeer_of(node->peers[b]->active)->address))
+                                bgp_prefixes_share(&s->routes.table, a, b);
+}
+
 static void end_lost_sessions(struct subject *s)
 {
         for (size_t i = s->n_sent; i-- > 0;) {
@@ -143,6 +154,7 @@ static void configure(struct subject *s)
         s->conf = bgpconf_new(&in, previous);
         s->inventory_version = inventory_version(view_inventory(s->view));
         bgp_routes_configure(&s->routes, s->conf);
+        share_sessions(s);
         end_lost_sessions(s);
         view_present_all(s->view);
 }

@@ -63,7 +63,8 @@ static void draft_adv(struct walk *w, struct draft *d, unsigned i UNUSED, bool i
                 PICK(w, "", "", "'ipAddressPools':['p0'],", "'ipAddressPools':['p1','p2'],",
                         MATCH("ipAddressPool", "tier", "x")));
         buf_adds(&d->spec, PICK(w, "", "", "", "", MATCH("node", "zone", "a"), MATCH("node", "zone", "b")));
-        buf_adds(&d->spec, PICK(w, "", "", "", "'peers':['r0'],", "'peers':['r1','r1x'],"));
+        buf_adds(&d->spec,
+                PICK(w, "", "", "", "'peers':['r0'],", "'peers':['r1x'],", "'peers':['r1','r1x'],"));
         buf_adds(&d->spec, PICK(w, "", "", "", "", MATCH("service", "tier", "x"), "'aggregationLength':26,"));
         buf_adds(&d->spec,
                 PICK(w, "", "", "'communities':['65535:65281'],", "'communities':['inner','65000:10'],"));
@@ -237,11 +238,12 @@ void walk_step(struct walk *w)
         const bool exists = reference_find(&w->store.now, kind, names.current) != NULL;
         const bool deletes = exists && action == 0 && kinds[kind].is_deleted;
         const bool renames = exists && action == 1 && kinds[kind].is_renamed;
+        const bool adds_twin = exists && action == 2 && kind == REFERENCE_PEERS;
 
         if (deletes)
                 delete (w, kind, names.current);
         else if (renames)
                 rename_object(w, kind, i, is_mistake);
         else
-                put(w, kind, i, names.current, is_mistake);
+                put(w, kind, i, adds_twin ? names.other : names.current, is_mistake);
 }

@@ -486,6 +486,8 @@ static const struct row bgp_cross_rows[] = {
                 "'communities':[{'name':'a','value':'1:3'}]", NULL, "Community names defines too", NULL, 0 },
         { "alias in use removed", COMMUNITIES, "Community", "UPDATE", NULL,
                 NAMED("names", "'communities':[]"), "", NULL, "makes BGPAdvertisement stored invalid", 0 },
+        { "second peer that shares the session", PEERS, "BGPPeer", "CREATE", NULL,
+                PEER ",'bfdProfile':'used'", NULL, NULL, NULL, 0 },
         { "second peer for one router", PEERS, "BGPPeer", "CREATE", NULL, PEER, NULL, NULL,
                 "BGPPeer peer connects the same node", 0 },
         { "missing profile", PEERS, "BGPPeer", "CREATE", NULL, PEER ",'bfdProfile':'x'", NULL, NULL,

@@ -156,7 +156,7 @@ TEST(peers_for_one_router_share_a_session_with_the_routes_of_both, .rows = 2)
         put_config(ADVS, "all", "'peers':['r1']");
         put_twin(_i ? "a" : "z", "");
         start();
-        EXPECT_ROUTES(_i ? "1-192.0.2.1/32 1+192.0.2.1/32 " : "1+192.0.2.1/32 ");
+        EXPECT_ROUTES("1+192.0.2.1/32 ");
         establish(1);
         ck_assert(is_ready());
         f.peers[1].is_marked = true;

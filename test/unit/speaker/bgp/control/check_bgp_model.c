@@ -28,7 +28,7 @@ static struct fixture {
         struct walk walk;
         struct reference_speaker model;
         struct subject subject;
-        const cJSON *last_valid_peers[2]; /* For each router, while it has a peer. */
+        const cJSON *last_valid_peers[4]; /* For each name, while it has a peer or an invalid successor. */
         /* What has happened since the model's configuration was last valid: */
         struct history {
                 bool has_other_change; /* One that was no mistake. */
@@ -133,7 +133,9 @@ static bool has_invalid_successor(const cJSON *last_valid)
 
 static const cJSON **last_valid_peer(const cJSON *peer)
 {
-        return &f.last_valid_peers[reference_name(peer)[1] - '0'];
+        const char *name = reference_name(peer);
+
+        return &f.last_valid_peers[2 * (name[1] - '0') + (name[2] == 'x')];
 }
 
 /* A speaker does not read the Secret of a peer that does not select its node. */
@@ -149,11 +151,21 @@ static void remember_valid_peers(void)
         }
 }
 
+static bool selects_own_node(const cJSON *peer)
+{
+        return peer && reference_selects_node(peer, own_node());
+}
+
+/* A peer with the other name takes the place of @old_peer, unless the two have existed side by side. */
 static bool has_router(const cJSON *old_peer)
 {
-        const cJSON *peer = *last_valid_peer(old_peer);
+        const cJSON **own = last_valid_peer(old_peer);
+        const cJSON *other = f.last_valid_peers[(own - f.last_valid_peers) ^ 1];
 
-        return peer && reference_selects_node(peer, own_node());
+        if (selects_own_node(*own))
+                return true;
+        return selects_own_node(other) &&
+                !reference_find(&f.model.config, REFERENCE_PEERS, reference_name(other));
 }
 
 static void record_history(bool is_mistake)
@@ -161,8 +173,9 @@ static void record_history(bool is_mistake)
         if (!f.model.is_stale)
                 f.since = (struct history){ .was_deletion_pending = f.has_deleted_invalid_adv };
         remember_valid_peers();
-        f.since.lacked_router_label |= json_at(f.last_valid_peers[0], "metadata.annotations") &&
-                !json_at(own_node(), "metadata.labels." WALK_ROUTER_LABEL);
+        for (size_t i = 0; i < 2; i++)
+                f.since.lacked_router_label |= json_at(f.last_valid_peers[i], "metadata.annotations") &&
+                        !json_at(own_node(), "metadata.labels." WALK_ROUTER_LABEL);
         if (!f.model.is_stale)
                 return;
         f.since.has_other_change |= !is_mistake;
@@ -252,14 +265,15 @@ static bool is_same_path(const struct subject_route *sent, const struct referenc
 static const char *find_problem(const struct reference_route *route)
 {
         bool has_path = false;
-        unsigned communities = 0;
+        unsigned communities =
+                ~0u; /* The peers of one router share a session, which may send the route of any. */
 
         for (const struct subject_route *sent = f.subject.sent; sent < f.subject.sent + f.subject.n_sent;
                 sent++) {
                 if (!is_same_path(sent, route))
                         continue;
                 has_path = true;
-                communities |= sent->communities;
+                communities &= sent->communities;
         }
         if (!has_path)
                 return "is missing";
