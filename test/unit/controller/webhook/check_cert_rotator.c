@@ -79,35 +79,53 @@ static void cluster_close(uv_loop_t *loop, struct fixture *r, struct kube *kube,
         ck_assert_uint_eq(r->n_closed, 2);
 }
 
-/* The Secret is denied by an API server that has just started (case 0) or because the permission is missing
- * (case 1). */
-TEST(only_persistent_denial_is_logged, .rows = 2)
+struct logged_rotator {
+        uv_loop_t loop;
+        struct fake_cluster *api;
+        struct kube *kube;
+        struct cert_rotator *rotator;
+        FILE *log;
+};
+
+static void rotator_open(struct logged_rotator *s, struct fixture *r)
 {
-        struct fixture r = { .denials = _i == 0 ? 7 : 1000 };
         struct cert_rotator_conf conf = { .ns = "lb",
                 .secret = "cert",
                 .dns = "hook.lb.svc",
                 .lifetime_s = 365LL * 86400,
                 .on_cert = on_cert,
                 .on_denied = on_denied,
-                .ctx = &r };
-        struct fake_cluster *api;
-        struct cert_rotator *s;
-        FILE *log = tmpfile();
-        uv_loop_t loop;
+                .ctx = r };
 
+        s->log = tmpfile();
         ck_assert_int_eq(log_set_level("info"), 0);
-        log_set_fd(fileno(log));
-        api = cluster_open(&loop, &r, &conf.kube);
-        ck_assert_int_eq(cert_rotator_new(&s, &conf), 0);
-        fake_run_for(&loop, 60000);
+        log_set_fd(fileno(s->log));
+        s->api = cluster_open(&s->loop, r, &s->kube);
+        conf.kube = s->kube;
+        ck_assert_int_eq(cert_rotator_new(&s->rotator, &conf), 0);
+}
+
+static void rotator_close(struct logged_rotator *s, struct fixture *r)
+{
+        cert_rotator_close(s->rotator, on_closed, r);
+        cluster_close(&s->loop, r, s->kube, s->api);
+        log_set_fd(STDOUT_FILENO);
+        ck_assert_int_eq(fclose(s->log), 0);
+}
+
+/* The Secret is denied by an API server that has just started (case 0) or because the permission is missing
+ * (case 1). */
+TEST(only_persistent_denial_is_logged, .rows = 2)
+{
+        struct fixture r = { .denials = _i == 0 ? 7 : 1000 };
+        struct logged_rotator s;
+
+        rotator_open(&s, &r);
+        fake_run_for(&s.loop, 60000);
         ck_assert_uint_eq(r.n_certs, _i == 0);
         ck_assert_uint_eq(r.n_denied, _i == 1);
-        ck_assert_uint_eq(unit_count_log_lines(log, "rbac.create=true"), (unsigned)_i);
-        cert_rotator_close(s, on_closed, &r);
-        cluster_close(&loop, &r, conf.kube, api);
-        log_set_fd(STDOUT_FILENO);
-        ck_assert_int_eq(fclose(log), 0);
+        ck_assert_uint_eq(unit_count_log_lines(s.log, "rbac.create=true"), (unsigned)_i);
+        rotator_close(&s, &r);
 }
 
 /* Certificate files mounted from the Secret are served immediately, before it is known whether the denial is
@@ -180,33 +198,31 @@ static bool has_cert(void *ctx)
 TEST(generates_once_if_response_arrives_before_watch_event)
 {
         struct fixture r = { .denials = 0 };
-        struct cert_rotator_conf conf = { .ns = "lb",
-                .secret = "cert",
-                .dns = "hook.lb.svc",
-                .lifetime_s = 365LL * 86400,
-                .on_cert = on_cert,
-                .on_denied = on_denied,
-                .ctx = &r };
-        struct fake_cluster *api;
-        struct cert_rotator *s;
-        FILE *log = tmpfile();
-        uv_loop_t loop;
+        struct logged_rotator s;
 
-        ck_assert_int_eq(log_set_level("info"), 0);
-        log_set_fd(fileno(log));
-        api = cluster_open(&loop, &r, &conf.kube);
-        fake_cluster_set_fault(api, delay_secret_watch, NULL);
-        ck_assert_int_eq(cert_rotator_new(&s, &conf), 0);
-        tcp_client_run_until(&loop, is_secret_written, log);
-        ck_assert_uint_eq(unit_count_log_lines(log, "generating webhook certificates"), 1);
+        rotator_open(&s, &r);
+        fake_cluster_set_fault(s.api, delay_secret_watch, NULL);
+        tcp_client_run_until(&s.loop, is_secret_written, s.log);
+        ck_assert_uint_eq(unit_count_log_lines(s.log, "generating webhook certificates"), 1);
         ck_assert_uint_eq(r.n_certs, 0);
-        fake_cluster_set_fault(api, NULL, NULL);
-        fake_cluster_release(api);
-        tcp_client_run_until(&loop, has_cert, &r);
-        cert_rotator_close(s, on_closed, &r);
-        cluster_close(&loop, &r, conf.kube, api);
-        log_set_fd(STDOUT_FILENO);
-        ck_assert_int_eq(fclose(log), 0);
+        fake_cluster_set_fault(s.api, NULL, NULL);
+        fake_cluster_release(s.api);
+        tcp_client_run_until(&s.loop, has_cert, &r);
+        rotator_close(&s, &r);
+}
+
+/* No event follows the pause between two writes, so only the timer can end it. */
+TEST(secret_that_is_emptied_at_once_is_written_again)
+{
+        struct fixture r = { .denials = 0 };
+        struct logged_rotator s;
+
+        rotator_open(&s, &r);
+        tcp_client_run_until(&s.loop, has_cert, &r);
+        fake_cluster_put(s.api, "secrets", "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"cert\"}}");
+        fake_run_for(&s.loop, 3000);
+        ck_assert_ptr_nonnull(json_at(fake_cluster_get(s.api, "secrets", "lb", "cert"), "data"));
+        rotator_close(&s, &r);
 }
 
 static const struct {
