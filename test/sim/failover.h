@@ -298,4 +298,6 @@ void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *
 
 /* Each runs one random cluster, and returns 0, or 1 after printing the violated invariant. */
 int sim_failover_run_event(uint64_t seed, unsigned members, bool trace);
+/* The switch drops all frames of the first standby, four times. 3,000 successive seeds have every length up to 3 s. */
+int sim_failover_run_standby_outage(uint64_t seed, unsigned members, bool trace);
 int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace);

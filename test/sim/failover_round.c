@@ -80,6 +80,40 @@ int sim_failover_run_event(uint64_t seed, unsigned members, bool trace)
         return schedule_free(r);
 }
 
+static void interrupt_link(struct schedule *r, unsigned node, uint64_t begin_ms, uint64_t duration_ms)
+{
+        const struct event e = { .kind = EVENT_LINK_DROP,
+                .nodes = UINT64_C(1) << node,
+                .begin_ms = begin_ms,
+                .duration_ms = duration_ms };
+
+        r->events[0] = e;
+        r->n_events = 1;
+        for (int i = 0; i < 2; i++)
+                r->faults[r->n_faults++] = (struct fault){ .kind = i ? FAULT_NO_RX : FAULT_NO_TX,
+                        .nodes = e.nodes,
+                        .begin_ms = begin_ms,
+                        .duration_ms = duration_ms };
+}
+
+int sim_failover_run_standby_outage(uint64_t seed, unsigned members, bool trace)
+{
+        struct schedule *r = schedule_new(seed, members ? members : 3, "--standby-seed", 0x7374616e64, trace);
+        const unsigned *ranking = sim_failover_ranking(&r->cluster, 0);
+        const unsigned standby = ranking[ranking[0] == r->cluster.clients[0].at];
+        const uint64_t duration_ms = 1 + seed * 37 % 3000, begin_ms = draw_begin_ms(r);
+
+        begin_episode(r);
+        for (uint64_t i = 0; i < 4; i++)
+                interrupt_link(r, standby, begin_ms + i * (duration_ms + 4000), duration_ms);
+        r->cluster.clients[0].moves = 0;
+        faults_run(r);
+        schedule_settle(r, QUIET_MS);
+        if (r->cluster.clients[0].moves > 0)
+                schedule_fail(r, PROMISED_STAY, 0, "moved %u times", r->cluster.clients[0].moves);
+        return schedule_free(r);
+}
+
 static void run_overlapping_events(struct schedule *r, uint64_t n)
 {
         uint64_t at_ms = draw_begin_ms(r);

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from test.lab import failover, situations
+from test.lab import failover, lan, situations
 from test.lab.programs import Program
 from test.lab.scenario import Labs
 from test.lab.scenario_checks import assert_no_move_reported, assert_stayed
@@ -46,6 +46,15 @@ def test_standby_that_is_cut_off_never_announces(labs: Labs) -> None:
     outcome = situations.standby_cut_off(labs)
     assert_stayed(outcome)
     assert outcome.worst("failed") == 0, outcome
+    assert_no_move_reported(outcome)
+
+
+def test_standby_whose_link_returns_after_a_rest_never_announces(labs: Labs) -> None:
+    """The pauses let all evidence from the last outage expire."""
+    s = labs.scenario(default_failback=True)
+    s.serve()
+    outcome = s.measure(lambda: lan.interrupt(s, s.standby, *((down, 4) for down in (0.4, 0.5, 1.0, 1.5))), 0.5, patience=3)
+    assert_stayed(outcome)
     assert_no_move_reported(outcome)
 
 
