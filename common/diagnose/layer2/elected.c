@@ -29,7 +29,10 @@ static const char *describe_delay(struct model *m, const struct nodereport *r, c
  * what they announce. */
 static bool lacks_status_reporting(const struct model *m, const struct model_speaker *s)
 {
-        return s->pod && s->pod->ready && !s->state && snapshot_knows(m->snap, SNAP_CONFSTATE);
+        const bool is_known = snapshot_knows(m->snap, SNAP_CONFSTATE) ||
+                m->snap->lists[SNAP_CONFSTATE].state == SNAP_NOT_SERVED;
+
+        return s->pod && s->pod->ready && !s->state && is_known;
 }
 
 /* Describes an IP whose announcer has no fault, and says why the announcer is not the elected node. */
