@@ -174,6 +174,7 @@ static void term_begin(struct controller *c)
                 .lb_class = c->opt.lb_class,
                 .reuse_delay_ms = c->opt.reuse_delay_ms,
                 .skip_conflicts = !c->opt.keep_on_conflict,
+                .omits_records = !c->opt.record_ips,
                 .bgp_disabled = !c->opt.bgp,
                 .speakers_disabled = !c->opt.speakers,
                 .may_write = may_write,

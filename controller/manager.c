@@ -797,6 +797,7 @@ static int create_components(struct manager *mgr)
                 .events = mgr->conf.events,
                 .lb_class = mgr->conf.lb_class,
                 .skip_conflicts = mgr->conf.skip_conflicts,
+                .omits_records = mgr->conf.omits_records,
                 .conflict_evidence = conflict_evidence,
                 .before_batch = before_batch,
                 .after_batch = after_batch,

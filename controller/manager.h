@@ -27,6 +27,7 @@ struct manager_conf {
         const char *ns; /* Namespace of the pools. */
         const char *lb_class;
         uint64_t reuse_delay_ms;
+        bool omits_records; /* See plan_conf. */
         bool skip_conflicts; /* Replace a new IP that another host uses; see common/ipam/conflict.h. */
         bool speakers_disabled; /* --speakers=false */
         bool bgp_disabled; /* --bgp=false */

@@ -29,6 +29,9 @@ static const struct flag_def defs[] = {
         FLAG_STRING("on-conflict", struct controller_options, on_conflict_text, "next", NULL,
                 "What to do if another host already uses an IP that was just assigned automatically: next assigns "
                 "another IP, and keep leaves the Service with that IP."),
+        FLAG_BOOL("record-ips", struct controller_options, record_ips, "true", NULL,
+                "Write each Service's IPs to its annotation metallb.io/assigned-ips, so that a restored Service gets "
+                "them back. With false, existing annotations stay as they are."),
         FLAG_BOOL("mark-dead-pods", struct controller_options, mark_dead_pods, NULL, NULL,
                 "Mark the Pods of a dead node as not ready, so that they leave their Services in about two "
                 "seconds. Requires --report-dead-nodes on the speakers, and more RBAC permissions."),

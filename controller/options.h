@@ -41,6 +41,7 @@ struct controller_options { /* Strings are borrowed from argv and the environmen
         enum controller_webhook_mode webhook_mode;
         uint64_t reuse_delay_ms, cert_life_ms;
         bool keep_on_conflict;
+        bool record_ips;
 };
 
 extern const struct flag_set controller_options_flags;

@@ -247,6 +247,8 @@ controller:
   reuseDelay: ""
   # If another host already uses an IP that was just assigned automatically: `next` assigns another IP, and `keep` does not.
   onConflict: next
+  # Write each Service's IPs to its annotation `metallb.io/assigned-ips`, so that it gets them back when it is restored from a backup.
+  recordIPs: true
   # Mark the Pods of a dead node as not ready, so that they leave their Services in about 2 s instead of 50 s. Lets the controller
   # patch the status of Pods in all namespaces.
   markDeadPods: false

@@ -15,7 +15,7 @@ static const char safe_flags[] =
         "deployment disable-cert-rotation exclude-file failback-delay failover-time-ms forwarding-check "
         "gratuitous-arp-interval health-probe-port ignore-exclude-lb kubeconfig lb-class log-level mark-dead-pods "
         "metrics-cert-dir metrics-plain-http ml-bindaddr ml-bindport ml-key-delay ml-labels ml-secret-key-path "
-        "ml-secret-name ml-wan-config namespace node-name on-conflict pod-name port refresh-interval "
+        "ml-secret-name ml-wan-config namespace node-name on-conflict pod-name port record-ips refresh-interval "
         "report-dead-nodes require-subnet restart-grace reuse-delay self-test-interval speakers spread-groups tls-cipher-suites "
         "tls-curve-preferences tls-min-version webhook-http2 webhook-mode webhook-port webhook-secret";
 /* svc_enable tells `check` whether kube-vip handles Services. */

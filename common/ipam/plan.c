@@ -601,6 +601,16 @@ static void plan_pool_annotation(struct plan_builder *b)
         compare_pool(b);
 }
 
+/* A tool that owns the Service may tolerate only MetalLB's annotation, and would remove the record for ever. So it wins,
+ * until the addresses change. A client that removes both annotations has only replaced the object. */
+static bool is_record_unwanted(const struct plan_builder *b)
+{
+        const struct condition *c = condition_get(&b->s->conditions, PLAN_CONDITION);
+        const bool was_removed = b->conf->has_had_record || (c && strstr(c->message, PLAN_RECORD_REMOVED));
+
+        return !b->p->record && was_removed && *b->q.current_pool && same_ips(&b->q, &b->assigned);
+}
+
 /* The record outlives the addresses, because a restored Service may have to wait for its pool. */
 static void plan_record(struct plan_builder *b)
 {
@@ -609,6 +619,14 @@ static void plan_record(struct plan_builder *b)
         b->p->record = existing;
         if (b->assigned.n == 0)
                 return;
+        if (b->conf->omits_records)
+                return;
+        if (is_record_unwanted(b)) {
+                if (b->condition)
+                        b->condition->message =
+                                arena_printf(b->a, "%s" PLAN_RECORD_REMOVED, b->condition->message);
+                return;
+        }
         b->p->record = plan_format_record(b->a, &b->q, &b->assigned);
         b->p->record_differs = !existing || strcmp(existing, b->p->record) != 0;
 }

@@ -21,6 +21,8 @@
 /* Deprecated name; it is removed from Services. */
 #define PLAN_OLD_POOL_ANNOTATION "metallb.universe.tf/ip-allocated-from-pool"
 #define PLAN_CONDITION           CONDITION_IPS_TYPE
+/* Ends the message of that condition while the record stays away. This is a stored format. */
+#define PLAN_RECORD_REMOVED "; another client has removed " REQUEST_RECORD_ANNOTATION
 
 /* Returns a message about a misspelled annotation, allocated in @a, or NULL. Example: "annotation
  * loadBalancerIP is ignored: did you mean metallb.io/loadBalancerIPs?". Such a typo would otherwise go
@@ -42,6 +44,8 @@ struct plan_conf {
         bool is_takeover;
         /* For plan_service(): the status has had the allocator's IPs, so any others are from another client. */
         bool follows_status;
+        bool has_had_record; /* For plan_service(): this process has seen the Service with its record. */
+        bool omits_records; /* --record-ips is false. */
 };
 
 struct plan_input {

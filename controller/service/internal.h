@@ -82,6 +82,7 @@ struct reconciler_item { /* The work item for one Service that the controller ma
         bool is_clearing; /* plan.is_clearing of the last plan. */
         int8_t pending_label; /* State for reconciler_metrics_set_pending(). */
         bool is_assigned; /* The last plan has IPs that this controller assigned. */
+        bool has_had_record; /* See plan_conf. */
         bool owns_ingress; /* The opposite of plan_conf.is_takeover. */
         uint8_t n_written_ips;
         /* The addresses in the status after the last write. Valid while that write is in flight or not yet

@@ -229,10 +229,18 @@ static void apply_plan(struct reconciler_item *item, const struct service *servi
 
 /* ---- planning ---- */
 
+/* Call this for each version of the Service, because a client may remove the record before the next plan. */
+static void note_record(struct reconciler_item *item, const struct service *service)
+{
+        if (service)
+                item->has_had_record |= kv_get(&service->meta.annotations, REQUEST_RECORD_ANNOTATION) != NULL;
+}
+
 static struct plan_conf plan_conf_of(const struct reconciler *s)
 {
         return (struct plan_conf){ .lb_class = s->conf.lb_class,
                 .skip_conflicts = s->conf.skip_conflicts,
+                .omits_records = s->conf.omits_records,
                 .wall_s = (int64_t)time(NULL),
                 .boot_id = s->boot_id };
 }
@@ -267,6 +275,8 @@ static void plan_existing(
                 /* Forget the planned address, so that the status takes precedence, as it does at startup. */
                 (void)ipam_release(s->conf.ipam, item->key, reconciler_now(s));
         conf.evidence = has_evidence ? &evidence : NULL;
+        note_record(item, service);
+        conf.has_had_record = item->has_had_record;
         conf.is_takeover = !item->owns_ingress;
         conf.follows_status = item->owns_ingress && reconciler_cache_is_newer(item);
         plan_service(ret, a, s->conf.ipam, &conf, &in, reconciler_now(s));
@@ -433,6 +443,7 @@ void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name)
         if (s->closer.closing || !s->started)
                 return; /* reconciler_start() will queue all existing Services. */
         item = reconciler_item_get(s, ns, name);
+        note_record(item, reconciler_item_service(item));
         ipam_invalidate_request(s->conf.ipam, item->key);
         item->retry_ms = MIN(item->retry_ms, reconciler_now(s) + CHANGED_RETRY_MS);
         if (item->state == RECONCILER_IDLE || (item->state == RECONCILER_WAITING && is_wait_over(item)) ||

@@ -28,7 +28,7 @@ struct reconciler_conf { /* All pointers are borrowed and must stay valid until 
         struct ipam *ipam;
         const struct informer *services, *namespaces;
         const char *lb_class;
-        bool skip_conflicts; /* See plan_conf. */
+        bool skip_conflicts, omits_records; /* See plan_conf. */
         /* Optional. Fills in what the speakers say about @s. Returns false if that is not known yet. */
         bool (*conflict_evidence)(void *ctx, const struct service *s, struct conflict_evidence *ret);
         void (*before_batch)(void *ctx); /* Must apply all known pool and node changes to the allocator. */

@@ -827,6 +827,7 @@ def test_notes_give_next_steps_and_warnings() -> None:
 def test_on_conflict_is_passed_only_if_it_differs_from_the_default() -> None:
     assert "--on-conflict" not in str(args(render({}), "Deployment"))
     assert "--on-conflict=keep" in args(render({"controller": {"onConflict": "keep"}}), "Deployment")
+    assert "--record-ips=false" in args(render({"controller": {"recordIPs": False}}), "Deployment")
 
 
 @pytest.mark.parametrize("on", [False, True])

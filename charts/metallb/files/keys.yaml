@@ -444,6 +444,7 @@ controller.tlsCipherSuites: {}
 controller.webhookMode: {}
 controller.reuseDelay: {"min": 0, "max": 31622400, "optional": true, "unit": "duration"}
 controller.onConflict: {}
+controller.recordIPs: {}
 controller.markDeadPods: {}
 controller.strategy: {}
 controller.strategy.type: {}

@@ -112,6 +112,9 @@ spec:
             {{- if eq (dig "onConflict" "next" .Values.controller) "keep" }}
             - --on-conflict=keep
             {{- end }}
+            {{- if include "metallb.isFalse" .Values.controller.recordIPs }}
+            - --record-ips=false
+            {{- end }}
             {{- if .Values.controller.markDeadPods }}
             - --mark-dead-pods
             {{- end }}

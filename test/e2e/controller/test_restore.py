@@ -108,3 +108,23 @@ def test_manifest_changes_no_ip(lab: Lab, tmp_path: Path, command: str, stale: b
     lab.kubectl(*command.split(), *force, "-f", str(tmp_path / "web.json"))
     lab.wait_for("the record is right", lambda: record(lab, "web") == ip)
     assert lab.addresses("web") == [ip]
+
+
+def test_owner_that_removes_only_the_record_is_left_alone(lab: Lab) -> None:
+    """Terraform does this if it ignores exactly MetalLB's annotation."""
+    create_pools(lab, ["a"])
+    lab.service("web")
+    lab.wait_address("web")
+    lab.kubectl("annotate", "service/web", f"{RECORD}-")
+    lab.wait_for("the condition says so", lambda: f"removed {RECORD}" in str(lab.api.get(f"{SERVICES}/web")["status"]))
+    lab.controller.restart()
+    lab.service("later")
+    assert lab.wait_address("later") == record(lab, "later") and not record(lab, "web")
+
+
+def test_record_can_be_turned_off(lab: Lab) -> None:
+    create_pools(lab, ["a"])
+    lab.controller.restart(args=["--record-ips=false"])
+    lab.after_test.append(lab.controller.stop)
+    lab.service("web")
+    assert lab.wait_address("web") and not record(lab, "web")

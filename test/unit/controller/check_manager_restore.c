@@ -2,11 +2,12 @@
 /* Tests, through the complete manager, how the annotation that records a Service's IPs is written and used. */
 #include <string.h>
 
-#include "common/ipam/request.h"
+#include "common/ipam/plan.h"
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-#define RECORD(ip) "\"" REQUEST_RECORD_ANNOTATION "\":\"" ip "\""
+#define RECORD(ip)      "\"" REQUEST_RECORD_ANNOTATION "\":\"" ip "\""
+#define POOL_ANNOTATION "\"" PLAN_POOL_ANNOTATION "\":\"p\""
 
 static void put(struct controller_fixture *s, const char *name, const char *annotations, const char *ip)
 {
@@ -126,7 +127,7 @@ TEST(existing_services_get_the_record_at_a_pace)
         ck_assert_uint_eq(count_records(&s, N), N);
         for (unsigned i = 0; i < N; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
-                set_record(&s, name, NULL);
+                set_record(&s, name, "");
         }
         put(&s, "new", "", NULL);
         fake_run_for(&s.loop, 200);
@@ -134,6 +135,41 @@ TEST(existing_services_get_the_record_at_a_pace)
         ck_assert_uint_lt(count_records(&s, N), N / 3);
         fake_run_for(&s.loop, 1200);
         ck_assert_uint_eq(count_records(&s, N), N);
+        controller_fixture_fini(&s);
+}
+
+/* The client reacts to the record at once (row 0), or later. */
+TEST(client_that_removes_only_the_record_wins, .rows = 2)
+{
+        struct controller_fixture s;
+
+        start(&s);
+        put(&s, "a", "", NULL);
+        while (!*record_of(&s, "a"))
+                fake_run_for(&s.loop, _i ? 1000 : 1);
+        set_record(&s, "a", NULL);
+        fake_run_for(&s.loop, 5000);
+        ck_assert_str_eq(record_of(&s, "a"), "");
+        controller_fixture_restart(&s);
+        fake_run_for(&s.loop, 5000);
+        ck_assert_str_eq(record_of(&s, "a"), "");
+        put(&s, "a", "", "10.0.1.0");
+        fake_run_for(&s.loop, 1000);
+        ck_assert_str_eq(record_of(&s, "a"), "10.0.1.0");
+        controller_fixture_fini(&s);
+}
+
+TEST(removed_record_returns_with_another_ip)
+{
+        struct controller_fixture s;
+
+        start(&s);
+        put(&s, "a", POOL_ANNOTATION, "10.0.1.5");
+        fake_run_for(&s.loop, 1000);
+        ck_assert_str_eq(record_of(&s, "a"), "10.0.1.5");
+        put(&s, "a", POOL_ANNOTATION ",\"metallb.io/loadBalancerIPs\":\"10.0.1.6\"", "10.0.1.5");
+        fake_run_for(&s.loop, 1000);
+        ck_assert_str_eq(record_of(&s, "a"), "10.0.1.6");
         controller_fixture_fini(&s);
 }
 
@@ -149,7 +185,7 @@ TEST(client_that_keeps_reverting_the_record_causes_no_loop)
                 ck_assert_str_eq(service_ip(&s, "a"), "10.0.1.0");
                 if (strcmp(record_of(&s, "a"), "10.0.1.0") != 0)
                         continue;
-                set_record(&s, "a", n_reverts % 2 ? "10.0.1.9" : NULL);
+                set_record(&s, "a", n_reverts % 2 ? "10.0.1.9" : "");
                 n_reverts++;
         }
         ck_assert_uint_le(n_reverts, 10);
