@@ -495,11 +495,12 @@ static void check_memberlist_port(struct check_report *c)
 static void check_members(struct check_report *c, const struct model_speaker *reporter, size_t *n_rows)
 {
         const char *isolation = diagnose_isolation(c->model, reporter, reporter->node);
+        const char *topic = diagnose_captured_node_ip(c->model) ? "node IP" : "port 7946";
         const struct nodereport *r = reporter->report;
 
         if (isolation) {
                 if ((*n_rows)++ < CLI_UNREACHABLE_PAIRS_MAX)
-                        check_add_row(c, CHECK_FAIL, "port 7946", "%s", isolation);
+                        check_add_row(c, CHECK_FAIL, topic, "%s", isolation);
                 return;
         }
         for (size_t i = 0; i < r->n_members; i++) {
@@ -509,9 +510,10 @@ static void check_members(struct check_report *c, const struct model_speaker *re
                 if (!is_ready || r->members[i].state == NODEREPORT_ALIVE)
                         continue;
                 if ((*n_rows)++ < CLI_UNREACHABLE_PAIRS_MAX)
-                        check_add_row(c, CHECK_FAIL, "port 7946",
-                                "%s reports %s as %s although its Pod is ready. " DIAGNOSE_OPEN_PORT,
-                                reporter->node, s->node, nodereport_member_state_name(r->members[i].state));
+                        check_add_row(c, CHECK_FAIL, topic,
+                                "%s reports %s as %s although its Pod is ready. %s", reporter->node, s->node,
+                                nodereport_member_state_name(r->members[i].state),
+                                diagnose_gossip_advice(c->model, DIAGNOSE_OPEN_PORT));
         }
 }
 

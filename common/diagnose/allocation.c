@@ -87,7 +87,7 @@ static const char *fix_rejections(struct model *m, const struct ipam_rejection_l
                 return bounded_printf(m->arena, "Create an IPAddressPool in namespace %s", m->snap->ns);
         for (size_t i = 0; i < l->n; i++)
                 if (l->v[i].reason == IPAM_FULL || l->v[i].reason == IPAM_REMAINDER_RESERVED)
-                        return ipam_rejection_fix(&(struct ipam_rejection_list){ .v = { l->v[i] }, .n = 1 });
+                        return ipam_full_pool_fix(l);
         return ipam_rejection_fix(l);
 }
 
@@ -166,4 +166,17 @@ void allocation_note_missing_family(struct diagnose_context *ctx)
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,
                         bounded_printf(ctx->model->arena, "no IP of the second family: %s",
                                 describe_rejections(ctx)));
+}
+
+void allocation_note_missing_record(struct diagnose_context *ctx)
+{
+        const struct service *s = ctx->result->service->object;
+        const struct condition *c = condition_get(&s->conditions, PLAN_CONDITION);
+        const bool is_assigned = c && strcmp(c->status, "True") == 0;
+        const bool lacks_record = is_assigned && !kv_get(&s->meta.annotations, REQUEST_RECORD_ANNOTATION);
+
+        if (lacks_record)
+                diagnose_add_finding(ctx, DIAGNOSE_NOTE,
+                        "the Service has no annotation " REQUEST_RECORD_ANNOTATION
+                        ", so its IP can change in a restore from a backup. To prevent that, request the IP");
 }

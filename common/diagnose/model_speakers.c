@@ -268,6 +268,9 @@ int model_read_speakers(struct model *m)
                 /* An unready Node is not demoted to a last resort here, because has_speaker already reflects
                  * the readiness of the Node and of its speaker Pod. */
                 m->tables->nodes[i].last_resort = false;
+                /* The speakers have memberlist, although this election has none. */
+                m->tables->nodes[i].network_unavailable =
+                        inventory_tables(m->inventory)->nodes[i]->network_unavailable;
         }
         if (build_all_reachable(m) < 0)
                 return ERR_TOO_BIG;

@@ -209,6 +209,8 @@ const char *ipam_rejection_label(const struct ipam_rejection_list *list);
 /* Returns a static sentence, without a final period, that says how to resolve the first rejection, which is
  * the one closest to success. Returns NULL if the list is empty or the rejection ends by itself. */
 const char *ipam_rejection_fix(const struct ipam_rejection_list *list);
+const char *ipam_full_pool_fix(
+        const struct ipam_rejection_list *list); /* Likewise, for a pool without a free address. */
 
 /* ---- Services ---- */
 

@@ -219,7 +219,7 @@ const char *ipam_format_rejections(const struct ipam_rejection_list *list, char 
         return out;
 }
 
-static const char *fix_for_full_pool(const struct ipam_rejection_list *list)
+const char *ipam_full_pool_fix(const struct ipam_rejection_list *list)
 {
         for (size_t i = 0; i < list->n; i++)
                 if (list->v[i].reason == IPAM_NODE_IP)
@@ -233,7 +233,7 @@ const char *ipam_rejection_fix(const struct ipam_rejection_list *list)
                 return NULL;
         switch (list->v[0].reason) {
         case IPAM_FULL:
-        case IPAM_REMAINDER_RESERVED: return fix_for_full_pool(list);
+        case IPAM_REMAINDER_RESERVED: return ipam_full_pool_fix(list);
         case IPAM_NO_FAMILY:
                 return "Add a range of that family to a pool, or change spec.ipFamilies of the Service";
         case IPAM_NO_AUTO_ASSIGN: return "Request the pool with the annotation metallb.io/address-pool";

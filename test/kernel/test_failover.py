@@ -44,6 +44,25 @@ def test_a_flushed_ipvs_table_moves_the_ip(lab: KernelLab) -> None:
         lab.owner.kube_proxy.resume()
 
 
+def test_a_service_with_the_ip_of_a_node_is_named_as_the_cause(lab: KernelLab) -> None:
+    """IPVS binds the address on every node, so the others can no longer reach the node that really has it."""
+    def plugin(*args: str) -> str:
+        return lab.sandbox.run([str(lab.build / "kubectl-metallb"), *args], netns=lab.cp.name, env={"KUBECONFIG": str(lab.kubeconfig)},
+                               check=False).stdout
+    lab.prepare(Network(proxy_mode="ipvs"))
+    lab.start_speakers()
+    lab.pool("worker", f"{lab.standby.ip}/32", autoAssign=False)
+    lab.advertisement("all")
+    lab.service(SERVICE, lab.web, annotations={"metallb.io/address-pool": "worker"})
+    lab.wait_ips()
+    lab.start_proxies()
+    lab.wait("a Warning names the risk", lambda: any(e["type"] == "Warning" and "IPVS" in e["message"] for e in lab.events(SERVICE)))
+    cause = f"Service default/{SERVICE} has the IP {lab.standby.ip} of node {lab.standby.name}. In IPVS mode"
+    for command in (("check",), ("status",), ("why", SERVICE)):
+        lab.wait(f"{command[0]} names the cause", lambda c=command: cause in (text := plugin(*c)) or NotYet(text), SYNC_S)
+    lab.remove("ipaddresspools", "worker")
+
+
 @pytest.mark.parametrize("first", ["service", "speakers"])
 def test_a_node_without_a_speaker_or_strict_arp_is_no_foreign_host(lab: KernelLab, first: str) -> None:
     """The Service does not request its IP, so the controller would replace an IP that another host uses."""

@@ -16,13 +16,61 @@ const struct model_speaker *diagnose_find_unbound(const struct model *m)
         return NULL;
 }
 
+static bool is_in_dispute(const struct model_speaker *s)
+{
+        return s->down_votes > 0 || (s->report && s->report->state_counts[NODEREPORT_DEAD] > 0);
+}
+
+/* Names what has the node's address @ip, or returns NULL. `why` reads only one Service, so a range of just that
+ * address stands for the others. */
+static const char *describe_user(struct model *m, const struct ip *ip)
+{
+        const struct model_address *address;
+
+        HASH_FIND(hh, m->addresses, ip, sizeof(*ip), address);
+        if (address)
+                return bounded_printf(m->arena, "Service %s", address->claims->service->key);
+        if (!m->snap->lists[SNAP_SERVICE].single_service)
+                return NULL;
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_POOL) {
+                for (size_t i = 0; i < pool_of(o)->n_ranges; i++) {
+                        const struct ip_range *range = &pool_of(o)->ranges[i];
+                        const bool is_just_that = ip_equal(&range->first, ip) && ip_equal(&range->last, ip);
+
+                        if (is_just_that)
+                                return bounded_printf(m->arena, "Pool %s", o->name);
+                }
+        }
+        return NULL;
+}
+
+const char *diagnose_captured_node_ip(struct model *m)
+{
+        char text[IP_TEXT_MAX];
+
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE) {
+                const struct model_speaker *s = model_find_speaker(m, o->name);
+                const bool is_suspect = s && s->pod && is_in_dispute(s);
+
+                for (size_t i = 0; is_suspect && i < node_of(o)->n_internal; i++) {
+                        const char *user = describe_user(m, &node_of(o)->addresses[i]);
+
+                        if (user)
+                                return bounded_printf(m->arena,
+                                        "%s has the IP %s of node %s. In IPVS mode, kube-proxy binds that IP on every node, which cuts %s off, so use another IP. In other modes, check port 7946",
+                                        user, ip_format(&node_of(o)->addresses[i], text), o->name, o->name);
+                }
+        }
+        return NULL;
+}
+
 const char *diagnose_gossip_advice(struct model *m, const char *otherwise)
 {
         const struct model_speaker *s = diagnose_find_unbound(m);
         char ip[IP_TEXT_MAX];
 
         if (!s)
-                return otherwise;
+                return diagnose_captured_node_ip(m) ?: otherwise;
         return bounded_printf(m->arena,
                 "Node %s no longer has its speaker's bind address %s. Delete that speaker Pod, so that the next one uses the new address",
                 s->node, ip_format(&s->report->lost_address, ip));

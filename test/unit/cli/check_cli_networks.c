@@ -18,6 +18,14 @@
                 "\",\"s\":\"alive\"},{\"n\":\"n" other "\",\"s\":\"dead\"}]},")
 #define NEW_ADDRESS    ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "\"unbound\":\"192.168.1.2\",")
 #define ADDRESS_ADVICE "Node n2 no longer has its speaker's bind address 192.168.1.2. Delete that speaker Pod"
+#define N2_HAS(ip)     NODE(META("n2") "status: {addresses: [{type: InternalIP, address: " ip "}]}\n")
+#define CUT_OFF        ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "")
+#define CAPTURED \
+        N2_HAS("192.168.1.240") \
+        "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: " \
+        "{metallb.io/ip-allocated-from-pool: lan}}\nspec: {type: LoadBalancer, clusterIP: 10.96.0.5}\n" INGRESS_IP( \
+                "192.168.1.240")
+#define IPVS_CAUSE "Service shop/web has the IP 192.168.1.240 of node n2. In IPVS mode"
 /* The fixture's time is 08:00:00. */
 #define CALICO_DOWN(time) \
         NODE(META( \
@@ -42,6 +50,21 @@ static const struct {
                 "endpoints   n1: 1 ready, n2: 1 ready (IPv4); n2: 1 ready (IPv6)\n", NULL },
         { WHY, CALICO_DOWN("07:59:01"), "is announced by n1", "NetworkUnavailable" },
         { WHY, CALICO_DOWN("07:59:00"), "NetworkUnavailable", NULL },
+        { WHY, CUT_OFF CAPTURED, IPVS_CAUSE, "Open TCP" },
+        { STATUS, CUT_OFF CAPTURED, IPVS_CAUSE, "Open TCP" },
+        { CHECK, CUT_OFF CAPTURED, "node IP             n1 can reach 0 of 1 other speakers. " IPVS_CAUSE,
+                "Open TCP" },
+        { CHECK, CUT_OFF N2_HAS("192.168.1.241"), "Open TCP", "IPVS mode" },
+        { CHECK, ALL_PODS("True", "") CAPTURED, "port 7946", "IPVS mode" },
+        { WHY,
+                SERVICE("web",
+                        "status: {loadBalancer: {ingress: [{ip: 192.168.1.240}]}, conditions: [{type: metallb.io/IPAllocated, status: 'True'}]}\n",
+                        ""),
+                "no annotation metallb.io/assigned-ips", NULL },
+        { WHY,
+                N2_HAS("192.168.1.241") SERVICE("web", "", "")
+                        SERVICE("other", INGRESS_IP("192.168.1.240"), ""),
+                "or request the node's IP with the annotation", NULL },
         { WHY, NEW_ADDRESS, ADDRESS_ADVICE, "7946" },
         { WHY, NEW_ADDRESS L2STATUS_NAMED("l2-b", "n2"), ADDRESS_ADVICE, "7946" },
         { CHECK, NEW_ADDRESS, "FAIL      bind address        " ADDRESS_ADVICE, "7946" },
@@ -74,6 +97,35 @@ TEST(output_names_the_cause, .rows = ARRAY_LEN(cases))
         ck_assert_int_ge(run_command(&out, &m, cases[_i].command), 0);
         ck_assert_msg(strstr(buf_str(&text), cases[_i].has), "%s", buf_str(&text));
         ck_assert_msg(!cases[_i].lacks || !strstr(buf_str(&text), cases[_i].lacks), "%s", buf_str(&text));
+        model_fini(&m);
+        snapshot_fini(&s);
+}
+
+/* Its CRDs lack ConfigurationState and ServiceBGPStatus, and before 0.14.6 it writes no ServiceL2Status. */
+TEST(healthy_metallb_0_14_has_no_problem, .rows = 2)
+{
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        struct cli_output out = { .buf = &text };
+        struct snapshot s = SNAPSHOT_INIT;
+        struct model m;
+
+        memcpy(s.ns, "metallb-system", sizeof("metallb-system"));
+        fixture_add_yaml(&s,
+                NODE(META("n1")) NODE(META("n2")) POOL("lan", "addresses: [192.168.1.240/28]")
+                        ALL_PODS("True", "") SERVICE("web", INGRESS_IP("192.168.1.240"), "")
+                                ENDPOINTSLICE("{nodeName: n1}"));
+        fixture_add_yaml(&s,
+                _i == 0 ? L2ADV("ad", "")
+                        : "apiVersion: metallb.io/v1beta1\nkind: BGPAdvertisement\n" INSTALL_META("ad") "---\napiVersion: metallb.io/v1beta2\nkind: BGPPeer\n" INSTALL_META(
+                                  "r") "spec: {myASN: 1, peerASN: 2, peerAddress: 192.168.1.254}\n");
+        snapshot_seal(&s);
+        s.lists[SNAP_L2STATUS].state = s.lists[SNAP_L2ADV].state = SNAP_KNOWN;
+        s.lists[SNAP_CONFSTATE].state = s.lists[SNAP_BGPSTATUS].state = SNAP_NOT_SERVED;
+        s.now_s = 1800000000;
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        out.arena = m.arena;
+        ck_assert_int_ge(run_command(&out, &m, STATUS), 0);
+        ck_assert_msg(!strstr(buf_str(&text), "PROBLEMS"), "%s", buf_str(&text));
         model_fini(&m);
         snapshot_fini(&s);
 }
