@@ -70,8 +70,8 @@ explain_problem() { # NODE
         if [ "$state" != running ]; then
                 cause=$(kube get pod "$pod" -o 'jsonpath={..waiting.message}' 2>&1 | one_line)
         elif [ "$implementation" = metallb-c ]; then
-                cause=$(node_report "$1" | awk '{ gsub(/\\"/, "\047"); n = split($0, parts, /"(err|warn)":"|"problems":\["/)
-                        if (n > 1) print substr(parts[2], 1, index(parts[2], "\"") - 1) }')
+                cause=$(node_report "$1" | awk '{ gsub(/\\"/, "\047") } match($0, /"err":"/) || match($0, /"warn":"|"problems":\["/) {
+                        $0 = substr($0, RSTART + RLENGTH); print substr($0, 1, index($0, "\"") - 1) }')
         elif is_rejecting; then
                 cause=$(sed -n '/failed to parse the configuration/s/.*"error":"\([^"]*\).*/\1/p' "$file" | tail -n 1)
         fi
