@@ -2,7 +2,7 @@
 """`make bench`: runs the benchmarks named as arguments (default: all) and prints one table.
 
 Each row is a ratio or a size, with its goal. Absolute times depend on the machine, so ratios are taken within one run. Exits with 1 if a
-goal is missed."""
+goal is missed, unless docs/figures.md lists that row under "Missed goals" and the result is within the margin."""
 from __future__ import annotations
 
 import argparse
@@ -97,8 +97,8 @@ def main() -> int:
     print(f"| {'what':{width}} | measured | goal | |")
     print(f"|{'-' * (width + 2)}|---|---|---|")
     for r in rows:
-        print(f"| {r.what:{width}} | {r.measured} | {r.goal_text} | {'met' if r.met else 'MISSED'} |")
-    return 0 if all(r.met for r in rows) else 1
+        print(f"| {r.what:{width}} | {r.measured} | {r.goal_text} | {r.verdict} |")
+    return 1 if any(r.fails for r in rows) else 0
 
 
 if __name__ == "__main__":

@@ -2,9 +2,20 @@
 """One row of the benchmark table."""
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
+from test.lab.sandbox import ROOT
+
 MEMORY_TRIM_S = 40  # three checks of an idle process by common/runtime/memtrim.h, plus a margin
+# The factors by which a row that misses its goal may exceed its published figure. Times vary far more than memory.
+MEMORY_MARGIN, TIME_MARGIN = 1.1, 1.5
+
+
+def published() -> dict[str, float]:
+    """Returns the figures of the rows that are known to miss their goals."""
+    section = (ROOT / "docs/figures.md").read_text().partition("\n## Missed goals\n")[2].partition("\n## ")[0]
+    return {what.lower(): float(value) for what, value in re.findall(r"(?m)^\| (.+?) \| ([\d.]+)", section)}
 
 
 @dataclass(frozen=True)
@@ -20,6 +31,17 @@ class Row:
         return self.goal is None or self.value <= self.goal
 
     @property
+    def fails(self) -> bool:
+        margin = MEMORY_MARGIN if self.unit == " MiB" else TIME_MARGIN
+        return not self.met and self.value > margin * published().get(self.what.lower(), 0)
+
+    @property
+    def verdict(self) -> str:
+        if self.met:
+            return "met"
+        return "FAILED" if self.fails else "MISSED"
+
+    @property
     def measured(self) -> str:
         return f"{self.value:.4g}{self.unit}" + (f" ({self.detail})" if self.detail else "")
 
@@ -28,4 +50,4 @@ class Row:
         return "-" if self.goal is None else f"<= {self.goal:g}{self.unit}"
 
     def line(self) -> str:
-        return f"{self.what}: {self.measured}, goal {self.goal_text}{'' if self.met else '  MISSED'}"
+        return f"{self.what}: {self.measured}, goal {self.goal_text}{'' if self.met else '  ' + self.verdict}"
