@@ -259,7 +259,7 @@ def test_helm_upgrade_from_upstream_and_rollback(lab: Lab, tmp_path: Path) -> No
 
 
 def take_over_from_manifests(lab: Lab) -> list[str]:
-    """Installs the manifests and some objects, and prepares the takeover as docs/migrate.md says. Returns the arguments for Helm."""
+    """Installs the manifests and some objects, and prepares the takeover as docs/migrate-by-hand.md says. Returns the arguments for Helm."""
     lab.kubectl("apply", "-f", str(ROOT / "manifests/metallb.yaml"))
     remove_webhooks(lab)
     create_samples(lab, "metallb-system")
@@ -322,7 +322,7 @@ INSTALL_COMMANDS = [c for c in commands() if c.is_install]
 @pytest.mark.parametrize("heading", dict.fromkeys(c.heading for c in INSTALL_COMMANDS if c.kind == "sh"))
 def test_the_commands_of_install_md(lab: Lab, heading: str) -> None:
     """Each section starts with an empty cluster, or with an installed release if the section needs one."""
-    if heading in ("Changing a Helm value", "Upgrade", "Uninstall"):
+    if heading in ("Changing a Helm value", "With Helm and published images", "Uninstall"):
         helm(lab, "install", "metallb", str(CHART), "-n", "metallb-system", "--create-namespace")
     for command in (c.text for c in INSTALL_COMMANDS if c.heading == heading):
         assert "error" not in run(lab, command).lower(), command

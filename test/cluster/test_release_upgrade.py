@@ -25,8 +25,8 @@ from test.lab.failover import wait_owner
 from test.lab.lab import NAMESPACE, Node
 from test.lab.routers import Router
 
-WITH_BGP = ["139e170f", "58987dfe"]
-RELEASES = ["d1bc387", "9b647acd", *WITH_BGP]
+WITH_BGP = history.since("1.1.0")
+RELEASES = history.since("build-2")
 REPOSITORY = "previous"  # tells the Pods of the two releases apart
 FAILBACK_S = 5
 ARGS = ("--set", f"speaker.extraArgs={{--failback-delay={FAILBACK_S}}}")
@@ -34,9 +34,9 @@ SILENT_MS = 1000
 
 
 @functools.cache
-def build_images_of(commit: str, temporary: Path) -> Path:
+def build_images_of(version: str, temporary: Path) -> Path:
     """Returns the source tree of a previous release, with its images in build/images."""
-    tree = history.extract(commit, temporary / f"release-{commit}")
+    tree = history.extract(version, temporary / f"release-{version}")
     subprocess.run(["make", "-s", "images"], cwd=tree, env={**os.environ, "PREFIX": f"docker.io/{REPOSITORY}"}, check=True)
     return tree
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows the steps of docs/upgrade.md on the release that they are for, while clients open connections. A test fails if its section has a
-step that it does not name."""
+"""Follows the steps of docs/upgrade*.md on the release that they are for, while clients open connections. A test fails if its section has
+a step that it does not name."""
 from __future__ import annotations
 
 import contextlib
@@ -35,6 +35,7 @@ from test.lab.sandbox import ROOT
 
 SERVICES = "/api/v1/namespaces/default/services"
 REQUEST = "metallb.io/loadBalancerIPs"
+WITH_HELM = "With Helm and published images"
 TAINT = "maintenance:PreferNoSchedule"
 
 
@@ -42,12 +43,13 @@ class Reader:
     """Types the commands of one section of the page."""
 
     def __init__(self, cluster: Cluster, heading: str) -> None:
-        section = (ROOT / "docs/upgrade.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+        pages = "\n## ".join(page.read_text() for page in ROOT.glob("docs/upgrade*.md"))
+        section = pages.split(f"\n## {heading}\n")[1].split("\n## ")[0]
         self.cluster, self.steps_left = cluster, [" ".join(step.split()) for step in re.split(r"(?m)^- ", section)[1:]]
         self.directory = cluster.dir / heading.replace(" ", "-")
         self.directory.mkdir()
         (self.directory / "charts").symlink_to(CHART.parent)
-        self.upgrade_command, self.rollback_command = (c.text for c in commands() if (c.heading, c.kind) == ("Upgrade", "sh"))
+        self.upgrade_command, self.rollback_command = (c.text for c in commands() if (c.heading, c.kind) == (WITH_HELM, "sh"))
 
     def step(self, *phrases: str) -> None:
         """Ticks off the one step that has all these phrases."""
@@ -55,8 +57,13 @@ class Reader:
         self.steps_left.remove(step)
 
     def leave_to(self, test: str, phrase: str) -> None:
-        """Ticks off a step that asks for no command in this cluster."""
-        assert (ROOT / test).exists()
+        """Ticks off a step whose new behavior the test FILE::NAME covers."""
+        file, name = test.split("::")
+        assert f"\ndef {name}(" in (ROOT / "test" / file).read_text()
+        self.step(phrase)
+
+    def untested(self, phrase: str) -> None:
+        """Ticks off a step that no test follows."""
         self.step(phrase)
 
     def run(self, command: str) -> str:
@@ -116,6 +123,10 @@ def max_unavailable(value: int | str) -> dict[str, Any]:
     return {"updateStrategy": {"rollingUpdate": {"maxUnavailable": value}}}
 
 
+def update_strategy(cluster: Cluster) -> dict[str, Any]:
+    return cluster.api.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets/metallb-speaker")["spec"]["updateStrategy"]
+
+
 @pytest.fixture
 def tainted(cluster: Cluster) -> Iterator[str]:
     name = cluster.nodes[0].name
@@ -123,7 +134,32 @@ def tainted(cluster: Cluster) -> Iterator[str]:
     cluster.kubectl("taint", "node", name, f"{TAINT}-", check=False)
 
 
-@pytest.mark.parametrize("release", ["58987dfe"], indirect=True)
+@pytest.mark.parametrize("release", ["1.3.0"], indirect=True)
+def test_from_1_3_0(release: Path, cluster: Cluster, routers: list[Router]) -> None:  # noqa: F811
+    reader, ip, node_ip = Reader(cluster, "From 1.3.0"), install_with_bgp(cluster, release, routers), cluster.nodes[1].ip6
+    pool = f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools/mixed"
+    cluster.pool("mixed", f"{node_ip}/128", "10.33.0.0/30")
+    cluster.apply(cluster.service_object("pending", ipFamilies=["IPv6"]))
+    cluster.wait_for("the Service is refused", lambda: "belongs to a node" in str(cluster.events("pending")))
+    provide_images(cluster)
+
+    with clients_behind(routers, ip):
+        reader.step("all node IPs", "`metallb.io/reserved-addresses`")
+        annotate(cluster, pool, "metallb.io/reserved-addresses", node_ip)
+        reader.run(reader.upgrade_command)
+        wait_rollout(cluster)
+        assert not cluster.addresses("pending")
+        annotate(cluster, pool, "metallb.io/reserved-addresses", None)
+        assert cluster.wait_address("pending") == node_ip
+        reader.run(reader.rollback_command)
+        wait_rollout(cluster)
+    assert cluster.addresses("pending") == [node_ip]
+    reader.leave_to("chart/test_deployed_images.py::test_without_a_cluster_the_label_follows_the_tag", "`controller.nodeSelector`")
+    reader.leave_to("migrate/test_argo.py::test_a_slow_commit_a_revert_and_frr_k8s", "`TIMEOUT`")
+    assert not reader.steps_left
+
+
+@pytest.mark.parametrize("release", ["1.2.0"], indirect=True)
 def test_from_1_2_0(release: Path, cluster: Cluster, routers: list[Router], tainted: str) -> None:  # noqa: F811
     reader, ip = Reader(cluster, "From 1.2.0"), install_with_bgp(cluster, release, routers)
     others, node_ip = [node.name for node in cluster.nodes[1:]], cluster.nodes[1].ip6
@@ -166,12 +202,13 @@ def test_from_1_2_0(release: Path, cluster: Cluster, routers: list[Router], tain
     with clients_behind(routers, ip):
         reader.run(reader.rollback_command)
         wait_rollout(cluster)
-    reader.leave_to("test/release/test_guides.py", "`REGISTRY=none`")
-    reader.leave_to("test/chart/test_alerts.py", "Alertmanager routes")
+    reader.leave_to("release/test_guides.py::test_upgrade_step_for_images_from_a_registry", "`REGISTRY=none`")
+    reader.leave_to("chart/test_alerts.py::test_pool_alert_labels_and_annotations", "Alertmanager routes")
+    reader.untested("routers know different nodes")
     assert not reader.steps_left
 
 
-@pytest.mark.parametrize("release", ["139e170f"], indirect=True)
+@pytest.mark.parametrize("release", ["1.1.0"], indirect=True)
 def test_from_1_1_0(release: Path, cluster: Cluster, routers: list[Router]) -> None:  # noqa: F811
     reader, ip = Reader(cluster, "From 1.1.0"), install_with_bgp(cluster, release, routers)
     assert hold_times(routers) == {9}
@@ -198,11 +235,11 @@ def test_from_1_1_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
     reader.step("`get` their own DaemonSet")
     cluster.kubectl("auth", "can-i", "get", "daemonset/metallb-speaker", "-n", NAMESPACE,
                     f"--as=system:serviceaccount:{NAMESPACE}:metallb-speaker")
-    reader.leave_to("test/e2e/bgp/test_bgp_nodes.py", "its own `InternalIP`")
+    reader.leave_to("e2e/bgp/test_bgp_nodes.py::test_only_a_node_announces_its_own_address", "its own `InternalIP`")
     assert not reader.steps_left
 
 
-@pytest.mark.parametrize("release", ["9b647acd"], indirect=True)
+@pytest.mark.parametrize("release", ["1.0.0"], indirect=True)
 def test_from_1_0_0(release: Path, cluster: Cluster, routers: list[Router]) -> None:  # noqa: F811
     reader, router, node_ip = Reader(cluster, "From 1.0.0"), routers[0], cluster.nodes[1].ip
     install_release(cluster, release, "--set", "speaker.updateStrategy.rollingUpdate.maxUnavailable=100%")
@@ -226,11 +263,12 @@ def test_from_1_0_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
         assert router.ip in reader.run("kubectl get bgppeers,bgpadvertisements -A")
         reader.step("images together with the chart")
         reader.upgrade({"speaker": {**speaker, **max_unavailable("100%"), "bgp": {"enabled": False}}})
-        assert not router.established()
+        assert not router.established() and update_strategy(cluster)["rollingUpdate"]["maxUnavailable"] == "100%"
 
         reader.step("`maxUnavailable` back to 1")
         reader.step("the namespace's Secrets")
         reader.upgrade({"speaker": {**speaker, **max_unavailable(1), "bgp": {"passwordSecrets": []}}})
+        assert update_strategy(cluster)["rollingUpdate"]["maxUnavailable"] == 1
         router.wait_paths(next(iter(elected)))
     assert not any(impact.broken or impact.refused for impact in impacts.values()), impacts
 
@@ -240,6 +278,6 @@ def test_from_1_0_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
     cluster.wait_address("refused")
     annotate(cluster, f"{SERVICES}/refused", REQUEST, node_ip)
     cluster.wait_for("the Service has the node's IP", lambda: cluster.addresses("refused") == [node_ip])
-    reader.leave_to("test/chart/test_seccomp.py", "on ARMv7")
-    reader.leave_to("test/e2e/migration/test_gitops.py", "sync wave")
+    reader.untested("on ARMv7")
+    reader.leave_to("e2e/migration/test_gitops.py::test_first_sync_with_a_load_balancer_service", "sync wave")
     assert not reader.steps_left

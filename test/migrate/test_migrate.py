@@ -148,7 +148,7 @@ def test_a_migration_that_1_3_0_has_begun_is_undone_or_continued(site: Site, mon
     """The scripts are those of 1.3.0, but they build the current sources."""
     released = Workstation(site.cluster, clone(site.cluster.dir / "released"))
     released.programs["awk"] = "mawk"
-    history.extract("7ac14e9d", released.checkout, "packaging/migrate", "packaging/migration", "packaging/*-lib", "manifests")
+    history.extract("1.3.0", released.checkout, "packaging/migrate", "packaging/migration", "packaging/*-lib", "manifests")
     site.start("manifests", "native")
     with site.serving():
         for command, nodes in ((("migrate-back",), ALL_NODES), (("migrate", REGISTRY), set())):

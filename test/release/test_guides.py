@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,8 +18,8 @@ from test.cluster.traffic import traffic
 from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands
 from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
-from test.release.test_bare_deploy import REPOSITORY, TOOLS, builder, deploy, pod_uids, user  # noqa: F401 - fixtures
-from test.release.workstation import TRUSTED, Workstation, only_error, running_images
+from test.release.test_bare_deploy import REPOSITORY, TOOLS, builder, deploy, pod_uids, running_tag, user  # noqa: F401 - fixtures
+from test.release.workstation import TRUSTED, VERSION, Workstation, only_error, running_images
 
 FOR_DEVELOPERS = ("building.md", "failover-protocol.md", "figures.md", "flags.md", "releasing.md", "testing.md")
 GUIDES = [*(path for path in DOCS if path.name not in FOR_DEVELOPERS), ROOT / "charts/metallb/README.md"]
@@ -31,7 +32,7 @@ REFUSED = {"make migrate-back": "MetalLB",
 # These do not use the reader's cluster, or are only the start of a command.
 NOT_TYPED = re.compile(r"make (demo|dist|install|manifests|publish|site|test)\b|helm (\w+|dependency update|install --wait"
                        r"|upgrade --install --take-ownership)$")
-WITH_VALUES = ("install.md", "migrate.md")  # only a reader who changes a value or comes from MetalLB has a values.yaml
+WITH_VALUES = ("install.md", "migrate-by-hand.md")  # only a reader who changes a value or comes from MetalLB has a values.yaml
 UNINSTALL = ["helm uninstall metallb -n metallb-system", "make unload-images"]
 
 
@@ -137,7 +138,7 @@ def test_helm_and_make_commands_work(user: Workstation, cluster: Cluster, hello:
         assert r.returncode == 0, r.stdout + r.stderr
 
 
-@pytest.mark.parametrize("release", ["58987dfe"], indirect=True)
+@pytest.mark.parametrize("release", ["1.2.0"], indirect=True)
 def test_upgrade_step_for_images_from_a_registry(release: Path, user: Workstation, cluster: Cluster) -> None:  # noqa: F811
     install_release(cluster, release)
     elected, before = create_services(cluster), pod_uids(cluster)
@@ -146,3 +147,18 @@ def test_upgrade_step_for_images_from_a_registry(release: Path, user: Workstatio
         deploy(user, "REGISTRY=none")
     assert not any(impact.broken or impact.refused for impact in impacts.values()), impacts
     assert all(image.startswith(REPOSITORY) for image in running_images(cluster)), cluster.kubectl("get", "pods", "-n", NAMESPACE)
+
+
+@pytest.mark.parametrize("release", ["1.3.0"], indirect=True)
+def test_upgrade_after_the_quick_start_of_a_release(release: Path, user: Workstation, cluster: Cluster) -> None:  # noqa: F811
+    """The fixture has filled the layer cache for the release's own `make deploy`."""
+    earlier = Workstation(cluster, shutil.copytree(release, cluster.dir / "earlier", symlinks=True))
+    earlier.programs["awk"] = "mawk"
+    deploy(earlier)
+    elected, old_tag = create_services(cluster), running_tag(cluster)
+    for command, tag in (("make deploy", f"v{VERSION}-"), ("helm rollback metallb -n metallb-system", old_tag)):
+        with rollout_under_traffic(cluster, elected, command) as impacts:
+            assert_works(user, Code("upgrade.md", command))
+            wait_rollout(cluster)
+        assert running_tag(cluster).startswith(tag) and not any(impact.broken or impact.refused for impact in impacts.values()), impacts
+    assert old_tag.startswith("v1.3.0-")

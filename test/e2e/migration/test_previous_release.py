@@ -24,12 +24,12 @@ from test.lab.scenario import Labs
 from test.lab.scenario_checks import assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
-LAST_WITHOUT_BGP = "9b647acd"  # version 1.0.0
-LAST_WITHOUT_RECORD = "58987dfe"  # version 1.2.0
+LAST_WITHOUT_BGP = "1.0.0"
+LAST_WITHOUT_RECORD = "1.2.0"
 RECORD = "metallb.io/assigned-ips"
 # The earlier releases hand their IPs over when a speaker stops.
-RESTARTS_GRACEFULLY = [LAST_WITHOUT_BGP, "139e170f", LAST_WITHOUT_RECORD]
-RELEASES = ["3e554c8", "d1bc387", *RESTARTS_GRACEFULLY]
+RESTARTS_GRACEFULLY = history.since("1.0.0")
+RELEASES = list(history.COMMITS)
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]
 SHARED = {"metallb.io/allow-shared-ip": "key", "metallb.io/loadBalancerIPs": "10.4.15.7"}
@@ -46,8 +46,8 @@ def run(*argv: str | Path, cwd: Path = ROOT) -> str:
 
 
 @functools.cache
-def build_release(commit: str, temporary: Path) -> Path:
-    tree = history.extract(commit, temporary / commit)
+def build_release(version: str, temporary: Path) -> Path:
+    tree = history.extract(version, temporary / version)
     run("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # newer compilers add warnings
     return tree
 
@@ -203,10 +203,10 @@ def test_upgrade_and_rollback_change_no_ip(running: Lab, release: Path) -> None:
 
 
 @pytest.mark.parametrize("gap", [1, 8], ids=["image-present", "image-pulled"])
-@pytest.mark.parametrize("commit", RESTARTS_GRACEFULLY)
-def test_rolling_update_and_rollback_move_no_ip(labs: Labs, tmp_path_factory: pytest.TempPathFactory, commit: str, gap: float) -> None:
+@pytest.mark.parametrize("version", RESTARTS_GRACEFULLY)
+def test_rolling_update_and_rollback_move_no_ip(labs: Labs, tmp_path_factory: pytest.TempPathFactory, version: str, gap: float) -> None:
     """Each node owns a Service, so both releases answer on behalf of each other."""
-    previous = build_release(commit, tmp_path_factory.getbasetemp()) / "build/speaker"
+    previous = build_release(version, tmp_path_factory.getbasetemp()) / "build/speaker"
     s = labs.scenario(default_failback=True)
     for speaker in s.lab.speakers.values():
         speaker.binary = previous
