@@ -33,6 +33,9 @@ nav:
       - docs/differences.md
       - docs/failover-protocol.md
       - docs/figures.md
+      - docs/details.md
+      - docs/migrate-by-hand.md
+      - docs/upgrade-older.md
       - CHANGELOG.md
   - Development:
       - CONTRIBUTING.md

@@ -19,7 +19,6 @@ shared, lab = test_install.shared, test_install.lab
 DAEMONSETS = f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets"
 LIMIT = "speaker.updateStrategy.rollingUpdate.maxUnavailable"
 ON_DELETE = "speaker.updateStrategy.type=OnDelete"
-VERSION_1_0_0 = "9b647acd"
 
 
 def install(lab: Lab, chart: Path, *args: str) -> None:
@@ -101,7 +100,7 @@ def test_deleting_frrk8s_is_refused_with_the_commands_that_keep_it(lab: Lab, tmp
     assert "Set it to OnDelete" in refusal(lab)
 
     remove = re.findall(r"^kubectl delete .*", upgrade(lab, "--set", ON_DELETE), re.M)
-    assert len(remove) == 2 and {*keep, *remove} <= set((ROOT / "docs/migrate.md").read_text().splitlines())
+    assert len(remove) == 2 and {*keep, *remove} <= set((ROOT / "docs/migrate-by-hand.md").read_text().splitlines())
     lab.kubectl("get", "-n", NAMESPACE, "daemonset/metallb-frr-k8s", "frrconfiguration/metallb-node1",
                 "clusterrolebinding/metallb-frr-k8s-controller")
 
@@ -120,7 +119,7 @@ def test_check_finds_raw_frr_text(lab: Lab, tmp_path: Path) -> None:
 
 def test_peer_left_behind_under_1_0_0_gets_a_note(lab: Lab, tmp_path: Path) -> None:
     """That version has no routes to lose, so any update strategy is accepted. The chart comes from Git history."""
-    history.extract(VERSION_1_0_0, tmp_path, "charts/metallb")
+    history.extract("1.0.0", tmp_path, "charts/metallb")
     install(lab, tmp_path / "charts/metallb", f"--set=controller.webhookMode=disabled,{LIMIT}=100%")
     add_peer(lab)
     assert "left behind under version 1.0.0" in upgrade(lab, "--reuse-values")

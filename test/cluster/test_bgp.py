@@ -18,7 +18,7 @@ from test.lab.doc_commands import commands, run_doc_command
 from test.lab.lab import NAMESPACE
 from test.lab.routers import Router
 
-FRRK8S_HEADING = "From FRR-K8s"  # in docs/migrate.md
+FRRK8S_HEADING = "From FRR-K8s"  # in docs/migrate-by-hand.md
 
 
 def configure(cluster: Cluster, routers: list[Router], **peer: Any) -> None:

@@ -113,7 +113,7 @@ def test_helm_upgrade_and_rollback_lose_no_packet(live: Cluster, ip: str) -> Non
 
 
 def test_max_unavailable_can_be_raised_for_one_upgrade(live: Cluster, ip: str) -> None:
-    """docs/migrate.md replaces all speakers at once in this way, and then restores the default without restarting a Pod."""
+    """docs/migrate-by-hand.md replaces all speakers at once like this, and then restores the default without restarting a Pod."""
     def upgrade(*args: str) -> tuple[str | int, set[str]]:
         live.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, *RELEASE_ARGS, *args)
         rollout(live)

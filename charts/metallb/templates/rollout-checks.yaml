@@ -28,6 +28,6 @@ Rejects an upgrade that would take the BGP routes of all nodes away at once. Ren
 {{- end }}
 {{- end }}
 {{- if and $rolls (include "metallb.frrk8sHasSessions" .) }}
-{{- fail "speaker.updateStrategy.type: a rolling update would start the speakers beside FRR-K8s. A router keeps one session for each address, so they could displace each other on all nodes. Set it to OnDelete until FRR-K8s has no sessions, and replace one node at a time (docs/migrate.md, From FRR-K8s)." }}
+{{- fail "speaker.updateStrategy.type: a rolling update would start the speakers beside FRR-K8s. A router keeps one session for each address, so they could displace each other on all nodes. Set it to OnDelete until FRR-K8s has no sessions, and replace one node at a time (docs/migrate-by-hand.md, From FRR-K8s)." }}
 {{- end }}
 {{- end }}

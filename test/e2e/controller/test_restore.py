@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from test.lab.doc_commands import commands, run_doc_command
 from test.lab.lab import Lab
 from test.lab.process import NotYet
 
@@ -73,6 +74,21 @@ def test_every_service_gets_its_ips_back(lab: Lab) -> None:
         create_pools(lab, [] if pools_first else pools)
         lab.wait_for(f"all have their old IPs (pools first: {pools_first}, with status: {with_status})",
                      lambda: not (wrong := {n: v for n, v in ips(lab).items() if v != before[n]}) or NotYet(wrong), 60, pause=0.5)
+
+
+def test_the_commands_of_the_manual_keep_a_new_service_from_taking_an_ip(lab: Lab) -> None:
+    save, *restores = (c.text for c in commands() if (c.heading, c.kind) == ("Backup and restore", "sh"))
+    create_pools(lab, ["a"])
+    lab.service("web")
+    ip = lab.wait_address("web")
+    (lab.dir / "services.yaml").write_text(lab.kubectl("get", "service/web", "-o", "yaml"))
+    assert run_doc_command(lab, save, lab.dir).returncode == 0
+    lab.api.delete(f"{SERVICES}/web")
+    lab.remove("ipaddresspools", "a")
+    lab.service("new")
+    for command in restores:
+        assert run_doc_command(lab, command, lab.dir).returncode == 0
+    assert lab.wait_address("web") == ip != lab.wait_address("new")
 
 
 def test_status_from_an_older_backup_is_accepted(lab: Lab) -> None:

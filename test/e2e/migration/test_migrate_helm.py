@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Upgrades an upstream MetalLB release, including its runtime state, with `helm upgrade` and returns with `helm rollback`. No Service may
-get a different IP, node port or cluster IP. The commands are those of docs/migrate.md."""
+get a different IP, node port or cluster IP. The commands are those of docs/migrate-by-hand.md."""
 from __future__ import annotations
 
 import base64
@@ -272,7 +272,7 @@ def test_leftover_upstream_controller_is_reported(lab: Lab, namespace: None) -> 
 
 
 def test_documented_helm_commands_are_the_tested_ones() -> None:
-    """The tests above cover every helm command in docs/migrate.md."""
-    text = (ROOT / "docs/migrate.md").read_text()
+    """The tests above cover every helm command in docs/migrate-by-hand.md."""
+    text = (ROOT / "docs/migrate-by-hand.md").read_text()
     subcommands = {re.sub(r" .*", "", m) for m in re.findall(r"^ *helm (\w+ metallb[^\n]*)", text, re.M)}
     assert subcommands == {"upgrade", "history", "rollback"}, subcommands
