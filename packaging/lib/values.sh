@@ -31,9 +31,9 @@ print_nested() { # HEADING KEYS VALUES
         echo
 }
 
-# Only a Helm release shows whether the chart is a dependency. Argo CD renders the same objects either way.
+# Only a Helm release can show that the chart is a dependency. It cannot show the opposite, because Argo CD may have taken it over.
 print_values() { # CHART VALUES
-        if has_release && have helm && (read_ownership) 2>/dev/null; then
+        if has_release && (read_ownership) 2>/dev/null && grep -q '^keys' "$work/ownership"; then
                 print_nested "Merge these values into yours:" "$(sed -n 's/^keys //p' "$work/ownership")" "$2"
         else
                 print_nested "If you use the chart directly, merge these values into yours:" "" "$2"
