@@ -59,8 +59,8 @@ static void resolve_bfd(const struct bgpconf_resolver *r, const struct bgppeer *
 /* ---- warnings ---- */
 
 #define SESSION_SETTINGS(p) \
-        (p)->port, (p)->my_asn, (p)->local_asn, (p)->peer_asn, (p)->dynamic_asn, (p)->multihop, \
-                (p)->dual_stack, (p)->has_password, (p)->bfd_profile[0] != '\0'
+        (p)->my_asn, (p)->local_asn, (p)->peer_asn, (p)->dynamic_asn, (p)->multihop, (p)->dual_stack, \
+                (p)->has_password, (p)->bfd_profile[0] != '\0'
 
 static bool has_same_addresses(const struct bgppeer *a, const struct bgppeer *b)
 {

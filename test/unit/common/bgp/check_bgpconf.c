@@ -622,16 +622,27 @@ static const char *const second_peers[] = { PEER, PEER ",'vrf':'red'", PEER ",'p
 
 TEST(only_a_duplicate_session_gets_a_warning, .rows = ARRAY_LEN(second_peers))
 {
-        put(BGPCONF_PEERS, "p", PEER "," SELECT("node", "a"));
+        put(BGPCONF_PEERS, "p", PEER ",'ebgpMultiHop':true," SELECT("node", "a"));
         put(BGPCONF_PEERS, "q", second_peers[_i]);
         ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != NULL, _i == 0);
+}
+
+static const char *const twins[] = { PEER ",'holdTime':'9s'", PEER ",'localASN':7", PEER ",'password':'a'",
+        PEER ",'dualStackAddressFamily':true", "'myASN':7,'peerASN':2,'peerAddress':'192.0.2.1'",
+        "'myASN':1,'peerASN':7,'peerAddress':'192.0.2.1'" };
+
+TEST(peers_that_share_a_session_get_no_warning, .rows = ARRAY_LEN(twins))
+{
+        put(BGPCONF_PEERS, "p", PEER);
+        put(BGPCONF_PEERS, "q", twins[_i]);
+        ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning == NULL, _i == 0);
 }
 
 TEST(last_good_version_can_be_a_duplicate)
 {
         put(BGPCONF_PEERS, "p", PEER);
         put(BGPCONF_PEERS, "p", "");
-        put(BGPCONF_PEERS, "q", PEER);
+        put(BGPCONF_PEERS, "q", PEER ",'ebgpMultiHop':true");
         ck_assert_ptr_nonnull(valid(BGPCONF_PEERS, "q")->warning);
 }
 

@@ -200,7 +200,7 @@ TEST(peers_are_duplicates_only_if_their_addresses_have_the_same_source, .rows = 
 
         set_node("a", "'uid':'a'", "'spec':{}");
         f.peers[0] = make(bgppeer_decode, sources[0], ASNS);
-        f.peers[1] = make(bgppeer_decode, sources[_i], ASNS);
+        f.peers[1] = make(bgppeer_decode, sources[_i], ASNS ",'localASN':7");
         resolve(NULL);
         ck_assert_int_eq(f.conf->lists[BGPCONF_PEERS].v[1].warning != NULL, _i == 0);
 }

@@ -243,8 +243,8 @@ TEST(kept_advertisement_refers_only_to_its_own_configuration)
         run(&invalid_adv);
         for (int i = 0; i < 3; i++)
                 configure();
-        ck_assert_uint_eq(origin->extra_refs, f.node.offers.n_held - 1);
-        ck_assert_uint_eq(f.conf->extra_refs, 0);
+        ck_assert_uint_eq(*origin->n_refs, f.node.offers.n_held);
+        ck_assert_uint_eq(*f.conf->n_refs, 1);
         ck_assert_uint_eq(f.node.offers.max, 2);
 }
 
