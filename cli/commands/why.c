@@ -39,6 +39,18 @@ static void print_request(struct cli_output *out, const struct request *q)
                 cli_print(out, CLI_COLOR_NONE, ", sharing key %s", q->share_key);
 }
 
+static void print_missing_record(struct cli_output *out, const struct service *s, const struct request *q)
+{
+        const struct condition *c = condition_get(&s->conditions, PLAN_CONDITION);
+        const bool is_assigned = c && strcmp(c->status, "True") == 0;
+        const bool can_change = is_assigned && q->n_recorded + q->n_ips == 0;
+
+        if (can_change)
+                cli_print_line(out, CLI_COLOR_NONE,
+                        "%12sno annotation " REQUEST_RECORD_ANNOTATION ", so a restore can change the IP",
+                        "");
+}
+
 static void print_address(
         struct cli_output *out, const struct diagnose_result *result, const struct request *q)
 {
@@ -54,6 +66,7 @@ static void print_address(
                 cli_print(out, CLI_COLOR_NONE, "none");
         print_request(out, q);
         buf_addc(out->buf, '\n');
+        print_missing_record(out, result->service->object, q);
         for (size_t i = 0; i < result->n_addresses; i++) {
                 const char *sep = "shared with ";
 

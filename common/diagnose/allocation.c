@@ -167,16 +167,3 @@ void allocation_note_missing_family(struct diagnose_context *ctx)
                         bounded_printf(ctx->model->arena, "no IP of the second family: %s",
                                 describe_rejections(ctx)));
 }
-
-void allocation_note_missing_record(struct diagnose_context *ctx)
-{
-        const struct service *s = ctx->result->service->object;
-        const struct condition *c = condition_get(&s->conditions, PLAN_CONDITION);
-        const bool is_assigned = c && strcmp(c->status, "True") == 0;
-        const bool lacks_record = is_assigned && !kv_get(&s->meta.annotations, REQUEST_RECORD_ANNOTATION);
-
-        if (lacks_record)
-                diagnose_add_finding(ctx, DIAGNOSE_NOTE,
-                        "the Service has no annotation " REQUEST_RECORD_ANNOTATION
-                        ", so its IP can change in a restore from a backup. To prevent that, request the IP");
-}

@@ -10,5 +10,3 @@ const char *allocation_describe_pending(struct diagnose_context *ctx);
 void allocation_diagnose(struct diagnose_context *ctx);
 /* Adds a note if a dual-stack Service has an IP of only one family. */
 void allocation_note_missing_family(struct diagnose_context *ctx);
-/* Adds a note if a backup would lack the IPs that this controller has assigned. */
-void allocation_note_missing_record(struct diagnose_context *ctx);

@@ -265,7 +265,6 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         diagnose_l2_spread_group(&ctx);
         allocation_note_missing_family(&ctx);
         diagnose_l2_note_conflict_history(&ctx);
-        allocation_note_missing_record(&ctx);
         assert(ret->n_findings > 0);
         return bounded_check(m->arena);
 }
