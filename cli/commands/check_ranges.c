@@ -191,6 +191,17 @@ static bool has_only_node_ips(const struct check_pool_rows *rows, enum ip_family
                 info.has_only_node_ips[family == IP_V6];
 }
 
+/* Returns true if it has added a row. */
+static bool note_node_ips(const struct check_pool_rows *rows, enum ip_family family)
+{
+        if (!has_only_node_ips(rows, family))
+                return false;
+        check_add_row(rows->c, CHECK_NOTE, "ranges",
+                "pool %s has only node IPs for IPv%d, so those cannot fail over", rows->pool->meta.name,
+                (int)family);
+        return true;
+}
+
 /* Reports the used IPs and networks that one range of the pool overlaps, in at most one row per enum
  * used_range_kind. A row names the first overlap and counts the others of the same kind. */
 static void check_range(struct check_pool_rows *rows, const struct used_range_list *used, size_t range)
@@ -283,15 +294,8 @@ void check_ranges(struct check_report *c)
                         check_range(&rows, &used, i);
                 end_rows(&rows);
                 n += rows.n;
-                const bool assigns_node_ips =
-                        has_only_node_ips(&rows, IP_V4) || has_only_node_ips(&rows, IP_V6);
-
-                if (!assigns_node_ips)
-                        continue;
-                check_add_row(c, CHECK_NOTE, "ranges",
-                        "pool %s has only node IPs of one family or both, and those cannot fail over",
-                        o->name);
-                n++;
+                n += note_node_ips(&rows, IP_V4);
+                n += note_node_ips(&rows, IP_V6);
         }
         if (n == 0)
                 check_add_row(

@@ -162,7 +162,7 @@ static const struct {
         { "a pool has only node IPs",
                 POOL("x", "addresses: [10.0.0.1/32]")
                         NODE(META("n1") "status: {addresses: [{type: InternalIP, address: 10.0.0.1}]}\n"),
-                "note      ranges              pool x has only node IPs, so its Services cannot fail over\n",
+                "note      ranges              pool x has only node IPs for IPv4, so those cannot fail over\n",
                 CLI_EXIT_OK },
         { "a range overlaps the Pod network",
                 POOL("x", "addresses: [10.9.9.0/24, 10.244.1.9/32]")
