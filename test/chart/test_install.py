@@ -259,7 +259,7 @@ def test_helm_upgrade_from_upstream_and_rollback(lab: Lab, tmp_path: Path) -> No
 
 
 def take_over_from_manifests(lab: Lab) -> list[str]:
-    """Installs the manifests and some objects, and prepares the takeover as docs/migrate-by-hand.md says. Returns the arguments for Helm."""
+    """Installs the manifests and some objects, and prepares the takeover as the manual says. Returns the arguments for Helm."""
     lab.kubectl("apply", "-f", str(ROOT / "manifests/metallb.yaml"))
     remove_webhooks(lab)
     create_samples(lab, "metallb-system")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Replaces MetalLB's BGP daemon one node at a time and goes back, in the order of docs/migrate-by-hand.md. The routers must always have a route,
+"""Replaces MetalLB's BGP daemon one node at a time and goes back, in the order of the manual. The routers must always have a route,
 and old and new nodes must share the traffic.
 
 MetalLB itself does not run. Real FRR takes its place on each node, and sends the attributes of the mode. The sessions are iBGP, where the
