@@ -182,7 +182,7 @@ def bench() -> Iterator[Row]:
         yield memory(lab, FEW, 9, "assigned")
         writes, detail = restart(lab)
         yield Row(f"writes after a restart with {FEW:,} settled Services, excluding the Lease", writes, 0, "", detail)
-        yield memory(lab, FEW, 9, "after that restart")
+        yield memory(lab, FEW, 9, "after a restart")
         mark, cpu = lab.audit.mark(), lab.controller.cpu_seconds()
         time.sleep(IDLE_S)
         idle = lab.audit.writes(mark, user="controller")
@@ -211,7 +211,7 @@ def bench() -> Iterator[Row]:
         lab.wait_for("the controller has stopped writing", lambda: quiet(lab), 300, pause=1)
         writes, detail = restart(lab)
         yield Row(f"writes after a restart with {MANY:,} settled Services, excluding the Lease", writes, 0, "", detail)
-        yield memory(lab, MANY, 20, "after that restart")
+        yield memory(lab, MANY, 20, "after a restart")
 
 
 # ---- without a cluster ----
