@@ -56,7 +56,8 @@ exec /rejecting "$@" --bgp=false --lb-class=example.org/none
 """
 GAUGE = "metallb_k8s_client_config_%s_bool"
 # For each program of RUN_SPEAKER, the strings to replace. A node cannot connect from its router's address.
-SPEAKERS = {"native": {}, "with-frr": {"sourceAddress": "peerAddress", "bfdProfile": "ignored"},
+SPEAKERS = {"native": {},
+            "with-frr": {"sourceAddress": "peerAddress", "bfdProfile": "ignored", "metallb.io/node-report": "example.org/ignored"},
             "rejecting": {GAUGE % "stale": "unused", GAUGE % "loaded": GAUGE % "stale"}}
 # The values of MetalLB's chart that a migration touches, as replacements in the text of its objects.
 TEMPLATE = {NAMESPACE: "{{ .Release.Namespace }}", r"(kubernetes.io/name(?:: |=)|helm.sh/chart: )metallb": r"\1{{ .Chart.Name }}",
