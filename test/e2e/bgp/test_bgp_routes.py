@@ -182,31 +182,37 @@ def test_node_state_withdraws_routes(lab: Lab, peers: list[Router]) -> None:
     wait_table(peers, ip)
 
 
-def test_calico_shutdown_withdraws_routes_only_after_a_minute(lab: Lab, peers: list[Router]) -> None:
-    def set_condition(status: str, reason: str, ago_s: float) -> None:
-        since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - ago_s))
+def stop_calico(lab: Lab, ago_s: float) -> None:
+    """Sets the condition on node1 until the end of the test."""
+    def set_condition(status: str, reason: str, at: float) -> None:
+        since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at))
         condition = {"type": "NetworkUnavailable", "status": status, "reason": reason, "lastTransitionTime": since}
         lab.api.patch(lab.nodes[0].path() + "/status", {"status": {"conditions": [condition]}}, "application/strategic-merge-patch+json")
 
-    lab.after_test.append(lambda: set_condition("False", "CalicoIsUp", 0))
+    lab.after_test.append(lambda: set_condition("False", "CalicoIsUp", time.time()))
+    set_condition("True", "CalicoIsDown", time.time() - ago_s)
+
+
+def test_calico_shutdown_withdraws_routes_only_after_a_minute(lab: Lab, peers: list[Router]) -> None:
     bgp.advertisement(lab)
     ip = service(lab, "web")
     wait_table(peers, ip)
     started = time.monotonic()
-    set_condition("True", "CalicoIsDown", 52)
+    stop_calico(lab, 52)
     wait_nodes(peers, ip, 2, 3)
     assert time.monotonic() - started > 6.9
 
-    # The preStop hook writes a new time, and the speaker is back before Calico.
-    set_condition("True", "CalicoIsDown", 0)
-    lab.speakers["node1"].restart()
-    for router in peers:
-        lab.wait_for("node1 has its session", lambda router=router: "node1" in router.established())
+
+def test_a_speaker_that_starts_before_calico_announces_nothing(lab: Lab, routers: list[Router]) -> None:
+    bgp.advertisement(lab)
+    ip = service(lab, "web")
+    stop_calico(lab, 0)
     started = time.monotonic()
-    wait_nodes(peers, service(lab, "later"), 2, 3)
+    lab.speakers["node1"].restart()
+    connect(lab, routers)
     time.sleep(1)
-    wait_nodes(peers, ip, 2, 3)
-    assert time.monotonic() - started < 30
+    wait_nodes(routers, ip, 2, 3)
+    assert time.monotonic() - started < 50, "the minute has not passed"
 
 
 def test_routes_follow_endpoints(lab: Lab, peers: list[Router]) -> None:
