@@ -85,14 +85,14 @@ def test_configuration_without_pools_is_valid(lab: Lab) -> None:
 
 def test_node_ips_are_allocated_only_on_request(lab: Lab) -> None:
     one, two = (ipaddress.ip_address(n.ip) for n in lab.nodes)
-    lab.pool("lan", f"{one - 1}-{two + 1}", f"{lab.nodes[0].ip6}/128")
+    lab.pool("lan", f"{one - 1}-{two + 1}", f"{lab.nodes[0].ip6}/128", "2001:db8::1/128")
     lab.advertisement("all")
     for name in ("a", "b"):
         lab.service(name)
     assert {lab.wait_address(n) for n in ("a", "b")} == {str(one - 1), str(two + 1)}
     lab.service("waits")
     wait_service_condition(lab, "waits", "the rest is reserved")
-    wait_counters(lab, "lan", assignedIPv4=2, availableIPv4=0, withheldIPv4=2, withheldIPv6=1, availableIPv6=0)
+    wait_counters(lab, "lan", assignedIPv4=2, availableIPv4=0, withheldIPv4=2, withheldIPv6=1, availableIPv6=1)
     wide = lab.kubectl("get", "ipaddresspools", "-n", NAMESPACE, "-o", "wide").split("\n")
     assert "RESERVED" in wide[0] and wide[1].split()[-2:] == ["2", "1"], wide
 
