@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/api/annotation.h"
-#include "common/api/service.h"
 #include "common/api/spec.h"
 
 static void fill_aggregation(struct bgpadv *adv, const struct spec_reader *r)

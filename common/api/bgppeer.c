@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "common/api/annotation.h"
-#include "common/api/service.h"
 #include "common/api/spec.h"
 #include "common/base/base64.h"
 #include "common/base/duration.h"

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decodes an IPAddressPool and validates its ranges, reserved addresses and selectors. */
 #include "common/api/pool.h"
-#include "common/api/annotation.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/api/service.h"
+#include "common/api/annotation.h"
 #include "common/base/alloc.h"
 
 struct pool_range_entry { /* A parsed range and its index in spec.addresses. */

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements foreign_lb.h. */
 #include "common/diagnose/foreign_lb.h"
-#include "common/api/annotation.h"
-#include "common/base/buf.h"
 
 #include <string.h>
+
+#include "common/api/annotation.h"
+#include "common/base/buf.h"
 
 /* ---- Evidence from managedFields ---- */
 
