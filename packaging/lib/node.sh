@@ -39,12 +39,12 @@ warn_about_old_runtimes() {
 }
 
 # The Pod ends by itself if this script is killed.
-loader_pod() { # NODE
+begin_pod() { # NODE NAME
         cat <<END
 ---
 apiVersion: v1
 kind: Pod
-metadata: {generateName: image-loader-, labels: {$LOADER_LABEL: "true"}}
+metadata: {generateName: $2-, labels: {$LOADER_LABEL: "true"}}
 spec:
   nodeName: "$1"
   hostNetwork: true
@@ -53,6 +53,12 @@ spec:
   terminationGracePeriodSeconds: 0
   activeDeadlineSeconds: $((2 * TIMEOUT))
   automountServiceAccountToken: false
+END
+}
+
+loader_pod() { # NODE
+        begin_pod "$1" image-loader
+        cat <<END
   volumes: [{name: host, hostPath: {path: /}}]
   containers:
     - name: loader
@@ -202,22 +208,8 @@ test_pods() { # NODES POLICY POD_FIELDS IMAGE...
         local nodes=$1 policy=$2 fields=$3 node image n
         shift 3
         for node in $nodes; do
-                cat <<END
----
-apiVersion: v1
-kind: Pod
-metadata: {generateName: image-test-, labels: {$LOADER_LABEL: "true"}}
-spec:
-  nodeName: "$node"
-  hostNetwork: true
-  tolerations: [{operator: Exists}]
-  restartPolicy: Never
-  terminationGracePeriodSeconds: 0
-  activeDeadlineSeconds: $((2 * TIMEOUT))
-  automountServiceAccountToken: false
-$fields
-  containers:
-END
+                begin_pod "$node" image-test
+                printf '%s\n  containers:\n' "$fields"
                 n=0
                 for image; do
                         echo "    - {name: image-$((n += 1)), image: \"$image\", imagePullPolicy: $policy, command: [/does-not-exist]}"
