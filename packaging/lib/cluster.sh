@@ -28,6 +28,7 @@ chosen_namespace=${NAMESPACE:-} chosen_release=${RELEASE:-}
 NAMESPACE=${NAMESPACE:-metallb-system} RELEASE=${RELEASE:-metallb} TIMEOUT=${TIMEOUT:-300}
 PULL_GRACE_S=15 # the kubelet retries a failed pull after 10 s
 PROGRAMS="controller speaker"
+FRR_CONFIGURATIONS=frrconfigurations.frrk8s.metallb.io
 POD_SECURITY="pod-security.kubernetes.io"
 REGISTRY=${REGISTRY:-} is_namespace_unused=''
 [ "$REGISTRY" != none ] || REGISTRY=''
@@ -116,6 +117,25 @@ find_speakers() { # writes the lines of find_workloads for the DaemonSets that N
         awk -v ns="$chosen_namespace" -v release="$chosen_release" \
                 '$2 ~ /speaker/ && (ns == "" || $1 == ns) && (release == "" || $4 == release || $4 == "-")' \
                 "$work/workloads" >"$work/found"
+}
+
+is_served() { # RESOURCE
+        local found
+        found=$(kube get crd "$1" --ignore-not-found -o name 2>"$log") || die "cannot read the CRD $1: $(last_error)"
+        [ -n "$found" ]
+}
+
+# Prints "NAMESPACE/NAME NEIGHBOR..." for each FRRConfiguration that no speaker has written. Raw text counts as the neighbor "raw".
+other_frr_configurations() {
+        is_served $FRR_CONFIGURATIONS || return 0
+        kube get nodes -o 'jsonpath={range .items[*]}metallb-{.metadata.name}{"\n"}{end}' >"$work/written"
+        kube get $FRR_CONFIGURATIONS --all-namespaces -o go-template='{{range .items}}
+                {{- .metadata.name}} {{.metadata.namespace}}/{{.metadata.name}}
+                {{- with .spec}}{{with .raw}}{{if .rawConfig}} raw{{end}}{{end}}
+                {{- with .bgp}}{{range .routers}}{{range .neighbors}} {{or .address .interface}}
+                {{- end}}{{end}}{{end}}{{end}} {{with .spec}}{{with .nodeSelector}}{{with .matchLabels}}
+                {{- with index . "kubernetes.io/hostname"}}metallb-{{.}}{{end}}{{end}}{{end}}{{end}}
+{{end}}' | awk 'NR == FNR { is_written[$1]; next } !($1 in is_written) && $1 != $NF { $1 = ""; print substr($0, 2) }' "$work/written" -
 }
 
 check_pod_security() {

@@ -39,12 +39,6 @@ check_configuration_is_valid() {
         [ -z "$invalid" ] || refuse "the configuration is invalid, and a new speaker would lack routes; correct it first ($invalid)"
 }
 
-is_served() { # RESOURCE
-        local found
-        found=$(kube get crd "$1" --ignore-not-found -o name 2>"$log") || die "cannot read the CRD $1: $(last_error)"
-        [ -n "$found" ]
-}
-
 check_raw_text() {
         local text
         text=$(read_key bgpextras extras)

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The objects that only MetalLB needs (the leftovers), above all FRR-K8s. They must outlive the last speaker of MetalLB, so that
 # a node keeps its routes until its turn, and can be given back.
-FRR_CONFIGURATIONS=frrconfigurations.frrk8s.metallb.io
 # Flux keeps the fields of this manager.
 FIELD_MANAGER=flux-client-side-apply
 KEEP="helm.sh/resource-policy=keep argocd.argoproj.io/sync-options=Prune=false kustomize.toolkit.fluxcd.io/prune=disabled"
@@ -56,19 +55,6 @@ find_leftovers() {
         list_with_owners "$kinds" | awk -v pattern="$pattern" -v owner="$owner" '
                 $1 " " $2 ~ pattern && ($3 == owner || $1 ~ /^CustomResourceDefinition/ && $3 == "owner=") { print $1 }
         ' >"$work/state/leftovers"
-}
-
-# Prints "NAMESPACE/NAME NEIGHBOR..." for each FRRConfiguration that no speaker has written. Raw text counts as the neighbor "raw".
-other_frr_configurations() {
-        is_served $FRR_CONFIGURATIONS || return 0
-        kube get nodes -o 'jsonpath={range .items[*]}metallb-{.metadata.name}{"\n"}{end}' >"$work/written"
-        kube get $FRR_CONFIGURATIONS --all-namespaces -o go-template='{{range .items}}
-                {{- .metadata.name}} {{.metadata.namespace}}/{{.metadata.name}}
-                {{- with .spec}}{{with .raw}}{{if .rawConfig}} raw{{end}}{{end}}
-                {{- with .bgp}}{{range .routers}}{{range .neighbors}} {{or .address .interface}}
-                {{- end}}{{end}}{{end}}{{end}} {{with .spec}}{{with .nodeSelector}}{{with .matchLabels}}
-                {{- with index . "kubernetes.io/hostname"}}metallb-{{.}}{{end}}{{end}}{{end}}{{end}}
-{{end}}' | awk 'NR == FNR { is_written[$1]; next } !($1 in is_written) && $1 != $NF { $1 = ""; print substr($0, 2) }' "$work/written" -
 }
 
 check_other_users_of_frrk8s() {
