@@ -204,7 +204,8 @@ def test_from_1_2_0(release: Path, cluster: Cluster, routers: list[Router], tain
         wait_rollout(cluster)
     reader.leave_to("release/test_guides.py::test_upgrade_step_for_images_from_a_registry", "`REGISTRY=none`")
     reader.leave_to("chart/test_alerts.py::test_pool_alert_labels_and_annotations", "Alertmanager routes")
-    reader.untested("routers know different nodes")
+    reader.leave_to("e2e/bgp/test_bgp_rollout_peers.py::test_node_selectors_prevent_the_pause_at_a_node_that_the_router_does_not_list",
+                    "routers know different nodes")
     assert not reader.steps_left
 
 

@@ -71,6 +71,15 @@ def test_a_node_that_the_router_does_not_list_waits_only_for_one_new_speaker(s: 
     assert_continues(s)
 
 
+def test_node_selectors_prevent_the_pause_at_a_node_that_the_router_does_not_list(s: BgpScenario) -> None:
+    s.use_only("frr")
+    s.create(neighbors=[Neighbor(node.name, node.ip) for node in s.lab.nodes[1:]])
+    bgp.patch(s.lab, "BGPPeer", "frr", nodeSelectors=bgp.on_nodes(*s.others))
+    pose_as_metallb(s)
+    update_first_node(s)
+    assert_continues(s)
+
+
 def test_a_pause_outlasts_a_reboot_of_the_router(s: BgpScenario) -> None:
     s.use_only("frr")
     s.serve()
