@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from test.lab.sandbox import ROOT
 
 MEMORY_TRIM_S = 40  # three checks of an idle process by common/runtime/memtrim.h, plus a margin
-# The factors by which a row that misses its goal may exceed its published figure. Times vary far more than memory.
-MEMORY_MARGIN, TIME_MARGIN = 1.1, 1.5
+# The factors by which a row that misses its goal may exceed its published figure. Times vary far more than memory and ratios.
+STEADY_MARGIN, TIME_MARGIN = 1.1, 1.5
 
 
 def published() -> dict[str, float]:
@@ -32,7 +32,7 @@ class Row:
 
     @property
     def fails(self) -> bool:
-        margin = MEMORY_MARGIN if self.unit == " MiB" else TIME_MARGIN
+        margin = STEADY_MARGIN if self.unit in (" MiB", "x") else TIME_MARGIN
         return not self.met and self.value > margin * published().get(self.what.lower(), 0)
 
     @property

@@ -80,7 +80,7 @@ def test_chains_overlap_and_keep_their_order() -> None:
 
 @pytest.mark.parametrize("what,value,unit,verdict", [
     ("known", 20, " MiB", "met"), ("known", 32, " MiB", "MISSED"), ("known", 34, " MiB", "FAILED"), ("known", 44, " s", "MISSED"),
-    ("known", 46, " s", "FAILED"), ("other", 21, " s", "FAILED")])
+    ("known", 46, " s", "FAILED"), ("known", 34, "x", "FAILED"), ("other", 21, " s", "FAILED")])
 def test_a_missed_goal_fails_only_beyond_its_published_figure(monkeypatch: pytest.MonkeyPatch, what: str, value: int, unit: str,
                                                               verdict: str) -> None:
     assert row.published(), "docs/figures.md has the table"
