@@ -649,7 +649,7 @@ TEST(last_good_version_can_be_a_duplicate)
 TEST(peers_on_two_links_are_no_duplicates)
 {
         put(BGPCONF_PEERS, "p", "'myASN':1,'peerASN':2,'interface':'a'");
-        put(BGPCONF_PEERS, "q", "'myASN':1,'peerASN':2,'interface':'b'");
+        put(BGPCONF_PEERS, "q", "'myASN':1,'peerASN':3,'interface':'b'");
         ck_assert_ptr_null(valid(BGPCONF_PEERS, "q")->warning);
 }
 
