@@ -19,6 +19,9 @@
 #   problem, last_words            why the last check has failed, and what the user must know or do after a success
 #   current_revision               the hash of the DaemonSet's template (read_speakers)
 #   those that $SPEAKER lists      one speaker Pod (select_speaker)
+#
+# Assign the answer of a request to a variable or write it to a file before you use it, because bash ignores a failed $(...) in an
+# argument. Add `|| exit` in a function that runs as a condition or inside $(...), because `set -e` does not apply there.
 . packaging/lib/container.sh
 . packaging/lib/registry.sh
 . packaging/lib/node.sh
@@ -78,9 +81,9 @@ has_release() { # fails for an installation without Helm
         [ "$RELEASE" != - ]
 }
 
-read_ownership() { # writes $work/ownership, which is empty if the chart of the release can be replaced
-        helm_release get manifest "$RELEASE" 2>"$log" | awk -f packaging/lib/release.awk >"$work/ownership" ||
-                die "cannot read the Helm release $RELEASE: $(last_error)"
+read_ownership() { # writes $work/release.yaml, and $work/ownership, which is empty if the chart of the release can be replaced
+        helm_release get manifest "$RELEASE" >"$work/release.yaml" 2>"$log" || die "cannot read the Helm release $RELEASE: $(last_error)"
+        awk -f packaging/lib/release.awk "$work/release.yaml" >"$work/ownership" || exit
 }
 
 # The controller recreates this Secret, even while it is being replaced by MetalLB 0.14.3, which has none. Helm would refuse to take it.

@@ -142,7 +142,8 @@ def test_an_unreadable_kubeconfig_is_quoted(deployer: Offline) -> None:
     assert "k3s.yaml: permission denied" in error and "no current context" not in error
 
 
-@pytest.mark.parametrize("call", ["get namespace metallb-system --ignore-not-found -o name", "rollout status", "get ipaddresspools"])
+@pytest.mark.parametrize("call", ["get namespace metallb-system --ignore-not-found -o name", "rollout status", "get ipaddresspools",
+                                  "OnDelete"])
 def test_a_failed_kubectl_call_is_quoted(deployer: Offline, call: str) -> None:
     deployer.fake("buildah", 'while [ $# -gt 1 ]; do [ "$1" != --iidfile ] || echo id >"$2"; shift; done')
     deployer.fake("kubectl", f"""case "$*" in
