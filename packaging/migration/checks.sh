@@ -23,7 +23,9 @@ check_nodes_are_ready() {
 
 # Kubernetes updates this number only when the DaemonSet or a Pod changes, so it is read again before each node.
 check_speakers_can_return() { # refuse|die
-        [ "$(get_daemonset 'jsonpath={.status.numberMisscheduled}')" != 0 ] && [ -n "$(nodes_left)" ] || return 0
+        local misscheduled
+        misscheduled=$(get_daemonset 'jsonpath={.status.numberMisscheduled}')
+        [ "$misscheduled" != 0 ] && [ -n "$(nodes_left)" ] || return 0
         "$1" "a node has a NoSchedule taint that is newer than its speaker, and would get no new one. Remove the taint, let the" \
                 "speakers tolerate it, or delete that Pod ($(kube get nodes -o go-template='{{range $node := .items}}{{range .spec.taints}}
                 {{- if eq .effect "NoSchedule"}}{{$node.metadata.name}}:{{.key}}
@@ -48,13 +50,13 @@ check_raw_text() {
 }
 
 check_frrk8s_peers() {
-        local names
+        local names found
         names=$(peers_where '$5 != "-" || $6 != "-"')
         [ -z "$names" ] ||
                 refuse "FRR-K8s ignores sourceAddress and localASN of BGPPeer $names, but metallb-c applies them; remove the field"
         for names in $(awk '$7 != "-" { print $7 }' "$work/peers"); do
-                [ -n "$(kube get secret "$names" --ignore-not-found -o name)" ] ||
-                        refuse "the password Secret $names of a BGPPeer is not in namespace $NAMESPACE; copy it there"
+                found=$(kube get secret "$names" --ignore-not-found -o name)
+                [ -n "$found" ] || refuse "the password Secret $names of a BGPPeer is not in namespace $NAMESPACE; copy it there"
         done
 }
 

@@ -28,12 +28,14 @@ find_frrk8s() { # pods|daemonsets ARGUMENT...
 }
 
 is_frrk8s_external() { # OWNER
-        local namespace name
-        [[ $(get_daemonset 'jsonpath={.spec.template.spec.containers[*].args}') != *frrk8s-namespace* ]] || return 0
+        local arguments namespace name owner
+        arguments=$(get_daemonset 'jsonpath={.spec.template.spec.containers[*].args}') || exit
+        [[ $arguments != *frrk8s-namespace* ]] || return 0
         find_frrk8s daemonsets --all-namespaces >"$work/frr-k8s"
         while read -r namespace name; do
                 [ "$namespace" = "$NAMESPACE" ] || return 0
-                [ "$(list_with_owners daemonsets --field-selector "metadata.name=$name" | cut -d' ' -f3)" = "$1" ] || return 0
+                owner=$(list_with_owners daemonsets --field-selector "metadata.name=$name" | cut -d' ' -f3) || exit
+                [ "$owner" = "$1" ] || return 0
         done <"$work/frr-k8s"
         return 1
 }

@@ -70,9 +70,10 @@ render_with() { # RELEASE CHART --reset-values ARGUMENT...
 }
 
 helm_check_forward() {
-        local key
+        local implementation key
         render_chart
-        [ "$(template_implementation)" != metallb-c ] || return 0
+        implementation=$(template_implementation)
+        [ "$implementation" != metallb-c ] || return 0
         key=$(filter_objects only='IPAddressPool|L2Advertisement|BGPPeer|BGPAdvertisement|BFDProfile|Community' <"$work/rendered" |
                 sed -n 's/^kind: //p' | sort -u | one_line)
         [ -z "$key" ] || refuse "values that MetalLB ignores would now create objects ($key). Remove those values, for example with" \

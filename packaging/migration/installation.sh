@@ -38,7 +38,10 @@ find_installation() { # sets $NAMESPACE, $RELEASE, $daemonset, $deployment and $
 }
 
 is_finished() {
-        [ -z "$is_resumed" ] && [ "$(template_implementation)" = "$target" ] && [ "$(nodes_of "$target")" = "$(nodes_of)" ]
+        local implementation
+        [ -z "$is_resumed" ] || return
+        implementation=$(template_implementation) || exit
+        [ "$implementation" = "$target" ] && [ "$(nodes_of "$target")" = "$(nodes_of)" ]
 }
 
 # Argo CD 2 marks its objects only with a label that the chart sets too. They are recognized by its field manager, or by the chart's
@@ -101,9 +104,11 @@ read_installation() { # also sets $mode
 
 # Prints the fields with which a Pod pulls images as the speakers do.
 print_pull_fields() { # MORE_SECRETS
-        local name secrets=
-        for name in $(get_daemonset 'jsonpath={.spec.template.spec.imagePullSecrets[*].name}') $1; do secrets+="{name: \"$name\"}, "; done
-        echo "  serviceAccountName: \"$(speaker_account)\""
+        local account name names secrets=
+        account=$(speaker_account) || exit
+        names=$(get_daemonset 'jsonpath={.spec.template.spec.imagePullSecrets[*].name}') || exit
+        for name in $names $1; do secrets+="{name: \"$name\"}, "; done
+        echo "  serviceAccountName: \"$account\""
         echo "  imagePullSecrets: [$secrets]"
 }
 
@@ -119,6 +124,8 @@ images_of() { # MANIFEST
 
 # The nodes may have deleted MetalLB's images since the migration.
 test_images_of() { # MANIFEST
+        local fields
+        fields=$(print_pull_fields "")
         # shellcheck disable=SC2046 # a list
-        test_images "$(nodes_of)" IfNotPresent "$(print_pull_fields "")" $(images_of "$1")
+        test_images "$(nodes_of)" IfNotPresent "$fields" $(images_of "$1")
 }

@@ -22,7 +22,7 @@ print_arguments() { # WORKLOAD CONTAINER
                 is_value { is_value = 0; next }
                 $0 ~ replaced "=" || $0 == "\"--metrics-plain-http\"" { next }
                 $0 ~ replaced "\"$" { is_value = 1; next }
-                { printf ", %s", $0 }'
+                { printf ", %s", $0 }' || exit
         printf ']'
 }
 
@@ -34,8 +34,10 @@ print_workload_patch() { # KIND NAME
                 [[ -z $value || $value == [[\{]* ]] || value="\"$value\""
                 print_operation "/spec/template/spec/$field" "$value"
         done
-        print_operation $path/resources "$(kube get "$1/$2" -o "jsonpath={$selected.resources}")"
-        print_operation $path/args "$(print_arguments "$1/$2" "$2")"
+        value=$(kube get "$1/$2" -o "jsonpath={$selected.resources}")
+        print_operation $path/resources "$value"
+        value=$(print_arguments "$1/$2" "$2")
+        print_operation $path/args "$value"
         print_operation $path/imagePullPolicy "\"$pull_policy\""
         value=$(kube get "$1/$2" -o "jsonpath={$selected.env}")
         print_operation $path/env "${value:-[]}"

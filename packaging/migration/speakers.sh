@@ -61,6 +61,8 @@ select_speaker() { # NODE
 # Over HTTPS, a speaker requires a token that may read /metrics, and it needs the permission to verify one. It gets its own token, so
 # it learns nothing.
 create_metrics_role() {
+        local account
+        account=$(speaker_account) || exit
         has_metrics_role=yes
         kube apply -f - >"$log" 2>&1 <<END || die "cannot create the role that lets this command read the speakers' metrics: $(last_error)"
 apiVersion: rbac.authorization.k8s.io/v1
@@ -75,7 +77,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: "$NAMESPACE:migration-metrics"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "$NAMESPACE:migration-metrics"}
-subjects: [{kind: ServiceAccount, name: "$(speaker_account)", namespace: "$NAMESPACE"}]
+subjects: [{kind: ServiceAccount, name: "$account", namespace: "$NAMESPACE"}]
 END
 }
 
