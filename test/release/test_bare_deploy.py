@@ -125,6 +125,13 @@ def test_install_upgrade_collect_garbage_and_roll_back(user: Workstation, cluste
     assert running_tag(cluster) == tags[1] and cluster.wait_response(next(iter(elected)), 80).startswith("web-")
 
 
+def speakers_started_before_the_upgrade(cluster: Cluster) -> set[str]:
+    upgraded = cluster.kubectl("get", "secrets", "-n", NAMESPACE, "-l", "owner=helm,status=deployed",
+                               "-o", "jsonpath={.items[0].metadata.creationTimestamp}")
+    return {p["metadata"]["uid"] for p in cluster.program_pods("speaker")
+            if p["status"]["containerStatuses"][0]["state"]["running"]["startedAt"] <= upgraded}
+
+
 def test_a_node_that_is_down_or_joins_later(user: Workstation, cluster: Cluster) -> None:
     node, machine = cluster.nodes[2], cluster.machines["node3"]
     machine.kill()
@@ -156,7 +163,9 @@ def test_a_node_that_is_down_or_joins_later(user: Workstation, cluster: Cluster)
     before = pod_uids(cluster)
     output = deploy(user)
     assert "node1 already has" in output and "node3 has the images now" in output
-    assert before - pod_uids(cluster) == {never_started} and "cannot use the image" not in check()
+    # The kubelet retries by itself, and can start the Pod just after the loading. A running Pod must stay.
+    stuck = {never_started} - speakers_started_before_the_upgrade(cluster)
+    assert before - pod_uids(cluster) == stuck and "cannot use the image" not in check()
 
 
 def test_the_second_day(user: Workstation, cluster: Cluster) -> None:
