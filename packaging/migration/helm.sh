@@ -8,8 +8,10 @@ RETURN_CHART=metallb-return
 ELSEWHERE="If the chart is also named elsewhere, as in a HelmChart of k3s or in Terraform, change it there too, or it will be restored."
 helm_job=''
 
+# Helm's table would not do, because a description can have line breaks. The keys of its YAML are sorted.
 read_history() { # writes "REVISION STATUS CHART" to $work/history
-        helm_release history "$RELEASE" --max 1000 2>"$log" | awk -F'\t' 'NR > 1 { print $1, $3, $4 }' >"$work/history" ||
+        helm_release history "$RELEASE" --max 1000 -o yaml 2>"$log" | awk '/^  chart: / { chart = $2 } /^  revision: / { revision = $2 }
+                /^  status: / { print revision, $2, chart }' >"$work/history" ||
                 die "cannot read the Helm release $RELEASE: $(last_error)"
 }
 

@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+"""In each of these situations the migration must go on, or name the cause and a step that works."""
+from __future__ import annotations
+
+import re
+
+import pytest
+import yaml
+
+from test.lab.lab import NAMESPACE
+from test.migrate.site import ALL_NODES, ON_LINK, REGISTRY, Site
+from test.migrate.test_migrate import interrupt
+from test.release.workstation import only_error
+
+
+def upgrade_to_metallb(site: Site, *args: str) -> None:
+    site.cluster.helm("upgrade", "metallb", str(site.cluster.dir / "stand-in"), "-n", NAMESPACE, *args)
+    site.wait_rollout()
+
+
+def test_a_line_break_in_the_history(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    site.start("helm", "native")
+    upgrade_to_metallb(site, "--description=Upgrade failed:\n\t* error\n  status: failed")
+    for helm in ("helm", "helm4"):
+        monkeypatch.setitem(site.user.programs, "helm", helm)
+        plan = site.make("migrate", REGISTRY, check=False).stdout
+        assert "installed by Helm as release metallb" in plan and "Metrics" not in plan
