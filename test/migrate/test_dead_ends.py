@@ -25,3 +25,12 @@ def test_a_line_break_in_the_history(site: Site, monkeypatch: pytest.MonkeyPatch
         monkeypatch.setitem(site.user.programs, "helm", helm)
         plan = site.make("migrate", REGISTRY, check=False).stdout
         assert "installed by Helm as release metallb" in plan and "Metrics" not in plan
+
+
+def test_the_plan_says_how_to_keep_the_metrics_of_0_14(site: Site) -> None:
+    site.start("helm", "native", version="0.14.5")
+    plan = site.make("migrate", REGISTRY, check=False).stdout
+    assert "from HTTP on port 7472 to HTTPS on port 9120" in plan
+    values = ",".join(re.findall(r"prometheus\.\w+=\w+", plan))
+    site.make("migrate", REGISTRY, "YES=1", f"HELM_ARGS=--set {values}")
+    assert "metallb_build_info" in site.user.run("curl", "-sS", f"http://{site.cluster.nodes[0].ip}:7472/metrics").stdout
