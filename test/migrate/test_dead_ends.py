@@ -34,3 +34,9 @@ def test_the_plan_says_how_to_keep_the_metrics_of_0_14(site: Site) -> None:
     values = ",".join(re.findall(r"prometheus\.\w+=\w+", plan))
     site.make("migrate", REGISTRY, "YES=1", f"HELM_ARGS=--set {values}")
     assert "metallb_build_info" in site.user.run("curl", "-sS", f"http://{site.cluster.nodes[0].ip}:7472/metrics").stdout
+
+
+def test_a_continued_run_says_what_the_speakers_run(site: Site) -> None:
+    site.start("manifests", "native")
+    interrupt(site, "Waiting for the controller", "migrate", REGISTRY)
+    assert site.nodes_with_metallb() == ALL_NODES and '"lab" runs MetalLB in' in site.make("migrate", REGISTRY, check=False).stdout
