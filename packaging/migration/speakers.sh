@@ -4,7 +4,7 @@
 #
 #   session ROUTER PREFIXES   an established BGP session, and the number of prefixes that it carries
 #   layer2 IP, bgp IP         an IP that the node announces
-#   invalid                   the speaker uses an earlier configuration, because the current one is invalid
+#   invalid                   the speaker has rejected a configuration, and has loaded no other since
 #   metallb-c                 the program says that it is metallb-c
 port_forward='' has_metrics_role='' token_time=''
 TOKEN_REUSE_S=300 # half of the shortest lifetime that Kubernetes allows
@@ -177,6 +177,17 @@ is_false_metallb() { # EXPECTED: looks at $work/facts, and sets $problem
         [ "$1" = MetalLB ] && grep -q '^metallb-c' "$work/facts" && problem="the image under MetalLB's template is that of metallb-c"
 }
 
+# MetalLB's metric stays at 1 if a correction restores the configuration that it already has. Since 0.15.3, its condition is exact.
+# A condition beside a node report is that of metallb-c, and may be a leftover.
+reports_valid_configuration() { # NODE
+        local found
+        is_served configurationstates.metallb.io || return
+        found=$(kube get configurationstates.metallb.io "speaker-$1" --ignore-not-found \
+                -o 'jsonpath={.status.conditions[?(@.type=="configReconcilerValid")].status}{.metadata.annotations.metallb\.io/node-report}') ||
+                exit
+        [ "$found" = True ]
+}
+
 require_facts() { # NODE FILE
         local deadline=$((SECONDS + 10)) # a new role takes a moment
         until read_facts "$@"; do
@@ -185,8 +196,9 @@ require_facts() { # NODE FILE
                                 "kubectl port-forward and kubectl exec; without them, see docs/migrate.md, By hand"
                 sleep 1
         done
-        ! grep -q '^invalid' "$2" ||
-                die "the speaker on node $1 uses an earlier configuration, because the current one is invalid, and a new" \
-                        "speaker would lack routes. Correct the object that its log names: kubectl logs -n $NAMESPACE" \
-                        "daemonset/$daemonset -c speaker"
+        grep -q '^invalid' "$2" || return 0
+        reports_valid_configuration "$1" && return
+        die "the speaker on node $1 has rejected a configuration, so a new speaker may lack routes. Correct the object that its log" \
+                "names: kubectl logs -n $NAMESPACE daemonset/$daemonset -c speaker. If that object is already corrected or deleted," \
+                "create an unused IPAddressPool with autoAssign: false, because MetalLB reports the error until the next change"
 }

@@ -50,15 +50,18 @@ RUN_SPEAKER = """#!/bin/sh
 case "$*" in *--metrics-plain-http*) echo "flag provided but not defined" && exit 2 ;; esac
 set -- "$@" --bgp-graceful-restart=false --bgp-protect-rollout=false
 [ -z "$METALLB_BGP_TYPE" ] || exec /with-frr "$@"
+[ ! -e /control/stale ] || exec /stale "$@"
 [ -e /control/rejected ] || exec /native "$@"
 echo '{"error":"bfd profiles section set","level":"error","message":"failed to parse the configuration"}'
 exec /rejecting "$@" --bgp=false --lb-class=example.org/none
 """
 GAUGE = "metallb_k8s_client_config_%s_bool"
-# For each program of RUN_SPEAKER, the strings to replace. A node cannot connect from its router's address.
-SPEAKERS = {"native": {},
-            "with-frr": {"sourceAddress": "peerAddress", "bfdProfile": "ignored", "metallb.io/node-report": "example.org/ignored"},
-            "rejecting": {GAUGE % "stale": "unused", GAUGE % "loaded": GAUGE % "stale"}}
+STALE = {GAUGE % "stale": "unused", GAUGE % "loaded": GAUGE % "stale"}
+NO_REPORT = {"metallb.io/node-report": "example.org/ignored"}
+# For each program of RUN_SPEAKER, the strings to replace. A node cannot connect from its router's address. MetalLB reports an IP as
+# announced whether or not the node has the interfaces.
+SPEAKERS = {"native": {}, "rejecting": STALE, "stale": STALE | NO_REPORT,
+            "with-frr": {"sourceAddress": "peerAddress", "bfdProfile": "ignored", "interfaces": "ignored", **NO_REPORT}}
 # The values of MetalLB's chart that a migration touches, as replacements in the text of its objects.
 TEMPLATE = {NAMESPACE: "{{ .Release.Namespace }}", r"(kubernetes.io/name(?:: |=)|helm.sh/chart: )metallb": r"\1{{ .Chart.Name }}",
             "type: RollingUpdate": "type: {{ .Values.speaker.updateStrategy.type }}", " webhook-service": " metallb-webhook-service",
@@ -222,6 +225,11 @@ class StandIn:
                               f"--set={MODE_VALUES[self.mode]},speaker.logLevel=debug")
         else:
             self.cluster.apply(self.manifest())
+
+    def install_with_stale_metric(self) -> None:
+        """MetalLB is in this state after an invalid object was created and deleted."""
+        self._signal("stale", True)
+        self.install()
 
     def start(self) -> None:
         self._thread.start()

@@ -9,6 +9,7 @@ import yaml
 
 from test.lab.lab import NAMESPACE
 from test.migrate.site import ALL_NODES, ON_LINK, REGISTRY, Site
+from test.migrate.stand_in import StandIn
 from test.migrate.test_migrate import interrupt
 from test.release.workstation import only_error
 
@@ -40,3 +41,15 @@ def test_a_continued_run_says_what_the_speakers_run(site: Site) -> None:
     site.start("manifests", "native")
     interrupt(site, "Waiting for the controller", "migrate", REGISTRY)
     assert site.nodes_with_metallb() == ALL_NODES and '"lab" runs MetalLB in' in site.make("migrate", REGISTRY, check=False).stdout
+
+
+def test_an_invalid_object_that_is_gone(site: Site) -> None:
+    site.start("helm", "native", install=StandIn.install_with_stale_metric)
+    site.make("migrate", REGISTRY, "YES=1")
+    site.assert_migrated()
+
+
+def test_the_metric_decides_without_configuration_states(site: Site) -> None:
+    site.start("manifests", "native", install=StandIn.install_with_stale_metric)
+    assert "create an unused IPAddressPool" in only_error(site.make("migrate", REGISTRY, "YES=1", check=False))
+    assert site.nodes_with_metallb() == ALL_NODES
