@@ -24,10 +24,12 @@ END {
                 if (("now", fact[1], fact[2]) in has) continue
                 is_released = !(fact[2] in policy)
                 is_elsewhere = ("elsewhere", fact[1], fact[2]) in has
-                if (fact[1] == "layer2" && !is_released && !is_elsewhere) report("no node announces " fact[2])
+                if (fact[1] == "layer2" && !is_released && !is_elsewhere) unannounced = fact[2]
                 if (fact[1] == "bgp" && (is_released || is_elsewhere && policy[fact[2]] == "Local")) n_gone++
         }
         for (router in routers)
                 if (sent["now", router] + n_gone < sent["before", router])
                         report("router " router " gets " sent["now", router] " of " sent["before", router] " routes")
+        # This comes last, because ACCEPT_LOSS excuses it and must not hide the others.
+        if (unannounced != "") report("no node announces " unannounced)
 }

@@ -63,12 +63,26 @@ is_ready() { # NODE
         [ "$ready" = yes ] || [[ $implementation = metallb-c && $(node_report "$1") == *'"paused":true'* ]]
 }
 
+lacks_only_announcement() {
+        [[ $problem == "no node announces "* ]]
+}
+
+print_announced_condition() { # IP: only the controller of metallb-c writes it
+        local service
+        service=$(awk -v ip="$1" '$1 == ip { print $3; exit }' "$work/services")
+        kube get service "${service#*/}" --namespace "${service%/*}" \
+                -o 'jsonpath={.status.conditions[?(@.type=="metallb.io/Announced")].message}' 2>&1 | one_line
+}
+
 explain_problem() { # NODE
         local cause='' file=$BACKUP/$1-$implementation.log
         # The log is gone once the node is given back.
         kube logs "$pod" -c speaker --tail=1000 >"$file" 2>&1 || true # the file then has the error
         if [ "$state" != running ]; then
                 cause=$(kube get pod "$pod" -o 'jsonpath={..waiting.message}' 2>&1 | one_line)
+        elif lacks_only_announcement; then
+                [ "$direction" = back ] || cause=$(print_announced_condition "${problem##* }")
+                cause+="${cause:+; }if you do not need that IP, add ACCEPT_LOSS=1"
         elif [ "$implementation" = metallb-c ]; then
                 cause=$(node_report "$1" | awk '{ gsub(/\\"/, "\047") } match($0, /"err":"/) || match($0, /"warn":"|"problems":\["/) {
                         $0 = substr($0, RSTART + RLENGTH); print substr($0, 1, index($0, "\"") - 1) }')
@@ -89,6 +103,15 @@ hand_over_frrk8s() { # NODE
                 return 0
         fi
         handed_over=$pod
+}
+
+# MetalLB also reports an IP as announced if the node lacks the interfaces of its L2Advertisement.
+accept_lost_announcement() { # NODE
+        is_yes "${ACCEPT_LOSS:-}" || return
+        lacks_only_announcement || return
+        is_ready "$1" || return
+        echo "  Accepted: $problem."
+        remember facts "$(sed '/^layer2 /d' "$work/state/facts")"
 }
 
 # Succeeds once a speaker of that implementation has all that the node had. Otherwise sets $problem.
@@ -117,6 +140,7 @@ wait_for_node() { # NODE IMPLEMENTATION SECONDS
                 report_wait $started
                 sleep 1
         done
+        accept_lost_announcement "$1" && return
         [ -z "$pod" ] || explain_problem "$1"
         return 1
 }

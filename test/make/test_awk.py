@@ -116,6 +116,7 @@ def test_release_of_this_chart_has_no_object_of_the_user(awk: Awk) -> None:
     ("", "", "session r 1", "", ""),
     ("a Cluster", "layer2 a", "bgp a", "", "no node announces a"),
     ("a Cluster", "layer2 a", "", "layer2 a", ""),
+    ("a Cluster", "session r 1,layer2 a", "session r 0", "", "router r gets 0 of 1 routes"),
     ("", "layer2 a", "", "", ""),
     ("a Cluster web idle", "session r 1,bgp a,layer2 a", "session r 0", "", ""),
     ("", "session r 10", "session r 9", "", "router r gets 9 of 10 routes"),

@@ -53,3 +53,13 @@ def test_the_metric_decides_without_configuration_states(site: Site) -> None:
     site.start("manifests", "native", install=StandIn.install_with_stale_metric)
     assert "create an unused IPAddressPool" in only_error(site.make("migrate", REGISTRY, "YES=1", check=False))
     assert site.nodes_with_metallb() == ALL_NODES
+
+
+def test_an_interface_that_no_node_has(site: Site) -> None:
+    site.start("helm", "frr")
+    site.cluster.kubectl("patch", "-n", NAMESPACE, "l2advertisement/on-link", "--type=merge", "-p", '{"spec":{"interfaces":["eth9"]}}')
+    error = only_error(site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=45", check=False))
+    assert re.search(f"runs MetalLB again: no node announces {ON_LINK} .*eth9.*ACCEPT_LOSS=1", error)
+    output = site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=45", "ACCEPT_LOSS=1").stdout
+    assert f"Accepted: no node announces {ON_LINK}." in output and "is announced" not in output.partition("Accepted")[2]
+    site.assert_migrated()
