@@ -110,7 +110,7 @@ print_rejected_by_native_mode() {
 
 check_metallb_manifest() { # $work/metallb.yaml
         local rejected
-        [[ $(images_of "$work/metallb.yaml" | sed -n '/speaker/s/^/program=/p' | identify) != *metallb-c* ]] ||
+        ! has_images_of_metallb_c "$work/metallb.yaml" ||
                 refuse "MetalLB's objects already had the images of metallb-c before the migration; see docs/migrate.md, By hand"
         ! grep -Eq 'value: *"?frr(-k8s)?"?$' "$work/metallb.yaml" || return 0
         rejected=$(print_rejected_by_native_mode | sed -n 1p)

@@ -20,8 +20,13 @@ is_chart_of_user() {
         [[ -s $work/ownership || ! $(awk 'END { print $3 }' "$work/history") =~ ^(metallb|$RETURN_CHART)-v?[0-9] ]]
 }
 
-metallb_revision() {
-        awk '$2 ~ /^(deployed|superseded)$/ && $3 ~ /^metallb-v?0\./ { revision = $1 } END { print revision }' "$work/history"
+# An upgrade to MetalLB's chart without values keeps the images of metallb-c, so the chart's name is not enough.
+find_metallb_revision() { # sets $metallb_revision, which is empty if the history has none
+        for metallb_revision in $(awk '$2 ~ /^(deployed|superseded)$/ && $3 ~ /^metallb-v?0\./ { print $1 }' "$work/history" | sort -rn); do
+                helm_print_metallb >"$work/revision.yaml"
+                has_images_of_metallb_c "$work/revision.yaml" || return 0
+        done
+        metallb_revision=
 }
 
 wait_for_helm() {
@@ -73,6 +78,7 @@ render_with() { # RELEASE CHART --reset-values ARGUMENT...
 
 helm_check_forward() {
         local implementation key
+        find_metallb_revision
         render_chart
         implementation=$(template_implementation)
         [ "$implementation" != metallb-c ] || return 0
@@ -88,9 +94,7 @@ helm_pull_fields() {
 }
 
 helm_print_metallb() {
-        local revision
-        revision=$(metallb_revision)
-        helm_release get manifest "$RELEASE" ${revision:+--revision "$revision"}
+        helm_release get manifest "$RELEASE" ${metallb_revision:+--revision "$metallb_revision"}
 }
 
 upgrade_with_strategy() { # TYPE ARGUMENT...
@@ -107,14 +111,15 @@ helm_end_forward() {
         echo "Restoring the update strategy, and removing MetalLB's permissions."
         with_chart_arguments upgrade_with_strategy "$(strategy_type)"
         last_words=$ELSEWHERE
-        [ -z "$(metallb_revision)" ] || last_words+="
-MetalLB is revision $(metallb_revision) of the release. A helm rollback without that number would only set the update strategy OnDelete."
+        [ -z "$metallb_revision" ] || last_words+="
+MetalLB is revision $metallb_revision of the release. A helm rollback without that number would only set the update strategy OnDelete."
 }
 
 # ---- back ----
 
 helm_check_back() { # writes $work/metallb.yaml
-        if [ -n "$(metallb_revision)" ]; then helm_print_metallb; else read_key $SAVED manifest; fi >"$work/metallb.yaml"
+        find_metallb_revision
+        if [ -n "$metallb_revision" ]; then helm_print_metallb; else read_key $SAVED manifest; fi >"$work/metallb.yaml"
         [ -s "$work/metallb.yaml" ] || refuse "the history of release $RELEASE has no revision of MetalLB; see docs/migrate.md, By hand"
 }
 
@@ -123,7 +128,10 @@ upgrade_to_manifest() { # NAME=VALUE...: for filter_objects
         printf '%s\n' 'apiVersion: v2' "name: $RETURN_CHART" 'version: 1.0.0' >"$work/chart/Chart.yaml"
         echo '{{ .Files.Get "manifest.yaml" }}' >"$work/chart/templates/all.yaml"
         filter_objects is_whole=1 "$@" <"$work/metallb.yaml" >"$work/chart/manifest.yaml"
-        run_helm upgrade "$RELEASE" "$work/chart" --reset-values -f "$work/values.yaml"
+        # The user's next upgrade can reuse these values, so they must suit MetalLB's chart.
+        awk -f packaging/migration/without-images.awk "$work/values.yaml" >"$work/return-values.yaml"
+        run_helm upgrade "$RELEASE" "$work/chart" --reset-values -f "$work/return-values.yaml" \
+                --set "speaker.updateStrategy.type=$(strategy_type)"
 }
 
 # MetalLB's chart has no pools, so Helm would delete those that the values have created since.
@@ -142,11 +150,12 @@ helm_begin_back() {
 
 helm_end_back() {
         last_words=$ELSEWHERE
-        if [ -n "$(metallb_revision)" ]; then
-                echo "Rolling back to revision $(metallb_revision), which restores MetalLB's chart and the update strategy."
-                run_helm rollback "$RELEASE" "$(metallb_revision)"
+        if [ -n "$metallb_revision" ]; then
+                echo "Rolling back to revision $metallb_revision, which restores MetalLB's chart and the update strategy."
+                run_helm rollback "$RELEASE" "$metallb_revision"
         else
                 upgrade_to_manifest
                 echo "The history no longer has MetalLB's chart. Its objects are restored; name that chart in your next helm upgrade."
+                echo "If you had your own controller.image or speaker.image, set those values again then."
         fi
 }

@@ -122,6 +122,10 @@ images_of() { # MANIFEST
         filter_objects only='DaemonSet|Deployment' <"$1" | sed -n 's/^[ -]*image: *//p' | tr -d "\"'" | sort -u
 }
 
+has_images_of_metallb_c() { # MANIFEST
+        [[ $(images_of "$1" | sed -n '/speaker/s/^/program=/p' | identify) == *metallb-c* ]]
+}
+
 # The nodes may have deleted MetalLB's images since the migration.
 test_images_of() { # MANIFEST
         local fields

@@ -70,7 +70,10 @@ save_metallb() {
         implementation=$(template_implementation)
         is_saved=$(read_key $SAVED format)
         [ "$implementation" != metallb-c ] || return 0
-        [ -z "$is_resumed" ] || [ -z "$is_saved" ] || return 0
+        if [ -n "$is_saved" ]; then
+                [ -z "$is_resumed" ] || return 0
+                [ "$implementation" = MetalLB ] || return 0
+        fi
         mkdir "$work/saved"
         printf $STATE_FORMAT >"$work/saved/format"
         "${method}_print_metallb" >"$work/saved/manifest"

@@ -145,6 +145,16 @@ def test_losses(awk: Awk, tmp_path: Path, now: str, announced: str, excused: str
     assert awk("migration/losses", "", *operands) == expected
 
 
+@pytest.mark.parametrize("given,expected", [
+    ({"controller": {"image": {"tag": "a"}}, "speaker": {"image": {"tag": "a"}, "logLevel": "debug"}}, {"speaker": {"logLevel": "debug"}}),
+    ({"controller": {"image": {"tag": "a"}}, "frr-k8s": {"image": "b"}}, {"frr-k8s": {"image": "b"}}),
+    ({"speaker": {"frr": {"image": {"tag": "a"}}, "image": {"pullSecrets": ["b"]}}}, {"speaker": {"frr": {"image": {"tag": "a"}}}}),
+    (None, None),
+])
+def test_without_images(awk: Awk, given: dict | None, expected: dict | None) -> None:
+    assert yaml.safe_load(awk("migration/without-images", yaml.safe_dump(given))) == expected
+
+
 WITH_IPV6 = 'IPAddressPool p addresses "[fd00::/64]",BGPAdvertisement a - -'
 
 

@@ -63,3 +63,22 @@ def test_an_interface_that_no_node_has(site: Site) -> None:
     output = site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=45", "ACCEPT_LOSS=1").stdout
     assert f"Accepted: no node announces {ON_LINK}." in output and "is announced" not in output.partition("Accepted")[2]
     site.assert_migrated()
+
+
+def test_going_back_after_an_upgrade_that_kept_the_images(site: Site) -> None:
+    site.start("helm", "native")
+    site.make("migrate", REGISTRY, "YES=1")
+    upgrade_to_metallb(site)
+    assert not site.nodes_with_metallb()
+    assert "Rolling back to revision 1," in site.make("migrate-back", "YES=1").stdout and site.nodes_with_metallb() == ALL_NODES
+
+
+def test_going_back_without_the_history_leaves_values_for_metallb(site: Site) -> None:
+    site.start("helm", "native")
+    site.make("migrate", REGISTRY, "YES=1")
+    site.cluster.kubectl("delete", "secret", "-n", NAMESPACE, "sh.helm.release.v1.metallb.v1")
+    assert "name that chart in your next helm upgrade" in site.make("migrate-back", "YES=1").stdout
+    pods = site.pod_uids()
+    upgrade_to_metallb(site)
+    assert site.nodes_with_metallb() == ALL_NODES and site.pod_uids() == pods
+    assert yaml.safe_load(site.cluster.helm("get", "values", "metallb", "-n", NAMESPACE, "-o", "yaml"))["speaker"]["logLevel"] == "debug"
