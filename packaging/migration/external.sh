@@ -114,6 +114,8 @@ external_begin_back() {
 }
 
 external_end_back() {
-        [ "$(get_daemonset 'jsonpath={.spec.updateStrategy.type}')" = "$(strategy_type)" ] ||
+        local type
+        type=$(get_daemonset 'jsonpath={.spec.updateStrategy.type}')
+        [ "$type" = "$(strategy_type)" ] ||
                 last_words="Now commit the last change: set the speakers' update strategy back to $(strategy_type). That restarts no Pod."
 }

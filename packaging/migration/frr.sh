@@ -134,15 +134,19 @@ stop_frrk8s_on() { # NODE
 
 # An FRR that has started beside metallb-c has not got the port of BFD.
 restart_frrk8s_on() { # NODE
+        local found
         uses_bfd || return 0
         delete_frrk8s_pods --field-selector "spec.nodeName=$1" || return
-        [ ! -s "$work/state/orphaned" ] || [ -n "$(find_frrk8s daemonsets)" ] || kube create -f "$work/state/orphaned" >/dev/null
+        [ -s "$work/state/orphaned" ] || return 0
+        found=$(find_frrk8s daemonsets) || return
+        [ -n "$found" ] || kube create -f "$work/state/orphaned" >/dev/null
 }
 
 wait_for_frrk8s() {
-        local name kinds=daemonsets,deployments
+        local name names kinds=daemonsets,deployments
         ! uses_bfd || kinds=deployments # the Pods may fail until they get the port
-        for name in $(kube get $kinds -o name | awk '/frr-k8s/'); do
+        names=$(kube get $kinds -o name 2>"$log" | awk '/frr-k8s/') || die "cannot list the $kinds: $(last_error)"
+        for name in $names; do
                 echo "Waiting for $name."
                 kube rollout status "$name" --request-timeout=0 --timeout="${TIMEOUT}s" >"$log" 2>&1 ||
                         grep -q 'only available for RollingUpdate' "$log" ||

@@ -65,3 +65,10 @@ def test_a_setting_that_cannot_be_read_is_not_dropped(site: Site) -> None:
     site.assert_migrated()
     (controller,) = site.cluster.program_pods("controller")[0]["spec"]["containers"]
     assert controller["resources"] == resources and "--log-level=debug" in controller["args"]
+
+
+def test_the_wait_for_frr_k8s_is_not_skipped(site: Site) -> None:
+    site.start("manifests", "frr-k8s")
+    site.make("migrate", REGISTRY, "YES=1")
+    assert not ignored_failures(site, "migrate-back", "YES=1", containing="daemonsets,deployments -o name", limit=1)
+    assert not site.nodes_with_metallb()
