@@ -51,7 +51,7 @@ check_raw_text() {
 
 check_frrk8s_peers() {
         local names found
-        names=$(peers_where '$5 != "-" || $6 != "-"')
+        names=$(peers_where 'source_address != "-" || local_asn != "-"')
         [ -z "$names" ] ||
                 refuse "FRR-K8s ignores sourceAddress and localASN of BGPPeer $names, but metallb-c applies them; remove the field"
         for names in $(awk '$7 != "-" { print $7 }' "$work/peers"); do
@@ -65,11 +65,11 @@ check_0_14() {
         local names addresses schema
         schema=$(kube get crd bgppeers.metallb.io -o 'jsonpath={.spec.versions}')
         [[ $schema != *dualStackAddressFamily* ]] || return 0
-        names=$(peers_where '$4 ~ /^0+[a-z]*$/')
+        names=$(peers_where 'hold_time ~ /^0+[a-z]*$/')
         [ -z "$names" ] || refuse "holdTime: 0s in BGPPeer $names means 90 s in MetalLB 0.14, but no timer in metallb-c; set 90s"
         [ "$mode" != native ] || return 0
         addresses=$(kube get ipaddresspools.metallb.io -o 'jsonpath={..spec.addresses[*]}')
-        remember dual-stack "$(peers_where '$8 == "-" && ($2 ~ /:/ ? has_ipv4 : has_ipv6)' \
+        remember dual-stack "$(peers_where 'disable_mp == "-" && (address ~ /:/ ? has_ipv4 : has_ipv6)' \
                 has_ipv4="$(grep -cF . <<<"$addresses")" has_ipv6="$(grep -cF : <<<"$addresses")")"
 }
 
@@ -122,7 +122,7 @@ check_back() {
         check_nodes_are_ready
         check_speakers_can_return refuse
         check_configuration_is_valid
-        names=$(peers_where '$2 == "-" || $2 == "default-gateway"')
+        names=$(peers_where 'address == "-" || address == "default-gateway"')
         [ -z "$names" ] || refuse "BGPPeer $names has no peerAddress, so MetalLB would announce nothing; set it"
         "${method}_check_back"
         [ "$method" = external ] || check_metallb_manifest

@@ -10,7 +10,7 @@ OWNER='{{with .metadata.annotations}}{{or (index . "meta.helm.sh/release-name") 
         {{- with index . "argocd.argoproj.io/tracking-id"}}{{.}}{{end}}{{end}}'
 
 uses_bfd() {
-        [ -n "$(peers_where '$3 != "-"')" ]
+        [ -n "$(peers_where 'bfd_profile != "-"')" ]
 }
 
 # Prints "KIND/NAME NAME_LABEL OWNER". An Application's tracking ID has its name before the first colon.

@@ -88,14 +88,15 @@ read_peers() {
 }
 
 peers_where() { # AWK_CONDITION [NAME=VALUE...]: prints their names on one line
-        awk "$1"' { printf "%s%s", (n++ ? " " : ""), $1 }' "${@:2}" "$work/peers"
+        awk '{ address = $2; bfd_profile = $3; hold_time = $4; source_address = $5; local_asn = $6; disable_mp = $8 }
+                '"$1"' { printf "%s%s", (n++ ? " " : ""), $1 }' "${@:2}" "$work/peers"
 }
 
 read_installation() { # also sets $mode
         : >"$work/values.yaml"
         find_method
         read_peers
-        mode=$(awk '$4 != "metallb-c" { print $9; exit }' "$work/speakers")
+        mode=$(awk '{ implementation = $4; mode = $9 } implementation != "metallb-c" { print mode; exit }' "$work/speakers")
         [ -n "$mode" ] || mode=$(get_daemonset 'jsonpath={.spec.template.spec.containers[*].env[?(@.name=="METALLB_BGP_TYPE")].value}')
         mode=${mode:-native}
         [ "$method" != helm ] || helm_release get values "$RELEASE" -o yaml >"$work/values.yaml" 2>"$log" ||

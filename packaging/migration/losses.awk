@@ -4,8 +4,9 @@
 
 part == "excused" { is_excused[$1] }
 part == "announced" { is_announced[$1] }
-part == "now" { request[$3] = $6; state[$3, $1] = $4 }
-part != "before" || $3 in is_excused { next }
-request[$3] != $6 { next } # its owner has changed or deleted it
-!(($3, $1) in state) { print "Service " $3 " no longer has the IP " $1; next }
-state[$3, $1] != "idle" && !($1 in is_announced) { print "no node announces " $1 " of Service " $3 }
+{ ip = $1; service = $3; state = $4; request = $6 }
+part == "now" { request_now[service] = request; state_now[service, ip] = state }
+part != "before" || service in is_excused { next }
+request_now[service] != request { next } # its owner has changed or deleted it
+!((service, ip) in state_now) { print "Service " service " no longer has the IP " ip; next }
+state_now[service, ip] != "idle" && !(ip in is_announced) { print "no node announces " ip " of Service " service }
