@@ -99,13 +99,23 @@ def test_implementation(awk: Awk, program: str, expected: str) -> None:
     ("all/charts/net/charts/lb/templates/speaker.yaml", "DaemonSet", "all-lb-speaker", "keys net lb"),
     ("metallb/templates/pools.yaml", "IPAddressPool", "home", "object IPAddressPool/home"),
     ("metallb/templates/bgp.yaml", "Secret", "password", "object Secret/password"),
+    ("metallb/charts/frr-k8s/templates/webhooks.yaml", "Service", "frr-k8s-webhook-service", ""),
+    *(("metallb/templates/mine.yaml", kind, name, f"object {kind}/{name}") for kind, name in (
+        ("Service", "ingress-nginx-controller"), ("Deployment", "ingress-nginx-controller"), ("ClusterRole", "ingress-nginx"),
+        ("Secret", "frr-password"), ("Secret", "metallb-frr-password"), ("ConfigMap", "metallb-memberlist-config"),
+        ("CustomResourceDefinition", "routes.example.org"))),
 ])
 def test_release(awk: Awk, path: str, kind: str, name: str, expected: str) -> None:
     assert awk("lib/release", f"---\n# Source: {path}\n{yaml.safe_dump(resource(kind, name))}") == expected
 
 
-def test_release_of_this_chart_has_no_object_of_the_user(awk: Awk) -> None:
+@pytest.mark.parametrize("more", [
+    "prometheus.podMonitor.enabled=true,prometheus.prometheusRule.enabled=true,controller.replicas=2,fullnameOverride=other",
+    "prometheus.serviceMonitor.enabled=true,speaker.serviceAccount.name=mine,controller.extraArgs[0]=--webhook-secret=mine",
+    "speaker.enabled=false,networkpolicies.defaultDeny=true"])
+def test_release_of_this_chart_has_no_object_of_the_user(awk: Awk, more: str) -> None:
     values = "ipAddressPools[0].name=a,ipAddressPools[0].addresses[0]=10.0.0.0/24,networkpolicies.enabled=true,rbac.keepMetalLB=true"
+    values += f",prometheus.serviceAccount=a,prometheus.namespace=b,{more}"
     manifest = helm("template", "lb", str(CHART), "--no-hooks", "--kube-version=1.34.0", f"--set={values}").stdout
     assert "\nkind: IPAddressPool" in manifest and awk("lib/release", manifest) == ""
 

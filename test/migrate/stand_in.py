@@ -172,8 +172,8 @@ class StandIn:
         crd = copy.deepcopy(upstream_bgp.FRRK8S_CRD)
         crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["x-kubernetes-preserve-unknown-fields"] = True
         return [crd, self._frr_startup(f"{name}-frr-startup"), *upstream.binding("Cluster", name, name),
-                *({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": NAMESPACE}}
-                  for kind in ("ServiceAccount", "Secret")),
+                *({"apiVersion": "v1", "kind": kind, "metadata": {"name": own_name, "namespace": NAMESPACE}}
+                  for kind, own_name in (("ServiceAccount", name), ("Secret", "frr-k8s-webhook-server-cert"))),
                 {"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": name, "namespace": NAMESPACE, "labels": labels},
                  "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}}]
 
