@@ -129,7 +129,7 @@ def pack(build: Path = ROOT / "build", *args: str) -> Path:
 
 def umbrella(directory: Path) -> Path:
     """Builds the umbrella chart in users/umbrella, with a local copy of this chart as its dependency."""
-    shutil.copytree(CHART, directory / "metallb")
     shutil.copytree(CHART_TESTS / "users/umbrella", directory / "metallb-system")
+    shutil.copytree(CHART, directory / "metallb-system/charts/metallb")
     helm("dependency", "build", str(directory / "metallb-system"))
     return directory / "metallb-system"

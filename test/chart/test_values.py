@@ -174,6 +174,13 @@ def test_the_umbrella_chart(tmp_path: Path) -> None:
     assert found.get("IPAddressPool")["spec"]["addresses"] == ["192.168.1.240-192.168.1.244"]
 
 
+def test_a_copy_without_its_crds_does_not_render(tmp_path: Path) -> None:
+    parent = umbrella(tmp_path)
+    shutil.rmtree(parent / "charts/metallb/charts")
+    assert "lacks its directory charts/crds" in render_error({}, parent)
+    assert not render({"metallb": {"crds": {"enabled": False}}}, chart=parent).of("CustomResourceDefinition")
+
+
 def test_documented_umbrella_dependency_matches() -> None:
     output = re.findall(r"^```yaml\n(dependencies:.*?)^```$", (ROOT / "docs/migrate.md").read_text(), re.M | re.S)
     chart = yaml.safe_load((CHART_TESTS / "users/umbrella/Chart.yaml").read_text())

@@ -1,6 +1,11 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* Rejects values that would mislead. Each message names the key and the fix. Renders nothing. */}}
 {{- include "metallb.readValues" . }}
+{{- /* Helm notices a missing dependency only in the top chart. Its old versions lack .Subcharts. */}}
+{{- $lacksCRDs := and (hasKey . "Subcharts") (not (.Subcharts).crds) }}
+{{- if and $lacksCRDs (ne (toString (.Values.crds).enabled) "false") }}
+{{- fail "crds.enabled: this copy of the chart lacks its directory charts/crds, probably because .gitignore has `charts`. Copy the chart again, and add it with `git add --force`. If you install the CRDs separately, set crds.enabled=false." }}
+{{- end }}
 {{- if .Values.configInline }}
 {{- fail "configInline: ConfigMap configuration was removed in MetalLB 0.13. Create IPAddressPool and L2Advertisement objects, and remove this key." }}
 {{- end }}

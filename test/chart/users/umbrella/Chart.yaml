@@ -3,5 +3,4 @@ name: metallb-system
 version: 0.0.0
 dependencies:
   - name: metallb
-    version: 1.4.0
-    repository: file://../metallb
+    version: ">=1.0.0-0"
