@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The method for Argo CD, Flux, a parent chart, and whatever else owns the workloads. The user changes them there, and this command
 # replaces the Pods.
+PARENT_STEPS="If the chart is a dependency of yours, follow docs/migrate.md, In a parent chart."
 
 has_committed_template() { # WORKLOAD
         local found
@@ -49,7 +50,7 @@ describe_commit() {
         echo "MetalLB is installed by $installer. Make this change there, in ONE commit:"
         if [ -n "$chart" ]; then
                 echo "Replace MetalLB's chart with charts/metallb of this repository, version $VERSION. Keep the release name, an alias,"
-                echo "and your own objects."
+                echo "and your own objects. $PARENT_STEPS"
                 print_values "$chart" "$(migration_values)"
         elif [ "$daemonset" = speaker ]; then
                 write_kustomization '{"type": "OnDelete"}'
@@ -103,6 +104,7 @@ describe_return() {
         fi
         echo "Restore MetalLB's chart. Remove the values controller.image and speaker.image, and any $IMAGE_LABEL/ key of"
         echo "controller.nodeSelector. If you run helm upgrade yourself, add --reset-values, because Helm would keep them."
+        echo "$PARENT_STEPS"
         print_values "$chart" "speaker: {updateStrategy: {type: OnDelete}}"
 }
 

@@ -17,7 +17,6 @@ from test.lab.sandbox import ROOT
 SKIPPED = {
     "kubectl create -f services.yaml": "needs an empty cluster; covered by test/e2e/controller/test_restore.py",
     "kubectl create -f backup.yaml": "as above",
-    "helm dependency update": "needs the reader's own chart; covered by test/chart/test_values.py",
     "helm template charts/metallb -f values.yaml": "this helm build needs --kube-version; covered by test/chart/test_values.py",
     "kubectl edit configmap kube-proxy -n kube-system": "kube-proxy is not a Pod here and has no ConfigMap",
     "kubectl rollout restart daemonset/kube-proxy -n kube-system": "as above",

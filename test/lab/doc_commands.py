@@ -50,6 +50,15 @@ class Command(NamedTuple):
         return not (self.is_install or self.is_quick_start or self.is_query)
 
 
+def section(page: str, heading: str) -> str:
+    """Returns the text below a heading, up to the next one."""
+    return re.split(r"(?m)^##+ ", (ROOT / "docs" / page).read_text().split(f"# {heading}\n")[1])[0]
+
+
+def blocks(page: str, heading: str, kind: str) -> list[str]:
+    return [part["body"] for part in MARKDOWN_PART.finditer(section(page, heading)) if part["kind"] == kind]
+
+
 def commands() -> list[Command]:
     """Returns the helm and kubectl commands in document order. Skips mentions without an argument, such as `kubectl drain` or `helm install
     --wait`, in running text."""

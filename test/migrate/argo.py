@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -11,19 +10,21 @@ from typing import Any
 from test.cluster.cluster import Cluster
 from test.lab.lab import tool, tools_dir
 from test.lab.process import NotYet, Process
-from test.migrate.sources import editing
+from test.migrate.sources import editing, git
 
 URL = "git://127.0.0.1/repository"
 REDIS = "--redis=127.0.0.1:6379"
 APPLICATIONS = "/apis/argoproj.io/v1alpha1/namespaces/argocd/applications"
+APPLICATION_SETS = "/apis/argoproj.io/v1alpha1/namespaces/argocd/applicationsets"
+REFRESH_SET = "argocd.argoproj.io/application-set-refresh"
 REFRESH = "argocd.argoproj.io/refresh"
 
 
-def crd(kind: str) -> dict[str, Any]:
+def crd(kind: str, **more: Any) -> dict[str, Any]:
     plural, schema = f"{kind.lower()}s", {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     return {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": f"{plural}.argoproj.io"},
             "spec": {"group": "argoproj.io", "scope": "Namespaced", "names": {"kind": kind, "plural": plural},
-                     "versions": [{"name": "v1alpha1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}]}}
+                     "versions": [{"name": "v1alpha1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}, **more}]}}
 
 
 def resource(version: str, kind: str, name: str, **fields: Any) -> dict[str, Any]:
@@ -60,7 +61,7 @@ class ArgoCD:
 
     def start(self) -> None:
         self.cluster.make_namespace("argocd")
-        self.cluster.apply([crd("Application"), crd("AppProject")])
+        self.cluster.apply([crd("Application"), crd("AppProject"), crd("ApplicationSet", subresources={"status": {}})])
         self.cluster.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
         self.cluster.apply([resource("v1", "ConfigMap", "argocd-cm"),
                             resource("v1", "Secret", "argocd-secret", stringData={"server.secretkey": "test"}),
@@ -77,11 +78,11 @@ class ArgoCD:
     def stop(self) -> None:
         for process in reversed(self.processes):
             process.kill()
+        self.cluster.api.delete(APPLICATION_SETS)
         self.cluster.api.delete(APPLICATIONS)
 
     def git(self, *args: str) -> str:
-        return subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.org", *args], cwd=self.repository, check=True,
-                              stdout=subprocess.PIPE, text=True).stdout.strip()
+        return git(self.repository, *args)
 
     def add(self, name: str, namespace: str, *paths: str) -> Path:
         path = self.repository / f"apps/{name}.yaml"
@@ -89,15 +90,40 @@ class ArgoCD:
             document.update(application(name, namespace, *paths))
         return path
 
+    def add_set(self) -> None:
+        """Adds an ApplicationSet that installs each directory of system/ into the namespace of that name."""
+        spec = application("", "{{path.basename}}", "{{path}}")["spec"]
+        spec["sources"][0]["helm"] = {"releaseName": "metallb"}
+        with editing(self.repository / "apps/system.yaml") as document:
+            document.update(resource("argoproj.io/v1alpha1", "ApplicationSet", "system", spec={
+                "generators": [{"git": {"repoURL": URL, "revision": "main", "directories": [{"path": "system/*"}]}}],
+                "syncPolicy": {"preserveResourcesOnDeletion": True},  # a finalizer would outlive the controller
+                "template": {"metadata": {"name": "{{path.basename}}"}, "spec": spec}}))
+        self._start("argocd-applicationset-controller", [
+            tool("argocd"), "-n", "argocd", "--argocd-repo-server=127.0.0.1:8081", "--metrics-addr=127.0.0.1:8090",
+            "--probe-addr=127.0.0.1:8091", "--webhook-addr=127.0.0.1:8092"], "Starting workers")
+
+    def applications(self) -> list[str]:
+        return sorted({o["metadata"]["name"] for o in self.cluster.api.items(APPLICATIONS)} - {"root"})
+
     def commit(self) -> str:
         """Commits all changes, and waits until Argo CD has applied them. The annotation stands in for a Git webhook."""
         self.git("add", "-A")
         self.git("commit", "-m", "change")
         head = self.git("rev-parse", "HEAD")
-        for name in ("root", *sorted(path.stem for path in self.repository.glob("apps/*.yaml"))):
-            self.cluster.api.patch(f"{APPLICATIONS}/{name}", {"metadata": {"annotations": {REFRESH: "normal"}}})
-            self.cluster.wait_for(f"Application {name} is synced", lambda name=name: self._is_synced(name, head), 180, 0.5)
+        self._sync("root", head)
+        if self.cluster.api.items(APPLICATION_SETS):
+            path = f"{APPLICATION_SETS}/system"
+            self.cluster.api.patch(path, {"metadata": {"annotations": {REFRESH_SET: "true"}}})
+            self.cluster.wait_for("the ApplicationSet has read Git",
+                                  lambda: REFRESH_SET not in self.cluster.api.get(path)["metadata"].get("annotations", {}), 60, 0.5)
+        for name in self.applications():
+            self._sync(name, head)
         return head
+
+    def _sync(self, name: str, head: str) -> None:
+        self.cluster.api.patch(f"{APPLICATIONS}/{name}", {"metadata": {"annotations": {REFRESH: "normal"}}})
+        self.cluster.wait_for(f"Application {name} is synced", lambda: self._is_synced(name, head), 180, 0.5)
 
     def revert_to(self, commit: str) -> None:
         self.git("revert", "--no-commit", f"{commit}..")

@@ -5,11 +5,24 @@ from __future__ import annotations
 import contextlib
 import functools
 import os
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import yaml
+
+from test.chart.chart import HELM
+from test.lab.doc_commands import blocks
+from test.lab.lab import tool
+
+PARENT_STEPS = ("migrate.md", "In a parent chart")
+GITIGNORE = "charts\n*.tgz\nChart.lock\n"  # as the umbrella user has it
+
+
+def git(directory: Path, *args: str) -> str:
+    return subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.org", *args], cwd=directory, check=True,
+                          stdout=subprocess.PIPE, text=True).stdout.strip()
 
 
 @contextlib.contextmanager
@@ -56,10 +69,24 @@ class Umbrella(Source):
         self.directory, self.name, self.alias, self.prefix = directory, name, alias, f"{alias or 'metallb'}."
 
     def use(self, chart: Path) -> None:
-        dependency = {"name": "metallb", "version": yaml.safe_load((chart / "Chart.yaml").read_text())["version"],
-                      "repository": f"file://{os.path.relpath(chart, self.directory)}", **({"alias": self.alias} if self.alias else {})}
+        """Follows the manual. `chart` is MetalLB's, or charts/metallb in a clone."""
+        version = yaml.safe_load((chart / "Chart.yaml").read_text())["version"]
+        forward, back = blocks(*PARENT_STEPS, "sh")
+        if not version.startswith("0."):
+            self._depend_on(yaml.safe_load(blocks(*PARENT_STEPS, "yaml")[0])["dependencies"][0])
+            self.type_in(forward, chart.parents[1])
+            return
+        self._depend_on({"name": "metallb", "version": version, "repository": f"file://{os.path.relpath(chart, self.directory)}"})
+        self.type_in(back if (self.directory / "charts/metallb").exists() else 'helm dependency update "$PARENT"', chart)
+
+    def _depend_on(self, dependency: dict[str, str]) -> None:
         with editing(self.directory / "Chart.yaml") as document:
-            document.update(apiVersion="v2", name=self.name, version="0.1.0", dependencies=[dependency])
+            document.update(apiVersion="v2", name=self.name, version="0.1.0",
+                            dependencies=[dependency | ({"alias": self.alias} if self.alias else {})])
+
+    def type_in(self, text: str, directory: Path) -> None:
+        subprocess.run(["sh", "-c", f'helm() {{ "$0" "$@"; }}\n{text}', tool(HELM)], cwd=directory, check=True,
+                       env={**os.environ, "PARENT": str(self.directory), "HELM_REPOSITORY_CONFIG": os.devnull})
 
     def values(self) -> contextlib.AbstractContextManager[dict[str, Any]]:
         return editing(self.directory / "values.yaml")

@@ -16,7 +16,7 @@ from test.lab.lab import NAMESPACE
 from test.migrate.argo import ArgoCD
 from test.migrate.command import Command, printed_values
 from test.migrate.site import ALL_NODES, REGISTRY, Site
-from test.migrate.sources import Application, Source, Umbrella
+from test.migrate.sources import GITIGNORE, Application, Source, Umbrella
 from test.migrate.stand_in import StandIn
 from test.release.test_bare_deploy import change_sources, running_tag
 from test.release.workstation import only_error
@@ -36,7 +36,7 @@ class Owner:
 
     def set_up(self, user: str) -> None:
         """Creates the repository of an example user."""
-        files = self.argo.repository / "config"
+        files = self.argo.repository / (f"system/{NAMESPACE}" if user == "umbrella" else "config")
         shutil.copytree(USERS / user, files, ignore=shutil.ignore_patterns("Application.yaml", "services.yaml"))
         if user == "gitops":
             self.site.namespace = "metallb"
@@ -47,7 +47,8 @@ class Owner:
         elif user == "homelab":
             self.source = Application(self.argo.add("metallb", NAMESPACE, "upstream", "config"))
         else:
-            self.argo.add("metallb", NAMESPACE, "config")
+            (self.argo.repository / ".gitignore").write_text(GITIGNORE)
+            self.argo.add_set()
             self.source = Umbrella(files, "metallb-system")
 
     def install(self, old: StandIn) -> None:
@@ -113,9 +114,11 @@ def test_a_user_migrates_upgrades_twice_and_goes_back(site: Site, owner: Owner, 
     cluster.wait_response(ip, 80, 60)
     assert f"make cluster-images {REGISTRY}" in only_error(site.make("deploy", REGISTRY, check=False))
 
+    applications = owner.argo.applications()
     with site.answering(ip):
         (owner.commit_images if way == "commit" else owner.migrate)(registry)
-        assert not site.nodes_with_metallb()
+        assert not site.nodes_with_metallb() and owner.argo.applications() == applications
+        cluster.kubectl("get", "crd", "configurationstates.metallb.io")
         for _ in range(2):
             change_sources(site.user)
             owner.commit_images(registry)

@@ -14,7 +14,7 @@ from test.lab.lab import NAMESPACE
 from test.migrate import stand_in
 from test.migrate.command import Command, printed_values
 from test.migrate.site import ALL_NODES, ON_LINK, REGISTRY, Site
-from test.migrate.sources import Umbrella
+from test.migrate.sources import Umbrella, git
 from test.release.workstation import PLAIN, Workstation, clone, only_error
 
 
@@ -201,9 +201,11 @@ def test_a_service_that_loses_its_ip_is_no_success(site: Site) -> None:
 def test_a_parent_chart_that_is_named_metallb(site: Site) -> None:
     """It has a pool, and calls its dependency by an alias. MetalLB 0.14.3 has no Secret metallb-webhook-cert."""
     parent = Umbrella(site.cluster.dir / "parent", "metallb", "lb")
+    git(site.cluster.dir, "init", "parent")
 
     def upgrade(*args: str) -> None:
-        site.cluster.helm("dependency", "update", "--skip-refresh", str(parent.directory))
+        git(parent.directory, "add", "-A")
+        git(parent.directory, "commit", "-m", "change")
         site.cluster.helm("upgrade", "--install", "metallb", str(parent.directory), "-n", NAMESPACE, *args)
 
     def install(old: stand_in.StandIn) -> None:
