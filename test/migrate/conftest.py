@@ -11,6 +11,7 @@ from test.cluster.cluster import Cluster
 from test.cluster.conftest import pytest_runtest_makereport  # noqa: F401 - adds the cluster's state to a failure report
 from test.lab.routers import Router, new_router
 from test.migrate import stand_in
+from test.migrate.argo import ArgoCD
 from test.migrate.site import Site
 from test.release.conftest import cluster, registries, shared_cluster  # noqa: F401 - fixtures
 from test.release.test_bare_deploy import builder, user  # noqa: F401 - fixtures
@@ -36,3 +37,13 @@ def site(user: Workstation, cluster: Cluster, registries: None, router: Router, 
     made = Site(user, router)
     yield made
     made.stop()
+
+
+@pytest.fixture
+def argo(site: Site) -> Iterator[ArgoCD]:
+    made = ArgoCD(site.cluster)
+    try:
+        made.start()
+        yield made
+    finally:
+        made.stop()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shutil
-from collections.abc import Iterator
 
 import pytest
 import yaml
@@ -92,13 +91,8 @@ class Owner:
 
 
 @pytest.fixture
-def owner(site: Site) -> Iterator[Owner]:
-    argo = ArgoCD(site.cluster)
-    try:
-        argo.start()
-        yield Owner(site, argo)
-    finally:
-        argo.stop()
+def owner(site: Site, argo: ArgoCD) -> Owner:
+    return Owner(site, argo)
 
 
 @pytest.mark.parametrize("name,version,registry,way", [

@@ -28,7 +28,7 @@ EXAMPLE_REGISTRY = "registry.example"
 PLACEHOLDER = re.compile(rf"\b({'|'.join(PLACEHOLDERS)}|{EXAMPLE_REGISTRY})\b")
 # These commands are for a cluster in another state. They must say so, and change nothing.
 REFUSED = {"make migrate-back": "MetalLB",
-           "helm install metallb charts/metallb -n metallb-system --create-namespace": "still in use"}
+           "helm install metallb charts/metallb -n metallb-system --create-namespace -f values.yaml": "still in use"}
 # These do not use the reader's cluster, or are only the start of a command.
 NOT_TYPED = re.compile(r"make (demo|dist|install|manifests|publish|site|test)\b|helm (\w+|dependency update|install --wait"
                        r"|upgrade --install --take-ownership)$")
