@@ -31,7 +31,7 @@ find_installation() { # sets $NAMESPACE, $RELEASE, $daemonset, $deployment and $
                         "choose one with NAMESPACE= and RELEASE=, or see docs/migrate.md, By hand"
         read -r NAMESPACE component daemonset RELEASE image _ implementation <"$work/found"
         [ "$component" = speaker ] ||
-                die "$NAMESPACE/$daemonset is from Bitnami's chart, whose objects differ; see docs/migrate.md, By hand"
+                die "$NAMESPACE/$daemonset is from Bitnami's chart, whose objects differ; see docs/migrate.md, From Bitnami's chart"
         deployment=$(awk -v ns="$NAMESPACE" -v name="${daemonset%speaker}controller" \
                 '$1 == ns && $3 == name { print $3 }' "$work/workloads")
         running="$implementation ($image)"
@@ -64,7 +64,7 @@ find_method() { # sets $method and $installer
         local owner
         owner=$(get_daemonset 'jsonpath={.metadata.ownerReferences[*].kind}')
         [ -z "$owner" ] ||
-                die "an operator manages MetalLB through a $owner object, and would revert the migration; see docs/migrate.md, By hand"
+                die "an operator manages MetalLB through a $owner object, and would revert the migration; that is not supported"
         installer=$(find_external_tool)
         if [ -n "$installer" ]; then
                 method=external

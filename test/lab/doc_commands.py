@@ -22,6 +22,7 @@ DOCS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 MARKDOWN_PART = re.compile(r"^#+ (?P<heading>[^\n]*)$|^```(?P<kind>\w*)\n(?P<body>.*?)^```$|`(?P<spoken>(?:kubectl|helm) [^`]+)`",
                            re.M | re.S)
 COMMAND_LINE = re.compile(r"^(?:kubectl|helm) (?:[^\n]*<<EOF\n.*?^EOF|[^\n]*)$", re.M | re.S)
+BITNAMI_STEPS = ("migrate.md", "From Bitnami's chart")
 QUERY = re.compile(r"kubectl (get|describe|explain|label node|metallb)\b")
 PLACEHOLDERS = {"SERVICE": "web", "NODE": "node1", "REVISION": "1", "NAMESPACE": "metallb-system"}  # values that a reader would substitute
 
@@ -59,13 +60,18 @@ def blocks(page: str, heading: str, kind: str) -> list[str]:
     return [part["body"] for part in MARKDOWN_PART.finditer(section(page, heading)) if part["kind"] == kind]
 
 
+def without_bitnami(path: Path) -> str:
+    """Returns a page without the steps that need a release of Bitnami's chart. test/migrate/test_bitnami.py follows those."""
+    return path.read_text().replace(section(*BITNAMI_STEPS), "")
+
+
 def commands() -> list[Command]:
     """Returns the helm and kubectl commands in document order. Skips mentions without an argument, such as `kubectl drain` or `helm install
     --wait`, in running text."""
     found = []
     for path in (p for p in DOCS if p.name not in ("bgp.md", "releasing.md")):
         heading = ""
-        for part in MARKDOWN_PART.finditer(path.read_text()):
+        for part in MARKDOWN_PART.finditer(without_bitnami(path)):
             heading = part["heading"] or heading
             inline = " ".join((part["spoken"] or "").split())
             if part["kind"] == "console":

@@ -15,7 +15,7 @@ from test.cluster.churn import wait_rollout
 from test.cluster.cluster import DEFAULT_TOLERATIONS, Cluster
 from test.cluster.test_release_upgrade import create_services, install_release, release, rollout_under_traffic  # noqa: F401 - a fixture
 from test.cluster.traffic import traffic
-from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands
+from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands, without_bitnami
 from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
 from test.release.test_bare_deploy import REPOSITORY, TOOLS, builder, deploy, pod_uids, running_tag, user  # noqa: F401 - fixtures
@@ -30,7 +30,7 @@ PLACEHOLDER = re.compile(rf"\b({'|'.join(PLACEHOLDERS)}|{EXAMPLE_REGISTRY})\b")
 REFUSED = {"make migrate-back": "MetalLB",
            "helm install metallb charts/metallb -n metallb-system --create-namespace -f values.yaml": "still in use"}
 # These do not use the reader's cluster, or are only the start of a command.
-NOT_TYPED = re.compile(r"make (demo|dist|install|manifests|publish|site|test)\b|helm (\w+|dependency update|install --wait"
+NOT_TYPED = re.compile(r"make (demo|dist|install|manifests|publish|site|test)\b|helm (\w+|install --wait"
                        r"|upgrade --install --take-ownership)$")
 WITH_VALUES = ("install.md", "migrate-by-hand.md")  # only a reader who changes a value or comes from MetalLB has a values.yaml
 UNINSTALL = ["helm uninstall metallb -n metallb-system", "make unload-images"]
@@ -43,7 +43,7 @@ class Code(NamedTuple):
 
 def code_of_guides() -> Iterator[Code]:
     for path in GUIDES:
-        for found in CODE.finditer(path.read_text()):
+        for found in CODE.finditer(without_bitnami(path)):
             if found["span"]:
                 yield Code(path.name, " ".join(found["span"].split()))
             elif found["kind"] == "console":

@@ -10,7 +10,7 @@
 {{- fail "configInline: ConfigMap configuration was removed in MetalLB 0.13. Create IPAddressPool and L2Advertisement objects, and remove this key." }}
 {{- end }}
 {{- if .Values.extraDeploy }}
-{{- fail "extraDeploy: this chart does not render extra objects. Move pools and advertisements to ipAddressPools and l2Advertisements, apply other objects separately, and remove this key." }}
+{{- fail "extraDeploy: this chart does not render extra objects. Move pools and advertisements to ipAddressPools and l2Advertisements, apply other objects separately, and remove this key. If the release already has those objects, follow docs/migrate.md (From Bitnami's chart) instead, because Helm would delete them." }}
 {{- end }}
 {{- with .Values.protocol }}
 {{- if eq (lower (toString .)) "bgp" }}
