@@ -136,6 +136,7 @@ class ArgoCD:
         sync = status.get("sync", {})
         behind = [r for r in status.get("resources", []) if r.get("status", "Synced") != "Synced" and not r.get("requiresPruning")]
         wanted = found["spec"].get("source", {}).get("targetRevision", head)  # an Application with one source names a commit
-        is_current = set(sync.get("revisions", [sync.get("revision")])) == {wanted} and REFRESH not in found["metadata"].get("annotations", {})
+        revisions = set(sync.get("revisions", [sync.get("revision")]))
+        is_current = revisions == {wanted} and REFRESH not in found["metadata"].get("annotations", {})
         is_done = is_current and sync["status"] != "Unknown" and not behind and "operation" not in found
         return is_done or NotYet((behind, status.get("conditions"), status.get("operationState", {}).get("message")))
