@@ -231,18 +231,35 @@ bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret)
         return true;
 }
 
-bool ipam_free_ranges_last(const struct ipam_pool *p, size_t f, struct ip *ret)
+static bool is_end_of_subnet(struct u128 at, unsigned size)
 {
-        static const struct ipam_pool_spec avoiding = { .avoid_buggy = true };
+        return at.lo % size == 0 || at.lo % size == size - 1;
+}
 
+/* Finds the last free address that is neither the first nor the last of a subnet of @size addresses. */
+static bool find_last_inner(const struct ipam_pool *p, size_t f, unsigned size, struct ip *ret)
+{
         for (struct tree_node *n = tree_last(&p->free[f]); n; n = tree_prev(n)) {
-                struct ipam_free_range range = *container_of(n, struct ipam_free_range, node);
+                const struct ipam_free_range *range = container_of(n, struct ipam_free_range, node);
+                struct u128 at = range->last;
 
-                if (!trim_buggy_ends(&avoiding, ipam_family_at(f), &range.first, &range.last))
+                while (is_end_of_subnet(at, size) && ipam_u128_cmp(at, range->first) > 0)
+                        at = ipam_u128_sub(at, ipam_u128_of(1));
+                if (is_end_of_subnet(at, size))
                         continue;
-                *ret = ip_from_u128(ipam_family_at(f), range.last);
+                *ret = ip_from_u128(ipam_family_at(f), at);
                 return true;
         }
+        return false;
+}
+
+bool ipam_free_ranges_last(const struct ipam_pool *p, size_t f, struct ip *ret)
+{
+        /* The smallest subnet with room for a node, a client and a Service is a /29. Its ends include those of all
+         * larger subnets. */
+        for (unsigned size = 8; size <= 256; size *= 2)
+                if (find_last_inner(p, f, size, ret))
+                        return true;
         return ipam_free_ranges_first(p, f, ret);
 }
 

@@ -596,7 +596,8 @@ void ipam_free_ranges_clear(struct ipam_pool *p);
 void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p);
 /* Finds the first free address of the family with index @f. Returns false if there is none. */
 bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret);
-/* Finds the free address that would be allocated last. It ends in .0 or .255 only if all free addresses do. */
+/* Finds the free address that would be allocated last. It can be the first or last address of a subnet only if
+ * all free addresses can. */
 bool ipam_free_ranges_last(const struct ipam_pool *p, size_t f, struct ip *ret);
 void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f);
 /* Removes @ip from the free ranges if it is free. */
