@@ -368,8 +368,8 @@ static void report_unrestored(struct plan_builder *b)
                         "the annotation " REQUEST_RECORD_ANNOTATION " \"%.100s\" was not followed: %s",
                         kv_get(&b->s->meta.annotations, REQUEST_RECORD_ANNOTATION), reason));
         add_fix_to_last_event(b,
-                "Update DNS records and firewall rules, or request the old IP with the annotation metallb.io/loadBalancerIPs. If the Service is a copy, remove " REQUEST_RECORD_ANNOTATION
-                " from its manifest");
+                "Update DNS records and firewall rules, or request the old IP with the annotation metallb.io/loadBalancerIPs. If the Service is a copy, set " REQUEST_RECORD_ANNOTATION
+                " in its manifest to the new IP");
 }
 
 static void report_restore_wait(struct plan_builder *b)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import random
+import re
 from pathlib import Path
 from typing import Any
 
@@ -109,6 +110,20 @@ def test_copy_takes_nothing_and_is_told_why(lab: Lab) -> None:
     assert lab.wait_address("copy") != ip and lab.addresses("web") == [ip]
     lab.wait_for("an event names the owner",
                  lambda: any(e["reason"] == "IPNotRestored" and "default/web" in e["message"] for e in lab.events("copy")))
+
+
+def test_copy_that_follows_the_advice_has_a_usable_ip_and_a_record(lab: Lab) -> None:
+    lab.pool("a", "10.213.0.16/28")
+    lab.service("web")
+    manifest = lab.service_object("copy", annotations={RECORD: lab.wait_address("web")})
+    lab.kubectl("apply", "-f", "-", input=json.dumps(manifest))
+    ip = lab.wait_address("copy")
+    (event,) = lab.wait_for("the event arrives", lambda: [e for e in lab.events("copy") if e["reason"] == "IPNotRestored"])
+    manifest["metadata"]["annotations"] = dict.fromkeys(re.findall(r"set (\S+) in its manifest to the new IP", event["message"]), ip)
+    lab.kubectl("apply", "-f", "-", input=json.dumps(manifest))
+    lab.service("later")
+    lab.wait_address("later")
+    assert (ip, record(lab, "copy")) == ("10.213.0.30", ip)
 
 
 @pytest.mark.parametrize("command", ["apply", "apply --server-side", "replace"])
