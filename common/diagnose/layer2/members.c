@@ -16,9 +16,10 @@ const struct model_speaker *diagnose_find_unbound(const struct model *m)
         return NULL;
 }
 
-static bool is_in_dispute(const struct model_speaker *s)
+/* A speaker that has lost only one peer is not cut off: that peer is. */
+static bool is_cut_off(const struct model_speaker *s)
 {
-        return s->down_votes > 0 || (s->report && s->report->state_counts[NODEREPORT_DEAD] > 0);
+        return s->is_isolated || s->down_votes > s->alive_votes;
 }
 
 /* Names what has the node's address @ip, or returns NULL. `why` reads only one Service, so a range of just that
@@ -50,7 +51,7 @@ const char *diagnose_captured_node_ip(struct model *m)
 
         SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE) {
                 const struct model_speaker *s = model_find_speaker(m, o->name);
-                const bool is_suspect = s && s->pod && is_in_dispute(s);
+                const bool is_suspect = s && s->pod && is_cut_off(s);
 
                 for (size_t i = 0; is_suspect && i < node_of(o)->n_internal; i++) {
                         const char *user = describe_user(m, &node_of(o)->addresses[i]);
