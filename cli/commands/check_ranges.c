@@ -8,6 +8,7 @@
 #include "cli/commands/internal.h"
 #include "common/base/alloc.h"
 #include "common/base/yaml.h"
+#include "common/diagnose/layer2/layer2.h"
 
 /* Maximum number of rows that a check prints per pool, because a pool may have thousands of ranges. */
 #define ROWS_MAX 5
@@ -249,10 +250,30 @@ static size_t add_warnings(struct check_report *c, const char *topic,
         return total;
 }
 
+static void check_broadcast(struct check_report *c, const struct pool_lint_subnet *subnet)
+{
+        const struct model_address *address;
+        const struct cluster_pool *pool;
+        struct model *m = c->model;
+        bool uses_layer2;
+        struct ip ip;
+
+        if (!pool_lint_broadcast(subnet, &ip))
+                return;
+        HASH_FIND(hh, m->addresses, &ip, sizeof(ip), address);
+        pool = address ? model_find_pool(m, address) : NULL;
+        uses_layer2 = pool && pool->n_l2advs > 0;
+        if (uses_layer2)
+                check_add_row(c, CHECK_WARN, "subnets", "Service %s: %s", address->claims->service->key,
+                        diagnose_l2_describe_broadcast(m, &ip));
+}
+
 static void check_subnets(struct check_report *c)
 {
         if (snapshot_uses_only_bgp(c->model->snap))
                 return;
+        for (size_t i = 0; i < c->model->subnets.n; i++)
+                check_broadcast(c, &c->model->subnets.v[i]);
         if (!pool_lint_subnets_known(&c->model->subnets))
                 check_add_row(c, CHECK_UNKNOWN, "subnets", "not all speakers have reported their interfaces");
         else if (add_warnings(c, "subnets", cli_warn_off_subnet) == 0)

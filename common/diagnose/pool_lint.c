@@ -59,6 +59,15 @@ bool pool_lint_subnets_known(const struct pool_lint_subnets *s)
         return s->n > 0 && !s->is_incomplete;
 }
 
+bool pool_lint_broadcast(const struct pool_lint_subnet *subnet, struct ip *ret)
+{
+        const bool has_broadcast = subnet->prefix.ip.family == IP_V4 && subnet->prefix.len <= 30;
+
+        if (has_broadcast)
+                *ret = ip_prefix_range(&subnet->prefix).last;
+        return has_broadcast;
+}
+
 void pool_lint_subnets_fini(struct pool_lint_subnets *s)
 {
         free(s->v);

@@ -84,11 +84,29 @@ static bool is_off_subnet(const struct model *m, const struct ip *ip)
         return pool_lint_subnets_known(&m->subnets);
 }
 
+const char *diagnose_l2_describe_broadcast(struct model *m, const struct ip *ip)
+{
+        char text[IP_TEXT_MAX], network[IP_TEXT_MAX];
+        struct ip broadcast;
+
+        for (size_t i = 0; i < m->subnets.n; i++) {
+                const struct pool_lint_subnet *s = &m->subnets.v[i];
+                const bool is_broadcast = pool_lint_broadcast(s, &broadcast) && ip_equal(ip, &broadcast);
+
+                if (is_broadcast)
+                        return bounded_printf(m->arena,
+                                "%s is the broadcast address of the nodes' subnet %s/%u, so clients there cannot reach it. Remove it from spec.addresses of the pool",
+                                ip_format(ip, text), ip_format(&s->prefix.ip, network), s->prefix.len);
+        }
+        return NULL;
+}
+
 static void add_notes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         struct model *m = ctx->model;
         bool is_routed = a->uses_bgp || pool_of(*a->pool->object)->is_routed;
 
+        diagnose_add_finding(ctx, DIAGNOSE_WARNING, diagnose_l2_describe_broadcast(m, &a->claim->ip));
         note_unserved_sharers(ctx, a);
         if (!is_routed && is_off_subnet(m, &a->claim->ip))
                 diagnose_add_finding(ctx, DIAGNOSE_NOTE,

@@ -13,6 +13,8 @@ const char *diagnose_l2_condition_reason(const struct model *m, const struct dia
 /* Adds the findings and the announcing node of an IP that has a pool and endpoints. Call diagnose_l2_elect()
  * first. */
 void diagnose_l2_address(struct diagnose_context *ctx, struct diagnose_address_result *a);
+/* Warns that @ip is the broadcast address of a node's subnet, or returns NULL. The string is allocated in m->arena. */
+const char *diagnose_l2_describe_broadcast(struct model *m, const struct ip *ip);
 /* Reports why the Service's spread group has no effect. */
 void diagnose_l2_spread_group(struct diagnose_context *ctx);
 /* Adds notes about the addresses that the controller has skipped in the last hour, and about a conflict that

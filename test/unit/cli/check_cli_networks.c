@@ -25,6 +25,23 @@
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: " \
         "{metallb.io/ip-allocated-from-pool: lan}}\nspec: {type: LoadBalancer, clusterIP: 10.96.0.5}\n" INGRESS_IP( \
                 "192.168.1.240")
+#define SEES(n, other, state) "{\"n\":\"n" n "\",\"s\":\"alive\"},{\"n\":\"n" other "\",\"s\":\"" state "\"}"
+/* The speakers of n@a and n@b reach each other, but not that of n@dead. */
+#define VIEW(a, b, dead) \
+        REPORT_WITH(a, \
+                "\"ring\":{\"joined\":true,\"alive\":2,\"dead\":1,\"members\":[{\"n\":\"n" a \
+                "\",\"s\":\"alive\"}," SEES(b, dead, "dead") "]},")
+#define ONE_DEAD(a, b, dead) \
+        NODE(META("n3")) \
+        ALL_PODS("True", "") \
+        COMPONENT_POD("s3", "speaker", "n3", "True", "") VIEW(a, b, dead) VIEW(b, a, dead)
+#define ON_SUBNET(subnet, ip) \
+        POOL("lan", "addresses: ['" subnet "']") \
+        SERVICE("web", INGRESS_IP("'" ip "'"), "") \
+        SPEAKER("n1", \
+                "{\"v\":1,\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,\"nets\":[\"" subnet \
+                "\"]}]}")
+#define BROADCAST  "10.213.0.31 is the broadcast address of the nodes' subnet 10.213.0.0/27"
 #define IPVS_CAUSE "Service shop/web has the IP 192.168.1.240 of node n2. In IPVS mode"
 /* The fixture's time is 08:00:00. */
 #define CALICO_DOWN(time) \
@@ -54,6 +71,21 @@ static const struct {
         { STATUS, CUT_OFF CAPTURED, IPVS_CAUSE, "Open TCP" },
         { CHECK, CUT_OFF CAPTURED, "node IP             n1 can reach 0 of 1 other speakers. " IPVS_CAUSE,
                 "Open TCP" },
+        { STATUS, ONE_DEAD("1", "2", "3") CAPTURED,
+                "n3   the other speakers cannot reach this speaker. If the node is up", "IPVS" },
+        { CHECK, ONE_DEAD("1", "2", "3") CAPTURED, "n2 reports n3 as dead", "IPVS mode" },
+        { STATUS, ONE_DEAD("1", "3", "2") CAPTURED COMPONENT_POD("s2", "speaker", "n2", "False", ""),
+                IPVS_CAUSE, NULL },
+        { WHY, ON_SUBNET("10.213.0.0/27", "10.213.0.31"), BROADCAST, NULL },
+        { CHECK, ON_SUBNET("10.213.0.0/27", "10.213.0.31"), "Service shop/web: " BROADCAST, NULL },
+        { CHECK, ON_SUBNET("10.213.0.0/27", "10.213.0.31") L2ADV("ad", "ipAddressPools: [other]"), "subnets",
+                "broadcast" },
+        { CHECK, ON_SUBNET("10.213.0.0/27", "10.213.0.31") POOL("lan", "addresses: [10.213.0.0/28]"),
+                "subnets", "broadcast" },
+        { WHY, ON_SUBNET("10.213.0.0/26", "10.213.0.31"), "is announced by", "broadcast" },
+        { WHY, ON_SUBNET("10.213.0.30/31", "10.213.0.31"), "is announced by", "broadcast" },
+        { WHY, ON_SUBNET("fd00::/16", "fd00:ffff:ffff:ffff:ffff:ffff:ffff:ffff"), "is announced by",
+                "broadcast" },
         { CHECK, CUT_OFF N2_HAS("192.168.1.241"), "Open TCP", "IPVS mode" },
         { CHECK, ALL_PODS("True", "") CAPTURED, "port 7946", "IPVS mode" },
         { WHY,
