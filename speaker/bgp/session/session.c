@@ -186,7 +186,8 @@ static void hold_timer_expires(struct bgp_session *s, uint64_t now)
         else
                 failure = bgp_failure_of(BGP_FAILURE_HOLD_TIMER,
                         "the router accepted the connection, but did not answer the OPEN before the hold timer "
-                        "expired; check peerPort and the router's log");
+                        "expired; check peerPort and the router's log. For eBGP with a router in another subnet, "
+                        "set ebgpMultiHop, and enable multihop on the router");
         bgp_session_fail(s, &e, failure, now);
 }
 

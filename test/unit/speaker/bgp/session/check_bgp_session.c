@@ -668,4 +668,14 @@ TEST(stops_with_a_cease_unless_the_routes_stay, .rows = ARRAY_LEN(stops))
         ck_assert_int_eq(trace.notification.data_len > 0, trace.notification.code == BGP_CEASE_SHUTDOWN);
 }
 
+/* A router without multihop accepts the connection, but its OPEN expires on the way. */
+TEST(unanswered_open_names_multihop)
+{
+        reach(BGP_FSM_OPEN_SENT);
+        (void)tick();
+        ck_assert_ptr_nonnull(strstr(status()->last_failure.text, "peerPort"));
+        ck_assert_ptr_nonnull(
+                strstr(status()->last_failure.text, "set ebgpMultiHop, and enable multihop on the router"));
+}
+
 UNIT_MAIN(.setup = setup, .teardown = teardown);
