@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bgp/internal.h"
+#include "common/bgp/share.h"
 
 void bgpconf_resolve_profile(const struct bgpconf_resolver *r)
 {
@@ -58,10 +59,6 @@ static void resolve_bfd(const struct bgpconf_resolver *r, const struct bgppeer *
 
 /* ---- warnings ---- */
 
-#define SESSION_SETTINGS(p) \
-        (p)->my_asn, (p)->local_asn, (p)->peer_asn, (p)->dynamic_asn, (p)->multihop, (p)->dual_stack, \
-                (p)->has_password, (p)->bfd_profile[0] != '\0'
-
 static bool has_same_addresses(const struct bgppeer *a, const struct bgppeer *b)
 {
         const bool has_same_origin = a->address_from.origin == b->address_from.origin &&
@@ -71,7 +68,7 @@ static bool has_same_addresses(const struct bgppeer *a, const struct bgppeer *b)
 }
 
 /* Searches the peers that are in effect, or those that are not. */
-static const struct bgppeer *find_twin(
+static const struct bgpconf_entry *find_twin(
         const struct bgpconf_resolver *r, const struct bgppeer *p, bool is_active)
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_PEERS];
@@ -84,7 +81,7 @@ static const struct bgppeer *find_twin(
                         bgpconf_shares_node(&nodes, &other->node_selectors);
 
                 if (is_twin)
-                        return other;
+                        return entry;
         }
         return NULL;
 }
@@ -94,24 +91,29 @@ bool bgpconf_awaits_successor(const struct bgpconf_resolver *r, const struct bgp
         return find_twin(r, deleted, false) && !find_twin(r, deleted, true);
 }
 
-/* Mirrors bgp_settings_can_share(). Only a speaker knows the passwords, and the AS numbers that come from its node. */
-static bool can_share_session(const struct bgppeer *a, const struct bgppeer *b)
+/* Only the speakers of a peer read its Secret. Elsewhere, the Secret's name stands for the password. */
+static struct bgp_share_key share_key_of(const struct bgpconf_entry *entry, const struct bgppeer *p)
 {
-        const uint32_t x[] = { SESSION_SETTINGS(a) }, y[] = { SESSION_SETTINGS(b) };
+        const char *password = entry->peer.is_secret_unread ? p->secret : entry->peer.password;
 
-        return memcmp(x, y, sizeof(x)) == 0;
+        return (struct bgp_share_key){ p->my_asn, p->local_asn, p->peer_asn, p->dynamic_asn, p->multihop,
+                p->dual_stack, p->bfd_profile[0] != '\0', password, strlen(password) };
 }
 
 static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
 {
-        const struct bgppeer *other = find_twin(r, p, true);
-        const bool needs_two_sessions = other && !can_share_session(p, other);
+        const struct bgpconf_entry *other = find_twin(r, p, true);
+        struct bgp_share_key own, others;
 
-        if (needs_two_sessions)
+        if (!other)
+                return;
+        own = share_key_of(r->entry, p);
+        others = share_key_of(other, bgppeer_of(other->active));
+        if (!bgp_share_keys_equal(&own, &others))
                 object_set_error(&r->entry->warning, r->conf->arena,
                         "BGPPeer %.60s connects the same node to the same router, which keeps only one of the sessions; "
-                        "remove one, or change nodeSelectors or sourceAddress",
-                        other->meta.name);
+                        "remove one, use the same settings and password or Secret, or change nodeSelectors or sourceAddress",
+                        other->active->name);
 }
 
 static bool selects_ipv6(const struct bgpadv *adv, const struct inventory_tables *t)

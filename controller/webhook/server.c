@@ -95,7 +95,7 @@ static const struct {
         [WEBHOOK_NODES] = { &resource_nodes, false, node_decode },
         [WEBHOOK_SERVICES] = { &resource_services, false, service_decode_brief },
         [WEBHOOK_NAMESPACES] = { &resource_namespaces, false, metadata_decode },
-        [WEBHOOK_BGP_PEERS] = { &resource_bgp_peers, true, bgppeer_decode },
+        [WEBHOOK_BGP_PEERS] = { &resource_bgp_peers, true, bgppeer_decode_with_password },
         [WEBHOOK_CONFSTATES] = { &resource_confstates, true, metadata_decode },
         [WEBHOOK_BGP_ADVS] = { &resource_bgp_advs, true, bgpadv_decode },
         [WEBHOOK_COMMUNITIES] = { &resource_communities, true, community_decode },

@@ -25,8 +25,8 @@ static const struct webhook_validator validators[] = {
                 webhook_community_required_kinds, webhook_validate_community },
         { "/validate-metallb-io-v1beta1-bfdprofile", "BFDProfile", bfdprofile_decode,
                 webhook_bfd_required_kinds, webhook_validate_bfd },
-        { "/validate-metallb-io-v1beta2-bgppeer", "BGPPeer", bgppeer_decode, webhook_bgp_peer_required_kinds,
-                webhook_validate_bgp_peer },
+        { "/validate-metallb-io-v1beta2-bgppeer", "BGPPeer", bgppeer_decode_with_password,
+                webhook_bgp_peer_required_kinds, webhook_validate_bgp_peer },
 };
 
 /* ---- parsing ---- */

@@ -95,7 +95,7 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     f"{BGP}/wire": (*CORE, f"{BGP}/shared"),
     f"{BGP}/bfd": (*CORE, f"{BGP}/shared", f"{BGP}/net"),
     f"{BGP}/net": (*CORE, "speaker/net", "common/bgp/node_peer.h"),
-    f"{BGP}/shared": CORE,
+    f"{BGP}/shared": (*CORE, "common/bgp/share.h"),
 }
 
 

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "common/bgp/share.h"
+
 bool bgp_settings_same_ends(const struct bgp_settings *a, const struct bgp_settings *b)
 {
         const bool same_router = ip_equal(&a->address, &b->address) && a->port == b->port;
@@ -17,13 +19,15 @@ bool bgp_settings_same_password(const struct bgp_settings *a, const struct bgp_s
         return a->password_len == b->password_len && memcmp(a->password, b->password, a->password_len) == 0;
 }
 
+static struct bgp_share_key share_key_of(const struct bgp_settings *s)
+{
+        return (struct bgp_share_key){ s->my_asn, s->local_asn, s->peer_asn, s->remote_as, s->ebgp_multihop,
+                s->dual_stack, s->has_bfd, s->password, s->password_len };
+}
+
 bool bgp_settings_can_share(const struct bgp_settings *a, const struct bgp_settings *b)
 {
-        const bool same_local_as = a->my_asn == b->my_asn && a->local_asn == b->local_asn;
-        const bool same_remote_as = a->remote_as == b->remote_as && a->peer_asn == b->peer_asn;
-        const bool same_features = a->ebgp_multihop == b->ebgp_multihop && a->dual_stack == b->dual_stack &&
-                a->has_bfd == b->has_bfd;
+        const struct bgp_share_key x = share_key_of(a), y = share_key_of(b);
 
-        return bgp_settings_same_ends(a, b) && bgp_settings_same_password(a, b) && same_local_as &&
-                same_remote_as && same_features;
+        return bgp_settings_same_ends(a, b) && bgp_share_keys_equal(&x, &y);
 }

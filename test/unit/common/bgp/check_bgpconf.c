@@ -638,6 +638,41 @@ TEST(peers_that_share_a_session_get_no_warning, .rows = ARRAY_LEN(twins))
         ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning == NULL, _i == 0);
 }
 
+TEST(peers_that_differ_in_bfd_or_dynamic_asn_get_a_warning, .rows = 2)
+{
+        put(BGPCONF_PROFILES, "b", "");
+        put(BGPCONF_PEERS, "p", _i ? PEER : "'myASN':1,'dynamicASN':'internal','interface':'a'");
+        put(BGPCONF_PEERS, "q",
+                _i ? PEER ",'bfdProfile':'b'" : "'myASN':1,'dynamicASN':'external','interface':'a'");
+        ck_assert_ptr_nonnull(valid(BGPCONF_PEERS, "q")->warning);
+}
+
+#define INLINE(password)  PEER ",'password':'" password "'"
+#define FROM_SECRET(name) PEER ",'passwordSecret':{'name':'" name "'}"
+
+static const struct {
+        const char *p, *q;
+        bool reads_secrets, warns; /* Every Secret has the password "a". */
+} passwords[] = {
+        { INLINE("a"), INLINE("b"), true, true },
+        { INLINE("a"), INLINE("a"), true, false },
+        { INLINE("b"), FROM_SECRET("s"), true, true },
+        { INLINE("a"), FROM_SECRET("s"), true, false },
+        { FROM_SECRET("s"), FROM_SECRET("t"), true, false },
+        { FROM_SECRET("s"), FROM_SECRET("t"), false, true },
+        { FROM_SECRET("s"), FROM_SECRET("s"), false, false },
+        { FROM_SECRET("s"), PEER, false, true },
+};
+
+TEST(peers_whose_passwords_may_differ_get_a_warning, .rows = ARRAY_LEN(passwords))
+{
+        f.in.find_secret = passwords[_i].reads_secrets ? find_secret : NULL;
+        set_secret("'password':'YQ=='");
+        put(BGPCONF_PEERS, "p", passwords[_i].p);
+        put(BGPCONF_PEERS, "q", passwords[_i].q);
+        ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != NULL, passwords[_i].warns);
+}
+
 TEST(last_good_version_can_be_a_duplicate)
 {
         put(BGPCONF_PEERS, "p", PEER);
