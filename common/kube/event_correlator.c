@@ -72,6 +72,8 @@ struct event_entry {
          * REPEAT_MS. */
         uint64_t bucket_empty_ms;
         uint64_t first_ns, last_ns; /* Unix time of the first and of the most recent occurrence. */
+        uint64_t
+                name_ns; /* The timestamp in the name. It is ahead of first_ns after the clock was set back. */
         unsigned count, count_written; /* Occurrences so far, and as of the start of the last write. */
         uint8_t state; /* An enum event_entry_state. */
         uint8_t type; /* An enum event_type. */
@@ -309,7 +311,8 @@ static void add_entry(struct event_correlator *c, uint64_t now_ms, uint64_t wall
         /* Cannot fail: the caller has checked that the key is new. */
         (void)tree_insert(&c->all, &e->key.node, digest_cmp);
         c->last_ns = MAX(wall_ns, c->last_ns + 1);
-        e->first_ns = e->last_ns = c->last_ns;
+        e->name_ns = c->last_ns;
+        e->first_ns = e->last_ns = wall_ns;
         e->type = (uint8_t)spec->type;
         e->count = 1;
         e->recorded_ms = now_ms;
@@ -464,7 +467,7 @@ void event_entry_name(const struct event_entry *e, struct buf *out)
         char stamp[24];
         size_t len;
 
-        (void)snprintf(stamp, sizeof(stamp), ".%" PRIx64, e->first_ns);
+        (void)snprintf(stamp, sizeof(stamp), ".%" PRIx64, e->name_ns);
         len = strnlen(name, NAME_MAX_BYTES - strlen(stamp));
         while (len > 0 && (name[len - 1] == '.' || name[len - 1] == '-'))
                 len--; /* A truncated name must still have a letter or digit before the dot. */

@@ -92,6 +92,20 @@ TEST(new_event_is_written_immediately)
         ck_assert(event_correlator_deadline(b, 100000) == UINT64_MAX);
 }
 
+TEST(timestamps_follow_a_clock_that_is_set_back)
+{
+        CLEANUP(event_correlator_freep) struct event_correlator *b = event_correlator_new();
+        CLEANUP(json_deletep) cJSON *json = NULL;
+        struct event_spec t = { .object = &service, .reason = "Before", .message = "m" };
+
+        ck_assert_int_eq(event_correlator_record(b, 0, WALL + 60000000000u, &t), 0);
+        ck_assert(event_correlator_done(b, event_correlator_next(b, 0), 0, EVENT_WRITTEN, 0));
+        t.reason = "After";
+        ck_assert_int_eq(event_correlator_record(b, 1000, WALL, &t), 0);
+        body_of(event_correlator_next(b, 1000), &json);
+        ck_assert_str_eq(json_str_at(json, "lastTimestamp", ""), "2023-11-14T22:13:20Z");
+}
+
 TEST(cluster_scoped_objects_go_to_default)
 {
         CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
