@@ -37,7 +37,7 @@ static bool is_virtual; /* This variable and the next two are set once, before a
 static int64_t start_ns; /* CLOCK_MONOTONIC when virtual time was enabled. */
 static int64_t base_ns[N_CLOCKS]; /* Value of each clock when virtual time was enabled. */
 static _Atomic int64_t skipped_ns; /* Sum of all jumps so far. */
-static _Atomic int64_t suspended_ns;
+static _Atomic int64_t suspended_ns, stepped_ns;
 
 static int64_t real_ns(clockid_t id)
 {
@@ -80,6 +80,7 @@ int clock_gettime(clockid_t id, struct timespec *t)
                                    : base_ns[id] + (real_ns(CLOCK_MONOTONIC) - start_ns) / CLOCK_SLOWDOWN +
                         atomic_load(&skipped_ns);
         ns += id == CLOCK_BOOTTIME ? atomic_load(&suspended_ns) : 0;
+        ns += id == CLOCK_REALTIME ? atomic_load(&stepped_ns) : 0;
         t->tv_sec = ns / NS_PER_S;
         t->tv_nsec = ns % NS_PER_S;
         return 0;
@@ -88,6 +89,12 @@ int clock_gettime(clockid_t id, struct timespec *t)
 void clock_simulate_suspend(int64_t ms)
 {
         atomic_fetch_add(&suspended_ns, ms * (NS_PER_S / 1000));
+}
+
+void clock_simulate_step(int64_t ms)
+{
+        assert(is_virtual);
+        atomic_fetch_add(&stepped_ns, ms * (NS_PER_S / 1000));
 }
 
 time_t time(time_t *t)

@@ -18,3 +18,5 @@ void clock_enable_virtual(void); /* Forked child processes inherit virtual time.
 bool clock_is_virtual(void);
 /* Simulates a system suspend of @ms milliseconds: only CLOCK_BOOTTIME advances. */
 void clock_simulate_suspend(int64_t ms);
+/* Sets the wall clock forward or back, as NTP does. Needs virtual time. */
+void clock_simulate_step(int64_t ms);

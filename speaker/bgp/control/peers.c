@@ -7,6 +7,7 @@
 
 #include "common/base/alloc.h"
 #include "common/runtime/log.h"
+#include "common/runtime/wall_clock.h"
 #include "speaker/bgp/status/config_problems.h"
 #include "speaker/bgp/status/peer_events.h"
 #include "speaker/bgp/status/peer_metrics.h"
@@ -323,7 +324,8 @@ void bgp_peers_report(const struct bgp_peers *ps, struct nodereport_bgp *report,
         report->sessions = arena_calloc(a, ps->all.n, sizeof(*report->sessions));
         report->n_sessions = 0;
         TREE_FOREACH (node, &ps->all)
-                report->sessions[report->n_sessions++] = bgp_peer_state_report(&peer_at(node)->state, a);
+                report->sessions[report->n_sessions++] = bgp_peer_state_report(
+                        &peer_at(node)->state, wall_clock_unix_s(peer_at(node)->state.session.since_ms), a);
 }
 
 /* ---- shutdown ---- */

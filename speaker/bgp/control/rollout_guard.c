@@ -3,9 +3,9 @@
 #include "speaker/bgp/control/rollout_guard.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "common/runtime/log.h"
+#include "common/runtime/wall_clock.h"
 #include "speaker/control/pod_proof.h"
 
 struct bgp_rollout_state { /* A ConfigurationState. */
@@ -118,7 +118,7 @@ bool bgp_rollout_guard_check(struct bgp_rollout_guard *g, const struct bgp_rollo
         CLEANUP(arena_freep) struct arena *a = arena_new(1024);
         const struct object *node = informer_get(g->host->nodes, "", g->host->node);
         const struct bgp_rollout rollout = { g->previous, reports_of(g, &revisions, REVISIONS_OLDER, a),
-                reports_of(g, &revisions, REVISIONS_SAME, a), g->started_s };
+                reports_of(g, &revisions, REVISIONS_SAME, a), wall_clock_unix_s(g->started_ms) };
         const bool has_replaced_one =
                 rollout.older.n > 0 && !revisions_began_before(&revisions, node ? node->created_s : 0);
 
@@ -141,7 +141,7 @@ bool bgp_rollout_guard_check(struct bgp_rollout_guard *g, const struct bgp_rollo
 
 void bgp_rollout_guard_init(struct bgp_rollout_guard *g, const struct control_host *host)
 {
-        *g = (struct bgp_rollout_guard){ .host = host, .started_s = time(NULL) };
+        *g = (struct bgp_rollout_guard){ .host = host, .started_ms = uv_now(host->loop) };
         speaker_pods_listen(host->speaker_pods, (struct speaker_pods_listener){ on_change, g });
 }
 

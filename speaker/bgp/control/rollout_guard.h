@@ -7,7 +7,7 @@
 
 struct bgp_rollout_guard { /* Must not be moved. */
         const struct control_host *host;
-        int64_t started_s;
+        uint64_t started_ms; /* Monotonic time. */
         struct arena *arena; /* Owns `previous`. */
         const struct nodereport_bgp *previous; /* See struct bgp_rollout. */
         struct informer *states; /* NULL until the watch is needed. */

@@ -77,7 +77,8 @@ static const char *warning_of(const struct bgp_peer_state *p, struct arena *a)
         return arena_dup(a, buf_str(&b));
 }
 
-struct nodereport_session bgp_peer_state_report(const struct bgp_peer_state *p, struct arena *a)
+struct nodereport_session bgp_peer_state_report(
+        const struct bgp_peer_state *p, int64_t since_s, struct arena *a)
 {
         const struct bgp_session_status *s = &p->session;
         const char *why_ignored = bgp_peer_state_why_ignored(p);
@@ -86,7 +87,7 @@ struct nodereport_session bgp_peer_state_report(const struct bgp_peer_state *p, 
         return (struct nodereport_session){ .peer = arena_dup(a, p->entry->latest->name),
                 .address = arena_dup(a, bgp_peer_state_address(p, address)),
                 .state = state_of(p),
-                .since_s = s->since,
+                .since_s = since_s,
                 .has_ipv4 = s->families & BGP_AFI_IPV4,
                 .has_ipv6 = s->families & BGP_AFI_IPV6,
                 .n_prefixes = s->prefixes_sent,

@@ -20,5 +20,6 @@ bool bgp_peer_state_has_address(const struct bgp_peer_state *p);
 const char *bgp_peer_state_address(const struct bgp_peer_state *p, char text[static IP_TEXT_MAX]);
 /* Returns why the speaker does not try to connect, or NULL. */
 const char *bgp_peer_state_why_ignored(const struct bgp_peer_state *p);
-/* Returns the peer's part of the node report, with its texts in @a. */
-struct nodereport_session bgp_peer_state_report(const struct bgp_peer_state *p, struct arena *a);
+/* Returns the peer's part of the node report, with its texts in @a. @since_s is session.since_ms as Unix time. */
+struct nodereport_session bgp_peer_state_report(
+        const struct bgp_peer_state *p, int64_t since_s, struct arena *a);

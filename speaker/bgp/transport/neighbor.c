@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/base/alloc.h"
 #include "common/runtime/timer.h"
@@ -62,7 +61,7 @@ static void report(struct bgp_neighbor *n, enum bgp_status_change at_least)
         if (bgp_status_compare(&n->reported, &status) < at_least)
                 return;
         went_up_or_down = (status.state == BGP_FSM_ESTABLISHED) != (n->reported.state == BGP_FSM_ESTABLISHED);
-        status.since = went_up_or_down ? time(NULL) : n->reported.since;
+        status.since_ms = went_up_or_down ? uv_hrtime() / 1000000 : n->reported.since_ms;
         n->reported = status;
         n->on_status(n->ctx, &status);
 }
@@ -381,7 +380,7 @@ struct bgp_neighbor *bgp_neighbor_new(struct bgp_context *context, const struct 
         };
         n->on_status = on_status;
         n->ctx = ctx;
-        n->reported.since = time(NULL);
+        n->reported.since_ms = uv_hrtime() / 1000000;
         closer_init(&n->closer, destroy, n);
         (void)uv_timer_init(context->loop, &n->session_timer);
         (void)uv_timer_init(context->loop, &n->periodic_timer);

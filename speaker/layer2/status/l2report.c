@@ -9,6 +9,7 @@
 
 #include "common/base/alloc.h"
 #include "common/runtime/closer.h"
+#include "common/runtime/wall_clock.h"
 #include "speaker/layer2/status/bind_address.h"
 #include "speaker/layer2/status/kernel_arp.h"
 
@@ -33,9 +34,6 @@ struct l2report {
         struct l2report_conf conf;
         struct nodereport *report; /* The reporter's. */
         struct arena *arenas[N_SECTIONS];
-        /* Unix time at which the monotonic clock was 0. It is computed once, so that an unchanged timestamp
-         * always encodes to the same text. */
-        int64_t epoch_s;
         /* The addresses that failed the self-test (speaker/layer2/failover/selftest.h). */
         struct nodereport_address *selftest_failures;
         size_t n_selftest_failures;
@@ -48,11 +46,6 @@ struct l2report {
         uv_timer_t kernel_timer;
         struct closer closer;
 };
-
-static int64_t to_unix_s(const struct l2report *nr, uint64_t ms)
-{
-        return ms == 0 ? 0 : nr->epoch_s + (int64_t)(ms / 1000);
-}
 
 static void update_anomalies(struct l2report *nr)
 {
@@ -173,13 +166,13 @@ static enum nodereport_reason selftest_reason(const struct selftest_failure *fai
 }
 
 static struct nodereport_address convert_selftest_failure(
-        const struct l2report *nr, struct arena *a, const struct selftest_failure *failure)
+        struct arena *a, const struct selftest_failure *failure)
 {
         struct nodereport_address to = { .ip = failure->ip,
                 .reason = selftest_reason(failure),
                 .iface = arena_dup(a, failure->link),
                 .node = arena_dup(a, failure->node),
-                .since_s = to_unix_s(nr, failure->since_ms) };
+                .since_s = wall_clock_unix_s(failure->since_ms) };
 
         memcpy(to.mac, failure->mac, sizeof(to.mac));
         return to;
@@ -221,14 +214,14 @@ static void update_self(struct l2report *nr, const struct dataplane_node_status 
                         .reason = blocked->foreign ? NODEREPORT_CONFLICT : NODEREPORT_BLOCKED_BY_PEER,
                         .iface = "",
                         .node = arena_dup(a, blocked->node),
-                        .since_s = to_unix_s(nr, blocked->since_ms),
+                        .since_s = wall_clock_unix_s(blocked->since_ms),
                         .is_first_use = blocked->first_use };
                 is_urgent |= blocked->first_use && !is_reported(nr->report, &blocked->ip);
                 memcpy(v[i].mac, blocked->mac, sizeof(v[i].mac));
         }
         failures = arena_calloc(a, self->n_failures + 1, sizeof(*failures));
         for (size_t i = 0; i < self->n_failures; i++)
-                failures[i] = convert_selftest_failure(nr, a, &self->failures[i]);
+                failures[i] = convert_selftest_failure(a, &self->failures[i]);
         nr->report->unfit = unfit;
         nr->report->n_unfit = self->n_unfit;
         nr->report->unchecked = copy_ips(a, self->unchecked, self->n_unchecked);
@@ -243,7 +236,8 @@ static void update_self(struct l2report *nr, const struct dataplane_node_status 
         nr->report->joined = nr->conf.memberlist && self->joined;
         nr->report->leaving = self->leaving;
         nr->report->no_failback = self->failback_until_ms == UINT64_MAX;
-        nr->report->failback_until_s = nr->report->no_failback ? 0 : to_unix_s(nr, self->failback_until_ms);
+        nr->report->failback_until_s =
+                nr->report->no_failback ? 0 : wall_clock_unix_s(self->failback_until_ms);
         section_changed(nr, SECTION_SELF, TAKE(a));
         if (is_urgent)
                 node_reporter_hurry(nr->conf.reporter, FIRST_USE_DEBOUNCE_MS);
@@ -388,7 +382,6 @@ struct l2report *l2report_new(const struct l2report_conf *conf)
         nr->report->has_memberlist = conf->memberlist;
         nr->report->any_subnet = conf->any_subnet;
         nr->report->forwarding = forwarding[conf->forwarding];
-        nr->epoch_s = (int64_t)time(NULL) - (int64_t)(uv_hrtime() / 1000000000);
         (void)uv_timer_init(conf->loop, &nr->kernel_timer); /* Never fails. */
         closer_init(&nr->closer, destroy, nr);
         if (conf->unannounced_ips)

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "speaker/bgp/control/readiness.h"
+#include "test/lib/clock.h"
 #include "test/lib/speaker/bgp_announcer_fixture.h"
 
 #define WITH_SESSION \
@@ -135,6 +136,35 @@ TEST(nothing_is_lost_where_no_session_was_reported, .rows = ARRAY_LEN(reports))
         put_report(reports[_i].node, reports[_i].report);
         start_and_fail();
         ck_assert_int_eq(pauses(), reports[_i].pauses);
+}
+
+/* The other node's session ended 10 s after this speaker's start in case 0, and 10 s before it in case 1. */
+TEST(start_of_the_wait_follows_a_step_of_the_clock, .rows = 2)
+{
+        const int64_t step_s = _i ? 60 : -60, ended_s = time(NULL) + step_s + (_i ? -10 : 10);
+        char report[200];
+
+        (void)snprintf(report, sizeof(report),
+                SESSIONS("{\\'n\\':\\'r1\\',\\'s\\':\\'Down\\',\\'since\\':%lld}"), (long long)ended_s);
+        begin_update();
+        put_report("n2", report);
+        start_and_fail();
+        clock_simulate_step(step_s * 1000);
+        ck_assert_int_eq(pauses(), !_i);
+}
+
+TEST(reported_time_of_a_session_follows_a_step_of_the_clock)
+{
+        const struct bgp_session_status down = { .failures = 1, .since_ms = uv_hrtime() / 1000000 };
+        const int64_t expected_s = time(NULL) - 60;
+
+        begin_update();
+        start();
+        clock_simulate_step(-60000);
+        report_status(1, down);
+        run_for(5000);
+        EXPECT_IN(stored(STATES), "since:");
+        ck_assert_int_le(llabs(strtoll(strstr(stored(STATES), "since:") + 6, NULL, 10) - expected_s), 1);
 }
 
 /* In case 1 the speaker cannot use the peer, and so has no session that counts routes. */

@@ -7,7 +7,7 @@ static const struct {
         enum bgp_status_change want;
         struct bgp_session_status status;
 } cases[] = {
-        { BGP_STATUS_SAME, { .since = 1 } },
+        { BGP_STATUS_SAME, { .since_ms = 1 } },
         { BGP_STATUS_COUNTED, { .sent.total = 1 } },
         { BGP_STATUS_COUNTED, { .received.total = 1 } },
         { BGP_STATUS_COUNTED, { .bfd.counters.echo_packet_input = 1 } },

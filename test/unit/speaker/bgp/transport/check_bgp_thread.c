@@ -175,7 +175,7 @@ TEST(applies_the_changes_of_a_commit_together)
         expect(a, "+10.0.0.1/32+10.0.0.2/32 EOR4");
         RUN_UNTIL (a->status.end_of_rib_sent)
                 ;
-        ck_assert(a->status.prefixes_sent == 2 && a->status.since > 0 && bgp_thread_is_alive(thread));
+        ck_assert(a->status.prefixes_sent == 2 && a->status.since_ms > 0 && bgp_thread_is_alive(thread));
         ck_assert_uint_eq(a->trace.open.identifier, 0x7f000001);
 
         set_route(a, 1, false);

@@ -11,6 +11,7 @@
 #include "common/runtime/log.h"
 #include "speaker/layer2/status/bind_address.h"
 #include "speaker/layer2/status/l2report.h"
+#include "test/lib/clock.h"
 #include "test/lib/kube/fake_kube.h"
 #include "test/lib/speaker/lan.h"
 #include "test/lib/unit.h"
@@ -149,6 +150,39 @@ TEST(writes_one_report_per_change)
         run_until_idle(&r);
         ck_assert_uint_eq(r.n_reports, 2);
         ck_assert_ptr_null(strstr(r.text, "held"));
+        fixture_fini(&r);
+}
+
+TEST(conflict_has_the_time_of_a_stepped_clock, .rows = 2)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(4096);
+        struct failover_blocked_vip blocked = {
+                .ip = net.ip, .node = "", .foreign = true, .since_ms = uv_hrtime() / 1000000
+        };
+        const struct dataplane_node_status self = { .blocked = &blocked, .n_blocked = 1 };
+        const struct dataplane_event ev = { .type = DATAPLANE_NODE_STATUS, .node_status = &self };
+        struct nodereport got;
+        struct fixture r;
+
+        fixture_init(&r, true);
+        send_event(&r, ev);
+        clock_simulate_step(_i ? 60000 : -60000);
+        for (int i = 0; i < 10;
+                i++) { /* An imprecise reading changes no report, wherever in a second it falls. */
+                unsigned n_reports;
+
+                blocked.since_ms += 100;
+                send_event(&r, ev);
+                run_until_idle(&r);
+                n_reports = r.n_reports;
+                clock_simulate_step(200);
+                send_event(&r, ev);
+                clock_simulate_step(-200);
+                run_until_idle(&r);
+                ck_assert_uint_eq(r.n_reports, n_reports);
+        }
+        ck_assert_int_eq(nodereport_decode(&got, a, r.text), 0);
+        ck_assert_int_le(llabs(got.blocked[0].since_s - time(NULL)), 5);
         fixture_fini(&r);
 }
 
