@@ -21,7 +21,7 @@ def upgrade_to_metallb(site: Site, *args: str) -> None:
 
 def test_a_line_break_in_the_history(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     site.start("helm", "native")
-    upgrade_to_metallb(site, "--description=Upgrade failed:\n\t* error\n  status: failed")
+    upgrade_to_metallb(site, "--description=Upgrade failed:\n\t* cannot patch the DaemonSet, because it is invalid\n  status: failed")
     for helm in ("helm", "helm4"):
         monkeypatch.setitem(site.user.programs, "helm", helm)
         plan = site.make("migrate", REGISTRY, check=False).stdout
