@@ -206,24 +206,33 @@ static bool build_tls(CURL *easy, const struct kube_transport *t)
                 curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) == CURLE_OK;
 }
 
+/* QUICK_EXIT abandons a hanging resolver thread instead of joining the thread on the event loop. */
+static bool build_versioned_options(CURL *h)
+{
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+        if (curl_easy_setopt(h, CURLOPT_QUICK_EXIT, 1L) != CURLE_OK)
+                return false;
+        return curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https") == CURLE_OK;
+#else
+        return curl_easy_setopt(h, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS)) == CURLE_OK;
+#endif
+}
+
 /* Sets the options that are the same for every request.
  * - PIPEWAIT makes a transfer wait for a connection that is being established, so that all transfers share
  *   one HTTP/2 connection. The option is off without TLS, because sharing is then impossible and curl would
  *   only learn that from the first response.
- * - Buffers are small, because responses are streamed.
- * - QUICK_EXIT abandons a hanging resolver thread instead of joining the thread on the event loop. */
+ * - Buffers are small, because responses are streamed. */
 static bool build_transport(CURL *h, const struct kube_transport *t)
 {
         bool ok = curl_easy_setopt(h, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_PIPEWAIT, t->is_tls ? 1L : 0L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_QUICK_EXIT, 1L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_UPLOAD_BUFFERSIZE, 16384L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)t->connect_ms) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_USERAGENT, t->user_agent) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_PATH_AS_IS, 1L) == CURLE_OK &&
-                curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https") == CURLE_OK;
+                curl_easy_setopt(h, CURLOPT_PATH_AS_IS, 1L) == CURLE_OK && build_versioned_options(h);
 
         /* PROXY and NOPROXY are set even if empty, because curl would otherwise read the environment. */
         return ok && curl_easy_setopt(h, CURLOPT_PROXY, t->proxy.url) == CURLE_OK &&
