@@ -281,10 +281,19 @@ static bool add_extension(X509 *x, int nid, const char *value)
         return ok;
 }
 
-static bool fill_self_signed(X509 *x, EVP_PKEY *key)
+static bool set_subject_and_issuer(X509 *x)
 {
         static const unsigned char cn[] = "localhost";
-        X509_NAME *name = X509_get_subject_name(x);
+        X509_NAME *name = X509_NAME_new();
+        bool ok = name && X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, cn, -1, -1, 0) == 1 &&
+                X509_set_subject_name(x, name) == 1 && X509_set_issuer_name(x, name) == 1;
+
+        X509_NAME_free(name);
+        return ok;
+}
+
+static bool fill_self_signed(X509 *x, EVP_PKEY *key)
+{
         uint64_t serial;
 
         if (RAND_bytes((unsigned char *)&serial, sizeof(serial)) != 1)
@@ -292,9 +301,8 @@ static bool fill_self_signed(X509 *x, EVP_PKEY *key)
         return X509_set_version(x, X509_VERSION_3) == 1 &&
                 ASN1_INTEGER_set_uint64(X509_get_serialNumber(x), serial >> 1 | 1) == 1 &&
                 X509_gmtime_adj(X509_getm_notBefore(x), -3600) &&
-                X509_time_adj_ex(X509_getm_notAfter(x), 3650, 0, NULL) &&
-                X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, cn, -1, -1, 0) == 1 &&
-                X509_set_issuer_name(x, name) == 1 && X509_set_pubkey(x, key) == 1 &&
+                X509_time_adj_ex(X509_getm_notAfter(x), 3650, 0, NULL) && set_subject_and_issuer(x) &&
+                X509_set_pubkey(x, key) == 1 &&
                 add_extension(x, NID_subject_alt_name, "DNS:localhost,IP:127.0.0.1,IP:::1") &&
                 add_extension(x, NID_basic_constraints, "critical,CA:TRUE") &&
                 add_extension(x, NID_ext_key_usage, "serverAuth") && X509_sign(x, key, EVP_sha256()) > 0;

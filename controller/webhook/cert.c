@@ -259,10 +259,16 @@ static bool add_extension(X509 *x, X509 *issuer, int nid, const char *value)
         return ok;
 }
 
-static bool add_name(X509_NAME *name, const char *field, const char *text)
+static bool add_to_subject(X509 *x, const char *field, const char *text)
 {
-        return X509_NAME_add_entry_by_txt(
-                       name, field, MBSTRING_UTF8, (const unsigned char *)text, -1, -1, 0) == 1;
+        X509_NAME *name = X509_NAME_dup(X509_get_subject_name(x));
+        bool ok = name &&
+                X509_NAME_add_entry_by_txt(
+                        name, field, MBSTRING_UTF8, (const unsigned char *)text, -1, -1, 0) == 1 &&
+                X509_set_subject_name(x, name) == 1;
+
+        X509_NAME_free(name);
+        return ok;
 }
 
 /* Sets @at from a date string rather than from a time_t, because time_t has only 32 bits in the OpenSSL of
@@ -289,10 +295,8 @@ static bool fill_common(X509 *x, EVP_PKEY *key, uint64_t serial, int64_t from_s,
 
 static bool fill_ca(X509 *x, EVP_PKEY *key)
 {
-        X509_NAME *name = X509_get_subject_name(x);
-
-        return add_name(name, "O", "metallb") && add_name(name, "CN", "cert") &&
-                X509_set_issuer_name(x, name) == 1 &&
+        return add_to_subject(x, "O", "metallb") && add_to_subject(x, "CN", "cert") &&
+                X509_set_issuer_name(x, X509_get_subject_name(x)) == 1 &&
                 add_extension(x, x, NID_basic_constraints, "critical,CA:TRUE") &&
                 add_extension(x, x, NID_key_usage, "critical,digitalSignature,keyEncipherment,keyCertSign") &&
                 add_extension(x, x, NID_subject_key_identifier, "hash") &&
@@ -309,8 +313,7 @@ static bool fill_leaf(X509 *x, X509 *ca, EVP_PKEY *ca_key, const struct cert_par
         (void)snprintf(san, sizeof(san), "DNS:%s%s%s", params->dns, has_alt_dns ? ",DNS:" : "",
                 has_alt_dns ? params->alt_dns : "");
         (void)snprintf(cn, sizeof(cn), "%s", params->dns);
-        return add_name(X509_get_subject_name(x), "CN", cn) &&
-                X509_set_issuer_name(x, X509_get_subject_name(ca)) == 1 &&
+        return add_to_subject(x, "CN", cn) && X509_set_issuer_name(x, X509_get_subject_name(ca)) == 1 &&
                 add_extension(x, ca, NID_subject_alt_name, san) &&
                 add_extension(x, ca, NID_basic_constraints, "critical,CA:FALSE") &&
                 add_extension(x, ca, NID_key_usage, "critical,digitalSignature,keyEncipherment") &&

@@ -10,6 +10,7 @@
 
 #include "speaker/layer2/memberlist/wire/packet.h"
 #include "test/fuzz/require.h"
+#include "test/lib/speaker/gossip_key.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -47,8 +48,7 @@ static void check_decode(const struct packet_conf *c, const uint8_t *bytes, size
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        static const struct keyring keys = { { { .bytes = "0123456789abcdef0123456789abcdef", .n = 32 } }, 1,
-                false };
+        static const struct keyring keys = { { { .bytes = { GOSSIP_KEY_BYTES }, .n = 32 } }, 1, false };
         static const uint8_t nonce[PACKET_NONCE_LEN];
         struct packet_conf c = { .keys = &keys, .verify_incoming = true, .verify_outgoing = true };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;

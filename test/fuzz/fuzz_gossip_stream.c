@@ -10,6 +10,7 @@
 
 #include "speaker/layer2/memberlist/wire/packet.h"
 #include "test/fuzz/require.h"
+#include "test/lib/speaker/gossip_key.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -50,8 +51,7 @@ static void compare_whole_and_pieces(
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        static const struct keyring keys = { { { .bytes = "0123456789abcdef0123456789abcdef", .n = 32 } }, 1,
-                false };
+        static const struct keyring keys = { { { .bytes = { GOSSIP_KEY_BYTES }, .n = 32 } }, 1, false };
         struct packet_conf c = { .keys = &keys, .verify_incoming = true };
         size_t step = size > 0 ? 1 + data[0] : 1, n = size > 0 ? size - 1 : 0;
         uint8_t *exact = malloc(n ? n : 1);

@@ -125,6 +125,21 @@ static const char *activation_error(pcap_t *p, int status)
         }
 }
 
+/* Returns the status of pcap_activate(). */
+static int activate(pcap_t *p, const struct packet_socket *ps)
+{
+        int status = pcap_set_snaplen(p, ps->family == IP_V4 ? SNAP_ARP : SNAP_NDP);
+
+        status |= pcap_set_promisc(p, 0);
+        status |= pcap_set_immediate_mode(p, 1);
+        /* libpcap rounds the size down to whole pages, and the kernel rejects an empty ring buffer. */
+        status |= pcap_set_buffer_size(p, MAX((int)ps->buffer_bytes, getpagesize()));
+        status |= pcap_set_protocol_linux(p, ps->family == IP_V4 ? ETH_TYPE_ARP : ETH_TYPE_IPV6);
+        status |= pcap_set_tstamp_precision(p, PCAP_TSTAMP_PRECISION_NANO);
+        (void)status; /* The setters fail only after activation, but libpcap 1.11 warns about an unread result. */
+        return pcap_activate(p);
+}
+
 /* Opens one socket; runs in the thread pool. Sets ps->pcap on success and ps->error on failure, and updates
  * ps->iface_changed. */
 static void *open_one(void *arg)
@@ -138,15 +153,7 @@ static void *open_one(void *arg)
                 (void)err_set(&ps->error, 0, "%s: %s", ps->open_name, text);
                 return NULL;
         }
-        /* The pcap_set_*() functions fail only after activation. */
-        (void)pcap_set_snaplen(p, ps->family == IP_V4 ? SNAP_ARP : SNAP_NDP);
-        (void)pcap_set_promisc(p, 0);
-        (void)pcap_set_immediate_mode(p, 1);
-        /* libpcap rounds the size down to whole pages, and the kernel rejects an empty ring buffer. */
-        (void)pcap_set_buffer_size(p, MAX((int)ps->buffer_bytes, getpagesize()));
-        (void)pcap_set_protocol_linux(p, ps->family == IP_V4 ? ETH_TYPE_ARP : ETH_TYPE_IPV6);
-        (void)pcap_set_tstamp_precision(p, PCAP_TSTAMP_PRECISION_NANO);
-        status = pcap_activate(p);
+        status = activate(p, ps);
         if (status < 0)
                 (void)err_set(&ps->error, 0, "%s: %s", ps->open_name, activation_error(p, status));
         else if (pcap_setnonblock(p, 1, text) < 0)

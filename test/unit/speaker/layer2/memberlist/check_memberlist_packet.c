@@ -11,6 +11,7 @@
 #include "speaker/layer2/memberlist/wire/lzw.h"
 #include "speaker/layer2/memberlist/wire/packet.h"
 #include "test/lib/hex.h"
+#include "test/lib/speaker/gossip_key.h"
 #include "test/lib/unit.h"
 
 #define A1 \
@@ -88,7 +89,7 @@
         "ea6b"
 static const uint8_t nonce[PACKET_NONCE_LEN] = { 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11 };
 static const struct keyring k16 = { { { .bytes = "0123456789abcdef", .n = 16 } }, 1, false };
-static const struct keyring k32 = { { { .bytes = "0123456789abcdef0123456789abcdef", .n = 32 } }, 1, false };
+static const struct keyring k32 = { { { .bytes = { GOSSIP_KEY_BYTES }, .n = 32 } }, 1, false };
 
 static struct packet_conf conf_of(const struct keyring *keys, const char *label, bool compress)
 {
