@@ -20,6 +20,8 @@ comma   := ,
 MSGPACK := $(shell pkg-config --exists msgpack-c 2>/dev/null && echo msgpack-c || echo msgpack)
 PLUGIN_PKGS := libcurl libcjson yaml-0.1 libuv openssl
 PKGS    := $(PLUGIN_PKGS) libpcap libpcre2-8 $(MSGPACK)
+# The oldest versions that PART=compilers tests. docs/building.md lists them.
+MINIMUMS := libcurl:7.81 libcjson:1.7.15 yaml-0.1:0.2.2 libuv:1.43 openssl:3.0 libpcap:1.10 libpcre2-8:10.37 $(MSGPACK):3.3
 FOUND   := $(shell for p in $(PKGS); do pkg-config --exists $$p 2>/dev/null && echo $$p; done)
 PKGCF   := $(shell pkg-config --cflags $(FOUND) 2>/dev/null)
 LIBS    := -Wl,--as-needed $(shell pkg-config --libs $(FOUND) 2>/dev/null) -lm -lpthread
@@ -149,12 +151,12 @@ clean: ## delete build/
 
 ##@ Try and test (Debian or Ubuntu)
 demo: ## show IP assignment, failover and BGP on a local three-node cluster; KEEP=1 leaves the cluster running
-	$(Q)$(WITH_PRIVILEGES) 'test/deps --demo; \
+	$(Q)$(WITH_PRIVILEGES) 'test/deps --demo --packages; $(QUIET_MAKE) check-deps; test/deps --demo; \
 		echo "Building the programs (about 1 min the first time). The demo then takes about 1 min."; \
 		$(QUIET_MAKE) all $(BIN)/lab/probe >/dev/null; \
 		exec /usr/bin/python3 -m test.lab.demo $(if $(KEEP),--keep)'
 test: ## run the tests that every change must pass: lint, unit tests under sanitizers, fuzz corpora, end-to-end tests
-	$(Q)$(WITH_PRIVILEGES) 'test/deps; exec $(RUN_TESTS)'
+	$(Q)$(WITH_PRIVILEGES) 'test/deps --packages; $(QUIET_MAKE) check-deps; test/deps; exec $(RUN_TESTS)'
 test-all: ## run all tests, which takes hours; PART=failover runs one part (docs/testing.md lists them)
 	$(Q)$(WITH_PRIVILEGES) 'test/deps --all; \
 		$(foreach part,versions compilers,$(if $(filter all $(part),$(or $(PART),all)),test/deps --$(part);)) \
@@ -218,9 +220,10 @@ check-prefix:
 # Runs before the first file is compiled. A static build (in the Dockerfiles) brings its own libraries, so it is not checked.
 PLUGIN_ONLY := $(if $(filter-out plugin install $(BIN)/kubectl-metallb,$(or $(MAKECMDGOALS),all)),,yes)
 unless_plugin = $(if $(PLUGIN_ONLY),, $(1))
+NEEDED  := $(if $(PLUGIN_ONLY),$(PLUGIN_PKGS),$(PKGS))
 check-deps:
 	@[ "$$(uname -s)" = Linux ] || { echo 'The programs build only on Linux. Here, use make images or make deploy.' >&2; exit 1; }
-	@missing='$(filter-out $(FOUND),$(if $(PLUGIN_ONLY),$(PLUGIN_PKGS),$(PKGS)))'; \
+	@missing='$(filter-out $(FOUND),$(NEEDED))'; \
 	command -v pkg-config >/dev/null || missing=pkg-config; \
 	if ! command -v $(firstword $(CC)) >/dev/null; then missing="$(firstword $(CC)) $$missing"; \
 	elif ! $(CC) $(CFLAGS) -E -x c /dev/null >/dev/null; then echo 'The compiler failed; the lines above give the reason.' >&2; exit 1; \
@@ -230,6 +233,11 @@ check-deps:
 		'  Fedora:          sudo dnf install gcc make pkgconf-pkg-config cjson-devel libcurl-devel openssl-devel libuv-devel libyaml-devel uthash-devel$(call unless_plugin,msgpack-devel libpcap-devel pcre2-devel)' \
 		'  Arch:            sudo pacman -S --needed gcc make pkgconf cjson curl openssl libuv libyaml uthash$(call unless_plugin,msgpack-c libpcap pcre2)' \
 		'make images and make deploy need none of these, because they compile in a container.' >&2; exit 1; }
+	@old=; for pair in $(filter $(NEEDED:%=%:%),$(MINIMUMS)); do name=$${pair%:*} minimum=$${pair#*:}; \
+		pkg-config --atleast-version=$$minimum $$name || old="$$old, $$name $$minimum (found $$(pkg-config --modversion $$name))"; \
+	done; \
+	[ -z "$$old" ] || { echo "The build needs at least$${old#,}. Use Debian 12, Ubuntu 22.04 or later." \
+		'make images and make deploy work anyway, because they compile in a container.' >&2; exit 1; }
 
 define archive
 $(O)/$(1).a: $(filter $(O)/$(1)/%,$(LIBOBJ) $(FIXTURES))

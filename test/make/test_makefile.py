@@ -31,7 +31,7 @@ def output(*argv: str | Path) -> str:
 def only_libraries(directory: Path, *names: str) -> dict[str, str]:
     """Returns an environment in which pkg-config finds only these libraries."""
     for name in names:
-        (directory / f"{name}.pc").write_text(f"Name: {name}\nDescription:\nVersion: 1\nLibs: {output('pkg-config', '--libs', name)}")
+        (directory / f"{name}.pc").write_text(f"Name: {name}\nDescription:\nVersion: 99\nLibs: {output('pkg-config', '--libs', name)}")
     return {"PKG_CONFIG_LIBDIR": str(directory), "PKG_CONFIG_PATH": ""}
 
 
@@ -50,6 +50,17 @@ def test_missing_libraries_are_named_before_anything_is_compiled(tmp_path: Path)
     for manager in ("apt-get", "dnf", "pacman"):
         (line,) = re.findall(rf"sudo {manager} .*libpcap.*", r.stderr)
         assert line in documented
+
+
+def test_old_libraries_are_named_with_their_documented_minimum(tmp_path: Path) -> None:
+    env = only_libraries(tmp_path, *PLUGIN_LIBRARIES)
+    for name in (*PLUGIN_LIBRARIES, "libpcap", "libpcre2-8", "msgpack"):
+        (tmp_path / f"{name}.pc").write_text(f"Name: {name}\nDescription:\nVersion: 0.1\n")
+    for target, count in (("all", 8), ("plugin", 5), ("demo", 8), ("test", 8)):
+        r = make("-s", target, f"BUILD={tmp_path}/out", **env)
+        minimums = re.findall(r"(\S+) \(found 0\.1\)", r.stderr)
+        assert r.returncode != 0 and r.stdout == "" and len(minimums) == count, r.stderr
+        assert all(f"| {version} |" in (ROOT / "docs/building.md").read_text() for version in minimums)
 
 
 def test_a_missing_compiler_is_named(tmp_path: Path) -> None:
