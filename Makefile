@@ -41,7 +41,7 @@ TLIBS   := $(shell pkg-config --libs check 2>/dev/null)
 ARM32   := $(filter arm%,$(shell $(CC) -dumpmachine 2>/dev/null))
 TIME64  := $(if $(ARM32),-D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64)
 
-# Warnings are errors only with WERROR=1, which the test targets set, so that a new compiler's warning cannot break a user's build.
+# Warnings are errors only with WERROR=1, which CI and `make lint` set, so that a new compiler breaks no user's build or tests.
 STRICT  := $(if $(filter 1,$(WERROR)),-Werror)
 WARN    := -Wall -Wextra -Wshadow -Wpointer-arith -Wcast-qual -Wstrict-prototypes -Wmissing-prototypes \
            -Wwrite-strings -Wvla -Wformat=2 -Wundef -Wimplicit-fallthrough -Wnull-dereference \
@@ -179,7 +179,7 @@ deps: ## install the packages and build the tools that make test needs
 	$(Q)test/deps
 deps-all: ## install what make test-all and make bench need
 	$(Q)test/deps --all
-test test-all lint: export WERROR := 1
+lint: export WERROR := 1
 fuzzers: $(FUZZERS)
 labtools: $(LABTOOLS) $(CLUSTER) $(INTEROP)
 list-parts: # for the matrix of the nightly workflow

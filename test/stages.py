@@ -57,8 +57,12 @@ def make(*args: str) -> subprocess.CompletedProcess:
 
 def lint_stage() -> Iterator[Result]:
     for check in lint.CHECKS:
-        bad = check()
-        yield Result(f"lint {check.__name__.removeprefix('check_')}", FAIL if bad else PASS, "\n".join(bad[:40]))
+        name, findings = f"lint {check.__name__.removeprefix('check_')}", "".join(f"{line}\n" for line in check()[:40])
+        only_warns = check in lint.UNPINNED and os.environ.get("WERROR") != "1"
+        if findings and only_warns:
+            print(f"WARNING: {name} has findings, which are errors only with WERROR=1\n{findings}", flush=True)
+        else:
+            yield Result(name, FAIL if findings else PASS, findings)
 
 
 # ---- unit tests ----

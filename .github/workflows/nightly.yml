@@ -39,7 +39,7 @@ jobs:
           key: tools-${{ hashFiles('test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
           restore-keys: tools-
       # Kubelets and containerd need root.
-      - run: sudo make test-all PART="$PART" CI=true DEBIAN_MIRROR="$DEBIAN_MIRROR" XDG_CACHE_HOME="$HOME/.cache"
+      - run: sudo make test-all PART="$PART" CI=true WERROR=1 DEBIAN_MIRROR="$DEBIAN_MIRROR" XDG_CACHE_HOME="$HOME/.cache"
         env:
           PART: ${{ matrix.part }}
           DEBIAN_MIRROR: ${{ vars.DEBIAN_MIRROR }}

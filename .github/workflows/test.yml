@@ -22,4 +22,4 @@ jobs:
           path: ~/.cache/metallb-c-lab
           key: tools-${{ hashFiles('test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
           restore-keys: tools-
-      - run: make test
+      - run: make test WERROR=1

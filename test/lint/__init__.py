@@ -4,7 +4,7 @@
 from test.lint import awk, c_rules, calls, decisions, markdown, structure, tools
 from test.lint.files import ROOT, tool
 
-__all__ = ["CHECKS", "ROOT", "tool"]
+__all__ = ["CHECKS", "UNPINNED", "ROOT", "tool"]
 
 CHECKS = [
     tools.check_format,
@@ -31,3 +31,6 @@ CHECKS = [
     tools.check_clang,
     tools.check_tidy,
 ]
+# The findings of these checks depend on the machine's programs or headers, so they fail `make test` only with WERROR=1.
+UNPINNED = {c_rules.check_function_length, tools.check_shell, awk.check_awk, tools.check_python_types, calls.check_call_circles,
+            tools.check_tidy}

@@ -109,13 +109,19 @@ def test_the_gate_and_a_plain_build_share_their_objects(small_project: Path, ord
     assert ["CC" in compile_file(small_project, "clean", f"WERROR={value}").stdout for value in order] == [True, False, False]
 
 
-@pytest.mark.parametrize("target,expected", [("test", "1"), ("test-all", "1"), ("lint", "1"), ("bench", "")])
-def test_the_test_targets_make_warnings_errors(small_project: Path, target: str, expected: str) -> None:
+@pytest.mark.parametrize("target,expected", [("test", ""), ("test WERROR=1", "1"), ("test-all", ""), ("lint", "1"), ("bench", "")])
+def test_warnings_are_errors_only_for_lint_or_on_request(small_project: Path, target: str, expected: str) -> None:
     (small_project / "test").mkdir()
     (small_project / "test/deps").symlink_to(shutil.which("true") or "true")
     shutil.copy(ROOT / "test/privileged", small_project / "test")
-    r = make("-s", target, "MAKE=true", 'PY=echo "[$$WERROR]"', cwd=small_project)
+    r = make("-s", *target.split(), "MAKE=true", 'PY=echo "[$$WERROR]"', cwd=small_project)
     assert r.stdout.startswith(f"[{expected}]"), r.stdout + r.stderr
+
+
+@pytest.mark.parametrize("name", [".ci/run", ".github/workflows/test.yml", ".github/workflows/nightly.yml"])
+def test_ci_makes_warnings_errors(name: str) -> None:
+    calls = re.findall(r"(?m)^[^#\n]*make (?:-s )?test.*", (ROOT / name).read_text())
+    assert calls and all("WERROR=1" in call for call in calls)
 
 
 def test_the_plugin_builds_without_the_libraries_of_the_speaker(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ import pytest
 from test.background import NICE, Part, run_beside, run_chains
 from test.bench import row
 from test.run import LONG, long_chains
-from test.stages import FAIL, PASS, ROOT, Result
+from test.stages import FAIL, PASS, ROOT, Result, lint_stage
 
 
 def priority() -> Iterator[Result]:
@@ -86,3 +86,13 @@ def test_a_missed_goal_fails_only_beyond_its_published_figure(monkeypatch: pytes
     assert row.published(), "docs/figures.md has the table"
     monkeypatch.setattr(row, "published", lambda: {"known": 30})
     assert row.Row(what, value, 20, unit).verdict == verdict
+
+
+@pytest.mark.parametrize("is_pinned,werror,expected", [(False, "", []), (False, "1", [FAIL]), (True, "", [FAIL])])
+def test_a_newer_linter_only_warns(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], is_pinned: bool, werror: str,
+                                   expected: list[str]) -> None:
+    monkeypatch.setattr(lint, "CHECKS", [lambda: ["a new finding"]])
+    monkeypatch.setattr(lint, "UNPINNED", set() if is_pinned else set(lint.CHECKS))
+    monkeypatch.setenv("WERROR", werror)
+    assert [r.outcome for r in lint_stage()] == expected
+    assert ("a new finding" in capsys.readouterr().out) == (not expected)
