@@ -94,6 +94,7 @@ WRAP    := -Wl,--wrap=EVP_PKEY_Q_keygen,--wrap=_mark_point
 # clangd finds this file in build/. Only the default build writes it, so that the editor's flags do not change with each test run.
 COMPILE_COMMANDS := $(if $(STATIC)$(filter-out $(BUILD),$(BIN)),,$(BUILD)/compile_commands.json)
 
+PYTHON  := /usr/bin/python3
 # The Python interpreter for the tests, created by test/deps.
 PY      = $(shell test/deps --python)
 # Runs all steps of a target in one shell, so that sudo asks for a password only once, and before the first step.
@@ -154,7 +155,7 @@ demo: ## show IP assignment, failover and BGP on a local three-node cluster; KEE
 	$(Q)$(WITH_PRIVILEGES) 'test/deps --demo --packages; $(QUIET_MAKE) check-deps; test/deps --demo; \
 		echo "Building the programs (about 1 min the first time). The demo then takes about 1 min."; \
 		$(QUIET_MAKE) all $(BIN)/lab/probe >/dev/null; \
-		exec /usr/bin/python3 -m test.lab.demo $(if $(KEEP),--keep)'
+		exec $(PYTHON) -m test.lab.demo $(if $(KEEP),--keep)'
 test: ## run the tests that every change must pass: lint, unit tests under sanitizers, fuzz corpora, end-to-end tests
 	$(Q)$(WITH_PRIVILEGES) 'test/deps --packages; $(QUIET_MAKE) check-deps; test/deps; exec $(RUN_TESTS)'
 test-all: ## run all tests, which takes hours; PART=failover runs one part (docs/testing.md lists them)

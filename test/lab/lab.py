@@ -201,9 +201,10 @@ class Lab:
         if self.pod_network == "vxlan":
             self.sandbox.run(["sh", "-s"], input=vxlan.script([n.host for n in self.nodes]))
         self.etcd = self.process("etcd", [
-            tool("etcd"), "--data-dir", f"{self.dir}/etcd/data", "--listen-client-urls", "http://127.0.0.1:2379",
-            "--advertise-client-urls", "http://127.0.0.1:2379", "--listen-peer-urls", "http://127.0.0.1:2380",
-            "--logger", "zap", "--log-level", "warn"], netns=self.cp.name)
+            os.environ.get("LAB_ETCD") or tool("etcd"),
+            "--data-dir", f"{self.dir}/etcd/data", "--listen-client-urls", "http://127.0.0.1:2379",
+            "--advertise-client-urls", "http://127.0.0.1:2379", "--listen-peer-urls", "http://127.0.0.1:2380"],
+            netns=self.cp.name, env={"ETCD_LOGGER": "zap", "ETCD_LOG_LEVEL": "warn"})  # etcd 3.3 (Ubuntu 22.04) rejects the flags
         self.etcd.start()
         self.apiserver = self.process("kube-apiserver", self._apiserver_argv(), netns=self.cp.name)
         self.apiserver.start()

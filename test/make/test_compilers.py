@@ -1,19 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds the programs with the oldest and the newest supported compilers, against this machine's libraries. No warning is allowed."""
+"""Builds and tests with the oldest and the newest compilers, libraries and Pythons. No warning is allowed. glibc, cJSON, uthash and
+check are always this machine's."""
 from __future__ import annotations
 
 import os
+import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
+from test import stages
 from test.lab.lab import tools_dir
-from test.lint.files import rel, sources
+from test.lint.files import ROOT, rel, sources
 from test.make.test_makefile import VERSION, make, output
 
 # Ubuntu 24.04 builds these options into its gcc 13.
 UBUNTU_DEFAULTS = "-D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -Wformat -Wformat-security"
+# conda-forge builds libcurl only with OpenSSL 3. Its symbols have versions, so both libraries can be loaded.
+TWO_OPENSSLS = re.compile(r".* may conflict with lib(ssl|crypto)\.so\.4\n")
 
 
 def compiler(name: str) -> str:
@@ -26,15 +32,74 @@ def compiler(name: str) -> str:
     return f"{next(tree.glob('bin/*-gnu-gcc'))} --sysroot=/ -idirafter /usr/include/{host} -B/usr/lib/{host} -L{runtime}"
 
 
+def system(name: str) -> Path:
+    return tools_dir() / Path(name).parent / "system"
+
+
+def write_pkg_config(tree: Path, directory: Path) -> Path:
+    """Keeps the version and the names of the libraries. The paths are placeholders, and the other lines are for static linking."""
+    directory.mkdir(parents=True, exist_ok=True)
+    for path in tree.glob("lib/pkgconfig/*.pc"):
+        lines = re.findall(r"(?m)^(?:Name|Description|Version|Requires|Libs):.*\n", path.read_text())
+        (directory / path.name).write_text(re.sub(r"-L\S+|-Wl\S+", "", "".join(lines)))
+    return directory
+
+
+def make_with(name: str, directory: Path, *args: str, **env: str) -> subprocess.CompletedProcess[str]:
+    """Runs make with a compiler and the libraries of the same age."""
+    tree, msgpack = system(name), "msgpack" if name.startswith("oldest") else "msgpack-c"
+    return make("-s", "-k", f"-j{os.cpu_count()}", f"CC={compiler(name)}", f"BUILD={directory}", f"BIN={directory}", f"O={directory}/obj",
+                "WERROR=1", "LEAN=", f"MSGPACK={msgpack}", f"CFLAGS=-g0 -isystem {tree}/include",
+                f"LDFLAGS=-L{tree}/lib -Wl,-rpath,{tree}/lib", *args, PKG_CONFIG_PATH=str(write_pkg_config(tree, directory / "pc")), **env)
+
+
+def build(name: str, factory: pytest.TempPathFactory, *targets: str) -> Path:
+    """Returns the build directory, which the tests of one compiler share. In a target, {} stands for it."""
+    directory = factory.getbasetemp() / name
+    r = make_with(name, directory, *(target.format(directory) for target in targets))
+    errors = TWO_OPENSSLS.sub("", r.stderr)
+    assert r.returncode == 0 and not errors, errors
+    return directory
+
+
 @pytest.mark.parametrize("name", ["oldest/gcc", "newest/gcc", "newest/clang"])
-def test_the_programs_build_without_warnings(name: str, tmp_path: Path) -> None:
-    r = make("-s", "-k", f"-j{os.cpu_count()}", f"CC={compiler(name)}", f"BUILD={tmp_path}", f"BIN={tmp_path}", "WERROR=1")
-    assert r.returncode == 0 and r.stderr == "", r.stderr
-    assert VERSION in output(tmp_path / "kubectl-metallb", "version")
+def test_all_files_build_without_warnings(name: str, tmp_path_factory: pytest.TempPathFactory) -> None:
+    built = build(name, tmp_path_factory, "all", *("{}/obj/" + rel(p.with_suffix(".o")) for p in sources(".c")))
+    assert VERSION in output(built / "kubectl-metallb", "version")
     for program in ("controller", "speaker"):
-        r = subprocess.run([tmp_path / program, "--help"], capture_output=True, text=True)
+        r = subprocess.run([built / program, "--help"], capture_output=True, text=True)
         assert "--health-probe-port" in r.stdout + r.stderr
-        assert "_chk" in output("nm", "--undefined-only", tmp_path / program).replace("__stack_chk", ""), "_FORTIFY_SOURCE is off"
+        assert "_chk" in output("nm", "--undefined-only", built / program).replace("__stack_chk", ""), "_FORTIFY_SOURCE is off"
+    linked = re.findall(rf"{system(name)}/lib/lib(curl|ssl|uv|pcap|pcre2|msgpack)", output("ldd", built / "speaker"))
+    assert len(set(linked)) == 6, linked
+
+
+@pytest.mark.parametrize("name", ["oldest/gcc", "newest/gcc"])
+def test_the_unit_tests_and_the_fuzz_corpora_pass(name: str, tmp_path_factory: pytest.TempPathFactory) -> None:
+    names = [path.name for path in stages.unit_programs("release", "gcc", ())]
+    built = build(name, tmp_path_factory, "fuzzers", *("{}/unit/" + test for test in names))
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        results = [r for rows in pool.map(stages.run_unit, (built / "unit" / test for test in names)) for r in rows]
+    failed = [r.name for r in results if r.outcome != stages.PASS]
+    assert results and not failed, "\n".join(failed)
+    r = make_with(name, built, "replay")
+    assert r.returncode == 0, r.stdout + r.stderr
+
+
+def test_the_demo_runs_with_the_oldest_versions(tmp_path_factory: pytest.TempPathFactory) -> None:
+    built, programs = build("oldest/gcc", tmp_path_factory, "all"), system("oldest/gcc") / "bin"
+    r = make_with("oldest/gcc", built, "demo", f"PYTHON={programs}/python3", LAB_BUILD=str(built), LAB_ETCD=f"{programs}/etcd")
+    assert r.returncode == 0 and "Both connections survived" in r.stdout, r.stdout[-3000:] + r.stderr[-3000:]
+
+
+@pytest.mark.parametrize("name", ["oldest/python", "newest/python"])
+def test_the_pinned_packages_install_and_all_tests_load(name: str, tmp_path: Path) -> None:
+    python = tmp_path / "bin/python3"
+    for argv in ([system(name) / "bin/python3", "-m", "venv", tmp_path], [python, "-m", "pip", "install", "-r", "test/requirements.txt"],
+                 [python, "-m", "pytest", "-q", "--collect-only", "test"], [python, "-m", "pytest", "-q", "test/make/test_awk.py"],
+                 [python, "-m", "test.lint", "complexity", "nested_conditionals", "python", "python_types"]):
+        r = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True)
+        assert r.returncode == 0, r.stdout[-3000:] + r.stderr[-3000:]
 
 
 @pytest.mark.parametrize("variant", ["asan", "tsan"])

@@ -158,3 +158,10 @@ def test_every_package_has_exactly_one_checksum() -> None:
     wanted = {f"{name}-{version}" for name, version in re.findall(r"([a-z][\w.-]*)=(\d[\d.]*)", "".join(tables))}
     lines = [re.fullmatch(r"[0-9a-f]{64}  (?:linux-64|noarch)/(.+)-[^-]+", line) for line in (ROOT / PINS).read_text().splitlines()]
     assert all(lines) and sorted(line[1] for line in lines if line) == sorted(wanted)
+
+
+def test_an_old_python_is_named(setup: Setup, tmp_path: Path) -> None:
+    (tmp_path / "old.sh").write_text("dpkg-query() { echo 3.8.2-0ubuntu2; }")
+    deps = setup.start(BASH_ENV=str(tmp_path / "old.sh"))
+    (message,) = deps.communicate()[1].splitlines()
+    assert deps.returncode == 1 and "need Python 3.10, but this system has 3.8.2" in message
