@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from test import lint
 from test.background import NICE, Part, run_beside, run_chains
 from test.bench import row
 from test.run import LONG, long_chains
