@@ -1,3 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A full Kubernetes cluster on this machine: the lab's control plane plus the scheduler and controller manager, and nodes on which
-containerd and the kubelet run Pods from real images."""
+"""Runs `make deploy`, `make dist` and `make publish` from a fresh clone, with real registries and kubelets."""
