@@ -15,6 +15,7 @@ from test.cluster.churn import wait_rollout
 from test.cluster.cluster import DEFAULT_TOLERATIONS, Cluster
 from test.cluster.test_release_upgrade import create_services, install_release, release, rollout_under_traffic  # noqa: F401 - a fixture
 from test.cluster.traffic import traffic
+from test.lab import history
 from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands, without_bitnami
 from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
@@ -149,10 +150,11 @@ def test_upgrade_step_for_images_from_a_registry(release: Path, user: Workstatio
     assert all(image.startswith(REPOSITORY) for image in running_images(cluster)), cluster.kubectl("get", "pods", "-n", NAMESPACE)
 
 
-@pytest.mark.parametrize("release", ["1.3.0"], indirect=True)
+@pytest.mark.parametrize("release", history.since("1.3.0"), indirect=True)
 def test_upgrade_after_the_quick_start_of_a_release(release: Path, user: Workstation, cluster: Cluster) -> None:  # noqa: F811
     """The fixture has filled the layer cache for the release's own `make deploy`."""
-    earlier = Workstation(cluster, shutil.copytree(release, cluster.dir / "earlier", symlinks=True))
+    version = (release / "VERSION").read_text().strip()
+    earlier = Workstation(cluster, shutil.copytree(release, cluster.dir / f"earlier-{version}", symlinks=True))
     earlier.programs["awk"] = "mawk"
     deploy(earlier)
     elected, old_tag = create_services(cluster), running_tag(cluster)
@@ -161,4 +163,4 @@ def test_upgrade_after_the_quick_start_of_a_release(release: Path, user: Worksta
             assert_works(user, Code("upgrade.md", command))
             wait_rollout(cluster)
         assert running_tag(cluster).startswith(tag) and not any(impact.broken or impact.refused for impact in impacts.values()), impacts
-    assert old_tag.startswith("v1.3.0-")
+    assert old_tag.startswith(f"v{version}-")
