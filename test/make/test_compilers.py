@@ -70,8 +70,8 @@ def test_all_files_build_without_warnings(name: str, tmp_path_factory: pytest.Te
         r = subprocess.run([built / program, "--help"], capture_output=True, text=True)
         assert "--health-probe-port" in r.stdout + r.stderr
         assert "_chk" in output("nm", "--undefined-only", built / program).replace("__stack_chk", ""), "_FORTIFY_SOURCE is off"
-    linked = re.findall(rf"{system(name)}/lib/lib(curl|ssl|uv|pcap|pcre2|msgpack)", output("ldd", built / "speaker"))
-    assert len(set(linked)) == 6, linked
+    linked = re.findall(rf"{system(name)}/lib/lib(curl|ssl|uv|pcap|pcre2)", output("ldd", built / "speaker"))
+    assert len(set(linked)) == 5, linked
 
 
 @pytest.mark.parametrize("name", ["oldest/gcc", "newest/gcc"])
