@@ -299,14 +299,19 @@ static void read_error_message(struct kube_request *r)
         add_proxy_note(r);
 }
 
+/* Newer versions of libcurl, such as 8.18, report an unusable key with a code that has other causes too. */
+static CURLcode normalize_code(const struct kube_request *r, CURLcode code)
+{
+        const bool is_bad_key = code == CURLE_BAD_FUNCTION_ARGUMENT && strstr(r->error, "private key");
+
+        return is_bad_key ? CURLE_SSL_CERTPROBLEM : code;
+}
+
 void kube_request_finish(struct kube_request *r, CURLcode code)
 {
-        /* Newer versions of libcurl, such as 8.18, report an unusable key with this code, which has other causes too. */
-        const bool is_bad_key = code == CURLE_BAD_FUNCTION_ARGUMENT && strstr(r->error, "private key");
         curl_off_t after = 0;
 
-        if (is_bad_key)
-                code = CURLE_SSL_CERTPROBLEM;
+        code = normalize_code(r, code);
         r->status = kube_http_status(r->easy);
         r->code = error_from_curl(code, r->easy);
         if (curl_easy_getinfo(r->easy, CURLINFO_RETRY_AFTER, &after) == CURLE_OK && after > 0)
