@@ -4,7 +4,6 @@ test/e2e/access/test_rbac_audit.py runs the programs under these profiles."""
 from __future__ import annotations
 
 import json
-import socket
 from typing import Any
 
 import pytest
@@ -47,7 +46,7 @@ vfork vmsplice wait4 waitid waitpid write writev
 DEFAULT = {*NAMES.split(), "arch_prctl", "set_tls"}  # arch_prctl is x86 only, set_tls is ARM only
 NAMESPACES = 0x7E020000  # the CLONE_NEW* flags
 ENOSYS = 38
-UNIX, VSOCK, ALG = (int(f) for f in (socket.AF_UNIX, socket.AF_VSOCK, socket.AF_ALG))
+UNIX, VSOCK, ALG = 1, 40, 38  # address families of Linux; not every build of Python has their names
 
 
 def profile_of(component: str) -> dict[str, Any]:

@@ -5,7 +5,9 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import subprocess
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -87,8 +89,14 @@ def test_the_unit_tests_and_the_fuzz_corpora_pass(name: str, tmp_path_factory: p
 
 
 def test_the_demo_runs_with_the_oldest_versions(tmp_path_factory: pytest.TempPathFactory) -> None:
-    built, programs = build("oldest/gcc", tmp_path_factory, "all"), system("oldest/gcc") / "bin"
-    r = make_with("oldest/gcc", built, "demo", f"PYTHON={programs}/python3", LAB_BUILD=str(built), LAB_ETCD=f"{programs}/etcd")
+    """The Pods run as another user, who cannot read the cache, so the programs are linked against a copy of the libraries."""
+    built, tree = build("oldest/gcc", tmp_path_factory, "all"), system("oldest/gcc")
+    with tempfile.TemporaryDirectory() as libraries:
+        os.chmod(libraries, 0o755)
+        for path in tree.glob("lib/*.so*"):
+            shutil.copy(path, libraries, follow_symlinks=False)
+        r = make_with("oldest/gcc", built, "demo", f"BIN={built}/demo", f"LDFLAGS=-L{libraries} -Wl,-rpath,{libraries}",
+                      f"PYTHON={tree}/bin/python3", LAB_BUILD=f"{built}/demo", LAB_ETCD=f"{tree}/bin/etcd")
     assert r.returncode == 0 and "Both connections survived" in r.stdout, r.stdout[-3000:] + r.stderr[-3000:]
 
 
