@@ -72,8 +72,8 @@ struct event_entry {
          * REPEAT_MS. */
         uint64_t bucket_empty_ms;
         uint64_t first_ns, last_ns; /* Unix time of the first and of the most recent occurrence. */
-        uint64_t
-                name_ns; /* The timestamp in the name. It is ahead of first_ns after the clock was set back. */
+        /* The timestamp in the name. It is ahead of first_ns after the clock was set back. */
+        uint64_t name_ns;
         unsigned count, count_written; /* Occurrences so far, and as of the start of the last write. */
         uint8_t state; /* An enum event_entry_state. */
         uint8_t type; /* An enum event_type. */
