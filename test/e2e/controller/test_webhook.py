@@ -270,6 +270,13 @@ def test_bgp_objects_are_checked_against_each_other(lab: Lab) -> None:
     lab.kubectl("-n", NAMESPACE, "delete", "bgpadvertisements,communities", "--all")
 
 
+def test_a_second_peer_gets_a_warning_only_for_another_password(lab: Lab) -> None:
+    lab.after_test.append(lambda: bgp.delete_all(lab))
+    for name, password in ("first", "one"), ("second", "one"), ("third", "other-password"):
+        output = apply(lab, obj("BGPPeer", name, {"myASN": 1, "peerASN": 2, "peerAddress": "10.0.0.1", "password": password}, "v1beta2"))
+        assert ("connects the same node" in output) == (name == "third") and "other-password" not in output, output
+
+
 def test_webhook_works_without_permission_to_read_bgp_objects(lab: Lab) -> None:
     role = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/roles/controller"
     rules = lab.api.get(role)["rules"]
