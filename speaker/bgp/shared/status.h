@@ -58,8 +58,8 @@ struct bgp_message_counts {
 
 struct bgp_session_status {
         enum bgp_fsm_state state; /* A failing session cycles through the states below Established. */
-        uint64_t
-                since_ms; /* Monotonic time at which the session was added, or last entered or left Established. */
+        /* Monotonic time at which the session was added, or last entered or left Established. */
+        uint64_t since_ms;
         uint32_t times_established;
         uint32_t failures; /* Consecutive ones, including the loss of the session. 0 while Established. */
         struct bgp_failure last_failure; /* Stays after the session is established again. */
