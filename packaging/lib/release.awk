@@ -5,7 +5,7 @@
 #   object KIND/NAME   an object that the charts of MetalLB and metallb-c do not have
 
 BEGIN {
-        # The kinds that serve traffic or hold a user's data are known by their whole name. FULL stands for the chart's full name.
+        # Objects that serve traffic or hold a user's data are recognized by their whole name. FULL stands for the chart's full name.
         NAMES["ConfigMap"] = "metallb-excludel2|FULL-(dashboard|frr-startup|frr-k8s-frr-startup)"
         NAMES["DaemonSet"] = "FULL-(speaker|frr-k8s)"
         NAMES["Deployment"] = "FULL-controller"

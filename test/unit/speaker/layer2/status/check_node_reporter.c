@@ -167,8 +167,8 @@ TEST(conflict_has_the_time_of_a_stepped_clock, .rows = 2)
         fixture_init(&r, true);
         send_event(&r, ev);
         clock_simulate_step(_i ? 60000 : -60000);
-        for (int i = 0; i < 10;
-                i++) { /* An imprecise reading changes no report, wherever in a second it falls. */
+        /* An imprecise reading changes no report, wherever in a second it falls. */
+        for (int i = 0; i < 10; i++) {
                 unsigned n_reports;
 
                 blocked.since_ms += 100;
