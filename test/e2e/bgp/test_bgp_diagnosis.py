@@ -10,6 +10,7 @@ import pytest
 from test.e2e.bgp.diagnosis import announce_web, plugin, wait_condition, wait_sessions, wait_why
 from test.lab import bgp
 from test.lab.lab import Lab
+from test.lab.process import NotYet
 from test.lab.routers import NODE_ASN, Router
 
 VARIANT = "asan"
@@ -48,6 +49,18 @@ def test_router_that_is_down_is_the_cause(lab: Lab, router: Router, ip: str) -> 
     lab.wait_for("the event is recorded", lambda: any(e["reason"] == "NotAnnounced" for e in lab.events("web")), 45, 1)
     router.start()
     wait_condition(lab, "Announced")
+
+
+def test_router_in_another_subnet_gets_a_hint_that_works(lab: Lab, router: Router, ip: str) -> None:
+    """The router accepts each connection, and then sends its OPEN with a TTL of 1."""
+    router.configure(multihop=True, options="disable-connected-check",
+                     extra="\n".join(f"no neighbor {node.ip} ebgp-multihop" for node in lab.nodes))
+    bgp.patch(lab, "BGPPeer", router.name, peerAddress=router.ip)
+    hint = "set ebgpMultiHop, and enable multihop on the router"
+    lab.wait_for("`bgp` has the hint", lambda: hint in (output := plugin(lab, "bgp")) or NotYet(output), 60, 1)
+    router.configure(multihop=True)
+    bgp.patch(lab, "BGPPeer", router.name, ebgpMultiHop=True)
+    router.wait_paths(ip)
 
 
 def test_each_family_needs_a_session(lab: Lab, router: Router, ip: str) -> None:
