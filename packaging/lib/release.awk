@@ -33,11 +33,17 @@ function note_workload() {
         is_named_by_values["Secret", certificate]
 }
 
+# Up to 0.15.3, MetalLB's controller has no variables if the speakers and FRR are off.
+function has_marks_of_controller() {
+        if (has_variables) return 1
+        return path == "metallb/templates/controller.yaml" && certificate ~ /^(webhook-server|metallb-webhook)-cert$/
+}
+
 function end_object(    part, i, keys, is_speaker, is_controller, is_of_subchart) {
         split(path, part, "/")
         for (i = 2; part[i] == "charts"; i += 2) keys = keys " " part[i + 1]
         is_speaker = kind == "DaemonSet" && name ~ /speaker$/
-        is_controller = kind == "Deployment" && name ~ /controller$/ && has_variables
+        is_controller = kind == "Deployment" && name ~ /controller$/ && has_marks_of_controller()
         is_of_subchart = path ~ /\/charts\/frr-k8s\//
         if (is_speaker && keys != "") print "keys" keys
         if (is_speaker || is_controller) note_workload()

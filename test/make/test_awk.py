@@ -109,6 +109,15 @@ def test_release(awk: Awk, path: str, kind: str, name: str, expected: str) -> No
     assert awk("lib/release", f"---\n# Source: {path}\n{yaml.safe_dump(resource(kind, name))}") == expected
 
 
+@pytest.mark.parametrize("file,secret,is_metallb", [
+    ("controller", "metallb-webhook-cert", True), ("controller", "webhook-server-cert", True),
+    ("controller", "mine", False), ("mine", "webhook-server-cert", False)])
+def test_release_whose_controller_has_no_variables(awk: Awk, file: str, secret: str, is_metallb: bool) -> None:
+    controller = resource("Deployment", "lb-metallb-controller", spec={"volumes": [{"name": "cert", "secret": {"secretName": secret}}]})
+    found = awk("lib/release", f"---\n# Source: metallb/templates/{file}.yaml\n{yaml.safe_dump(controller)}")
+    assert found == ("" if is_metallb else "object Deployment/lb-metallb-controller")
+
+
 @pytest.mark.parametrize("more", [
     "prometheus.podMonitor.enabled=true,prometheus.prometheusRule.enabled=true,controller.replicas=2,fullnameOverride=other",
     "prometheus.serviceMonitor.enabled=true,speaker.serviceAccount.name=mine,controller.extraArgs[0]=--webhook-secret=mine",
