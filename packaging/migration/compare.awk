@@ -8,7 +8,7 @@
 
 part == "services" { if ($4 != "idle") policy[$1] = $2; next }
 $1 == "session" { sent[part, $2] = $3; if (part == "before") routers[$2]; next }
-part == "before" { announced[$1, $2] = $1 " " $2 }
+part == "before" { announced[++n_announced] = $1 " " $2 }
 { has[part, $1, $2] }
 
 function report(text) {
@@ -19,17 +19,17 @@ function report(text) {
 END {
         for (router in routers)
                 if (!(("now", router) in sent)) report("no BGP session with " router)
-        for (key in announced) {
-                split(announced[key], fact, " ")
+        for (i = 1; i <= n_announced; i++) {
+                split(announced[i], fact, " ")
                 if (("now", fact[1], fact[2]) in has) continue
                 is_released = !(fact[2] in policy)
                 is_elsewhere = ("elsewhere", fact[1], fact[2]) in has
-                if (fact[1] == "layer2" && !is_released && !is_elsewhere) unannounced = fact[2]
+                if (fact[1] == "layer2" && !is_released && !is_elsewhere) unannounced = unannounced ", " fact[2]
                 if (fact[1] == "bgp" && (is_released || is_elsewhere && policy[fact[2]] == "Local")) n_gone++
         }
         for (router in routers)
                 if (sent["now", router] + n_gone < sent["before", router])
                         report("router " router " gets " sent["now", router] " of " sent["before", router] " routes")
-        # This comes last, because ACCEPT_LOSS excuses it and must not hide the others.
-        if (unannounced != "") report("no node announces " unannounced)
+        # This comes last, because ACCEPT_LOSS excuses it and must not hide the others. It names every IP that is excused.
+        if (unannounced != "") report("no node announces " substr(unannounced, 3))
 }

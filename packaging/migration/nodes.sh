@@ -82,7 +82,7 @@ explain_problem() { # NODE
                 cause=$(kube get pod "$pod" -o 'jsonpath={..waiting.message}' 2>&1 | one_line)
         elif lacks_only_announcement; then
                 [ "$direction" = back ] || cause=$(print_announced_condition "${problem##* }")
-                cause+="${cause:+; }if you do not need that IP, add ACCEPT_LOSS=1"
+                cause+="${cause:+; }to continue without all such IPs, also those of other nodes, add ACCEPT_LOSS=1"
         elif [ "$implementation" = metallb-c ]; then
                 cause=$(node_report "$1" | awk '{ gsub(/\\"/, "\047") } match($0, /"err":"/) || match($0, /"warn":"|"problems":\["/) {
                         $0 = substr($0, RSTART + RLENGTH); print substr($0, 1, index($0, "\"") - 1) }')

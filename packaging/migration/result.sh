@@ -69,11 +69,11 @@ has_all_services() { # otherwise sets $problem
                 add_announced "$work/facts"
         done
         read_services || { problem="the Services cannot be read ($(last_error))" && return 1; }
-        problem=$(awk -f packaging/migration/losses.awk part=excused "$work/excused" part=announced "$work/announced" \
-                part=now "$work/services" part=before "$work/before" |
-                awk 'NR <= 5 { printf "%s%s", (NR > 1 ? "; " : ""), $0 } END { if (NR > 5) printf "; and %d more", NR - 5 }')
-        [ -n "$problem" ] || return 0
-        is_yes "${ACCEPT_LOSS:-}" && echo "Accepted: $problem."
+        awk -f packaging/migration/losses.awk part=excused "$work/excused" part=announced "$work/announced" \
+                part=now "$work/services" part=before "$work/before" >"$work/losses" || exit
+        [ -s "$work/losses" ] || return 0
+        problem=$(awk 'NR <= 5 { printf "%s%s", (NR > 1 ? "; " : ""), $0 } END { if (NR > 5) printf "; and %d more", NR - 5 }' "$work/losses")
+        is_yes "${ACCEPT_LOSS:-}" && sed 's/.*/Accepted: &./' "$work/losses"
 }
 
 verify_pods() {

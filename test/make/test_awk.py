@@ -135,6 +135,7 @@ def test_release_of_this_chart_has_no_object_of_the_user(awk: Awk, more: str) ->
     ("", "", "session r 1", "", ""),
     ("a Cluster", "layer2 a", "bgp a", "", "no node announces a"),
     ("a Cluster", "layer2 a", "", "layer2 a", ""),
+    ("a Cluster,b Cluster,c Local,d Local", "layer2 d,layer2 a,layer2 b,layer2 c", "", "layer2 b", "no node announces d, a, c"),
     ("a Cluster", "session r 1,layer2 a", "session r 0", "", "router r gets 0 of 1 routes"),
     ("", "layer2 a", "", "", ""),
     ("a Cluster web idle", "session r 1,bgp a,layer2 a", "session r 0", "", ""),

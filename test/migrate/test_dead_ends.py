@@ -2,13 +2,14 @@
 """In each of these situations the migration must go on, or name the cause and a step that works."""
 from __future__ import annotations
 
+import json
 import re
 
 import pytest
 import yaml
 
 from test.lab.lab import NAMESPACE
-from test.migrate.site import ALL_NODES, ON_LINK, REGISTRY, Site
+from test.migrate.site import ALL_NODES, REGISTRY, Site
 from test.migrate.stand_in import StandIn
 from test.migrate.test_migrate import interrupt
 from test.release.workstation import only_error
@@ -57,11 +58,18 @@ def test_the_metric_decides_without_configuration_states(site: Site) -> None:
 
 def test_an_interface_that_no_node_has(site: Site) -> None:
     site.start("helm", "frr")
-    site.cluster.kubectl("patch", "-n", NAMESPACE, "l2advertisement/on-link", "--type=merge", "-p", '{"spec":{"interfaces":["eth9"]}}')
+    ips = [f"10.4.11.{n}" for n in range(1, 8)]
+    for n, ip in enumerate(ips[1:]):
+        site.cluster.apply(site.cluster.service_object(f"web-{n}", selector={"app": "web"}, annotations={"metallb.io/loadBalancerIPs": ip}))
+        site.cluster.wait_response(ip, 80, 60)
+    site.cluster.kubectl("patch", "-n", NAMESPACE, "l2advertisement/on-link", "--type=merge", "-p", json.dumps({"spec": {
+        "interfaces": ["eth9"], "nodeSelectors": [{"matchLabels": {"kubernetes.io/hostname": "node1"}}]}}))
     error = only_error(site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=45", check=False))
-    assert re.search(f"runs MetalLB again: no node announces {ON_LINK} .*eth9.*ACCEPT_LOSS=1", error)
+    assert re.search("runs MetalLB again: no node announces .*eth9.*ACCEPT_LOSS=1", error) and all(ip in error for ip in ips)
     output = site.make("migrate", REGISTRY, "YES=1", "TIMEOUT=45", "ACCEPT_LOSS=1").stdout
-    assert f"Accepted: no node announces {ON_LINK}." in output and "is announced" not in output.partition("Accepted")[2]
+    for_node, for_cluster = ("".join(re.findall(f"(?m)^{indent}Accepted: no node announces .*", output)) for indent in ("  ", ""))
+    assert all(ip in for_node and ip in for_cluster for ip in ips) and "is announced" not in output.partition("Accepted")[2]
+    assert "and IPs again is given back" not in output and "is not given back" in output
     site.assert_migrated()
 
 
