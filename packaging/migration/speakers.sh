@@ -177,7 +177,8 @@ is_false_metallb() { # EXPECTED: looks at $work/facts, and sets $problem
         [ "$1" = MetalLB ] && grep -q '^metallb-c' "$work/facts" && problem="the image under MetalLB's template is that of metallb-c"
 }
 
-# MetalLB's metric stays at 1 if a correction restores the configuration that it already has. Since 0.15.3, its condition is exact.
+# MetalLB's metric stays at 1 if a correction restores the configuration that it already has. Since 0.15.3, it also has a condition,
+# which follows such a correction, but can be True while MetalLB rejects the ConfigMap bgpextras.
 # A condition beside a node report is that of metallb-c, and may be a leftover.
 reports_valid_configuration() { # NODE
         local found
