@@ -805,6 +805,7 @@ def test_notes_give_next_steps_and_warnings() -> None:
     assert "kind: IPAddressPool" in output and "kubectl get pods -n metallb-system" in output
     assert "About your values" not in output + render_notes({"prometheus": {"plainHTTP": True, "metricsPort": 0}})
     idle = {"prometheusRule": {"enabled": False}, "speaker": {
+        "args": [], "nodeAffinityPreset": {"type": "", "key": "", "values": []},
         "metrics": {"enabled": False}, "securityContext": {"capabilities": {"drop": ["ALL"]}}}}
     assert render_notes(idle) == output, "Bitnami's own defaults"
     own: dict[str, Any] = {"ipAddressPools": [{"name": "a"}]}
@@ -829,6 +830,15 @@ def test_notes_give_next_steps_and_warnings() -> None:
                                (image_values("speaker", repository="harbor.internal/metallb/speaker"), "speaker.image"),
                                (image_values("controller", repository="r/metallb-controller", tag="v0.16.2"), "controller.image")):
         assert f"* {name_value}" in render_notes(values).split("About your values:")[1]
+
+
+def test_notes_name_the_values_for_bitnamis_flags_and_node_affinity() -> None:
+    foreign = {"args": ["--lb-class=a"], "nodeAffinityPreset": {"type": "hard", "key": "edge", "values": ["yes"]}}
+    notes = dict(re.findall(r"\* (\S+): (.*)", render_notes({"controller": foreign, "speaker": foreign})))
+    for component in ("controller", "speaker"):
+        assert "loadBalancerClass" in notes[f"{component}.args"] and f"{component}.extraArgs" in notes[f"{component}.args"]
+        assert ("speaker.ignoreExcludeLB" in notes[f"{component}.args"]) == (component == "speaker")
+        assert f"{component}.affinity" in notes[f"{component}.nodeAffinityPreset"]
 
 
 def test_on_conflict_is_passed_only_if_it_differs_from_the_default() -> None:
