@@ -120,7 +120,10 @@ MetalLB is revision $metallb_revision of the release. A helm rollback without th
 helm_check_back() { # writes $work/metallb.yaml
         find_metallb_revision
         if [ -n "$metallb_revision" ]; then helm_print_metallb; else read_key $SAVED manifest; fi >"$work/metallb.yaml"
-        [ -s "$work/metallb.yaml" ] || refuse "the history of release $RELEASE has no revision of MetalLB; see docs/migrate.md, By hand"
+        [ -s "$work/metallb.yaml" ] ||
+                refuse "the history of release $RELEASE has no revision of MetalLB's own chart. If you came from Bitnami's chart, run" \
+                        "helm upgrade --take-ownership with that chart and your original values, and not helm rollback, which fails" \
+                        "halfway: see docs/migrate.md, From Bitnami's chart. Otherwise see docs/migrate.md, By hand"
 }
 
 upgrade_to_manifest() { # NAME=VALUE...: for filter_objects
