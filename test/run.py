@@ -45,7 +45,7 @@ GATE: dict[str, Part] = {
     "threads": lambda: stages.unit_stage("tsan", only=stages.THREADS),
     "corpus": stages.corpus_stage,
     "sim-quick": lambda: stages.sim_stage(250, 250),
-    "values": lambda: stages.templates_stage("alerts", "invariants", "metrics_doc", "seccomp", "value_forms", "values"),
+    "values": lambda: stages.templates_stage("alerts", "gitops_edit", "invariants", "metrics_doc", "seccomp", "value_forms", "values"),
     "scripts": lambda: iter(stages.run_pytest("test/make/test_awk.py", "test/make/test_portability.py", as_root=False)),
     "gate-lab": stages.gate_lab_stage,
 }

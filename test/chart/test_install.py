@@ -141,7 +141,7 @@ def test_custom_kustomization(lab: Lab, tmp_path: Path) -> None:
 
 
 def test_documented_kustomize_images(lab: Lab, tmp_path: Path) -> None:
-    (documented,) = re.findall(r"^```yaml\n(apiVersion: kustomize.*?)^```$", (ROOT / "docs/install.md").read_text(), re.M | re.S)
+    (documented,) = re.findall(r"^```yaml\n(apiVersion: kustomize.config.*?)^```$", (ROOT / "docs/install.md").read_text(), re.M | re.S)
     shutil.copytree(ROOT / "manifests", tmp_path / "manifests")
     (tmp_path / "kustomization.yaml").write_text(documented)
     found = objects(lab.kubectl("kustomize", str(tmp_path)))

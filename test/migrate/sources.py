@@ -13,6 +13,7 @@ from typing import Any
 import yaml
 
 from test.chart.chart import HELM
+from test.chart.gitops_edit import apply_diff
 from test.lab.doc_commands import blocks
 from test.lab.lab import tool
 
@@ -101,7 +102,13 @@ class Application(Source):
 
     def use(self, chart: Path) -> None:
         with editing(self.path) as document:
-            document["spec"]["sources"][0]["path"] = str(chart.relative_to(self.path.parents[1]))
+            source = document["spec"]["sources"][0]
+            if chart.match("charts/metallb"):
+                location = {key: source[key] for key in ("repoURL", "targetRevision")}
+                apply_diff(document)
+                source.update(location)  # for the manual's placeholders
+            else:
+                source["path"] = str(chart.relative_to(self.path.parents[1]))
 
     @contextlib.contextmanager
     def values(self) -> Iterator[dict[str, Any]]:

@@ -24,7 +24,7 @@ def provide_images(site: Site) -> dict:
 
 
 def example(heading: str, values: dict) -> str:
-    (text,) = blocks("install.md", heading, "yaml")
+    text = "---\n".join(blocks("install.md", heading, "yaml"))
     return text.replace("registry.example", TRUSTED).replace("TAG", values["speaker"]["image"]["tag"])
 
 

@@ -29,7 +29,7 @@ def objects() -> Iterator[tuple[str, str]]:
         found = [body for kind, body in FENCE.findall(text) if kind == "yaml"] + HERE_DOC.findall(text)
         for n, body in enumerate(found, 1):
             if re.search(r"^apiVersion: (metallb\.io/|v1$)", body, re.M):
-                yield f"{path.name}-{n}", body
+                yield f"{path.name}-{n}", "---\n".join(o for o in body.split("---\n") if "fluxcd.io" not in o)  # the lab lacks Flux's CRDs
 
 
 EXAMPLES = dict(objects())
