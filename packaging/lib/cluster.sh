@@ -9,11 +9,12 @@
 #   tool, container, tls           the image builder, its command line, and its option for the registry (check_builder)
 #   repository, tag, pull_policy   the images that the nodes can use (provide_images)
 #   libraries, kept_tags           a checksum of the images' libraries, and the loaded images that stay pinned
+#   daemonset                      the name of the speakers' workload
 #
 # Only packaging/migrate and its libraries have these:
 #
 #   direction, source, target      "forward" from MetalLB to metallb-c, or "back"; OPPOSITE is the other command
-#   daemonset, deployment, running the names of the workloads, and a description of their image (find_installation)
+#   deployment, running            the name of the controller's workload, and a description of the image (find_installation)
 #   method, installer, mode        helm, manifests or external; the same for messages; the BGP mode (read_installation)
 #   is_resumed, has_begun          an earlier run, or this one, has changed the cluster
 #   problem, last_words            why the last check has failed, and what the user must know or do after a success
@@ -120,6 +121,10 @@ find_speakers() { # writes the lines of find_workloads for the DaemonSets that N
         awk -v ns="$chosen_namespace" -v release="$chosen_release" \
                 '$2 ~ /speaker/ && (ns == "" || $1 == ns) && (release == "" || $4 == release || $4 == "-")' \
                 "$work/workloads" >"$work/found"
+}
+
+get_daemonset() { # FORMAT
+        kube get daemonset "$daemonset" --show-managed-fields -o "$1" 2>"$log" || die "cannot read DaemonSet $daemonset: $(last_error)"
 }
 
 is_served() { # RESOURCE

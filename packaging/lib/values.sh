@@ -2,6 +2,40 @@
 # SPDX-License-Identifier: Apache-2.0
 # Prints what a user must commit, if something other than these scripts manages the workloads.
 
+# Argo CD 2 marks its objects only with a label that the chart sets too. They are recognized by its field manager, or by the chart's
+# labels without a release.
+find_external_tool() { # prints the tool that manages the DaemonSet, if there is one
+        local metadata
+        metadata=$(get_daemonset 'jsonpath={.metadata.labels}{.metadata.managedFields[*].manager}{.metadata.annotations}') || exit
+        case $metadata in
+        *argocd.argoproj.io/tracking-id* | *argocd.argoproj.io/instance* | *argocd-controller*) echo "Argo CD" ;;
+        *argocd-application-controller*) echo "Argo CD" ;;
+        *toolkit.fluxcd.io/name*) echo Flux ;;
+        *objectset.rio.cattle.io/*) echo "Fleet or k3s" ;;
+        *meta.helm.sh/release-name*) ;;
+        *helm.sh/chart*) echo "a tool that renders the chart" ;;
+        *) [ "$daemonset" = speaker ] || echo "a tool that renames the objects" ;;
+        esac
+}
+
+has_helm_release_of_flux() { # TOOL
+        [ "$1" = Flux ] && has_release
+}
+
+print_edit_rule() { # TOOL
+        if [ "$1" = "Argo CD" ]; then
+                echo "Edit your own Application, and keep its metadata.name, metadata.namespace, destination and helm.releaseName."
+        elif has_helm_release_of_flux "$1"; then
+                echo "Edit your own HelmRelease. Keep its metadata.name, metadata.namespace, releaseName, targetNamespace and"
+                echo "storageNamespace, and add none that is absent."
+        elif [ "$1" = Flux ]; then
+                echo "Edit the files of your own Kustomization, and keep its metadata.name and metadata.namespace."
+        else
+                return 0
+        fi
+        echo "Otherwise $1 can DELETE THE CRDs AND ALL POOLS. See docs/migrate.md, With GitOps and layer 2."
+}
+
 chart_of() { # DAEMONSET: prints the name or the alias of its chart, if it has one
         kube get daemonset "$1" -o 'jsonpath={.metadata.labels.helm\.sh/chart}' | sed -E 's/-v?[0-9]+\.[0-9]+\.[0-9].*//'
 }

@@ -43,11 +43,25 @@ rbac: {keepMetalLB: true}
 END
 }
 
+# Flux waits for updated Pods even with OnDelete.
+print_rules_of_tool() {
+        print_edit_rule "$installer"
+        has_helm_release_of_flux "$installer" || return 0
+        print_nested "Merge this into the HelmRelease, or Flux can time out and roll back:" "spec upgrade" "disableWait: true"
+}
+
+describe_last_commit() { # [MORE]
+        last_words="Now commit the last change: set the speakers' update strategy back to $(strategy_type)${1:-}."
+        ! has_helm_release_of_flux "$installer" || last_words+=" Also remove upgrade.disableWait, unless you had it before."
+        last_words+=" That restarts no Pod."
+}
+
 describe_commit() {
         local chart
         chart=$(chart_of "$daemonset")
         echo
         echo "MetalLB is installed by $installer. Make this change there, in ONE commit:"
+        print_rules_of_tool
         if [ -n "$chart" ]; then
                 echo "Replace MetalLB's chart with charts/metallb of this repository, version $VERSION. Keep the release name, an alias,"
                 echo "and your own objects. $PARENT_STEPS"
@@ -85,8 +99,7 @@ external_begin_forward() {
 }
 
 external_end_forward() {
-        last_words="Now commit the last change: set the speakers' update strategy back to $(strategy_type), and remove rbac.keepMetalLB"
-        last_words+=" or the roles of the migration. That restarts no Pod."
+        describe_last_commit ", and remove rbac.keepMetalLB or the roles of the migration"
 }
 
 external_check_back() {
@@ -98,6 +111,7 @@ describe_return() {
         chart=$(chart_of "$daemonset")
         echo
         echo "metallb-c is installed by $installer. Make this change there, in ONE commit:"
+        print_rules_of_tool
         if [ -z "$chart" ]; then
                 echo "Restore MetalLB's manifest with its own images, and set the DaemonSet's update strategy to OnDelete."
                 return
@@ -118,6 +132,5 @@ external_begin_back() {
 external_end_back() {
         local type
         type=$(get_daemonset 'jsonpath={.spec.updateStrategy.type}')
-        [ "$type" = "$(strategy_type)" ] ||
-                last_words="Now commit the last change: set the speakers' update strategy back to $(strategy_type). That restarts no Pod."
+        [ "$type" = "$(strategy_type)" ] || describe_last_commit
 }

@@ -11,10 +11,6 @@ filter_objects() { # NAME=VALUE...: see objects.awk
         awk -f packaging/migration/objects.awk "$@" -
 }
 
-get_daemonset() { # FORMAT
-        kube get daemonset "$daemonset" --show-managed-fields -o "$1" 2>"$log" || die "cannot read DaemonSet $daemonset: $(last_error)"
-}
-
 template_implementation() { # [WORKLOAD]: prints what a new Pod would run; by default, a new speaker
         kube get "${1:-daemonset/$daemonset}" -o go-template='{{range .spec.template.spec.containers}}
                 {{- if eq .name "speaker" "controller"}}'"$PROGRAM"'{{end}}{{end}}' 2>"$log" | identify ||
@@ -42,22 +38,6 @@ is_finished() {
         [ -z "$is_resumed" ] || return
         implementation=$(template_implementation) || exit
         [ "$implementation" = "$target" ] && [ "$(nodes_of "$target")" = "$(nodes_of)" ]
-}
-
-# Argo CD 2 marks its objects only with a label that the chart sets too. They are recognized by its field manager, or by the chart's
-# labels without a release.
-find_external_tool() { # prints the tool that manages the DaemonSet, if there is one
-        local metadata
-        metadata=$(get_daemonset 'jsonpath={.metadata.labels}{.metadata.managedFields[*].manager}{.metadata.annotations}') || exit
-        case $metadata in
-        *argocd.argoproj.io/tracking-id* | *argocd.argoproj.io/instance* | *argocd-controller*) echo "Argo CD" ;;
-        *argocd-application-controller*) echo "Argo CD" ;;
-        *toolkit.fluxcd.io/name*) echo Flux ;;
-        *objectset.rio.cattle.io/*) echo "Fleet or k3s" ;;
-        *meta.helm.sh/release-name*) ;;
-        *helm.sh/chart*) echo "a tool that renders the chart" ;;
-        *) [ "$daemonset" = speaker ] || echo "a tool that renames the objects" ;;
-        esac
 }
 
 find_method() { # sets $method and $installer

@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from test.chart.chart import CHART_TESTS
+from test.chart.gitops_edit import states_rule
 from test.cluster.cluster import DEFAULT_TOLERATIONS
 from test.lab import bgp
 from test.lab.lab import NAMESPACE
@@ -55,6 +56,7 @@ class Owner:
         self.first_commit = self.argo.commit()
 
     def commit_values(self, output: str) -> None:
+        assert states_rule(output, "Application") and "disableWait" not in output
         self.source.merge(printed_values(output, self.source.heading))
         self.argo.commit()
 
