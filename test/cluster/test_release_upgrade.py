@@ -24,6 +24,7 @@ from test.lab.election import winner
 from test.lab.failover import wait_owner
 from test.lab.lab import NAMESPACE, Node
 from test.lab.routers import Router
+from test.lab.sandbox import ROOT
 
 WITH_BGP = history.since("1.1.0")
 RELEASES = history.since("build-2")
@@ -115,6 +116,23 @@ def test_upgrade_restart_and_rollback(release: Path, cluster: Cluster) -> None:
         assert all(i.silent_ms < SILENT_MS for i in impacts.values()), impacts
     for ip, i in restart.items():
         assert i.moves == i.broken == i.cut == i.refused == 0 and set(i.owners) == {elected[ip].mac}, restart
+
+
+@pytest.mark.parametrize("release", RELEASES[-1:], indirect=True)
+def test_the_images_change_before_the_chart(release: Path, cluster: Cluster) -> None:
+    """Flux turns one commit into two upgrades, of which the first has only the new values. So it does with a revert."""
+    install_release(cluster, release)
+    elected, old_chart = create_services(cluster), cluster.dir / release.name / "chart"
+    tags = {repository: f"v{(tree / 'VERSION').read_text().strip()}" for repository, tree in ((REPOSITORY, release), ("metallb-c", ROOT))}
+    for chart, repository in ((old_chart, "metallb-c"), (cluster.chart, "metallb-c"), (cluster.chart, REPOSITORY)):
+        images = [f"--set={p}.image.repository={repository}/{p},{p}.image.tag={tags[repository]}" for p in ("controller", "speaker")]
+        with rollout_under_traffic(cluster, elected, f"{chart} with {repository}") as impacts:
+            cluster.helm("upgrade", "metallb", str(chart), "-n", NAMESPACE, "--wait", *ARGS, *images)
+        assert speaker_images(cluster) == [repository] * 3
+        assert not any(i.broken or i.refused for i in impacts.values()), impacts
+        cluster.apply(cluster.service_object("new", selector={"app": "web"}))
+        cluster.wait_response(cluster.wait_address("new"), 80)
+        cluster.kubectl("delete", "service/new")
 
 
 @pytest.mark.parametrize("release", WITH_BGP, indirect=True)
