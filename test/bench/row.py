@@ -2,20 +2,13 @@
 """One row of the benchmark table."""
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 
-from test.lab.sandbox import ROOT
+from test.bench import missed
 
 MEMORY_TRIM_S = 40  # three checks of an idle process by common/runtime/memtrim.h, plus a margin
-# The factors by which a row that misses its goal may exceed its published figure. Times vary far more than memory and ratios.
+# The factors by which a row that misses its goal may exceed its known result. Times vary far more than memory and ratios.
 STEADY_MARGIN, TIME_MARGIN = 1.1, 1.5
-
-
-def published() -> dict[str, float]:
-    """Returns the figures of the rows that are known to miss their goals."""
-    section = (ROOT / "docs/figures.md").read_text().partition("\n## Missed goals\n")[2].partition("\n## ")[0]
-    return {what.lower(): float(value) for what, value in re.findall(r"(?m)^\| (.+?) \| ([\d.]+)", section)}
 
 
 @dataclass(frozen=True)
@@ -33,7 +26,7 @@ class Row:
     @property
     def fails(self) -> bool:
         margin = STEADY_MARGIN if self.unit in (" MiB", "x") else TIME_MARGIN
-        return not self.met and self.value > margin * published().get(self.what.lower(), 0)
+        return not self.met and self.value > margin * missed.RESULTS.get(self.what.lower(), 0)
 
     @property
     def verdict(self) -> str:

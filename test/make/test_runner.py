@@ -12,7 +12,7 @@ import pytest
 
 from test import lint
 from test.background import NICE, Part, run_beside, run_chains
-from test.bench import row
+from test.bench import missed, row
 from test.run import LONG, long_chains
 from test.stages import FAIL, PASS, ROOT, Result, lint_stage
 
@@ -82,10 +82,9 @@ def test_chains_overlap_and_keep_their_order() -> None:
 @pytest.mark.parametrize("what,value,unit,verdict", [
     ("known", 20, " MiB", "met"), ("known", 32, " MiB", "MISSED"), ("known", 34, " MiB", "FAILED"), ("known", 44, " s", "MISSED"),
     ("known", 46, " s", "FAILED"), ("known", 34, "x", "FAILED"), ("other", 21, " s", "FAILED")])
-def test_a_missed_goal_fails_only_beyond_its_published_figure(monkeypatch: pytest.MonkeyPatch, what: str, value: int, unit: str,
-                                                              verdict: str) -> None:
-    assert row.published(), "docs/figures.md has the table"
-    monkeypatch.setattr(row, "published", lambda: {"known": 30})
+def test_a_missed_goal_fails_only_beyond_its_known_result(monkeypatch: pytest.MonkeyPatch, what: str, value: int, unit: str,
+                                                          verdict: str) -> None:
+    monkeypatch.setitem(missed.RESULTS, "known", 30)
     assert row.Row(what, value, 20, unit).verdict == verdict
 
 
