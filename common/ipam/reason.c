@@ -223,8 +223,8 @@ const char *ipam_full_pool_fix(const struct ipam_rejection_list *list)
 {
         for (size_t i = 0; i < list->n; i++)
                 if (list->v[i].reason == IPAM_NODE_IP)
-                        return "Add a range to spec.addresses of the pool, or request the node's IP with the annotation metallb.io/loadBalancerIPs";
-        return "Add a range to spec.addresses of the pool, or delete an unused Service";
+                        return "Add a range to spec.addresses of the pool, or request the node's IP with the annotation metallb.io/loadBalancerIPs. That IP cannot fail over";
+        return "Add a range to spec.addresses of the pool, or delete an unused Service. Services with different ports can share an IP if they have the same annotation metallb.io/allow-shared-ip";
 }
 
 const char *ipam_rejection_fix(const struct ipam_rejection_list *list)

@@ -96,7 +96,7 @@ static const struct {
         { WHY,
                 N2_HAS("192.168.1.241") SERVICE("web", "", "")
                         SERVICE("other", INGRESS_IP("192.168.1.240"), ""),
-                "or request the node's IP with the annotation", NULL },
+                "or request the node's IP with the annotation metallb.io/loadBalancerIPs. That IP cannot fail over",
         { WHY, NEW_ADDRESS, ADDRESS_ADVICE, "7946" },
         { WHY, NEW_ADDRESS L2STATUS_NAMED("l2-b", "n2"), ADDRESS_ADVICE, "7946" },
         { CHECK, NEW_ADDRESS, "FAIL      bind address        " ADDRESS_ADVICE, "7946" },

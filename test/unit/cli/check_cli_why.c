@@ -85,6 +85,8 @@
         REPORT_WITH("3", MEMBERS("dead", "dead", "alive") keys) \
         L2ADV("ad", "nodeSelectors: [{matchExpressions: [{key: a, operator: DoesNotExist}]}]") \
         NODE("metadata: {name: n3, labels: {a: b}}\n")
+#define CAN_SHARE \
+        ". Services with different ports can share an IP if they have the same annotation metallb.io/allow-shared-ip"
 
 static const struct {
         const char *name, *objects, *summary;
@@ -258,7 +260,7 @@ static const struct {
         { "pool full",
                 SERVICE("old", INGRESS_IP("192.168.1.241"), "")
                         SERVICE("old2", INGRESS_IP("192.168.1.240"), "") SERVICE("web", "", ""),
-                "no external IP: pool \"lan\" is full (2 of 2 addresses in use). Add a range to spec.addresses of the pool, or delete an unused Service" },
+                "no external IP: pool \"lan\" is full (2 of 2 addresses in use). Add a range to spec.addresses of the pool, or delete an unused Service" CAN_SHARE },
         { "pool of another family", POOL("lan", "addresses: ['fd00::/120']") SERVICE("web", "", ""),
                 "no external IP: pool \"lan\" has no IPv4 range. Add a range of that family to a pool, or change spec.ipFamilies of the Service" },
         { "PreferDualStack with one IP",
