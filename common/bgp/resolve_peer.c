@@ -91,29 +91,38 @@ bool bgpconf_awaits_successor(const struct bgpconf_resolver *r, const struct bgp
         return find_twin(r, deleted, false) && !find_twin(r, deleted, true);
 }
 
-/* Only the speakers of a peer read its Secret. Elsewhere, the Secret's name stands for the password. */
-static struct bgp_share_key share_key_of(const struct bgpconf_entry *entry, const struct bgppeer *p)
+static struct bgp_share_key share_key_of(const struct bgppeer *p, const char *password)
 {
-        const char *password = entry->peer.is_secret_unread ? p->secret : entry->peer.password;
-
         return (struct bgp_share_key){ p->my_asn, p->local_asn, p->peer_asn, p->dynamic_asn, p->multihop,
                 p->dual_stack, p->bfd_profile[0] != '\0', password, strlen(password) };
+}
+
+/* Returns the condition and the fix for the warning about @p and its twin @other, or NULL if they share a session.
+ * Only the speakers of a peer read its Secret. Elsewhere, two passwords are known to be equal only in one Secret. */
+static const char *describe_mismatch(
+        const struct bgpconf_entry *entry, const struct bgppeer *p, const struct bgpconf_entry *other)
+{
+        const struct bgppeer *twin = bgppeer_of(other->active);
+        const bool lacks_password = entry->peer.is_secret_unread || other->peer.is_secret_unread;
+        const bool passwords_may_differ = lacks_password && strcmp(p->secret, twin->secret) != 0;
+        const struct bgp_share_key own = share_key_of(p, lacks_password ? "" : entry->peer.password);
+        const struct bgp_share_key others = share_key_of(twin, lacks_password ? "" : other->peer.password);
+
+        if (!bgp_share_keys_equal(&own, &others))
+                return "; remove one, use the same settings and password or Secret";
+        return passwords_may_differ ? " if the passwords differ; use one Secret for both" : NULL;
 }
 
 static void warn_about_duplicate(const struct bgpconf_resolver *r, const struct bgppeer *p)
 {
         const struct bgpconf_entry *other = find_twin(r, p, true);
-        struct bgp_share_key own, others;
+        const char *mismatch = other ? describe_mismatch(r->entry, p, other) : NULL;
 
-        if (!other)
-                return;
-        own = share_key_of(r->entry, p);
-        others = share_key_of(other, bgppeer_of(other->active));
-        if (!bgp_share_keys_equal(&own, &others))
+        if (mismatch)
                 object_set_error(&r->entry->warning, r->conf->arena,
-                        "BGPPeer %.60s connects the same node to the same router, which keeps only one of the sessions; "
-                        "remove one, use the same settings and password or Secret, or change nodeSelectors or sourceAddress",
-                        other->active->name);
+                        "BGPPeer %.60s connects the same node to the same router, which keeps only one of the sessions%s, "
+                        "or change nodeSelectors or sourceAddress",
+                        other->active->name, mismatch);
 }
 
 static bool selects_ipv6(const struct bgpadv *adv, const struct inventory_tables *t)

@@ -23,11 +23,16 @@ static struct {
         struct inventory *inventory;
         struct bgpconf *conf;
         int clock, secret_code;
+        const char *unread_peers; /* The names of the peers whose Secrets are not read, or NULL. */
         struct buf text;
 } f;
 
-static int find_secret(void *ctx UNUSED, const struct bgppeer *peer UNUSED, const struct bgppeer_secret **ret)
+static int find_secret(void *ctx UNUSED, const struct bgppeer *peer, const struct bgppeer_secret **ret)
 {
+        const bool is_for_other_nodes = f.unread_peers && strstr(f.unread_peers, peer->meta.name);
+
+        if (is_for_other_nodes)
+                return 0;
         if (f.secret_code == 0)
                 *ret = bgppeer_secret_of(f.secret);
         return f.secret_code;
@@ -671,6 +676,45 @@ TEST(peers_whose_passwords_may_differ_get_a_warning, .rows = ARRAY_LEN(passwords
         put(BGPCONF_PEERS, "p", passwords[_i].p);
         put(BGPCONF_PEERS, "q", passwords[_i].q);
         ck_assert_int_eq(valid(BGPCONF_PEERS, "q")->warning != NULL, passwords[_i].warns);
+}
+
+#define CERTAIN  "keeps only one of the sessions; "
+#define POSSIBLE "keeps only one of the sessions if the passwords differ; "
+
+static const struct {
+        const char *p, *q, *unread_peers, *warning;
+} unread_secrets[] = {
+        { FROM_SECRET("s"), FROM_SECRET("s"), "p", NULL },
+        { FROM_SECRET("s"), FROM_SECRET("s"), "q", NULL },
+        { FROM_SECRET("s"), FROM_SECRET("t"), "p", POSSIBLE },
+        { FROM_SECRET("s"), FROM_SECRET("t"), "q", POSSIBLE },
+        { FROM_SECRET("s"), FROM_SECRET("t"), "p q", POSSIBLE },
+        { INLINE("s"), FROM_SECRET("s"), "q", POSSIBLE },
+        { INLINE("b"), FROM_SECRET("s"), "", CERTAIN },
+        { FROM_SECRET("s"), FROM_SECRET("t") ",'localASN':7", "p q", CERTAIN },
+};
+
+TEST(warning_claims_nothing_about_an_unread_password, .rows = ARRAY_LEN(unread_secrets))
+{
+        const char *want = unread_secrets[_i].warning, *got;
+
+        f.unread_peers = unread_secrets[_i].unread_peers;
+        set_secret("'password':'YQ=='");
+        put(BGPCONF_PEERS, "p", unread_secrets[_i].p);
+        put(BGPCONF_PEERS, "q", unread_secrets[_i].q);
+        got = valid(BGPCONF_PEERS, "q")->warning;
+        ck_assert_msg(want ? got && strstr(got, want) : !got, "%s", got ? got : "no warning");
+}
+
+TEST(warning_about_a_duplicate_has_room_for_a_long_name, .rows = 2)
+{
+        char name[100] = "";
+
+        memset(name, 'p', sizeof(name) - 1);
+        f.in.find_secret = NULL;
+        put(BGPCONF_PEERS, name, PEER);
+        put(BGPCONF_PEERS, "q", _i ? FROM_SECRET("s") : INLINE("a"));
+        ck_assert_ptr_nonnull(strstr(valid(BGPCONF_PEERS, "q")->warning, "or sourceAddress"));
 }
 
 TEST(last_good_version_can_be_a_duplicate)
