@@ -368,8 +368,10 @@ static void report_unrestored(struct plan_builder *b)
                         "the annotation " REQUEST_RECORD_ANNOTATION " \"%.100s\" was not followed: %s",
                         kv_get(&b->s->meta.annotations, REQUEST_RECORD_ANNOTATION), reason));
         add_fix_to_last_event(b,
-                "Update DNS records and firewall rules, or request the old IP with the annotation metallb.io/loadBalancerIPs. If the Service is a copy, set " REQUEST_RECORD_ANNOTATION
-                " in its manifest to the new IP");
+                "Update DNS records and firewall rules, or request the old IP with the annotation metallb.io/loadBalancerIPs. If the Service is a copy, remove " REQUEST_RECORD_ANNOTATION
+                " and " PLAN_POOL_ANNOTATION
+                " from its manifest, apply that, and then run `kubectl annotate service NAME -n NAMESPACE " PLAN_POOL_ANNOTATION
+                "-`, so that the controller writes both again");
 }
 
 static void report_restore_wait(struct plan_builder *b)

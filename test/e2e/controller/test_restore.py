@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 
+from test.lab.api import METALLB
 from test.lab.doc_commands import commands, run_doc_command
-from test.lab.lab import Lab
+from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 
 LAB = {"nodes": 1}
@@ -112,18 +113,37 @@ def test_copy_takes_nothing_and_is_told_why(lab: Lab) -> None:
                  lambda: any(e["reason"] == "IPNotRestored" and "default/web" in e["message"] for e in lab.events("copy")))
 
 
-def test_copy_that_follows_the_advice_has_a_usable_ip_and_a_record(lab: Lab) -> None:
+@pytest.mark.parametrize("command", ["apply", "apply --server-side"])
+@pytest.mark.parametrize("copied", [[RECORD], [RECORD, "metallb.io/ip-allocated-from-pool"]], ids=["record", "both"])
+def test_copy_that_follows_the_advice_has_a_usable_ip_and_a_record(lab: Lab, command: str, copied: list[str]) -> None:
+    name = "copy"
     lab.pool("a", "10.213.0.16/28")
     lab.service("web")
-    manifest = lab.service_object("copy", annotations={RECORD: lab.wait_address("web")})
-    lab.kubectl("apply", "-f", "-", input=json.dumps(manifest))
-    ip = lab.wait_address("copy")
-    (event,) = lab.wait_for("the event arrives", lambda: [e for e in lab.events("copy") if e["reason"] == "IPNotRestored"])
-    manifest["metadata"]["annotations"] = dict.fromkeys(re.findall(r"set (\S+) in its manifest to the new IP", event["message"]), ip)
-    lab.kubectl("apply", "-f", "-", input=json.dumps(manifest))
+    lab.wait_address("web")
+    original = lab.api.get(f"{SERVICES}/web")["metadata"]["annotations"]
+
+    def apply(keys: list[str]) -> None:
+        manifest = lab.service_object(name, annotations={key: original[key] for key in keys})
+        lab.kubectl(*command.split(), "-f", "-", input=json.dumps(manifest))
+
+    apply(copied)
+    ip = lab.wait_address(name)
+    (event,) = lab.wait_for("the event arrives", lambda: [e for e in lab.events(name) if e["reason"] == "IPNotRestored"])
+    advice = re.search(r"remove (\S+) and (\S+) from its manifest, apply that, and then run `kubectl (.+)`", event["message"])
+    assert advice, event["message"]
+    kept = [key for key in copied if key not in advice.group(1, 2)]
+    apply(kept)
     lab.service("later")
     lab.wait_address("later")
-    assert (ip, record(lab, "copy")) == ("10.213.0.30", ip)
+    lab.kubectl(*advice[3].replace("NAMESPACE", "default").replace("NAME", name).split())
+    lab.wait_for("the Service has a record", lambda: record(lab, name) == ip)
+    apply(kept)
+    assert (kept, ip, lab.addresses(name), record(lab, name)) == ([], "10.213.0.30", [ip], ip)
+
+    lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools/a", {"spec": {"addresses": ["10.214.0.16/28"]}})
+    lab.wait_for("the record follows the renumbered pool", lambda: record(lab, name).startswith("10.214."), 30)
+    apply(kept)
+    assert [record(lab, name)] == lab.addresses(name)
 
 
 @pytest.mark.parametrize("command", ["apply", "apply --server-side", "replace"])
