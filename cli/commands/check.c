@@ -138,7 +138,7 @@ static void check_images(struct check_report *c)
         }
         if (n > 0)
                 check_add_row(c, CHECK_FAIL, "images",
-                        "the kubelet cannot use the image for %s%s. If your Helm values or kustomization lack the images that `make cluster-images` prints, add them. If it was never loaded, as on a node that joined later, run `make deploy` again (`make load-images` without Helm). If the kubelet has imagePullCredentialsVerificationPolicy: AlwaysVerify, change that or use a registry",
+                        "the kubelet cannot use the image for %s%s. If your Helm values or kustomization lack the images that `make cluster-images` prints, add them. If it was never loaded, as on a node that joined later, repeat the command that loaded it: `make deploy`, or `make cluster-images` and then apply the images that it prints. If the kubelet has imagePullCredentialsVerificationPolicy: AlwaysVerify, change that or use a registry",
                         nodes, n > MISSING_IMAGES_MAX ? " and others" : "");
 }
 

@@ -62,7 +62,7 @@ static const struct {
         int code;
 } cases[] = {
         { "a new node lacks the image", POD_WITHOUT_IMAGE("speaker"),
-                "FAIL      images              the kubelet cannot use the image for late on node n3. If your Helm values or kustomization lack the images that `make cluster-images` prints, add them. If it was never loaded,",
+                "FAIL      images              the kubelet cannot use the image for late on node n3. If your Helm values or kustomization lack the images that `make cluster-images` prints, add them. If it was never loaded, as on a node that joined later, repeat the command that loaded it: `make deploy`, or `make cluster-images` and then apply the images that it prints.",
                 CLI_EXIT_FINDINGS },
         { "another Pod lacks its image", POD_WITHOUT_IMAGE("other"),
                 "ok        speakers            2 of 2 ready", CLI_EXIT_OK },
