@@ -490,12 +490,17 @@ static void check_memberlist_port(struct check_report *c)
                         "the speakers will require this port: open TCP and UDP 7946 between all nodes");
 }
 
+static const char *members_topic(struct check_report *c)
+{
+        return diagnose_node_ip_problem(c->model) ? "node IP" : "port 7946";
+}
+
 /* Adds the rows about the speakers that @reporter cannot reach. @n_rows also counts the rows over the
  * limit. */
 static void check_members(struct check_report *c, const struct model_speaker *reporter, size_t *n_rows)
 {
         const char *isolation = diagnose_isolation(c->model, reporter, reporter->node);
-        const char *topic = diagnose_captured_node_ip(c->model) ? "node IP" : "port 7946";
+        const char *topic = members_topic(c);
         const struct nodereport *r = reporter->report;
 
         if (isolation) {
@@ -538,7 +543,7 @@ static void check_memberlist_connectivity(struct check_report *c)
                 check_members(c, reporter, &n_unreachable);
         }
         if (n_unreachable > CLI_UNREACHABLE_PAIRS_MAX)
-                check_add_row(c, CHECK_FAIL, "port 7946", "... and %zu more",
+                check_add_row(c, CHECK_FAIL, members_topic(c), "... and %zu more",
                         n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
         if (reports == 0)
                 check_add_row(c, CHECK_UNKNOWN, "port 7946", "no speaker reports its memberlist members");

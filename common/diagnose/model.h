@@ -86,6 +86,9 @@ struct model_speaker { /* What is known about the speaker on one node. */
         /* The speaker runs, but most other speakers cannot reach it. Port 7946 is probably blocked. */
         bool is_isolated;
         bool is_legacy; /* The speaker is MetalLB's Go speaker. */
+        struct ip node_ip; /* The Node's first InternalIP, which its speaker Pod gets. IP_NONE if unknown. */
+        /* If the speaker is isolated: another running speaker with the same node_ip, or NULL. */
+        const struct model_speaker *same_node_ip;
 };
 
 struct model_bgp {

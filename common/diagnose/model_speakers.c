@@ -184,6 +184,36 @@ static bool is_isolated(const struct model *m, size_t i)
         return 2 * n_partitioned >= m->n_alive_speakers;
 }
 
+static const struct model_speaker *find_same_node_ip(const struct model *m, const struct model_speaker *s)
+{
+        if (s->node_ip.family == IP_NONE)
+                return NULL;
+        for (const struct model_speaker *x = m->speakers; x < m->speakers + m->tables->n_nodes; x++) {
+                const bool is_match = x != s && x->is_running && ip_equal(&x->node_ip, &s->node_ip);
+
+                if (is_match)
+                        return x;
+        }
+        return NULL;
+}
+
+static void mark_isolated_speakers(struct model *m)
+{
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_NODE) {
+                struct model_speaker *s = node_of(o)->n_internal > 0 ? speaker_at(m, o->name) : NULL;
+
+                if (s)
+                        s->node_ip = node_of(o)->addresses[0];
+        }
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                struct model_speaker *s = &m->speakers[i];
+
+                s->is_isolated = is_isolated(m, i);
+                if (s->is_isolated)
+                        s->same_node_ip = find_same_node_ip(m, s);
+        }
+}
+
 static void collect_subnets(struct model *m)
 {
         for (size_t i = 0; i < m->tables->n_nodes && !m->subnets.is_incomplete; i++)
@@ -274,8 +304,7 @@ int model_read_speakers(struct model *m)
         }
         if (build_all_reachable(m) < 0)
                 return ERR_TOO_BIG;
-        for (size_t i = 0; i < m->tables->n_nodes; i++)
-                m->speakers[i].is_isolated = is_isolated(m, i);
+        mark_isolated_speakers(m);
         collect_subnets(m);
         return 0;
 }

@@ -165,6 +165,7 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
                 .no_pods = snapshot_knows(m->snap, SNAP_POD) && m->n_speaker_pods == 0,
                 .arena = arena_new(1024),
                 .ifaces_hash = FNV_BASIS };
+        const bool has_address_problem = diagnose_find_unbound(m) || diagnose_duplicate_node_ip(m);
 
         SNAPSHOT_FOREACH (o, m->snap, SNAP_CONFSTATE)
                 s.any_reported |= announced_state_node_name(o) != NULL;
@@ -172,7 +173,7 @@ int announced_collect_speakers_from_model(struct announced_speakers *ret, struct
         collect_conflicts(&s, m);
         collect_selftest_failures(&s, m);
         collect_nodes(&s, m);
-        if (diagnose_find_unbound(m))
+        if (has_address_problem)
                 s.gossip_advice = bounded_dup(s.arena, diagnose_gossip_advice(m, ""));
         if (bounded_is_full(s.arena) || bounded_is_full(m->arena)) {
                 announced_speakers_fini(&s);

@@ -51,11 +51,14 @@ bool diagnose_is_joining(const struct nodereport *r);
 
 /* Returns a running speaker whose node no longer has the address to which memberlist is bound, or NULL. */
 const struct model_speaker *diagnose_find_unbound(const struct model *m);
-/* Says what to do about speakers that cannot reach each other: replace such a speaker if there is one, and else
- * @otherwise, which is about port 7946. The string is @otherwise, or is allocated in m->arena. */
+/* Says what to do about speakers that cannot reach each other: replace such a speaker if there is one, else
+ * diagnose_node_ip_problem(), and else @otherwise, which is about port 7946. The string is @otherwise, or is allocated
+ * in m->arena. */
 const char *diagnose_gossip_advice(struct model *m, const char *otherwise);
-/* Explains that a Service has the address of a node that has lost contact with others, or returns NULL. */
-const char *diagnose_captured_node_ip(struct model *m);
+/* Explains that another node has the address of an isolated speaker's node, as under Vagrant, or returns NULL. */
+const char *diagnose_duplicate_node_ip(struct model *m);
+/* Explains that another node or a Service has the address of a node that has lost contact with others, or returns NULL. */
+const char *diagnose_node_ip_problem(struct model *m);
 
 /* Detects a live speaker that reaches fewer than half of the other live speakers over memberlist. This
  * happens when port 7946 is blocked, and each part of the partitioned cluster then announces all IPs. Returns

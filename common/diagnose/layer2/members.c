@@ -45,7 +45,17 @@ static const char *describe_user(struct model *m, const struct ip *ip)
         return NULL;
 }
 
-const char *diagnose_captured_node_ip(struct model *m)
+/* A node that IPVS cuts off may lose the API server too, and then looks like a node that is down. */
+static const char *describe_silence(struct model *m, const struct model_speaker *s)
+{
+        if (s->alive)
+                return "";
+        return bounded_printf(m->arena,
+                "Node %s is down, or its speaker is unreachable. If the node is up, the cause may be that ",
+                s->node);
+}
+
+static const char *describe_captured_node_ip(struct model *m)
 {
         char text[IP_TEXT_MAX];
 
@@ -58,11 +68,29 @@ const char *diagnose_captured_node_ip(struct model *m)
 
                         if (user)
                                 return bounded_printf(m->arena,
-                                        "%s has the IP %s of node %s. In IPVS mode, kube-proxy binds that IP on every node, which cuts %s off, so use another IP. In other modes, check port 7946",
-                                        user, ip_format(&node_of(o)->addresses[i], text), o->name, o->name);
+                                        "%s%s has the IP %s of node %s. In IPVS mode, kube-proxy binds that IP on every node, which cuts %s off, so use another IP. In other modes, check port 7946",
+                                        describe_silence(m, s), user,
+                                        ip_format(&node_of(o)->addresses[i], text), o->name, o->name);
                 }
         }
         return NULL;
+}
+
+const char *diagnose_duplicate_node_ip(struct model *m)
+{
+        char ip[IP_TEXT_MAX];
+
+        for (const struct model_speaker *s = m->speakers; s < m->speakers + m->tables->n_nodes; s++)
+                if (s->same_node_ip)
+                        return bounded_printf(m->arena,
+                                "Nodes %s and %s have the same address %s. Give each kubelet its own with --node-ip, and then restart the speakers",
+                                s->node, s->same_node_ip->node, ip_format(&s->node_ip, ip));
+        return NULL;
+}
+
+const char *diagnose_node_ip_problem(struct model *m)
+{
+        return diagnose_duplicate_node_ip(m) ?: describe_captured_node_ip(m);
 }
 
 const char *diagnose_gossip_advice(struct model *m, const char *otherwise)
@@ -71,7 +99,7 @@ const char *diagnose_gossip_advice(struct model *m, const char *otherwise)
         char ip[IP_TEXT_MAX];
 
         if (!s)
-                return diagnose_captured_node_ip(m) ?: otherwise;
+                return diagnose_node_ip_problem(m) ?: otherwise;
         return bounded_printf(m->arena,
                 "Node %s no longer has its speaker's bind address %s. Delete that speaker Pod, so that the next one uses the new address",
                 s->node, ip_format(&s->report->lost_address, ip));

@@ -43,6 +43,18 @@
                 "\"]}]}")
 #define BROADCAST  "10.213.0.31 is the broadcast address of the nodes' subnet 10.213.0.0/27"
 #define IPVS_CAUSE "Service shop/web has the IP 192.168.1.240 of node n2. In IPVS mode"
+#define N2_DOWN    "Node n2 is down, or its speaker is unreachable. If the node is up, the cause may be that "
+#define BEHIND_NAT(name, type) \
+        NODE(META(name) "status: {addresses: [{type: " type ", address: 10.0.2.15}]}\n")
+#define ONE_ADDRESS BEHIND_NAT("n1", "InternalIP") BEHIND_NAT("n2", "InternalIP")
+#define NEVER_MET(n) \
+        REPORT_WITH(n, \
+                "\"ring\":{\"joined\":true,\"alive\":1,\"members\":[{\"n\":\"n" n "\",\"s\":\"alive\"}]},")
+#define VAGRANT ONE_ADDRESS ALL_PODS("True", "") NEVER_MET("1") NEVER_MET("2")
+#define VAGRANT_NODE(n) \
+        BEHIND_NAT("n" n, "InternalIP") COMPONENT_POD("s" n, "speaker", "n" n, "True", "") NEVER_MET(n)
+#define NODE_IP_ADVICE \
+        "Nodes n1 and n2 have the same address 10.0.2.15. Give each kubelet its own with --node-ip"
 /* The fixture's time is 08:00:00. */
 #define CALICO_DOWN(time) \
         NODE(META( \
@@ -75,7 +87,20 @@ static const struct {
                 "n3   the other speakers cannot reach this speaker. If the node is up", "IPVS" },
         { CHECK, ONE_DEAD("1", "2", "3") CAPTURED, "n2 reports n3 as dead", "IPVS mode" },
         { STATUS, ONE_DEAD("1", "3", "2") CAPTURED COMPONENT_POD("s2", "speaker", "n2", "False", ""),
-                IPVS_CAUSE, NULL },
+                N2_DOWN IPVS_CAUSE, NULL },
+        { STATUS, ONE_DEAD("1", "3", "2") CAPTURED, "cannot reach this speaker. " N2_DOWN, NULL },
+        { WHY, VAGRANT, NODE_IP_ADVICE, "7946" },
+        { WHY, VAGRANT L2STATUS_NAMED("l2-b", "n2"), "cannot reach each other. " NODE_IP_ADVICE, "7946" },
+        { STATUS, VAGRANT, NODE_IP_ADVICE, "7946" },
+        { CHECK, VAGRANT, "node IP             n1 can reach 0 of 1 other speakers. " NODE_IP_ADVICE, "7946" },
+        { CHECK, VAGRANT VAGRANT_NODE("3") VAGRANT_NODE("4") VAGRANT_NODE("5") VAGRANT_NODE("6"),
+                "node IP             ... and 1 more", "7946" },
+        { STATUS, VAGRANT N2_HAS("10.0.2.16"), "Open TCP", "--node-ip" },
+        { STATUS, VAGRANT BEHIND_NAT("n2", "ExternalIP"), "Open TCP", "--node-ip" },
+        /* The Node n3 is left over from a machine that n1 has replaced. */
+        { STATUS, CUT_OFF BEHIND_NAT("n1", "InternalIP") BEHIND_NAT("n3", "InternalIP"), "Open TCP",
+                "--node-ip" },
+        { STATUS, ONE_DEAD("1", "2", "3") ONE_ADDRESS, "If the node is up", "--node-ip" },
         { WHY, ON_SUBNET("10.213.0.0/27", "10.213.0.31"), BROADCAST, NULL },
         { CHECK, ON_SUBNET("10.213.0.0/27", "10.213.0.31"), "Service shop/web: " BROADCAST, NULL },
         { CHECK, ON_SUBNET("10.213.0.0/27", "10.213.0.31") L2ADV("ad", "ipAddressPools: [other]"), "subnets",
@@ -97,6 +122,7 @@ static const struct {
                 N2_HAS("192.168.1.241") SERVICE("web", "", "")
                         SERVICE("other", INGRESS_IP("192.168.1.240"), ""),
                 "or request the node's IP with the annotation metallb.io/loadBalancerIPs. That IP cannot fail over",
+                NULL },
         { WHY, NEW_ADDRESS, ADDRESS_ADVICE, "7946" },
         { WHY, NEW_ADDRESS L2STATUS_NAMED("l2-b", "n2"), ADDRESS_ADVICE, "7946" },
         { CHECK, NEW_ADDRESS, "FAIL      bind address        " ADDRESS_ADVICE, "7946" },

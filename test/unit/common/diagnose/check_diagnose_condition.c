@@ -403,6 +403,8 @@ TEST(reports_selftest_failures, .rows = ARRAY_LEN(selftest_cases))
         "^,^s^:^" its "^}]}}"
 #define SPLIT_BRAIN \
         "10.0.0.1 is announced by n1 and n2 at once (split brain), because their speakers cannot reach each other. Open TCP and UDP port 7946 between the nodes"
+#define BEHIND_NAT(name) \
+        "node 'name':'" name "'},'status':{'addresses':[{'type':'InternalIP','address':'10.0.2.15'}]"
 #define N1_AND_N2 "announced by the nodes \"n1\" and \"n2\""
 
 static const struct {
@@ -415,6 +417,15 @@ static const struct {
                 SPLIT_BRAIN },
         { "a partition, and one report is invalid",
                 { NODES, SEES_DEAD("n2", "n1", "10.0.0.0/24"), "state n1 x", SVC }, SPLIT_BRAIN },
+        { "the nodes have one address",
+                { BEHIND_NAT("n1"), BEHIND_NAT("n2"), SEES_DEAD("n1", "n2", "10.0.0.0/24"),
+                        SEES_DEAD("n2", "n1", "10.0.0.0/24"), SVC },
+                "10.0.0.1 is announced by n1 and n2 at once (split brain), because their speakers cannot reach each other. Nodes n1 and n2 have the same address 10.0.2.15. Give each kubelet its own with --node-ip, and then restart the speakers" },
+        { "a node has a new address",
+                { NODES, SEES_DEAD("n1", "n2", "10.0.0.0/24"),
+                        "state n2 {^v^:1,^ring^:{^unbound^:^10.0.0.9^,^members^:[{^n^:^n1^,^s^:^dead^}]},^links^:[{^n^:^e^,^mac^:^02:00:00:00:00:02^,^nets^:[^10.0.0.0/24^]}]}",
+                        SVC },
+                "10.0.0.1 is announced by n1 and n2 at once (split brain), because their speakers cannot reach each other. Node n2 no longer has its speaker's bind address 10.0.0.9. Delete that speaker Pod, so that the next one uses the new address" },
         { "a partition on two LANs",
                 { NODES, SEES_DEAD("n1", "n2", "10.0.0.0/24"), SEES_DEAD("n2", "n1", "10.0.1.0/24"), SVC },
                 N1_AND_N2 },
@@ -451,7 +462,7 @@ TEST(detects_split_brain, .rows = ARRAY_LEN(split_brain_cases))
         ck_assert_int_eq(announced_collect_speakers(&speakers, &s.l), 0);
         announced_format_nodes(&result, nodes, 2);
         ck_assert_int_eq(announced_check_network(&result, service_of(s.v[0][0]), &speakers, nodes, 2),
-                strcmp(split_brain_cases[_i].message, SPLIT_BRAIN) == 0);
+                strcmp(split_brain_cases[_i].message, N1_AND_N2) != 0);
         ck_assert_str_eq(result.message, split_brain_cases[_i].message);
         announced_speakers_fini(&speakers);
         fixture_fini(&s);
