@@ -567,6 +567,24 @@ size_t inventory_owner_of(const struct inventory *inv, const struct ip *ip)
         return found ? found->owner : SIZE_MAX;
 }
 
+static const struct ip *first_internal_ip(const struct inventory *inv, const char *node)
+{
+        const struct inventory_node_entry *n;
+
+        HASH_FIND_STR(inv->nodes, node, n);
+        if (!n)
+                return NULL;
+        return n->n_internal > 0 ? n->addresses : NULL;
+}
+
+const struct ip *inventory_ip_shared_with(const struct inventory *inv, const char *node)
+{
+        const struct ip *own = first_internal_ip(inv, inv->self), *other = first_internal_ip(inv, node);
+        const bool is_shared = own && other && ip_equal(own, other);
+
+        return is_shared ? own : NULL;
+}
+
 static bool takes_precedence(const struct inventory *inv, const bool *advertised,
         const struct inventory_range *a, const struct inventory_range *b)
 {

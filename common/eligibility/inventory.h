@@ -79,6 +79,8 @@ bool inventory_is_node_ip(const struct inventory *inv, const struct ip *ip);
 /* Returns the index of the node that has @ip as an InternalIP, or SIZE_MAX if none or several have it. An ExternalIP
  * does not count, because it may be a floating address that is on no interface. */
 size_t inventory_owner_of(const struct inventory *inv, const struct ip *ip);
+/* Returns the first InternalIP of the local node if it is also that of @node, or NULL. Valid until the next update. */
+const struct ip *inventory_ip_shared_with(const struct inventory *inv, const char *node);
 /* Returns the index of the pool that contains @ip, or SIZE_MAX. Of several pools the oldest wins, with ties broken
  * by name. If two current pools have an identical range, as they do while a pool is being renamed, an advertised
  * one wins. @advertised has a flag for each entry of inventory_tables.pools: the caller's protocol advertises it. */

@@ -392,7 +392,7 @@ static int open_announcer(void *self, const struct control_host *h)
                 .reachability = conf->use_memberlist ? l2members_reachability : NULL,
                 .reachability_ctx = &l->speakers.alive });
         service_events_init(&l->reports.services, h->announcements, h->reg);
-        failover_events_init(&l->reports.failover, h->node, h->reg);
+        failover_events_init(&l->reports.failover, h->node, view_inventory(h->view), h->reg);
         l->reports.failover.lacks_memberlist = !l->conf.use_memberlist;
         l->reports.failover.events = h->events;
         l->reports.node = l2report_new(&(struct l2report_conf){ .loop = h->loop,

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/buf.h"
 #include "common/base/mac.h"
 #include "common/runtime/log.h"
 
@@ -19,7 +20,8 @@ struct failover_pending_move {
         char from[];
 };
 
-void failover_events_init(struct failover_events *fe, const char *node, struct metrics *reg)
+void failover_events_init(
+        struct failover_events *fe, const char *node, const struct inventory *inventory, struct metrics *reg)
 {
         static const double takeover_buckets[] = { 0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.6, 0.7, 0.8, 0.9, 1,
                 1.25, 1.5, 2, 3, 4, 5, 10, 30 };
@@ -59,7 +61,7 @@ void failover_events_init(struct failover_events *fe, const char *node, struct m
                         METRIC_BOUNDS(handover_buckets), .series = &fe->handover },
         };
 
-        *fe = (struct failover_events){ .node = node };
+        *fe = (struct failover_events){ .node = node, .inventory = inventory };
         STAILQ_INIT(&fe->pending_moves);
         metrics_register(reg, defs, ARRAY_LEN(defs));
         (void)metrics_with(fe->forwarding_failures, node);
@@ -102,18 +104,26 @@ static void report_other_responder(struct failover_events *fe, struct l2view *vi
 
 static void report_blocked(struct failover_events *fe, struct l2view *view, const struct failover_event *ev)
 {
-        char message[EVENT_MESSAGE_MAX], ip[IP_TEXT_MAX];
+        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        const char *node = ev->node ? ev->node : "unknown";
+        const struct ip *shared = inventory_ip_shared_with(fe->inventory, node);
+        char ip[IP_TEXT_MAX];
 
         series_add(metrics_with(fe->blocked, failover_cause_name(ev->cause)), 1);
-        (void)snprintf(message, sizeof(message),
-                "node \"%s\" does not take over %s from node \"%s\", which still answers on the LAN. %s",
-                fe->node, ip_format(&ev->ip, ip), ev->node ? ev->node : "unknown",
-                ev->cause == FAILOVER_CAUSE_OWNER_DIED
-                        ? "Memberlist traffic between the two nodes is blocked. Open the memberlist port (7946 by "
-                          "default) for TCP and UDP on both"
-                        : "Check that the speakers on both nodes are in one memberlist cluster and can reach the "
-                          "API server");
-        report_other_responder(fe, view, ev, "announceHeld", message);
+        buf_addf(&message,
+                "node \"%s\" does not take over %s from node \"%s\", which still answers on the LAN. ",
+                fe->node, ip_format(&ev->ip, ip), node);
+        if (shared)
+                buf_addf(&message,
+                        "Both nodes have the same address %s. Give each kubelet its own with --node-ip, and then restart the speakers",
+                        ip_format(shared, ip));
+        else if (ev->cause == FAILOVER_CAUSE_OWNER_DIED)
+                buf_adds(&message,
+                        "Its speaker does not answer over memberlist. If that speaker runs, open the memberlist port (7946 by default) for TCP and UDP on both nodes");
+        else
+                buf_adds(&message,
+                        "Check that the speakers on both nodes are in one memberlist cluster and can reach the API server");
+        report_other_responder(fe, view, ev, "announceHeld", buf_str(&message));
 }
 
 static void report_handover_stalled(

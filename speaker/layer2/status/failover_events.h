@@ -5,6 +5,7 @@
  * takeover metrics. */
 #include <sys/queue.h>
 
+#include "common/eligibility/inventory.h"
 #include "common/kube/event.h"
 #include "common/runtime/metrics.h"
 #include "speaker/layer2/failover/failover.h"
@@ -18,6 +19,7 @@
 
 struct failover_events {
         const char *node; /* Name of this node; borrowed. */
+        const struct inventory *inventory; /* Borrowed. */
         bool lacks_memberlist; /* May be set after initialization. */
         /* Borrowed, and may be set after initialization. If NULL, no events are recorded. */
         struct events *events;
@@ -35,7 +37,8 @@ struct failover_events {
         size_t n_failed;
 };
 
-void failover_events_init(struct failover_events *fe, const char *node, struct metrics *reg);
+void failover_events_init(
+        struct failover_events *fe, const char *node, const struct inventory *inventory, struct metrics *reg);
 void failover_events_fini(struct failover_events *fe);
 /* Takes the complete list of current self-test failures. Reports the VIPs that have started to fail and logs
  * those that have recovered. */

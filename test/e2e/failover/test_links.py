@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from test.lab import lan, network
+from test.lab import failover, lan, network
 from test.lab.lab import Node
 from test.lab.process import NotYet
 from test.lab.scenario import Labs, Outcome, Scenario
@@ -93,3 +93,24 @@ def test_new_address_of_a_running_node_is_named(labs: Labs) -> None:
             output = s.plugin(*command)
             return f"bind address {s.owner.ip}" in output and "port 7946" not in output or NotYet(output)
         s.lab.wait_for(f"{command[0]} names the address", names_the_address, 45, 1)
+
+
+def test_address_that_all_nodes_have_is_named(labs: Labs) -> None:
+    """Under Vagrant, each kubelet chooses the address of its own NAT interface, so a speaker reaches only itself."""
+    s, shared = labs.scenario(), "10.0.2.15"
+    s.reusable = False
+    for name, speaker in s.lab.speakers.items():
+        s.shell(name, f"ip addr add {shared}/32 dev lo")
+        s.lab.api.patch(f"/api/v1/nodes/{name}/status", {"status": {"addresses": [{"type": "InternalIP", "address": shared}]}})
+        speaker.delete_pod()
+        speaker.ips = [shared]
+        speaker.create_pod()
+    failover.restart_speakers(s.lab, s.args)
+    s.create(service := s.reserve())
+    advice = f"the same address {shared}. Give each kubelet its own with --node-ip"
+    held = s.lab.wait_for("a speaker hears another one on the LAN",
+                          lambda: [e["message"] for e in s.lab.events(service) if e["reason"] == "announceHeld"], 45, 1)
+    assert all(advice in message for message in held), held
+    for command in (["check"], ["status"], ["why", "-n", "default", service]):
+        s.lab.wait_for(f"{command[0]} names the address",
+                       lambda c=command: advice in (text := s.plugin(*c)) and "7946" not in text or NotYet(text), 45, 1)

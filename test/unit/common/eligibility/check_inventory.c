@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests when the condition NetworkUnavailable of a Node takes effect. */
+/* Tests when the condition NetworkUnavailable of a Node takes effect, and when two Nodes have one address. */
 #include "common/election/cluster.h"
 #include "common/eligibility/inventory.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
 #define NOON_MS  INT64_C(1767268800000) /* 2026-01-01T12:00:00Z */
@@ -142,6 +143,29 @@ TEST(wait_ends_with_another_reason_or_with_calico, .rows = 2)
                 "a", START_MS + 10000);
         ck_assert_int_eq(is_unavailable_at(START_MS + 10000), _i);
         ck_assert_int_eq(is_unavailable_at(START_MS + 70000), _i);
+}
+
+#define ADDRESS(type, last) "{'type':'" type "IP','address':'10.0.2." last "'}"
+
+static const char *const address_pairs[][2] = {
+        { ADDRESS("Internal", "15"), ADDRESS("Internal", "15") },
+        { ADDRESS("Internal", "15"), ADDRESS("Internal", "16") },
+        { ADDRESS("Internal", "15"), ADDRESS("External", "15") },
+        { ADDRESS("External", "15"), ADDRESS("Internal", "15") },
+};
+
+TEST(nodes_share_only_an_equal_internal_ip, .rows = ARRAY_LEN(address_pairs))
+{
+        for (int i = 0; i < 2; i++) {
+                struct object *node =
+                        object_from(node_decode, "{'metadata':{'name':'n%d'},'status':{'addresses':[%s]}}",
+                                i + 1, address_pairs[_i][i]);
+
+                inventory_update_node(inv, NULL, node, 0);
+                (void)object_free(node);
+        }
+        ck_assert_int_eq(inventory_ip_shared_with(inv, "n2") != NULL, _i == 0);
+        ck_assert_ptr_null(inventory_ip_shared_with(inv, "unknown"));
 }
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);
