@@ -38,8 +38,9 @@ LONGEST = ("check_webhook", "check_l2control", "check_informer", "check_manager_
 # A program that calls none of these functions only computes, so load can delay it but cannot change its result.
 WAITING_CALLS = re.compile(r" (uv_run|pthread_create|posix_spawnp?|u?sleep|nanosleep)\b")
 # These unit tests use a second thread or libuv's thread pool. The gate runs them under TSan.
-THREADS = ("base", "bgp_thread", "candidate_list", "dataplane", "dataplane_join", "dataplane_links", "dataplane_ndp", "dataplane_nodes",
-           "dataplane_probe", "http_server_tls", "key_rotation", "kube", "metrics", "relist", "telemetry", "warm_start", "webhook")
+THREADS = ("base", "bgp_thread", "candidate_list", "curl_uv", "dataplane", "dataplane_join", "dataplane_links", "dataplane_ndp",
+           "dataplane_nodes", "dataplane_probe", "http_server_tls", "key_rotation", "kube", "metrics", "relist", "telemetry", "warm_start",
+           "webhook")
 
 
 @dataclass(frozen=True)

@@ -265,6 +265,11 @@ static CURLM *multi_new(struct curl_uv *cu)
 
         if (!m)
                 return NULL;
+#if CURL_AT_LEAST_VERSION(8, 20, 0)
+        /* Keeps curl_multi_cleanup() from joining a hanging resolver thread on the event loop. Fails only if an
+         * older library is loaded, for which CURLOPT_QUICK_EXIT is enough. */
+        (void)curl_multi_setopt(m, CURLMOPT_QUICK_EXIT, 1L);
+#endif
         if (curl_multi_setopt(m, CURLMOPT_SOCKETFUNCTION, on_curl_socket) == CURLM_OK &&
                 curl_multi_setopt(m, CURLMOPT_SOCKETDATA, cu) == CURLM_OK &&
                 curl_multi_setopt(m, CURLMOPT_TIMERFUNCTION, on_curl_timer) == CURLM_OK &&
