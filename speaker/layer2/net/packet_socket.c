@@ -125,7 +125,7 @@ static const char *activation_error(pcap_t *p, int status)
         }
 }
 
-/* Returns the status of pcap_activate(). */
+/* Returns a libpcap status, which is negative on failure. */
 static int activate(pcap_t *p, const struct packet_socket *ps)
 {
         int status = pcap_set_snaplen(p, ps->family == IP_V4 ? SNAP_ARP : SNAP_NDP);
@@ -135,8 +135,10 @@ static int activate(pcap_t *p, const struct packet_socket *ps)
         /* libpcap rounds the size down to whole pages, and the kernel rejects an empty ring buffer. */
         status |= pcap_set_buffer_size(p, MAX((int)ps->buffer_bytes, getpagesize()));
         status |= pcap_set_protocol_linux(p, ps->family == IP_V4 ? ETH_TYPE_ARP : ETH_TYPE_IPV6);
-        status |= pcap_set_tstamp_precision(p, PCAP_TSTAMP_PRECISION_NANO);
-        (void)status; /* The setters fail only after activation, but libpcap 1.11 warns about an unread result. */
+        assert(status == 0); /* The setters above fail only after activation. */
+        status = pcap_set_tstamp_precision(p, PCAP_TSTAMP_PRECISION_NANO);
+        if (status < 0)
+                return status;
         return pcap_activate(p);
 }
 
