@@ -18,6 +18,12 @@
 static pcap_t *handle;
 static unsigned char mac[6], own_ip[16];
 
+static void send_reply(const unsigned char *frame, size_t len)
+{
+        if (pcap_inject(handle, frame, len) < 0)
+                pcap_perror(handle, "cannot send a reply");
+}
+
 static void on_arp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
 {
         unsigned char r[60] = { 0 };
@@ -32,7 +38,7 @@ static void on_arp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
         memcpy(r + 22, mac, 6);
         memcpy(r + 28, own_ip, 4);
         memcpy(r + 32, f + 22, 10);
-        (void)pcap_inject(handle, r, sizeof(r));
+        send_reply(r, sizeof(r));
 }
 
 static void on_ndp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
@@ -56,7 +62,7 @@ static void on_ndp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
                 sum = (sum & 0xffff) + (sum >> 16);
         r[56] = (unsigned char)(~sum >> 8);
         r[57] = (unsigned char)~sum;
-        (void)pcap_inject(handle, r, sizeof(r));
+        send_reply(r, sizeof(r));
 }
 
 int main(int argc, char **argv)

@@ -14,12 +14,15 @@ static pcap_t *open_interface(const char *name, const char *filter)
         char error[PCAP_ERRBUF_SIZE];
         pcap_t *capture = pcap_create(name, error);
         struct bpf_program program;
+        int status;
 
         if (!capture)
                 errx(1, "%s", error);
-        (void)pcap_set_promisc(capture, 1);
-        (void)pcap_set_immediate_mode(capture, 1);
-        (void)pcap_set_buffer_size(capture, BUFFER_BYTES);
+        status = pcap_set_promisc(capture, 1);
+        status |= pcap_set_immediate_mode(capture, 1);
+        status |= pcap_set_buffer_size(capture, BUFFER_BYTES);
+        if (status != 0)
+                errx(1, "%s: cannot set the capture options", name);
         if (pcap_activate(capture) < 0)
                 errx(1, "%s: %s", name, pcap_geterr(capture));
         if (pcap_compile(capture, &program, filter, 1, PCAP_NETMASK_UNKNOWN) < 0)
@@ -49,6 +52,7 @@ int main(int argc, char **argv)
         if (!file)
                 errx(1, "%s", pcap_geterr(capture));
         warnx("listening on %s", argv[1]);
-        (void)pcap_loop(capture, -1, write_frame, (u_char *)file);
-        errx(1, "%s", pcap_geterr(capture));
+        if (pcap_loop(capture, -1, write_frame, (u_char *)file) < 0)
+                errx(1, "%s", pcap_geterr(capture));
+        errx(1, "the capture has ended");
 }
