@@ -38,6 +38,7 @@ static int64_t start_ns; /* CLOCK_MONOTONIC when virtual time was enabled. */
 static int64_t base_ns[N_CLOCKS]; /* Value of each clock when virtual time was enabled. */
 static _Atomic int64_t skipped_ns; /* Sum of all jumps so far. */
 static _Atomic int64_t suspended_ns, stepped_ns;
+static _Atomic unsigned cpu_step_ms, cpu_ms;
 
 static int64_t real_ns(clockid_t id)
 {
@@ -68,12 +69,30 @@ bool clock_is_virtual(void)
         return is_virtual;
 }
 
+void clock_simulate_thread_cpu(unsigned ms)
+{
+        atomic_store(&cpu_step_ms, ms);
+}
+
+static int read_thread_cpu(struct timespec *t)
+{
+        unsigned step_ms = atomic_load(&cpu_step_ms), ms;
+
+        if (step_ms == 0)
+                return (int)syscall(CALL_CLOCK, CLOCK_THREAD_CPUTIME_ID, t);
+        ms = atomic_fetch_add(&cpu_ms, step_ms);
+        *t = (struct timespec){ .tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * (NS_PER_S / 1000) };
+        return 0;
+}
+
 /* Reads the real clock only once per call. On a busy machine two readings can be far apart, and combining
  * them could make the virtual clock go backwards. */
 int clock_gettime(clockid_t id, struct timespec *t)
 {
         int64_t ns;
 
+        if (id == CLOCK_THREAD_CPUTIME_ID)
+                return read_thread_cpu(t);
         if (!is_virtual_clock(id) && id != CLOCK_BOOTTIME)
                 return (int)syscall(CALL_CLOCK, id, t);
         ns = !is_virtual_clock(id) ? real_ns(id)

@@ -20,3 +20,6 @@ bool clock_is_virtual(void);
 void clock_simulate_suspend(int64_t ms);
 /* Sets the wall clock forward or back, as NTP does. Needs virtual time. */
 void clock_simulate_step(int64_t ms);
+/* Makes each reading of a thread's CPU time @ms later than the previous one, so that a CPU time budget lasts
+ * for the same amount of work on every machine. 0 restores the real clock. */
+void clock_simulate_thread_cpu(unsigned ms);

@@ -5,12 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/api/misc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/diagnose/condition.h"
+#include "common/runtime/log.h"
 #include "controller/status/announced_event.h"
+#include "test/lib/clock.h"
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
@@ -670,64 +673,68 @@ TEST(unannounced_service_is_rechecked_rarely)
         controller_fixture_fini(&s);
 }
 
-/* Measures the longest loop iteration in CPU time, so that other processes do not affect the result. */
-struct loop_timing {
+enum { BATCHED_SERVICES = 60 };
+
+/* Counts the diagnoses of each loop iteration by their log lines. */
+struct batch_counter {
         uv_check_t check;
-        double began_ms, longest_ms;
+        FILE *log;
+        unsigned total, largest;
 };
 
 static void on_loop_iteration(uv_check_t *h)
 {
-        struct loop_timing *t = container_of(h, struct loop_timing, check);
-        double now_ms = unit_cpu_s() * 1e3;
+        struct batch_counter *c = container_of(h, struct batch_counter, check);
+        unsigned total = unit_count_log_lines(c->log, "a Service is not announced");
 
-        if (t->began_ms > 0)
-                t->longest_ms = MAX(t->longest_ms, now_ms - t->began_ms);
-        t->began_ms = now_ms;
+        c->largest = MAX(c->largest, total - c->total);
+        c->total = total;
+}
+
+static bool all_have_a_reason(void *ctx)
+{
+        const struct controller_fixture *s = ctx;
+        char name[16];
+
+        for (int i = 0; i < BATCHED_SERVICES; i++) {
+                const cJSON *o;
+
+                (void)snprintf(name, sizeof(name), "s%d", i);
+                o = fake_cluster_get(s->api, "services", "d", name);
+                if (condition_field(o, ANNOUNCED_CONDITION, "reason")[0] == '\0')
+                        return false;
+        }
+        return true;
 }
 
 /* Many Services become unannounced at once, as when the speakers are removed. Diagnosing them must not block
  * the event loop. */
 TEST(diagnoses_run_in_short_batches)
 {
-        enum { NODES = 600, SERVICES = 400 };
-        struct loop_timing timing = { .longest_ms = 0 };
-        char text[512];
+        enum { DIAGNOSIS_MS = 10, BATCH_MS = 50 };
+        struct batch_counter batches = { .log = tmpfile() };
         struct controller_fixture s;
 
+        ck_assert_ptr_nonnull(batches.log);
         setup(&s);
         put_l2adv(&s, "a", "p");
         controller_fixture_put_pool(&s, "p", "10.0.0.0/16");
-        for (int i = 0; i < NODES; i++) {
-                (void)snprintf(text, sizeof(text), "n%d", i);
-                put_node(&s, text, "True");
-                put_node_report(&s, text,
-                        "{\"v\":1,\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"up\":true}]}");
-        }
-        for (int i = 0; i < SERVICES; i++) {
-                (void)snprintf(text, sizeof(text), "s%d", i);
-                controller_fixture_put_service(&s, text, "LoadBalancer", "{}");
-                (void)snprintf(text, sizeof(text),
-                        "{\"metadata\":{\"namespace\":\"d\",\"name\":\"s%d-x\",\"labels\":{\"kubernetes.io/service-name\":"
-                        "\"s%d\"}},\"endpoints\":[{\"addresses\":[\"10.9.0.1\"],\"nodeName\":\"n1\"}]}",
-                        i, i);
-                fake_cluster_put(s.api, "endpointslices", text);
-        }
+        controller_fixture_put_services(&s, BATCHED_SERVICES);
+        log_set_fd(fileno(batches.log));
+        ck_assert_int_eq(log_set_level("info"), 0);
+        clock_simulate_thread_cpu(DIAGNOSIS_MS);
+        ck_assert_int_eq(uv_check_init(&s.loop, &batches.check), 0);
+        ck_assert_int_eq(uv_check_start(&batches.check, on_loop_iteration), 0);
         controller_fixture_start(&s);
-        controller_fixture_wait_idle(&s);
-        ck_assert_int_eq(uv_check_init(&s.loop, &timing.check), 0);
-        ck_assert_int_eq(uv_check_start(&timing.check, on_loop_iteration), 0);
-        fake_run_for(&s.loop, 10000);
-        for (int i = 0; i < SERVICES; i++) {
-                (void)snprintf(text, sizeof(text), "s%d", i);
-                ck_assert_msg(condition_field(fake_cluster_get(s.api, "services", "d", text),
-                                      ANNOUNCED_CONDITION, "reason")[0] != '\0',
-                        "%s", text);
-        }
-        /* Typically 130 ms; about 510 ms without batching. */
-        ck_assert_msg(timing.longest_ms < 300, "%.0f ms", timing.longest_ms);
-        uv_close((uv_handle_t *)&timing.check, NULL);
+        ck_assert(fake_run_until(&s.loop, all_have_a_reason, &s));
+        uv_close((uv_handle_t *)&batches.check, NULL);
         controller_fixture_fini(&s);
+        clock_simulate_thread_cpu(0);
+        log_set_fd(STDOUT_FILENO);
+        (void)fclose(batches.log);
+        ck_assert_uint_ge(batches.total, BATCHED_SERVICES);
+        /* Between two checks, libuv can run the timers twice and deliver the list that starts a round. */
+        ck_assert_uint_le(batches.largest, 3 * BATCH_MS / DIAGNOSIS_MS);
 }
 
 /* ---- the NotAnnounced event ---- */
