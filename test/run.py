@@ -50,9 +50,9 @@ GATE: dict[str, Part] = {
     "gate-lab": stages.gate_lab_stage,
 }
 LONG: dict[str, Part] = {
-    "release": lambda: stages.unit_stage("release"),
+    "release": lambda: stages.unit_stage("release", judge_speed=True),
     "clang": lambda: stages.unit_stage("release", stages.CLANG),
-    "clang-asan": lambda: stages.unit_stage("asan", stages.CLANG),
+    "clang-asan": lambda: stages.unit_stage("asan", stages.CLANG, judge_speed=True),
     "tsan": lambda: stages.unit_stage("tsan"),
     "model": stages.model_stage,
     "sim": lambda: stages.sim_stage(1000, 20000),
@@ -102,8 +102,7 @@ AFTER_LAB: dict[str, Part] = {
     "threads": GATE["threads"],
 }
 BESIDE_LAB: dict[str, Part] = {
-    "asan, without an event loop": lambda: stages.unit_stage("asan", select=lambda path: not stages.waits(path),
-                                                             timeout_s=stages.LOW_PRIORITY_TIMEOUT_S),
+    "asan, without an event loop": lambda: stages.unit_stage("asan", select=lambda path: not stages.waits(path)),
     **{name: part for name, part in GATE.items() if name not in (LAB, "asan", "threads")},
     "build of threads": lambda: stages.build_units("tsan", only=stages.THREADS),
 }

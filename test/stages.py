@@ -27,8 +27,7 @@ MAKE_LOCK = threading.Lock()  # concurrent parts share build/
 ALONE = [ROOT / "test/cluster/test_soak.py"]
 NO_CONTAINER_TOOL = "no container tool found"  # in the error of packaging/images
 RUN_UNITS = ROOT / "test/unit/run"
-UNIT_TIMEOUT_S = 300
-QEMU_TIMEOUT_S = LOW_PRIORITY_TIMEOUT_S = 1800
+UNIT_TIMEOUT_S = 1800  # only catches a hang: the longest program takes 120 s under TSan
 LATE_MESSAGE = re.compile(r"\bLate: not within ")  # the message of a timed-out wait in test/lab/process.py
 # These unit tests depend on the real clock or on threads, so they do not run beside CPU-heavy tests.
 TIMED = re.compile(r"check_(dataplane.*|key_rotation|relist|memtrim|base)$")
@@ -69,13 +68,14 @@ def lint_stage() -> Iterator[Result]:
 # ---- unit tests ----
 
 
-def run_unit(path: Path, command: list[str] | None = None, timeout_s: int = UNIT_TIMEOUT_S, fork: bool = True) -> list[Result]:
+def run_unit(path: Path, command: list[str] | None = None, timeout_s: int = UNIT_TIMEOUT_S, fork: bool = True,
+             judge_speed: bool = False) -> list[Result]:
     """Runs one check_X binary and returns a Result for each test in its TAP log."""
     with tempfile.TemporaryDirectory() as d:
         tap = Path(d) / "tap"
         env = dict(os.environ, CK_TAP_LOG_FILE_NAME=str(tap), CK_VERBOSITY="silent", CK_TIMEOUT_MULTIPLIER="4",
                    CK_DEFAULT_TIMEOUT="30", CK_FORK="yes" if fork else "no", ASAN_OPTIONS="detect_stack_use_after_return=1",
-                   TSAN_OPTIONS="halt_on_error=1")
+                   TSAN_OPTIONS="halt_on_error=1", JUDGE_SPEED=str(int(judge_speed)))
         try:
             r = subprocess.run(command or [RUN_UNITS, path], cwd=ROOT, env=env, capture_output=True, text=True, timeout=timeout_s,
                                errors="replace")
@@ -94,15 +94,15 @@ def run_unit(path: Path, command: list[str] | None = None, timeout_s: int = UNIT
         return rows
 
 
-def run_together(path: Path, timeout_s: int) -> list[Result]:
+def run_together(path: Path, judge_speed: bool) -> list[Result]:
     """Runs all tests of a binary in one process, because under a sanitizer a fork costs more than most tests.
 
     After a failure the tests run again in separate processes, which gives a clearer report. The failure counts even if that run passes.
     """
-    rows = run_unit(path, timeout_s=timeout_s, fork=False)
+    rows = run_unit(path, judge_speed=judge_speed, fork=False)
     if all(r.outcome == PASS for r in rows):
         return rows
-    alone = run_unit(path, timeout_s=timeout_s)
+    alone = run_unit(path, judge_speed=judge_speed)
     return alone if any(r.outcome == FAIL for r in alone) else [r for r in rows if r.outcome == FAIL]
 
 
@@ -126,14 +126,15 @@ def build_units(variant: str, cc: str = "gcc", only: tuple[str, ...] = ()) -> It
 
 
 def unit_stage(variant: str, cc: str = "gcc", only: tuple[str, ...] = (), select: Callable[[Path], bool] = lambda _: True,
-               timeout_s: int = UNIT_TIMEOUT_S) -> Iterator[Result]:
-    """Builds the unit tests named in `only`, or all of them, and runs the programs that `select` accepts."""
+               judge_speed: bool = False) -> Iterator[Result]:
+    """Builds the unit tests named in `only`, or all of them, and runs the programs that `select` accepts. `judge_speed` adds the
+    time limits that have less than tenfold room."""
     yield from build_units(variant, cc, only)
     programs = [p for p in unit_programs(variant, cc, only) if p.exists() and select(p)]
     cpus = os.cpu_count() or 2
 
     def run(p: Path) -> list[Result]:
-        return run_together(p, timeout_s) if "san" in variant and not TIMED.match(p.name) else run_unit(p, timeout_s=timeout_s)
+        return run_together(p, judge_speed) if "san" in variant and not TIMED.match(p.name) else run_unit(p, judge_speed=judge_speed)
 
     for timed, workers in ((False, 2 * cpus), (True, cpus)):
         with ThreadPoolExecutor(workers) as pool:
@@ -349,8 +350,7 @@ def platform_unit_tests(platform: platforms.Platform, tests: list[str]) -> Itera
         yield Result(f"build of unit tests for {platform.name}", FAIL, r.stderr[-3000:])
         return
     with ThreadPoolExecutor(os.cpu_count() or 2) as pool:  # more workers would make timing tests fail
-        for rows in pool.map(lambda t: run_unit(where / t, ["env", "UNDER_QEMU=1", *platform.run(str(where / t))],
-                                                QEMU_TIMEOUT_S), tests):
+        for rows in pool.map(lambda t: run_unit(where / t, ["env", "UNDER_QEMU=1", *platform.run(str(where / t))]), tests):
             yield from (Result(f"{platform.name} {r.name}", r.outcome, r.message) for r in rows if not platforms.is_unsupported(r.name))
 
 

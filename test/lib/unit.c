@@ -146,3 +146,8 @@ double unit_cpu_s(void)
         (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
         return ((double)t.tv_sec + (double)t.tv_nsec / 1e9) / slower;
 }
+
+bool unit_judges_speed(void)
+{
+        return strcmp(getenv("JUDGE_SPEED") ?: "", "0") != 0;
+}

@@ -61,3 +61,6 @@ unsigned unit_count_log_lines(FILE *log, const char *text); /* Counts the lines 
  * calibrated for ASan. Under TSan or qemu the same work takes six times as long, so only a quarter of the
  * time is counted. */
 double unit_cpu_s(void);
+/* False with JUDGE_SPEED=0, as in the gate. A time limit with less than tenfold room applies only if this is
+ * true. */
+bool unit_judges_speed(void);

@@ -268,7 +268,8 @@ TEST(plan_is_linear_up_to_its_limit, .timeout_s = 120)
 
         ck_assert_int_eq(plan_many_pools(PLAN_APPLY_POOLS_MAX / 20, &few, &e), CLI_EXIT_FINDINGS);
         ck_assert_int_eq(plan_many_pools(PLAN_APPLY_POOLS_MAX, &many, &e), CLI_EXIT_FINDINGS);
-        ck_assert_int_lt(many, 120 * few + CLOCKS_PER_SEC / 2);
+        if (unit_judges_speed())
+                ck_assert_int_lt(many, 120 * few + CLOCKS_PER_SEC / 2);
         ck_assert_int_eq(plan_many_pools(PLAN_APPLY_POOLS_MAX + 1, &many, &e), -EINVAL);
         ck_assert_msg(strstr(e.text, "at most 10000"), "%s", e.text);
 }

@@ -194,7 +194,8 @@ TEST(release_wakes_few_waiters_with_same_key)
         took = (unit_cpu_s() - took) / FREED;
         ck_assert_uint_lt(
                 n_runnable, 20 * FREED); /* A few Services are planned only to name the new owner. */
-        ck_assert_msg(took < 0.01, "took %.2f ms", took * 1e3);
+        if (unit_judges_speed())
+                ck_assert_msg(took < 0.01, "took %.2f ms", took * 1e3);
         if (getenv("SHOW_TIMES"))
                 printf("one of 10,000 with one key freed in %.3f ms\n", took * 1e3);
         ipam_fixture_fini(w);

@@ -98,7 +98,8 @@ TEST(large_pool_review_is_not_quadratic)
         webhook_review_respond(a, &w, &out);
         start = unit_cpu_s() - start;
         ck_assert_msg(strstr(buf_str(&out), "of Service n0/s;"), "%.300s", buf_str(&out));
-        ck_assert_msg(start < 3, "one edit took %.2f s", start);
+        if (unit_judges_speed())
+                ck_assert_msg(start < 3, "one edit took %.2f s", start);
         webhook_review_free(a);
         for (int i = 0; i < 2 * N + 2; i++)
                 object_free(v[i]);

@@ -218,7 +218,8 @@ TEST(change_within_a_large_aggregate_is_cheap)
                 set(i, 7, 0, 1);
                 flush(0);
         }
-        ck_assert_double_lt(unit_cpu_s() - started_s, 2);
+        if (unit_judges_speed())
+                ck_assert_double_lt(unit_cpu_s() - started_s, 2);
 }
 
 UNIT_MAIN(.timeout_s = 60, .setup = setup, .teardown = teardown);

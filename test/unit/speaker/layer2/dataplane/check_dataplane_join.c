@@ -90,8 +90,9 @@ TEST(members_are_reported_when_the_wait_is_over, .rows = ARRAY_LEN(peers))
         dataplane_set_peers(b.dataplane, &peer, 1, 0); /* The Pod changes again. */
         dataplane_fixture_until(&b, has_members, NULL, peers[_i].name);
         ms = (uv_hrtime() - start_ns) / 1000000;
-        ck_assert_msg(ms + 10 >= peers[_i].min_ms && ms < peers[_i].max_ms, "%s: %u ms", peers[_i].name,
-                (unsigned)ms);
+        ck_assert_msg(ms + 10 >= peers[_i].min_ms, "%s: only %u ms", peers[_i].name, (unsigned)ms);
+        if (unit_judges_speed())
+                ck_assert_msg(ms < peers[_i].max_ms, "%s: %u ms", peers[_i].name, (unsigned)ms);
         if (other)
                 memberlist_close(other, NULL, NULL);
         dataplane_fixture_stop(&b);
