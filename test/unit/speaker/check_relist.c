@@ -202,6 +202,13 @@ static bool all_is_desired(void *ctx)
         return w.n_desired == SERVICES && w.n_watches == 5;
 }
 
+/* The lists take 3 s under TSan, which is too close to the timeout of one wait. */
+static void wait_for_lists(void)
+{
+        for (int waits = 1; !fake_run_until(&w.loop, all_is_desired, NULL); waits++)
+                ck_assert_msg(waits < 4, "the lists are not complete");
+}
+
 /* ---- client host ---- */
 
 static struct client {
@@ -278,7 +285,7 @@ TEST(every_arp_request_is_answered_during_relist)
                 p.len = dataplane_fixture_build_request(p.frames[i], ip, "192.0.2.99");
         }
         fixture_open();
-        ck_assert(fake_run_until(&w.loop, all_is_desired, NULL));
+        wait_for_lists();
         /* Wait until the sockets and filters are set up. */
         ck_assert(fake_run_until(&w.loop, first_answer, NULL));
         memset(p.answered, 0, sizeof(p.answered));
@@ -288,7 +295,7 @@ TEST(every_arp_request_is_answered_during_relist)
 
                 want = p.n_sent + 200;
                 force_relist();
-                ck_assert(fake_run_until(&w.loop, all_is_desired, NULL));
+                wait_for_lists();
                 ck_assert_uint_ge(w.n_lists, lists + 5);
                 ck_assert(fake_run_until(&w.loop, sent_enough, &want));
         }

@@ -111,6 +111,13 @@ TEST(announces_a_thousand_vips_in_priority_order, .rows = 2)
         dataplane_fixture_stop(&b);
 }
 
+static bool first_vip_has_answered(struct dataplane_fixture *b UNUSED, const void *fd)
+{
+        uint8_t mac[6];
+
+        return dataplane_fixture_answered(*(const int *)fd, "10.9.0.0", mac);
+}
+
 /* A host that receives an announcement and then sends a request must get a reply. That holds on every NIC,
  * even though the filters of many sockets cannot all be updated at once. */
 TEST(announced_vip_is_answered_on_every_interface, .rows = 4)
@@ -118,7 +125,6 @@ TEST(announced_vip_is_answered_on_every_interface, .rows = 4)
         static const unsigned nics[] = { 1, 8, 9, 20 };
         char local[16], remote[16];
         unsigned ip = MANY;
-        uint8_t mac[6];
         struct dataplane_fixture b;
         int fd;
 
@@ -140,9 +146,7 @@ TEST(announced_vip_is_answered_on_every_interface, .rows = 4)
         while (next_announcement(fd, &ip) == 0 || ip != 0)
                 (void)uv_run(&b.loop, UV_RUN_NOWAIT);
         dataplane_fixture_request(fd, "10.9.0.0", "10.9.100.77");
-        for (uint64_t end = uv_hrtime() + 500000000; uv_hrtime() < end;)
-                dataplane_fixture_step(&b);
-        ck_assert(dataplane_fixture_answered(fd, "10.9.0.0", mac));
+        dataplane_fixture_until(&b, first_vip_has_answered, &fd, "the only request is answered");
         dataplane_fixture_stop(&b);
 }
 
