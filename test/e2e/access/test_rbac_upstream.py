@@ -4,11 +4,14 @@ several optional reads."""
 from __future__ import annotations
 
 import json
+from collections import defaultdict
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from test.lab.api import METALLB
+from test.lab.audit import Entry
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.upstream_rbac import install_upstream_roles
 
@@ -17,6 +20,17 @@ pytestmark = pytest.mark.gate
 PROGRAMS = False
 STATES = f"{METALLB}/namespaces/{NAMESPACE}/configurationstates"
 LEADER = "metallb.io/leader"
+QUICK_TRIES = 10  # an informer's backoff reaches its longest delay, 2 to 4 s, after seven tries
+
+
+def assert_retries_back_off(refused: list[Entry]) -> None:
+    """After its first tries, each request is repeated at most once a second. A slower machine only makes the pauses longer."""
+    times: dict[Entry, list[float]] = defaultdict(list)
+    for entry in refused:
+        times[replace(entry, at=0)].append(entry.at)
+    for request, tries in times.items():
+        seconds = max(tries) - min(tries)
+        assert len(tries) <= QUICK_TRIES + seconds, f"{len(tries)} tries in {seconds:.1f} s: {request}"
 
 
 def test_allocation_and_announcement_work_with_upstream_roles(lab: Lab, block: str) -> None:
@@ -42,7 +56,7 @@ def test_allocation_and_announcement_work_with_upstream_roles(lab: Lab, block: s
     assert sorted((e.verb, e.name) for e in written) == [("update", n) for n in names]
     refused = [e for e in lab.audit.entries(user=lambda u: u in ("controller", "speaker")) if e.code == 403]
     assert len([e for e in refused if e.resource == "services/status"]) <= len(names)
-    assert len(refused) < 60, "forbidden requests must not be retried endlessly"
+    assert_retries_back_off(refused)
 
 
 def test_each_missing_permission_logs_one_warning(lab: Lab) -> None:
