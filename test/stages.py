@@ -268,8 +268,9 @@ def built(what: str, *variants: str) -> Iterator[Result]:
 def gate_lab_stage() -> Iterator[Result]:
     """Runs the tests marked `gate` in test/e2e and test/interop, with the programs under ASan and UBSan."""
     bad = list(built("the lab", "release", "asan"))
-    yield from bad or run_pytest("test/e2e", "test/interop", "-m", "gate", limit_s=180,
-                                 env=(("LAB_BUILD", str(ROOT / "build/asan")), ("RING_ROUNDS", "1"), ("GITOPS_SECONDS", "5")))
+    yield from bad or run_pytest("test/e2e", "test/interop", "-m", "gate", limit_s=600,
+                                 env=(("LAB_BUILD", str(ROOT / "build/asan")), ("RING_ROUNDS", "1"), ("GITOPS_SECONDS", "5"),
+                                      ("JUDGE_SPEED", "0")))
 
 
 def files_stage(*files: str, variants: tuple[str, ...] = ("release", "asan", "tsan"),

@@ -27,9 +27,11 @@ from test.lab.situations import METALLB_DETECTION_S
 
 ROUNDS = int(os.environ.get("RING_ROUNDS", "3"))
 WORST_MS = 3000  # a failover takes under a second on an idle machine
+JUDGE_SPEED = os.environ.get("JUDGE_SPEED") != "0"  # the gate only catches a failover that hangs
+FAILING_MS = WORST_MS if JUDGE_SPEED else 10000
 SILENT_SPEAKER_MS = 7000  # MetalLB's longest time to notice a speaker that falls silent
 DOUBLE_MS = 1500
-RESET_MS = 10000  # TCP retransmits after 0.2, 0.4, 0.8 ... seconds
+RESET_MS = 10000 if JUDGE_SPEED else 20000  # TCP retransmits after 0.2, 0.4, 0.8 ... seconds
 LAB: dict[str, Any] = {"gossip_on_mgmt": True}
 PROGRAMS = False
 HANDOVERS = (failover.ended, failover.drained)
@@ -73,12 +75,13 @@ def check_failover_and_failback(lab: Lab, service: tuple[Node, list[str]], fault
     """Runs one round of the fault and asserts what must hold for every fault."""
     failing, returning = fail_and_return(lab, service[1], service[0], fault)
     print(f"{fault.__name__} fails: {failing}\n{fault.__name__} returns: {returning}")
-    assert failing.worst("longest_silence_ms") < (SILENT_SPEAKER_MS if fault in (failover.killed, failover.stopped) else WORST_MS), failing
+    silence_ms = SILENT_SPEAKER_MS if fault in (failover.killed, failover.stopped) else FAILING_MS
+    assert failing.worst("longest_silence_ms") < silence_ms, failing
     assert returning.worst("longest_silence_ms") < WORST_MS, returning
-    for observation in (failing, returning):
+    for observation, outage_ms in ((failing, FAILING_MS), (returning, WORST_MS)):
         assert observation.worst("longest_double_ms") < DOUBLE_MS, observation
         assert observation.macs <= {n.mac for n in lab.nodes}, observation
-        assert observation.worst_impact("outage") < WORST_MS and observation.worst_impact("stream_outage") < WORST_MS, observation
+        assert observation.worst_impact("outage") < outage_ms and observation.worst_impact("stream_outage") < outage_ms, observation
         for impact in observation.clients.values():
             assert impact.cut <= 2, observation
             assert not impact.hung and impact.reset_after and impact.reset_after < RESET_MS, observation
