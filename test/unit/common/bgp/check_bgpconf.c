@@ -660,6 +660,8 @@ static const struct {
         bool reads_secrets, warns; /* Every Secret has the password "a". */
 } passwords[] = {
         { INLINE("a"), INLINE("b"), true, true },
+        { INLINE("ab"), INLINE("a"), true, true },
+        { INLINE("a"), PEER, true, true },
         { INLINE("a"), INLINE("a"), true, false },
         { INLINE("b"), FROM_SECRET("s"), true, true },
         { INLINE("a"), FROM_SECRET("s"), true, false },
