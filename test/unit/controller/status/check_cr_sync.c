@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/api/pool.h"
@@ -346,14 +345,6 @@ TEST(rejection_affects_only_one_object, .rows = ARRAY_LEN(denials))
         fixture_close(&w);
 }
 
-static double cpu_ms(void)
-{
-        struct timespec t;
-
-        (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-        return (double)t.tv_sec * 1e3 + (double)t.tv_nsec / 1e6;
-}
-
 /* The cost of an enqueue does not depend on the number of queued items. This matters because a new Service
  * can enqueue all pools at once. */
 TEST(enqueue_does_not_scan_all_items)
@@ -363,14 +354,14 @@ TEST(enqueue_does_not_scan_all_items)
         double began, took;
 
         fixture_open(&w, 0);
-        began = cpu_ms();
+        began = unit_cpu_s();
         for (int i = 0; i < 30000; i++) {
                 (void)snprintf(name, sizeof(name), "x%d", i);
                 cr_sync_enqueue(w.sync, name, true);
         }
-        took = cpu_ms() - began;
-        /* Typically 50 ms; about 10,000 ms if each enqueue scans all items. */
-        ck_assert_msg(took < 1000, "%.0f ms", took);
+        took = unit_cpu_s() - began;
+        /* Typically 0.05 s; about 10 s if each enqueue scans all items. */
+        ck_assert_msg(took < 1, "%.2f s", took);
         fixture_close(&w);
 }
 
