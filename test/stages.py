@@ -226,6 +226,8 @@ def mutation_stage(name: str) -> Iterator[Result]:
 def read_junit(xml: Path, env: tuple[tuple[str, str], ...]) -> Iterator[Result]:
     """Reads pytest's JUnit report. Each Result is named by its pytest node ID, so that the test can be rerun."""
     for c in ET.parse(xml).getroot().iter("testcase") if xml.exists() else []:
+        if c.get("name") is None:  # pytest leaves an empty element for a test that was interrupted
+            continue
         name = f"{(c.get('classname') or '').replace('.', '/')}.py::{c.get('name')}"
         bad = [x.get("message") or "" for x in c if x.tag in ("failure", "error")]
         skipped = c.find("skipped")

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -14,7 +15,7 @@ from test import lint
 from test.background import NICE, Part, run_beside, run_chains
 from test.bench import missed, row
 from test.run import LONG, long_chains
-from test.stages import FAIL, PASS, ROOT, Result, lint_stage
+from test.stages import FAIL, PASS, ROOT, Result, lint_stage, run_pytest
 
 
 def priority() -> Iterator[Result]:
@@ -52,6 +53,12 @@ def test_background_commands_end_with_the_runner() -> None:
         assert runner.stdout and runner.stdout.readline() == "started\n"
         runner.kill()
         runner.communicate(timeout=30)  # returns when the last process has closed the pipe
+
+
+def test_an_interrupted_test_does_not_pass(tmp_path: Path) -> None:
+    tests = tmp_path / "test_interrupted.py"
+    tests.write_text("def test_good(): pass\ndef test_interrupted(): raise KeyboardInterrupt\n")
+    assert [r.outcome for r in run_pytest(str(tests), as_root=False)] == [PASS, FAIL]
 
 
 def test_every_long_part_is_in_one_chain() -> None:
