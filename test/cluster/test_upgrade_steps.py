@@ -154,7 +154,7 @@ def test_from_1_3_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
         reader.run(reader.rollback_command)
         wait_rollout(cluster)
     assert cluster.addresses("pending") == [node_ip]
-    reader.leave_to("chart/test_deployed_images.py::test_without_a_cluster_the_label_follows_the_tag", "`controller.nodeSelector`")
+    reader.leave_to("chart/test_deployed_images.py::test_without_a_cluster_the_label_follows_the_tag", "`images.metallb.io/TAG`")
     reader.leave_to("migrate/test_argo.py::test_a_slow_commit_a_revert_and_frr_k8s", "`TIMEOUT`")
     assert not reader.steps_left
 
