@@ -346,6 +346,15 @@ static bool has_no_l2status(void *ctx)
         return fake_kube_count(((struct fixture *)ctx)->api, L2STATUS_C) == 0;
 }
 
+/* Events are written independently, so one may come between the two requests. */
+static bool has_replaced_l2status(void *ctx)
+{
+        const struct fixture *r = ctx;
+        const char *deletion = strstr(fake_kube_writes(r->api), "DELETE servicel2statuses; ");
+
+        return deletion && strstr(deletion, "POST servicel2statuses; ");
+}
+
 static bool is_ready(void *ctx)
 {
         CLEANUP(buf_fini) struct buf message = BUF_INIT;
@@ -448,9 +457,7 @@ TEST(no_op_updates_and_restarts_report_nothing)
                 "\"spec\":{\"type\":\"LoadBalancer\"},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.168.1.200\"}]}}}");
         fixture_start(&r);
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
-        fake_run_for(&r.loop, 500);
-        ck_assert_ptr_nonnull(
-                strstr(fake_kube_writes(r.api), "DELETE servicel2statuses; POST servicel2statuses; "));
+        ck_assert_msg(fake_run_until(&r.loop, has_replaced_l2status, &r), "%s", fake_kube_writes(r.api));
         fixture_fini(&r);
 }
 
