@@ -213,15 +213,18 @@ static bool has_desired_status(const struct service_status_entry *e, const struc
                 cached->names_hash == status_object_hash_names((const char *const *)e->names, e->n_names);
 }
 
+static bool is_of_deleted_service(const struct service_status_entry *e)
+{
+        return !status_hash_matches(status_object_of(e->cached)->service_uid_hash, e->service_uid_hash);
+}
+
 /* Returns what the existing object of an announced Service needs. */
 static enum service_status_action repair_action(const struct service_status_entry *e)
 {
         const struct status_object *cached = status_object_of(e->cached);
         const struct service_status_writer *w = e->w;
-        const bool is_of_deleted_service =
-                !status_hash_matches(cached->service_uid_hash, e->service_uid_hash);
 
-        if (is_of_deleted_service)
+        if (is_of_deleted_service(e))
                 return ACTION_DELETE;
         /* status.node, serviceName and serviceNamespace are immutable, so the object is deleted and recreated. */
         if (cached->has_status &&
@@ -781,7 +784,10 @@ static void on_change(void *ctx, const struct object *old, const struct object *
 
 static bool is_new_announcement(const struct service_status_entry *e)
 {
-        return e->announced && !(e->cached && status_object_of(e->cached)->has_status);
+        const bool has_status = e->cached && status_object_of(e->cached)->has_status;
+        const bool is_recorded = has_status && !is_of_deleted_service(e);
+
+        return e->announced && !is_recorded;
 }
 
 static void mark_synced(struct service_status_writer *w)

@@ -139,6 +139,31 @@ def test_service_is_reported_as_in_metallb(lab: Lab, speaker: Program, routers: 
     wait_statuses(lab)
 
 
+def test_service_that_is_recreated_after_a_crash_gets_one_event(lab: Lab, speaker: Program, router: Router, bgp_pool: list[str]) -> None:
+    def count() -> int:
+        uid = lab.api.get("/api/v1/namespaces/default/services/web")["metadata"]["uid"]
+        events = lab.api.items("/api/v1/namespaces/default/events", fields=f"involvedObject.uid={uid},reason=nodeAssigned")
+        return sum(e.get("count") or 1 for e in events if '"node1"' in e["message"])
+
+    def restart() -> None:
+        speaker.start()
+        wait_ready(lab, speaker)
+        lab.wait_for("the Service has its event", count)
+        time.sleep(2)
+        wait_statuses(lab, node1=[router.name], node2=[router.name])
+        assert count() == 1
+
+    announce(lab, router)
+    wait_statuses(lab, node1=[router.name], node2=[router.name])
+    speaker.kill()
+    lab.delete_service("web")
+    lab.service("web", lab.web)
+    lab.wait_address("web")
+    restart()
+    speaker.kill()
+    restart()
+
+
 def test_frr_k8s_metrics_keep_their_names(lab: Lab, speaker: Program, router: Router) -> None:
     lab.after_test.append(speaker.stop)
     speaker.restart(env={"METALLB_BGP_TYPE": "frr-k8s"})

@@ -807,4 +807,32 @@ TEST(object_is_replaced_if_the_service_has_another_uid)
         fixture_fini(&r);
 }
 
+static const struct {
+        const char *uid; /* Of the Service "web" after the restart. */
+        const char *notified;
+} restarts[] = { { "uid-1", "" }, { "uid-2", "web " } };
+
+/* The object of "legacy" has no UID hash, like those of MetalLB and of versions before 1.2.0. */
+TEST(restart_notifies_only_a_recreated_service, .rows = ARRAY_LEN(restarts))
+{
+        const struct object web = { .ns = "default", .name = "web", .uid = restarts[_i].uid };
+        struct fixture r;
+
+        fixture_init(&r, "n1");
+        fixture_start(&r);
+        announce(&r, "web", NULL);
+        service_status_start(r.writer);
+        expect_writes(&r, CREATE);
+        fixture_stop(&r);
+        put_l2status(&r, "l2-a", "n1", "legacy", STATUS("n1", "legacy"));
+
+        r.notified[0] = '\0';
+        fixture_start(&r);
+        service_status_announce(r.writer, &web, NULL, 0);
+        announce(&r, "legacy", NULL);
+        ck_assert(fake_run_until(&r.loop, is_synced, &r));
+        ck_assert_str_eq(r.notified, restarts[_i].notified);
+        fixture_fini(&r);
+}
+
 UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);
