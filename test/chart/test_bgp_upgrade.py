@@ -94,13 +94,14 @@ def test_deleting_frrk8s_is_refused_with_the_commands_that_keep_it(lab: Lab, tmp
     assert not check_failures(lab), "make migrate handles it"
     assert "Set it to OnDelete" in refusal(lab, "frrk8s.external=true")
     assert not refusal(lab, "frrk8s.external=true", ON_DELETE), "a parent chart keeps its own FRR-K8s"
-    keep = re.findall(r"^(?:helm|kubectl) .*", refusal(lab), re.M)
-    assert [run_doc_command(lab, command, lab.dir).returncode for command in keep] == [0, 0]
+    (keep,) = re.findall(r"^manifest=.*\n  kubectl annotate .*", refusal(lab), re.M)
+    assert run_doc_command(lab, keep, lab.dir).returncode == 0
     assert "metallb-speaker" not in (lab.dir / "frr-k8s.yaml").read_text()
     assert "Set it to OnDelete" in refusal(lab)
 
-    remove = re.findall(r"^kubectl delete .*", upgrade(lab, "--set", ON_DELETE), re.M)
-    assert len(remove) == 2 and {*keep, *remove} <= set((ROOT / "docs/migrate-by-hand.md").read_text().splitlines())
+    (remove,) = re.findall(r"^kubectl delete .*\n  kubectl delete .*", upgrade(lab, "--set", ON_DELETE), re.M)
+    manual = (ROOT / "docs/migrate-by-hand.md").read_text()
+    assert f"\n{keep} &&\n" in manual and f"\n{remove}\n" in manual
     lab.kubectl("get", "-n", NAMESPACE, "daemonset/metallb-frr-k8s", "frrconfiguration/metallb-node1",
                 "clusterrolebinding/metallb-frr-k8s-controller")
 

@@ -6,7 +6,8 @@ test/e2e/docs/test_docs_live.py runs the quick start and the queries that need o
 test/cluster/test_docs.py runs the rest.
 test/release runs the commands of docs/releasing.md, and test/e2e/bgp those of docs/bgp.md.
 
-test/release/test_guides.py runs the helm and make commands again, in the state that the quick start leaves."""
+test/release/test_guides.py runs the helm and make commands again, in the state that the quick start leaves.
+test/e2e/docs/test_docs_failures.py pastes whole blocks, and lets their commands fail."""
 from __future__ import annotations
 
 import os
@@ -21,7 +22,7 @@ from test.lab.sandbox import ROOT
 DOCS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 MARKDOWN_PART = re.compile(r"^#+ (?P<heading>[^\n]*)$|^```(?P<kind>\w*)\n(?P<body>.*?)^```$|`(?P<spoken>(?:kubectl|helm) [^`]+)`",
                            re.M | re.S)
-COMMAND_LINE = re.compile(r"^(?:kubectl|helm) (?:[^\n]*<<EOF\n.*?^EOF|[^\n]*)$", re.M | re.S)
+COMMAND_LINE = re.compile(r"^(?:\w+=\$\()?(?:kubectl|helm) (?:[^\n]*<<EOF\n.*?^EOF|[^\n]*)$", re.M | re.S)
 BITNAMI_STEPS = ("migrate.md", "From Bitnami's chart")
 QUERY = re.compile(r"kubectl (get|describe|explain|label node|metallb)\b")
 PLACEHOLDERS = {"SERVICE": "web", "NODE": "node1", "REVISION": "1", "NAMESPACE": "metallb-system"}  # values that a reader would substitute
@@ -60,6 +61,11 @@ def blocks(page: str, heading: str, kind: str) -> list[str]:
     return [part["body"] for part in MARKDOWN_PART.finditer(section(page, heading)) if part["kind"] == kind]
 
 
+def unchained(block: str) -> str:
+    """Removes each && that ends a line, so that the lines can be run one by one."""
+    return re.sub(r" &&\n *", "\n", block)
+
+
 def without_bitnami(path: Path) -> str:
     """Returns a page without the steps that need a release of Bitnami's chart. test/migrate/test_bitnami.py follows those."""
     return path.read_text().replace(section(*BITNAMI_STEPS), "")
@@ -77,7 +83,7 @@ def commands() -> list[Command]:
             if part["kind"] == "console":
                 found += [Command(path.name, heading, "console", *c.split("\n", 1)) for c in re.split(r"(?m)^\$ ", part["body"]) if c]
             elif part["kind"] in ("", "sh"):
-                found += [Command(path.name, heading, "sh", line) for line in COMMAND_LINE.findall(part["body"])]
+                found += [Command(path.name, heading, "sh", line) for line in COMMAND_LINE.findall(unchained(part["body"]))]
             elif any(not arg.startswith("-") for arg in inline.split()[2:]):
                 found.append(Command(path.name, heading, "", inline))
     return found

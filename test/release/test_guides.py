@@ -16,7 +16,7 @@ from test.cluster.cluster import DEFAULT_TOLERATIONS, Cluster
 from test.cluster.test_release_upgrade import create_services, install_release, release, rollout_under_traffic  # noqa: F401 - a fixture
 from test.cluster.traffic import traffic
 from test.lab import history
-from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands, without_bitnami
+from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands, unchained, without_bitnami
 from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
 from test.release.test_bare_deploy import REPOSITORY, TOOLS, builder, deploy, pod_uids, running_tag, user  # noqa: F401 - fixtures
@@ -57,7 +57,7 @@ def helm_and_make_commands() -> list[Code]:
     """Leaves out repetitions. The commands that need a registry or remove the release come last, because they leave the reader's state."""
     unique: dict[tuple[str, bool], Code] = {}
     for code in code_of_guides():
-        for line in re.findall(r"(?m)^(?:helm|make) .*$", code.text):
+        for line in re.findall(r"(?m)^(?:\w+=\$\()?(?:helm|make) .*$", unchained(code.text)):
             text = re.sub(r" +# [a-z ]+$", "", line)
             unique.setdefault((text, "values.yaml" in text and code.page in WITH_VALUES), Code(code.page, text))
     found = [code for code in unique.values() if not NOT_TYPED.match(code.text)]

@@ -88,6 +88,6 @@ for a user who installs roles or CRDs. */}}
 
 {{/* The commands that keep FRR-K8s through the upgrade. It also needs its CRDs and roles, or it withdraws its routes. */}}
 {{- define "metallb.keepFRRK8s" -}}
-helm get manifest {{ .Release.Name }} -n {{ .Release.Namespace }} | sed -n '\|^# Source: .*/frr-k8s/|,/^---/p' > frr-k8s.yaml
-kubectl annotate -n {{ .Release.Namespace }} -f frr-k8s.yaml helm.sh/resource-policy=keep
+manifest=$(helm get manifest {{ .Release.Name }} -n {{ .Release.Namespace }}) && printf '%s\n' "$manifest" | sed -n '\|^# Source: .*/frr-k8s/|,/^---/p' > frr-k8s.yaml &&
+  kubectl annotate -n {{ .Release.Namespace }} -f frr-k8s.yaml helm.sh/resource-policy=keep
 {{- end }}

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from test.lab.doc_commands import COMMAND_LINE, run_doc_command
+from test.lab.doc_commands import COMMAND_LINE, run_doc_command, unchained
 from test.lab.lab import Lab
 from test.lab.routers import FRR_AND_BIRD, Frr, Neighbor, Router
 from test.lab.sandbox import ROOT
@@ -32,7 +32,7 @@ def run(lab: Lab, command: str) -> str:
 
 
 def run_block(lab: Lab, heading: str) -> None:
-    for command in COMMAND_LINE.findall(block(heading)):
+    for command in COMMAND_LINE.findall(unchained(block(heading))):
         run(lab, command)
 
 

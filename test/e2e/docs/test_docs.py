@@ -19,7 +19,7 @@ FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
 # Flags of cosign, etcdutl, helm, krew and kubectl.
 FOREIGN_FLAGS = {"archive", "bump-revision", "force-conflicts", "help", "insecure-ignore-tlog", "manifest", "mark-compacted",
                  "reuse-values", "server-side", "set", "tail", "take-ownership"}
-HERE_DOC = re.compile(r"^kubectl apply -f - <<EOF\n(.*?)^EOF$", re.M | re.S)
+HERE_DOC = re.compile(r"^kubectl apply -f - <<EOF(?: &&)?\n(.*?)^EOF$", re.M | re.S)
 
 
 def objects() -> Iterator[tuple[str, str]]:
