@@ -23,11 +23,14 @@ has_helm_release_of_flux() { # TOOL
 }
 
 print_edit_rule() { # TOOL
+        local parent="With a parent chart, also keep the chart that it names, and follow docs/migrate.md, In a parent chart."
         if [ "$1" = "Argo CD" ]; then
                 echo "Edit your own Application, and keep its metadata.name, metadata.namespace, destination and helm.releaseName."
+                echo "$parent"
         elif has_helm_release_of_flux "$1"; then
                 echo "Edit your own HelmRelease. Keep its metadata.name, metadata.namespace, releaseName, targetNamespace and"
                 echo "storageNamespace, and add none that is absent."
+                echo "$parent"
         elif [ "$1" = Flux ]; then
                 echo "Edit the files of your own Kustomization, and keep its metadata.name and metadata.namespace."
         else
