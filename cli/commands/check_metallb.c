@@ -26,7 +26,7 @@ void check_metallb_permissions(struct check_report *c, const struct cli_check_pr
                         "MetalLB's speakers have lost their permissions, so one that restarts cannot work. Set the chart value rbac.keepMetalLB=true, or apply " MIGRATION_ROLES);
         else if (!expects_metallb)
                 check_add_row(c, CHECK_NOTE, "migration",
-                        "no speaker of MetalLB is left, so its permissions can be removed. If your values have rbac.keepMetalLB, remove it and apply them. Otherwise repeat `helm upgrade`, or with Flux run `flux reconcile helmrelease NAME -n NAMESPACE --force`. Without the chart, delete the objects of " MIGRATION_ROLES);
+                        "no speaker of MetalLB is left, so its permissions can be removed. If your values have rbac.keepMetalLB, remove it and any key that is then empty, and apply them. Otherwise repeat `helm upgrade`, or with Flux run `flux reconcile helmrelease NAME -n NAMESPACE --force`. Without the chart, delete the objects of " MIGRATION_ROLES);
 }
 
 static bool l2adv_avoids_taints(const struct object *o)

@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # The method for Argo CD, Flux, a parent chart, and whatever else owns the workloads. The user changes them there, and this command
 # replaces the Pods.
+# Helm reads an empty key as null, and removes its defaults. Both charts then fail.
+EMPTY_KEY="any key that is then empty"
 PARENT_STEPS="If the chart is a dependency of yours, follow docs/migrate.md, In a parent chart."
 
 has_committed_template() { # WORKLOAD
@@ -9,7 +11,7 @@ has_committed_template() { # WORKLOAD
         found=$(template_implementation "$1" 2>&1) || { problem=${found#*: } && return 1; }
         problem="$1 still has $found"
         [ "$direction $found" != "back MetalLB+metallb-c" ] ||
-                problem="$1 is MetalLB's again, but with the image of metallb-c; remove that image from your values"
+                problem="$1 is MetalLB's again, but with the image of metallb-c; remove that image from your values, and $EMPTY_KEY"
         [ "$found" = "$target" ]
 }
 
@@ -53,7 +55,7 @@ print_rules_of_tool() {
 describe_last_commit() { # [MORE]
         last_words="Now commit the last change: set the speakers' update strategy back to $(strategy_type)${1:-}."
         ! has_helm_release_of_flux "$installer" || last_words+=" Also remove upgrade.disableWait, unless you had it before."
-        last_words+=" That restarts no Pod."
+        last_words+=" If you remove a value, also remove $EMPTY_KEY. That restarts no Pod."
 }
 
 describe_commit() {
@@ -117,7 +119,8 @@ describe_return() {
                 return
         fi
         echo "Restore MetalLB's chart. Remove the values controller.image and speaker.image, and any $IMAGE_LABEL/ key of"
-        echo "controller.nodeSelector. If you run helm upgrade yourself, add --reset-values, because Helm would keep them."
+        echo "controller.nodeSelector. Also remove $EMPTY_KEY, such as controller, or the chart refuses the values."
+        echo "If you run helm upgrade yourself, add --reset-values, because Helm would keep them."
         echo "$PARENT_STEPS"
         print_values "$chart" "speaker: {updateStrategy: {type: OnDelete}}"
 }

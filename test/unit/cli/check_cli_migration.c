@@ -197,6 +197,7 @@ static const struct {
         { RUNS(V16, ""), true, true, CHECK_OK, "" }, { RUNS(V16, ""), false, false, CHECK_OK, "" },
         { RUNS(OWN, ""), true, true, CHECK_NOTE, "its permissions can be removed" },
         { RUNS(OWN, ""), true, true, CHECK_NOTE, "`flux reconcile helmrelease NAME -n NAMESPACE --force`" },
+        { RUNS(OWN, ""), true, true, CHECK_NOTE, "remove it and any key that is then empty" },
         { RUNS(OWN, "") SPEAKERS("template: {spec: {" CONTAINER(OWN, "", "--metrics-plain-http") "}}"), true,
                 true, CHECK_NOTE, "its permissions can be removed" },
         { RUNS(OWN, "") TEMPLATE("mirror/speaker:stable", ""), true, true, CHECK_OK, "" }, /* The way back. */
