@@ -24,8 +24,17 @@ is_committed() {
         wait_until_observed "$daemonset" && read_speakers && [ -z "$(nodes_left)" ]
 }
 
+place_of_errors() {
+        case $installer in
+        Flux) echo "the output of \`flux get all -A\`" ;;
+        "Argo CD") echo "the conditions and the last sync of your Application" ;;
+        *) echo "the output of the tool that applies it" ;;
+        esac
+}
+
 wait_for_commit() {
         echo "Waiting for that change to reach the cluster. You can press Ctrl-C, and run $COMMAND again later."
+        echo "If the change does not arrive, look for an error in $(place_of_errors)."
         wait_until "$commit_timeout" is_committed || die "the change has not arrived after $TIMEOUT s: $problem"
 }
 
