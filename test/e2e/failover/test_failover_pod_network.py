@@ -8,9 +8,11 @@ import time
 from datetime import datetime, timezone
 
 import pytest
+import yaml
 
 from test.lab import network, situations, vxlan
 from test.lab.api import METALLB, STRATEGIC
+from test.lab.doc_commands import blocks, commands, run_doc_command, section
 from test.lab.lab import NAMESPACE, Node
 from test.lab.scenario import Labs, Scenario
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
@@ -18,6 +20,8 @@ from test.lab.scenario_checks import assert_move_reported, assert_moved_once, as
 pytest_plugins = ["test.lab.scenario_checks"]
 POLICY_S = float(os.environ.get("POLICY_S", "30"))
 OFF_SUBNET_IP = "192.0.2.10"
+EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
+ADVICE = ("troubleshoot.md", "ARP works, but connections fail")
 
 
 def scenario(labs: Labs) -> Scenario:
@@ -68,6 +72,38 @@ def test_policy_with_a_pod_on_every_node_moves_only_the_ips_of_a_broken_node(lab
     outcome = s.measure(lambda: situations.flush_rules(s), 9, interval=0.05)
     assert_moved_once(outcome, 8)  # A third of the SYNs fail through the other nodes too, so one burst may not be enough.
     assert_move_reported(outcome, "notForwarding")
+
+
+def nodes_whose_pods_answer(s: Scenario, asking: Node) -> set[str]:
+    (query,) = (c.text for c in commands() if (c.file, c.heading) == ADVICE)
+    (service,) = s.services
+    found = yaml.safe_load(run_doc_command(s.lab, query.replace("SERVICE", service), s.lab.dir).stdout)["items"][0]
+    return {endpoint["nodeName"] for endpoint in found["endpoints"]
+            if "web" in asking.exec("curl", "-sm2", f"{endpoint['addresses'][0]}:{found['ports'][0]['port']}", check=False)}
+
+
+def test_the_manual_helps_if_the_owner_reaches_only_its_own_pods(labs: Labs) -> None:
+    s = scenario(labs)
+    s.pods = [s.start_pod(node) for node in s.lab.nodes]
+    s.serve()
+    s.shell(s.owner.name, "nft 'add table inet tunnel; add chain inet tunnel out { type filter hook output priority 0; }; "
+                          "add rule inet tunnel out udp dport 4789 drop'", undo="nft delete table inet tunnel")
+
+    def all_connect() -> bool:
+        return all(s.lab.client.tcp(ip) for ip in s.ips for _ in range(40))
+    assert s.measure(lambda: None, 15, connect=False, interval=0.05).worst("moves") == 0 and not all_connect()
+    s.wait_owner(s.owner)
+    assert nodes_whose_pods_answer(s, s.owner) == {s.owner.name}
+    assert nodes_whose_pods_answer(s, s.standby) == {s.standby.name, s.backend.name}
+
+    assert "(operate.md#take-a-node-out-of-service)" in section(*ADVICE)
+    (label,) = blocks("operate.md", "Take a node out of service", "sh")
+    s.undo.callback(s.lab.kubectl, "label", "node", s.owner.name, f"{EXCLUDE}-")
+    assert run_doc_command(s.lab, label.replace("NODE", s.owner.name), s.lab.dir).returncode == 0
+    s.wait_owner(s.standby)
+    assert not all_connect() and "drain" in section(*ADVICE)
+    s.set_endpoints(s.pods[1:])  # as after a drain; the lab has no kubelets
+    s.lab.wait_for("every connection works", all_connect)
 
 
 def set_calico_down(s: Scenario, since_s: float) -> None:
