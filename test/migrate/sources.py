@@ -42,6 +42,10 @@ def merge(values: dict[str, Any], more: dict[str, Any]) -> None:
             values[key] = value
 
 
+def version_of(chart: Path) -> str:
+    return yaml.safe_load((chart / "Chart.yaml").read_text())["version"]
+
+
 class Source:
     heading: str  # of the printed values that apply
     prefix = ""
@@ -71,16 +75,19 @@ class Umbrella(Source):
 
     def use(self, chart: Path) -> None:
         """Follows the manual. `chart` is MetalLB's, or charts/metallb in a clone."""
-        version = yaml.safe_load((chart / "Chart.yaml").read_text())["version"]
         forward, back = blocks(*PARENT_STEPS, "sh")
-        if not version.startswith("0."):
-            self._depend_on(yaml.safe_load(blocks(*PARENT_STEPS, "yaml")[0])["dependencies"][0])
+        self.depend_on(chart)
+        if version_of(chart).startswith("0."):
+            self.type_in(back if (self.directory / "charts/metallb").exists() else 'helm dependency update "$PARENT"', chart)
+        else:
             self.type_in(forward, chart.parents[1])
-            return
-        self._depend_on({"name": "metallb", "version": version, "repository": f"file://{os.path.relpath(chart, self.directory)}"})
-        self.type_in(back if (self.directory / "charts/metallb").exists() else 'helm dependency update "$PARENT"', chart)
 
-    def _depend_on(self, dependency: dict[str, str]) -> None:
+    def depend_on(self, chart: Path) -> None:
+        version = version_of(chart)
+        if version.startswith("0."):
+            dependency = {"name": "metallb", "version": version, "repository": f"file://{os.path.relpath(chart, self.directory)}"}
+        else:
+            dependency = yaml.safe_load(blocks(*PARENT_STEPS, "yaml")[0])["dependencies"][0]
         with editing(self.directory / "Chart.yaml") as document:
             document.update(apiVersion="v2", name=self.name, version="0.1.0",
                             dependencies=[dependency | ({"alias": self.alias} if self.alias else {})])
