@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # The method for Argo CD, Flux, a parent chart, and whatever else owns the workloads. The user changes them there, and this command
 # replaces the Pods.
+PARENT_STEPS="If the chart is a dependency of yours, follow docs/migrate.md, In a parent chart."
 # Helm reads an empty key as null, and removes its defaults. Both charts then fail.
 EMPTY_KEY="any key that is then empty"
-PARENT_STEPS="If the chart is a dependency of yours, follow docs/migrate.md, In a parent chart."
 
 has_committed_template() { # WORKLOAD
         local found
@@ -129,7 +129,7 @@ describe_return() {
         fi
         echo "Restore MetalLB's chart. Remove the values controller.image and speaker.image, and any $IMAGE_LABEL/ key of"
         echo "controller.nodeSelector. Also remove $EMPTY_KEY, such as controller, or the chart refuses the values."
-        echo "If you run helm upgrade yourself, add --reset-values, because Helm would keep them."
+        echo "If you run helm upgrade yourself, add --reset-values, because Helm would keep the removed values."
         echo "$PARENT_STEPS"
         print_values "$chart" "speaker: {updateStrategy: {type: OnDelete}}"
 }
