@@ -256,8 +256,8 @@ def test_announcements_survive_an_api_server_crash(lab: Lab, raw: FaultProxy, we
     gone = lab.wait_address("gone")
     lab.client.wait_owner(gone, tails=lab.tails)
     lab.wait_announced()
-    since = lab.audit.mark()
     lab.apiserver.kill()
+    since = lab.audit.mark()  # a running server logs a write only after its result has become visible
     assert lab.client.who_has(web) and lab.client.tcp(web)
     lab.apiserver.start()
     lab.wait_api()
