@@ -23,7 +23,7 @@ has_helm_release_of_flux() { # TOOL
 }
 
 print_edit_rule() { # TOOL
-        local parent="With a parent chart, also keep the chart that it names, and follow docs/migrate.md, In a parent chart."
+        local parent="With a parent chart, also keep that object's chart, and follow docs/migrate.md, In a parent chart."
         if [ "$1" = "Argo CD" ]; then
                 echo "Edit your own Application, and keep its metadata.name, metadata.namespace, destination and helm.releaseName."
                 echo "$parent"
