@@ -13,6 +13,7 @@ import yaml
 from test.lab import network, situations, vxlan
 from test.lab.api import METALLB, STRATEGIC
 from test.lab.doc_commands import blocks, commands, run_doc_command, section
+from test.lab.failover import EXCLUDE
 from test.lab.lab import NAMESPACE, Node
 from test.lab.scenario import Labs, Scenario
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
@@ -20,7 +21,6 @@ from test.lab.scenario_checks import assert_move_reported, assert_moved_once, as
 pytest_plugins = ["test.lab.scenario_checks"]
 POLICY_S = float(os.environ.get("POLICY_S", "30"))
 OFF_SUBNET_IP = "192.0.2.10"
-EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
 ADVICE = ("troubleshoot.md", "ARP works, but connections fail")
 
 
