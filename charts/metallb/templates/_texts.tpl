@@ -52,7 +52,7 @@
 {{- $full := and (regexMatch (printf "^%s$" $groups) $v6) (eq $n 8) }}
 {{- $short := and (regexMatch (printf "^(%s)?::(%s)?$" $groups $groups) $v6) (lt $n 8) }}
 {{- if not (or (regexMatch (printf "^%s$" $v4) $text) $full $short (contains "$(" $text)) }}
-{{- fail (printf "%s: %q is not an IP address. Use an address such as 0.0.0.0, or remove this key." (index . 0) (trunc 60 $text)) }}
+{{- fail (printf "%s: %q is not an IP address. Use an address such as 0.0.0.0, or remove this value and any key that is then empty." (index . 0) (trunc 60 $text)) }}
 {{- end }}
 {{- end }}
 

@@ -37,7 +37,7 @@ files/keys.yaml lists the keys. A number has `min` and `max`, and may have:
 {{- else if not (hasKey $.keys $path) }}
 {{- include "metallb.unknownKey" (list $ $key) }}
 {{- else if contains "." $key }}
-{{- fail (printf "%s: a key that contains a dot has no effect. Write it as nested keys, or remove it." $shown) }}
+{{- fail (printf "%s: a key that contains a dot has no effect. Write it as nested keys, or remove it and any key that is then empty." $shown) }}
 {{- else if get $.keys $path }}
 {{- include "metallb.readNumber" (list $.map $key (get $.keys $path) $shown) }}
 {{- else if kindIs "map" $value }}
@@ -61,7 +61,7 @@ chart, and is ignored. */}}
 {{- $ours := get $at.folded (include "metallb.fold" (print $at.prefix .)) }}
 {{- /* The keys below MetalLB's frr-k8s are not misspellings of those below frrk8s. */}}
 {{- if and $ours (hasPrefix $at.prefix $ours) }}
-{{- fail (printf "%s%s: unknown key, which would have no effect. Rename it to %s, or remove it." $at.shown $key (trimPrefix $at.prefix $ours)) }}
+{{- fail (printf "%s%s: unknown key, which would have no effect. Rename it to %s, or remove it and any key that is then empty." $at.shown $key (trimPrefix $at.prefix $ours)) }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -31,7 +31,7 @@
 {{- fail "speaker.memberlist.enabled is false and speaker.nodeSelector is set, so a node without a speaker could be elected to announce an IP. Enable memberlist, or remove the selector." }}
 {{- end }}
 {{- if and (include "metallb.gossip" .) (include "metallb.otherSecretKey" .) (not .Values.speaker.secretName) }}
-{{- fail "speaker.secretKey: the Secret that the controller creates has only the field secretkey. Set speaker.secretName to your own Secret, or remove speaker.secretKey." }}
+{{- fail "speaker.secretKey: the Secret that the controller creates has only the field secretkey. Set speaker.secretName to your own Secret, or remove speaker.secretKey and any key that is then empty." }}
 {{- end }}
 {{- if has (toString .Values.speaker.announceRate) (list "1" "2" "3" "4") }}
 {{- fail (printf "speaker.announceRate: %v is too low. Use 5 to 1000, or 0 for no limit." .Values.speaker.announceRate) }}

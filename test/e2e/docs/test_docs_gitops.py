@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from test.chart.chart import render_notes
+from test.chart.chart import render, render_error, render_notes
 from test.chart.test_gitops_edit import flux_example
 from test.lab.doc_commands import section
 from test.lab.sandbox import ROOT
@@ -53,6 +53,27 @@ def test_a_step_that_removes_values_removes_empty_keys(page: str, heading: str) 
 def test_a_note_that_removes_values_removes_empty_keys() -> None:
     assert EMPTY_KEY in render_notes({"prometheus": {"metricsPort": 7472}})
     assert EMPTY_KEY not in render_notes({"controller": {"webhookMode": "disabled"}})
+
+
+def without(values: dict, path: list[str], instruction: str) -> dict:
+    """Removes a value as the instruction says. An empty key that stays in a YAML file is null."""
+    key, *below = path
+    others = {name: value for name, value in values.items() if name != key}
+    if not below:
+        return others
+    rest = without(values[key], below, instruction)
+    key_stays = rest or EMPTY_KEY not in instruction
+    return others | {key: rest or None} if key_stays else others
+
+
+@pytest.mark.parametrize("values,path", [
+    ({"controller": {"onconflict": "keep"}}, "controller/onconflict"),
+    ({"controller": {"image.tag": "mine"}}, "controller/image.tag"),
+    ({"speaker": {"secretKey": "gossip"}}, "speaker/secretKey"),
+    ({"speaker": {"memberlist": {"mlBindAddrOverride": "eth0"}}}, "speaker/memberlist/mlBindAddrOverride"),
+    ({"tls": {"cipherSuites": "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"}}, "tls/cipherSuites")])
+def test_the_chart_renders_after_the_removal_that_its_error_suggests(values: dict, path: str) -> None:
+    assert render(without(values, path.split("/"), render_error(values))) == render()
 
 
 @pytest.mark.parametrize("tool,place", [("Flux", "flux get all -A"), ("Argo CD", "your Application"), ("Fleet or k3s", "the tool that")])
