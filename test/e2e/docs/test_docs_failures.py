@@ -170,6 +170,8 @@ def test_bitnamis_pools_stay_in_another_environment(lab: Lab, clone: Path, envir
     r = run_doc_command(lab, f"{environment}\n{REPLACE_BITNAMI}", clone)
     assert pools and state_of(lab, "ipaddresspools") == pools
     assert r.returncode == 0 and "has been upgraded" in r.stdout, r.stderr
+    namespace = yaml.safe_load((clone / "own").read_text())["contexts"][0]["context"].get("namespace")
+    assert (namespace == NAMESPACE) == environment.startswith("kubectl"), "the manual names this effect for a wrapper of kubectl only"
 
 
 # ---- a parent chart ----
