@@ -31,7 +31,7 @@ def fill_layer_cache(builder: Builder, home: Path, checkout: Path, env: dict[str
 
 
 @pytest.fixture
-def plain_registry(cluster: Cluster) -> Iterator[None]:
+def plain_registry(cluster: Cluster, registries: None) -> Iterator[None]:
     for machine in cluster.machines.values():
         machine.trust_registry(f"http://{PLAIN}", cluster.ca)
     yield
