@@ -141,15 +141,15 @@ static void apply_changes(struct sim_failover_member *m, const struct desired *s
         failover_finish_partial(m->failover);
 }
 
-static void publish(struct sim_failover_member *m, struct desired *set, bool partial, uint64_t now_ms)
+static void publish(struct sim_failover_member *m, struct desired *set, bool partial)
 {
         struct desired *unused = partial ? set : m->set;
 
         desired_seal(set);
         if (partial) {
-                apply_changes(m, set, now_ms);
+                apply_changes(m, set, sim_member_ms(m));
         } else {
-                failover_set_desired(m->failover, set, now_ms);
+                failover_set_desired(m->failover, set, sim_member_ms(m));
                 m->set = set;
         }
         (void)desired_free(unused);
@@ -168,13 +168,12 @@ static void publish_view(struct sim_failover_member *m, uint64_t now_ms)
         free(present);
         set->incomplete = incomplete;
         set->node_ineligible = sim_bit(m->view.excluded, m->k);
-        publish(m, set, m->set && (m->converged || m->set->n == 0) && rng_below(&cluster->rng, 4) > 0,
-                now_ms);
+        publish(m, set, m->set && (m->converged || m->set->n == 0) && rng_below(&cluster->rng, 4) > 0);
         m->converged = !incomplete;
         m->publish_ms = incomplete ? now_ms + SIM_CONTROL_MS : UINT64_MAX;
 }
 
-static void publish_saved(struct sim_failover_member *m, uint64_t now_ms)
+static void publish_saved(struct sim_failover_member *m)
 {
         struct sim_failover *cluster = m->cluster;
         struct desired *set = desired_new(cluster->n_vips);
@@ -188,7 +187,7 @@ static void publish_saved(struct sim_failover_member *m, uint64_t now_ms)
                 set->vips[set->n - 1].probe_first = true;
         }
         set->incomplete = true;
-        publish(m, set, false, now_ms);
+        publish(m, set, false);
 }
 
 bool sim_control_can_start(const struct sim_failover *cluster, unsigned k)
@@ -208,7 +207,7 @@ void sim_control_start(struct sim_failover_member *m)
         m->publish_ms = m->api_result_ms = m->next_pod_read_ms = UINT64_MAX;
         m->pod_read_ms = xcalloc(cluster->n, sizeof(*m->pod_read_ms));
         if (!sim_api_reaches(cluster, m->k))
-                publish_saved(m, cluster->s->now_ms);
+                publish_saved(m);
 }
 
 /* The state file is taken to be current when the speaker stops. */
@@ -302,7 +301,7 @@ static void finish_pod_reads(struct sim_failover_member *m, uint64_t now_ms)
                 m->pod_read_ms[k] = 0;
                 if (sim_api_reaches(cluster, m->k))
                         failover_on_pod(m->failover, cluster->s->nodes[k].name,
-                                &cluster->nodes[k].reported.speaker, now_ms);
+                                &cluster->nodes[k].reported.speaker, sim_member_ms(m));
         }
 }
 
@@ -312,7 +311,7 @@ void sim_control_tick(struct sim_failover_member *m, uint64_t now_ms)
 
         if (now_ms >= m->api_result_ms) {
                 m->api_result_ms = UINT64_MAX;
-                failover_on_api_result(m->failover, m->api_result, now_ms);
+                failover_on_api_result(m->failover, m->api_result, sim_member_ms(m));
         }
         if (now_ms >= m->next_pod_read_ms)
                 finish_pod_reads(m, now_ms);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/fnv.h"
+#include "speaker/layer2/failover/internal.h"
 #include "speaker/layer2/net/announce.h"
 #include "test/sim/internal.h"
 
@@ -17,6 +18,8 @@
 #define HANDOVER_MS          150
 #define REFRESH_MS           30000
 #define OWN_POD_MS           300 /* Longest time for which a stopping speaker reads its own Pod. */
+#define KEEPALIVE_MS \
+        5000 /* As in common/kube/curl_uv.c. A watch notices a broken connection within this time. */
 
 /* ---- Callbacks from the failover state machine ---- */
 
@@ -188,7 +191,7 @@ static void update_peer(struct sim_failover_member *m, const struct swim_member 
                 meta = node_meta_decode(about->meta, about->n_meta);
         sim_must(failover_update_peer(m->failover, about->name, status,
                 &(struct failover_route){ .ip = about->addr.ip, .port = about->addr.port }, meta,
-                m->cluster->s->now_ms));
+                sim_member_ms(m)));
 }
 
 static void on_event(void *layer, const struct swim_event *ev)
@@ -201,7 +204,7 @@ static void on_event(void *layer, const struct swim_event *ev)
                 sim_control_on_members(m);
         if (ev->type == SWIM_FAST_PING_MISSED || ev->type == SWIM_FAST_PING_RECOVERED)
                 failover_on_fast_ping(m->failover, ev->member->name, ev->type == SWIM_FAST_PING_RECOVERED,
-                        m->cluster->s->now_ms);
+                        sim_member_ms(m));
         m->tick_pending = true;
 }
 
@@ -217,7 +220,7 @@ static void check_stall(struct sim_failover_member *m)
         if (!m->stalled)
                 return;
         m->stalled = false;
-        failover_on_stall(m->failover, m->cluster->s->now_ms);
+        failover_on_stall(m->failover, sim_member_ms(m));
         restart_announcements(m);
 }
 
@@ -235,7 +238,7 @@ static void send_announcements(struct sim_failover_member *m, uint64_t now_ms)
                 struct sim_member_vip *a = &m->vips[vip];
 
                 if (a->due_ms && now_ms >= a->due_ms) {
-                        if (failover_may_announce(m->failover, i, now_ms))
+                        if (failover_may_announce(m->failover, i, sim_member_ms(m)))
                                 sim_lan_announce(m, vip);
                         a->due_ms = now_ms +
                                 (++a->rounds < ANNOUNCE_ROUNDS
@@ -268,7 +271,8 @@ static void leave(struct sim_failover_member *m, uint64_t now_ms)
 
         m->own_pod_ms = 0;
         m->leave_ms = now_ms + HANDOVER_MS;
-        failover_leave(m->failover, m->pod_deleted && sim_api_reaches(cluster, m->k) && !is_draining, now_ms);
+        failover_leave(m->failover, m->pod_deleted && sim_api_reaches(cluster, m->k) && !is_draining,
+                sim_member_ms(m));
 }
 
 static void on_tick(void *layer, uint64_t now_ms)
@@ -279,9 +283,9 @@ static void on_tick(void *layer, uint64_t now_ms)
         sim_control_tick(m, now_ms);
         if (m->own_pod_ms && now_ms >= m->own_pod_ms)
                 leave(m, now_ms);
-        if (m->tick_pending || m->leaving_ms || now_ms >= failover_deadline(m->failover)) {
+        if (m->tick_pending || m->leaving_ms || sim_member_ms(m) >= failover_deadline(m->failover)) {
                 m->tick_pending = false;
-                failover_tick(m->failover, now_ms);
+                failover_tick(m->failover, sim_member_ms(m));
                 after_tick(m, now_ms);
         }
         if (now_ms >= m->announce_ms)
@@ -293,7 +297,9 @@ static void on_tick(void *layer, uint64_t now_ms)
 static uint64_t on_deadline(const void *layer)
 {
         const struct sim_failover_member *m = layer;
-        uint64_t at = MIN(failover_deadline(m->failover), sim_control_deadline(m));
+        const uint64_t failover_ms =
+                MIN(failover_deadline(m->failover), UINT64_MAX - m->behind_ms) + m->behind_ms;
+        uint64_t at = MIN(failover_ms, sim_control_deadline(m));
 
         at = MIN(at, m->leave_ms ? m->leave_ms : UINT64_MAX);
         at = MIN(at, m->own_pod_ms ? m->own_pod_ms : UINT64_MAX);
@@ -422,6 +428,32 @@ void sim_failover_set_host(struct sim_failover *cluster, unsigned k, const struc
                 node->start_ms = cluster->s->now_ms;
         if (cluster->members[k])
                 notify_speaker(cluster->members[k], &was);
+}
+
+static void adopt(struct sim_failover *cluster, struct sim_failover_member *m)
+{
+        m->cluster = cluster;
+        m->failover->conf.ctx = m;
+}
+
+/* The speaker notices no stall, because its clock goes back with it. Its connections to the API server are broken. */
+void sim_failover_revert(struct sim_failover *cluster, struct sim_failover *snapshot, unsigned k)
+{
+        struct sim_failover_member *m = cluster->members[k];
+        const struct sim_failover_member present = *m;
+        const uint64_t lost_ms = cluster->s->now_ms - snapshot->s->now_ms;
+
+        *m = *snapshot->members[k];
+        *snapshot->members[k] = present;
+        adopt(cluster, m);
+        adopt(snapshot, snapshot->members[k]);
+        m->behind_ms += lost_ms;
+        for (unsigned vip = 0; vip < cluster->n_vips; vip++)
+                if (m->vips[vip].due_ms)
+                        m->vips[vip].due_ms += lost_ms;
+        m->view_ms = cluster->s->now_ms + rng_below(&cluster->rng, KEEPALIVE_MS);
+        cluster->n_changes++;
+        sim_wake(cluster->s, k);
 }
 
 void sim_failover_step(struct sim_failover *cluster, uint64_t until_ms)

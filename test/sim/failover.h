@@ -102,6 +102,7 @@ struct sim_failover_member { /* One speaker process. */
         struct sim_failover *cluster;
         struct failover *failover;
         unsigned k;
+        uint64_t behind_ms; /* How far reverts to a snapshot have set the clock of the state machine back. */
         struct failover_flags flags;
         uint64_t list_hashes[FAILOVER_N_LISTS];
         bool tick_pending; /* Input has arrived, so tick at the end of this millisecond. */
@@ -183,10 +184,19 @@ void sim_failover_step(struct sim_failover *cluster, uint64_t until_ms);
 void sim_failover_run(struct sim_failover *cluster, uint64_t until_ms);
 /* Replaces the faults of node @k, and stops, pauses or starts its speaker accordingly. */
 void sim_failover_set_host(struct sim_failover *cluster, unsigned k, const struct sim_host *host);
+/* Reverts the speaker of node @k to its state in @snapshot, an earlier copy of the cluster, which gets the present state in
+ * exchange and must not run any more. Memberlist keeps its present state. */
+void sim_failover_revert(struct sim_failover *cluster, struct sim_failover *snapshot, unsigned k);
 /* Returns the VIP's index in the desired set of node @k, or -1 if its speaker is not running or lacks the VIP. */
 int sim_failover_index(const struct sim_failover *cluster, unsigned k, unsigned vip);
 /* True if the speaker of node @k is running and answers for the VIP with its own MAC address. */
 bool sim_failover_answers(const struct sim_failover *cluster, unsigned k, unsigned vip);
+
+/* Returns the time by the clock of the member's state machine. */
+static inline uint64_t sim_member_ms(const struct sim_failover_member *m)
+{
+        return m->cluster->s->now_ms - m->behind_ms;
+}
 
 static inline const unsigned *sim_failover_ranking(const struct sim_failover *cluster, unsigned vip)
 {
@@ -301,3 +311,5 @@ int sim_failover_run_event(uint64_t seed, unsigned members, bool trace);
 /* The switch drops all frames of the first standby, four times. 3,000 successive seeds have every length up to 3 s. */
 int sim_failover_run_standby_outage(uint64_t seed, unsigned members, bool trace);
 int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace);
+/* A node is a virtual machine, and is reverted to a snapshot with memory. */
+int sim_failover_run_revert(uint64_t seed, unsigned members, bool trace);

@@ -3,11 +3,14 @@
 #include <stdio.h>
 
 #include "speaker/layer2/control/warm_start.h"
+#include "speaker/layer2/failover/internal.h"
 #include "test/sim/internal.h"
 #include "test/sim/schedule.h"
 
 #define METALLB_DETECT_MS 7000
 #define QUIET_MS          2000 /* A cluster has settled once it has been in order for this long. */
+#define REVERT_MS \
+        10000 /* A speaker that was reverted to a snapshot works with the others again within this time. */
 
 /* Most clusters are small, because they find the most bugs per CPU second. One of the first 250 schedules has a large
  * cluster, and one of the first 20,000 has 1,000 members. */
@@ -113,6 +116,79 @@ int sim_failover_run_standby_outage(uint64_t seed, unsigned members, bool trace)
                 schedule_fail(r, PROMISED_STAY, 0, "moved %u times", r->cluster.clients[0].moves);
         return schedule_free(r);
 }
+
+/* ---- A revert to a snapshot ---- */
+
+static bool has_lost_a_candidate(const struct sim_failover *cluster)
+{
+        for (unsigned k = 0; k < cluster->n; k++)
+                for (const struct failover_peer *p = cluster->members[k]->failover->peers; p; p = p->hh.next)
+                        if (p->n_slots > 0 && p->contact == CONTACT_LOST)
+                                return true;
+        return false;
+}
+
+/* A lost packet can interrupt the contact for a moment, so most samples must show it. */
+static void expect_cooperation(struct schedule *r)
+{
+        enum { SAMPLES = 20, SAMPLE_GAP_MS = 250 };
+        unsigned n_lost = 0;
+
+        for (unsigned vip = 0; vip < r->cluster.n_vips; vip++)
+                if (r->since_ms[vip][SINGLE_OWNER] != 0)
+                        schedule_fail(r, SINGLE_OWNER, vip, "still has two owners");
+        for (unsigned i = 0; i < SAMPLES; i++) {
+                n_lost += has_lost_a_candidate(&r->cluster);
+                schedule_run(r, r->s->now_ms + SAMPLE_GAP_MS);
+        }
+        if (n_lost > SAMPLES / 2)
+                schedule_fail(r, IN_CONTACT, 0, "has candidates that do not hear each other");
+}
+
+/* Runs the time that the revert undoes. It has an event that ends, or a change in the API that lasts, or neither. */
+static void run_lost_time(struct schedule *r, unsigned node)
+{
+        const uint64_t kind = schedule_below(r, 4);
+
+        if (kind == 0) {
+                (void)event_plan(r, event_pick(r), draw_begin_ms(r));
+                faults_run(r);
+                schedule_settle(r, QUIET_MS);
+        } else if (kind < 3) {
+                r->faults[r->n_faults++] =
+                        (struct fault){ .kind = kind == 1 ? FAULT_EXCLUSION : FAULT_PREFERENCE,
+                                .nodes = UINT64_C(1) << (kind == 1 ? node : schedule_below(r, r->cluster.n)),
+                                .n_changes = 1 };
+                faults_apply(r);
+        }
+        schedule_run(r, r->s->now_ms + 1 + schedule_below(r, schedule_one_in(r, 4) ? 2000 : 100000));
+}
+
+/* The same seed gives the same cluster, so a second one that stops earlier is the snapshot. */
+int sim_failover_run_revert(uint64_t seed, unsigned members, bool trace)
+{
+        const unsigned n = members ? members : draw_members(seed, false);
+        struct schedule *snapshot = schedule_new(seed, n, "--revert-seed", 0x726576657274, false);
+        struct schedule *r = schedule_new(seed, n, "--revert-seed", 0x726576657274, trace);
+        const unsigned node = (unsigned)schedule_below(r, n);
+
+        run_lost_time(r, node);
+        if (!r->failed) {
+                if (trace)
+                        printf("%8.3f -- revert of n%u\n", (double)r->s->now_ms / 1000, node);
+                sim_failover_revert(&r->cluster, &snapshot->cluster, node);
+                r->changed_ms = r->s->now_ms;
+                schedule_run(r, r->s->now_ms + REVERT_MS);
+                expect_cooperation(r);
+        }
+        r->n_faults = 0;
+        faults_apply(r);
+        schedule_settle(r, QUIET_MS);
+        (void)schedule_free(snapshot);
+        return schedule_free(r);
+}
+
+/* ---- Overlapping events ---- */
 
 static void run_overlapping_events(struct schedule *r, uint64_t n)
 {

@@ -236,8 +236,8 @@ void sim_lan_request(struct sim_failover *cluster, unsigned vip)
                 if (index < 0)
                         continue;
                 sim_link_mac(mac, SIM_LAN, k);
-                (void)failover_on_request(
-                        cluster->members[k]->failover, (size_t)index, &request, cluster->s->now_ms);
+                (void)failover_on_request(cluster->members[k]->failover, (size_t)index, &request,
+                        sim_member_ms(cluster->members[k]));
                 sim_wake(cluster->s, k);
         }
 }
@@ -289,14 +289,14 @@ static void on_arp(struct sim_failover_member *m, unsigned from, const struct fr
         sim_link_mac(eth_src, f->link, from);
         if (f->type == CLAIM) {
                 if (sim_link_host(f->link, f->mac) != m->k)
-                        failover_on_claim(m->failover, (size_t)index, f->mac, eth_src, cluster->s->now_ms);
+                        failover_on_claim(m->failover, (size_t)index, f->mac, eth_src, sim_member_ms(m));
                 return;
         }
         if (get_reply(cluster, f->link, m->k, from, f->vip, reply.mac) &&
                 sim_link_host(f->link, reply.mac) != from)
                 deliver(cluster, m->k, from, reply, transit(cluster, f->link, m->k, from));
         else
-                failover_on_probe(m->failover, (size_t)index, eth_src, cluster->s->now_ms);
+                failover_on_probe(m->failover, (size_t)index, eth_src, sim_member_ms(m));
 }
 
 /* ---- Checks ---- */
@@ -467,7 +467,7 @@ void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *
 void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *bytes, size_t n)
 {
         struct failover_route route;
-        uint64_t now = m->cluster->s->now_ms;
+        uint64_t now = sim_member_ms(m);
         struct frame f;
 
         memcpy(&f, bytes, sizeof(f));

@@ -116,6 +116,7 @@ enum invariant {
         TRUE_EVENTS,
         PROMISED_TIME,
         PROMISED_STAY,
+        IN_CONTACT,
         N_INVARIANTS
 };
 

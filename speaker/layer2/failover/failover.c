@@ -39,6 +39,7 @@ struct failover *failover_new(const struct failover_conf *conf, uint64_t now_ms)
                 .link_gen = 1,
                 .vips_due_ms = NEVER,
                 .sweep_ms = NEVER,
+                .session = conf->seed[1],
                 .stamp_base = conf->seed[2] >> 2,
                 .stamp = conf->seed[2] >> 2,
                 .udp_ms = now_ms,

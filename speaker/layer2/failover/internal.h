@@ -45,6 +45,7 @@ enum failover_contact {
 
 enum failover_watch { /* How closely this node follows a peer. Ordered from least to most. */
         WATCH_NONE,
+        WATCH_STANDBY, /* The peer should send heartbeats to this owner, and gets a request only if it has stopped. */
         WATCH_SLOW, /* The peers at this level share a fixed rate of requests. */
         WATCH_SECOND, /* One request every T/2. */
         WATCH_FAST, /* One request every heartbeat interval. */
@@ -335,7 +336,7 @@ struct failover {
         uint64_t due_ms, vips_due_ms; /* The next deadline of any kind, and of any VIP. */
         uint64_t block_due_ms[BLOCKS_MAX]; /* No VIP of the block is due earlier. */
         uint64_t sweep_ms; /* When all VIPs are evaluated to lower the watch levels; NEVER if not needed. */
-        uint64_t stamp_base, stamp;
+        uint64_t session, stamp_base, stamp;
 
         uint64_t failback_until_ms; /* 0 if no failback delay is running. */
         uint64_t recovered_ms; /* When this node last recovered from a fault; 0 if never. */

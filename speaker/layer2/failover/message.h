@@ -90,7 +90,7 @@ struct ownership_owner { /* A node on whose behalf the sender answers. */
 
 struct ownership_message {
         uint8_t flags;
-        uint64_t session; /* Changes when the sender restarts. */
+        uint64_t session; /* Changes when the sender restarts, or is reverted to a snapshot. */
         uint64_t stamp; /* The sender's clock, with a secret offset. It grows with each message. */
         uint64_t echo; /* The last stamp that the sender got from the receiver; 0 if none. */
         /* In a request: the name hash of an owner that the sender does not hear; 0 if none. The reply repeats

@@ -319,6 +319,9 @@ static void stay_active(struct failover *fo, struct failover_vip *v, uint64_t no
         const bool corrects_caches = failover_peer_is_mute(failover_successor(v));
 
         failover_enter(fo, v, FAILOVER_ACTIVE, now_ms);
+        /* After a revert to a snapshot, only this node takes itself for the owner, so no peer may be writing to it. */
+        for (size_t i = 0; i < v->n_listed; i++)
+                failover_watch(fo, v->slots[i].peer, WATCH_STANDBY);
         if (corrects_caches)
                 failover_announce(fo, v);
         failover_step_conflict(fo, v, now_ms);

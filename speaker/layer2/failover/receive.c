@@ -3,8 +3,15 @@
  *
  * A message counts only if it echoes a recent stamp of this node and its own stamp is new. So a message cannot
  * be replayed, be held back and delivered later, or be passed to another node. A request without a recent
- * echo gets an empty reply, which gives the sender a stamp for its next attempt. */
+ * echo gets an empty reply, which gives the sender a stamp for its next attempt.
+ *
+ * A virtual machine that is reverted to a snapshot issues its stamps a second time, so the peers drop its messages. It
+ * learns that from the echo of a stamp that it has not issued yet, and begins a new session. */
 #include "speaker/layer2/failover/internal.h"
+
+/* The stamps that a revert can have undone: over eight years. The stamps of other sessions have random offsets of 62 bits,
+ * so they are rarely this close, and then only cost a new session. */
+#define REVERT_STAMPS (UINT64_C(1) << 48)
 
 /* ---- The header ---- */
 
@@ -18,6 +25,20 @@ static bool is_fresh(const struct failover *fo, uint64_t echo, uint64_t now_ms)
 {
         return echo > fo->stamp_base && echo <= fo->stamp &&
                 sent_at(fo, echo) + fo->ms.stamp_lifetime > now_ms;
+}
+
+static bool shows_revert(const struct failover *fo, uint64_t echo)
+{
+        return echo > fo->stamp && echo - fo->stamp <= REVERT_STAMPS;
+}
+
+/* The new stamps lie above all that were undone, so a replayed echo neither counts nor causes another session. As after a
+ * stall, other nodes may have taken VIPs over. */
+static void renew_own_session(struct failover *fo, uint64_t now_ms)
+{
+        fo->session++;
+        fo->stamp = fo->stamp_base = fo->stamp + REVERT_STAMPS;
+        failover_on_stall(fo, now_ms);
 }
 
 /* The peer's speaker has restarted, so its statements are void and it knows none of this node's. */
@@ -126,8 +147,12 @@ static bool accept_message(struct failover *fo, struct failover_peer *p, const s
                 note_datagram(fo, p, from, m->stamp, now_ms);
         else
                 note_frame(fo, p, from, m->stamp, now_ms);
-        if (m->stamp <= p->stamp)
+        if (m->stamp <= p->stamp) {
+                if (m->echo >
+                        p->echo) /* The peer may have been reverted, which the echo in a request will show it. */
+                        failover_peer_ask_now(fo, p);
                 return false;
+        }
         if (changes_peer)
                 failover_wake_all(fo);
         p->uses_messages = true;
@@ -351,6 +376,8 @@ void failover_on_message(struct failover *fo, const struct failover_route *from,
 
         if (!is_from_peer)
                 return;
+        if (shows_revert(fo, m.echo))
+                renew_own_session(fo, now_ms);
         if (!is_fresh(fo, m.echo, now_ms)) {
                 handle_stale(fo, from, &m, now_ms);
                 return;

@@ -85,7 +85,7 @@ static void transmit(struct failover *fo, struct failover_route to, struct owner
         m->flags |= (fo->starting ? OWNERSHIP_STARTING : 0) | (fo->restarting ? OWNERSHIP_RESTARTING : 0);
         if (failover_peer_has_failed(fo->self, now_ms))
                 m->flags |= OWNERSHIP_HAS_FAILED;
-        m->session = fo->conf.seed[1];
+        m->session = fo->session;
         m->stamp = fo->stamp = MAX(fo->stamp + 1, fo->stamp_base + (now_ms << STAMP_SHIFT));
         (void)snprintf(m->node, sizeof(m->node), "%s", fo->self->name); /* No valid Node name is longer. */
         n = ownership_encode(bytes, m);
@@ -228,6 +228,9 @@ static uint64_t next_request_ms(const struct failover *fo, const struct failover
                 return p->sent_ms + fo->ms.witness;
         if (p->watch == WATCH_SLOW)
                 return p->sent_ms + MAX(fo->ms.witness, (uint64_t)fo->n_slow * 1000 / SLOW_PER_S);
+        if (p->watch ==
+                WATCH_STANDBY) /* Its heartbeats come more often, even if it watches all other nodes. */
+                return p->sent_ms + MAX(fo->ms.m, (uint64_t)HASH_COUNT(fo->peers) * 1000 / SLOW_PER_S);
         return NEVER;
 }
 

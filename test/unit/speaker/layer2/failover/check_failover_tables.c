@@ -311,11 +311,12 @@ TEST(tick_evaluates_only_the_vips_that_are_due, .rows = 2)
                 ck_assert(vip()[v].due_ms == NEVER);
 }
 
-TEST(idle_owner_has_no_deadline)
+TEST(idle_owner_has_no_deadline_but_for_silent_candidates, .rows = 2)
 {
-        start_as_owner(OWNED);
+        start_as_owner(_i ? OWNED : "n1");
         run(M_MS);
-        ck_assert(failover_deadline(t.fo) == NEVER);
+        forget();
+        ck_assert(failover_deadline(t.fo) == (_i ? MIN(peer(0)->sent_ms, peer(2)->sent_ms) + M_MS : NEVER));
         failover_peer_ask_now(t.fo, peer(0));
         t.fo->due_ms = t.now_ms + 1;
         failover_tick(t.fo, t.now_ms);
