@@ -25,7 +25,8 @@
 /* The client of VIP i uses Service i % SIM_FAILOVER_VIPS. The Service SIM_FAILOVER_VIPS places later may share the IP. */
 #define SIM_SERVICES (2 * SIM_FAILOVER_VIPS)
 
-enum sim_link { SIM_MANAGEMENT = 1, SIM_LAN }; /* The values are the interface indexes on each node. */
+/* The values are the first interface indexes on each node. SIM_CARD is a second card without an address. */
+enum sim_link { SIM_MANAGEMENT = 1, SIM_LAN, SIM_CARD, SIM_N_LINKS };
 
 enum sim_pod_state {
         SIM_POD_SERVES,
@@ -78,6 +79,8 @@ struct sim_node_state { /* What outlasts a speaker process. */
         uint64_t start_ms; /* Since when a new speaker waits for its first desired set; 0 if none does. */
         uint64_t connected_ms; /* When the node last began to reach the client on the LAN. */
         bool disconnected;
+        unsigned n_recreated; /* How often the interface on the LAN was created anew, with another index. */
+        bool has_card; /* The interface SIM_CARD exists. */
         bool failed_check; /* A peer has reported that the node does not forward. */
         uint64_t saved; /* The VIPs in the state file. */
         struct failover_pod pod; /* The true state of the speaker's Pod. */
@@ -298,6 +301,7 @@ void sim_lan_request(
         struct sim_failover *cluster, unsigned vip); /* The speakers get a request of the client. */
 void sim_lan_announce(struct sim_failover_member *m, unsigned vip);
 void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *bytes, size_t n);
+void sim_lan_request_on_card(struct sim_failover *cluster, unsigned k, unsigned vip);
 /* The callbacks of struct failover_conf. */
 unsigned sim_lan_probe(void *member, size_t index, const uint8_t *mac);
 bool sim_lan_check(void *member, const struct failover_check *check);
@@ -313,3 +317,8 @@ int sim_failover_run_standby_outage(uint64_t seed, unsigned members, bool trace)
 int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace);
 /* A node is a virtual machine, and is reverted to a snapshot with memory. */
 int sim_failover_run_revert(uint64_t seed, unsigned members, bool trace);
+
+/* ---- history.c ---- */
+
+/* Compares speakers that have seen nodes, routes and interfaces come and go with new ones. Returns as those above do. */
+int sim_failover_run_history(uint64_t seed, unsigned members, bool trace);

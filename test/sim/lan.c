@@ -32,6 +32,19 @@ unsigned sim_link_host(enum sim_link link, const uint8_t mac[static 6])
         return mac[1] == 0 && mac[3] == link ? (unsigned)mac[4] << 8 | mac[5] : SIM_NOBODY;
 }
 
+static unsigned index_of(const struct sim_failover *cluster, unsigned k, enum sim_link link)
+{
+        return link + (link == SIM_LAN ? cluster->nodes[k].n_recreated * SIM_N_LINKS : 0);
+}
+
+/* Returns 0 if node @k has no interface with that index any more. */
+static enum sim_link link_at(const struct sim_failover *cluster, unsigned k, unsigned index)
+{
+        const enum sim_link link = index % SIM_N_LINKS;
+
+        return index_of(cluster, k, link) == index ? link : 0;
+}
+
 static bool lan_passes(const struct sim_host *a, const struct sim_host *b)
 {
         return !a->no_carrier && !a->no_tx && !b->no_carrier && !b->no_rx && a->side == b->side;
@@ -92,7 +105,7 @@ struct failover_link sim_lan_best_link(const struct sim_failover *cluster, unsig
         const bool on_subnet = is_up(cluster, SIM_LAN, k) && sim_lan_has_address(cluster, k);
         const enum sim_link link =
                 !on_subnet && may_announce_on(cluster, SIM_MANAGEMENT, k) ? SIM_MANAGEMENT : SIM_LAN;
-        struct failover_link best = { .lan = link,
+        struct failover_link best = { .lan = index_of(cluster, k, link),
                 .fitness = on_subnet ? FITNESS_FIT : FITNESS_OFF_SUBNET,
                 .ambiguous = link == SIM_MANAGEMENT && is_up(cluster, SIM_LAN, k) };
 
@@ -195,7 +208,7 @@ static bool get_reply(const struct sim_failover *cluster, enum sim_link link, un
 
         if (index < 0)
                 return false;
-        proxied = failover_get_proxied(cluster->members[k]->failover, (size_t)index, link,
+        proxied = failover_get_proxied(cluster->members[k]->failover, (size_t)index, index_of(cluster, k, link),
                 has_address(cluster, link, k) ? &own : NULL);
         if (proxied)
                 memcpy(mac, proxied, 6);
@@ -228,7 +241,7 @@ void sim_lan_request(struct sim_failover *cluster, unsigned vip)
                 const int index = sim_link_reaches(cluster, SIM_LAN, cluster->n, k)
                         ? sim_failover_index(cluster, k, vip)
                         : -1;
-                const struct failover_request request = { .lan = SIM_LAN,
+                const struct failover_request request = { .lan = index_of(cluster, k, SIM_LAN),
                         .lan_mac = mac,
                         .lan_address = sim_lan_has_address(cluster, k) ? &own : NULL,
                         .sender = client };
@@ -240,6 +253,21 @@ void sim_lan_request(struct sim_failover *cluster, unsigned vip)
                         sim_member_ms(cluster->members[k]));
                 sim_wake(cluster->s, k);
         }
+}
+
+void sim_lan_request_on_card(struct sim_failover *cluster, unsigned k, unsigned vip)
+{
+        const int index = sim_failover_index(cluster, k, vip);
+        uint8_t client[6], mac[6];
+
+        if (index < 0)
+                return;
+        sim_link_mac(client, SIM_CARD, cluster->n);
+        sim_link_mac(mac, SIM_CARD, k);
+        (void)failover_on_request(cluster->members[k]->failover, (size_t)index,
+                &(struct failover_request){ .lan = SIM_CARD, .lan_mac = mac, .sender = client },
+                sim_member_ms(cluster->members[k]));
+        sim_wake(cluster->s, k);
 }
 
 static void probe_link(struct sim_failover_member *m, enum sim_link link, unsigned vip, const uint8_t *mac)
@@ -410,10 +438,12 @@ static bool ask_witnesses(struct sim_failover_member *m, const struct failover_c
         return true;
 }
 
-bool sim_lan_check(void *member, const struct failover_check *c)
+bool sim_lan_check(void *member, const struct failover_check *check)
 {
         struct sim_failover_member *m = member;
+        struct failover_check on_link = *check, *c = &on_link;
 
+        c->to.lan = link_at(m->cluster, m->k, check->to.lan);
         if (!is_up(m->cluster, c->to.lan, m->k))
                 return false;
         switch (c->type) {
@@ -429,7 +459,7 @@ bool sim_lan_is_gateway(void *member, size_t index UNUSED, const uint8_t mac[sta
 {
         const struct sim_failover_member *m = member;
         const struct sim_failover *cluster = m->cluster;
-        const unsigned link = sim_lan_best_link(cluster, m->k).lan;
+        const unsigned link = link_at(cluster, m->k, sim_lan_best_link(cluster, m->k).lan);
 
         return has_gateway(cluster, link, m->k) && sim_link_host(link, mac) == cluster->n;
 }
@@ -440,24 +470,25 @@ void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *
 {
         struct sim_failover_member *m = member;
         struct sim_failover *cluster = m->cluster;
+        const enum sim_link link = link_at(cluster, m->k, to->lan);
         const bool gossip = to->ip.family != IP_NONE;
         const unsigned k =
-                gossip ? ((unsigned)to->ip.b[2] << 8 | to->ip.b[3]) - 1 : sim_link_host(to->lan, to->mac);
+                gossip ? ((unsigned)to->ip.b[2] << 8 | to->ip.b[3]) - 1 : sim_link_host(link, to->mac);
         const bool has_path = k < cluster->n && k != m->k &&
-                (gossip || (!cluster->drops_messages && is_up(cluster, to->lan, m->k)));
+                (gossip || (!cluster->drops_messages && is_up(cluster, link, m->k)));
         unsigned copies =
                 1 + (cluster->s->duplicate && rng_below(&cluster->rng, 1000) < cluster->s->duplicate);
         uint8_t packet[sizeof(struct frame) + OWNERSHIP_MESSAGE_MAX];
 
         if (!has_path)
                 return;
-        memcpy(packet, &(struct frame){ .type = gossip ? DATAGRAM : MESSAGE, .link = to->lan },
+        memcpy(packet, &(struct frame){ .type = gossip ? DATAGRAM : MESSAGE, .link = link },
                 sizeof(struct frame));
         memcpy(packet + sizeof(struct frame), bytes, n);
         while (copies-- > 0) {
                 const int ms = gossip
                         ? random_transit(cluster, m->k, k, sim_reaches(cluster->s, m->k, k, false))
-                        : transit(cluster, to->lan, m->k, k);
+                        : transit(cluster, link, m->k, k);
 
                 if (ms >= 0)
                         sim_send_frame(cluster->s, m->k, k, packet, sizeof(struct frame) + n, (unsigned)ms);
@@ -471,7 +502,7 @@ void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *
         struct frame f;
 
         memcpy(&f, bytes, sizeof(f));
-        route = (struct failover_route){ .lan = f.link };
+        route = (struct failover_route){ .lan = index_of(m->cluster, m->k, f.link) };
         sim_link_mac(route.mac, f.link, from);
         if (f.type == DATAGRAM)
                 route = (struct failover_route){
