@@ -6,38 +6,6 @@
 #include "common/base/alloc.h"
 #include "speaker/layer2/failover/internal.h"
 
-/* A dead peer is remembered for a while, so that it is not taken for a foreign host. */
-static bool is_needed(const struct failover *fo, const struct failover_peer *p, uint64_t now_ms)
-{
-        const bool is_remembered =
-                p->n_macs > 0 && now_ms - MAX(p->status_ms, p->heard_ms) < FAILOVER_FORGET_MS;
-
-        return p == fo->self || p->n_slots > 0 || p->status == FAILOVER_PEER_ALIVE || is_remembered;
-}
-
-static void forget_peer(struct failover *fo, struct failover_peer *p)
-{
-        for (struct failover_vip *v = fo->vips; v < fo->vips + fo->set->n; v++) {
-                if (v->last_owner == p)
-                        v->last_owner = NULL;
-                if (v->tenure.replaced == p)
-                        v->tenure.replaced = NULL;
-                if (failover_successor(v) == p)
-                        v->in.yielding.successor = NULL;
-        }
-        fo->n_slow -= p->watch == WATCH_SLOW;
-        failover_peer_free(fo, p);
-}
-
-static void forget_unused_peers(struct failover *fo, uint64_t now_ms)
-{
-        struct failover_peer *p, *next;
-
-        HASH_ITER (hh, fo->peers, p, next)
-                if (!is_needed(fo, p, now_ms))
-                        forget_peer(fo, p);
-}
-
 /* The failback delay of a starting speaker applies to the VIPs that existed before it started. */
 static struct failover_vip new_vip(const struct failover *fo, uint64_t now_ms)
 {
@@ -95,7 +63,6 @@ void failover_set_desired(struct failover *fo, const struct desired *set, uint64
         fo->has_set = true;
         for (size_t i = 0; i < set->n; i++)
                 update_vip(fo, &vips[i], now_ms);
-        forget_unused_peers(fo, now_ms);
         failover_finish_partial(fo);
         failover_wake_all(fo);
 }

@@ -295,6 +295,7 @@ static void evaluate_all(struct failover *fo, uint64_t now_ms)
         for (struct failover_peer *p = fo->peers; p; p = p->hh.next)
                 failover_drop_unused_paths(p);
         fo->sweep_ms = fo->vips_due_ms == NEVER ? NEVER : now_ms + FAILOVER_SWEEP_MS;
+        failover_forget_peers(fo, now_ms);
 }
 
 void failover_tick(struct failover *fo, uint64_t now_ms)

@@ -335,7 +335,8 @@ struct failover {
         unsigned link_gen, n_slow, about_cursor;
         uint64_t due_ms, vips_due_ms; /* The next deadline of any kind, and of any VIP. */
         uint64_t block_due_ms[BLOCKS_MAX]; /* No VIP of the block is due earlier. */
-        uint64_t sweep_ms; /* When all VIPs are evaluated to lower the watch levels; NEVER if not needed. */
+        /* When all VIPs are evaluated, to lower the watch levels and to forget peers; NEVER if not needed. */
+        uint64_t sweep_ms;
         uint64_t session, stamp_base, stamp;
 
         uint64_t failback_until_ms; /* 0 if no failback delay is running. */
@@ -478,6 +479,8 @@ struct failover_peer *failover_peer_find(const struct failover *fo, const char *
 /* Finds or creates the peer. Returns NULL if the table is full. */
 struct failover_peer *failover_peer_get(struct failover *fo, const char *name);
 void failover_peer_free(struct failover *fo, struct failover_peer *p);
+/* Frees the peers that have been gone for FAILOVER_FORGET_MS. Must follow an evaluation of all VIPs. */
+void failover_forget_peers(struct failover *fo, uint64_t now_ms);
 void failover_peer_forget_macs(struct failover *fo, struct failover_peer *p);
 void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const uint8_t mac[static 6]);
 struct failover_peer *failover_peer_by_mac(const struct failover *fo, const uint8_t mac[static 6]);

@@ -63,6 +63,39 @@ void failover_peer_free(struct failover *fo, struct failover_peer *p)
         free(p);
 }
 
+static void forget_peer(struct failover *fo, struct failover_peer *p)
+{
+        for (struct failover_vip *v = fo->vips; v < fo->vips + fo->set->n; v++) {
+                if (v->last_owner == p)
+                        v->last_owner = NULL;
+                if (v->tenure.replaced == p)
+                        v->tenure.replaced = NULL;
+                if (failover_successor(v) == p)
+                        v->in.yielding.successor = NULL;
+        }
+        assert(p->watch == WATCH_NONE); /* Only a peer with a slot is watched. */
+        failover_peer_free(fo, p);
+}
+
+/* A node that has gone is remembered for a while, so that it is not taken for a foreign host. The slot of a former owner
+ * ends at the same time, and needs the evaluation that is scheduled here. */
+void failover_forget_peers(struct failover *fo, uint64_t now_ms)
+{
+        struct failover_peer *p, *next;
+
+        HASH_ITER (hh, fo->peers, p, next) {
+                const uint64_t last_ms = MAX(p->status_ms, MAX(p->heard_ms, p->silent_ms));
+                const bool exists = p == fo->self || p->status == FAILOVER_PEER_ALIVE;
+
+                if (exists)
+                        continue;
+                if (is_within(last_ms, FAILOVER_FORGET_MS, now_ms))
+                        fo->sweep_ms = MIN(fo->sweep_ms, last_ms + FAILOVER_FORGET_MS);
+                else if (p->n_slots == 0)
+                        forget_peer(fo, p);
+        }
+}
+
 struct failover_peer *failover_peer_by_mac(const struct failover *fo, const uint8_t mac[static 6])
 {
         struct failover_peer_mac *m;

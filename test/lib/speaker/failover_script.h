@@ -66,7 +66,8 @@ static struct {
         struct failover_link links[VIPS];
         size_t n_vips; /* set_lists() repeats the last list until there are this many VIPs. */
         bool incomplete, partial;
-        bool no_api, no_probes;
+        bool no_api, no_probes, no_default_route;
+        unsigned unaddressed_lan; /* The index of an interface without an address, or 0. */
         bool no_pods[VIPS]; /* No SYN for the VIP is answered. */
         bool no_source[FAILOVER_CHECK_WITNESSES + 1]; /* Checks of that type cannot be sent. */
         const char *foreign_node; /* The name of the Node that the foreign host is, or NULL. */

@@ -30,10 +30,12 @@ TEST(peer_is_forgotten_when_nothing_refers_to_it, .rows = 5)
         run(1);
         if (_i != 4)
                 set_status(3, FAILOVER_PEER_LEFT);
-        if (_i >= 2)
+        if (_i >= 2) {
                 peer(3)->status_ms -= FAILOVER_FORGET_MS;
-        set_lists(_i == 3 ? "n1,n3" : "n1");
-        EXPECT_EQ(peer(3) != NULL, _i == 0 || _i >= 3);
+                peer(3)->heard_ms = 0;
+        }
+        failover_forget_peers(t.fo, t.now_ms);
+        EXPECT_EQ(peer(3) != NULL, _i != 2);
 }
 
 TEST(vip_forgets_only_the_peer_that_is_forgotten, .rows = 2)
@@ -45,7 +47,7 @@ TEST(vip_forgets_only_the_peer_that_is_forgotten, .rows = 2)
         ck_assert(new_peer(1));
         failover_enter(t.fo, vip(), FAILOVER_YIELDING, t.now_ms);
         vip()->last_owner = vip()->tenure.replaced = vip()->in.yielding.successor = p;
-        set_lists("n1");
+        failover_forget_peers(t.fo, t.now_ms);
         p = _i ? NULL : p;
         ck_assert(vip()->last_owner == p && vip()->tenure.replaced == p && failover_successor(vip()) == p);
 }

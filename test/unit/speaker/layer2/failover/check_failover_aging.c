@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests that what a speaker remembers about a peer, an interface or a route ends with it. */
+#include "test/lib/speaker/failover_script.h"
+
+#define OWNED "n1,n0,n2"
+#define FIRST "n0,n1,n2"
+#define CARD  7 /* A second interface, which has no address. */
+
+/* ---- Peers ---- */
+
+TEST(node_that_has_gone_is_forgotten_after_an_hour_without_a_new_set, .rows = 3)
+{
+        t.hosts[3].speaker = _i == 2 ? SPEAKER_LEGACY : SPEAKER_CURRENT;
+        t.hosts[3].silent = true;
+        start("");
+        run(1);
+        set_status(3, _i ? FAILOVER_PEER_DEAD : FAILOVER_PEER_LEFT);
+        run(FAILOVER_FORGET_MS - 10);
+        ck_assert(peer(3));
+        run(20);
+        ck_assert(!peer(3) && peer(2) && peer(SELF));
+        ck_assert(failover_deadline(t.fo) == NEVER);
+}
+
+TEST(former_owner_that_has_died_is_forgotten_after_an_hour)
+{
+        start_as_standby("n0,n1");
+        set_status(0, FAILOVER_PEER_LEFT);
+        run(1);
+        t.hosts[0].no_pings = t.hosts[0].no_forwarding = t.hosts[0].silent = true;
+        set_lists("n1");
+        (void)run_until(FAILOVER_ACTIVE, 2 * M_MS);
+        run(FAILOVER_FORGET_MS - 2 * M_MS);
+        ck_assert(slot(0));
+        run(3 * M_MS);
+        ck_assert(!peer(0));
+}
+
+TEST(speaker_that_is_no_member_is_remembered_for_an_hour_after_its_last_message)
+{
+        start("");
+        tell(7);
+        run(M_MS);
+        tell(7);
+        run(FAILOVER_FORGET_MS - 10);
+        ck_assert(peer(7));
+        run(20);
+        ck_assert(!peer(7));
+}
+
+/* ---- Routes ---- */
+
+/* ---- Interfaces ---- */
+
+UNIT_MAIN(.setup = setup, .teardown = teardown);
