@@ -106,6 +106,11 @@ static bool on_is_gateway(void *ctx UNUSED, size_t vip UNUSED, const uint8_t mac
         return mac[0] == 4;
 }
 
+static bool on_lacks_default_route(void *ctx UNUSED, unsigned lan UNUSED)
+{
+        return f.link & 0x40;
+}
+
 static void on_send(void *ctx UNUSED, const struct failover_route *to UNUSED, const uint8_t *bytes, size_t n)
 {
         struct ownership_message m;
@@ -361,6 +366,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 .probe = on_probe,
                 .check = on_check,
                 .is_gateway = on_is_gateway,
+                .lacks_default_route = on_lacks_default_route,
                 .send = on_send,
                 .check_api = on_check_api,
                 .read_pod = on_read_pod,

@@ -333,6 +333,7 @@ static void *on_start(struct sim *s, unsigned k)
                 .probe = sim_lan_probe,
                 .check = sim_lan_check,
                 .is_gateway = sim_lan_is_gateway,
+                .lacks_default_route = sim_lan_lacks_default_route,
                 .find_node = sim_control_find_node,
                 .send = sim_lan_send,
                 .check_api = sim_control_check_api,

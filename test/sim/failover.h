@@ -306,6 +306,7 @@ void sim_lan_request_on_card(struct sim_failover *cluster, unsigned k, unsigned 
 unsigned sim_lan_probe(void *member, size_t index, const uint8_t *mac);
 bool sim_lan_check(void *member, const struct failover_check *check);
 bool sim_lan_is_gateway(void *member, size_t index, const uint8_t mac[static 6]);
+bool sim_lan_lacks_default_route(void *member, unsigned lan);
 void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *bytes, size_t n);
 
 /* ---- failover_round.c ---- */

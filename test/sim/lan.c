@@ -208,8 +208,8 @@ static bool get_reply(const struct sim_failover *cluster, enum sim_link link, un
 
         if (index < 0)
                 return false;
-        proxied = failover_get_proxied(cluster->members[k]->failover, (size_t)index, index_of(cluster, k, link),
-                has_address(cluster, link, k) ? &own : NULL);
+        proxied = failover_get_proxied(cluster->members[k]->failover, (size_t)index,
+                index_of(cluster, k, link), has_address(cluster, link, k) ? &own : NULL);
         if (proxied)
                 memcpy(mac, proxied, 6);
         else
@@ -462,6 +462,13 @@ bool sim_lan_is_gateway(void *member, size_t index UNUSED, const uint8_t mac[sta
         const unsigned link = link_at(cluster, m->k, sim_lan_best_link(cluster, m->k).lan);
 
         return has_gateway(cluster, link, m->k) && sim_link_host(link, mac) == cluster->n;
+}
+
+bool sim_lan_lacks_default_route(void *member, unsigned lan)
+{
+        const struct sim_failover_member *m = member;
+
+        return !has_gateway(m->cluster, link_at(m->cluster, m->k, lan), m->k);
 }
 
 /* ---- Ownership messages ---- */

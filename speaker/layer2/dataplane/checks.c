@@ -74,6 +74,13 @@ bool checks_is_gateway(struct dataplane_checks *c, size_t vip, const uint8_t mac
         return l && reach_is_gateway(c->reach, l, mac, &v->ip);
 }
 
+bool checks_lacks_default_route(struct dataplane_checks *c, unsigned ifindex)
+{
+        const struct linktab_link *l = checks_get_link(c, ifindex);
+
+        return l && reach_lacks_gateway(c->reach, l);
+}
+
 void checks_send_message(
         struct dataplane_checks *c, const struct failover_route *to, const uint8_t *bytes, size_t n)
 {

@@ -37,6 +37,7 @@ const struct linktab_link *checks_get_link(const struct dataplane_checks *c, uns
 /* For these two, see the callbacks `check` and `is_gateway` of failover_conf. */
 bool checks_send(struct dataplane_checks *c, const struct failover_check *check);
 bool checks_is_gateway(struct dataplane_checks *c, size_t vip, const uint8_t mac[static 6]);
+bool checks_lacks_default_route(struct dataplane_checks *c, unsigned ifindex);
 /* Sends a message on the LAN, where it may be lost. */
 void checks_send_message(
         struct dataplane_checks *c, const struct failover_route *to, const uint8_t *bytes, size_t n);

@@ -97,6 +97,13 @@ static bool is_gateway(void *ctx, size_t vip, const uint8_t mac[static 6])
         return checks_is_gateway(io->checks, vip, mac);
 }
 
+static bool lacks_default_route(void *ctx, unsigned lan)
+{
+        struct failover_io *io = ctx;
+
+        return checks_lacks_default_route(io->checks, lan);
+}
+
 static const char *find_node(void *ctx, size_t vip, const uint8_t mac[static 6])
 {
         struct failover_io *io = ctx;
@@ -340,6 +347,7 @@ void failover_io_init(
                 .probe = on_probe,
                 .check = on_check,
                 .is_gateway = is_gateway,
+                .lacks_default_route = lacks_default_route,
                 .find_node = find_node,
                 .send = on_send,
                 .check_api = on_check_api,

@@ -116,6 +116,8 @@ struct failover_conf { /* Copied by failover_new(). */
         bool (*check)(void *ctx, const struct failover_check *check);
         /* True if @mac belongs to a default gateway on the VIP's LAN, and the VIP is not its address. */
         bool (*is_gateway)(void *ctx, size_t vip, const uint8_t mac[static 6]);
+        /* True if it is certain that no default route uses a gateway on the interface @lan. */
+        bool (*lacks_default_route)(void *ctx, unsigned lan);
         /* Returns the name of the Node without a speaker that has @mac on the VIP's LAN, or NULL. The first call for a
          * MAC address may only start the lookup, which takes less than FAILOVER_PROBE_GAP_MS. May be NULL. */
         const char *(*find_node)(void *ctx, size_t vip, const uint8_t mac[static 6]);

@@ -87,7 +87,7 @@ static bool is_whole_burst(const struct failover *fo, const struct failover_test
 static bool states_witness(
         const struct failover *fo, const struct failover_scope *s, const struct ownership_entry *e)
 {
-        const bool has_gateway = failover_lan_evidence(fo, s->lan)->gateway.last_ms != 0;
+        const bool has_gateway = failover_knows_gateway(failover_lan_evidence(fo, s->lan));
 
         return e->flags & (has_gateway ? OWNERSHIP_HEARS_GATEWAY : OWNERSHIP_HEARS_HOST);
 }

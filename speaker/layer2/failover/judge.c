@@ -24,11 +24,9 @@ bool failover_replies_are_steady(
 enum failover_witness failover_witness(
         const struct failover_lan_evidence *lan, const struct failover_timing *ms, uint64_t now_ms)
 {
-        const bool has_gateway = lan->gateway.last_ms != 0;
-
         if (!failover_replies_are_steady(&lan->any_host, ms, now_ms))
                 return WITNESS_NONE;
-        if (!has_gateway)
+        if (!failover_knows_gateway(lan))
                 return WITNESS_FINAL;
         if (failover_replies_are_steady(&lan->gateway, ms, now_ms))
                 return WITNESS_FINAL;

@@ -16,13 +16,20 @@ bool failover_replies_are_steady(
 
 struct failover_lan_evidence { /* Who answers this node on one LAN. */
         struct failover_replies any_host, gateway;
+        bool no_default_route; /* The LAN had none when the hosts were last asked. */
         bool asked; /* A request has been sent at some time. That takes an address, and a known host to ask. */
 };
+
+/* A gateway is known once it has answered, and for as long as the LAN has a default route, even if it falls silent. */
+static inline bool failover_knows_gateway(const struct failover_lan_evidence *lan)
+{
+        return lan->gateway.last_ms != 0 && !lan->no_default_route;
+}
 
 /* Returns when the gateway last answered, or any host on a LAN without a known gateway. */
 static inline uint64_t failover_best_witness_ms(const struct failover_lan_evidence *lan)
 {
-        return lan->gateway.last_ms != 0 ? lan->gateway.last_ms : lan->any_host.last_ms;
+        return failover_knows_gateway(lan) ? lan->gateway.last_ms : lan->any_host.last_ms;
 }
 
 enum failover_witness { /* Ordered from least to most. */

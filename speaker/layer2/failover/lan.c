@@ -119,6 +119,7 @@ void failover_ask_witnesses(
         lan->sample = failover_desired(fo, v)->ip;
         lan->asked_ms = now_ms;
         c.token = ++lan->token;
+        lan->evidence.no_default_route = fo->conf.lacks_default_route(fo->conf.ctx, lan->index);
         lan->evidence.asked |= fo->conf.check(fo->conf.ctx, &c);
         ping_candidate(fo, v, choose_candidate(fo, v, lan, now_ms), c.token);
 }

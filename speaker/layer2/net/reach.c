@@ -54,6 +54,7 @@ struct reach_sent_syn {
 
 struct reach_link {
         struct reach_hosts hosts;
+        bool is_read; /* hosts has been read at least once. */
         uint64_t expires_ms; /* when hosts must be read again */
         /* For each gateway, true if the kernel does not know its MAC and no request was sent since the read. */
         bool unresolved[REACH_GATEWAYS_MAX];
@@ -197,6 +198,7 @@ static struct reach_link *current_link(struct reach *r, unsigned ifindex)
                         fresh.gateways[i] = *old;
         }
         link->hosts = fresh;
+        link->is_read = true;
         return link;
 }
 
@@ -287,6 +289,13 @@ bool reach_is_gateway(
                 excepted |= except && ip_equal(except, &gateway->ip);
         }
         return found && !excepted;
+}
+
+bool reach_lacks_gateway(struct reach *r, const struct linktab_link *l)
+{
+        const struct reach_link *link = current_link(r, l->index);
+
+        return link->is_read && link->hosts.n_gateways == 0;
 }
 
 /* ---- Receiving ---- */

@@ -61,6 +61,8 @@ bool reach_witnesses(struct reach *r, const struct linktab_link *l, uint32_t tok
  * address. If the kernel does not know a gateway's MAC, this resolves it for a later call. */
 bool reach_is_gateway(
         struct reach *r, const struct linktab_link *l, const uint8_t mac[static 6], const struct ip *except);
+/* True if the routing tables have no default gateway on @l. False if they could not be read. */
+bool reach_lacks_gateway(struct reach *r, const struct linktab_link *l);
 /* Sends up to REACH_MESSAGE_MAX bytes to the speaker at @mac, where they give on_message. The bytes are neither
  * encrypted nor authenticated here. */
 bool reach_send_message(struct reach *r, const struct linktab_link *l, const uint8_t mac[static 6],

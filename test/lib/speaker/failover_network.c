@@ -261,6 +261,11 @@ static bool on_is_gateway(void *ctx, size_t vip UNUSED, const uint8_t mac[static
         return memcmp(mac, mac_of(n->w, GATEWAY), 6) == 0;
 }
 
+static bool on_lacks_default_route(void *ctx UNUSED, unsigned lan UNUSED)
+{
+        return false;
+}
+
 static void on_send(void *ctx, const struct failover_route *to, const uint8_t *bytes, size_t len)
 {
         struct failover_fixture_node *n = ctx;
@@ -338,6 +343,7 @@ void failover_network_connect(struct failover_conf *conf)
         conf->probe = on_probe;
         conf->check = on_check;
         conf->is_gateway = on_is_gateway;
+        conf->lacks_default_route = on_lacks_default_route;
         conf->send = on_send;
         conf->read_pod = on_read_pod;
         conf->find_node = on_find_node;

@@ -229,6 +229,11 @@ static inline bool on_is_gateway(void *ctx UNUSED, size_t v, const uint8_t mac[s
         return mac_equal(mac, t.hosts[GATEWAY].mac);
 }
 
+static inline bool on_lacks_default_route(void *ctx UNUSED, unsigned lan UNUSED)
+{
+        return t.no_default_route;
+}
+
 static inline const char *on_find_node(void *ctx UNUSED, size_t v UNUSED, const uint8_t mac[static 6])
 {
         return mac_equal(mac, t.hosts[FOREIGN].mac) ? t.foreign_node : NULL;
@@ -532,6 +537,7 @@ static inline void setup(void)
                 .probe = on_probe,
                 .check = on_check,
                 .is_gateway = on_is_gateway,
+                .lacks_default_route = on_lacks_default_route,
                 .find_node = on_find_node,
                 .send = on_send,
                 .check_api = on_check_api,

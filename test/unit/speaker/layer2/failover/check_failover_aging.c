@@ -50,6 +50,30 @@ TEST(speaker_that_is_no_member_is_remembered_for_an_hour_after_its_last_message)
 
 /* ---- Routes ---- */
 
+TEST(silent_gateway_is_awaited_only_while_it_is_in_the_routing_table, .rows = 2)
+{
+        start_as_standby(FIRST);
+        t.hosts[GATEWAY].no_pings = true;
+        t.no_default_route = _i;
+        run(FAILOVER_STABLE_MS);
+        power_off(0);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), T_MS, 5);
+        EXPECT_EQ(vip()->tenure.provisional, !_i);
+        EXPECT_EQ(ask_for_vip(LAN, true, NEIGHBOR) != NULL, _i);
+}
+
+TEST(silent_gateway_is_awaited_again_when_its_route_returns)
+{
+        start_as_standby(FIRST);
+        t.no_default_route = t.hosts[GATEWAY].no_pings = true;
+        failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
+        run(M_MS);
+        t.no_default_route = false;
+        power_off(0);
+        (void)run_until(FAILOVER_ACTIVE, M_MS);
+        ck_assert(vip()->tenure.provisional);
+}
+
 /* ---- Interfaces ---- */
 
 UNIT_MAIN(.setup = setup, .teardown = teardown);

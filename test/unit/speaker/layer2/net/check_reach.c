@@ -343,6 +343,27 @@ TEST(gateway_mac_is_resolved, .rows = 2)
         ck_assert(!reach_is_gateway(reach, &local, absent_mac, &vip));
 }
 
+TEST(gateway_is_lacking_once_its_route_is_gone_and_not_while_it_is_silent, .rows = 2)
+{
+        lan_ip("route add default via %s9", prefix[_i]);
+        ck_assert(!reach_lacks_gateway(reach, &local));
+        lan_ip("route del default via %s9", prefix[_i]);
+        ck_assert_uint_eq(run(1100), 0); /* The cached table expires. */
+        ck_assert(reach_lacks_gateway(reach, &local));
+}
+
+TEST(gateway_is_not_lacking_if_the_routes_cannot_be_read)
+{
+        struct rlimit was;
+        bool lacks;
+
+        ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
+        ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, was.rlim_max }), 0);
+        lacks = reach_lacks_gateway(reach, &local);
+        ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &was), 0);
+        ck_assert(!lacks);
+}
+
 TEST(hosts_are_read_for_one_interface)
 {
         const struct ip second = host(0, 5), recent = host(0, 7);
