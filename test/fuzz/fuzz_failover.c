@@ -106,6 +106,11 @@ static bool on_is_gateway(void *ctx UNUSED, size_t vip UNUSED, const uint8_t mac
         return mac[0] == 4;
 }
 
+static bool on_is_unaddressed(void *ctx UNUSED, size_t vip, unsigned lan UNUSED)
+{
+        return id_of(vip) < VIPS && f.link & 0x80;
+}
+
 static bool on_lacks_default_route(void *ctx UNUSED, unsigned lan UNUSED)
 {
         return f.link & 0x40;
@@ -365,6 +370,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 .get_link = on_get_link,
                 .probe = on_probe,
                 .check = on_check,
+                .is_unaddressed = on_is_unaddressed,
                 .is_gateway = on_is_gateway,
                 .lacks_default_route = on_lacks_default_route,
                 .send = on_send,

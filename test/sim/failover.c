@@ -330,6 +330,7 @@ static void *on_start(struct sim *s, unsigned k)
                 .set_proxying = on_set_proxying,
                 .announce = on_announce,
                 .get_link = on_get_link,
+                .is_unaddressed = sim_lan_is_unaddressed,
                 .probe = sim_lan_probe,
                 .check = sim_lan_check,
                 .is_gateway = sim_lan_is_gateway,

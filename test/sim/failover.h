@@ -303,6 +303,7 @@ void sim_lan_announce(struct sim_failover_member *m, unsigned vip);
 void sim_lan_on_frame(struct sim_failover_member *m, unsigned from, const void *bytes, size_t n);
 void sim_lan_request_on_card(struct sim_failover *cluster, unsigned k, unsigned vip);
 /* The callbacks of struct failover_conf. */
+bool sim_lan_is_unaddressed(void *member, size_t index, unsigned lan);
 unsigned sim_lan_probe(void *member, size_t index, const uint8_t *mac);
 bool sim_lan_check(void *member, const struct failover_check *check);
 bool sim_lan_is_gateway(void *member, size_t index, const uint8_t mac[static 6]);

@@ -115,6 +115,17 @@ struct failover_link sim_lan_best_link(const struct sim_failover *cluster, unsig
         return best;
 }
 
+bool sim_lan_is_unaddressed(void *member, size_t index UNUSED, unsigned lan)
+{
+        const struct sim_failover_member *m = member;
+        const struct sim_failover *cluster = m->cluster;
+        const enum sim_link link = link_at(cluster, m->k, lan);
+
+        if (link == SIM_CARD)
+                return cluster->nodes[m->k].has_card;
+        return is_up(cluster, link, m->k) && !has_address(cluster, link, m->k);
+}
+
 /* ---- Frames ---- */
 
 static int random_transit(struct sim_failover *cluster, unsigned from, unsigned to, bool passes)

@@ -90,6 +90,16 @@ static void get_link(void *ctx, size_t vip, struct failover_link *ret)
         *ret = ifaces_best_link(io->ifaces, &io->vips->desired->vips[vip], io->require_subnet);
 }
 
+static bool is_unaddressed(void *ctx, size_t vip, unsigned lan)
+{
+        const struct failover_io *io = ctx;
+        const struct dataplane_iface *iface = ifaces_find(io->ifaces, lan);
+        const bool may_have_clients =
+                iface && iface->running && iface_is_allowed(&io->vips->desired->vips[vip], iface);
+
+        return may_have_clients && !iface_address(iface);
+}
+
 static bool is_gateway(void *ctx, size_t vip, const uint8_t mac[static 6])
 {
         struct failover_io *io = ctx;
@@ -344,6 +354,7 @@ void failover_io_init(
                 .announce = on_announce,
                 .set_proxying = on_set_replying,
                 .get_link = get_link,
+                .is_unaddressed = is_unaddressed,
                 .probe = on_probe,
                 .check = on_check,
                 .is_gateway = is_gateway,

@@ -109,6 +109,8 @@ struct failover_conf { /* Copied by failover_new(). */
         /* Immediately repeats the announcement of a VIP that this node owns. */
         void (*announce)(void *ctx, size_t vip);
         void (*get_link)(void *ctx, size_t vip, struct failover_link *ret);
+        /* True if the interface @lan exists, has a carrier, may announce the VIP, and has no address. */
+        bool (*is_unaddressed)(void *ctx, size_t vip, unsigned lan);
         /* Sends a probe to @mac, or to all hosts on the VIP's LANs if @mac is NULL. Returns the number of
          * frames sent; 0 means that probing is not possible right now. */
         unsigned (*probe)(void *ctx, size_t vip, const uint8_t *mac);
@@ -168,7 +170,7 @@ void failover_on_check_reply(
         struct failover *fo, const uint8_t mac[static 6], uint32_t token, bool reset, uint64_t now_ms);
 void failover_on_pod(struct failover *fo, const char *node, const struct failover_pod *pod, uint64_t now_ms);
 void failover_on_api_result(struct failover *fo, bool reachable, uint64_t now_ms);
-/* Reports that the results of failover_conf.get_link may have changed. */
+/* Reports that the results of failover_conf.get_link and is_unaddressed may have changed. */
 void failover_on_links(struct failover *fo);
 /* Reports that this thread was stalled for failover_stall_ms() or longer. */
 void failover_on_stall(struct failover *fo, uint64_t now_ms);

@@ -128,14 +128,16 @@ static void on_client(
         struct failover_tenure *t = &v->tenure;
         const bool on_link = r->lan == v->link.lan, uncovered = !on_link && !r->lan_address;
         const bool is_news =
-                (on_link && !t->client_on_link) || (uncovered && !t->client_uncovered) || !t->seen;
+                (on_link && t->client_lan != r->lan) || (uncovered && t->uncovered_lan == 0) || !t->seen;
 
         if (!is_news)
                 return;
         if (failover_peer_by_mac(fo, r->sender))
                 return;
-        t->client_on_link |= on_link;
-        t->client_uncovered |= uncovered;
+        if (on_link)
+                t->client_lan = r->lan;
+        if (uncovered)
+                t->uncovered_lan = r->lan;
         t->seen = true;
         failover_wake_vip(fo, v, now_ms);
 }

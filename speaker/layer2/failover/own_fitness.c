@@ -22,6 +22,8 @@ static void refresh_link(struct failover *fo, struct failover_vip *v, uint64_t n
         }
         if (v->link.fitness <= t->link_fitness)
                 t->link_lost_ms = 0;
+        if (!fo->conf.is_unaddressed(fo->conf.ctx, failover_index(fo, v), t->uncovered_lan))
+                t->uncovered_lan = 0;
         if (!mac_equal(v->link.mac, old.mac))
                 failover_mark_slots(fo, v);
         if (!is_back)
@@ -44,8 +46,9 @@ static enum fitness link_fitness(struct failover *fo, struct failover_vip *v, ui
 static bool cannot_be_proxied(const struct failover *fo, const struct failover_vip *v)
 {
         const struct failover_tenure *t = &v->tenure;
+        const bool may_have_clients_elsewhere = v->link.ambiguous && t->client_lan != v->link.lan;
 
-        return v->owner == fo->self && (t->client_uncovered || (v->link.ambiguous && !t->client_on_link));
+        return v->owner == fo->self && (t->uncovered_lan != 0 || may_have_clients_elsewhere);
 }
 
 /* Rule "Speaker away": a stopping speaker keeps a VIP only if a standby answers on its behalf. */

@@ -261,6 +261,11 @@ static bool on_is_gateway(void *ctx, size_t vip UNUSED, const uint8_t mac[static
         return memcmp(mac, mac_of(n->w, GATEWAY), 6) == 0;
 }
 
+static bool on_is_unaddressed(void *ctx UNUSED, size_t vip UNUSED, unsigned lan UNUSED)
+{
+        return true; /* No interface goes. */
+}
+
 static bool on_lacks_default_route(void *ctx UNUSED, unsigned lan UNUSED)
 {
         return false;
@@ -340,6 +345,7 @@ void failover_network_connect(struct failover_conf *conf)
         conf->set_proxying = on_set_proxying;
         conf->announce = on_announce;
         conf->get_link = on_get_link;
+        conf->is_unaddressed = on_is_unaddressed;
         conf->probe = on_probe;
         conf->check = on_check;
         conf->is_gateway = on_is_gateway;

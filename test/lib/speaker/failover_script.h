@@ -67,7 +67,7 @@ static struct {
         size_t n_vips; /* set_lists() repeats the last list until there are this many VIPs. */
         bool incomplete, partial;
         bool no_api, no_probes, no_default_route;
-        unsigned unaddressed_lan; /* The index of an interface without an address, or 0. */
+        unsigned vanished_lan; /* The index of an interface without an address that has gone, or 0. */
         bool no_pods[VIPS]; /* No SYN for the VIP is answered. */
         bool no_source[FAILOVER_CHECK_WITNESSES + 1]; /* Checks of that type cannot be sent. */
         const char *foreign_node; /* The name of the Node that the foreign host is, or NULL. */
@@ -221,6 +221,11 @@ static inline void on_announce(void *ctx UNUSED, size_t v UNUSED)
 static inline void on_get_link(void *ctx UNUSED, size_t v, struct failover_link *ret)
 {
         *ret = t.links[v];
+}
+
+static inline bool on_is_unaddressed(void *ctx UNUSED, size_t v UNUSED, unsigned lan)
+{
+        return lan != t.vanished_lan;
 }
 
 static inline bool on_is_gateway(void *ctx UNUSED, size_t v, const uint8_t mac[static 6])
@@ -534,6 +539,7 @@ static inline void setup(void)
                 .set_proxying = on_set_proxying,
                 .announce = on_announce,
                 .get_link = on_get_link,
+                .is_unaddressed = on_is_unaddressed,
                 .probe = on_probe,
                 .check = on_check,
                 .is_gateway = on_is_gateway,

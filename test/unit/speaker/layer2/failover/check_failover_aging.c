@@ -76,4 +76,30 @@ TEST(silent_gateway_is_awaited_again_when_its_route_returns)
 
 /* ---- Interfaces ---- */
 
+TEST(client_on_a_card_without_an_address_counts_only_while_that_card_exists, .rows = 2)
+{
+        start_as_owner(OWNED);
+        (void)ask_for_vip(CARD, false, NEIGHBOR);
+        (void)ask_for_vip(LAN, true, NEIGHBOR);
+        run(1);
+        t.vanished_lan = _i ? CARD : CARD + 1;
+        failover_on_links(t.fo);
+        run(1);
+        EXPECT_EQ(tell(0).flags & OWNERSHIP_NO_PROXY, _i ? 0 : OWNERSHIP_NO_PROXY);
+}
+
+TEST(client_on_a_former_interface_does_not_show_where_the_clients_are, .rows = 2)
+{
+        t.links[0].ambiguous = true;
+        start_as_owner(OWNED);
+        (void)ask_for_vip(LAN, true, NEIGHBOR);
+        run(1);
+        set_link(LAN + (unsigned)_i, FITNESS_FIT);
+        run(1);
+        EXPECT_EQ(tell(0).flags & OWNERSHIP_NO_PROXY, _i ? OWNERSHIP_NO_PROXY : 0);
+        (void)ask_for_vip(LAN + (unsigned)_i, true, NEIGHBOR);
+        run(1);
+        EXPECT_EQ(tell(0).flags & OWNERSHIP_NO_PROXY, 0);
+}
+
 UNIT_MAIN(.setup = setup, .teardown = teardown);
