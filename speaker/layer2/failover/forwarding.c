@@ -187,20 +187,26 @@ void failover_forwarding_tick(struct failover *fo, struct failover_peer *p, uint
 
 /* ---- What the states ask for ---- */
 
-/* Takes a free entry. If there is none, reuses the last one, unless it is in use. */
+/* Takes the first free entry. If there is none, reuses the one that has been idle longest, such as that of an interface
+ * that has gone. Returns NULL if all are in use. */
 static struct failover_scope *new_scope(
         const struct failover *fo, const struct failover_vip *v, struct failover_peer *p)
 {
-        struct failover_scope *s = p->scopes;
-        bool in_use;
+        struct failover_scope *oldest = NULL;
 
-        while (s->lan != 0 && s < p->scopes + SCOPES_MAX - 1)
-                s++;
-        in_use = s->wanted || failover_verdict_fails(s->verdict);
-        if (in_use)
-                return NULL;
-        *s = (struct failover_scope){ .lan = v->link.lan, .family = failover_desired(fo, v)->ip.family };
-        return s;
+        for (struct failover_scope *s = p->scopes; s < p->scopes + SCOPES_MAX; s++) {
+                const bool in_use = s->wanted || failover_verdict_fails(s->verdict);
+                const bool is_older = !oldest || s->burst.started_ms < oldest->burst.started_ms;
+
+                if (in_use)
+                        continue;
+                if (is_older)
+                        oldest = s;
+        }
+        if (oldest)
+                *oldest = (struct failover_scope){ .lan = v->link.lan,
+                        .family = failover_desired(fo, v)->ip.family };
+        return oldest;
 }
 
 /* Returns NULL if the peer cannot be checked. */

@@ -102,4 +102,30 @@ TEST(client_on_a_former_interface_does_not_show_where_the_clients_are, .rows = 2
         EXPECT_EQ(tell(0).flags & OWNERSHIP_NO_PROXY, 0);
 }
 
+TEST(both_families_are_checked_however_often_the_interface_was_created_anew)
+{
+        t.vips[1].ip = (struct ip){ IP_V6, { 0xfd, [15] = 1 } };
+        t.n_vips = 2;
+        start_as_standby(FIRST);
+        for (unsigned lan = LAN + 1; lan < LAN + 3 * SCOPES_MAX; lan++) {
+                t.links[1].lan = lan;
+                set_link(lan, FITNESS_FIT);
+                forget();
+                run(2 * FAILOVER_CHECK_PERIOD_MS);
+                ck_assert_msg(t.seen.vip_syns[0] > 0 && t.seen.vip_syns[1] > 0, "index %u", lan);
+        }
+}
+
+TEST(new_interface_takes_the_scope_of_one_that_has_gone_and_not_of_another_lan)
+{
+        t.links[1].lan = 100;
+        t.n_vips = 2;
+        start_as_standby(FIRST);
+        for (unsigned lan = LAN + 1; lan < LAN + 3 * SCOPES_MAX; lan++) {
+                set_link(lan, FITNESS_FIT);
+                run(2 * FAILOVER_CHECK_PERIOD_MS);
+                EXPECT_EQ(peer(0)->scopes[1].lan, 100);
+        }
+}
+
 UNIT_MAIN(.setup = setup, .teardown = teardown);
