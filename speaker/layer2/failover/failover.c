@@ -71,6 +71,8 @@ struct failover *failover_free(struct failover *fo)
 static void set_meta(struct failover *fo, struct failover_peer *p, struct node_meta *meta)
 {
         const bool lists_all_links = meta->n_links > 0 && !meta->truncated;
+        /* A truncated list does not show which links are gone, but it begins with those that have an address. */
+        const bool replaces_macs = lists_all_links || p->n_macs + meta->n_links > PEER_MACS_MAX;
 
         if (p->uses_messages != meta->ownership) {
                 p->uses_messages = meta->ownership;
@@ -80,7 +82,7 @@ static void set_meta(struct failover *fo, struct failover_peer *p, struct node_m
         }
         free(p->meta);
         p->meta = meta;
-        if (lists_all_links)
+        if (replaces_macs)
                 failover_peer_forget_macs(fo, p);
         for (size_t i = 0; i < meta->n_links; i++)
                 failover_peer_add_mac(fo, p, meta->links[i].mac);

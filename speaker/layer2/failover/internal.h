@@ -130,6 +130,8 @@ struct failover_pod_evidence { /* The reads of a peer's speaker Pod. */
         struct failover_pod first; /* The first result since the speaker fell silent. */
 };
 
+#define PEER_MACS_MAX 128
+
 struct failover_peer {
         UT_hash_handle hh;
         uint64_t id; /* Hash of the name. */

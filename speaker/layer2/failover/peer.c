@@ -7,8 +7,7 @@
 #include "common/base/fnv.h"
 #include "speaker/layer2/failover/internal.h"
 
-#define PEERS_MAX     32768 /* More than memberlist admits. */
-#define PEER_MACS_MAX 128
+#define PEERS_MAX 32768 /* More than memberlist admits. */
 /* One claim after a decoy probe may be an announcement or a late reply. Several are the work of a proxy. */
 #define DECOY_SCORE_MIN 3
 

@@ -48,6 +48,24 @@ TEST(speaker_that_is_no_member_is_remembered_for_an_hour_after_its_last_message)
         ck_assert(!peer(7));
 }
 
+/* The metadata has no room for all links of such a node, so it does not show which ones are gone. */
+TEST(new_mac_address_is_learned_from_a_peer_on_which_many_interfaces_have_come_and_gone)
+{
+        struct node_meta_link links[40];
+
+        start("");
+        t.hosts[2].meta.links = links;
+        t.hosts[2].meta.n_links = ARRAY_LEN(links);
+        for (uint8_t round = 0; round < 20; round++) {
+                for (size_t i = 0; i < ARRAY_LEN(links); i++)
+                        links[i] = (struct node_meta_link){
+                                .name = "a-long-name", .mac = { 6, round, (uint8_t)i }, .up = true
+                        };
+                set_status(2, FAILOVER_PEER_ALIVE);
+                ck_assert(failover_peer_by_mac(t.fo, links[0].mac) == peer(2));
+        }
+}
+
 /* ---- Routes ---- */
 
 TEST(silent_gateway_is_awaited_only_while_it_is_in_the_routing_table, .rows = 2)
