@@ -167,7 +167,11 @@ bool failover_peer_is_impersonated(const struct failover_peer *p)
 
 bool failover_peer_has_failed(const struct failover_peer *p, uint64_t now_ms)
 {
-        return p->flags & OWNERSHIP_HAS_FAILED || is_within(p->check_failed_ms, FAILOVER_STABLE_MS, now_ms);
+        /* Two standbys may exchange no further message. */
+        const bool has_stated =
+                p->flags & OWNERSHIP_HAS_FAILED && is_within(p->heard_ms, FAILOVER_STABLE_MS, now_ms);
+
+        return has_stated || is_within(p->check_failed_ms, FAILOVER_STABLE_MS, now_ms);
 }
 
 /* Memberlist reports every missed fast ping, but no recovery once it stops pinging the peer. */

@@ -48,6 +48,15 @@ TEST(speaker_that_is_no_member_is_remembered_for_an_hour_after_its_last_message)
         ck_assert(!peer(7));
 }
 
+TEST(failed_comparison_that_a_peer_has_stated_counts_for_ten_minutes)
+{
+        start_as_standby(FIRST);
+        t.hosts[2].flags = OWNERSHIP_HAS_FAILED;
+        tell(2);
+        ck_assert(failover_peer_has_failed(peer(2), t.now_ms + FAILOVER_STABLE_MS - 1));
+        ck_assert(!failover_peer_has_failed(peer(2), t.now_ms + FAILOVER_STABLE_MS));
+}
+
 /* The metadata has no room for all links of such a node, so it does not show which ones are gone. */
 TEST(new_mac_address_is_learned_from_a_peer_on_which_many_interfaces_have_come_and_gone)
 {
