@@ -93,10 +93,11 @@ static void set_status(
 {
         /* A saved VIP has no candidate list, so any member may be its owner. */
         const bool may_own_saved_vip = fo->starting && fo->set->n > 0;
+        const bool may_be_misjudged = status == FAILOVER_PEER_DEAD || p->contact == CONTACT_LOST;
 
         p->status = status;
         p->status_ms = now_ms;
-        p->urgent = p->n_slots > 0 || may_own_saved_vip || status == FAILOVER_PEER_DEAD;
+        p->urgent = p->n_slots > 0 || may_own_saved_vip || may_be_misjudged;
         if (!p->uses_messages)
                 p->silent_ms = 0;
 }

@@ -48,6 +48,21 @@ TEST(speaker_that_is_no_member_is_remembered_for_an_hour_after_its_last_message)
         ck_assert(!peer(7));
 }
 
+TEST(better_candidate_that_was_lost_long_ago_is_waited_for)
+{
+        t.conf.probes = 0;
+        start("");
+        run(1);
+        set_status(3, FAILOVER_PEER_LEFT);
+        lose(3);
+        t.hosts[3].silent = false;
+        set_status(3, FAILOVER_PEER_ALIVE);
+        run(FAILOVER_STABLE_MS);
+        set_lists("n3,n1");
+        run(100);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_ACQUIRED], 0);
+}
+
 TEST(failed_comparison_that_a_peer_has_stated_counts_for_ten_minutes)
 {
         start_as_standby(FIRST);
