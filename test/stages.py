@@ -187,7 +187,8 @@ def sim_stage(rounds: int, failover_rounds: int) -> Iterator[Result]:
               for what, flag, n, size in (("", "--rounds", rounds, 250), ("failover ", "--failover-rounds", failover_rounds, 1000),
                                           ("single events, ", "--events", max(failover_rounds, 1000), 1000),
                                           ("outages of a standby, ", "--standby-outages", min(failover_rounds, 3000), 1000),
-                                          ("reverts to a snapshot, ", "--reverts", min(failover_rounds, 3000), 1000))
+                                          ("reverts to a snapshot, ", "--reverts", min(failover_rounds, 3000), 1000),
+                                          ("histories, ", "--histories", min(failover_rounds // 10, 500), 100))
               for first in range(0, n, size)]
     with ThreadPoolExecutor(2) as pool:
         for (name, _), r in zip(chunks, pool.map(lambda c: run(c[1]), chunks)):
