@@ -53,6 +53,41 @@ def test_side_without_the_gateway_loses_after_a_long_partition(labs: Labs) -> No
         assert m.moves == 0 and m.split_brain < 1.5 and m.final == [outcome.scenario.owner.name], outcome
 
 
+def test_gateway_is_not_awaited_after_its_route_has_gone(labs: Labs) -> None:
+    """A standby that still awaited it would announce the IPs, but reply to no client for 5 s."""
+    s = labs.scenario()
+    s.serve(settle=3)
+
+    def default_routes(via: str, via6: str) -> str:
+        return f"ip route del default; ip route add default {via} dev eth0; ip -6 route del default; ip -6 route add default {via6} dev eth0"
+    for node in s.lab.nodes:
+        s.shell(node.name, default_routes("", ""), undo=default_routes(f"via {s.lab.cp.ip}", f"via {s.lab.cp.ip6}"))
+    time.sleep(1.5)  # The speakers cache the routes for a second.
+    outcome = s.measure(lambda: s.power_off(s.owner), 3)
+    assert_moved_once(outcome, 1.5)
+    assert outcome.worst("silence") < 1.5, outcome
+
+
+@pytest.mark.parametrize(("change", "is_fast"), [
+    ("ip link delete card0; ip link add card0 type veth peer name card1; ip link set card0 up; ip link set card1 up", True),
+    (f"ip -n {network.CLIENT.name} link set card1 down", True),
+    ("ip addr add 192.168.77.1/24 dev card0", True),
+    ("ip link set card0 address 02:00:00:00:77:01", False)], ids=["replaced", "no-carrier", "address", "stays"])
+def test_client_on_a_second_card_delays_a_takeover_only_while_it_can_be_there(labs: Labs, change: str, is_fast: bool) -> None:
+    """No standby can ping a card without an address, so the silence of its node proves nothing."""
+    s = labs.scenario()
+    client = network.CLIENT.name
+    s.shell(s.owner.name, f"ip link add card0 type veth peer name card1 netns {client}; ip link set card0 up", undo="ip link delete card0")
+    s.shell(client, "ip addr add 192.168.77.2/24 dev card1; ip link set card1 up")
+    s.serve(settle=3)
+    s.shell(client, f"arping -f -w 5 -I card1 -s 192.168.77.2 {s.ips[0]}")
+    s.shell(s.owner.name, change)
+    time.sleep(1)
+    outcome = s.measure(lambda: s.power_off(s.owner), 3 if is_fast else 7, interval=0.05)
+    assert_moved_once(outcome, 1.5 if is_fast else 7)
+    assert is_fast or outcome.ips[s.ips[0]].outage > 4, outcome
+
+
 def test_takeover_that_no_client_saw_is_not_reported(labs: Labs) -> None:
     """The switch forwards nothing while it reboots, so each standby takes the IPs over on its own. The client asks only afterwards."""
     s = labs.scenario()
