@@ -21,7 +21,7 @@ from test.lab.programs import Program
 from test.lab.routers import new_router
 from test.lab.sandbox import ROOT
 from test.lab.scenario import Labs
-from test.lab.scenario_checks import assert_no_move_reported, assert_stayed
+from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
 LAST_WITHOUT_BGP = "1.0.0"
@@ -222,3 +222,17 @@ def test_rolling_update_and_rollback_move_no_ip(labs: Labs, tmp_path_factory: py
         assert_stayed(outcome)
         assert outcome.worst("failed") == 0 and outcome.worst("silence") < 1, outcome
         assert_no_move_reported(outcome)
+
+
+@pytest.mark.parametrize("previous_on", ["owner", "standby"])
+def test_cluster_that_mixes_this_version_with_the_last_release_fails_over(labs: Labs, tmp_path_factory: pytest.TempPathFactory,
+                                                                          previous_on: str) -> None:
+    previous = build_release(RELEASES[-1], tmp_path_factory.getbasetemp()) / "build/speaker"
+    s = labs.scenario()
+    for node in s.lab.nodes:
+        s.lab.speakers[node.name].binary = previous if node is getattr(s, previous_on) else s.lab.build / "speaker"
+    s.serve(settle=3)
+    assert_stayed(s.measure(lambda: None, 7, interval=0.05, patience=3))
+    outcome = s.measure(lambda: s.power_off(s.owner), 3)
+    assert_moved_once(outcome, 1.5)
+    assert_move_reported(outcome, "nodeDown")
