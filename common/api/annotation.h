@@ -11,6 +11,8 @@
 #define REQUEST_IPS_SUFFIX   "loadBalancerIPs"
 #define REQUEST_SHARE_SUFFIX "allow-shared-ip"
 #define SPREAD_ANNOTATION    "spread-group"
+/* Any value but "true", in any letter case, stops the speakers' SYNs to the ports of a Service. */
+#define FORWARDING_CHECK_ANNOTATION "forwarding-check"
 /* The controller writes these two on a Service. */
 #define FROM_POOL_SUFFIX         "ip-allocated-from-pool"
 #define ASSIGNED_IPS_SUFFIX      "assigned-ips"
@@ -19,7 +21,8 @@
 #define SERVICE_ANNOTATION_KEYS(X) \
         ANNOTATION_KEYS(X, REQUEST_POOL_SUFFIX), ANNOTATION_KEYS(X, REQUEST_IPS_SUFFIX), \
                 ANNOTATION_KEYS(X, REQUEST_SHARE_SUFFIX), ANNOTATION_KEYS(X, SPREAD_ANNOTATION), \
-                ANNOTATION_KEYS(X, FROM_POOL_SUFFIX), ANNOTATION_KEYS(X, ASSIGNED_IPS_SUFFIX)
+                ANNOTATION_KEYS(X, FORWARDING_CHECK_ANNOTATION), ANNOTATION_KEYS(X, FROM_POOL_SUFFIX), \
+                ANNOTATION_KEYS(X, ASSIGNED_IPS_SUFFIX)
 /* Lists the addresses and ranges of a pool that are never allocated, separated by commas or newlines. */
 #define POOL_RESERVED_ANNOTATION "reserved-addresses"
 /* The value "true" states that clients reach the pool through a route, and turns off the warning about ranges

@@ -69,6 +69,9 @@ static const struct json_mask service_metadata[] = {
         FIELD(NULL),
 };
 
+static const struct json_mask port_fields[] = { FIELD("port"), FIELD("protocol"), FIELD("name"),
+        FIELD("targetPort"), FIELD("appProtocol"), FIELD(NULL) };
+
 static const struct json_mask service_spec[] = {
         FIELD("type"),
         FIELD("clusterIP"),
@@ -85,7 +88,7 @@ static const struct json_mask service_spec[] = {
         { "loadBalancerClass", .max_text = SERVICE_TEXT_MAX },
         { "externalIPs", .max_items = SERVICE_EXTERNAL_IPS_MAX + 1 },
         { "selector", all_members, .max_members = SERVICE_SELECTOR_MAX + 1 },
-        { "ports", MEMBERS(FIELD("port"), FIELD("protocol")), .max_items = SERVICE_PORTS_MAX + 1 },
+        { "ports", port_fields, .max_items = SERVICE_PORTS_MAX + 1 },
         FIELD(NULL),
 };
 

@@ -4,9 +4,12 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/api/annotation.h"
 #include "common/api/comparable.h"
+
+#define SSH_PORT 22
 
 static bool member_equals(const cJSON *obj, const char *key, const char *want)
 {
@@ -192,7 +195,31 @@ static void fill_ingress(struct service *s, const cJSON *json)
         }
 }
 
-static uint16_t lowest_tcp_port(const cJSON *spec)
+/* A firewall often limits the SSH connections of each source. A speaker's SYNs would use that limit up, because the
+ * backend may see them come from the same address as its clients. */
+static bool is_ssh(const cJSON *port)
+{
+        static const char *const numbers[] = { "port", "targetPort" };
+        static const char *const names[] = { "name", "targetPort", "appProtocol" };
+
+        for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+                if (json_int_clamped(port, numbers[i], 0) == SSH_PORT)
+                        return true;
+        for (size_t i = 0; i < ARRAY_LEN(names); i++)
+                if (strcasecmp(json_str_at(port, names[i], ""), "ssh") == 0)
+                        return true;
+        return false;
+}
+
+/* Every value but "true" exempts the Service, so that a misspelled "false" does no harm. */
+static bool is_exempt_from_check(const struct service *s)
+{
+        const char *value = annotation_get(&s->meta, FORWARDING_CHECK_ANNOTATION);
+
+        return value && strcasecmp(value, "true") != 0;
+}
+
+static uint16_t lowest_usable_tcp_port(const cJSON *spec)
 {
         const cJSON *list = NULL, *item;
         uint16_t lowest = 0;
@@ -201,6 +228,8 @@ static uint16_t lowest_tcp_port(const cJSON *spec)
         cJSON_ArrayForEach (item, list) {
                 int64_t port = 0;
 
+                if (is_ssh(item))
+                        continue;
                 (void)json_int(item, "port", &port);
                 if (port > 0 && port <= UINT16_MAX && (lowest == 0 || port < lowest) &&
                         strcmp(json_str_at(item, "protocol", "TCP"), "TCP") == 0)
@@ -218,7 +247,7 @@ static void fill_basic_spec(struct service *s, const cJSON *json)
         s->is_load_balancer = is_load_balancer(json);
         s->local_policy = member_equals(spec, "externalTrafficPolicy", "Local");
         s->node_dependent = comparable_is_node_dependent(json);
-        s->tcp_port = lowest_tcp_port(spec);
+        s->tcp_port = is_exempt_from_check(s) ? 0 : lowest_usable_tcp_port(spec);
         if (json_str(spec, "loadBalancerClass", &text) == 0)
                 s->lb_class = arena_dup(s->meta.arena, text);
 }

@@ -51,7 +51,9 @@ struct service {
         /* The first limit that the Service exceeds, starting with the labels. */
         enum service_limit exceeded : 4;
         bool lacks_ports : 1; /* Not all of spec.ports were read. */
-        uint16_t tcp_port; /* The lowest TCP port in spec.ports; 0 if there is none. */
+        /* The only port to which a speaker may send SYNs: the lowest TCP port in spec.ports that is not for SSH. 0 if
+         * there is none, or if FORWARDING_CHECK_ANNOTATION exempts the Service. */
+        uint16_t tcp_port;
         const char *lb_class; /* spec.loadBalancerClass; NULL if absent. */
         const char *lb_ip; /* spec.loadBalancerIP; "" if absent. */
         /* spec.externalIPs, terminated by an entry of family IP_NONE; NULL if absent. */

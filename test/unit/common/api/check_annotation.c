@@ -22,6 +22,7 @@ static const struct {
         { ANNOTATION_OF_SERVICE, "allow-shared-IP", "allow-shared-ip" },
         { ANNOTATION_OF_SERVICE, "SPREAD_GROUPS", "spread-group" },
         { ANNOTATION_OF_SERVICE, "spread.gruop", "spread-group" },
+        { ANNOTATION_OF_SERVICE, "forwardingCheck", "forwarding-check" },
         { ANNOTATION_OF_SERVICE, "address-pool", "" },
         { ANNOTATION_OF_SERVICE, "spread-group", "" },
         { ANNOTATION_OF_SERVICE, "spread-gr", "" },
