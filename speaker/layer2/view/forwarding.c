@@ -86,6 +86,7 @@ static bool is_better(const struct l2view_check_target *a, const struct l2view_c
 
 static void store(struct l2view *v, struct l2view_vip *vip, const struct l2view_check_target *t)
 {
+        const bool is_desired = vip->probe_only || l2view_is_published(v, vip);
         const bool comparable = t->quality == CHECK_COMPARABLE;
         const bool same = t->port == vip->tcp_port && comparable == vip->comparable &&
                 t->digest == vip->endpoints_digest &&
@@ -97,7 +98,7 @@ static void store(struct l2view *v, struct l2view_vip *vip, const struct l2view_
         vip->comparable = comparable;
         vip->endpoints_digest = t->digest;
         vip->local_pods = t->local_pods;
-        if (l2view_is_published(v, vip))
+        if (is_desired)
                 l2view_mark_changed(v, vip);
 }
 

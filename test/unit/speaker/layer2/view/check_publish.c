@@ -352,7 +352,7 @@ TEST(comparable_service_is_preferred)
                 { "svc b 192.168.1.200 port=443", 443, true, true },
                 { "slice b b n1=ready n3=no", -1, false, false }, { "slice b2 b n3=ready", 443, true, true },
                 { "svc a 192.168.1.200 port=80", 80, true, true },
-                { "svc b 192.168.1.200 local port=22", -1, false, false } };
+                { "svc b 192.168.1.200 local port=21", -1, false, false } };
         static struct view_script w;
         struct desired *d = NULL;
         uint16_t digest = 0;
@@ -480,6 +480,33 @@ TEST(new_vip_without_endpoints_is_only_probed, .rows = 2 * ARRAY_LEN(new_vips))
                 l2view_count(w.view, &counts);
                 ck_assert_uint_eq(counts.announced, 0);
         }
+        view_script_fini(&w);
+}
+
+/* The Service b has a port and an endpoint, but no node can announce it. The test of a host that answers the probe
+ * uses that port, so it must learn that the port is no longer to be tested. */
+TEST(port_of_a_probed_vip_is_published, .rows = 2)
+{
+        static const struct members all_alive;
+        static struct view_script w;
+        CLEANUP(desired_freep) struct desired *before = NULL, *after = NULL;
+
+        w = (struct view_script){ .manual_activation = true };
+        view_script_init(&w,
+                &(struct view_script_conf){ .node = "n1",
+                        .lb_class = "",
+                        .members = &all_alive,
+                        .use_candidate_lists = _i,
+                        .probe_new_vips = true });
+        view_script_exec(&w, "basic", "");
+        view_script_exec(&w, "slice b b n9=ready", "");
+        view_script_exec(&w, "svc b 192.168.1.200 local port=80", "");
+        before = published_after(&w, NEW_SERVICE);
+        ck_assert(before->vips[0].probe_only);
+        ck_assert_uint_eq(before->vips[0].tcp_port, 80);
+        after = published_after(&w, "svc b 192.168.1.200 local port=22");
+        ck_assert_ptr_nonnull(after);
+        ck_assert_uint_eq(after->vips[0].tcp_port, 0);
         view_script_fini(&w);
 }
 
