@@ -91,12 +91,11 @@ static bool check_unproven_failures(struct check_report *c)
         return ips.n == 0;
 }
 
-static bool has_tcp_port(const struct model_address *address)
+static bool has_usable_port(const struct model_address *address)
 {
         for (const struct model_claim *c = address->claims; c; c = c->next)
-                for (size_t i = 0; i < c->service->object->n_ports; i++)
-                        if (strcmp(c->service->object->ports[i].protocol, "TCP") == 0)
-                                return true;
+                if (c->service->object->tcp_port != 0)
+                        return true;
         return false;
 }
 
@@ -119,17 +118,18 @@ static void note_unchecked_ips(struct check_report *c)
         char ip[IP_TEXT_MAX];
 
         for (const struct model_address *a = m->addresses; a; a = a->hh.next) {
-                if (!has_tcp_port(a))
+                if (!has_usable_port(a))
                         add_name(m, &no_tcp, ip_format(&a->ip, ip));
                 else if (has_never_answered(m, &a->ip))
                         add_name(m, &unanswered, ip_format(&a->ip, ip));
         }
         if (unanswered.n > 0)
                 check_add_row(c, CHECK_NOTE, "forwarding",
-                        "not checked for %s: no SYN has ever been answered (direct server return, a NetworkPolicy or loadBalancerSourceRanges)",
+                        "not checked for %s: no SYN has ever been answered (direct server return, a NetworkPolicy or loadBalancerSourceRanges). Only the lowest usable TCP port is tested, so it must be open",
                         format_names(m, &unanswered));
         if (no_tcp.n > 0)
-                check_add_row(c, CHECK_NOTE, "forwarding", "not checked for %s: the check needs a TCP port",
+                check_add_row(c, CHECK_NOTE, "forwarding",
+                        "not checked for %s: the check needs a TCP port that is not for SSH (22, or named ssh), in a Service that the annotation metallb.io/forwarding-check does not exempt",
                         format_names(m, &no_tcp));
 }
 
@@ -151,7 +151,7 @@ static void note_if_nothing_is_comparable(struct check_report *c)
                         if (is_comparable(claim->service))
                                 return;
         check_add_row(c, CHECK_NOTE, "forwarding",
-                "no Service can show that a node does not forward. That needs a TCP Service with ready endpoints, the traffic policy Cluster, and no session affinity, source ranges or topology hints");
+                "no Service can show that a node does not forward. That needs a Service with a TCP port that is not for SSH, ready endpoints, the traffic policy Cluster, and no session affinity, source ranges, topology hints or exemption by metallb.io/forwarding-check");
 }
 
 void check_fitness(struct check_report *c)

@@ -36,6 +36,12 @@
 #define UDP_SERVICE(name, ip) \
         "---\napiVersion: v1\nkind: Service\n" SHOP_META( \
                 name) "spec: {type: LoadBalancer, clusterIP: 10.96.0.6, ports: [{port: 53, protocol: UDP}]}\n" INGRESS_IP(ip)
+#define TCP_SERVICE(name, ip, annotations, ports) \
+        "---\napiVersion: v1\nkind: Service\nmetadata: {name: " name \
+        ", namespace: shop, annotations: {" annotations "}}\n" \
+        "spec: {type: LoadBalancer, clusterIP: 10.96.0.6, ports: [" ports "]}\n" INGRESS_IP(ip)
+#define NO_PORT_ROW \
+        "note      forwarding          not checked for 192.168.1.241: the check needs a TCP port that is not for SSH (22, or named ssh), in a Service that the annotation metallb.io/forwarding-check does not exempt\n"
 #define REPLY(list, result, mac) \
         "\"" list "\":[{\"ip\":\"192.168.1.240\",\"s\":\"" result "\",\"mac\":\"02:00:00:00:00:" mac "\"}],"
 #define CONFLICT_ROW \
@@ -75,10 +81,24 @@ static const struct {
         { "a node is not watched", MARKING_CONTROLLER("") REPORT_WITH("1", WATCHES("n2")),
                 "warning   dead nodes          too few speakers watch 1 of 2 nodes (n1).", CLI_EXIT_OK },
         { "an IP has never answered", REPORT_WITH("1", JOINED UNCHECKED) REPORT_WITH("2", JOINED UNCHECKED),
-                "note      forwarding          not checked for 192.168.1.240: no SYN has ever been answered",
+                "note      forwarding          not checked for 192.168.1.240: no SYN has ever been answered (direct server return, a NetworkPolicy or loadBalancerSourceRanges). Only the lowest usable TCP port is tested, so it must be open\n",
                 CLI_EXIT_OK },
-        { "an IP has no TCP port", REPORT_WITH("1", JOINED) UDP_SERVICE("dns", "192.168.1.241"),
-                "note      forwarding          not checked for 192.168.1.241: the check needs a TCP port\n",
+        { "an IP has no TCP port", REPORT_WITH("1", JOINED) UDP_SERVICE("dns", "192.168.1.241"), NO_PORT_ROW,
+                CLI_EXIT_OK },
+        { "an IP has only a port for SSH",
+                REPORT_WITH("1", JOINED) TCP_SERVICE("vm", "192.168.1.241", "", "{port: 22}"), NO_PORT_ROW,
+                CLI_EXIT_OK },
+        { "a Service is exempt",
+                REPORT_WITH("1", JOINED) TCP_SERVICE(
+                        "db", "192.168.1.241", "metallb.io/forwarding-check: 'false'", "{port: 3306}"),
+                NO_PORT_ROW, CLI_EXIT_OK },
+        { "a Service for SSH shares its IP",
+                REPORT_WITH("1", JOINED) TCP_SERVICE("vm", "192.168.1.240", "", "{port: 22}"),
+                FORWARDING_OK_ROW "ok        exclude label", CLI_EXIT_OK },
+        { "the only Service is for SSH",
+                REPORT_WITH("1", JOINED) TCP_SERVICE("web", "192.168.1.240", "", "{port: 22}"),
+                NOT_COMPARABLE_ROW
+                " That needs a Service with a TCP port that is not for SSH, ready endpoints, the traffic policy Cluster, and no session affinity, source ranges, topology hints or exemption by metallb.io/forwarding-check\n",
                 CLI_EXIT_OK },
         { "a UDP Service shares its IP with a TCP Service",
                 REPORT_WITH("1", JOINED) UDP_SERVICE("dns", "192.168.1.240"),
