@@ -1,17 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 """The forwarding check: an owner whose speaker runs but whose node does not forward must lose its IPs, with kube-proxy in nftables and in
-iptables mode. test/lab/situations.py describes each fault."""
+iptables mode. test/lab/situations.py describes each fault. The check must send nothing to a port that is exempt from it."""
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
+from typing import Any
 
 import pytest
 
-from test.lab import situations
-from test.lab.scenario import NEVER, Labs, Outcome, Scenario
+from test.lab import network, situations
+from test.lab.capture import Capture
+from test.lab.doc_commands import blocks, run_doc_command
+from test.lab.scenario import NEVER, SETTLE_S, Labs, Outcome, Scenario
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported
 
 pytest_plugins = ["test.lab.scenario_checks"]
+
+FORWARDING_CHECK = "metallb.io/forwarding-check"
+SYNS = "tcp[tcpflags] == tcp-syn or (ip6 proto 6 and ip6[53] == 2)"
 
 
 def warnings(outcome: Outcome) -> list[str]:
@@ -66,3 +73,105 @@ def test_rules_flushed_with_two_nodes(labs: Labs) -> None:
     outcome = situations.forwarding_fault(labs, situations.flush_rules, nodes=2)
     assert_moved_once(outcome, 3)
     assert_move_reported(outcome, "notForwarding")
+
+
+class Backend:
+    """A dual-stack Service with a Pod of its own, and a capture of every SYN that has ever reached that Pod."""
+
+    def __init__(self, s: Scenario, port: int, annotations: dict[str, str] | None = None, shares_with: Backend | None = None,
+                 **service: Any) -> None:
+        pod = s.start_pod(s.backend)
+        self.port, self.netns = port, f"{s.backend.name}-pod{s.backend.pods}"
+        self.capture = Capture(s.lab, network.Host(self.netns, 0), "eth0", SYNS)
+        s.undo.callback(self.capture.stop)
+        self.name: str = f"{shares_with.name}-{port}" if shares_with else s.reserve()
+        self.ips: list[str] = shares_with.ips if shares_with else s.services[self.name]
+        request = {"metallb.io/loadBalancerIPs": ",".join(self.ips), "metallb.io/allow-shared-ip": "key"}
+        s.lab.service(self.name, [pod], port=port, annotations=request | (annotations or {}), ipFamilyPolicy="RequireDualStack", **service)
+        s.undo.callback(s.lab.delete_service, self.name)
+
+    def syns(self) -> int:
+        return len(self.capture.frames())
+
+    def wait_syns(self, s: Scenario, more: int = 1) -> None:
+        wanted = self.syns() + more
+        s.lab.wait_for(f"the Pod of {self.name} has received {wanted} SYNs", lambda: self.syns() >= wanted, 30)
+
+
+@pytest.mark.parametrize("has_control", [True, False], ids=["beside-a-checked-service", "alone"])
+def test_exempt_ports_get_no_syn(labs: Labs, has_control: bool) -> None:
+    """No client connects until the end, so each SYN is a speaker's. The control shares its IPs with an exempt Service on a lower port.
+    Without the control, the speakers have no other port to prefer."""
+    s = labs.scenario(pod_network="vxlan")
+    s.start_speakers()
+    exempt = [Backend(s, 22), Backend(s, 2222, target=22), Backend(s, 25, {FORWARDING_CHECK: "false"})]
+    control = Backend(s, 80, shares_with=exempt[-1]) if has_control else None
+
+    def first_use() -> None:
+        s.wait_owner(s.owner)
+        for node in s.lab.nodes:
+            s.wait_rules(node)
+
+    def failover() -> None:
+        s.power_off(s.owner)
+        s.wait_owner(s.standby)
+
+    def failback() -> None:
+        s.power_on(s.owner)
+        s.wait_owner(s.owner, timeout=60)
+
+    def rolling_update() -> None:
+        for node in s.lab.nodes:
+            s.lab.speakers[node.name].replace_pod(gap=1)
+            s.wait_ready(node)
+        s.wait_owner(s.owner)
+
+    for step in (first_use, failover, failback, rolling_update):
+        step()
+        time.sleep(2 * SETTLE_S)
+        if control:
+            control.wait_syns(s)
+            print(f"after {step.__name__}: {control.syns()} SYNs at the control")
+        assert {b.port: b.syns() for b in exempt} == {22: 0, 2222: 0, 25: 0}, step.__name__
+    for backend in exempt:  # the Services work, and the captures see both families
+        assert all(s.lab.client.tcp(ip, backend.port, timeout=5) for ip in backend.ips)
+        s.lab.wait_for("the capture has the client's SYNs", lambda b=backend: len({f[12:14] for f in b.capture.frames()}) == 2)
+
+
+def test_annotation_stops_a_burst(labs: Labs) -> None:
+    """The Pod drops SYNs, so the annotation arrives during a burst that would go on for some seconds."""
+    s = labs.scenario("--failover-time-ms=4000", pod_network="vxlan")  # a burst lasts as long as the failover time
+    s.start_speakers()
+    backend = Backend(s, 80)
+    path = f"/api/v1/namespaces/default/services/{backend.name}"
+    (command,) = blocks("failover.md", "What a backend receives", "sh")
+    s.wait_owner(s.owner)
+    backend.wait_syns(s, 4)
+    situations.filter_input(s, backend.netns, "tcp dport 8080 drop")
+    backend.wait_syns(s, 8)
+    assert run_doc_command(s.lab, command.replace("SERVICE", backend.name), s.lab.dir).returncode == 0
+    time.sleep(1)
+    seen = backend.syns()
+    time.sleep(situations.FORWARDING_SETTLE_S)
+    assert backend.syns() == seen
+    s.wait_owner(s.owner)
+    assert not s.counted_moves()
+    s.lab.api.patch(path, {"metadata": {"annotations": {FORWARDING_CHECK: "True"}}})
+    backend.wait_syns(s)
+
+
+@pytest.mark.parametrize("port", [22, 80])
+def test_host_that_has_a_new_ip_gets_no_syn_for_ssh(labs: Labs, port: int) -> None:
+    """The host ignores pings, so the speaker also tries the Service's port, unless that is exempt. The host blocks the IP either way."""
+    s = labs.scenario(pod_network="vxlan")
+    s.start_speakers()
+    name = s.reserve()
+    host = situations.real_host(s)
+    situations.filter_input(s, host.name, "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept", "drop")
+    capture = Capture(s.lab, host, "eth0", f"ether dst {host.mac} and tcp dst port {port}")
+    s.undo.callback(capture.stop)
+    s.spec["port"] = port
+    time.sleep(SETTLE_S)
+    outcome = s.measure(lambda: s.create(name), 4, connect=False)
+    assert all(list(m.responders) == [host.mac] for m in outcome.ips.values()), outcome
+    assert bool(capture.frames()) == (port == 80)
