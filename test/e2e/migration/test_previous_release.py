@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from test.lab import bgp, history
+from test.lab import bgp, history, situations
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
@@ -26,6 +26,7 @@ from test.lab.scenario_checks import assert_move_reported, assert_moved_once, as
 pytest_plugins = ["test.lab.scenario_checks"]
 LAST_WITHOUT_BGP = "1.0.0"
 LAST_WITHOUT_RECORD = "1.2.0"
+LAST_TO_CHECK_SSH = "1.4.3"
 RECORD = "metallb.io/assigned-ips"
 # The earlier releases hand their IPs over when a speaker stops.
 RESTARTS_GRACEFULLY = history.since("1.0.0")
@@ -236,3 +237,16 @@ def test_cluster_that_mixes_this_version_with_the_last_release_fails_over(labs: 
     outcome = s.measure(lambda: s.power_off(s.owner), 3)
     assert_moved_once(outcome, 1.5)
     assert_move_reported(outcome, "nodeDown")
+
+
+def test_speakers_that_check_different_ports_move_no_ip_if_they_only_warn(labs: Labs, tmp_path_factory: pytest.TempPathFactory) -> None:
+    """The step of docs/upgrade.md. The old standby tests the closed SSH port. Its warning shows that `act` would have moved the IPs."""
+    previous = build_release(LAST_TO_CHECK_SSH, tmp_path_factory.getbasetemp()) / "build/speaker"
+    s = labs.scenario("--forwarding-check=warn")
+    for node in s.lab.nodes:
+        s.lab.speakers[node.name].binary = previous if node is s.standby else s.lab.build / "speaker"
+    s.spec["ports"] = [{"name": "ssh", "port": 22}, {"name": "main-tcp", "port": 80, "targetPort": 8080}]
+    s.serve(settle=situations.FORWARDING_SETTLE_S)
+    s.lab.wait_for("the standby warns", lambda: s.events("forwardingFailed", s.ips[0]), 30)
+    assert_stayed(s.measure(lambda: None, 3, interval=0.05, patience=3))
+    assert not s.counted_moves()
