@@ -26,12 +26,9 @@
 
 #define WATCH_INTERVAL_S     2
 #define COMPLETION_TIMEOUT_S 3 /* The shell is blocked meanwhile. */
-/* Longest error text that still leaves room in the message for the advice to save the cluster again with
- * COMPLETENESS_SAVE_COMMAND. */
-#define ERROR_PREFIX_MAX 80
-#define KIND(k)          (1u << SNAP_##k)
-#define BGP_KINDS        (KIND(BGPPEER) | KIND(BGPADV) | KIND(COMMUNITY) | KIND(BFDPROFILE))
-#define CONFIG_KINDS     (KIND(POOL) | KIND(L2ADV) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
+#define KIND(k)              (1u << SNAP_##k)
+#define BGP_KINDS            (KIND(BGPPEER) | KIND(BGPADV) | KIND(COMMUNITY) | KIND(BFDPROFILE))
+#define CONFIG_KINDS         (KIND(POOL) | KIND(L2ADV) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
 #define CLUSTER_KINDS \
         (CONFIG_KINDS | KIND(SERVICE) | KIND(ENDPOINTSLICE) | KIND(NAMESPACE) | KIND(L2STATUS) | BGP_KINDS)
 
@@ -157,9 +154,6 @@ static int load_from_files(struct cli_state *cli, struct err *e)
         if (r == 0)
                 r = completeness_check_cluster(
                         &cli->current, command_kinds[cli->opts.command], only_file(cli), e);
-        if (r == -ENODATA)
-                return err_set(e, r, "%s: save it again with `" COMPLETENESS_SAVE_COMMAND "`",
-                        strlen(e->text) <= ERROR_PREFIX_MAX ? e->text : "a file is truncated");
         if (r < 0)
                 return r;
         cli->current.from_files = true;
@@ -321,6 +315,13 @@ static int print_error(const struct cli_state *cli, int code, struct err *e)
         return CLI_EXIT_ERROR;
 }
 
+static int print_incomplete_cluster(const struct cli_state *cli, struct err *e)
+{
+        (void)fprintf(stderr, "%s: %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`\n", cli->program,
+                cli_sanitize(e->text));
+        return CLI_EXIT_ERROR;
+}
+
 static int write_output(const struct cli_state *cli, const struct buf *out)
 {
         if (fwrite(buf_str(out), 1, out->len, stdout) == out->len && fflush(stdout) == 0)
@@ -428,6 +429,8 @@ static int run_cluster_command(struct cli_state *cli)
         if (cli->opts.watch && !is_offline(&cli->opts))
                 return watch(cli);
         r = run_once(cli, &out, &e);
+        if (r == -ENODATA)
+                return print_incomplete_cluster(cli, &e);
         if (r < 0)
                 return print_error(cli, r, &e);
         return write_output(cli, &out) != 0 ? CLI_EXIT_ERROR : r;

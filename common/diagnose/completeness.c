@@ -2,6 +2,7 @@
 /* Implements completeness.h: detects truncated or incomplete cluster dumps. */
 #include "common/diagnose/completeness.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "common/api/annotation.h"
@@ -9,7 +10,7 @@
 #include "common/api/service.h"
 #include "common/diagnose/namespace.h"
 
-#define FILE_NAME_SHOWN_MAX 48 /* Longest file name that fits into an error message. */
+#define FILE_NAME_SHOWN_MAX 48 /* Longest file name that an error message shows. */
 
 bool completeness_list_is_intact(const cJSON *tree)
 {
@@ -45,11 +46,8 @@ int completeness_check_cluster(const struct snapshot *s, unsigned kinds, const c
         if (services && nodes)
                 missing = "Service and no Node";
         if (!file || strlen(file) > FILE_NAME_SHOWN_MAX)
-                return err_set(e, ERR_MISSING,
-                        "the files contain no %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`",
-                        missing);
-        return err_set(e, ERR_MISSING,
-                "%s contains no %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`", file, missing);
+                return err_set(e, -ENODATA, "the files contain no %s", missing);
+        return err_set(e, -ENODATA, "%s contains no %s", file, missing);
 }
 
 int completeness_check_pools(const struct snapshot *s, struct err *e)
@@ -58,9 +56,8 @@ int completeness_check_pools(const struct snapshot *s, struct err *e)
                 const char *pool = annotation_get(o, "ip-allocated-from-pool");
 
                 if (pool && completeness_files_lack(s, SNAP_POOL))
-                        return err_set(e, ERR_MISSING,
-                                "the files contain no IPAddressPool, but %.24s has an IP from \"%.24s\": save the cluster with `kubectl get -A -o yaml svc,endpointslices,nodes,ns,"
-                                "ipaddresspools,l2advertisements`",
+                        return err_set(e, -ENODATA,
+                                "the files contain no IPAddressPool, but %.24s has an IP from \"%.24s\"",
                                 o->name, pool);
         }
         return 0;

@@ -13,8 +13,6 @@
 #include "common/diagnose/model.h"
 #include "test/unit/cli/fixture.h"
 
-#define SAVE ": save the cluster with `kubectl get -A -o yaml svc,endpointslices,"
-
 static int read_as(struct snapshot *s, const char *text, size_t len, bool to_apply, struct err *e)
 {
         char path[] = "/tmp/check_explain_files.XXXXXX";
@@ -189,13 +187,13 @@ TEST(truncated_file_is_rejected, .rows = ARRAY_LEN(truncated_files))
 static const struct {
         const char *text, *file, *message; /* message is NULL if the file is complete enough. */
 } incomplete_cases[] = {
-        { "", "now.yaml", "now.yaml contains no Service and no Node" SAVE },
-        { "error: the server is gone\n", "now.yaml", "now.yaml contains no Service and no Node" SAVE },
-        { POOL("lan", ""), NULL, "the files contain no Service and no Node" SAVE },
+        { "", "now.yaml", "now.yaml contains no Service and no Node" },
+        { "error: the server is gone\n", "now.yaml", "now.yaml contains no Service and no Node" },
+        { POOL("lan", ""), NULL, "the files contain no Service and no Node" },
         { NODE(META("n1")) "---\n{apiVersion: v1, kind: ServiceList, items: []}\n", "now.yaml",
-                "now.yaml contains no Service" SAVE },
-        { SERVICE("web", "", ""), "a/very/long/name/that/leaves/no/room/for/the/command/now.yaml",
-                "the files contain no Node" SAVE },
+                "now.yaml contains no Service" },
+        { SERVICE("web", "", ""), "a/very/long/name/that/leaves/no/room/for/the/message/now.yaml",
+                "the files contain no Node" },
         { SERVICE("web", "", "") NODE(META("n1")), "now.yaml", NULL },
 };
 
@@ -208,10 +206,8 @@ TEST(dump_requires_services_and_nodes, .rows = ARRAY_LEN(incomplete_cases))
 
         ck_assert_int_eq(read_text(&s, incomplete_cases[_i].text, strlen(incomplete_cases[_i].text), &e), 0);
         r = completeness_check_cluster(&s, ~0u, incomplete_cases[_i].file, &e);
-        ck_assert_int_eq(r, message ? ERR_MISSING : 0);
-        ck_assert_msg(
-                strncmp(e.text, message ? message : "", strlen(message ? message : "")) == 0, "%s", e.text);
-        ck_assert(!message || e.text[strlen(e.text) - 1] == '`'); /* The message was not truncated. */
+        ck_assert_int_eq(r, message ? -ENODATA : 0);
+        ck_assert_str_eq(e.text, message ? message : "");
         snapshot_fini(&s);
 }
 
@@ -226,10 +222,8 @@ TEST(dump_requires_pools_only_if_referenced)
         ck_assert_int_eq(completeness_check_pools(&s, &e), 0);
         fixture_add_yaml(&s,
                 "{apiVersion: v1, kind: Service, metadata: {name: a, annotations: {metallb.io/ip-allocated-from-pool: x}}}");
-        ck_assert_int_eq(completeness_check_pools(&s, &e), ERR_MISSING);
-        ck_assert_str_eq(strrchr(e.text, ':'),
-                ": save the cluster with `kubectl get -A -o yaml svc,endpointslices,nodes,ns,ipaddresspools,"
-                "l2advertisements`");
+        ck_assert_int_eq(completeness_check_pools(&s, &e), -ENODATA);
+        ck_assert_str_eq(e.text, "the files contain no IPAddressPool, but a has an IP from \"x\"");
         snapshot_fini(&s);
 }
 

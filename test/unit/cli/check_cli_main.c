@@ -21,6 +21,11 @@
 #define SERVICES \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: services}\nspec: {type: ClusterIP}\n"
 
+#define SAVE \
+        ": save the cluster with `kubectl get -A -o yaml svc,endpointslices,nodes,ns,ipaddresspools.metallb.io," \
+        "l2advertisements.metallb.io,servicel2statuses.metallb.io,configurationstates.metallb.io," \
+        "bgppeers.metallb.io,bgpadvertisements.metallb.io`\n"
+
 static void write_file(const char *name, const char *text)
 {
         int fd = open(name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -100,13 +105,14 @@ static const struct {
                 "L2Advertisement ad would be deleted\n"
                 "IPAddressPool lan: no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace\n"
                 "shop/web   no longer announced   192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\". Create an L2Advertisement for the pool in namespace metallb-system\n" },
-        { "plan -f pools --from pools", 1,
-                "it: pools contains no Service and no Node: save the cluster with `kubectl get" },
+        { "plan -f pools --from pools", 1, "it: pools contains no Service and no Node" SAVE },
+        { "plan -f pools --from no-pools", 1,
+                "it: the files contain no IPAddressPool, but a has an IP from \"x\"" SAVE },
         { "plan -f pools --from nothing", 1, "it: nothing contains no Service and no Node" },
         { "plan -f nothing --from now", 1,
                 "it: no IPAddressPool and no L2Advertisement in the files, and no BGP object\n" },
         { "plan -f cut --from now", 1, "it: cut: the file is truncated\n" },
-        { "plan -f pools --from cut", 1, "it: cut: the file is truncated: save it again with `kubectl get" },
+        { "plan -f pools --from cut", 1, "it: cut: the file is truncated" SAVE },
         { "plan -f . --from now", 1, "it: .: the directory contains no .yaml, .yml or .json file\n" },
         { "plan -f folder --from now", 0,
                 "warning: IPAddressPool new: 10.0.0.0/24 " OFF_SUBNET "\nIPAddressPool new is new\n" },
@@ -129,6 +135,9 @@ TEST(commands_give_expected_output_and_exit_code, .rows = ARRAY_LEN(cases))
         write_file("typo", L2ADV("ad", "interface: [eth0]"));
         write_file("odd", POOL("lan", "addresses: [10.0.0.0/24]") "\"\\e[2J\\x9b\": 1\n");
         write_file("nothing", "");
+        write_file("no-pools",
+                NODE(META("n1")) "---\n{apiVersion: v1, kind: Service, metadata: {name: a, namespace: b, "
+                                 "annotations: {metallb.io/ip-allocated-from-pool: x}}}");
         write_file("packed", "\x1f\x8b\x08");
         write_file("second",
                 "{apiVersion: metallb.io/v1beta1, kind: ConfigurationState, metadata: {name: controller, namespace: second}}\n" NAMESPACE_ENFORCING(
@@ -143,7 +152,8 @@ TEST(commands_give_expected_output_and_exit_code, .rows = ARRAY_LEN(cases))
                         strncmp(out, cases[_i].output_prefix, strlen(cases[_i].output_prefix)) == 0,
                 "%s: %d\n%s", cases[_i].line, r, out);
         for (const char *const *f = (const char *const[]){ "now", "pools", "typo", "odd", "nothing", "cut",
-                     "packed", "second", "folder/a.yml", "folder/notes", "folder/old.yaml", "folder", NULL };
+                     "no-pools", "packed", "second", "folder/a.yml", "folder/notes", "folder/old.yaml",
+                     "folder", NULL };
                 *f; f++)
                 ck_assert_int_eq(remove(*f), 0);
         ck_assert(fchdir(back) == 0 && close(back) == 0 && rmdir(dir) == 0);
