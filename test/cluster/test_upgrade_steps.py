@@ -260,8 +260,8 @@ def test_from_1_0_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
         reader.step("values that are now rejected")
         assert "logLevel" in reader.try_values({"speaker": {"loglevel": "debug"}}).stderr
 
-        reader.step("`kubectl get bgppeers,bgpadvertisements -A`", "`speaker.bgp.enabled=false`")
-        assert router.ip in reader.run("kubectl get bgppeers,bgpadvertisements -A")
+        reader.step("`kubectl get bgppeers.metallb.io,bgpadvertisements.metallb.io -A`", "`speaker.bgp.enabled=false`")
+        assert router.ip in reader.run("kubectl get bgppeers.metallb.io,bgpadvertisements.metallb.io -A")
         reader.step("images together with the chart")
         reader.upgrade({"speaker": {**speaker, **max_unavailable("100%"), "bgp": {"enabled": False}}})
         assert not router.established() and update_strategy(cluster)["rollingUpdate"]["maxUnavailable"] == "100%"
