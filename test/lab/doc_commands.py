@@ -93,4 +93,4 @@ def run_doc_command(lab: Lab, command: str, directory: Path, timeout: float = 60
     """Runs a command as a reader would type it, in a directory that holds the files it names."""
     text = re.sub(r"\b[A-Z]+\b", lambda m: PLACEHOLDERS.get(m[0], m[0]), command)
     return lab.sandbox.run(["sh", "-c", f"cd {directory} && {text}"], netns=lab.cp.name, check=False, timeout=timeout, env={
-        "KUBECONFIG": str(lab.kubeconfig), "PATH": f"{lab.build}:{tools_dir()}:{os.environ['PATH']}"})
+        "KUBECONFIG": str(lab.kubeconfig), "PATH": f"{lab.build}:{tools_dir() / lab.kubernetes}:{tools_dir()}:{os.environ['PATH']}"})

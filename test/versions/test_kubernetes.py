@@ -12,6 +12,7 @@ from collections.abc import Iterator
 import pytest
 
 from test.lab.api import ApiError
+from test.lab.doc_commands import blocks, run_doc_command
 from test.lab.lab import NAMESPACE, Lab, tool
 from test.lab.process import NotYet
 from test.lab.sandbox import ROOT
@@ -101,6 +102,13 @@ def test_the_plugin_names_the_announcing_node(lab: Lab) -> None:
     kubectl = tool("kubectl", lab.kubernetes)
     assert node.name in run(lab, kubectl, "metallb", "why", "web").split("\n")[0]
     assert "10.4.11.0" in run(lab, kubectl, "metallb", "status")
+
+
+def test_the_backup_has_only_loadbalancer_services(lab: Lab) -> None:
+    """The API server of 1.25 has no field selector for a Service's type."""
+    r = run_doc_command(lab, blocks("operate.md", "Backup and restore", "sh")[0], lab.dir)
+    assert r.returncode == 0, r.stderr
+    assert lab.kubectl("create", "--dry-run=client", "-o", "name", "-f", str(lab.dir / "services.json")).split() == ["service/web"]
 
 
 def test_no_request_is_invalid_or_deprecated(lab: Lab) -> None:

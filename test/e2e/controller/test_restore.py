@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from test.lab.api import METALLB
-from test.lab.doc_commands import commands, run_doc_command
+from test.lab.doc_commands import blocks, run_doc_command, unchained
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 
@@ -79,16 +79,15 @@ def test_every_service_gets_its_ips_back(lab: Lab) -> None:
 
 
 def test_the_commands_of_the_manual_keep_a_new_service_from_taking_an_ip(lab: Lab) -> None:
-    save, *restores = (c.text for c in commands() if (c.heading, c.kind) == ("Backup and restore", "sh"))
+    save, restore_all = blocks("operate.md", "Backup and restore", "sh")
     create_pools(lab, ["a"])
     lab.service("web")
     ip = lab.wait_address("web")
-    (lab.dir / "services.yaml").write_text(lab.kubectl("get", "service/web", "-o", "yaml"))
     assert run_doc_command(lab, save, lab.dir).returncode == 0
     lab.api.delete(f"{SERVICES}/web")
     lab.remove("ipaddresspools", "a")
     lab.service("new")
-    for command in restores:
+    for command in unchained(restore_all).splitlines():
         assert run_doc_command(lab, command, lab.dir).returncode == 0
     assert lab.wait_address("web") == ip != lab.wait_address("new")
 

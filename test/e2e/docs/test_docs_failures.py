@@ -115,7 +115,7 @@ def migrated(lab: Lab, clone: Path) -> None:
 
 def backup(lab: Lab, clone: Path) -> None:
     native(lab, clone)
-    (clone / "services.yaml").write_text(yaml.safe_dump(lab.service_object("web")))
+    (clone / "services.json").write_text(json.dumps(lab.service_object("web")))
     (clone / "backup.yaml").write_text(yaml.safe_dump({**POOL, "metadata": {"name": "mine", "namespace": NAMESPACE}}))
 
 
