@@ -18,7 +18,7 @@ from test.chart import test_install, upstream, upstream_bgp
 from test.chart.chart import CHART, helm_in, render
 from test.chart.test_bgp_upgrade import add_peer, install, upgrade
 from test.e2e.docs.test_docs_static import PAGES
-from test.lab.doc_commands import BITNAMI_STEPS, MARKDOWN_PART, blocks, run_doc_command
+from test.lab.doc_commands import BITNAMI_STEPS, MARKDOWN_PART, blocks, run_doc_command, section
 from test.lab.lab import NAMESPACE, Lab
 from test.migrate.sources import GITIGNORE, PARENT_STEPS, Umbrella, git
 from test.migrate.test_parent_chart import commit_and_render
@@ -172,6 +172,21 @@ def test_bitnamis_pools_stay_in_another_environment(lab: Lab, clone: Path, envir
     assert r.returncode == 0 and "has been upgraded" in r.stdout, r.stderr
     namespace = yaml.safe_load((clone / "own").read_text())["contexts"][0]["context"].get("namespace")
     assert (namespace == NAMESPACE) == environment.startswith("kubectl"), "the manual names this effect for a wrapper of kubectl only"
+
+
+def test_frrk8s_is_deleted_after_a_failed_upgrade_was_repeated(lab: Lab, clone: Path) -> None:
+    """The upgrade fails after Helm has stored the new manifest, from which the block's first line would save nothing."""
+    frrk8s(lab, clone)
+    (clone / "values.yaml").write_text("speaker: {priorityClassName: Not_A_Name}\n")
+    assert "UPGRADE FAILED" in run_doc_command(lab, KEEP_FRRK8S, clone).stderr
+    (clone / "values.yaml").write_text("")
+    repeats_last_line = "repeat only that line" in " ".join(section("migrate-by-hand.md", "From FRR-K8s").split())
+    for block in (KEEP_FRRK8S.splitlines()[-1] if repeats_last_line else KEEP_FRRK8S, REPLACE_NODE):
+        r = run_doc_command(lab, block, clone)
+        assert r.returncode == 0, r.stderr
+    assert "frr-k8s" in lab.kubectl("get", "clusterroles", "-o", "name")
+    assert run_doc_command(lab, DELETE_FRRK8S, clone).returncode == 0
+    assert "frr-k8s" not in lab.kubectl("get", "clusterroles", "-o", "name")
 
 
 # ---- a parent chart ----
