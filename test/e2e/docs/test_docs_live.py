@@ -11,7 +11,7 @@ from contextlib import contextmanager
 import pytest
 
 from test.lab.api import MERGE, METALLB
-from test.lab.doc_commands import commands, run_doc_command
+from test.lab.doc_commands import commands, run_doc_command, section
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.network import CLIENT
 from test.lab.process import NotYet
@@ -203,6 +203,25 @@ def test_ping_gets_no_reply_from_a_working_service(example: Lab) -> None:
     example.wait_for("the Service responds", lambda: example.client.tcp(FIRST))
     assert example.client.run("python3", "-c", PING, example.nodes[0].ip, check=False).returncode == 0
     assert example.client.run("python3", "-c", PING, FIRST, check=False).returncode == 1
+
+
+def test_external_ips_are_not_announced(example: Lab) -> None:
+    """docs/configure.md says so. Like Envoy Gateway, the test writes the wanted IP to spec.externalIPs."""
+    first, edited, path = "10.4.8.210", "10.4.8.211", "/api/v1/namespaces/default/services/gateway"
+    example.service("gateway", example.web, externalIPs=[first])
+    assert example.wait_address("gateway") == first
+    example.client.wait_owner(first, tails=example.tails)
+
+    example.api.patch(path, {"spec": {"externalIPs": [edited]}})
+    example.service("later", example.web)  # once this Service is announced, the programs have seen the edit
+    example.client.wait_owner(example.wait_address("later"), tails=example.tails)
+    assert example.addresses("gateway") == [first] and not example.client.who_has(edited)
+
+    (annotation,) = re.findall(r"`spec.externalIPs` is not announced.*?`(metallb.io/\w+)`", section("configure.md", "Request a fixed IP"),
+                               re.S)
+    example.api.patch(path, {"metadata": {"annotations": {annotation: edited}}})
+    example.client.wait_owner(edited, tails=example.tails)
+    assert example.addresses("gateway") == [edited]
 
 
 def test_commands_without_documented_output_succeed(example: Lab) -> None:
