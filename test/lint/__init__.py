@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Static checks. Each check returns one line per finding. `make lint` prints the findings; `make test` counts each check as a test."""
 
-from test.lint import awk, c_rules, calls, decisions, markdown, structure, tools
+from test.lint import awk, c_rules, calls, decisions, kubectl, markdown, structure, tools
 from test.lint.files import ROOT, tool
 
 __all__ = ["CHECKS", "UNPINNED", "ROOT", "tool"]
@@ -9,6 +9,7 @@ __all__ = ["CHECKS", "UNPINNED", "ROOT", "tool"]
 CHECKS = [
     tools.check_format,
     markdown.check_wrapping,
+    kubectl.check_resource_groups,
     c_rules.check_banned,
     c_rules.check_timers,
     c_rules.check_pure,

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from test.lab.sandbox import ROOT
-from test.lint import markdown
+from test.lint import kubectl, markdown
 
 pytestmark = pytest.mark.gate
 
@@ -59,6 +59,28 @@ def test_wrapping_changes_only_prose() -> None:
     assert markdown.long_lines(f"{full} and more")
     assert markdown.wrap(f"- {full} `a b`\n  c") == f"- {full}\n  `a b` c"
     assert markdown.wrap(f"{full} 2^53 - 1") == f"{full}\n2^53 - 1"
+
+
+@pytest.mark.parametrize("text,names", [
+    ("kubectl get ipaddresspools,communities -n metallb-system -o wide", []),
+    ("kubectl get ipaddresspools,bgppeers -A", ["bgppeers"]),
+    ("Read the cause with `kubectl describe BGPPeer/router`.", ["BGPPeer"]),
+    ("kubectl get bgppeers.metallb.io,communities.v1beta1.metallb.io -o yaml", []),
+    ("kubectl get -o yaml svc,ipaddresspools,communities.metallb.io,bfdprofiles", ["ipaddresspools", "bfdprofiles"]),
+    ("kubectl get communities --output=json", ["communities"]),
+    ("kubectl get communities > saved", ["communities"]),
+    *((f"kubectl -n a {verb} ipaddresspool a", ["ipaddresspool"]) for verb in ("annotate", "delete", "edit", "label", "patch")),
+    ("kubectl apply -f ipaddresspool.yaml -f bgppeer-a -l community=a", []),
+    ("""kubectl patch bgppeers.metallb.io a -p '{"spec": {"bfdProfile": "a"}}'""", []),
+    ("`kubectl delete pod a` keeps the bgppeers", []),
+    ("kubectl delete pod a && kubectl get communities | grep -o bgppeer", []),
+    ("kubectl metallb plan -f bgppeers -o json", []),
+    ('found=$(kube get "configurationstates")', ["configurationstates"]),
+    ("kubectl delete \\\n        l2advertisements --all", ["l2advertisements"]),
+    ('"kubectl get -o yaml svc," \\\n        "communities,"\n        "bgppeers"', ["communities", "bgppeers"]),
+    ("kubectl get -n {{ $ns | quote }} pods,{{ if $bgp }}bgppeers{{ end }}", ["bgppeers"])])
+def test_lint_finds_resources_without_their_group(text: str, names: list[str]) -> None:
+    assert list(kubectl.findings(f"first line\n{text}\nbgppeers")) == [(2, name) for name in names]
 
 
 def protocol_section(heading: str) -> str:
