@@ -120,9 +120,10 @@ TEST(silent_gateway_is_awaited_again_when_its_route_returns)
 
 TEST(client_on_a_card_without_an_address_counts_only_while_that_card_exists, .rows = 2)
 {
+        t.links[0].ambiguous = true;
         start_as_owner(OWNED);
-        (void)ask_for_vip(CARD, false, NEIGHBOR);
         (void)ask_for_vip(LAN, true, NEIGHBOR);
+        (void)ask_for_vip(CARD, false, NEIGHBOR);
         run(1);
         t.vanished_lan = _i ? CARD : CARD + 1;
         failover_on_links(t.fo);
@@ -160,13 +161,14 @@ TEST(both_families_are_checked_however_often_the_interface_was_created_anew)
 
 TEST(new_interface_takes_the_scope_of_one_that_has_gone_and_not_of_another_lan)
 {
+        t.links[0].lan = 0; /* The second VIP gets the first scope. */
         t.links[1].lan = 100;
         t.n_vips = 2;
         start_as_standby(FIRST);
         for (unsigned lan = LAN + 1; lan < LAN + 3 * SCOPES_MAX; lan++) {
                 set_link(lan, FITNESS_FIT);
                 run(2 * FAILOVER_CHECK_PERIOD_MS);
-                EXPECT_EQ(peer(0)->scopes[1].lan, 100);
+                EXPECT_EQ(peer(0)->scopes[0].lan, 100);
         }
 }
 
