@@ -13,7 +13,7 @@ from test.lab.routers import Router, new_router
 from test.migrate import stand_in
 from test.migrate.argo import ArgoCD
 from test.migrate.site import Site
-from test.release.conftest import cluster, registries, shared_cluster  # noqa: F401 - fixtures
+from test.release.conftest import cluster, kuberc, registries, shared_cluster  # noqa: F401 - fixtures
 from test.release.test_bare_deploy import builder, user  # noqa: F401 - fixtures
 from test.release.workstation import Workstation
 

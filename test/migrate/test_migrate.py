@@ -18,6 +18,7 @@ from test.migrate.sources import Umbrella, git
 from test.release.workstation import PLAIN, Workstation, clone, only_error
 
 
+@pytest.mark.usefixtures("kuberc")
 @pytest.mark.parametrize("method,mode,registry,bfd,awk,helm", [
     ("helm", "frr-k8s", "REGISTRY=", False, "original-awk", "helm4"), ("helm", "frr", REGISTRY, False, "mawk", "helm"),
     ("helm", "native", REGISTRY, False, "gawk", "helm4"), ("manifests", "frr-k8s", REGISTRY, True, "gawk", "helm"),
@@ -113,6 +114,8 @@ def test_going_back_names_the_lost_settings_and_works_without_the_controller(sit
     site.assert_settled()
 
 
+@pytest.mark.usefixtures("kuberc")
+@pytest.mark.parametrize("kuberc", ["force-conflicts"], indirect=True)
 def test_an_unpeered_node_needs_no_session(site: Site) -> None:
     site.start("manifests", "native", peered=["node2", "node3"])
     with site.serving():

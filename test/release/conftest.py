@@ -2,6 +2,7 @@
 """The tests share one clone, one run of `make dist` and one cluster. Each test starts with nodes that have no metallb-c image."""
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,6 +11,7 @@ import pytest
 from test.cluster.cluster import Cluster
 from test.cluster.conftest import pytest_runtest_makereport  # noqa: F401 - adds the cluster's state to a failure report
 from test.cluster.node import Runtime
+from test.lab.lab import tool
 from test.release.workstation import Workstation, clone, make_dist, start_registries
 
 K3S_SOCKET = "/run/k3s/containerd/containerd.sock"
@@ -44,3 +46,20 @@ def cluster(shared_cluster: Cluster) -> Iterator[Cluster]:
     shared_cluster.clean()
     for machine in shared_cluster.machines.values():
         machine.remove_images()
+
+
+@pytest.fixture
+def kuberc(user: Workstation, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> None:
+    """Gives the user the defaults that the Kubernetes manual recommends. kubectl 1.34 ignores a path in KUBERC, so the file is in HOME.
+    The user gets another HOME, because the tests' own kubectl must not ask. A parameter names more options of `apply`."""
+    options = {"delete": ["interactive"], "apply": ["server-side", *getattr(request, "param", "").split()]}
+    defaults = [{"command": verb, "options": [{"name": name, "default": "true"} for name in names]} for verb, names in options.items()]
+    home = user.home / "with-kuberc"
+    (home / ".kube").mkdir(parents=True, exist_ok=True)
+    (home / ".kube/kuberc").write_text(
+        json.dumps({"apiVersion": "kubectl.config.k8s.io/v1beta1", "kind": "Preference", "defaults": defaults}))
+    monkeypatch.setitem(user.env, "HOME", str(home))
+    probe = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kuberc"}})
+    assert "serverside-applied" in user.run(tool("kubectl"), "apply", "-f", "-", input=probe).stdout
+    assert "Do you want to continue?" in user.run(tool("kubectl"), "delete", "configmap/kuberc").stdout
+    user.cluster.kubectl("delete", "configmap/kuberc")

@@ -168,6 +168,7 @@ def test_a_node_that_is_down_or_joins_later(user: Workstation, cluster: Cluster)
     assert before - pod_uids(cluster) == stuck and "cannot use the image" not in check()
 
 
+@pytest.mark.usefixtures("kuberc")
 def test_the_second_day(user: Workstation, cluster: Cluster) -> None:
     deploy(user)
     images, values = running_images(cluster), cluster.dir / "values.yaml"

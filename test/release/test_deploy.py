@@ -49,6 +49,7 @@ def test_a_namespace_that_forbids_the_speakers_is_not_relabelled(user: Workstati
     assert labels.items() <= user.cluster.api.get(f"{CORE}/strict")["metadata"]["labels"].items()
 
 
+@pytest.mark.usefixtures("kuberc")
 def test_deploy_ends_in_a_reachable_service(user: Workstation, cluster: Cluster) -> None:
     started = time.monotonic()
     r = user.make("deploy", f"REGISTRY={TRUSTED}/me", tools=BUILDAH)
