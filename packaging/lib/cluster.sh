@@ -38,7 +38,10 @@ REGISTRY=${REGISTRY:-} is_namespace_unused=''
 [ "$REGISTRY" != none ] || REGISTRY=''
 
 # Both name the context, so that switching contexts during the build does not redirect the installation.
-kube() {
+# Every deletion needs KUBERC=off, because the user's kuberc can make kubectl ask a question that these scripts hide. Other calls keep
+# that file, because it also holds the policy for credential plugins.
+kube() { # VERB ARGUMENT...
+        [ "$1" != delete ] || local -x KUBERC=off
         kubectl --context "$context" --namespace "$NAMESPACE" --request-timeout=20s "$@"
 }
 
@@ -202,7 +205,8 @@ clean_up() {
         trap '' INT TERM
         stop_loaders
         # kubectl prints its own error, and the temporary files must be removed in any case.
-        [ -z "$is_namespace_unused" ] || kubectl --context "$context" delete namespace "$NAMESPACE" --timeout=60s >/dev/null || true
+        [ -z "$is_namespace_unused" ] ||
+                KUBERC=off kubectl --context "$context" delete namespace "$NAMESPACE" --timeout=60s >/dev/null || true
         rm -rf "$work"
 }
 

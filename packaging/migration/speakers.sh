@@ -83,7 +83,7 @@ END
 
 remove_metrics_role() {
         [ -z "$has_metrics_role" ] ||
-                kubectl --context "$context" --request-timeout=20s delete --ignore-not-found clusterrolebinding,clusterrole \
+                KUBERC=off kubectl --context "$context" --request-timeout=20s delete --ignore-not-found clusterrolebinding,clusterrole \
                         "$NAMESPACE:migration-metrics" >/dev/null
 }
 
