@@ -69,10 +69,12 @@ write_kustomization() { # STRATEGY
 # ---- applying ----
 
 # The workloads are replaced, because `apply` removes only the containers and volumes that an earlier `apply` has added.
+# The user's kuberc can turn on server-side apply, which refuses to change the fields that MetalLB's installation has set. kubectl rejects
+# --force-conflicts without it, so that option is turned off too.
 apply_manifest() { # FILE
         local own="$daemonset|$deployment"
         {
-                filter_objects is_whole=1 "except_workloads=$own" <"$1" | kube apply -f - &&
+                filter_objects is_whole=1 "except_workloads=$own" <"$1" | kube apply --server-side=false --force-conflicts=false -f - &&
                         filter_objects is_whole=1 only="$WORKLOADS" "named=$own" <"$1" | kube replace --save-config -f -
         } >/dev/null 2>"$log" || die "kubectl failed: $(last_error)"
 }
