@@ -68,7 +68,7 @@ def test_deploy_ends_in_a_reachable_service(user: Workstation, cluster: Cluster)
     assert cluster.wait_response(ip, 80).startswith("web-")
 
     pods = {p["metadata"]["uid"] for p in cluster.program_pods("speaker")}
-    assert "existing pools" in user.make("deploy", f"REGISTRY={TRUSTED}/me", tools=BUILDAH).stdout
+    assert "pools: kubectl get ipaddresspools.metallb.io" in user.make("deploy", f"REGISTRY={TRUSTED}/me", tools=BUILDAH).stdout
     assert pods == {p["metadata"]["uid"] for p in cluster.program_pods("speaker")}, "unchanged code must not restart the speakers"
     assert seconds < WARM_LIMIT_S
 
