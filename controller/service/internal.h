@@ -67,6 +67,7 @@ struct reconciler_item { /* The work item for one Service that the controller ma
         uint64_t rejection_event_ms;
         uint64_t retry_ms; /* If n_rejections > 0: when the rejected write may be repeated. */
         uint64_t record_due_ms; /* The turn that reconciler_pace_record() has given the item; 0 if none. */
+        struct writer_failures failures;
         struct drift_tracker drift;
         struct drift_write write; /* The last write that was sent. */
         uint64_t base_rv_hash; /* Hash of the resourceVersion that the last write was based on. */
@@ -167,5 +168,7 @@ bool reconciler_throttle_write(
 /* ---- response.c ---- */
 /* True if the cached Service is deleted or newer than the version that the last write was based on. */
 bool reconciler_cache_is_newer(const struct reconciler_item *item);
+/* Logs, and records an event, that the item's write keeps failing. */
+void reconciler_report_failing(const struct reconciler_item *item, int status, const char *message);
 /* Moves the item from RECONCILER_WRITING to its next state. */
 void reconciler_handle_response(struct reconciler_item *item, const struct writer_response *response);

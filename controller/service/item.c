@@ -103,6 +103,7 @@ void reconciler_item_back_off(struct reconciler_item *item, enum reconciler_wait
 void reconciler_item_finish(struct reconciler_item *item)
 {
         item->n_rejections = 0;
+        item->failures.n = 0;
         reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_SUCCESS,
                 reconciler_now(item->reconciler) - item->since_ms);
         pending_events_record(item->pending_events, item->reconciler->conf.events);

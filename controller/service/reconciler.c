@@ -64,6 +64,11 @@ static void on_written(void *ctx, const struct writer_response *response)
         run_batch(item->reconciler);
 }
 
+static void on_failing(void *ctx, int status, const char *message)
+{
+        reconciler_report_failing(ctx, status, message);
+}
+
 /* Builds the patch and submits it to the writer. */
 static void write_plan(struct reconciler_item *item, const struct service *service, const struct plan *p,
         const struct patch_announced *announced)
@@ -78,6 +83,8 @@ static void write_plan(struct reconciler_item *item, const struct service *servi
                 .strategic = true,
                 .send_by_ms = p->write_by_ms,
                 .on_done = on_written,
+                .failures = &item->failures,
+                .on_failing = on_failing,
                 .ctx = item };
         uv_timeval64_t wall = { 0 };
         struct writer_job *job;

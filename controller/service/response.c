@@ -77,6 +77,19 @@ static void on_rejected(struct reconciler_item *item, int status, const char *me
         reconciler_wake_release_waiters(item->reconciler);
 }
 
+void reconciler_report_failing(const struct reconciler_item *item, int status, const char *message)
+{
+        const struct service *service = reconciler_item_service(item);
+
+        if (!service)
+                return;
+        log_warn("the status update of a Service keeps failing, retrying; check the admission webhooks",
+                F_STR("service", item->key), F_INT("code", status), F_STR("error", message));
+        events_record(item->reconciler->conf.events,
+                &(struct event_object){ "v1", "Service", item->ns, item->name, service->meta.uid },
+                EVENT_WARNING, "StatusRefused", WRITER_FAILING_MESSAGE ": %s", message);
+}
+
 /* Handles a successful response. If the write changed nothing, the API server keeps the resourceVersion and
  * sends no watch event. That counts as a revert for the annotation, and as a rejection for the status. */
 static void on_accepted(struct reconciler_item *item, const struct writer_response *response)

@@ -42,6 +42,7 @@ struct cr_sync_item {
         bool desired_changed; /* The desired status may have changed since the last write. */
         bool extended; /* The last write included the extended fields, which upstream MetalLB's CRD lacks. */
         struct log_limit rejection_limit; /* Rate limit for reporting rejected writes. */
+        struct writer_failures failures; /* The failures of @job. */
         struct writer_job *job; /* The write in progress; NULL if none. */
         /* The resourceVersion that the last write was based on, or NULL. While the cache still has this
          * version, the write has not been observed. */
@@ -208,6 +209,19 @@ static void report_rejection(struct cr_sync_item *item, const struct writer_resp
                 response->text);
 }
 
+static void on_failing(void *ctx, int status, const char *message)
+{
+        const struct cr_sync_item *item = ctx;
+        const struct cr_sync_conf *c = &item->sync->conf;
+        const struct event_object involved = { "metallb.io/v1beta1", c->kind, c->ns, item->name, item->uid };
+
+        log_warn("the status update of an object keeps failing, retrying; check the admission webhooks",
+                F_STR("resource", c->resource), F_STR("name", item->name), F_INT("code", status),
+                F_STR("error", message));
+        events_record(
+                c->events, &involved, EVENT_WARNING, "StatusRefused", WRITER_FAILING_MESSAGE ": %s", message);
+}
+
 /* True if the error @message blames this object rather than the status schema. The HTTP code cannot show
  * this, because admission webhooks and policies choose their own code. Also, a schema that has become
  * stricter may reject fields that the user wrote: "NAME is invalid: spec.addresses: ...". */
@@ -279,6 +293,8 @@ static int send_status(struct cr_sync_item *item, const struct object *o, struct
                 .name = item->name,
                 .rv = rv,
                 .on_done = on_written,
+                .failures = &item->failures,
+                .on_failing = on_failing,
                 .ctx = item };
         int code;
 
@@ -286,6 +302,7 @@ static int send_status(struct cr_sync_item *item, const struct object *o, struct
         assert(sync->n_jobs < JOBS_MAX);
         call.body = body->p;
         call.body_len = body->len;
+        item->failures.n = 0;
         code = writer_send(sync->conf.writer, &item->job, &call);
         if (code < 0)
                 return code;

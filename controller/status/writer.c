@@ -28,6 +28,10 @@
 #define PATCH_DENIED_RETRY_MS (10 * 60 * 1000)
 /* How long PUT replaces PATCH while the patch permission is not yet confirmed to be missing. */
 #define PATCH_UNCONFIRMED_RETRY_MS 5000
+/* Failures are reported after this time and this many attempts, so that a restart of the API server stays quiet. */
+#define FAILING_DELAY_MS  10000
+#define FAILING_ATTEMPTS  3
+#define FAILING_REPEAT_MS 3600000 /* The API server keeps events for an hour. */
 /* Of a written object only the resourceVersion is always needed, and it comes first. */
 #define RESPONSE_HEAD_BYTES ((size_t)128 << 10)
 /* Size of writer.resources: one element for each resource that the controller writes, such as "services", and
@@ -46,6 +50,8 @@ struct writer_job {
         uint64_t send_by_ms;
         struct backoff backoff;
         void (*on_done)(void *ctx, const struct writer_response *response);
+        struct writer_failures *failures;
+        void (*on_failing)(void *ctx, int status, const char *message);
         void *ctx;
         char *path; /* Path of the object, without the "/status" suffix. */
         char *rv, *body;
@@ -174,6 +180,21 @@ static void update_patch_permission(const struct writer_job *j)
         state->logged_fallback = true;
 }
 
+static void note_failure(const struct writer_job *j, const struct kube_response *res)
+{
+        struct writer_failures *failures = j->failures;
+
+        if (failures->n == 0)
+                failures->report_ms = now(j->w) + FAILING_DELAY_MS;
+        failures->n++;
+        if (failures->n < FAILING_ATTEMPTS)
+                return;
+        if (now(j->w) < failures->report_ms)
+                return;
+        failures->report_ms = now(j->w) + FAILING_REPEAT_MS;
+        j->on_failing(j->ctx, res->status, res->error);
+}
+
 /* Requeues a job that got no definitive response. A timeout or a 5xx other than 503 delays only this job; any
  * other failure pauses all jobs. */
 static void retry_later(struct writer_job *j, const struct kube_response *res)
@@ -188,8 +209,11 @@ static void retry_later(struct writer_job *j, const struct kube_response *res)
         if (res->code == -ETIMEDOUT || (res->status >= 500 && res->status != 503)) {
                 j->due_ms = now(w) + backoff_next_after(&j->backoff, &w->rng, res->retry_after_s);
                 job_move(j, &w->delayed);
+                note_failure(j, res);
                 return;
         }
+        /* The API server itself is unavailable, which may explain the earlier failures. */
+        j->failures->n = 0;
         w->pause_until_ms = now(w) + backoff_next_after(&w->pause, &w->rng, res->retry_after_s);
         log_debug("write failed, retrying", F_STR("resource", j->resource), F_STR("error", res->error),
                 F_ERR(code));
@@ -487,6 +511,8 @@ int writer_send(struct writer *w, struct writer_job **ret, const struct writer_c
                 .send_by_ms = call->send_by_ms,
                 .backoff = { .base_ms = 500, .cap_ms = 60000 },
                 .on_done = call->on_done,
+                .failures = call->failures,
+                .on_failing = call->on_failing,
                 .ctx = call->ctx,
                 .path = buf_take(&path),
                 .rv = xstrdup(call->rv),

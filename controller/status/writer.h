@@ -7,7 +7,7 @@
  * retried until it gets a definitive response. A request without a response may have been applied, so a retry
  * sends exactly the same bytes; the precondition then prevents the patch from being applied twice. Connection
  * failures, 401, 429 and 503 pause all jobs, with backoff. Timeouts and other 5xx responses delay only the
- * affected job.
+ * affected job. If they persist, as while an admission webhook is down, they are reported to the caller.
  *
  * If RBAC denies a PATCH (403), the writer reads the object and sends it back with PUT instead. If the PUT
  * succeeds, the jobs of the next few seconds also use PUT, and one warning is logged per resource. Once the
@@ -19,6 +19,10 @@
 #include "common/kube/kube.h"
 
 #define WRITER_IN_FLIGHT 16
+/* The start of the event that reports a call of on_failing(). */
+#define WRITER_FAILING_MESSAGE \
+        "the status is out of date because updates keep failing; if an admission webhook is down, repair it " \
+        "or exempt the controller from it"
 
 struct writer;
 struct writer_job; /* Owned by the writer. */
@@ -41,6 +45,13 @@ struct writer_response {
         size_t len;
 };
 
+/* The timeouts and 5xx responses that the writes of one object got in a row. The caller keeps this state, because a
+ * change of the object can replace the job. Zero it to start a new series. */
+struct writer_failures {
+        uint64_t report_ms; /* If n > 0: the earliest time for the next call of on_failing(). */
+        unsigned n;
+};
+
 struct writer_call { /* One status write. writer_send() copies the contents. */
         const char *group, *version; /* As for kube_path(); "" is the core group. */
         const char *resource; /* A static string, such as "services". */
@@ -52,6 +63,10 @@ struct writer_call { /* One status write. writer_send() copies the contents. */
         uint64_t send_by_ms; /* From this time of the event loop on, no request is sent. 0: no limit. */
         /* Called exactly once, from the event loop. */
         void (*on_done)(void *ctx, const struct writer_response *response);
+        struct writer_failures *failures; /* Borrowed until the job ends. */
+        /* Called when @failures has lasted for ten seconds, and then once an hour. @status is 0 for a timeout. The job
+         * is still retried. Must not call the writer. */
+        void (*on_failing)(void *ctx, int status, const char *message);
         void *ctx;
 };
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import ipaddress
+import socket
 import subprocess
 import time
 from collections.abc import Iterator
@@ -11,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from test.lab.api import METALLB, STRATEGIC
+from test.lab.api import METALLB, STRATEGIC, ApiError
 from test.lab.lab import NAMESPACE, Lab, tool
 from test.lab.process import NotYet
 
@@ -258,6 +259,43 @@ def test_service_condition_explains_a_failed_allocation(lab: Lab, block: str) ->
     assert lab.wait_address("c") == str(first)
     wait_service_condition(lab, "d", "is used by Service default/c")
     assert not lab.addresses("b")
+
+
+@pytest.mark.parametrize("hangs,expected", [(False, 'failed calling webhook "policy.example.com"'), (True, "timed out")])
+def test_an_admission_webhook_that_is_down_is_reported(lab: Lab, pool: str, hangs: bool, expected: str) -> None:
+    """The webhook's port refuses connections, or accepts them and never answers."""
+    assert lab.controller
+    hooks = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
+    name = "hangs" if hangs else "refuses"
+
+    def blocks_writes() -> bool:
+        try:
+            lab.api.patch(service_path("kubernetes") + "/status?dryRun=All", {"status": {}}, STRATEGIC)
+        except ApiError as e:
+            return "policy.example.com" in str(e)
+        return False
+
+    with lab.sandbox.in_netns(lab.cp.name):
+        port = socket.socket()
+    with port:
+        port.bind(("127.0.0.1", 0))
+        lab.api.create(hooks, {"metadata": {"name": "down"}, "webhooks": [{
+            "name": "policy.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None",
+            "clientConfig": {"url": f"https://127.0.0.1:{port.getsockname()[1]}/"},
+            "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["services/status"]}]}]})
+        try:
+            lab.wait_for("the API server calls the webhook", blocks_writes)
+            if hangs:
+                port.listen(16)
+            lab.api.create(service_path("").rstrip("/"), lab.service_object(name))
+            (event,) = lab.wait_for("the failure is reported", lambda: [e for e in lab.events(name) if e["reason"] == "StatusRefused"], 40)
+            assert event["type"] == "Warning" and expected in event["message"], event
+            (line,) = lab.controller.lines(level="warn", service=f"default/{name}")
+            assert expected in line["error"], line
+            assert not lab.addresses(name)
+        finally:
+            lab.api.delete(f"{hooks}/down")
+    lab.wait_for("a retry assigns the IP", lambda: lab.addresses(name), 70)
 
 
 def test_announced_condition_names_the_node_or_the_reason(lab: Lab, pool: str) -> None:

@@ -8,6 +8,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/runtime/log.h"
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
@@ -126,6 +127,133 @@ TEST(persistent_rejection_records_event, .rows = ARRAY_LEN(rejection_cases))
         ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.0");
         ck_assert_uint_eq(s.reverts, 2);
         controller_fixture_fini(&s);
+}
+
+struct failing_writes {
+        struct controller_fixture s;
+        FILE *log;
+};
+
+/* Starts a controller whose next @n writes of the Service s0 get @fault. s.reverts counts the events that quote @message. */
+static void failing_writes_init(struct failing_writes *f, int fault, int n, const char *message)
+{
+        controller_fixture_init_with_pool(&f->s, "10.0.0.0/24");
+        controller_fixture_put_service(&f->s, "s0", "LoadBalancer", "{}");
+        f->s.fault = fault;
+        f->s.faults_left = n;
+        f->s.want_name = message;
+        f->s.contains = "/services/s0/status";
+        fake_cluster_set_mutator(f->s.api, count_rejection_events, &f->s);
+        f->log = tmpfile();
+        ck_assert_int_eq(log_set_level("warn"), 0);
+        log_set_fd(fileno(f->log));
+        controller_fixture_start(&f->s);
+}
+
+static void expect_failure_reports(struct failing_writes *f, unsigned n)
+{
+        ck_assert_uint_eq(f->s.reverts, n);
+        ck_assert_uint_eq(unit_count_log_lines(f->log, "keeps failing"), n);
+}
+
+static void failing_writes_fini(struct failing_writes *f)
+{
+        controller_fixture_fini(&f->s);
+        log_set_fd(2);
+        ck_assert_int_eq(fclose(f->log), 0);
+}
+
+/* The API server answers 500 if an admission webhook refuses connections, and too late if it drops them. */
+static const struct rejection_case failure_cases[] = { { 500, "made-up 500" },
+        { FAKE_CLUSTER_DELAY_REQUEST, "timed out" } };
+
+TEST(persistent_failure_is_reported_and_retried, .rows = ARRAY_LEN(failure_cases))
+{
+        struct failing_writes f;
+
+        failing_writes_init(&f, failure_cases[_i].fault, 100000, failure_cases[_i].message);
+        fake_run_for(&f.s.loop, 9000);
+        expect_failure_reports(&f, 0);
+        fake_run_for(&f.s.loop, 26000);
+        expect_failure_reports(&f, 1);
+        ck_assert_uint_eq(unit_count_log_lines(f.log, failure_cases[_i].message), 1);
+        f.s.faults_left = 0;
+        fake_run_for(&f.s.loop, 65000);
+        ck_assert_str_eq(service_ip(&f.s, "s0"), "10.0.0.0");
+        expect_failure_reports(&f, 1);
+        failing_writes_fini(&f);
+}
+
+/* Each edit replaces the write with a new one. */
+TEST(failure_is_reported_for_a_service_that_keeps_changing)
+{
+        struct failing_writes f;
+
+        failing_writes_init(&f, 500, 100000, "made-up 500");
+        for (int i = 0; i < 10; i++) {
+                fake_run_for(&f.s.loop, 2000);
+                controller_fixture_put_service(&f.s, "s0", "LoadBalancer", "{}");
+        }
+        expect_failure_reports(&f, 1);
+        failing_writes_fini(&f);
+}
+
+static const int outage_faults[] = { FAKE_CLUSTER_RESET, 503, 429 };
+
+/* The API server answers 500 while it stops and while it starts, and is unavailable in between. */
+TEST(api_server_restart_is_not_reported, .rows = ARRAY_LEN(outage_faults))
+{
+        struct failing_writes f;
+
+        failing_writes_init(&f, 500, 100000, "");
+        fake_run_for(&f.s.loop, 3000);
+        f.s.fault = outage_faults[_i];
+        fake_run_for(&f.s.loop, 20000);
+        f.s.fault = 500;
+        f.s.faults_left = 1;
+        fake_run_for(&f.s.loop, 40000);
+        ck_assert_str_eq(service_ip(&f.s, "s0"), "10.0.0.0");
+        expect_failure_reports(&f, 0);
+        failing_writes_fini(&f);
+}
+
+TEST(success_ends_a_series_of_failures)
+{
+        struct failing_writes f;
+
+        failing_writes_init(&f, 500, 3, "");
+        fake_run_for(&f.s.loop, 20000);
+        ck_assert_str_eq(service_ip(&f.s, "s0"), "10.0.0.0");
+        f.s.faults_left = 3;
+        controller_fixture_put_service(&f.s, "s0", "LoadBalancer", "{}");
+        fake_run_for(&f.s.loop, 20000);
+        ck_assert_int_eq(f.s.faults_left, 0);
+        expect_failure_reports(&f, 0);
+        failing_writes_fini(&f);
+}
+
+static int delete_and_fail(void *ctx, const struct fake_cluster_request *q)
+{
+        struct failing_writes *f = ctx;
+
+        if (strcmp(q->sub, "status") != 0 || strcmp(q->name, "s0") != 0)
+                return FAKE_CLUSTER_NONE;
+        if (++f->s.want == 3)
+                fake_cluster_delete(f->s.api, "services", "d", "s0");
+        return f->s.want <= 3 ? FAKE_CLUSTER_DELAY_REQUEST : FAKE_CLUSTER_NONE;
+}
+
+/* The Service is deleted during the request whose timeout would be reported. */
+TEST(failure_of_a_deleted_service_is_not_reported)
+{
+        struct failing_writes f;
+
+        failing_writes_init(&f, 0, 0, "");
+        fake_cluster_set_fault(f.s.api, delete_and_fail, &f);
+        fake_run_for(&f.s.loop, 35000);
+        ck_assert_uint_ge(f.s.want, 3);
+        expect_failure_reports(&f, 0);
+        failing_writes_fini(&f);
 }
 
 /* Deletes the Service just before the controller's write, and delays the response to that write. */

@@ -345,6 +345,34 @@ TEST(rejection_affects_only_one_object, .rows = ARRAY_LEN(denials))
         fixture_close(&w);
 }
 
+/* An admission webhook is down twice for a moment, and then for a minute. */
+TEST(only_persistent_failure_is_reported)
+{
+        static const unsigned outages_ms[] = { 3000, 3000, 60000 };
+        FILE *log = tmpfile();
+        struct fixture w;
+
+        fixture_open(&w, 0);
+        ck_assert_int_eq(log_set_level("warn"), 0);
+        log_set_fd(fileno(log));
+        for (size_t i = 0; i < ARRAY_LEN(outages_ms); i++) {
+                const bool is_persistent = outages_ms[i] > 10000;
+
+                w.write_fault = 500;
+                w.desired++;
+                cr_sync_enqueue(w.sync, "p", true);
+                fake_run_for(&w.loop, outages_ms[i]);
+                w.write_fault = 0;
+                fake_run_for(&w.loop, 65000);
+                ck_assert_int_eq(stored_count(&w, "p"), w.desired);
+                ck_assert_uint_eq(fake_cluster_requests(w.api, "POST", "events"), is_persistent);
+                ck_assert_uint_eq(unit_count_log_lines(log, "made-up 500"), is_persistent);
+        }
+        fixture_close(&w);
+        log_set_fd(2);
+        ck_assert_int_eq(fclose(log), 0);
+}
+
 /* The cost of an enqueue does not depend on the number of queued items. This matters because a new Service
  * can enqueue all pools at once. */
 TEST(enqueue_does_not_scan_all_items)

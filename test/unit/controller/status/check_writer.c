@@ -29,6 +29,8 @@ struct fixture {
         int fault, faults_left;
         const char *fault_method;
         unsigned in_flight, in_flight_max;
+        struct writer_failures failures;
+        unsigned n_failing;
 };
 
 static bool may_send(void *ctx, unsigned for_ms)
@@ -104,6 +106,13 @@ static void on_done(void *ctx, const struct writer_response *a)
         ck_assert_uint_eq(strlen(a->text), a->len);
 }
 
+static void on_failing(void *ctx, int status, const char *message)
+{
+        ck_assert_int_eq(status, 500);
+        ck_assert_str_eq(message, "made-up 500");
+        ((struct fixture *)ctx)->n_failing++;
+}
+
 static void put_service(struct fixture *s, const char *name)
 {
         char text[256];
@@ -127,6 +136,8 @@ static struct writer_job *send_rv(struct fixture *s, const char *name, const cha
                 .body = body,
                 .strategic = true,
                 .on_done = on_done,
+                .failures = &s->failures,
+                .on_failing = on_failing,
                 .ctx = s };
 
         (void)snprintf(body, sizeof(body),
@@ -415,6 +426,43 @@ TEST(failing_job_does_not_block_others)
         ck_assert(fake_run_until(&s.loop, all_jobs_done, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], JOBS);
         ck_assert(is_written(&s, "bad"));
+        fixture_fini(&s);
+}
+
+/* A controller that cannot renew its Lease sends nothing, so time alone does not show that a failure persists. */
+TEST(failure_is_reported_from_the_third_attempt, .first_row = 2, .rows = 4)
+{
+        struct fixture s;
+
+        fixture_init(&s);
+        put_service(&s, "a");
+        s.fault = 500;
+        s.faults_left = _i;
+        (void)send_job(&s, "a");
+        fake_run_for(&s.loop, 200);
+        s.may_send = false;
+        fake_run_for(&s.loop, 15000);
+        s.may_send = true;
+        ck_assert(fake_run_until(&s.loop, any_job_done, &s));
+        ck_assert_uint_eq(s.n[WRITER_DONE], 1);
+        ck_assert_uint_eq(s.n_failing, _i == 3);
+        fixture_fini(&s);
+}
+
+/* The API server keeps an event for an hour. */
+TEST(persistent_failure_is_reported_once_an_hour)
+{
+        struct fixture s;
+
+        fixture_init(&s);
+        put_service(&s, "a");
+        s.fault = 500;
+        s.faults_left = 100000;
+        (void)send_job(&s, "a");
+        fake_run_for(&s.loop, 59 * 60000);
+        ck_assert_uint_eq(s.n_failing, 1);
+        fake_run_for(&s.loop, 16 * 60000); /* libcheck cannot report a duration of 36 to 72 minutes. */
+        ck_assert_uint_eq(s.n_failing, 2);
         fixture_fini(&s);
 }
 
