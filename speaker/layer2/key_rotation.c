@@ -48,19 +48,30 @@ static void cancel_rotation(struct key_rotation *kr)
         (void)uv_timer_start(&kr->rekey_timer, on_abandon, 2 * kr->conf.delay_ms, 0);
 }
 
-static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
+static void on_retry(uv_timer_t *t);
+
+/* The poll reports each change only once, so a failed read needs a timer. Only the first failure is logged. */
+static void retry_read(struct key_rotation *kr, const char *error)
 {
-        struct key_rotation *kr = container_of(h, struct key_rotation, secret_poll);
+        if (uv_is_active((uv_handle_t *)&kr->retry_timer))
+                return;
+        log_error("the memberlist secret has changed and cannot be read, retrying", F_STR("error", error));
+        (void)uv_timer_start(&kr->retry_timer, on_retry, kr->conf.poll_ms, kr->conf.poll_ms);
+}
+
+static void apply_secret(struct key_rotation *kr)
+{
         struct keyring fresh = { .n = 0 };
         struct err e = { "" };
         int r;
 
-        (void)prev;
-        (void)curr;
-        if (status < 0)
-                return;
         r = config_files_load_key(&fresh, kr->conf.dir, &e);
-        if (r == 0 && fresh.n == 0)
+        if (r < 0) {
+                retry_read(kr, e.text);
+                return;
+        }
+        (void)uv_timer_stop(&kr->retry_timer);
+        if (fresh.n == 0)
                 r = err_set(&e, -EINVAL, "the secret is empty");
         if (r == 0)
                 r = keyring_stage(kr->conf.keys, &fresh.keys[0]);
@@ -76,17 +87,32 @@ static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev
         keyring_wipe(&fresh);
 }
 
+static void on_retry(uv_timer_t *t)
+{
+        apply_secret(container_of(t, struct key_rotation, retry_timer));
+}
+
+static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
+{
+        (void)prev;
+        (void)curr;
+        if (status < 0)
+                return;
+        apply_secret(container_of(h, struct key_rotation, secret_poll));
+}
+
 int key_rotation_start(struct key_rotation *kr, uv_loop_t *loop, const struct key_rotation_conf *conf)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
 
         buf_addf(&path, "%s/secretkey", conf->dir);
         kr->conf = *conf;
+        kr->conf.poll_ms = conf->poll_ms ? conf->poll_ms : SECRET_POLL_MS;
+        (void)uv_timer_init(loop, &kr->retry_timer); /* Never fails. */
         (void)uv_timer_init(loop, &kr->rekey_timer); /* Never fails. */
         (void)uv_fs_poll_init(loop, &kr->secret_poll); /* Never fails. */
         kr->open = true;
-        return uv_fs_poll_start(&kr->secret_poll, on_secret_changed, buf_str(&path),
-                conf->poll_ms ? conf->poll_ms : SECRET_POLL_MS);
+        return uv_fs_poll_start(&kr->secret_poll, on_secret_changed, buf_str(&path), kr->conf.poll_ms);
 }
 
 void key_rotation_close(struct key_rotation *kr)
@@ -94,6 +120,7 @@ void key_rotation_close(struct key_rotation *kr)
         if (!kr->open)
                 return;
         kr->open = false;
+        uv_close((uv_handle_t *)&kr->retry_timer, NULL);
         uv_close((uv_handle_t *)&kr->rekey_timer, NULL);
         uv_close((uv_handle_t *)&kr->secret_poll, NULL);
         OPENSSL_cleanse(&kr->pending_key, sizeof(kr->pending_key));

@@ -5,7 +5,7 @@
  * The kubelets of different nodes deliver a new secret up to a minute or two apart, and a node that lacks the
  * new key drops messages encrypted with that key. The new key is therefore accepted for decryption at once,
  * but used for encryption only after a delay (--ml-key-delay). If the secret is reverted before that, the
- * new key is dropped after twice the delay. */
+ * new key is dropped after twice the delay. A read that fails is repeated at the poll interval. */
 #include <uv.h>
 
 #include "speaker/layer2/dataplane/thread.h"
@@ -23,9 +23,10 @@ struct key_rotation { /* Zero-initialize before use. */
         struct key_rotation_conf conf;
         uv_fs_poll_t secret_poll;
         uv_timer_t rekey_timer;
+        uv_timer_t retry_timer; /* Runs while the changed file cannot be read. */
         /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
         struct keyring_key pending_key;
-        bool open; /* rekey_timer and secret_poll are open, and must be closed. */
+        bool open; /* The timers and secret_poll are open, and must be closed. */
 };
 
 /* Starts watching the secret file. Returns 0 or a negative error code; call key_rotation_close() in either

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests how a change of the secret file affects the memberlist keys. The dataplane thread runs without
  * memberlist, in a private network namespace. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
+#include "common/runtime/log.h"
 #include "speaker/layer2/key_rotation.h"
 #include "speaker/layer2/memberlist/config_files.h"
+#include "test/lib/files.h"
 #include "test/lib/speaker/lan.h"
 #include "test/lib/unit.h"
 
@@ -130,6 +134,61 @@ TEST(closes_during_a_rotation)
         fixture_fini(&f);
         ck_assert(has_key(&f, 0, "first"));
         ck_assert_uint_eq(f.rotation.pending_key.n, 0);
+}
+
+static void run_for(struct fixture *f, uint64_t ms)
+{
+        for (uint64_t end_ms = uv_now(&f->loop) + ms; uv_now(&f->loop) < end_ms;)
+                (void)uv_run(&f->loop, UV_RUN_ONCE);
+}
+
+/* Changes the secret to "third" while the process has no free file descriptor, and returns once it has some again. */
+static void fail_to_read(struct fixture *f)
+{
+        FILE *log = tmpfile();
+        struct rlimit limit;
+        char staged[96];
+
+        (void)snprintf(staged, sizeof(staged), "%s.new", f->path);
+        change_secret(f, "second", true);
+        files_write(staged, "third");
+        log_set_fd(fileno(log));
+        ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
+        ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, limit.rlim_max }), 0);
+        ck_assert_int_eq(rename(staged, f->path), 0);
+        while (unit_count_log_lines(log, strerror(EMFILE)) == 0)
+                run_for(f, 5);
+        for (int i = 0; i < 10; i++)
+                run_for(f, 5);
+        ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
+        /* Retries are not logged. The poll may also have seen the last write of "second". */
+        ck_assert_uint_le(unit_count_log_lines(log, strerror(EMFILE)), 2);
+        log_set_fd(STDOUT_FILENO);
+        ck_assert_int_eq(fclose(log), 0);
+}
+
+TEST(failed_read_is_repeated)
+{
+        struct fixture f;
+
+        fixture_init(&f, 3600000);
+        fail_to_read(&f);
+        ck_assert(has_key(&f, 1, "second"));
+        while (!has_key(&f, 1, "third"))
+                (void)uv_run(&f.loop, UV_RUN_ONCE);
+        /* Each further read would postpone the switch to the new key. */
+        ck_assert(!uv_is_active((uv_handle_t *)&f.rotation.retry_timer));
+        fixture_fini(&f);
+}
+
+TEST(closes_before_a_read_is_repeated)
+{
+        struct fixture f;
+
+        fixture_init(&f, 3600000);
+        fail_to_read(&f);
+        fixture_fini(&f);
+        ck_assert(has_key(&f, 1, "second"));
 }
 
 UNIT_MAIN();
