@@ -24,6 +24,7 @@
 #define RESPONSES_MAX \
         ((size_t)16 << 20) /* Beyond this, a scrape ends the older ones that are still unread. */
 #define MAX_CONNECTIONS         64 /* Generous, because there are only a few scrapers and probes. */
+#define CERT_CHECK_MS           30000 /* Interval between checks of the self-signed certificate. */
 #define CONTENT_TYPE_TEXT       "text/plain; charset=utf-8"
 #define CONTENT_TYPE_PROMETHEUS "text/plain; version=0.0.4; charset=utf-8"
 
@@ -39,9 +40,10 @@ struct telemetry {
         int (*send)(void *send_ctx, struct kube_request **ret, const struct kube_call *call);
         void *send_ctx;
         struct metrics *reg;
-        /* Never started. Closing this handle provides the asynchronous close callback even if there are no
-         * servers. */
-        uv_check_t anchor;
+        struct tlsopt tls; /* The settings for the next self-signed certificate. */
+        /* Runs only with a self-signed certificate. Closing this handle provides the asynchronous close callback even
+         * if there are no servers. */
+        uv_timer_t cert_timer;
         struct closer closer;
 };
 
@@ -247,6 +249,7 @@ static struct telemetry *telemetry_free(struct telemetry *t)
         if (!t)
                 return NULL;
         authz_free(t->authz);
+        tlsopt_fini(&t->tls);
         free(t);
         return NULL;
 }
@@ -264,7 +267,7 @@ void telemetry_close(struct telemetry *t, void (*closed)(void *ctx), void *ctx)
                 http_server_close(t->health, closer_unref, closer_ref(&t->closer));
         if (t->metrics)
                 http_server_close(t->metrics, closer_unref, closer_ref(&t->closer));
-        closer_close_last(&t->closer, &t->anchor);
+        closer_close_last(&t->closer, &t->cert_timer);
 }
 
 static int start_health(struct telemetry *t, const struct telemetry_conf *conf, struct err *e)
@@ -309,6 +312,47 @@ static int start_metrics_on_files(struct telemetry *t, const struct telemetry_co
         return start_metrics_server(t, conf, tls, e);
 }
 
+static int renew_self_signed(struct telemetry *t, struct err *e)
+{
+        CLEANUP(freep) char *cert = NULL, *key = NULL;
+        int r = tlsctx_self_signed(&cert, &key);
+
+        if (r < 0)
+                return err_set(e, r, "cannot generate a self-signed certificate");
+        r = http_server_set_tls(t->metrics,
+                &(struct http_server_tls){ .cert_pem = cert,
+                        .key_pem = key,
+                        .min_version = t->tls.min_version,
+                        .ciphers = t->tls.ciphers,
+                        .groups = t->tls.groups },
+                e);
+        OPENSSL_cleanse(key, strlen(key));
+        return r;
+}
+
+/* A node without a real-time clock starts in 1970, so its first certificate has expired once the clock is set. */
+static void on_cert_timer(uv_timer_t *timer)
+{
+        struct telemetry *t = container_of(timer, struct telemetry, cert_timer);
+        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        struct err e = { "" };
+
+        if (http_server_cert_state(t->metrics, &reason) != HTTP_SERVER_CERT_EXPIRED)
+                return;
+        if (renew_self_signed(t, &e) < 0)
+                log_warn("cannot replace the metrics certificate, retrying", F_STR("error", e.text));
+        else
+                log_info("self-signed metrics certificate replaced", F_STR("reason", buf_str(&reason)));
+}
+
+static void start_cert_timer(struct telemetry *t, const struct tlsopt *tls)
+{
+        t->tls = (struct tlsopt){ .min_version = tls->min_version,
+                .ciphers = tls->ciphers ? xstrdup(tls->ciphers) : NULL,
+                .groups = tls->groups ? xstrdup(tls->groups) : NULL };
+        (void)uv_timer_start(&t->cert_timer, on_cert_timer, CERT_CHECK_MS, CERT_CHECK_MS); /* Cannot fail. */
+}
+
 static int start_metrics_self_signed(
         struct telemetry *t, const struct telemetry_conf *conf, struct http_server_tls *tls, struct err *e)
 {
@@ -339,6 +383,7 @@ static int start_metrics(struct telemetry *t, const struct telemetry_conf *conf,
                 return start_metrics_on_files(t, conf, &tls, conf->cert_dir, e);
         if (access(DEFAULT_CERT_DIR "/tls.crt", R_OK) == 0 && access(DEFAULT_CERT_DIR "/tls.key", R_OK) == 0)
                 return start_metrics_on_files(t, conf, &tls, DEFAULT_CERT_DIR, e);
+        start_cert_timer(t, conf->tls);
         return start_metrics_self_signed(t, conf, &tls, e);
 }
 
@@ -355,7 +400,7 @@ int telemetry_new(struct telemetry **ret, uv_loop_t *loop, const struct telemetr
                 .send = conf->send,
                 .send_ctx = conf->send_ctx,
                 .reg = conf->reg };
-        (void)uv_check_init(loop, &t->anchor); /* Cannot fail. */
+        (void)uv_timer_init(loop, &t->cert_timer); /* Cannot fail. */
         closer_init(&t->closer, destroy, t);
         procstat_init(&t->proc, conf->reg);
         if (dropped_series_counter(conf->reg))

@@ -28,7 +28,7 @@ struct telemetry_conf {
         int metrics_port; /* Listens on all addresses; 0 disables the metrics listener. */
         bool metrics_plain; /* Serve metrics over plain HTTP, without authorization. */
         /* Directory with tls.crt and tls.key. If "", controller-runtime's default directory is used if it has
-         * both files, and otherwise a self-signed certificate. */
+         * both files, and otherwise a self-signed certificate, which is replaced whenever it is not valid. */
         const char *cert_dir;
         const struct tlsopt *tls;
         /* Liveness and readiness checks. A failing check appends an explanation to @reason. A NULL callback

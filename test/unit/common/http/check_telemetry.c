@@ -16,7 +16,9 @@
 #include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
 #include "common/runtime/procstat.h"
+#include "test/lib/clock.h"
 #include "test/lib/files.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
 
@@ -460,6 +462,77 @@ static void expect_probe(struct fixture *fx, int status, const char *body_prefix
         tcp_client_run_until(&fx->loop, probe_matches, &p);
 }
 
+/* Returns the certificate that a client with TLS 1.2 gets, and checks the TLS settings of the test below. */
+static X509 *served_certificate(struct fixture *fx)
+{
+        struct tcp_client c;
+        X509 *x;
+
+        tcp_client_open(&c, &fx->loop, telemetry_metrics_port(fx->t));
+        ck_assert(tcp_client_handshake(&c, &(struct tcp_client_tls){ .max_version = TLS1_2_VERSION }));
+        ck_assert_str_eq(SSL_get_cipher_name(c.ssl), "ECDHE-ECDSA-AES128-GCM-SHA256");
+        ck_assert_int_eq(SSL_get_negotiated_group(c.ssl), NID_X9_62_prime256v1);
+        x = SSL_get1_peer_certificate(c.ssl);
+        tcp_client_close(&c);
+        return x;
+}
+
+static const struct {
+        int64_t start_s; /* The clock at startup, relative to the real time. INT64_MIN is the year 1970. */
+        bool is_replaced;
+} wrong_clocks[] = { { INT64_MIN, true }, { 3 * 3600LL, true }, { -86400, false } };
+
+TEST(self_signed_certificate_is_valid_after_the_clock_is_corrected, .rows = ARRAY_LEN(wrong_clocks))
+{
+        const int64_t error_ms = MAX(wrong_clocks[_i].start_s, -(int64_t)time(NULL)) * 1000;
+        struct telemetry_conf conf;
+        X509 *first, *second, *third;
+        struct fixture fx;
+
+        prepare(&fx);
+        tlsopt_fini(&fx.tls);
+        ck_assert_int_eq(
+                tlsopt_parse(&fx.tls, "VersionTLS12", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "23", NULL),
+                0);
+        conf = default_conf(&fx);
+        clock_simulate_step(error_ms);
+        ck_assert_int_eq(telemetry_new(&fx.t, &fx.loop, &conf, NULL), 0);
+        tlsopt_fini(&fx.tls);
+        first = served_certificate(&fx);
+        fake_run_for(&fx.loop, 100000);
+        clock_simulate_step(-error_ms);
+        fake_run_for(&fx.loop, 60000);
+        second = served_certificate(&fx);
+        ck_assert_int_eq(X509_cmp(first, second) != 0, wrong_clocks[_i].is_replaced);
+        ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") > (double)time(NULL) + 300000000.0);
+        ck_assert(gauge(&fx, "metallb_tls_certificate_ok_bool") == 1);
+        expect_probe(&fx, 200, "ok");
+        fake_run_for(&fx.loop, 100000);
+        third = served_certificate(&fx);
+        ck_assert_int_eq(X509_cmp(second, third), 0);
+        X509_free(first);
+        X509_free(second);
+        X509_free(third);
+        stop(&fx);
+}
+
+TEST(new_self_signed_certificate_still_requires_tls_1_3)
+{
+        const int64_t error_ms = 3 * 3600000LL;
+        struct tcp_client c;
+        struct fixture fx;
+
+        clock_simulate_step(error_ms);
+        start(&fx, false);
+        clock_simulate_step(-error_ms);
+        fake_run_for(&fx.loop, 60000);
+        expect_probe(&fx, 200, "ok");
+        tcp_client_open(&c, &fx.loop, telemetry_metrics_port(fx.t));
+        ck_assert(!tcp_client_handshake(&c, &(struct tcp_client_tls){ .max_version = TLS1_2_VERSION }));
+        tcp_client_close(&c);
+        stop(&fx);
+}
+
 TEST(reports_certificate_state)
 {
         char dir[] = "/tmp/check-telemetry-XXXXXX", path[64], *cert, *key, *old_cert, *old_key;
@@ -487,6 +560,7 @@ TEST(reports_certificate_state)
         ck_assert(gauge(&fx, "metallb_tls_certificate_ok_bool") == 0);
         files_write_in(dir, "tls.key", old_key);
         expect_probe(&fx, 200, "ok, but metrics certificate: it has expired");
+        fake_run_for(&fx.loop, 60000); /* No self-signed certificate replaces the user's. */
         ck_assert(gauge(&fx, "metallb_tls_certificate_expiry_seconds") < (double)time(NULL));
         (void)snprintf(path, sizeof(path), "%s/tls.crt", dir);
         ck_assert_int_eq(unlink(path), 0);
