@@ -21,7 +21,9 @@
 #include "common/runtime/timer.h"
 #include "controller/webhook/cert_objects.h"
 
-#define RESYNC_MAX_S 3600 /* Longest time between two checks of the expiry against the wall clock. */
+/* Longest time between two checks of the certificates against the wall clock. It is short, because a certificate from a
+ * clock that was ahead is not valid yet after the correction, and every webhook call fails until it is replaced. */
+#define RESYNC_MAX_S 30
 #define RETRY_CAP_MS 30000
 /* Time for the API servers to load a new CA bundle. The old certificate is served meanwhile. */
 #define BUNDLE_PROPAGATION_MS 5000

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests for cert_rotator when it cannot read the webhook Secret, because RBAC denies that or the watch is late. The other
- * cert_rotator tests are in check_webhook.c. */
+/* Tests for cert_rotator when it cannot read the webhook Secret, because RBAC denies that or the watch is late, and when
+ * a clock is wrong. The other cert_rotator tests are in check_webhook.c. */
 #include "controller/webhook/cert_rotator.h"
 
 #include <stdio.h>
@@ -12,7 +12,9 @@
 #include "common/runtime/log.h"
 #include "controller/webhook/cert.h"
 #include "controller/webhook/server.h"
+#include "test/lib/clock.h"
 #include "test/lib/files.h"
+#include "test/lib/keys.h"
 #include "test/lib/kube/connect.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
@@ -87,15 +89,20 @@ struct logged_rotator {
         FILE *log;
 };
 
-static void rotator_open(struct logged_rotator *s, struct fixture *r)
+static struct cert_rotator_conf rotator_conf(struct fixture *r)
 {
-        struct cert_rotator_conf conf = { .ns = "lb",
+        return (struct cert_rotator_conf){ .ns = "lb",
                 .secret = "cert",
                 .dns = "hook.lb.svc",
                 .lifetime_s = 365LL * 86400,
                 .on_cert = on_cert,
                 .on_denied = on_denied,
                 .ctx = r };
+}
+
+static void rotator_open(struct logged_rotator *s, struct fixture *r)
+{
+        struct cert_rotator_conf conf = rotator_conf(r);
 
         s->log = tmpfile();
         ck_assert_int_eq(log_set_level("info"), 0);
@@ -225,6 +232,80 @@ TEST(secret_that_is_emptied_at_once_is_written_again)
         rotator_close(&s, &r);
 }
 
+TEST(certificate_is_replaced_within_a_minute_after_the_clock_is_corrected)
+{
+        const int64_t ahead_ms = 3 * 3600000LL;
+        struct fixture r = { .denials = 0 };
+        struct logged_rotator s;
+
+        clock_simulate_step(ahead_ms);
+        rotator_open(&s, &r);
+        fake_run_for(&s.loop, 10000);
+        clock_simulate_step(-ahead_ms);
+        ck_assert_uint_eq(r.n_certs, 1);
+        fake_run_for(&s.loop, 45000);
+        ck_assert_uint_eq(r.n_certs, 2);
+        ck_assert_uint_eq(unit_count_log_lines(s.log, "the CA is not valid yet"), 1);
+        fake_run_for(&s.loop, 120000);
+        ck_assert_uint_eq(r.n_certs, 2);
+        rotator_close(&s, &r);
+}
+
+/* Runs @s for @ms, and in turns the loop @other, whose wall clock is @behind_ms behind. */
+static void run_both(struct logged_rotator *s, uv_loop_t *other, int64_t behind_ms, unsigned ms)
+{
+        for (uint64_t end_ms = uv_now(&s->loop) + ms; uv_now(&s->loop) < end_ms;) {
+                fake_run_for(&s->loop, 100);
+                for (int i = 0; i < 5; i++) {
+                        clock_simulate_step(-behind_ms);
+                        (void)uv_run(other, UV_RUN_NOWAIT);
+                        clock_simulate_step(behind_ms);
+                        (void)uv_run(&s->loop, UV_RUN_NOWAIT);
+                }
+        }
+}
+
+#define DISTANT_RUN_S 35 /* Includes a periodic check of each controller. */
+
+static const struct {
+        int64_t behind_s;
+        unsigned min_writes, max_writes;
+} distant_clocks[] = {
+        /* The controller whose clock is behind replaces the first certificate, and both accept the second one. */
+        { 3 * 3600LL, 2, 2 },
+        { 270 * 86400LL, 2, 2 },
+        /* No certificate suits both. Each of them writes at most once a second. */
+        { 300 * 86400LL, 3, 1 + 2 * DISTANT_RUN_S },
+};
+
+TEST(controllers_with_distant_clocks_replace_certificates_at_a_limited_rate,
+        .rows = ARRAY_LEN(distant_clocks))
+{
+        const int64_t behind_ms = distant_clocks[_i].behind_s * 1000;
+        struct fixture r = { .denials = 0 }, other = { .denials = 0 };
+        struct cert_rotator_conf conf = rotator_conf(&other);
+        struct cert_rotator *rotator;
+        struct logged_rotator s;
+        uv_loop_t loop;
+        unsigned n;
+
+        ck_assert_int_eq(uv_loop_init(&loop), 0);
+        rotator_open(&s, &r);
+        tcp_client_run_until(&s.loop, has_cert, &r);
+        conf.kube = connect_kube(&loop, fake_cluster_url(s.api), NULL, NULL);
+        ck_assert_int_eq(cert_rotator_new(&rotator, &conf), 0);
+        run_both(&s, &loop, behind_ms, DISTANT_RUN_S * 1000);
+        n = unit_count_log_lines(s.log, "webhook certificates written");
+        ck_assert_uint_gt(other.n_certs, 0);
+        ck_assert_uint_ge(n, distant_clocks[_i].min_writes);
+        ck_assert_uint_le(n, distant_clocks[_i].max_writes);
+        cert_rotator_close(rotator, on_closed, &other);
+        run_both(&s, &loop, behind_ms, 500);
+        kube_close(conf.kube, on_closed, &other);
+        fake_finish_loop(&loop);
+        rotator_close(&s, &r);
+}
+
 static const struct {
         const char *cert_dir;
         bool deny_webhook_config, is_ready;
@@ -263,4 +344,12 @@ TEST(ready_where_no_webhooks_are_installed, .rows = ARRAY_LEN(installations))
         tlsopt_fini(&tls);
 }
 
-UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);
+int main(void)
+{
+        int failed;
+
+        keys_pregenerate();
+        failed = unit_main((struct unit_options){ .virtual_clock = true, .timeout_s = 60 });
+        keys_free();
+        return failed;
+}
