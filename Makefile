@@ -54,9 +54,13 @@ OPT_release := -O2 -g $(FORTIFY) -fstack-protector-strong -fstack-clash-protecti
 OPT_compare := -O2 -DNDEBUG -D__FILE__=0 -D__LINE__=0 -Wno-builtin-macro-redefined -w
 OPT_debug   := -Og -g3
 # Under ASan, fill uninitialized variables with a pattern. They are often zero by chance, which hides bugs. gcc 11 (Ubuntu 22.04)
-# lacks the option.
+# lacks the option. gcc 12.2 and 13.3 miscompile it: after an array of structs, they clear padding at wrong offsets. In the probe that
+# zeroes the member b, so the optimizer removes the call. The probe is only compiled, so it also works with a cross compiler.
+UNSET_PROBE := struct s { long long head; struct { char a, b; long long n; } v[8]; char c; long long tail; }; void intact(void); \
+	void probe(struct s *from) { struct { struct s s; } copy = { *from }; if (copy.s.v[0].b) intact(); }
 UNSET   := -ftrivial-auto-var-init=pattern
-UNSET   := $(if $(filter asan,$(VARIANT)),$(shell $(CC) $(UNSET) -x c -c /dev/null -o /dev/null 2>/dev/null && echo $(UNSET)))
+UNSET   := $(if $(filter asan,$(VARIANT)),$(shell echo '$(UNSET_PROBE)' | $(CC) -O2 $(UNSET) -x c -S -o - - 2>/dev/null | \
+	grep -q intact && echo $(UNSET)))
 OPT_asan    := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer $(UNSET)
 OPT_tsan    := -O1 -g -fsanitize=thread
 OPT_cov     := -O0 -g --coverage

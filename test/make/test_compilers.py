@@ -16,7 +16,7 @@ import pytest
 from test import stages
 from test.lab.lab import tools_dir
 from test.lint.files import ROOT, rel, sources
-from test.make.test_makefile import VERSION, make, output
+from test.make.test_makefile import VERSION, asan_flags, make, output
 
 # Ubuntu 24.04 builds these options into its gcc 13.
 UBUNTU_DEFAULTS = "-D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -Wformat -Wformat-security"
@@ -117,3 +117,9 @@ def test_the_sanitized_tests_compile_with_the_defaults_of_ubuntu(variant: str, t
     r = make("-s", "-k", f"-j{os.cpu_count()}", f"CC={compiler('ubuntu/gcc')} {UBUNTU_DEFAULTS}", f"VARIANT={variant}", f"BUILD={tmp_path}",
              "WERROR=1", "CFLAGS=-g0", *objects)
     assert r.returncode == 0 and r.stderr == "", r.stderr
+
+
+@pytest.mark.parametrize("name,expected", [("oldest/gcc", False), ("ubuntu/gcc", False), ("newest/gcc", True)])
+def test_only_a_correct_gcc_fills_uninitialized_variables_under_asan(name: str, expected: bool, tmp_path: Path) -> None:
+    """gcc 11 lacks the option, and gcc 13.3 miscompiles it."""
+    assert ("-ftrivial-auto-var-init=pattern" in asan_flags(compiler(name), tmp_path)) == expected

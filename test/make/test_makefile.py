@@ -109,6 +109,38 @@ def test_the_gate_and_a_plain_build_share_their_objects(small_project: Path, ord
     assert ["CC" in compile_file(small_project, "clean", f"WERROR={value}").stdout for value in order] == [True, False, False]
 
 
+COPIES_A_STRUCT = """
+#include <string.h>
+struct ring { struct { char bytes[32]; long n; } keys[8]; char flag; long tail; };
+int main(void)
+{
+        struct ring ring;
+
+        memset(&ring, 1, sizeof(ring));
+        const struct { long head; struct ring ring; } copy = { 0, ring };
+        return memcmp(copy.ring.keys[0].bytes, ring.keys[0].bytes, 32) != 0;
+}
+"""
+
+
+def asan_flags(cc: str, directory: Path) -> list[str]:
+    r = make(f"{directory}/flags", f"O={directory}", "VARIANT=asan", f"CC={cc}")
+    assert r.returncode == 0, r.stderr
+    return (directory / "flags").read_text().split()
+
+
+def test_the_asan_build_copies_a_struct_intact(tmp_path: Path) -> None:
+    """gcc 12.2 zeroes a part of the copy if it fills uninitialized variables with a pattern."""
+    (tmp_path / "copy.c").write_text(COPIES_A_STRUCT)
+    options = [flag for flag in asan_flags("gcc", tmp_path) if flag.startswith(("-O", "-ftrivial"))]
+    output("gcc", *options, "-o", tmp_path / "copy", tmp_path / "copy.c")
+    assert subprocess.run([tmp_path / "copy"]).returncode == 0
+
+
+def test_a_correct_compiler_fills_uninitialized_variables_under_asan(tmp_path: Path) -> None:
+    assert "-ftrivial-auto-var-init=pattern" in asan_flags(shutil.which("clang-14") or "clang", tmp_path)
+
+
 @pytest.mark.parametrize("target,expected", [("test", ""), ("test WERROR=1", "1"), ("test-all", ""), ("lint", "1"), ("bench", "")])
 def test_warnings_are_errors_only_for_lint_or_on_request(small_project: Path, target: str, expected: str) -> None:
     (small_project / "test").mkdir()

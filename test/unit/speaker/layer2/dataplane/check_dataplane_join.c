@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests how long a starting speaker waits for the other speakers: the rule, and the dataplane on a real LAN. */
+/* Tests how long a starting speaker waits for the other speakers: the rule, and the dataplane on a real LAN. Also tests
+ * with which key it joins them. */
 #include "speaker/layer2/dataplane/join_wait.h"
 
+#include <stdlib.h>
+#include <unistd.h>
+
 #include "common/runtime/log.h"
+#include "speaker/layer2/memberlist/config_files.h"
+#include "test/lib/files.h"
 #include "test/lib/literal.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
@@ -95,6 +101,43 @@ TEST(members_are_reported_when_the_wait_is_over, .rows = ARRAY_LEN(peers))
                 ck_assert_msg(ms < peers[_i].max_ms, "%s: %u ms", peers[_i].name, (unsigned)ms);
         if (other)
                 memberlist_close(other, NULL, NULL);
+        dataplane_fixture_stop(&b);
+}
+
+static bool has_two_members(struct dataplane_fixture *b, const void *arg UNUSED)
+{
+        return b->n_members == 2;
+}
+
+/* The key is copied several times on its way to the dataplane's sockets, and the Makefile's option for uninitialized
+ * variables can damage such a copy. The other member gets its key directly, so only an identical key lets them join. */
+TEST(dataplane_uses_the_key_that_was_read)
+{
+        char dir[] = "/tmp/check_dataplane_join.XXXXXX", path[64];
+        const struct ip peer = literal_ip("127.0.0.2");
+        struct memberlist_conf gossip = {
+                .name = "n1", .bind = literal_ip("127.0.0.1"), .tuning = tuning_lan
+        };
+        struct dataplane_fixture b;
+        struct memberlist *other;
+
+        ck_assert_int_eq(log_set_level("error"), 0);
+        (void)lan_new_with_link();
+        lan_ip("link set lo up");
+        ck_assert_ptr_nonnull(mkdtemp(dir));
+        (void)snprintf(path, sizeof(path), "%s/secretkey", dir);
+        files_write(path, "0123456789abcdefghijklmnopqrstuv");
+        ck_assert_int_eq(config_files_load_key(&gossip.keys, dir, NULL), 0);
+        ck_assert(unlink(path) == 0 && rmdir(dir) == 0);
+        dataplane_fixture_start(&b, &(struct dataplane_conf){ .node = "n1", .gossip = &gossip });
+        gossip.name = "n2";
+        gossip.bind = peer;
+        ck_assert_int_eq(memberlist_new(&other, &b.loop, &gossip, NULL), 0);
+        memberlist_set_keys(other, &gossip.keys);
+        dataplane_set_peers(b.dataplane, &peer, 1, 0);
+        dataplane_join(b.dataplane);
+        dataplane_fixture_until(&b, has_two_members, NULL, "a member with the same key joins");
+        memberlist_close(other, NULL, NULL);
         dataplane_fixture_stop(&b);
 }
 
