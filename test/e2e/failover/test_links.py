@@ -59,7 +59,7 @@ def test_gateway_is_not_awaited_after_its_route_has_gone(labs: Labs) -> None:
     s.serve(settle=3)
 
     def default_routes(via: str, via6: str) -> str:
-        return f"ip route del default; ip route add default {via} dev eth0; ip -6 route del default; ip -6 route add default {via6} dev eth0"
+        return f"ip route replace default {via} dev eth0; ip -6 route del default; ip -6 route add default {via6} dev eth0"
     for node in s.lab.nodes:
         s.shell(node.name, default_routes("", ""), undo=default_routes(f"via {s.lab.cp.ip}", f"via {s.lab.cp.ip6}"))
     time.sleep(1.5)  # The speakers cache the routes for a second.
