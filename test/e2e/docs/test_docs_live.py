@@ -232,5 +232,7 @@ def test_commands_without_documented_output_succeed(example: Lab) -> None:
         return r.returncode in (0, 2) and found and "error" not in r.stderr.lower() or NotYet(f"{r.returncode}: {r.stdout}{r.stderr}")
     others = dict.fromkeys(c.text for c in QUERIES if c.kind != "console")
     assert len(others) >= 18, others
+    example.apply({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration",
+                   "metadata": {"name": "other"}})  # for the command that lists them, because this cluster runs without webhooks
     for command in others:
         example.wait_for(f"the command succeeds: {command}", lambda c=command: works(c), 20, 0.5)
