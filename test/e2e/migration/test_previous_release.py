@@ -245,7 +245,7 @@ def test_speakers_that_check_different_ports_move_no_ip_if_they_only_warn(labs: 
     s = labs.scenario("--forwarding-check=warn")
     for node in s.lab.nodes:
         s.lab.speakers[node.name].binary = previous if node is s.standby else s.lab.build / "speaker"
-    s.spec["ports"] = [{"name": "ssh", "port": 22}, {"name": "main-tcp", "port": 80, "targetPort": 8080}]
+    s.spec["ports"] = [{"name": "ssh", "port": 22}, *s.lab.service_object("any")["spec"]["ports"]]
     s.serve(settle=situations.FORWARDING_SETTLE_S)
     s.lab.wait_for("the standby warns", lambda: s.events("forwardingFailed", s.ips[0]), 30)
     assert_stayed(s.measure(lambda: None, 3, interval=0.05, patience=3))
