@@ -462,6 +462,27 @@ static void expect_probe(struct fixture *fx, int status, const char *body_prefix
         tcp_client_run_until(&fx->loop, probe_matches, &p);
 }
 
+/* This precedes the tests that let minutes of virtual time pass, because it compares the start time with the clock. */
+TEST(process_metrics_are_sane)
+{
+        struct metrics *reg = metrics_new();
+        struct procstat p;
+        volatile double burn = 1;
+
+        procstat_init(&p, reg);
+        for (int i = 0; i < 20000000; i++)
+                burn = burn + 1;
+        procstat_update(&p);
+        ck_assert(series_value(p.resident) > 1e6);
+        ck_assert(series_value(p.virtual) >= series_value(p.resident));
+        ck_assert(series_value(p.open_fds) >= 3 && series_value(p.open_fds) < 200);
+        ck_assert(series_value(p.max_fds) >= series_value(p.open_fds));
+        ck_assert(series_value(p.cpu) > 0 && series_value(p.cpu) < 120);
+        ck_assert(fabs(series_value(p.start) - (double)time(NULL)) < 300);
+        ck_assert(series_value(metrics_with(p.build_info, VERSION)) == 1);
+        metrics_free(reg);
+}
+
 /* Returns the certificate that a client with TLS 1.2 gets, and checks the TLS settings of the test below. */
 static X509 *served_certificate(struct fixture *fx)
 {
@@ -576,26 +597,6 @@ TEST(reports_certificate_state)
         free(key);
         free(old_cert);
         free(old_key);
-}
-
-TEST(process_metrics_are_sane)
-{
-        struct metrics *reg = metrics_new();
-        struct procstat p;
-        volatile double burn = 1;
-
-        procstat_init(&p, reg);
-        for (int i = 0; i < 20000000; i++)
-                burn = burn + 1;
-        procstat_update(&p);
-        ck_assert(series_value(p.resident) > 1e6);
-        ck_assert(series_value(p.virtual) >= series_value(p.resident));
-        ck_assert(series_value(p.open_fds) >= 3 && series_value(p.open_fds) < 200);
-        ck_assert(series_value(p.max_fds) >= series_value(p.open_fds));
-        ck_assert(series_value(p.cpu) > 0 && series_value(p.cpu) < 120);
-        ck_assert(fabs(series_value(p.start) - (double)time(NULL)) < 300);
-        ck_assert(series_value(metrics_with(p.build_info, VERSION)) == 1);
-        metrics_free(reg);
 }
 
 /* ---- Startup and shutdown ---- */
