@@ -112,6 +112,8 @@ int key_rotation_start(struct key_rotation *kr, uv_loop_t *loop, const struct ke
         (void)uv_timer_init(loop, &kr->rekey_timer); /* Never fails. */
         (void)uv_fs_poll_init(loop, &kr->secret_poll); /* Never fails. */
         kr->open = true;
+        /* The first poll only records the state of the file, which may have changed since the keys were read. */
+        (void)uv_timer_start(&kr->retry_timer, on_retry, kr->conf.poll_ms, 0);
         return uv_fs_poll_start(&kr->secret_poll, on_secret_changed, buf_str(&path), kr->conf.poll_ms);
 }
 

@@ -58,7 +58,8 @@ static void on_closed(void *ctx)
         ((struct fixture *)ctx)->dataplane = NULL;
 }
 
-static void fixture_init(struct fixture *f, uint64_t delay_ms)
+/* Reads the secret "first", as a speaker does at startup. */
+static void fixture_load(struct fixture *f)
 {
         const struct dataplane_conf conf = { .exclude_file = "", .node = "n1", .on_event = on_event };
         struct err e = { "" };
@@ -71,6 +72,11 @@ static void fixture_init(struct fixture *f, uint64_t delay_ms)
         ck_assert_int_eq(config_files_load_key(&f->keys, f->dir, &e), 0);
         ck_assert_int_eq(uv_loop_init(&f->loop), 0);
         ck_assert_msg(dataplane_new(&f->dataplane, &f->loop, &conf, &e) == 0, "%s", e.text);
+}
+
+/* Returns after the rotation's first read, so that only the poll sees later changes. */
+static void fixture_start(struct fixture *f, uint64_t delay_ms)
+{
         ck_assert_int_eq(key_rotation_start(&f->rotation, &f->loop,
                                  &(struct key_rotation_conf){ .dir = f->dir,
                                          .keys = &f->keys,
@@ -78,6 +84,14 @@ static void fixture_init(struct fixture *f, uint64_t delay_ms)
                                          .delay_ms = delay_ms,
                                          .poll_ms = 5 }),
                 0);
+        while (uv_is_active((uv_handle_t *)&f->rotation.retry_timer))
+                (void)uv_run(&f->loop, UV_RUN_ONCE);
+}
+
+static void fixture_init(struct fixture *f, uint64_t delay_ms)
+{
+        fixture_load(f);
+        fixture_start(f, delay_ms);
 }
 
 static void fixture_fini(struct fixture *f)
@@ -140,6 +154,17 @@ static void run_for(struct fixture *f, uint64_t ms)
 {
         for (uint64_t end_ms = uv_now(&f->loop) + ms; uv_now(&f->loop) < end_ms;)
                 (void)uv_run(&f->loop, UV_RUN_ONCE);
+}
+
+TEST(secret_that_changed_during_startup_is_accepted)
+{
+        struct fixture f;
+
+        fixture_load(&f);
+        write_secret(&f, "second");
+        fixture_start(&f, 3600000);
+        ck_assert(has_key(&f, 0, "first") && has_key(&f, 1, "second"));
+        fixture_fini(&f);
 }
 
 /* Changes the secret to "third" while the process has no free file descriptor, and returns once it has some again. */
