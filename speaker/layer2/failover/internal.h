@@ -217,10 +217,10 @@ struct failover_tenure { /* What this node has learned since it became the owner
         bool may_not_receive; /* Nothing has arrived on the LAN since the takeover, although other hosts used to answer. */
         bool seen; /* A client has asked this node for the VIP. */
         bool outranked; /* This node accepted the VIP although it knew a better candidate. */
-        unsigned
-                client_lan; /* The interface of failover_vip.link when a client last asked there; 0 if none has. */
-        unsigned
-                uncovered_lan; /* Another interface, which has no address, on which a client has asked; or 0. */
+        /* The interface of failover_vip.link when a client last asked there; 0 if none has. */
+        unsigned client_lan;
+        /* Another interface, which has no address, on which a client has asked; or 0. */
+        unsigned uncovered_lan;
 };
 
 struct failover_absence { /* The data of the states CHECKING_OWNER and PROXYING. */

@@ -148,8 +148,8 @@ static bool accept_message(struct failover *fo, struct failover_peer *p, const s
         else
                 note_frame(fo, p, from, m->stamp, now_ms);
         if (m->stamp <= p->stamp) {
-                if (m->echo >
-                        p->echo) /* The peer may have been reverted, which the echo in a request will show it. */
+                /* The peer may have been reverted, which the echo in a request will show it. */
+                if (m->echo > p->echo)
                         failover_peer_ask_now(fo, p);
                 return false;
         }
