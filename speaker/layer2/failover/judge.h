@@ -16,7 +16,7 @@ bool failover_replies_are_steady(
 
 struct failover_lan_evidence { /* Who answers this node on one LAN. */
         struct failover_replies any_host, gateway;
-        bool no_default_route; /* The LAN had none when the hosts were last asked. */
+        bool no_default_route; /* The LAN had none when the hosts were last asked; see update_default_route(). */
         bool asked; /* A request has been sent at some time. That takes an address, and a known host to ask. */
 };
 

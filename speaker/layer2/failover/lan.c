@@ -105,6 +105,17 @@ static void ping_candidate(struct failover *fo, const struct failover_vip *v, si
         }
 }
 
+/* A route that is learned from the router goes with the carrier, and stays away for as long as the router is out of
+ * reach. So a route that is first missed soon after a recovery does not show that the LAN has no gateway. */
+static void update_default_route(struct failover *fo, struct failover_lan *lan, uint64_t now_ms)
+{
+        const bool may_return =
+                !lan->evidence.no_default_route && is_within(fo->recovered_ms, FAILOVER_STABLE_MS, now_ms);
+
+        if (!may_return)
+                lan->evidence.no_default_route = fo->conf.lacks_default_route(fo->conf.ctx, lan->index);
+}
+
 void failover_ask_witnesses(
         struct failover *fo, const struct failover_vip *v, uint64_t interval_ms, uint64_t now_ms)
 {
@@ -119,7 +130,7 @@ void failover_ask_witnesses(
         lan->sample = failover_desired(fo, v)->ip;
         lan->asked_ms = now_ms;
         c.token = ++lan->token;
-        lan->evidence.no_default_route = fo->conf.lacks_default_route(fo->conf.ctx, lan->index);
+        update_default_route(fo, lan, now_ms);
         lan->evidence.asked |= fo->conf.check(fo->conf.ctx, &c);
         ping_candidate(fo, v, choose_candidate(fo, v, lan, now_ms), c.token);
 }

@@ -262,9 +262,9 @@ void failover_recover(struct failover *fo, struct failover_vip *v, uint64_t now_
 {
         const bool delays = fo->conf.failback_ms != 0 && fo->conf.use_memberlist;
 
+        count_fault(fo, now_ms);
         if (!delays)
                 return;
-        count_fault(fo, now_ms);
         if (fo->conf.failback_ms == FAILOVER_NO_FAILBACK)
                 fo->failback_until_ms = NEVER;
         else

@@ -116,6 +116,37 @@ TEST(silent_gateway_is_awaited_again_when_its_route_returns)
         ck_assert(vip()->tenure.provisional);
 }
 
+static void interrupt_link(void)
+{
+        set_link(0, FITNESS_NO_LINK);
+        run(2000);
+        set_link(LAN, FITNESS_FIT);
+        run(M_MS);
+}
+
+/* A route that is learned from the router goes with the carrier, and returns only with the router. */
+TEST(route_that_is_missing_after_a_recovery_does_not_count_for_ten_minutes, .rows = 4)
+{
+        t.conf.failback_ms = _i / 2 ? 30000 : 0;
+        start_as_standby(FIRST);
+        t.no_default_route = t.hosts[GATEWAY].no_pings = true;
+        interrupt_link();
+        run(_i % 2 ? FAILOVER_STABLE_MS : FAILOVER_STABLE_MS - 3 * M_MS);
+        power_off(0);
+        (void)run_until(FAILOVER_ACTIVE, M_MS);
+        EXPECT_EQ(vip()->tenure.provisional, _i % 2 == 0);
+}
+
+TEST(route_that_was_missing_before_a_recovery_still_counts)
+{
+        start_as_standby(FIRST);
+        t.no_default_route = t.hosts[GATEWAY].no_pings = true;
+        failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
+        interrupt_link();
+        power_off(0);
+        ck_assert(run_until(FAILOVER_ACTIVE, M_MS) < M_MS && !vip()->tenure.provisional);
+}
+
 /* ---- Interfaces ---- */
 
 TEST(client_on_a_card_without_an_address_counts_only_while_that_card_exists, .rows = 2)
