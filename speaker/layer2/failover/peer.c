@@ -76,17 +76,30 @@ static void forget_peer(struct failover *fo, struct failover_peer *p)
         failover_peer_free(fo, p);
 }
 
+static bool has_live_peer(const struct failover *fo)
+{
+        for (const struct failover_peer *p = fo->peers; p; p = p->hh.next)
+                if (p != fo->self && p->status == FAILOVER_PEER_ALIVE)
+                        return true;
+        return false;
+}
+
 /* A node that has gone is remembered for a while, so that it is not taken for a foreign host. The slot of a former owner
- * ends at the same time, and needs the evaluation that is scheduled here. */
+ * ends at the same time, and needs the evaluation that is scheduled here. If no peer is alive, this node may be the one
+ * that is cut off, so it keeps the dead ones. */
 void failover_forget_peers(struct failover *fo, uint64_t now_ms)
 {
+        const bool is_alone = !has_live_peer(fo);
         struct failover_peer *p, *next;
 
         HASH_ITER (hh, fo->peers, p, next) {
                 const uint64_t last_ms = MAX(p->status_ms, MAX(p->heard_ms, p->silent_ms));
                 const bool exists = p == fo->self || p->status == FAILOVER_PEER_ALIVE;
+                const bool may_exist = is_alone && p->status == FAILOVER_PEER_DEAD;
 
                 if (exists)
+                        continue;
+                if (may_exist)
                         continue;
                 if (is_within(last_ms, FAILOVER_FORGET_MS, now_ms))
                         fo->sweep_ms = MIN(fo->sweep_ms, last_ms + FAILOVER_FORGET_MS);

@@ -22,6 +22,22 @@ TEST(node_that_has_gone_is_forgotten_after_an_hour_without_a_new_set, .rows = 3)
         ck_assert(failover_deadline(t.fo) == NEVER);
 }
 
+/* The node itself may be the one that is cut off. A node that has left has said so. */
+TEST(dead_peers_are_kept_while_no_peer_is_alive)
+{
+        start("");
+        run(1);
+        set_status(0, FAILOVER_PEER_DEAD);
+        set_status(2, FAILOVER_PEER_DEAD);
+        set_status(3, FAILOVER_PEER_LEFT);
+        run(2 * FAILOVER_FORGET_MS);
+        ck_assert(failover_peer_by_mac(t.fo, t.hosts[0].mac) && peer(2) && !peer(3));
+        ck_assert(failover_deadline(t.fo) == NEVER);
+        set_status(0, FAILOVER_PEER_ALIVE);
+        run(1);
+        ck_assert(peer(0) && !peer(2));
+}
+
 TEST(former_owner_that_has_died_is_forgotten_after_an_hour)
 {
         start_as_standby("n0,n1");
