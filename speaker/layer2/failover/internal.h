@@ -63,7 +63,8 @@ enum failover_ping_kind { /* A firewall may drop some kinds. They are ordered by
 struct failover_path { /* An owner's node on one LAN on which it has VIPs. */
         struct failover_path *next;
         struct failover_route to;
-        struct ip sample; /* One of those VIPs. */
+        struct ip sample; /* One of those VIPs. If possible it has a TCP port, which PING_VIP needs. */
+        bool has_port; /* `sample` has one. */
         bool used; /* A VIP has needed the path since all VIPs were last evaluated. */
         uint8_t kind; /* The kind of the next ping: the one that was last answered, and then each in turn. */
         uint32_t sent, acked; /* Sequence numbers of the last ping, and of the last one that was answered. */

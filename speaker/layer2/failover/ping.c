@@ -35,15 +35,19 @@ void failover_watch_owner(struct failover *fo, struct failover_vip *v, enum fail
 {
         const struct failover_slot *s = failover_slot_find(v, v->owner);
         const bool can_ping = v->link.lan != 0 && mac_is_set(s->mac);
+        const bool has_port = failover_desired(fo, v)->tcp_port != 0;
         struct failover_peer *p = v->owner;
         struct failover_path *path = can_ping ? get_path(fo, p, v->link.lan) : NULL;
+        bool keeps_sample;
 
         failover_watch(fo, p, level);
         if (!path)
                 return;
-        if (path->used)
+        keeps_sample = path->used && (path->has_port || !has_port);
+        if (keeps_sample)
                 return;
         path->used = true;
+        path->has_port = has_port;
         path->sample = failover_desired(fo, v)->ip;
         path->to = failover_route_to(v, s->mac);
         if (p->is_owner)

@@ -65,6 +65,19 @@ TEST(path_keeps_its_first_vip_and_goes_with_its_last)
         ck_assert(!path());
 }
 
+/* The owner's firewall passes only SYNs for VIPs. Bit i of the row is set if VIP i has a usable port. */
+TEST(owner_is_pinged_with_its_first_vip_that_has_a_usable_port, .rows = 8)
+{
+        t.n_vips = 3;
+        for (size_t v = 0; v < t.n_vips; v++)
+                t.vips[v].tcp_port = _i >> v & 1 ? 80 : 0;
+        t.hosts[0].no_pings = true;
+        start_without_forwarding_check(FIRST);
+        ck_assert(ip_equal(&path()->sample, &t.vips[_i ? __builtin_ctz((unsigned)_i) : 0].ip));
+        power_off(0);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 2 * M_MS), _i ? T_MS : M_MS, 5);
+}
+
 TEST(no_path_is_made_without_a_socket_or_a_mac_address, .rows = 2)
 {
         if (_i)
