@@ -148,8 +148,11 @@ static bool accept_message(struct failover *fo, struct failover_peer *p, const s
         else
                 note_frame(fo, p, from, m->stamp, now_ms);
         if (m->stamp <= p->stamp) {
-                /* The peer may have been reverted, which the echo in a request will show it. */
-                if (m->echo > p->echo)
+                /* The peer may have been reverted. It learns that from the stamp that this node's request echoes. A stale
+                 * reply causes no request, because a release before 1.5.0 would send the next stale reply. */
+                const bool asks = m->echo > p->echo && m->flags & OWNERSHIP_REQUEST;
+
+                if (asks)
                         failover_peer_ask_now(fo, p);
                 return false;
         }

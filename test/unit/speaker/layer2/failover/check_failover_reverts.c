@@ -101,6 +101,19 @@ TEST(peer_with_a_new_echo_and_an_old_stamp_is_told_its_last_stamp_but_a_duplicat
         EXPECT_EQ(t.seen.message[0].echo > WEEK, _i);
 }
 
+/* A release before 1.5.0 does not notice its revert, so each of its replies has a new echo and an old stamp. */
+TEST(stale_reply_causes_no_request)
+{
+        start_as_standby(FIRST);
+        t.hosts[0].stamp += WEEK;
+        tell(0);
+        t.hosts[0].stamp -= WEEK;
+        forget();
+        run(T_MS / 2);
+        ck_assert(t.seen.requests[0] > 0);
+        ck_assert_uint_le(t.seen.requests[0], T_MS / 2 / t.fo->ms.round);
+}
+
 TEST(owner_asks_a_candidate_only_if_that_sends_no_heartbeats, .rows = 2)
 {
         const unsigned more_peers = _i ? 246 : 0; /* Then a distant standby may ask only every 10 s. */
