@@ -228,7 +228,7 @@ static uint64_t next_request_ms(const struct failover *fo, const struct failover
                 return p->sent_ms + fo->ms.witness;
         if (p->watch == WATCH_SLOW)
                 return p->sent_ms + MAX(fo->ms.witness, (uint64_t)fo->n_slow * 1000 / SLOW_PER_S);
-        /* A standby's heartbeats come more often, even if it watches all other nodes. */
+        /* This interval is longer than that of a standby's heartbeats, even if the standby watches all other nodes. */
         if (p->watch == WATCH_STANDBY)
                 return p->sent_ms + MAX(fo->ms.m, (uint64_t)HASH_COUNT(fo->peers) * 1000 / SLOW_PER_S);
         return NEVER;
