@@ -16,7 +16,7 @@ enum sim_packet_kind {
 struct sim_packet {
         struct sim_packet *next;
         enum sim_packet_kind kind;
-        unsigned from, to, to_generation, from_generation;
+        unsigned from, to, to_generation;
         uint32_t seq;
         size_t n;
         uint8_t bytes[];

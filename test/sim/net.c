@@ -63,7 +63,6 @@ static struct sim_packet *packet_new(
         p->from = from;
         p->to = to;
         p->to_generation = s->nodes[to].generation;
-        p->from_generation = s->nodes[from].generation;
         p->n = n;
         p->seq = 0;
         if (n > 0)
