@@ -93,7 +93,7 @@ static void count_reports(const struct sim_failover_member *m, const struct fail
 static void on_failover_event(void *ctx, const struct failover_event *ev)
 {
         static const char *const types[] = { "acquired", "lost", "blocked", "handover delayed", "conflict",
-                "reassigned", "proxy ARP", "not forwarding", "moved", "node answers" };
+                "reassigned", "proxy ARP", "not forwarding", "unproven failure", "moved", "node answers" };
         const struct sim_failover_member *m = ctx;
 
         m->cluster->taken += ev->type == FAILOVER_EVENT_ACQUIRED;
