@@ -40,6 +40,8 @@ WAITING_CALLS = re.compile(r" (uv_run|pthread_create|posix_spawnp?|u?sleep|nanos
 THREADS = ("base", "bgp_thread", "candidate_list", "curl_uv", "dataplane", "dataplane_join", "dataplane_links", "dataplane_ndp",
            "dataplane_nodes", "dataplane_probe", "http_server_tls", "key_rotation", "kube", "metrics", "relist", "telemetry", "warm_start",
            "webhook")
+# These single events show rare cases in which MetalLB does better: a handover behind a partition, and a conflict decided by name.
+DEPARTURE_SEEDS = (9200514, 9203526)
 
 
 @dataclass(frozen=True)
@@ -186,10 +188,13 @@ def sim_stage(rounds: int, failover_rounds: int) -> Iterator[Result]:
     chunks = [(f"sim {what}seeds from {first}", ["--first", str(first), flag, str(min(size, n - first))])
               for what, flag, n, size in (("", "--rounds", rounds, 250), ("failover ", "--failover-rounds", failover_rounds, 1000),
                                           ("single events, ", "--events", max(failover_rounds, 1000), 1000),
+                                          ("lost routes, ", "--lost-routes", min(failover_rounds, 3000), 1000),
+                                          ("long outages, ", "--long-outages", min(failover_rounds // 50, 100), 50),
                                           ("outages of a standby, ", "--standby-outages", min(failover_rounds, 3000), 1000),
                                           ("reverts to a snapshot, ", "--reverts", min(failover_rounds, 3000), 1000),
                                           ("histories, ", "--histories", min(failover_rounds // 10, 500), 100))
               for first in range(0, n, size)]
+    chunks += [(f"sim departure of seed {seed}", ["--event-seed", str(seed)]) for seed in DEPARTURE_SEEDS]
     with ThreadPoolExecutor(2) as pool:
         for (name, _), r in zip(chunks, pool.map(lambda c: run(c[1]), chunks)):
             yield Result(name, PASS if r.returncode == 0 else FAIL, (r.stdout + r.stderr)[-3000:])

@@ -5,6 +5,7 @@
 #define ALL_NODES    UINT64_MAX
 #define ALL_SERVICES ((1u << SIM_SERVICES) - 1)
 #define STEPS_MAX    6 /* An event that goes from node to node ends after this many. */
+#define HOUR_MS      3600000
 #define START_MS     3000 /* After a boot, each process starts within this time. */
 
 static uint64_t below(struct schedule *r, uint64_t n)
@@ -215,6 +216,28 @@ static void plan_switch_reboot(struct schedule *r, struct event *e)
                 add(r, &port, kind, below(r, spread_ms))->gateway_port = true;
 }
 
+/* The switch of the standbys drops its ports, and its uplink returns later. Their default route is learned from the
+ * router, so it is away meanwhile. */
+static void plan_lost_route(struct schedule *r, struct event *e)
+{
+        const uint64_t uplink_ms = 1 + below(r, 25000);
+
+        e->nodes = ALL_NODES;
+        for (unsigned vip = 0; vip < r->cluster.n_vips; vip++)
+                e->nodes &= ~mask_of(r->cluster.clients[vip].at);
+        e->duration_ms = 1 + below(r, 4000);
+        (void)add(r, e, FAULT_NO_CARRIER, 0);
+        add(r, e, FAULT_LAN_PARTITION, uplink_ms)->neighbor = one_in(r, 2);
+        (void)add(r, e, FAULT_NO_DEFAULT_ROUTE, uplink_ms + below(r, 3000));
+}
+
+/* A cable is out for longer than the speakers remember a node that has gone. */
+static void plan_long_outage(struct schedule *r, struct event *e)
+{
+        e->duration_ms += HOUR_MS + 60000;
+        (void)add(r, e, FAULT_NO_CARRIER, 0);
+}
+
 static void plan_gossip_cut(struct schedule *r, struct event *e)
 {
         e->nodes = one_in(r, 3) ? pick_nodes(r) : e->nodes;
@@ -347,6 +370,8 @@ static const struct {
         [EVENT_POD_FAILURE] = { "Pod failure", .plan = plan_pod_failure },
         [EVENT_POD_MOVE] = { "Pod move", .plan = plan_pod_move },
         [EVENT_POD_ROLLOUT] = { "Pod rollout", .plan = plan_pod_rollout },
+        [EVENT_LOST_ROUTE] = { "lost route", .plan = plan_lost_route },
+        [EVENT_LONG_OUTAGE] = { "long outage", .plan = plan_long_outage },
 };
 
 const char *event_name(enum event_kind kind)
@@ -371,7 +396,7 @@ enum event_kind event_pick(struct schedule *r)
         enum event_kind kind;
 
         do
-                kind = one_in(r, 16) ? EVENT_POWER_LOSS : (enum event_kind)below(r, N_EVENT_KINDS);
+                kind = one_in(r, 16) ? EVENT_POWER_LOSS : (enum event_kind)below(r, N_RANDOM_EVENT_KINDS);
         while (!is_possible(r, kind));
         return kind;
 }

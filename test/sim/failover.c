@@ -90,6 +90,24 @@ static void count_reports(const struct sim_failover_member *m, const struct fail
                 m->cluster->reported[vip] -= 2;
 }
 
+/* Notes the causes of two departures that judge.c exempts. */
+static void note_departures(const struct sim_failover_member *m, const struct failover_event *ev)
+{
+        struct sim_failover *cluster = m->cluster;
+        const unsigned vip = sim_vip_of(&ev->ip), other = ev->node ? sim_member_index(ev->node) : SIM_NOBODY;
+        const int index = other == SIM_NOBODY ? -1 : sim_failover_index(cluster, other, vip);
+        const bool is_handed = ev->type == FAILOVER_EVENT_ACQUIRED && ev->cause == FAILOVER_CAUSE_HANDOVER;
+        const bool gives_way = ev->type == FAILOVER_EVENT_LOST && ev->cause == FAILOVER_CAUSE_PEER_CONFLICT;
+
+        if (index < 0)
+                return;
+        if (is_handed && !epoch_is_final(cluster->members[other]->failover->vips[index].epoch))
+                cluster->handed_provisionally |= UINT64_C(1) << vip % 64;
+        if (gives_way && cluster->drops_messages && !sim_lan_has_address(cluster, other) &&
+                !cluster->management)
+                cluster->won_by_name |= UINT64_C(1) << vip % 64;
+}
+
 static void on_failover_event(void *ctx, const struct failover_event *ev)
 {
         static const char *const types[] = { "acquired", "lost", "blocked", "handover delayed", "conflict",
@@ -97,7 +115,9 @@ static void on_failover_event(void *ctx, const struct failover_event *ev)
         const struct sim_failover_member *m = ctx;
 
         m->cluster->taken += ev->type == FAILOVER_EVENT_ACQUIRED;
+        m->cluster->n_conflicts += ev->cause == FAILOVER_CAUSE_FOREIGN_HOST;
         count_reports(m, ev);
+        note_departures(m, ev);
         if (ev->type == FAILOVER_EVENT_NOT_FORWARDING)
                 m->cluster->nodes[sim_member_index(ev->node)].failed_check = true;
         if (m->cluster->s->trace)

@@ -61,6 +61,7 @@ struct sim_host { /* The faults of one host. A zeroed struct is a healthy host. 
         unsigned side, management_side; /* Hosts on different sides of a partition have different values. */
         bool no_management; /* The link to the management network drops everything. */
         bool no_forwarding; /* The node does not pass traffic for VIPs on to Pods. */
+        bool no_default_route; /* On the LAN. */
         bool no_api;
         unsigned api_lag_ms; /* The speaker's watches deliver changes this much later. */
         unsigned latency_ms;
@@ -97,6 +98,7 @@ struct sim_client { /* The clients of one VIP: one with a cached address, and ne
         uint64_t announced_ms; /* When an announcement last changed `at`. */
         uint64_t
                 visited; /* The nodes that announcements led to and away from, since they last began to reach the client. */
+        uint64_t visit_ms; /* For how long the client stayed on the last of those nodes. */
         bool answered; /* A request gets a reply. */
         bool served, new_served; /* The client with the cache is served; and so is a new one. */
 };
@@ -168,6 +170,9 @@ struct sim_failover {
         struct sim_client *clients; /* One for each VIP. */
         int *reported; /* For each VIP: the number of ipMoved events that are not exempt. The caller resets it. */
         uint64_t taken; /* Counts VIP acquisitions by any node. The caller resets it. */
+        /* The VIPs that a provisional owner has handed over, and those that a node without an address has won by its name. */
+        uint64_t handed_provisionally, won_by_name;
+        uint64_t n_conflicts; /* Counts the reports of a foreign host, although there is none. */
         uint64_t n_lost; /* Counts the messages and frames that were lost at random. */
         uint64_t *sent; /* If not NULL: counts the packets from node a to node b at index a * n + b. */
 };
@@ -314,6 +319,8 @@ void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *
 
 /* Each runs one random cluster, and returns 0, or 1 after printing the violated invariant. */
 int sim_failover_run_event(uint64_t seed, unsigned members, bool trace);
+int sim_failover_run_lost_route(uint64_t seed, unsigned members, bool trace); /* EVENT_LOST_ROUTE */
+int sim_failover_run_long_outage(uint64_t seed, unsigned members, bool trace); /* EVENT_LONG_OUTAGE */
 /* The switch drops all frames of the first standby, four times. 3,000 successive seeds have every length up to 3 s. */
 int sim_failover_run_standby_outage(uint64_t seed, unsigned members, bool trace);
 int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace);

@@ -67,13 +67,16 @@ static uint64_t draw_begin_ms(struct schedule *r)
         return r->s->now_ms + schedule_below(r, 1500);
 }
 
-int sim_failover_run_event(uint64_t seed, unsigned members, bool trace)
+static struct schedule *schedule_for_event(
+        uint64_t seed, unsigned members, const char *replay_flag, bool trace)
 {
-        struct schedule *r = schedule_new(
-                seed, members ? members : draw_members(seed, false), "--event-seed", 0x6576656e74, trace);
-        /* Few surroundings can prove that an owner does not forward, so that event needs more seeds than the others. */
-        const enum event_kind kind = seed % 16 == 15 ? EVENT_NO_FORWARDING : event_pick(r);
+        return schedule_new(
+                seed, members ? members : draw_members(seed, false), replay_flag, 0x6576656e74, trace);
+}
 
+/* Frees @r, and returns as schedule_free() does. */
+static int run_single_event(struct schedule *r, enum event_kind kind)
+{
         begin_episode(r);
         (void)event_plan(r, kind, draw_begin_ms(r));
         judge_begin(r);
@@ -81,6 +84,30 @@ int sim_failover_run_event(uint64_t seed, unsigned members, bool trace)
         schedule_settle(r, QUIET_MS);
         judge_end(r);
         return schedule_free(r);
+}
+
+int sim_failover_run_event(uint64_t seed, unsigned members, bool trace)
+{
+        struct schedule *r = schedule_for_event(seed, members, "--event-seed", trace);
+
+        /* Few surroundings can prove that an owner does not forward, so that event needs more seeds than the others. */
+        return run_single_event(r, seed % 16 == 15 ? EVENT_NO_FORWARDING : event_pick(r));
+}
+
+int sim_failover_run_lost_route(uint64_t seed, unsigned members, bool trace)
+{
+        struct schedule *r = schedule_for_event(seed, members, "--route-seed", trace);
+
+        /* Without a gateway there is no route to lose. */
+        return r->cluster.no_gateway ? schedule_free(r) : run_single_event(r, EVENT_LOST_ROUTE);
+}
+
+int sim_failover_run_long_outage(uint64_t seed, unsigned members, bool trace)
+{
+        struct schedule *r = schedule_for_event(seed, members, "--long-outage-seed", trace);
+
+        /* A broken standby would keep the VIP for the whole hour, with MetalLB too. */
+        return r->broken_node != SIM_NOBODY ? schedule_free(r) : run_single_event(r, EVENT_LONG_OUTAGE);
 }
 
 static void interrupt_link(struct schedule *r, unsigned node, uint64_t begin_ms, uint64_t duration_ms)

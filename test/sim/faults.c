@@ -22,6 +22,7 @@ static const struct {
         [FAULT_NO_KUBELET] = { "no kubelet", true, offsetof(struct sim_host, no_kubelet) },
         [FAULT_NO_CARRIER] = { "no carrier", true, offsetof(struct sim_host, no_carrier) },
         [FAULT_NO_ADDRESS] = { "no address", true, offsetof(struct sim_host, no_address) },
+        [FAULT_NO_DEFAULT_ROUTE] = { "no default route", true, offsetof(struct sim_host, no_default_route) },
         [FAULT_NO_TX] = { "no sending", true, offsetof(struct sim_host, no_tx) },
         [FAULT_NO_RX] = { "no receiving", true, offsetof(struct sim_host, no_rx) },
         [FAULT_NO_MANAGEMENT] = { "no management", true, offsetof(struct sim_host, no_management) },

@@ -4,7 +4,7 @@
  *   no longer outage  The time without service is at most 1 s longer than if MetalLB detects a silent speaker after 7 s.
  *   no needless move  There are at most as many moves as if MetalLB detects it after M, or two for each time that the
  *                     owner did not serve for T.
- *   true events       There are no more ipMoved events than moves that the client saw.
+ *   true events       There are no more ipMoved events than moves that the client saw, and no speaker reports a foreign host.
  *   promised time, promised stay   See promises.c.
  *
  * Only the departures that docs/failover-protocol.md states are exempt. */
@@ -14,6 +14,7 @@
 
 #define OUTAGE_SLACK_MS 1000
 #define CHECK_MS        1400 /* Interval between forwarding checks. */
+#define RETRY_MS        1000 /* Longest interval between requests to a silent peer. */
 
 /* A speaker that asks at intervals cannot tell exactly when a silence began and ended. */
 static uint64_t resolution_ms(const struct schedule *r)
@@ -136,10 +137,10 @@ static bool is_probing(const struct sim_failover *cluster, unsigned vip)
         return false;
 }
 
-/* "On a LAN with no known gateway, the side of a partition that has no clients can win." */
-static bool wrong_side_may_win(const struct schedule *r)
+/* "Without a known gateway, the side without clients can win. So it can if the IP is handed over within that side." */
+static bool wrong_side_may_win(const struct schedule *r, unsigned vip)
 {
-        return r->cluster.no_gateway &&
+        return (r->cluster.no_gateway || sim_bit(r->cluster.handed_provisionally, vip)) &&
                 (faults_include(r, FAULT_LAN_PARTITION) || r->events[0].kind == EVENT_SWITCH_REBOOT);
 }
 
@@ -150,7 +151,7 @@ static bool wrong_side_has_won(const struct schedule *r, unsigned vip)
         const bool keeps_serving =
                 metallb_at == r->metallb.first[vip] && sim_carries_traffic(cluster, metallb_at);
 
-        return wrong_side_may_win(r) && keeps_serving && !sim_failover_answers(cluster, metallb_at, vip);
+        return wrong_side_may_win(r, vip) && keeps_serving && !sim_failover_answers(cluster, metallb_at, vip);
 }
 
 bool judge_is_departure(const struct schedule *r, unsigned vip)
@@ -220,7 +221,15 @@ static bool has_just_healed(const struct schedule *r, unsigned k)
         return k < r->cluster.n && r->s->now_ms - r->cluster.nodes[k].connected_ms <= resolution_ms(r);
 }
 
-/* Exempts the moments on a node that count_crossings() misses: on the first owner, and between two observations. */
+/* A node without a default route cannot ask the gateway, so it notices a heal only with its next request to a peer. */
+static bool may_have_missed_heal(const struct schedule *r, unsigned k)
+{
+        return faults_include(r, FAULT_NO_DEFAULT_ROUTE) &&
+                r->s->now_ms - r->cluster.nodes[k].connected_ms <= RETRY_MS + resolution_ms(r);
+}
+
+/* Exempts the moments on a node that count_crossings() misses: on the first owner, between two observations, and on a
+ * node that notices the heal late. */
 static void count_visits(struct schedule *r, unsigned vip)
 {
         struct verdict *v = &r->judge.verdicts[vip];
@@ -228,8 +237,11 @@ static void count_visits(struct schedule *r, unsigned vip)
 
         for (unsigned k = 0; k < r->cluster.n; k++) {
                 const bool is_missed = sim_bit(c->visited, k) && (k == r->metallb.first[vip] || k != v->at);
+                const bool was_moment = sim_bit(c->visited, k) && c->visit_ms <= resolution_ms(r);
+                const bool is_exempt =
+                        (is_missed && has_just_healed(r, k)) || (was_moment && may_have_missed_heal(r, k));
 
-                if (is_missed && has_just_healed(r, k))
+                if (is_exempt)
                         v->exempt_moves += 2;
         }
         c->visited = 0;
@@ -402,7 +414,9 @@ static void check_moves(struct schedule *r, unsigned vip)
 {
         const struct verdict *v = &r->judge.verdicts[vip];
         const unsigned moves = r->cluster.clients[vip].moves, metallb = metallb_moves(&r->judge, vip);
-        const unsigned exempt = (wrong_side_may_win(r) ? 2 : 0) + v->exempt_moves;
+        /* "A node that has lost its address can win a conflict by its name. A third node then takes over, which is one more move." */
+        const unsigned detours = sim_bit(r->cluster.won_by_name, vip);
+        const unsigned exempt = (wrong_side_may_win(r, vip) ? 2 : 0) + detours + v->exempt_moves;
 
         if (moves > MAX(metallb, 2 * v->failures) + exempt + v->met_broken_node)
                 schedule_fail(r, NO_NEEDLESS_MOVE, vip,
@@ -417,6 +431,8 @@ static void check_moves(struct schedule *r, unsigned vip)
 
 void judge_end(struct schedule *r)
 {
+        if (r->cluster.n_conflicts > 0)
+                schedule_fail(r, TRUE_EVENTS, 0, "or another one is reported to be in use by a foreign host");
         for (unsigned vip = 0; vip < r->cluster.n_vips; vip++) {
                 const struct verdict *v = &r->judge.verdicts[vip];
 

@@ -187,6 +187,7 @@ static void note_move(struct sim_failover *cluster, unsigned vip, unsigned to)
 
         if (was_visit)
                 c->visited |= UINT64_C(1) << c->at % 64;
+        c->visit_ms = cluster->s->now_ms - c->announced_ms;
         c->announced_ms = cluster->s->now_ms;
         cluster->s->interrupted = true;
         if (cluster->s->trace)
@@ -408,8 +409,9 @@ static bool send_echo(struct sim_failover_member *m, const struct failover_check
 
 static bool has_gateway(const struct sim_failover *cluster, unsigned link, unsigned k)
 {
-        return link == SIM_MANAGEMENT ||
-                (link == SIM_LAN && !cluster->no_gateway && sim_lan_has_address(cluster, k));
+        const bool has_route = !cluster->no_gateway && !cluster->nodes[k].host.no_default_route;
+
+        return link == SIM_MANAGEMENT || (link == SIM_LAN && has_route && sim_lan_has_address(cluster, k));
 }
 
 /* Gossip fills the neighbor table of its link with the other nodes. */

@@ -29,6 +29,7 @@ enum fault_kind {
         FAULT_NO_KUBELET,
         FAULT_NO_CARRIER,
         FAULT_NO_ADDRESS,
+        FAULT_NO_DEFAULT_ROUTE,
         FAULT_NO_TX, /* The link to the LAN drops frames, but keeps its carrier. */
         FAULT_NO_RX,
         FAULT_NO_MANAGEMENT,
@@ -97,6 +98,9 @@ enum event_kind {
         EVENT_POD_FAILURE,
         EVENT_POD_MOVE,
         EVENT_POD_ROLLOUT,
+        N_RANDOM_EVENT_KINDS, /* event_pick() does not return the following kinds, which have runs of their own. */
+        EVENT_LOST_ROUTE = N_RANDOM_EVENT_KINDS,
+        EVENT_LONG_OUTAGE,
         N_EVENT_KINDS
 };
 
