@@ -8,6 +8,7 @@ A test that only timed out (LATE) is retried once, on its own, after all others,
 time out, all of them fail. No other failure is retried."""
 
 import argparse
+import itertools
 import json
 import os
 import subprocess
@@ -44,7 +45,7 @@ GATE: dict[str, Part] = {
     "asan": lambda: stages.unit_stage("asan"),
     "threads": lambda: stages.unit_stage("tsan", only=stages.THREADS),
     "corpus": stages.corpus_stage,
-    "sim-quick": lambda: stages.sim_stage(250, 250),
+    "sim-quick": lambda: itertools.chain(stages.sim_stage(250, 250), stages.sim_asan_stage()),
     "values": lambda: stages.templates_stage("alerts", "gitops_edit", "invariants", "metrics_doc", "seccomp", "value_forms", "values"),
     "scripts": lambda: iter(stages.run_pytest("test/make/test_awk.py", "test/make/test_portability.py", as_root=False)),
     "gate-lab": stages.gate_lab_stage,

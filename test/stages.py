@@ -205,6 +205,18 @@ def sim_stage(rounds: int, failover_rounds: int) -> Iterator[Result]:
             yield Result(f"sim notices {fault}", PASS if noticed else FAIL, r.stdout[-1000:] + r.stderr[-1000:])
 
 
+def sim_asan_stage() -> Iterator[Result]:
+    """Runs a few seeds of each kind under ASan and UBSan."""
+    built = make("VARIANT=asan", "sim")
+    if built.returncode != 0:
+        yield Result("build of the simulator, asan", FAIL, built.stderr[-3000:])
+        return
+    for flag, n in (("--rounds", 10), ("--failover-rounds", 20), ("--events", 50), ("--lost-routes", 10), ("--long-outages", 1),
+                    ("--standby-outages", 5), ("--reverts", 10), ("--histories", 1)):
+        r = subprocess.run([str(ROOT / "build/asan/sim"), flag, str(n)], cwd=ROOT, capture_output=True, text=True, errors="replace")
+        yield Result(f"asan sim {flag}", PASS if r.returncode == 0 else FAIL, (r.stdout + r.stderr)[-3000:])
+
+
 def mutation_stage(name: str) -> Iterator[Result]:
     """Forces each condition of a subject to true and to false, and expects a unit test or a short simulation to fail."""
     from test.mutation import cases, hunt, subjects  # not at the top, because `make list-parts` runs without the parser's package
