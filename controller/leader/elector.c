@@ -5,6 +5,7 @@
  * reported to on_change only when that request ends. elector_may_write() is always up to date. */
 #include "controller/leader/elector.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,7 +45,8 @@ struct elector {
         int denied_status;
         struct err denial; /* The API server's message from the most recent denial of the Lease. */
         uint64_t lease_revision; /* Revision of the Lease in the last response; 0 if unknown. */
-        struct log_limit log_limit;
+        struct leader_lock_op answered_op; /* The previous request; LEASE_WAIT if it has failed. */
+        struct log_limit log_limit, timeout_log_limit;
         char status_text[64 + LEASE_IDENTITY_MAX];
         struct series *gauge, *changes;
         void (*on_released)(void *ctx);
@@ -112,10 +114,23 @@ static void log_fallback_once(struct elector *el)
                         F_STR("error", el->denial.text));
 }
 
+/* Admission webhooks see only writes. The warning about them has its own limit, because the first write that times out
+ * is a renewal, which follows no read. */
 static void log_failure(struct elector *el, const struct kube_response *res)
 {
+        const bool was_read =
+                el->answered_op.action == LEASE_READ && el->answered_op.target == el->current_op.target;
+        const bool only_writes_time_out =
+                was_read && el->current_op.action != LEASE_READ && res->code == -ETIMEDOUT;
         uint64_t suppressed = 0;
 
+        if (only_writes_time_out) {
+                if (log_limit_ok(&el->timeout_log_limit, now(el), LOG_INTERVAL_MS, &suppressed))
+                        log_warn("the leader-election Lease can be read, but its update times out, retrying; "
+                                 "check the admission webhooks",
+                                F_STR("server", kube_server(el->k)), F_UINT("more", suppressed));
+                return;
+        }
         if (log_limit_ok(&el->log_limit, now(el), LOG_INTERVAL_MS, &suppressed))
                 log_warn("cannot read or update the leader-election Lease, retrying",
                         F_STR("server", kube_server(el->k)), F_STR("error", res->error),
@@ -181,6 +196,8 @@ static void on_done(void *ctx, const struct kube_response *res)
         leader_lock_handle_result(&el->lock, el->current_op, result, object, now(el));
         if (result == LEASE_FAILED || (el->denied_status && !el->lock.uses_annotation && !el->lock.lockless))
                 log_failure(el, res);
+        el->answered_op =
+                result == LEASE_FAILED ? (struct leader_lock_op){ .action = LEASE_WAIT } : el->current_op;
         log_fallback_once(el);
         step(el);
 }
