@@ -553,6 +553,15 @@ static bool has_only_ip(const struct service_ingress *in, const char *ip)
         return strcmp(in->ip, ip) == 0 && in->hostname[0] == '\0' && !in->ports;
 }
 
+/* True if the nodes accept the traffic for exactly the assigned IPs with the ingress list that the Service has. */
+static bool ingress_works(const struct plan_builder *b)
+{
+        for (size_t i = 0; i < b->s->n_ingress; i++)
+                if (!has_vip_mode(&b->s->ingress[i]))
+                        return false;
+        return same_ips(&b->q, &b->assigned);
+}
+
 /* True if the ingress list of the Service can stay, although the plan would write @v.
  *
  * Like MetalLB, the controller writes only IPs, which removes whatever a former load balancer left. Host names
@@ -563,13 +572,10 @@ static bool is_ingress_acceptable(const struct plan_builder *b, const struct ser
         const struct service *s = b->s;
         bool is_plain = s->n_ingress == n;
 
-        if (!same_ips(&b->q, &b->assigned))
+        if (!b->p->ingress_works)
                 return false;
-        for (size_t i = 0; i < s->n_ingress; i++) {
-                if (!has_vip_mode(&s->ingress[i]))
-                        return false;
+        for (size_t i = 0; i < s->n_ingress; i++)
                 is_plain = is_plain && has_only_ip(&s->ingress[i], v[i].ip);
-        }
         return is_plain || !b->conf->is_takeover;
 }
 
@@ -583,6 +589,7 @@ static void plan_ingress(struct plan_builder *b)
                 v[i] = (struct service_ingress){ .ip = arena_dup(b->a, ip_format(&b->assigned.ips[i], text)),
                         .hostname = "",
                         .ip_mode = "" };
+        p->ingress_works = ingress_works(b);
         p->ingress_differs = !is_ingress_acceptable(b, v, b->assigned.n);
         p->ingress = p->ingress_differs ? v : b->s->ingress;
         p->n_ingress = p->ingress_differs ? b->assigned.n : b->s->n_ingress;

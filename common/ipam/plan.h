@@ -104,6 +104,7 @@ struct plan {
 
         bool needs_write; /* At least one of @ingress_differs, @pool_differs and @condition_differs is set. */
         bool ingress_differs, pool_differs, condition_differs;
+        bool ingress_works; /* The stored ingress list has the right IPs and ipMode, even if it differs otherwise. */
         /* The complete desired ingress list; see service.h for the fields. */
         const struct service_ingress *ingress;
         size_t n_ingress;

@@ -48,6 +48,7 @@ struct reconciler_item { /* The work item for one Service that the controller ma
                 struct { /* In state RECONCILER_WRITING. */
                         struct writer_job *job;
                         bool may_remove_ip; /* The write may remove an address from the status. */
+                        bool ingress_works; /* plan.ingress_works of the plan that is written. */
                         bool is_large_write; /* The write counts in reconciler.n_large_writes. */
                 };
                 struct { /* In state RECONCILER_WAITING. */

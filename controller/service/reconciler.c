@@ -101,6 +101,7 @@ static void write_plan(struct reconciler_item *item, const struct service *servi
         item->is_large_write = service->meta.is_large;
         item->reconciler->n_large_writes += item->is_large_write;
         item->may_remove_ip = p->ingress_differs && service->n_ingress > 0;
+        item->ingress_works = p->ingress_works;
         item->n_written_ips = 0;
         for (size_t i = 0; i < p->n_ingress && item->n_written_ips < ARRAY_LEN(item->written_ips); i++)
                 item->n_written_ips +=

@@ -91,10 +91,12 @@ void reconciler_report_failing(const struct reconciler_item *item, int status, c
 }
 
 /* Handles a successful response. If the write changed nothing, the API server keeps the resourceVersion and
- * sends no watch event. That counts as a revert for the annotation, and as a rejection for the status. */
+ * sends no watch event. That counts as a revert for the annotation, and as a rejection for the status. A policy
+ * may add host names or ports, so a write that only removes those is not rejected. */
 static void on_accepted(struct reconciler_item *item, const struct writer_response *response)
 {
-        bool changes_status = drift_changed_parts(&item->write) != 1U << DRIFT_POOL;
+        const unsigned optional_parts = 1U << DRIFT_POOL | (item->ingress_works ? 1U << DRIFT_INGRESS : 0);
+        bool changes_status = drift_changed_parts(&item->write) & ~optional_parts;
         struct peek stored;
         bool is_stored, is_rejected;
 

@@ -15,18 +15,26 @@ static const cJSON *service(const struct controller_fixture *s)
 
 /* ---- a former load balancer ---- */
 
-/* Replaces the ingress list of s0 with @json, in which ' stands for ". */
-static void set_ingress(struct controller_fixture *s, const char *json)
+/* In @json, ' stands for ". */
+static cJSON *parse_ingress(const char *json)
 {
-        CLEANUP(json_deletep) cJSON *o = cJSON_Duplicate(service(s), true);
-        CLEANUP(freep) char *list = strdup(json), *text = NULL;
-        cJSON *status = cJSON_GetObjectItem(o, "status");
+        CLEANUP(freep) char *list = strdup(json);
 
         for (char *c = list; (c = strchr(c, '\''));)
                 *c = '"';
+        return cJSON_Parse(list);
+}
+
+/* Replaces the ingress list of s0. */
+static void set_ingress(struct controller_fixture *s, const char *json)
+{
+        CLEANUP(json_deletep) cJSON *o = cJSON_Duplicate(service(s), true);
+        CLEANUP(freep) char *text = NULL;
+        cJSON *status = cJSON_GetObjectItem(o, "status");
+
         cJSON_DeleteItemFromObject(status, "loadBalancer");
         ck_assert(cJSON_AddItemToObject(
-                cJSON_AddObjectToObject(status, "loadBalancer"), "ingress", cJSON_Parse(list)));
+                cJSON_AddObjectToObject(status, "loadBalancer"), "ingress", parse_ingress(json)));
         text = cJSON_PrintUnformatted(o);
         fake_cluster_put(s->api, "services", text);
 }
@@ -171,6 +179,34 @@ static void rival_start(struct rival *r, int i)
         controller_fixture_start(&r->s);
         fake_run_for(&r->s.loop, 70000);
         ck_assert_uint_le(r->n_writes, 20);
+}
+
+static const char *forced_ingress;
+
+static void force_ingress(cJSON *o)
+{
+        cJSON *balancer = cJSON_GetObjectItem(cJSON_GetObjectItem(o, "status"), "loadBalancer");
+
+        ck_assert(cJSON_ReplaceItemInObject(balancer, "ingress", parse_ingress(forced_ingress)));
+}
+
+/* The write of a new leader removes what the policy adds, and is therefore not stored. Only another ipMode does harm. */
+TEST(policy_that_adds_to_the_ingress_refuses_nothing, .rows = ARRAY_LEN(leftovers))
+{
+        struct rival r = { .undo = force_ingress, .is_webhook = true };
+
+        forced_ingress = leftovers[_i].ingress;
+        controller_fixture_init_with_pool(&r.s, "10.0.0.8/32");
+        controller_fixture_put_service(&r.s, "s0", "LoadBalancer", "{}");
+        fake_cluster_set_mutator(r.s.api, on_write, &r);
+        controller_fixture_start(&r.s);
+        fake_run_for(&r.s.loop, 10000);
+        controller_fixture_restart(&r.s);
+        r.n_writes = r.n_warnings = 0;
+        fake_run_for(&r.s.loop, 90000);
+        ck_assert_uint_eq(r.n_warnings, !leftovers[_i].may_be_added);
+        ck_assert_int_eq(r.n_writes == 1, leftovers[_i].may_be_added);
+        controller_fixture_fini(&r.s);
 }
 
 TEST(backoff_delays_only_what_is_undone, .rows = ARRAY_LEN(rivals))
