@@ -485,6 +485,7 @@ int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct
         apply->next_note = &apply->notes;
         for (size_t k = 0; k < SNAP_KINDS; k++)
                 n_other += l[k].n;
+        n_other -= l[SNAP_STATUS_MANAGER].n; /* This list repeats Services. */
         for (size_t i = 0; i < ARRAY_LEN(applied_kinds); i++)
                 n_applied += l[applied_kinds[i]].n;
         if (apply->files->n_undecodable > 0)

@@ -30,6 +30,11 @@ static const struct {
         { "released", "", POOL("lan", "addresses: ['fd00::/120']"), false },
         { "no longer announced", "", L2ADV("ad", "ipAddressPools: [x]"), false },
         { "announced", L2ADV("ad", "ipAddressPools: [x]"), L2ADV("ad", ""), false },
+        { "a Service that was exported with its managed fields", "",
+                POOL("lan",
+                        "addresses: [192.168.1.240-192.168.1.241]") "---\napiVersion: v1\nkind: Service\n"
+                                                                    "metadata: {namespace: shop, name: web, managedFields: [{manager: kubectl}]}\n",
+                false },
         { "moved", "",
                 L2ADV("ad",
                         "preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {a: b}}}]") "---\napiVersion: v1\nkind: Node\nmetadata: {name: n2, labels: {a: b}}\n",
