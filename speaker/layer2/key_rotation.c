@@ -48,15 +48,15 @@ static void cancel_rotation(struct key_rotation *kr)
         (void)uv_timer_start(&kr->rekey_timer, on_abandon, 2 * kr->conf.delay_ms, 0);
 }
 
-static void on_retry(uv_timer_t *t);
+static void on_reread(uv_timer_t *t);
 
 /* The poll reports each change only once, so a failed read needs a timer. Only the first failure is logged. */
 static void retry_read(struct key_rotation *kr, const char *error)
 {
-        if (uv_is_active((uv_handle_t *)&kr->retry_timer))
+        if (uv_is_active((uv_handle_t *)&kr->reread_timer))
                 return;
-        log_error("the memberlist secret has changed and cannot be read, retrying", F_STR("error", error));
-        (void)uv_timer_start(&kr->retry_timer, on_retry, kr->conf.poll_ms, kr->conf.poll_ms);
+        log_error("the memberlist secret cannot be read, retrying", F_STR("error", error));
+        (void)uv_timer_start(&kr->reread_timer, on_reread, kr->conf.poll_ms, kr->conf.poll_ms);
 }
 
 static void apply_secret(struct key_rotation *kr)
@@ -70,7 +70,7 @@ static void apply_secret(struct key_rotation *kr)
                 retry_read(kr, e.text);
                 return;
         }
-        (void)uv_timer_stop(&kr->retry_timer);
+        (void)uv_timer_stop(&kr->reread_timer);
         if (fresh.n == 0)
                 r = err_set(&e, -EINVAL, "the secret is empty");
         if (r == 0)
@@ -87,9 +87,9 @@ static void apply_secret(struct key_rotation *kr)
         keyring_wipe(&fresh);
 }
 
-static void on_retry(uv_timer_t *t)
+static void on_reread(uv_timer_t *t)
 {
-        apply_secret(container_of(t, struct key_rotation, retry_timer));
+        apply_secret(container_of(t, struct key_rotation, reread_timer));
 }
 
 static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
@@ -108,12 +108,12 @@ int key_rotation_start(struct key_rotation *kr, uv_loop_t *loop, const struct ke
         buf_addf(&path, "%s/secretkey", conf->dir);
         kr->conf = *conf;
         kr->conf.poll_ms = conf->poll_ms ? conf->poll_ms : SECRET_POLL_MS;
-        (void)uv_timer_init(loop, &kr->retry_timer); /* Never fails. */
+        (void)uv_timer_init(loop, &kr->reread_timer); /* Never fails. */
         (void)uv_timer_init(loop, &kr->rekey_timer); /* Never fails. */
         (void)uv_fs_poll_init(loop, &kr->secret_poll); /* Never fails. */
         kr->open = true;
         /* The first poll only records the state of the file, which may have changed since the keys were read. */
-        (void)uv_timer_start(&kr->retry_timer, on_retry, kr->conf.poll_ms, 0);
+        (void)uv_timer_start(&kr->reread_timer, on_reread, kr->conf.poll_ms, 0);
         return uv_fs_poll_start(&kr->secret_poll, on_secret_changed, buf_str(&path), kr->conf.poll_ms);
 }
 
@@ -122,7 +122,7 @@ void key_rotation_close(struct key_rotation *kr)
         if (!kr->open)
                 return;
         kr->open = false;
-        uv_close((uv_handle_t *)&kr->retry_timer, NULL);
+        uv_close((uv_handle_t *)&kr->reread_timer, NULL);
         uv_close((uv_handle_t *)&kr->rekey_timer, NULL);
         uv_close((uv_handle_t *)&kr->secret_poll, NULL);
         OPENSSL_cleanse(&kr->pending_key, sizeof(kr->pending_key));

@@ -23,7 +23,7 @@ struct key_rotation { /* Zero-initialize before use. */
         struct key_rotation_conf conf;
         uv_fs_poll_t secret_poll;
         uv_timer_t rekey_timer;
-        uv_timer_t retry_timer; /* Runs once after the start, and while the changed file cannot be read. */
+        uv_timer_t reread_timer; /* Runs once after the start, and while the file cannot be read. */
         /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
         struct keyring_key pending_key;
         bool open; /* The timers and secret_poll are open, and must be closed. */

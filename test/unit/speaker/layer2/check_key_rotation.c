@@ -84,7 +84,7 @@ static void fixture_start(struct fixture *f, uint64_t delay_ms)
                                          .delay_ms = delay_ms,
                                          .poll_ms = 5 }),
                 0);
-        while (uv_is_active((uv_handle_t *)&f->rotation.retry_timer))
+        while (uv_is_active((uv_handle_t *)&f->rotation.reread_timer))
                 (void)uv_run(&f->loop, UV_RUN_ONCE);
 }
 
@@ -188,6 +188,8 @@ static void fail_to_read(struct fixture *f)
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
         /* Retries are not logged. The poll may also have seen the last write of "second". */
         ck_assert_uint_le(unit_count_log_lines(log, strerror(EMFILE)), 2);
+        /* The first read after the start fails in the same way, without a change. */
+        ck_assert_uint_eq(unit_count_log_lines(log, "has changed"), 0);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
 }
@@ -202,7 +204,7 @@ TEST(failed_read_is_repeated)
         while (!has_key(&f, 1, "third"))
                 (void)uv_run(&f.loop, UV_RUN_ONCE);
         /* Each further read would postpone the switch to the new key. */
-        ck_assert(!uv_is_active((uv_handle_t *)&f.rotation.retry_timer));
+        ck_assert(!uv_is_active((uv_handle_t *)&f.rotation.reread_timer));
         fixture_fini(&f);
 }
 
