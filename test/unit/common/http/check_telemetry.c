@@ -462,7 +462,14 @@ static void expect_probe(struct fixture *fx, int status, const char *body_prefix
         tcp_client_run_until(&fx->loop, probe_matches, &p);
 }
 
-/* This precedes the tests that let minutes of virtual time pass, because it compares the start time with the clock. */
+static time_t started_s;
+
+/* Other tests let minutes of virtual time pass, so the clock is read before any of them. */
+static void __attribute__((constructor)) note_start(void)
+{
+        started_s = time(NULL);
+}
+
 TEST(process_metrics_are_sane)
 {
         struct metrics *reg = metrics_new();
@@ -478,7 +485,7 @@ TEST(process_metrics_are_sane)
         ck_assert(series_value(p.open_fds) >= 3 && series_value(p.open_fds) < 200);
         ck_assert(series_value(p.max_fds) >= series_value(p.open_fds));
         ck_assert(series_value(p.cpu) > 0 && series_value(p.cpu) < 120);
-        ck_assert(fabs(series_value(p.start) - (double)time(NULL)) < 300);
+        ck_assert(fabs(series_value(p.start) - (double)started_s) < 300);
         ck_assert(series_value(metrics_with(p.build_info, VERSION)) == 1);
         metrics_free(reg);
 }
