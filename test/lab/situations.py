@@ -245,12 +245,17 @@ def speaker_stays_down(labs: Labs, stop: Callable[[Program], Any], seconds: floa
     return s.measure(lambda: stop(s.lab.speakers[s.owner.name]), seconds)
 
 
+def set_in_advertisement(s: Scenario, field: str, value: object) -> None:
+    """Sets a field in the spec of the L2Advertisement, and removes it when the scenario ends."""
+    path = f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad"
+    s.lab.api.patch(path, {"spec": {field: value}})
+    s.undo.callback(s.lab.api.patch, path, {"spec": {field: None}})
+
+
 def prefer(s: Scenario, node: Node) -> None:
     """Makes the L2Advertisement prefer the node."""
-    path = f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad"
-    s.lab.api.patch(path, {"spec": {"preferredNodeSelectors": [
-        {"weight": 100, "preference": {"matchLabels": {"kubernetes.io/hostname": node.name}}}]}})
-    s.undo.callback(s.lab.api.patch, path, {"spec": {"preferredNodeSelectors": None}})
+    set_in_advertisement(s, "preferredNodeSelectors",
+                         [{"weight": 100, "preference": {"matchLabels": {"kubernetes.io/hostname": node.name}}}])
 
 
 # ---- the owner's speaker runs, but its node does not forward ----

@@ -7,9 +7,8 @@ from collections.abc import Callable
 
 import pytest
 
-from test.lab import failover, lan, network
-from test.lab.api import METALLB
-from test.lab.lab import NAMESPACE, Node
+from test.lab import failover, lan, network, situations
+from test.lab.lab import Node
 from test.lab.process import NotYet
 from test.lab.scenario import Labs, Outcome, Scenario
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
@@ -73,17 +72,11 @@ def on_owner(command: str) -> Callable[[Scenario], None]:
     return lambda s: s.shell(s.owner.name, command)
 
 
-def announce_only_on_eth0(s: Scenario) -> None:
-    path = f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad"
-    s.lab.api.patch(path, {"spec": {"interfaces": ["eth0"]}})
-    s.undo.callback(s.lab.api.patch, path, {"spec": {"interfaces": None}})
-
-
 @pytest.mark.parametrize(("change", "is_fast"), [
     (on_owner("ip link delete card0; ip link add card0 type veth peer name card1; ip link set card0 up; ip link set card1 up"), True),
     (on_owner(f"ip -n {network.CLIENT.name} link set card1 down"), True),
     (on_owner("ip addr add 192.168.77.1/24 dev card0"), True),
-    (announce_only_on_eth0, True),
+    (lambda s: situations.set_in_advertisement(s, "interfaces", ["eth0"]), True),
     (on_owner("ip link set card0 address 02:00:00:00:77:01"), False)], ids=["replaced", "no-carrier", "address", "not-advertised", "stays"])
 def test_client_on_a_second_card_delays_a_takeover_only_while_it_can_be_there(labs: Labs, change: Callable[[Scenario], None],
                                                                               is_fast: bool) -> None:
