@@ -22,7 +22,8 @@ from test.lab.sandbox import ROOT
 DOCS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 MARKDOWN_PART = re.compile(r"^#+ (?P<heading>[^\n]*)$|^```(?P<kind>\w*)\n(?P<body>.*?)^```$|`(?P<spoken>(?:kubectl|helm) [^`]+)`",
                            re.M | re.S)
-COMMAND_LINE = re.compile(r"^(?:\w+=\$\()?(?:kubectl|helm) (?:[^\n]*<<EOF\n.*?^EOF|[^\n]*)$", re.M | re.S)
+# A command continues on the next line in a here-document, and within single quotes.
+COMMAND_LINE = re.compile(r"^(?:\w+=\$\()?(?:kubectl|helm) (?:[^\n]*<<EOF\n.*?^EOF|[^\n']*'[^'\n]*\n[^']*'[^\n]*|[^\n]*)$", re.M | re.S)
 BITNAMI_STEPS = ("migrate.md", "From Bitnami's chart")
 QUERY = re.compile(r"kubectl (get|describe|explain|label node|metallb)\b")
 PLACEHOLDERS = {"SERVICE": "web", "NODE": "node1", "REVISION": "1", "NAMESPACE": "metallb-system"}  # values that a reader would substitute
@@ -89,8 +90,11 @@ def commands() -> list[Command]:
     return found
 
 
-def run_doc_command(lab: Lab, command: str, directory: Path, timeout: float = 60) -> subprocess.CompletedProcess[str]:
-    """Runs a command as a reader would type it, in a directory that holds the files it names."""
+def run_doc_command(lab: Lab, command: str, directory: Path, timeout: float = 60, *, shell: str = "sh",
+                    kubernetes: str = "") -> subprocess.CompletedProcess[str]:
+    """Runs a command as a reader would type it, in a directory that holds the files it names. `kubernetes` chooses another kubectl than
+    the lab's."""
     text = re.sub(r"\b[A-Z]+\b", lambda m: PLACEHOLDERS.get(m[0], m[0]), command)
-    return lab.sandbox.run(["sh", "-c", f"cd {directory} && {text}"], netns=lab.cp.name, check=False, timeout=timeout, env={
-        "KUBECONFIG": str(lab.kubeconfig), "PATH": f"{lab.build}:{tools_dir() / lab.kubernetes}:{tools_dir()}:{os.environ['PATH']}"})
+    tools = tools_dir() / (kubernetes or lab.kubernetes)
+    return lab.sandbox.run([shell, "-c", f"cd {directory} && {text}"], netns=lab.cp.name, check=False, timeout=timeout, env={
+        "KUBECONFIG": str(lab.kubeconfig), "PATH": f"{lab.build}:{tools}:{tools_dir()}:{os.environ['PATH']}"})
