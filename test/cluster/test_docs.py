@@ -15,9 +15,8 @@ from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
 
 SKIPPED = {
-    "kubectl create -f services.json": "needs an empty cluster; covered by test/e2e/controller/test_restore.py",
-    "kubectl create -f backup.yaml": "as above",
-    "kubectl apply set-last-applied -f FILE": "follows a restore; covered by test/e2e/docs/test_docs.py",
+    "kubectl create -f backup.yaml": "needs an empty cluster; covered by test/e2e/docs/test_docs_restore.py",
+    "kubectl apply set-last-applied -f FILE": "as above",
     "helm template charts/metallb -f values.yaml": "this helm build needs --kube-version; covered by test/chart/test_values.py",
     "kubectl edit configmap kube-proxy -n kube-system": "kube-proxy is not a Pod here and has no ConfigMap",
     "kubectl rollout restart daemonset/kube-proxy -n kube-system": "as above",

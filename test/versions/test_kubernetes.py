@@ -105,10 +105,10 @@ def test_the_plugin_names_the_announcing_node(lab: Lab) -> None:
 
 
 def test_the_backup_has_only_loadbalancer_services(lab: Lab) -> None:
-    """The API server of 1.25 has no field selector for a Service's type."""
     r = run_doc_command(lab, blocks("operate.md", "Backup and restore", "sh")[0], lab.dir)
     assert r.returncode == 0, r.stderr
-    assert lab.kubectl("create", "--dry-run=client", "-o", "name", "-f", str(lab.dir / "services.json")).split() == ["service/web"]
+    (line,) = (lab.dir / "services.txt").read_text().splitlines()
+    assert line.startswith("default web ") and '"metallb.io/assigned-ips": "10.4.11.0' in line
 
 
 def test_no_request_is_invalid_or_deprecated(lab: Lab) -> None:

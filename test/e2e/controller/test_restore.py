@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from test.lab.api import METALLB
-from test.lab.doc_commands import blocks, run_doc_command, unchained
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 
@@ -78,17 +77,17 @@ def test_every_service_gets_its_ips_back(lab: Lab) -> None:
                      lambda: not (wrong := {n: v for n, v in ips(lab).items() if v != before[n]}) or NotYet(wrong), 60, pause=0.5)
 
 
-def test_the_commands_of_the_manual_keep_a_new_service_from_taking_an_ip(lab: Lab) -> None:
-    save, restore_all = blocks("operate.md", "Backup and restore", "sh")
+def test_exported_service_keeps_a_new_one_from_taking_its_ip(lab: Lab) -> None:
+    """The manual of 1.5.0 wrote this export to services.json."""
     create_pools(lab, ["a"])
     lab.service("web")
     ip = lab.wait_address("web")
-    assert run_doc_command(lab, save, lab.dir).returncode == 0
+    export = lab.kubectl("get", "services", "-A", "-o", r'jsonpath={range .items[?(@.spec.type=="LoadBalancer")]}{@}{"\n"}{end}')
     lab.api.delete(f"{SERVICES}/web")
     lab.remove("ipaddresspools", "a")
     lab.service("new")
-    for command in unchained(restore_all).splitlines():
-        assert run_doc_command(lab, command, lab.dir).returncode == 0
+    lab.kubectl("create", "-f", "-", input=export)
+    create_pools(lab, ["a"])
     assert lab.wait_address("web") == ip != lab.wait_address("new")
 
 

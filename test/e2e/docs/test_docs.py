@@ -1,21 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the examples in the docs: a real API server and the webhooks accept every object without a surprising warning, the chart has every
-value, and every flag exists. The backup restores a cluster. test/lab/doc_commands.py says which tests run the other commands."""
+value, and every flag exists. test/lab/doc_commands.py says which tests run the other commands."""
 from __future__ import annotations
 
-import json
 import re
-import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 import yaml
 
-from test.lab import doc_commands
-from test.lab.doc_commands import DOCS, run_doc_command
-from test.lab.lab import NAMESPACE, Lab
+from test.lab.doc_commands import DOCS
+from test.lab.lab import Lab
 from test.lab.sandbox import ROOT
 
 LAB = {"nodes": 1, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
@@ -93,98 +89,3 @@ def test_flags_exist(lab_with_webhooks: Lab, path: Path) -> None:
     known = set(re.findall(r"-([a-z][a-z0-9-]+)", "".join(r.stdout + r.stderr for r in ran)))
     named = set(re.findall(r"(?:controller|speaker|`) ?`?--([a-z][a-z0-9-]+)", path.read_text())) - FOREIGN_FLAGS
     assert named <= known, f"{path.name} names {named - known}"
-
-
-# ---- backup and restore ----
-
-BACKUP = ("operate.md", "Backup and restore")
-CALICO = """
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: bgppeers.crd.projectcalico.org}
-spec:
-  group: crd.projectcalico.org
-  scope: Cluster
-  names: {kind: BGPPeer, plural: bgppeers, singular: bgppeer}
-  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
-"""
-CONFIGURATION = [
-    ("v1beta1", "IPAddressPool", "routed", {"addresses": ["10.99.0.0/28", "fd00:99::/124"]}),
-    ("v1beta1", "L2Advertisement", "lan", {"ipAddressPools": ["routed"]}),
-    ("v1beta1", "Community", "names", {"communities": [{"name": "internal", "value": "64500:1"}]}),
-    ("v1beta2", "BGPPeer", "router", {"myASN": 64500, "peerASN": 64501, "peerAddress": "10.4.0.201", "enableGracefulRestart": True}),
-    ("v1beta1", "BGPAdvertisement", "routed", {"ipAddressPools": ["routed"], "peers": ["router"], "communities": ["internal"]})]
-WRITTEN_BY_THE_PROGRAMS = {"ConfigurationState", "ServiceL2Status", "ServiceBGPStatus"}
-
-
-@contextmanager
-def cluster_with_calico() -> Iterator[Lab]:
-    with Lab(nodes=1, webhooks=True, api_args=["--enable-aggregator-routing=true"]) as lab:
-        lab.apply(CALICO)
-        lab.kubectl("wait", "--for=condition=Established", "crd", "--all")
-        lab.apply({"apiVersion": "crd.projectcalico.org/v1", "kind": "BGPPeer", "metadata": {"name": "calico"}})
-        assert "projectcalico" in lab.kubectl("get", "bgppeers", "-o", "name"), "kubectl prefers Calico's CRD"
-        lab.kubectl("create", "namespace", "shop")
-        lab.start_programs()
-        lab.connect_webhooks()
-        yield lab
-
-
-def paste(lab: Lab, block: str) -> None:
-    r = run_doc_command(lab, block, lab.dir)
-    assert r.returncode == 0, r.stdout + r.stderr
-
-
-def quoted(text: str) -> str:
-    assert f"`{text}`" in doc_commands.section(*BACKUP)
-    return text
-
-
-def contents(lab: Lab) -> dict:
-    """Returns the LoadBalancer Services with their IPs, and the objects of every kind that users write. No kind may be empty."""
-    crds = [crd for crd in json.loads(lab.kubectl("get", "crds", "-o", "json"))["items"] if crd["spec"]["group"] == "metallb.io"]
-    found = [s | {"kind": "Service"} for s in lab.api.items("/api/v1/services") if s["spec"]["type"] == "LoadBalancer"]
-    for name in (crd["metadata"]["name"] for crd in crds if crd["spec"]["names"]["kind"] not in WRITTEN_BY_THE_PROGRAMS):
-        items = json.loads(lab.kubectl("get", name, "-A", "-o", "json"))["items"]
-        assert items, f"the cluster has no {name}"
-        found += items
-    for o in found:  # kubectl create rewrites this annotation
-        o["metadata"].setdefault("annotations", {}).pop("kubectl.kubernetes.io/last-applied-configuration", None)
-    return {(o["kind"], o["metadata"]["namespace"], o["metadata"]["name"]):
-            (o["spec"], o["metadata"].get("labels"), o["metadata"]["annotations"], o.get("status", {}).get("loadBalancer"))
-            for o in found}
-
-
-def test_the_backup_restores_a_cluster_that_has_calico(tmp_path: Path) -> None:
-    save, restore = doc_commands.blocks(*BACKUP, "sh")
-    # The IPs are assigned against the order of the export, so a restore that assigns them anew gives other ones.
-    services: list[tuple[str, str, dict]] = [
-        ("shop", "web", {"ipFamilyPolicy": "RequireDualStack", "labels": {"app": "web"}}),
-        ("default", "web", {"externalTrafficPolicy": "Local"}),
-        ("default", "db", {"annotations": {"note": 'two lines,\n"quotes" & <\u00fc>'}})]
-    manifests = yaml.safe_dump_all(
-        {"apiVersion": f"metallb.io/{version}", "kind": kind, "metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec}
-        for version, kind, name, spec in CONFIGURATION)
-    with cluster_with_calico() as old:
-        old.apply(manifests)
-        paste(old, doc_commands.blocks("bgp.md", "BFD", "sh")[0])
-        for namespace, name, fields in services:
-            old.service(name, namespace=namespace, **fields)
-            old.wait_address(name, namespace)
-        original = contents(old)
-        paste(old, save)
-        files = [shutil.copy(old.dir / name, tmp_path) for name in re.findall(r"> (\S+)", save)]
-    with cluster_with_calico() as new:
-        for file in files:
-            shutil.copy(file, new.dir)
-        paste(new, restore)
-        for namespace, name, _ in services:
-            new.wait_address(name, namespace)
-        assert contents(new) == original
-
-        assert run_doc_command(new, restore, new.dir).stderr.count(quoted("provided IP is already allocated")) == len(services)
-
-        (new.dir / "FILE").write_text(manifests)
-        assert quoted("must be specified for an update") in run_doc_command(new, "kubectl apply -f FILE", new.dir).stderr
-        paste(new, quoted("kubectl apply set-last-applied -f FILE") + " && kubectl apply -f FILE")
-        assert contents(new) == original

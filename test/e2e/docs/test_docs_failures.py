@@ -113,12 +113,6 @@ def migrated(lab: Lab, clone: Path) -> None:
     upgrade(lab)
 
 
-def backup(lab: Lab, clone: Path) -> None:
-    native(lab, clone)
-    (clone / "services.json").write_text(json.dumps(lab.service_object("web")))
-    (clone / "backup.yaml").write_text(yaml.safe_dump({**POOL, "metadata": {"name": "mine", "namespace": NAMESPACE}}))
-
-
 def kube_proxy(lab: Lab, clone: Path) -> None:
     native(lab, clone)
     metadata = {"name": "kube-proxy", "namespace": "kube-system"}
@@ -132,7 +126,6 @@ IN_CLUSTER = {
     "save-bitnami": (SAVE_BITNAMI, bitnami), "replace-bitnami": (REPLACE_BITNAMI, bitnami),
     "keep-frr-k8s": (KEEP_FRRK8S, frrk8s), "replace-node": (REPLACE_NODE, frrk8s_kept), "delete-frr-k8s": (DELETE_FRRK8S, frrk8s_kept),
     "roll-back": (blocks("migrate-by-hand.md", "Rolling back", "sh")[0], migrated),
-    "restore": (blocks("operate.md", "Backup and restore", "sh")[1], backup),
     "bfd": (blocks("bgp.md", "BFD", "sh")[0], native),
     "strict-arp": (blocks("troubleshoot.md", "Every node replies: kube-proxy in IPVS mode", "sh")[0], kube_proxy)}
 IN_REPOSITORY = dict(zip(("forward", "back"), blocks(*PARENT_STEPS, "sh")))
