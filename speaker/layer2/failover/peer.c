@@ -76,10 +76,11 @@ static void forget_peer(struct failover *fo, struct failover_peer *p)
         failover_peer_free(fo, p);
 }
 
+/* This node's own entry has no status. */
 static bool has_live_peer(const struct failover *fo)
 {
         for (const struct failover_peer *p = fo->peers; p; p = p->hh.next)
-                if (p != fo->self && p->status == FAILOVER_PEER_ALIVE)
+                if (p->status == FAILOVER_PEER_ALIVE)
                         return true;
         return false;
 }
