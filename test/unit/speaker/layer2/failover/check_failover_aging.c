@@ -153,14 +153,16 @@ TEST(route_that_is_missing_after_a_recovery_does_not_count_for_ten_minutes, .row
         EXPECT_EQ(vip()->tenure.provisional, _i % 2 == 0);
 }
 
-TEST(route_that_was_missing_before_a_recovery_still_counts)
+TEST(route_that_was_missing_before_a_recovery_counts_until_it_returns, .rows = 2)
 {
         start_as_standby(FIRST);
         t.no_default_route = t.hosts[GATEWAY].no_pings = true;
         failover_ask_witnesses(t.fo, vip(), 0, t.now_ms);
         interrupt_link();
+        t.no_default_route = !_i;
         power_off(0);
-        ck_assert(run_until(FAILOVER_ACTIVE, M_MS) < M_MS && !vip()->tenure.provisional);
+        ck_assert(run_until(FAILOVER_ACTIVE, M_MS) < M_MS);
+        EXPECT_EQ(vip()->tenure.provisional, _i);
 }
 
 /* ---- Interfaces ---- */
