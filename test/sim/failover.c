@@ -98,13 +98,15 @@ static void note_departures(const struct sim_failover_member *m, const struct fa
         const int index = other == SIM_NOBODY ? -1 : sim_failover_index(cluster, other, vip);
         const bool is_handed = ev->type == FAILOVER_EVENT_ACQUIRED && ev->cause == FAILOVER_CAUSE_HANDOVER;
         const bool gives_way = ev->type == FAILOVER_EVENT_LOST && ev->cause == FAILOVER_CAUSE_PEER_CONFLICT;
+        const bool was_provisional = index >= 0 && is_handed &&
+                !epoch_is_final(cluster->members[other]->failover->vips[index].epoch);
+        const bool lacks_messages = cluster->drops_messages && !cluster->management;
+        const bool loses_by_name =
+                index >= 0 && gives_way && lacks_messages && !sim_lan_has_address(cluster, other);
 
-        if (index < 0)
-                return;
-        if (is_handed && !epoch_is_final(cluster->members[other]->failover->vips[index].epoch))
+        if (was_provisional)
                 cluster->handed_provisionally |= UINT64_C(1) << vip % 64;
-        if (gives_way && cluster->drops_messages && !sim_lan_has_address(cluster, other) &&
-                !cluster->management)
+        if (loses_by_name)
                 cluster->won_by_name |= UINT64_C(1) << vip % 64;
 }
 
