@@ -114,8 +114,17 @@ static void log_fallback_once(struct elector *el)
                         F_STR("error", el->denial.text));
 }
 
-/* Admission webhooks see only writes. The warning about them has its own limit, because the first write that times out
- * is a renewal, which follows no read. */
+/* This warning has its own limit, because the first write that times out is a renewal, which follows no read. */
+static void log_write_timeout(struct elector *el)
+{
+        uint64_t suppressed = 0;
+
+        if (log_limit_ok(&el->timeout_log_limit, now(el), LOG_INTERVAL_MS, &suppressed))
+                log_warn("the leader-election Lease can be read, but its update times out, retrying; "
+                         "check the admission webhooks",
+                        F_STR("server", kube_server(el->k)), F_UINT("more", suppressed));
+}
+
 static void log_failure(struct elector *el, const struct kube_response *res)
 {
         const bool was_read =
@@ -124,14 +133,9 @@ static void log_failure(struct elector *el, const struct kube_response *res)
                 was_read && el->current_op.action != LEASE_READ && res->code == -ETIMEDOUT;
         uint64_t suppressed = 0;
 
-        if (only_writes_time_out) {
-                if (log_limit_ok(&el->timeout_log_limit, now(el), LOG_INTERVAL_MS, &suppressed))
-                        log_warn("the leader-election Lease can be read, but its update times out, retrying; "
-                                 "check the admission webhooks",
-                                F_STR("server", kube_server(el->k)), F_UINT("more", suppressed));
-                return;
-        }
-        if (log_limit_ok(&el->log_limit, now(el), LOG_INTERVAL_MS, &suppressed))
+        if (only_writes_time_out) /* Admission webhooks see only writes. */
+                log_write_timeout(el);
+        else if (log_limit_ok(&el->log_limit, now(el), LOG_INTERVAL_MS, &suppressed))
                 log_warn("cannot read or update the leader-election Lease, retrying",
                         F_STR("server", kube_server(el->k)), F_STR("error", res->error),
                         F_UINT("more", suppressed));

@@ -463,7 +463,7 @@ static const struct {
         const char *method;
         int fault;
         bool is_standby, points_to_webhooks;
-} failing_writes[] = {
+} lease_faults[] = {
         { "PUT", FAKE_CLUSTER_DELAY_REQUEST, false, true },
         { NULL, FAKE_CLUSTER_DELAY_REQUEST, false, false }, /* Reads time out too. */
         { NULL, FAKE_CLUSTER_DELAY_REQUEST, true,
@@ -471,27 +471,27 @@ static const struct {
         { "PUT", 500, false, false },
 };
 
-TEST(warning_points_to_webhooks_if_only_writes_time_out, .rows = ARRAY_LEN(failing_writes))
+TEST(warning_points_to_webhooks_if_only_writes_time_out, .rows = ARRAY_LEN(lease_faults))
 {
         FILE *log = tmpfile();
         struct fixture s;
 
         fixture_init(&s);
-        if (failing_writes[_i].is_standby)
+        if (lease_faults[_i].is_standby)
                 fake_cluster_put(s.api, "leases", LEASE_OF_A);
         s.b = start_elector(&s, "pod-b", on_b);
-        ck_assert(fake_run_until(&s.loop, failing_writes[_i].is_standby ? b_is_standby : b_leads, &s));
+        ck_assert(fake_run_until(&s.loop, lease_faults[_i].is_standby ? b_is_standby : b_leads, &s));
         fake_run_for(&s.loop, 500);
         ck_assert_int_eq(log_set_level("warn"), 0);
         log_set_fd(fileno(log));
-        s.fault = failing_writes[_i].fault;
-        s.fault_method = failing_writes[_i].method;
+        s.fault = lease_faults[_i].fault;
+        s.fault_method = lease_faults[_i].method;
         s.faults_left = 1000;
         fake_run_for(&s.loop, 40000);
         log_set_fd(STDOUT_FILENO);
         ck_assert(!s.b_leads);
         ck_assert_uint_eq(unit_count_log_lines(log, "check the admission webhooks"),
-                failing_writes[_i].points_to_webhooks);
+                lease_faults[_i].points_to_webhooks);
         ck_assert_uint_eq(unit_count_log_lines(log, "cannot read or update the leader-election Lease"), 1);
         (void)fclose(log);
         fixture_fini(&s);
