@@ -25,6 +25,12 @@ static struct keyring one_key(char c)
         return k;
 }
 
+/* Stays below Linux's ephemeral ports. A connection from such a port, even a closed one, blocks a bind to 0.0.0.0. */
+static uint16_t port_of_this_process(void)
+{
+        return (uint16_t)(20000 + getpid() % 10000);
+}
+
 /* ---- Membership ---- */
 
 static const struct {
@@ -839,7 +845,7 @@ TEST(binds_to_unassigned_address)
         struct memberlist *g = NULL;
         struct err e = { "" };
 
-        c.port = (uint16_t)(20000 + getpid() % 20000);
+        c.port = port_of_this_process();
         c.ctx = warning;
         c.warning = save_warning;
         loopback_members_init(&r);
@@ -862,7 +868,7 @@ TEST(wildcard_bind_uses_advertise_address)
         struct swim_addr at = loopback_members_addr(0);
         struct swim_member m;
 
-        at.port = c.port = (uint16_t)(20000 + getpid() % 20000);
+        at.port = c.port = port_of_this_process();
         loopback_members_init(&r);
         c.tuning = r.tuning;
         ck_assert_int_eq(memberlist_new(&r.m[0].g, &r.loop, &c, NULL), 0);
