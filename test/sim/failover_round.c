@@ -94,20 +94,46 @@ int sim_failover_run_event(uint64_t seed, unsigned members, bool trace)
         return run_single_event(r, seed % 16 == 15 ? EVENT_NO_FORWARDING : event_pick(r));
 }
 
+/* Draws surroundings until they suit the event. The seed that is returned gives the same ones at once. */
+static uint64_t find_seed(
+        uint64_t seed, unsigned members, const char *replay_flag, bool (*suits)(const struct schedule *))
+{
+        for (;; seed += UINT64_C(1) << 32) {
+                struct schedule *r = schedule_for_event(seed, members, replay_flag, false);
+                const bool is_found = suits(r) || r->failed;
+
+                (void)schedule_free(r);
+                if (is_found)
+                        return seed;
+        }
+}
+
+/* Without a gateway there is no route to lose. */
+static bool has_gateway(const struct schedule *r)
+{
+        return !r->cluster.no_gateway;
+}
+
 int sim_failover_run_lost_route(uint64_t seed, unsigned members, bool trace)
 {
-        struct schedule *r = schedule_for_event(seed, members, "--route-seed", trace);
+        const char *flag = "--route-seed";
+        const uint64_t found = find_seed(seed, members, flag, has_gateway);
 
-        /* Without a gateway there is no route to lose. */
-        return r->cluster.no_gateway ? schedule_free(r) : run_single_event(r, EVENT_LOST_ROUTE);
+        return run_single_event(schedule_for_event(found, members, flag, trace), EVENT_LOST_ROUTE);
+}
+
+/* A broken standby would keep the VIP for the whole hour, with MetalLB too. */
+static bool has_no_broken_node(const struct schedule *r)
+{
+        return r->broken_node == SIM_NOBODY;
 }
 
 int sim_failover_run_long_outage(uint64_t seed, unsigned members, bool trace)
 {
-        struct schedule *r = schedule_for_event(seed, members, "--long-outage-seed", trace);
+        const char *flag = "--long-outage-seed";
+        const uint64_t found = find_seed(seed, members, flag, has_no_broken_node);
 
-        /* A broken standby would keep the VIP for the whole hour, with MetalLB too. */
-        return r->broken_node != SIM_NOBODY ? schedule_free(r) : run_single_event(r, EVENT_LONG_OUTAGE);
+        return run_single_event(schedule_for_event(found, members, flag, trace), EVENT_LONG_OUTAGE);
 }
 
 static void interrupt_link(struct schedule *r, unsigned node, uint64_t begin_ms, uint64_t duration_ms)
