@@ -93,22 +93,30 @@ def quoted(text: str) -> str:
     return text
 
 
+def install_with_helm(lab: Lab, app: Application, service: dict, version: int) -> None:
+    chart = lab.dir / f"chart-of-{app.name}"
+    (chart / "templates").mkdir(parents=True, exist_ok=True)
+    (chart / "Chart.yaml").write_text(f"apiVersion: v2\nname: {app.name}\nversion: {version}.0.0\n")
+    (chart / "templates/service.yaml").write_text(yaml.safe_dump(service))
+    paste(lab, f"{app.installer} upgrade --install {app.name} {chart} -n {app.namespace}")
+
+
+def install_with_owner(lab: Lab, app: Application, service: dict) -> None:
+    """Writes the Service as an operator does. A ConfigMap stands for the operator's resource."""
+    lab.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": app.name, "namespace": app.namespace}})
+    uid = lab.api.get(f"/api/v1/namespaces/{app.namespace}/configmaps/{app.name}")["metadata"]["uid"]
+    service["metadata"]["ownerReferences"] = [{"apiVersion": "v1", "kind": "ConfigMap", "name": app.name, "uid": uid}]
+    lab.kubectl("apply", "--server-side", "--field-manager=operator", "-f", "-", input=json.dumps(service))
+
+
 def install(lab: Lab, app: Application, version: int) -> None:
     """Installs or upgrades an application. Each version has another target port."""
     service = lab.service_object(app.name, namespace=app.namespace, target=8080 + version, **app.fields)
     lab.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": app.namespace}})
     if app.installer.startswith("helm"):
-        chart = lab.dir / f"chart-of-{app.name}"
-        (chart / "templates").mkdir(parents=True, exist_ok=True)
-        (chart / "Chart.yaml").write_text(f"apiVersion: v2\nname: {app.name}\nversion: {version}.0.0\n")
-        (chart / "templates/service.yaml").write_text(yaml.safe_dump(service))
-        paste(lab, f"{app.installer} upgrade --install {app.name} {chart} -n {app.namespace}")
+        install_with_helm(lab, app, service, version)
     elif app.installer == "owner":
-        metadata = {"name": app.name, "namespace": app.namespace}
-        lab.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})
-        uid = lab.api.get(f"/api/v1/namespaces/{app.namespace}/configmaps/{app.name}")["metadata"]["uid"]
-        service["metadata"]["ownerReferences"] = [{"apiVersion": "v1", "kind": "ConfigMap", "name": app.name, "uid": uid}]
-        lab.kubectl("apply", "--server-side", "--field-manager=operator", "-f", "-", input=json.dumps(service))
+        install_with_owner(lab, app, service)
     else:
         lab.kubectl(*app.installer.split(), "-f", "-", input=json.dumps(service))
 
