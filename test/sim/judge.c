@@ -137,7 +137,7 @@ static bool is_probing(const struct sim_failover *cluster, unsigned vip)
         return false;
 }
 
-/* "Without a known gateway, the side without clients can win. So it can if the IP is handed over within that side." */
+/* "The side without clients can win if no gateway is known, or if the IP was handed over within that side." */
 static bool wrong_side_may_win(const struct schedule *r, unsigned vip)
 {
         return (r->cluster.no_gateway || sim_bit(r->cluster.handed_provisionally, vip)) &&
