@@ -137,10 +137,10 @@ static bool is_probing(const struct sim_failover *cluster, unsigned vip)
         return false;
 }
 
-/* "The side without clients can win if no gateway is known, or if the IP was handed over within that side." */
-static bool wrong_side_may_win(const struct schedule *r, unsigned vip)
+/* "The side without clients can win if no gateway is known" */
+static bool wrong_side_may_win(const struct schedule *r)
 {
-        return (r->cluster.no_gateway || sim_bit(r->cluster.handed_provisionally, vip)) &&
+        return r->cluster.no_gateway &&
                 (faults_include(r, FAULT_LAN_PARTITION) || r->events[0].kind == EVENT_SWITCH_REBOOT);
 }
 
@@ -151,7 +151,7 @@ static bool wrong_side_has_won(const struct schedule *r, unsigned vip)
         const bool keeps_serving =
                 metallb_at == r->metallb.first[vip] && sim_carries_traffic(cluster, metallb_at);
 
-        return wrong_side_may_win(r, vip) && keeps_serving && !sim_failover_answers(cluster, metallb_at, vip);
+        return wrong_side_may_win(r) && keeps_serving && !sim_failover_answers(cluster, metallb_at, vip);
 }
 
 bool judge_is_departure(const struct schedule *r, unsigned vip)
@@ -416,7 +416,11 @@ static void check_moves(struct schedule *r, unsigned vip)
         const unsigned moves = r->cluster.clients[vip].moves, metallb = metallb_moves(&r->judge, vip);
         /* "A node that has lost its address can win a conflict by its name. A third node then takes over, which is one more move." */
         const unsigned detours = sim_bit(r->cluster.won_by_name, vip);
-        const unsigned exempt = (wrong_side_may_win(r, vip) ? 2 : 0) + detours + v->exempt_moves;
+        /* "The side without clients can win ... if the IP was handed over within that side." */
+        const bool handed_behind_partition =
+                sim_bit(r->cluster.handed_provisionally, vip) && faults_include(r, FAULT_LAN_PARTITION);
+        const bool may_move_and_return = wrong_side_may_win(r) || handed_behind_partition;
+        const unsigned exempt = (may_move_and_return ? 2 : 0) + detours + v->exempt_moves;
 
         if (moves > MAX(metallb, 2 * v->failures) + exempt + v->met_broken_node)
                 schedule_fail(r, NO_NEEDLESS_MOVE, vip,
