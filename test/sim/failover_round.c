@@ -118,8 +118,11 @@ int sim_failover_run_lost_route(uint64_t seed, unsigned members, bool trace)
 {
         const char *flag = "--route-seed";
         const uint64_t found = find_seed(seed, members, flag, has_gateway);
+        struct schedule *r = schedule_for_event(found, members, flag, trace);
 
-        return run_single_event(schedule_for_event(found, members, flag, trace), EVENT_LOST_ROUTE);
+        /* The standbys must know the gateway, and they repeat a lost ping to it only after M. */
+        schedule_run(r, r->s->now_ms + 2 * SIM_M(r));
+        return run_single_event(r, EVENT_LOST_ROUTE);
 }
 
 /* A broken standby would keep the VIP for the whole hour, with MetalLB too. */
