@@ -22,7 +22,7 @@ from test.lab import failover, lingering, network
 from test.lab.client_traffic import EstablishedConnections, TcpProber
 from test.lab.election import ranking
 from test.lab.lab import Lab, Node, Pod
-from test.lab.process import NotYet
+from test.lab.process import Late, NotYet
 
 POOL4, POOL6 = ipaddress.ip_network("10.4.8.0/21"), ipaddress.ip_network("fd00:10:4:0:fa::/112")
 SHORT_FAILBACK = "--failback-delay=1"
@@ -30,6 +30,7 @@ METRICS_ARGS = ["--metrics-plain-http", "--port=9120"]
 SETTLE_S = 1.5  # longer than SHORT_FAILBACK, and than one round of the forwarding check
 CONNECTIONS = 20  # established connections per IP
 AFTERMATH_OUTAGE_S = 3  # a later outage than the fault's own may come from a second move, or from a busy machine
+CATCH_UP_S = 3  # longer than kube-proxy's minimum sync period, and shorter than the start of a new lab
 NEVER = float("inf")
 MOVES_METRIC = "metallb_layer2_moves_total"
 
@@ -157,9 +158,8 @@ class Scenario:
             self.create(name)
         for name, owner in zip(names, owners):
             self.wait_owner(owner, self.services[name])
-        for node in self.lab.nodes:
-            if node.kube_proxy and node.kube_proxy.alive:
-                self.wait_rules(node)
+        for node in self._nodes_with_kube_proxy():
+            self.wait_rules(node)
         for ip in self.ips:
             self.lab.wait_for(f"{ip} leads to the Pod", lambda ip=ip: self.lab.client.tcp(ip))
 
@@ -174,9 +174,19 @@ class Scenario:
 
     def wait_rules(self, node: Node) -> None:
         """Waits until kube-proxy on the node has rules for all IPs."""
+        self.lab.wait_for(f"kube-proxy on {node.name} has written its rules", lambda: self._ips_with_rules(node) == set(self.ips), 30)
+
+    def wait_rules_removed(self) -> None:
+        """Waits briefly until every kube-proxy has seen the deletion of the Services. Raises Late otherwise."""
+        self.lab.wait_for("every kube-proxy has removed its rules",
+                          lambda: not any(map(self._ips_with_rules, self._nodes_with_kube_proxy())), CATCH_UP_S)
+
+    def _nodes_with_kube_proxy(self) -> list[Node]:
+        return [node for node in self.lab.nodes if node.kube_proxy and node.kube_proxy.alive]
+
+    def _ips_with_rules(self, node: Node) -> set[str]:
         command = "nft list ruleset" if self.lab.proxy_mode == "nftables" else "iptables-save; ip6tables-save"
-        self.lab.wait_for(f"kube-proxy on {node.name} has written its rules",
-                          lambda: set(self.ips) <= set(re.findall(r"[0-9a-f.:]+", node.exec("sh", "-c", command))), 30)
+        return set(self.ips) & set(re.findall(r"[0-9a-f.:]+", node.exec("sh", "-c", command)))
 
     # ---- common faults ----
 
@@ -348,6 +358,16 @@ class Labs:
         finally:
             if not scenario.reusable:
                 self._close_lab()
+        if scenario.reusable:
+            self._close_lab_if_behind(scenario)
+
+    def _close_lab_if_behind(self, ended: Scenario) -> None:
+        """After an outage, a kube-proxy hears from the API server only at the next TCP retransmission. Until then its node would not
+        forward for the next scenario's Services, and the speakers would rightly move their IPs."""
+        try:
+            ended.wait_rules_removed()
+        except Late:
+            self._close_lab()
 
     @staticmethod
     def _prepare(lab: Lab) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from test.lab import failover, lan, network, situations
-from test.lab.lab import Node
+from test.lab.lab import API_PORT, Node
 from test.lab.process import NotYet
 from test.lab.scenario import Labs, Outcome, Scenario
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
@@ -92,6 +92,20 @@ def test_client_on_a_second_card_delays_a_takeover_only_while_it_can_be_there(la
     outcome = s.measure(lambda: s.power_off(s.owner), 3 if is_fast else 7, interval=0.05)
     assert_moved_once(outcome, 1.5 if is_fast else 7)
     assert is_fast or outcome.ips[s.ips[0]].outage > 4, outcome
+
+
+def test_scenario_does_not_inherit_a_late_kube_proxy(labs: Labs) -> None:
+    """Tests the lab. TCP retransmits after about 13 and 26 s, so the owner's kube-proxy stays behind long after this outage has ended.
+    The next scenario would then begin with a move, because the owner really does not forward."""
+    s = labs.scenario()
+    s.serve()
+    s.shell(s.owner.name, f"nft 'add table ip outage; add chain ip outage input {{ type filter hook input priority 0; }}; "
+            f"add rule ip outage input tcp sport {API_PORT} drop'", undo="nft delete table ip outage")
+    s.label(s.owner, "example.com/outage")  # gives the API server something to send
+    time.sleep(14)
+    s = labs.scenario()
+    s.serve()
+    assert not s.counted_moves()
 
 
 def test_takeover_that_no_client_saw_is_not_reported(labs: Labs) -> None:
