@@ -429,15 +429,15 @@ def packets_at_rest(labs: Labs, services: int) -> tuple[dict[str, float], dict[s
     """Returns the packets per second between the owner and the standby by sender and protocol, first without Services and then with
     `services` of them. Their broadcasts count too.
 
-    The periodic announcements and the self-test are off, because they have their own rate per IP. A push/pull of memberlist counts as one
-    packet, because it comes every 30 s and would otherwise distort the one measurement that it falls into."""
+    The periodic announcements and the self-test are off, because they have their own rate per IP. A TCP connection of memberlist counts as
+    one packet, because a push/pull comes every 30 s and would otherwise distort the one measurement that it falls into."""
     s = labs.scenario("--refresh-interval=0", "--self-test-interval=0")
     a, b, seconds = s.owner.mac, s.standby.mac, 8
     of_both = f"(ether host {a} and ether host {b}) or (ether multicast and (ether src {a} or ether src {b}))"
-    rest_of_push_pull = f"ip and tcp port {GOSSIP_PORT} and tcp[tcpflags] != tcp-syn"
+    rest_of_connection = f"ip and tcp port {GOSSIP_PORT} and tcp[tcpflags] != tcp-syn"
 
     def rate() -> dict[str, float]:
-        seen = record(s, f"({of_both}) and not ({rest_of_push_pull})", lambda: time.sleep(seconds + 0.5))
+        seen = record(s, f"({of_both}) and not ({rest_of_connection})", lambda: time.sleep(seconds + 0.5))
         now = time.time()
         counts = collections.Counter(f"{s.lab.node_of_mac(frames.mac_text(f[6:12])).name} type {f[12:14].hex()}/{frames.transport(f)[0]}"
                                      for at, f in seen if now - seconds - 0.25 <= at < now - 0.25)
