@@ -94,7 +94,7 @@ int sim_failover_run_event(uint64_t seed, unsigned members, bool trace)
         return run_single_event(r, seed % 16 == 15 ? EVENT_NO_FORWARDING : event_pick(r));
 }
 
-/* Draws surroundings until they suit the event. The seed that is returned gives the same ones at once. */
+/* Returns the first seed, starting with @seed, whose surroundings suit the event. */
 static uint64_t find_seed(
         uint64_t seed, unsigned members, const char *replay_flag, bool (*suits)(const struct schedule *))
 {
