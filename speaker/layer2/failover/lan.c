@@ -106,7 +106,7 @@ static void ping_candidate(struct failover *fo, const struct failover_vip *v, si
 }
 
 /* A route that is learned from the router goes with the carrier, and stays away for as long as the router is out of
- * reach. So a route that is first missed soon after a recovery does not show that the LAN has no gateway. */
+ * reach. So soon after a recovery, a node does not begin to take a missing route as proof that there is no gateway. */
 static void update_default_route(struct failover *fo, struct failover_lan *lan, uint64_t now_ms)
 {
         const bool may_return =
