@@ -29,6 +29,8 @@ from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.sandbox import ROOT
 
+pytest.register_assert_rewrite("test.lab.scenario_checks")  # test files import it before pytest reads their `pytest_plugins`
+
 FAILED_LOGS = ROOT / "build/lab-logs"  # receives the logs of a lab in which a test failed
 # Reports from builds such as LAB_BUILD=build/asan.
 SANITIZERS = re.compile(r"(Address|Leak|Thread|UndefinedBehavior)Sanitizer|runtime error:")

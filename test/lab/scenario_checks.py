@@ -49,9 +49,8 @@ def assert_stayed(outcome: Outcome) -> None:
 
 def assert_no_move_reported(outcome: Outcome) -> None:
     s = outcome.scenario
-    events, counts = [e["message"] for ip in outcome.ips for e in s.events("ipMoved", ip)], s.counted_moves()
-    assert not events, events
-    assert not counts, counts
+    assert not [e["message"] for ip in outcome.ips for e in s.events("ipMoved", ip)]
+    assert not s.counted_moves()
 
 
 def assert_moved_once(outcome: Outcome, outage: float) -> None:
