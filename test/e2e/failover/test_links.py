@@ -99,8 +99,7 @@ def test_scenario_does_not_inherit_a_late_kube_proxy(labs: Labs) -> None:
     The next scenario would then begin with a move, because the owner really does not forward."""
     s = labs.scenario()
     s.serve()
-    s.shell(s.owner.name, f"nft 'add table ip outage; add chain ip outage input {{ type filter hook input priority 0; }}; "
-            f"add rule ip outage input tcp sport {API_PORT} drop'", undo="nft delete table ip outage")
+    situations.filter_input(s, s.owner.name, f"tcp sport {API_PORT} drop")
     s.label(s.owner, "example.com/outage")  # gives the API server something to send
     time.sleep(14)
     s = labs.scenario()
