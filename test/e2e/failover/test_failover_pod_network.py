@@ -70,8 +70,8 @@ def test_policy_with_a_pod_on_every_node_moves_only_the_ips_of_a_broken_node(lab
     assert_no_move_reported(outcome)
     assert not warnings(s)
     outcome = s.measure(lambda: situations.flush_rules(s), 9, interval=0.05)
-    # A third of the SYNs fail through the other nodes too, so a burst proves the fault with a probability of 70 to 78%. The limit allows
-    # four bursts. For one of the two IPs that is too few in about 1% of the runs, and it then moves one burst (1.4 s) or more later.
+    # A third of the SYNs fail through the other nodes too, so one burst may not prove the fault. The limit allows four bursts, 1.4 s apart.
+    # Computed from exceeds_share(), not measured: a burst suffices in 70 to 78% of cases, so about 1% of the runs exceed the limit.
     assert_moved_once(outcome, 8)
     assert_move_reported(outcome, "notForwarding")
 
