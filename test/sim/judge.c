@@ -90,11 +90,15 @@ static bool is_in_failback_delay(const struct schedule *r, unsigned k)
 }
 
 /* Each Service that does not answer at all uses up one check. */
-static bool is_being_compared(const struct schedule *r)
+static bool is_being_compared(const struct schedule *r, unsigned better)
 {
-        const uint64_t checks_ms = (uint64_t)(r->cluster.n_vips + 1) * check_ms(r);
+        const bool never = r->cluster.failback_ms == FAILOVER_NO_FAILBACK;
+        /* Node @better cannot take the VIP by a failback then, so the owner's failure has to last for M. */
+        const bool needs_failure = never || r->cluster.nodes[better].failed_check;
+        const uint64_t checks_ms =
+                (uint64_t)(r->cluster.n_vips + 1) * check_ms(r) + (needs_failure ? SIM_M(r) : 0);
         /* A new speaker has to see that the endpoints do not change, before it can prove a node notForwarding. */
-        const uint64_t endpoints_ms = r->cluster.failback_ms == FAILOVER_NO_FAILBACK ? SIM_M(r) : 0;
+        const uint64_t endpoints_ms = never ? SIM_M(r) : 0;
 
         return r->s->now_ms < MAX(r->changed_ms, r->cluster.started_ms + endpoints_ms) + checks_ms;
 }
@@ -112,7 +116,7 @@ static bool waits_for_failback(const struct schedule *r, unsigned vip)
 
                 if (!is_broken_owner)
                         continue;
-                if (k == r->broken_node && is_being_compared(r))
+                if (k == r->broken_node && is_being_compared(r, better))
                         return true;
                 if (sim_failover_index(cluster, better, vip) < 0)
                         return true;

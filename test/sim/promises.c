@@ -5,8 +5,9 @@
 
 #define PROXY_MAX_MS   400 /* Longest silence of a speaker before a standby answers on its behalf. */
 #define HANDOVER_MS    500
-#define FORWARDING_MS  3000
-#define SLOW_PROOF_MS  12000 /* The same, if that takes several bursts. */
+#define OFF_LAN_MS     3000
+#define FORWARDING_MS  9000
+#define SLOW_PROOF_MS  16000 /* The same, if that takes several bursts. */
 #define STALE_OWNER_MS 3000
 #define SPEAKER_START_MS \
         1500 /* From the start of a speaker until it has resumed its IPs, with the exit of the old one. */
@@ -86,9 +87,9 @@ static uint64_t proxy_ms(const struct schedule *r, unsigned vip)
                        : NO_PROMISE;
 }
 
-static uint64_t forwarding_ms(const struct schedule *r, bool provable)
+static uint64_t forwarding_ms(const struct schedule *r, bool provable, uint64_t ms)
 {
-        return provable ? FORWARDING_MS + (SIM_T(r) > FAILOVER_TIME_MS ? SIM_T(r) : 0) : NO_PROMISE;
+        return provable ? ms + (SIM_T(r) > FAILOVER_TIME_MS ? SIM_T(r) : 0) : NO_PROMISE;
 }
 
 enum proof_speed { PROOF_NONE, PROOF_UNSURE, PROOF_SLOW, PROOF_AT_ONCE };
@@ -122,7 +123,7 @@ static uint64_t comparison_ms(const struct schedule *r, unsigned vip)
                 if (speed == PROOF_UNSURE || speed == PROOF_SLOW)
                         return SLOW_PROOF_MS;
         }
-        return forwarding_ms(r, provable);
+        return forwarding_ms(r, provable, FORWARDING_MS);
 }
 
 static uint64_t link_drop_ms(const struct schedule *r)
@@ -130,7 +131,7 @@ static uint64_t link_drop_ms(const struct schedule *r)
         const bool both_ways = faults_include(r, FAULT_NO_TX) && faults_include(r, FAULT_NO_RX);
 
         if (r->cluster.management)
-                return forwarding_ms(r, has_witness(r) && !r->cluster.drops_echo);
+                return forwarding_ms(r, has_witness(r) && !r->cluster.drops_echo, OFF_LAN_MS);
         return both_ways ? takeover_ms(r) : NO_PROMISE;
 }
 

@@ -27,12 +27,12 @@ static void start_check(
         struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
 {
         const bool was_healthy = s->pinged && s->verdict == VERDICT_PASSED;
-        const bool continues_failback = is_within(s->burst.started_ms, 2 * fo->ms.m, now_ms);
+        const bool follows_last_check = is_within(s->burst.started_ms, 2 * fo->ms.m, now_ms);
         struct failover_burst *b = &s->burst;
         struct failover_vip *v;
 
-        if (!continues_failback)
-                s->failback_ms = 0;
+        if (!follows_last_check)
+                s->failback_ms = s->failing_ms = 0;
         track_since(&s->failback_ms, s->decides_failback, now_ms);
         s->n_checks++;
         v = forwarding_choose_first(fo, p, s);
@@ -107,6 +107,7 @@ static void send_round(
                 ping_peer(fo, v, p, b, PING_VIP);
                 failover_ask_witnesses(fo, v, FIRST_WAIT * fo->ms.burst_gap, now_ms);
         }
+        b->sent_ms = now_ms;
         /* The last reply may take three round trips: the SYN, the path to the Pod, and address resolution. */
         s->next_ms = now_ms +
                 (b->round < BURST ? fo->ms.burst_gap

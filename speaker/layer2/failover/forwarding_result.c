@@ -64,6 +64,7 @@ void forwarding_conclude(struct failover *fo, struct failover_peer *p, struct fa
 
         s->next_ms = s->burst.started_ms + period_ms(p);
         s->burst.round = 0;
+        s->failing_ms = 0;
         s->verdict = verdict;
         s->verdict_ms = s->burst.for_failback ? now_ms : 0;
         if (verdict == VERDICT_NO_FORWARDING) /* The loss of a LAN does not follow the load. */
@@ -83,6 +84,21 @@ bool forwarding_take_witness(const struct failover *fo, struct failover_scope *s
         return answered;
 }
 
+/* A node fails the first comparison only once that failure has lasted for M. A firewall that reloads refuses new
+ * connections for a moment, and a move would reset the open ones that it keeps. */
+static void conclude_burst(
+        struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
+{
+        const enum failover_verdict verdict = failover_forwarding_verdict(&s->burst.evidence);
+        const uint64_t failing_ms = s->failing_ms != 0 ? s->failing_ms : s->burst.started_ms;
+        const bool is_new_failure = verdict == VERDICT_NO_FORWARDING && !failover_verdict_fails(s->verdict);
+        const bool may_be_brief = is_new_failure && s->burst.sent_ms - failing_ms < fo->ms.m;
+
+        forwarding_conclude(fo, p, s, may_be_brief ? VERDICT_WORSE : verdict, now_ms);
+        if (may_be_brief)
+                s->failing_ms = failing_ms;
+}
+
 void forwarding_end_burst(
         struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
 {
@@ -98,7 +114,7 @@ void forwarding_end_burst(
         bool is_unproven;
 
         e->comparable = v && failover_desired(fo, v)->comparable && v->endpoints_ms + fo->ms.m <= now_ms;
-        e->has_failed = failover_verdict_fails(s->verdict);
+        e->has_failed = failover_verdict_fails(s->verdict) || s->failing_ms != 0;
         e->used_to_ping = s->pinged;
         e->witnessed = forwarding_take_witness(fo, s, now_ms) && b->early_witness;
         e->third_node.trusted = third && forwarding_is_trusted(fo, third->peer, now_ms);
@@ -106,7 +122,7 @@ void forwarding_end_burst(
         p->burst_failed_ms = now_ms;
         if (v)
                 v->answers = passed_elsewhere;
-        forwarding_conclude(fo, p, s, failover_forwarding_verdict(e), now_ms);
+        conclude_burst(fo, p, s, now_ms);
         is_unproven = s->verdict == VERDICT_LOCAL_PODS && e->comparable;
         if (is_unproven)
                 report_unproven(fo, p, s, v, now_ms);

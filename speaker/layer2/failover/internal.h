@@ -74,6 +74,7 @@ struct failover_path { /* An owner's node on one LAN on which it has VIPs. */
 struct failover_burst { /* The current or last forwarding check of a scope. */
         unsigned round; /* Number of rounds sent; 0 if the check has ended. */
         uint64_t started_ms;
+        uint64_t sent_ms; /* When the last round of the burst was sent. */
         uint32_t token;
         bool for_failback;
         bool by_syn; /* The check waits for a SYN-ACK. Otherwise a reply to a ping ends it. */
@@ -97,6 +98,8 @@ struct failover_scope { /* The forwarding check of one peer, for the VIPs of one
         enum failover_verdict verdict;
         uint64_t verdict_ms; /* When a check that is valid for a failback last ended; 0 if none has. */
         uint64_t failback_ms; /* Since when the checks decide a failback; 0 if they do not. */
+        /* Since when each check has failed the first comparison, while that is less than M; otherwise 0. */
+        uint64_t failing_ms;
         uint64_t next_ms; /* When the next round or check is due. */
         /* When a comparison last ended with VERDICT_LOCAL_PODS; 0 if none has recently. */
         uint64_t unproven_ms;

@@ -111,7 +111,8 @@ enum failover_verdict {
         VERDICT_NONE, /* No check has ended yet. */
         VERDICT_PASSED,
         VERDICT_INCONCLUSIVE,
-        /* Only this node passes the SYNs, or only it reaches the clients. That decides a failback, but is no failure. */
+        /* Only this node passes the SYNs, or only it reaches the clients, or a failure has not lasted for M yet. That decides
+         * a failback, but is no failure. */
         VERDICT_WORSE,
         /* The SYNs pass through another node, but the node's local Pods can explain that. This is no failure, and can
          * end a failback delay but not prolong it, because that is what MetalLB would do. */

@@ -31,7 +31,7 @@
 #define FAILOVER_FAILBACK_MAX_MS 300000u
 /* A silent node is remembered and asked for this long, because it may only be behind a partition. */
 #define FAILOVER_FORGET_MS 3600000
-/* Interval between forwarding checks. With the burst that follows, a fault is found within 3 s. */
+/* Interval between forwarding checks. With the burst that follows, a node that has left the LAN is found within 3 s. */
 #define FAILOVER_CHECK_PERIOD_MS 1400
 /* A failure that local Pods can explain is reported for this long, because some checks in between may pass. */
 #define FAILOVER_UNPROVEN_MS 60000

@@ -17,6 +17,8 @@
 #define LAN     1
 #define VIPS    200
 #define NO_LIST "-" /* Stands for a VIP without a candidate list. */
+/* A node that stops forwarding fails the check within this time. */
+#define NOT_FORWARDING_MS 7000
 
 enum { SELF = 1, NODES = 8, FOREIGN = NODES, GATEWAY, NEIGHBOR, HOSTS };
 enum script_speaker { SPEAKER_CURRENT, SPEAKER_EARLIER, SPEAKER_LEGACY, SPEAKER_NONE };

@@ -6,6 +6,8 @@
 #include "test/lib/unit.h"
 
 #define A "10.0.0.1" /* The first VIP of most tests. */
+/* A node that stops forwarding loses its VIPs within this time. */
+#define NOT_FORWARDING_MS 7000
 
 static struct failover_fixture w;
 

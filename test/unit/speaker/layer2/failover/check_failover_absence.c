@@ -424,7 +424,7 @@ TEST(failed_owner_without_a_speaker_is_replaced_after_t, .rows = 2)
 {
         start_as_standby(FIRST);
         t.hosts[0].no_forwarding = true;
-        run(3000);
+        run(NOT_FORWARDING_MS);
         if (_i)
                 say(2, OWNERSHIP_STANDBY, 3, OWNERSHIP_FAILED); /* This node would do no better. */
         restart_speaker(0);
@@ -437,7 +437,7 @@ TEST(failed_owner_keeps_the_vip_if_the_first_standby_has_failed_too)
 {
         start_as_standby(FIRST);
         t.hosts[0].no_forwarding = true;
-        run(3000);
+        run(NOT_FORWARDING_MS);
         t.hosts[2].says.fitness = FITNESS_NOT_FORWARDING;
         say(2, OWNERSHIP_STANDBY, 3, OWNERSHIP_FAILED);
         restart_speaker(0);
@@ -787,14 +787,14 @@ TEST(proof_that_comes_late_also_ends_the_wait_for_the_api_server, .rows = 3)
 
         t.conf.restart_grace_ms = M_MS - 500;
         start_as_standby(FIRST);
+        t.hosts[0].no_forwarding = rows[_i].stops_forwarding;
+        run(rows[_i].stops_forwarding ? 2200 : 0);
         t.no_api = true;
         if (rows[_i].announced)
                 restart_speaker(0);
         else
                 fall_silent(0);
-        run(2000);
-        t.hosts[0].no_forwarding = rows[_i].stops_forwarding;
-        run(1000);
+        run(3000);
         if (rows[_i].loses_power)
                 t.hosts[0].no_pings = t.hosts[0].no_forwarding = true;
         ck_assert(run_until(FAILOVER_ACTIVE, M_MS) < M_MS - 3000);

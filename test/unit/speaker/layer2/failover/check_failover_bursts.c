@@ -5,6 +5,7 @@
 #define FOLLOWED       "n0,n1,n2"
 #define BURST_SYNS     25
 #define REFERENCE_SYNS 16
+#define LASTING_BURSTS 4 /* This many take M. */
 #define GAP_MS         35
 #define CHECK_MS       1300 /* Longer than a burst, and shorter than the period. */
 /* The offsets of the tokens in forwarding.c, from that of the first SYN. */
@@ -37,10 +38,24 @@ static uint32_t start_failing_check(void)
         return t.seen.syn[0].token;
 }
 
-static void fail_check(void)
+/* True if the last burst has proven a failure, which need not have lasted for M. */
+static bool is_failing(void)
+{
+        return scope()->failing_ms != 0 || failover_verdict_fails(scope()->verdict);
+}
+
+static void fail_burst(void)
 {
         start_failing_check();
         run(CHECK_MS);
+        ck_assert(is_failing());
+}
+
+/* Only the last burst is t.seen. */
+static void fail_check(void)
+{
+        for (int i = 0; i < LASTING_BURSTS && !failover_verdict_fails(scope()->verdict); i++)
+                fail_burst();
         ck_assert(failover_verdict_fails(scope()->verdict));
 }
 
@@ -142,6 +157,8 @@ TEST(event_names_the_compared_vip_and_only_the_scope_is_told)
         start_as_standby(FOLLOWED);
         t.no_pods[2] = true;
         run(M_MS);
+        for (int i = 1; i < LASTING_BURSTS; i++)
+                fail_burst();
         scope()->first_cursor = 2;
         scope()->n_checks = 3;
         start_failing_check();
@@ -180,7 +197,7 @@ TEST(burst_has_a_fixed_size_and_also_tries_another_vip, .rows = 3)
         vip()->answers = _i != 2;
         start_failing_check();
         run(1150);
-        EXPECT_EQ(t.seen.n_events, 0);
+        ck_assert(!is_failing());
         run(100);
         EXPECT_EQ(t.seen.syns[0], BURST_SYNS + (_i == 1 ? 12 : 0));
         EXPECT_EQ(t.seen.syns[2], REFERENCE_SYNS);
@@ -223,6 +240,9 @@ TEST(trusted_third_node_is_preferred_and_no_other_counts, .rows = 8)
         start_failing_check();
         run(CHECK_MS);
         EXPECT_EQ(t.seen.syns[has_alternative && _i != 7 ? 3 : 2], REFERENCE_SYNS);
+        EXPECT_EQ(is_failing(), has_alternative || _i == 6);
+        if (is_failing())
+                fail_check();
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NOT_FORWARDING], has_alternative || _i == 6);
         EXPECT_EQ(failover_peer_has_failed(peer(0), t.now_ms), has_alternative || _i == 6);
 }
@@ -254,7 +274,7 @@ TEST(third_node_with_an_unknown_mac_address_never_has_its_turn, .rows = 4)
         memset(t.hosts[2].says.mac, 0, 6);
         start_as_standby("n0,n1,n2,n3");
         scope()->n_checks = _i;
-        fail_check();
+        fail_burst();
         EXPECT_EQ(t.seen.syns[3], REFERENCE_SYNS);
 }
 
@@ -445,7 +465,7 @@ TEST(stall_ends_a_burst)
         run(1100);
         failover_on_stall(t.fo, t.now_ms);
         run(200);
-        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NOT_FORWARDING], 0);
+        ck_assert(!is_failing());
 }
 
 TEST(node_has_not_left_the_lan_if_it_states_that_it_has_a_witness_too, .rows = 4)
@@ -999,7 +1019,7 @@ TEST(verdict_ends_when_the_peer_moves_to_another_interface, .rows = 3)
 {
         start_as_standby("n0,n1,n2");
         t.hosts[0].no_forwarding = true;
-        run(3000);
+        run(NOT_FORWARDING_MS);
         ck_assert(tell(0).flags & OWNERSHIP_FAILED);
         if (_i == 1)
                 t.hosts[0].says.mac[4]++;

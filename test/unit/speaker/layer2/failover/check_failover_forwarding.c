@@ -20,7 +20,7 @@ TEST(owner_that_stops_forwarding_hands_over, .rows = 20)
         failover_fixture_run(&w, 65 * (uint64_t)_i);
         set_forwarding(0, false);
         failover_fixture_run(&w, 120000);
-        expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
+        expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, NOT_FORWARDING_MS);
         ck_assert_int_eq(w.nodes[1].forwarding_warnings, 2);
         set_forwarding(0, true);
         failover_fixture_run(&w, DELAY_MS - 1000);
@@ -36,7 +36,7 @@ TEST(owner_without_speaker_and_forwarding_is_replaced)
         failover_fixture_run(&w, 5000);
         set_forwarding(0, false);
         failover_fixture_run(&w, 10000);
-        expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
+        expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, NOT_FORWARDING_MS);
 }
 
 /* The owner's VLAN is gone, but it has a carrier and gossips. */
@@ -69,7 +69,7 @@ TEST(only_the_failed_address_family_moves, .rows = 2)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), _i == 0);
         ck_assert_int_eq(failover_fixture_owner(&w, V6, 1), _i == 1);
         ck_assert_int_eq(failover_fixture_move_events(&w, FAILOVER_MOVE_NONE), 1);
-        ck_assert_uint_lt(w.outage_ms[_i], 3000);
+        ck_assert_uint_lt(w.outage_ms[_i], NOT_FORWARDING_MS);
 }
 
 TEST(warn_and_off_move_nothing, .rows = 2)

@@ -17,7 +17,7 @@ static void fail_with_pods_on(size_t candidate)
         t.vips[0].local_pods.percent[candidate] = DESIRED_ALL_LOCAL;
         start_as_standby(FOLLOWED);
         t.hosts[0].no_forwarding = true;
-        run(3000);
+        run(NOT_FORWARDING_MS);
 }
 
 TEST(only_the_node_of_the_pods_is_spared, .rows = 2)
@@ -96,7 +96,7 @@ TEST(another_service_still_fails_the_node, .rows = 2)
         t.vips[_i].local_pods.percent[FIRST] = DESIRED_ALL_LOCAL;
         start_as_standby(FOLLOWED);
         t.hosts[0].no_forwarding = true;
-        run(3000);
+        run(NOT_FORWARDING_MS);
         EXPECT_EQ(t.seen.events[FAILOVER_EVENT_NOT_FORWARDING], 1);
         run(10 * M_MS);
         EXPECT_EQ(t.seen.n_events, 1);

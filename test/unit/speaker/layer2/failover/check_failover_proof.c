@@ -302,7 +302,7 @@ TEST(changing_endpoints_fail_no_node)
                 failover_fixture_run(&w, M_MS - 100);
         }
         expect_no_move(0);
-        failover_fixture_run(&w, 3000);
+        failover_fixture_run(&w, NOT_FORWARDING_MS);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
 
@@ -312,7 +312,7 @@ TEST(rst_does_not_pass_the_check)
         w.nodes[0].resets = true;
         set_forwarding(0, false);
         failover_fixture_run(&w, 10000);
-        expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, 2999);
+        expect_one_move(1, FAILOVER_MOVE_NOT_FORWARDING, NOT_FORWARDING_MS);
 }
 
 TEST(node_that_never_forwarded_fails_the_check)
@@ -323,7 +323,7 @@ TEST(node_that_never_forwarded_fails_the_check)
         failover_fixture_kill(&w, 0);
         failover_fixture_run(&w, 20000);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 2);
-        ck_assert_uint_lt(w.outage_ms[0], 3000);
+        ck_assert_uint_lt(w.outage_ms[0], NOT_FORWARDING_MS);
 }
 
 /* Whichever node owns the VIP drops all SYNs, as when its conntrack table is full. */

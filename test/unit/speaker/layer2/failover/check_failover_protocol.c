@@ -150,10 +150,10 @@ TEST(false_syn_acks_hide_no_forwarding_failure, .rows = 2)
         failover_fixture_run(&w, 10000);
         w.nodes[0].no_forwarding[0] = true;
         if (_i)
-                replay(REVERSED, 3000);
+                replay(REVERSED, NOT_FORWARDING_MS);
         else
-                forge_replies(0, 3000);
-        failover_fixture_run(&w, 3000);
+                forge_replies(0, NOT_FORWARDING_MS);
+        failover_fixture_run(&w, NOT_FORWARDING_MS);
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 1);
 }
 
@@ -166,9 +166,9 @@ TEST(false_syn_acks_fail_no_owner, .rows = 3)
         w.tap = NULL;
         w.dead_pods_percent = 100;
         if (_i == 0)
-                replay(IN_ORDER, 3000);
+                replay(IN_ORDER, NOT_FORWARDING_MS);
         else
-                forge_replies((size_t)_i, 3000);
+                forge_replies((size_t)_i, NOT_FORWARDING_MS);
         failover_fixture_run(&w, 10000);
         ck_assert_int_eq(w.moves[0] + w.nodes[1].forwarding_warnings, 0);
 }

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests that the first comparison of the forwarding check fails a node only once it has done so for M. */
+#include "test/lib/speaker/failover_script.h"
+
+#define FOLLOWED  "n0,n1,n2"
+#define BRIEF_MS  (3 * FAILOVER_CHECK_PERIOD_MS - 100) /* Three bursts end in this time. */
+#define MINUTE_MS 60000
+
+static struct failover_scope *scope(void)
+{
+        return peer(0)->scopes;
+}
+
+static unsigned warnings(void)
+{
+        return t.seen.events[FAILOVER_EVENT_NOT_FORWARDING];
+}
+
+/* No SYN passes through n0 from the start of its next check on. */
+static void refuse(void)
+{
+        run(scope()->next_ms - t.now_ms - 1);
+        t.hosts[0].no_forwarding = true;
+}
+
+TEST(refusal_fails_a_node_only_if_it_lasts_for_m, .rows = 6)
+{
+        static const struct {
+                uint32_t failover_ms;
+                uint64_t refusal_ms;
+                bool fails;
+        } rows[] = {
+                { T_MS, M_MS - 1, false },
+                { T_MS, M_MS + 200, true },
+                { 4000, M_MS - 1, false }, /* One burst sends for 4.5 s, and then waits for 1.2 s. */
+                { 4000, 2 * M_MS + 200, true },
+                { 7000, 7000 - 1, false },
+                { 7000, 8000, true },
+        };
+
+        t.conf.failover_ms = rows[_i].failover_ms;
+        start_as_standby(FOLLOWED);
+        run(MINUTE_MS);
+        refuse();
+        run(rows[_i].refusal_ms);
+        t.hosts[0].no_forwarding = false;
+        run(MINUTE_MS);
+        EXPECT_EQ(warnings(), rows[_i].fails);
+        EXPECT_EQ(failover_peer_has_failed(peer(0), t.now_ms), rows[_i].fails);
+}
+
+TEST(syn_ack_starts_the_time_again)
+{
+        start_as_standby(FOLLOWED);
+        refuse();
+        run(BRIEF_MS);
+        reply(0, t.seen.syn[0].token);
+        run(BRIEF_MS);
+        EXPECT_EQ(warnings(), 0);
+        run(FAILOVER_CHECK_PERIOD_MS);
+        EXPECT_EQ(warnings(), 1);
+}
+
+static void drop_all_syns(bool on)
+{
+        t.no_pods[0] = on;
+}
+
+static void make_incomparable(bool on)
+{
+        t.vips[0].comparable = !on;
+        set_lists(FOLLOWED);
+}
+
+static void become_second_standby(bool on)
+{
+        set_lists(on ? "n0,n2,n1" : FOLLOWED);
+}
+
+/* No SYN-ACK tells n1 that the first refusal has ended. */
+TEST(refusals_do_not_add_up_across_checks_that_prove_nothing_or_do_not_run, .rows = 3)
+{
+        static void (*const interruptions[])(
+                bool on) = { drop_all_syns, make_incomparable, become_second_standby };
+
+        start_as_standby(FOLLOWED);
+        refuse();
+        run(BRIEF_MS);
+        interruptions[_i](true);
+        run(2 * MINUTE_MS);
+        interruptions[_i](false);
+        while (scope()->burst.round < 2)
+                run(1);
+        run(BRIEF_MS - 200);
+        EXPECT_EQ(warnings(), 0);
+        run(2 * M_MS);
+        EXPECT_EQ(warnings(), 1);
+}
+
+/* With a NetworkPolicy, only some bursts are a proof. Here the third node is no reference after the first one. */
+TEST(failure_lasts_while_syns_pass_only_elsewhere)
+{
+        start_as_standby(FOLLOWED);
+        refuse();
+        run(FAILOVER_CHECK_PERIOD_MS);
+        peer(2)->check_failed_ms = t.now_ms;
+        run(BRIEF_MS);
+        EXPECT_EQ(warnings(), 1);
+}
+
+/* A failure would also move the VIPs for which the owner is the best node. */
+TEST(brief_refusal_decides_a_failback_but_is_no_failure)
+{
+        start_as_standby("n1,n0,n2");
+        refuse();
+        run(BRIEF_MS);
+        EXPECT_EQ(failover_forwarding_compare(t.fo, vip(), peer(0), t.now_ms), VERDICT_WORSE);
+        EXPECT_EQ(warnings(), 0);
+}
+
+TEST(node_that_has_left_the_lan_fails_at_once)
+{
+        start_as_standby(FOLLOWED);
+        refuse();
+        t.hosts[0].no_pings = true;
+        run(FAILOVER_CHECK_PERIOD_MS);
+        EXPECT_EQ(scope()->verdict, VERDICT_NO_PINGS);
+}
+
+UNIT_MAIN(.setup = setup, .teardown = teardown);
