@@ -155,6 +155,18 @@ static void plan_rolling_update(struct schedule *r, struct event *e)
         }
 }
 
+/* A firewall that reloads refuses new connections for less than M. That happens again, up to three minutes later. */
+static void plan_brief_refusal(struct schedule *r, struct event *e)
+{
+        struct event again;
+
+        e->duration_ms = 1 + below(r, SIM_M(r) - 1);
+        again = *e;
+        again.begin_ms += e->duration_ms + SIM_M(r) + below(r, one_in(r, 4) ? 180000 : 10000);
+        (void)add(r, e, FAULT_NO_FORWARDING, 0);
+        (void)add(r, &again, FAULT_NO_FORWARDING, 0);
+}
+
 /* ---- Links ---- */
 
 static unsigned draw_flapping(struct schedule *r, struct event *e)
@@ -372,6 +384,7 @@ static const struct {
         [EVENT_POD_ROLLOUT] = { "Pod rollout", .plan = plan_pod_rollout },
         [EVENT_LOST_ROUTE] = { "lost route", .plan = plan_lost_route },
         [EVENT_LONG_OUTAGE] = { "long outage", .plan = plan_long_outage },
+        [EVENT_BRIEF_REFUSAL] = { "brief refusal", .plan = plan_brief_refusal },
 };
 
 const char *event_name(enum event_kind kind)

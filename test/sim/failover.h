@@ -321,6 +321,7 @@ void sim_lan_send(void *member, const struct failover_route *to, const uint8_t *
 int sim_failover_run_event(uint64_t seed, unsigned members, bool trace);
 int sim_failover_run_lost_route(uint64_t seed, unsigned members, bool trace); /* EVENT_LOST_ROUTE */
 int sim_failover_run_long_outage(uint64_t seed, unsigned members, bool trace); /* EVENT_LONG_OUTAGE */
+int sim_failover_run_brief_refusal(uint64_t seed, unsigned members, bool trace); /* EVENT_BRIEF_REFUSAL */
 /* The switch drops all frames of the first standby, four times. 3,000 successive seeds have every length up to 3 s. */
 int sim_failover_run_standby_outage(uint64_t seed, unsigned members, bool trace);
 int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace);

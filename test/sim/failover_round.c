@@ -139,6 +139,12 @@ int sim_failover_run_long_outage(uint64_t seed, unsigned members, bool trace)
         return run_single_event(schedule_for_event(found, members, flag, trace), EVENT_LONG_OUTAGE);
 }
 
+int sim_failover_run_brief_refusal(uint64_t seed, unsigned members, bool trace)
+{
+        return run_single_event(
+                schedule_for_event(seed, members, "--refusal-seed", trace), EVENT_BRIEF_REFUSAL);
+}
+
 static void interrupt_link(struct schedule *r, unsigned node, uint64_t begin_ms, uint64_t duration_ms)
 {
         const struct event e = { .kind = EVENT_LINK_DROP,

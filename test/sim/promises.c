@@ -178,6 +178,7 @@ bool promise_stay(const struct schedule *r, unsigned vip)
         case EVENT_ROLLING_UPDATE: return has_proxy(r, vip) && ends_within_grace(r);
         case EVENT_GOSSIP_CUT:
                 return can_test(r) && !r->cluster.drops_messages && r->broken_node == SIM_NOBODY;
+        case EVENT_BRIEF_REFUSAL: return true;
         default: return false;
         }
 }

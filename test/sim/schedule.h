@@ -101,6 +101,7 @@ enum event_kind {
         N_RANDOM_EVENT_KINDS, /* event_pick() does not return the following kinds, which have runs of their own. */
         EVENT_LOST_ROUTE = N_RANDOM_EVENT_KINDS,
         EVENT_LONG_OUTAGE,
+        EVENT_BRIEF_REFUSAL,
         N_EVENT_KINDS
 };
 
