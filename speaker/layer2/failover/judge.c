@@ -137,10 +137,11 @@ static enum failover_verdict if_paths_are_alike(
  * until the comparison shows no such difference any more. */
 enum failover_verdict failover_forwarding_verdict(const struct failover_burst_evidence *e)
 {
-        const bool left_lan = e->used_to_ping && !e->answers_pings;
+        /* A closed firewall drops pings, but not the SYNs that the tested node's speaker sends through this node. */
+        const bool has_path = e->answers_pings || e->this_node.passed > 0;
+        const bool left_lan = e->used_to_ping && !has_path;
         /* Otherwise the switch may only keep the nodes apart, or this node may be the one behind a partition. */
         const bool only_here_witnessed = e->witnessed && !e->peer_witnessed;
-        const bool has_path = e->answers_pings || e->this_node.passed > 0;
         const bool is_meaningful = has_path || only_here_witnessed;
         const bool still_differs = e->has_failed && e->third_node.passed + e->this_node.passed > 0;
 

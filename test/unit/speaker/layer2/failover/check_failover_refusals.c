@@ -127,4 +127,19 @@ TEST(node_that_has_left_the_lan_fails_at_once)
         EXPECT_EQ(scope()->verdict, VERDICT_NO_PINGS);
 }
 
+/* A closed firewall drops the pings too. The SYNs that n0 sends through n1 show that n0 is still on the LAN. */
+TEST(node_that_also_refuses_pings_fails_only_after_m, .rows = 2)
+{
+        const bool states_witness = _i;
+
+        start_as_standby(FOLLOWED);
+        refuse();
+        t.hosts[0].no_pings = true;
+        t.hosts[0].says.flags = OWNERSHIP_PASSED | (states_witness ? OWNERSHIP_HEARS_GATEWAY : 0);
+        run(BRIEF_MS);
+        EXPECT_EQ(warnings(), 0);
+        run(2 * FAILOVER_CHECK_PERIOD_MS);
+        EXPECT_EQ(scope()->verdict, VERDICT_NO_FORWARDING);
+}
+
 UNIT_MAIN(.setup = setup, .teardown = teardown);
