@@ -114,13 +114,15 @@ SITUATIONS = [
     OneOwner("power loss, gossip port closed", situations.power_loss_without_gossip, 5000),
     OneOwner("power loss, gossip port closed, probes dropped", partial(situations.power_loss_without_gossip, drop_probes=True), 5000),
     Move("power loss, API server down", situations.power_loss_without_api, 1000),
-    Move("owner loses the cluster link", partial(situations.cluster_link_loss, carrier=False), 3000),
+    Move("owner loses the cluster link", partial(situations.cluster_link_loss, carrier=False), situations.NOT_FORWARDING_S * 1000),
     Move("owner is cut off, but forwards", partial(situations.cut_off_but_forwarding, seconds=10)),
     Move("carrier loss", situations.carrier_loss, 1000),
     Move("carrier loss, 24 more interfaces", partial(situations.carrier_loss, more_interfaces=24), 1000),
     OneOwner("handover on isolated ports", situations.handover_on_isolated_ports, 1000),
-    *(Move(what, partial(situations.forwarding_fault, fault=fault), 3000) for what, fault in (
+    Situation("firewall closed for 3 s", situations.firewall_reload, None),
+    *(Move(what, partial(situations.forwarding_fault, fault=fault), situations.FORWARDING_FAULTS[fault] * 1000) for what, fault in (
         ("kube-proxy's rules flushed", situations.flush_rules), ("ip_forward=0", situations.disable_ipv4_forwarding),
+        ("firewall closed", situations.close_firewall),
         ("VLAN removed, carrier up", situations.remove_vlan), ("bridge's uplink unplugged", situations.unplug_bridge_uplink))),
     Move("2 of 5 nodes lose power", partial(situations.several_nodes_die, dead=2, nodes=5), 2000),
     Situation("rolling update, 8 nodes", partial(situations.rolling_update, nodes=8)),

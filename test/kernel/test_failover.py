@@ -12,15 +12,15 @@ from test.kernel.lab import FAILOVER_S, MAX_GAP_S, SERVICE, SERVICE_PATH, SYNC_S
 from test.kernel.networks import VLAN, Network
 from test.lab.client_traffic import TcpProber
 from test.lab.process import NotYet
+from test.lab.situations import NOT_FORWARDING_S
 
-DEFAULT_FAILOVER_S = 0.8
 VLAN_DEVICE = f"eth0.{VLAN}"
 
 
 def test_a_flushed_ipvs_table_moves_the_ip(lab: KernelLab) -> None:
-    """The IP stays on kube-ipvs0, so the owner's kernel refuses connections instead of dropping them. The limit is 3 s with the default
-    failover time, and grows with it."""
-    limit = 3 * FAILOVER_S / DEFAULT_FAILOVER_S
+    """The IP stays on kube-ipvs0, so the owner's kernel refuses connections instead of dropping them. A longer failover time than
+    the default adds to the limit."""
+    limit = NOT_FORWARDING_S + FAILOVER_S
     lab.prepare(Network(proxy_mode="ipvs"))
     lab.create_service()
     lab.start_speakers()

@@ -20,6 +20,9 @@ from test.lab.scenario import SETTLE_S, Labs, Outcome, Scenario
 
 METALLB_DETECTION_S = 5  # MetalLB notices a silent speaker after 5 to 7 s
 FORWARDING_SETTLE_S = METALLB_DETECTION_S + 1  # the forwarding check only uses a Service whose endpoints have not changed recently
+NOT_FORWARDING_S = 9  # an owner that does not forward loses its IPs within this time
+OFF_LAN_S = 3  # the same for an owner that has left the IPs' LAN
+FORWARDING_WINDOW_S = NOT_FORWARDING_S + 2.5
 GOSSIP_PORT = 7946
 
 # ---- the owner keeps serving ----
@@ -202,8 +205,8 @@ def cluster_link_loss(labs: Labs, carrier: bool) -> Outcome:
     s.serve(settle=FORWARDING_SETTLE_S)
     port = f"{s.owner.name}-m"
     if carrier:
-        return s.measure(lambda: lan.block_port(s, port), 6)
-    return s.measure(lambda: s.shell(network.SWITCH, f"ip link set {port} down", undo=f"ip link set {port} up"), 6)
+        return s.measure(lambda: lan.block_port(s, port), FORWARDING_WINDOW_S)
+    return s.measure(lambda: s.shell(network.SWITCH, f"ip link set {port} down", undo=f"ip link set {port} up"), FORWARDING_WINDOW_S)
 
 
 def cut_off_but_forwarding(labs: Labs, seconds: float) -> Outcome:
@@ -262,11 +265,12 @@ def prefer(s: Scenario, node: Node) -> None:
 
 
 def flush_rules(s: Scenario) -> None:
-    """Removes kube-proxy's rules. In iptables mode the chains stay, because kube-proxy repairs its rules if a chain is deleted."""
+    """Removes kube-proxy's rules, and pauses it, so that its periodic sync does not repair them."""
     proxy = s.owner.kube_proxy
     assert proxy
     s.undo.callback(proxy.start)
     s.undo.callback(proxy.kill)
+    proxy.pause()
     s.shell(s.owner.name, "nft flush ruleset" if s.lab.proxy_mode == "nftables" else "iptables -t nat -F; ip6tables -t nat -F")
 
 
@@ -286,30 +290,51 @@ def unplug_bridge_uplink(s: Scenario) -> None:
     s.owner.unplug()
 
 
-FORWARDING_FAULTS = (flush_rules, disable_ipv4_forwarding, disable_ipv6_forwarding, remove_vlan, unplug_bridge_uplink)
+def close_firewall(s: Scenario) -> None:
+    """Drops all but established connections, as firewalld does while it reloads. The lab reads the metrics on the loopback interface."""
+    chains = "".join(f"add chain inet closed {hook} {{ type filter hook {hook} priority 0; policy drop; }}; "
+                     f"add rule inet closed {hook} ct state established,related accept; " for hook in ("input", "forward", "output"))
+    s.shell(s.owner.name, f"nft 'add table inet closed; {chains} add rule inet closed input iif lo accept; "
+                          "add rule inet closed output oif lo accept'", undo="nft add table inet closed; nft delete table inet closed")
 
 
-def forwarding_fault(labs: Labs, fault: Callable[[Scenario], None], *args: str, proxy_mode: str = "nftables", nodes: int = 3) -> Outcome:
-    """Injects one of FORWARDING_FAULTS. Gossip uses the management LAN, so the speakers stay in contact."""
+# Each fault, and the limit for its outage.
+FORWARDING_FAULTS = {flush_rules: NOT_FORWARDING_S, disable_ipv4_forwarding: NOT_FORWARDING_S, disable_ipv6_forwarding: NOT_FORWARDING_S,
+                     close_firewall: NOT_FORWARDING_S, remove_vlan: OFF_LAN_S, unplug_bridge_uplink: OFF_LAN_S}
+
+
+def forwarding_fault(labs: Labs, fault: Callable[[Scenario], None], *args: str, proxy_mode: str = "nftables", nodes: int = 3,
+                     rest: float = FORWARDING_SETTLE_S) -> Outcome:
+    """Injects a fault, such as one of FORWARDING_FAULTS, after `rest` seconds. Gossip uses the management LAN, so the speakers stay in
+    contact."""
     s = labs.scenario(*args, gossip_on_mgmt=True, proxy_mode=proxy_mode, nodes=nodes)
     if fault is unplug_bridge_uplink:
         lan.put_on_bridge(s, s.owner)
-    s.serve(settle=FORWARDING_SETTLE_S)
-    return s.measure(lambda: fault(s), 5.5)
+    s.serve(settle=rest)
+    return s.measure(lambda: fault(s), FORWARDING_WINDOW_S)
+
+
+def firewall_reload(labs: Labs, rest: float = FORWARDING_SETTLE_S) -> Outcome:
+    """After `rest` seconds, the owner's firewall is closed for 3 s."""
+    def reload(s: Scenario) -> None:
+        close_firewall(s)
+        time.sleep(3)
+        s.shell(s.owner.name, "nft delete table inet closed")
+    return forwarding_fault(labs, reload, rest=rest)
 
 
 def flushed_rules_with_policy_local(labs: Labs) -> Outcome:
     s = labs.scenario(gossip_on_mgmt=True, proxy_mode="nftables", nodes=3)
     s.use_local_pods(*s.lab.nodes)
     s.serve(settle=FORWARDING_SETTLE_S)
-    return s.measure(lambda: flush_rules(s), 5.5)
+    return s.measure(lambda: flush_rules(s), FORWARDING_WINDOW_S)
 
 
 def all_pods_dead(labs: Labs, verdict: str, proxy_mode: str = "nftables") -> Outcome:
     """The only Pod stops serving, but stays in the EndpointSlice. `verdict` is what happens to a SYN: "drop" or "reject with tcp reset"."""
     s = labs.scenario(gossip_on_mgmt=True, proxy_mode=proxy_mode, nodes=3)
     s.serve(settle=FORWARDING_SETTLE_S)
-    return s.measure(lambda: filter_input(s, s.backend.name, f"tcp dport {s.lab.web[0].port} {verdict}"), 5.5)
+    return s.measure(lambda: filter_input(s, s.backend.name, f"tcp dport {s.lab.web[0].port} {verdict}"), FORWARDING_WINDOW_S)
 
 
 def filter_input(s: Scenario, host: str, *rules: str) -> None:
@@ -504,4 +529,4 @@ def flushed_rules_with_forged_replies(labs: Labs) -> Outcome:
         number = int.from_bytes(frame[start + 8:start + 12], "big")
         recorded += [(at, frame[:start + 8] + ((number + step) % 2**32).to_bytes(4, "big") + frame[start + 12:]) for step in range(1, 9)]
     replay(s, recorded)
-    return s.measure(lambda: flush_rules(s), 5.5)
+    return s.measure(lambda: flush_rules(s), FORWARDING_WINDOW_S)

@@ -13,11 +13,12 @@ from test.lab import network, situations
 from test.lab.capture import Capture
 from test.lab.doc_commands import blocks, run_doc_command
 from test.lab.scenario import NEVER, SETTLE_S, Labs, Outcome, Scenario
-from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported
+from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
 
 FORWARDING_CHECK = "metallb.io/forwarding-check"
+PINGS_EXPIRED_S = 40  # by then the owner has no conntrack entry for pings, so a closed firewall drops them too
 SYNS = "tcp[tcpflags] == tcp-syn or (ip6 proto 6 and ip6[53] == 2)"
 
 
@@ -38,6 +39,15 @@ def assert_broken_but_not_moved(outcome: Outcome) -> None:
 def test_dead_pods_move_nothing(labs: Labs, verdict: str) -> None:
     """No other node would do better."""
     assert_broken_but_not_moved(situations.all_pods_dead(labs, verdict))
+
+
+@pytest.mark.parametrize("rest", [situations.FORWARDING_SETTLE_S, PINGS_EXPIRED_S])
+def test_reload_of_the_firewall_moves_nothing(labs: Labs, rest: int) -> None:
+    outcome = situations.firewall_reload(labs, rest)
+    assert_stayed(outcome)
+    assert all(m.failed for m in outcome.ips.values()), f"the fault had no effect: {outcome}"
+    assert_no_move_reported(outcome)
+    assert not warnings(outcome)
 
 
 def test_service_with_the_policy_local_fails_no_node(labs: Labs) -> None:
@@ -61,17 +71,24 @@ def test_owner_cannot_forward(labs: Labs, proxy_mode: str, fault: Callable[[Scen
     outcome = situations.forwarding_fault(labs, fault, proxy_mode=proxy_mode)
     ip4, ip6 = outcome.ips
     unaffected = {"disable_ipv4_forwarding": ip6, "disable_ipv6_forwarding": ip4}.get(fault.__name__)
-    assert_moved_once(Outcome(outcome.scenario, {ip: m for ip, m in outcome.ips.items() if ip != unaffected}), 3)
+    affected = Outcome(outcome.scenario, {ip: m for ip, m in outcome.ips.items() if ip != unaffected})
+    assert_moved_once(affected, situations.FORWARDING_FAULTS[fault])
     if unaffected:
         assert outcome.ips[unaffected].moves <= 1 and outcome.ips[unaffected].failed == 0, outcome
     assert_move_reported(outcome, "notForwarding", *["linkDown"] * (fault is situations.unplug_bridge_uplink))
     assert warnings(outcome) or fault is situations.unplug_bridge_uplink
 
 
+def test_firewall_that_also_drops_pings_moves_the_ips(labs: Labs) -> None:
+    outcome = situations.forwarding_fault(labs, situations.close_firewall, rest=PINGS_EXPIRED_S)
+    assert_moved_once(outcome, situations.NOT_FORWARDING_S)
+    assert_move_reported(outcome, "notForwarding")
+
+
 def test_rules_flushed_with_two_nodes(labs: Labs) -> None:
     """The standby has no third node to compare the owner with."""
     outcome = situations.forwarding_fault(labs, situations.flush_rules, nodes=2)
-    assert_moved_once(outcome, 3)
+    assert_moved_once(outcome, situations.NOT_FORWARDING_S)
     assert_move_reported(outcome, "notForwarding")
 
 

@@ -58,7 +58,7 @@ def test_replayed_frames_keep_no_dead_owner_alive(labs: Labs) -> None:
 
 
 def test_forged_syn_acks_do_not_pass_the_forwarding_check(labs: Labs) -> None:
-    assert_moved_once(situations.flushed_rules_with_forged_replies(labs), 3)
+    assert_moved_once(situations.flushed_rules_with_forged_replies(labs), situations.NOT_FORWARDING_S)
 
 
 def test_new_service_while_the_elected_node_has_no_api_server(labs: Labs) -> None:
@@ -129,7 +129,7 @@ def test_power_loss_after_a_restart_without_the_api_server(labs: Labs) -> None:
 @pytest.mark.parametrize("carrier", [False, True], ids=["no-carrier", "carrier-up"])
 def test_owner_loses_the_cluster_link(labs: Labs, carrier: bool) -> None:
     outcome = situations.cluster_link_loss(labs, carrier)
-    assert_moved_once(outcome, 3)
+    assert_moved_once(outcome, situations.NOT_FORWARDING_S)
     assert_move_reported(outcome, "cutOff", "notForwarding")
 
 

@@ -20,6 +20,7 @@ from test.lab.scenario_checks import assert_move_reported, assert_moved_once, as
 
 pytest_plugins = ["test.lab.scenario_checks"]
 POLICY_S = float(os.environ.get("POLICY_S", "30"))
+SLOW_PROOF_S = 16  # the limit of docs/failover.md
 OFF_SUBNET_IP = "192.0.2.10"
 ADVICE = ("troubleshoot.md", "ARP works, but connections fail")
 
@@ -69,10 +70,10 @@ def test_policy_with_a_pod_on_every_node_moves_only_the_ips_of_a_broken_node(lab
     assert_stayed(outcome)
     assert_no_move_reported(outcome)
     assert not warnings(s)
-    outcome = s.measure(lambda: situations.flush_rules(s), 9, interval=0.05)
-    # A third of the SYNs fail through the other nodes too, so one burst may not prove the fault. The limit allows four bursts, 1.4 s apart.
-    # Computed from exceeds_share(), not measured: a burst suffices in 70 to 78% of cases, so about 1% of the runs exceed the limit.
-    assert_moved_once(outcome, 8)
+    outcome = s.measure(lambda: situations.flush_rules(s), SLOW_PROOF_S + 2.5, interval=0.05)
+    # A third of the SYNs fail through the other nodes too, so one burst may not prove the fault. The limit allows seven attempts.
+    # Computed from exceeds_share(), not measured: a burst suffices in 70 to 78% of cases, so under 0.05% of the runs exceed the limit.
+    assert_moved_once(outcome, SLOW_PROOF_S)
     assert_move_reported(outcome, "notForwarding")
 
 

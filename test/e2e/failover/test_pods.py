@@ -39,7 +39,7 @@ def test_session_affinity_to_an_unreachable_pod(labs: Labs) -> None:
 
     def cut_off_first_pod() -> None:
         situations.filter_input(s, s.backend.name, f"ip daddr {first.ip} drop", f"ip6 daddr {first.ip6} drop")
-        time.sleep(5)
+        time.sleep(situations.NOT_FORWARDING_S)
         s.shell(s.backend.name, "nft flush table inet fault")
     assert_no_node_blamed(s.measure(cut_off_first_pod, 3, interval=0.05, patience=8))
 
@@ -70,7 +70,7 @@ def test_successor_never_had_rules(labs: Labs) -> None:
     s.undo.callback(proxy.start)
     s.standby.exec("nft", "flush", "ruleset")
     s.serve(settle=situations.FORWARDING_SETTLE_S)
-    outcome = s.measure(lambda: s.power_off(s.owner), 10, interval=0.02)
+    outcome = s.measure(lambda: s.power_off(s.owner), situations.FORWARDING_WINDOW_S, interval=0.02)
     print(outcome)
     for m in outcome.ips.values():
-        assert m.outage < 5 and m.moves <= 2 and m.final == [s.backend.name], outcome
+        assert m.outage < situations.NOT_FORWARDING_S and m.moves <= 2 and m.final == [s.backend.name], outcome
