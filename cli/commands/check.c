@@ -178,6 +178,19 @@ static void check_pods(struct check_report *c)
                         n_ready < speakers ? ". `kubectl metallb speakers` shows which are not" : "");
 }
 
+/* Returns the fix if @message says that the network keeps the API server from MetalLB's webhook, or else "". */
+static const char *unreachable_webhook_fix(const char *message)
+{
+        static const char *const causes[] = { "deadline exceeded", "i/o timeout", "Client.Timeout",
+                "no route to host", "connection refused" };
+        const char *call = strstr(message, "metallb.io\": failed to call webhook");
+
+        for (size_t i = 0; call && i < ARRAY_LEN(causes); i++)
+                if (strstr(call, causes[i]))
+                        return ". Let the API server reach the controller's port 9443";
+        return "";
+}
+
 /* Tests the admission webhook by evaluating the response to a dry run that creates an invalid pool. The API
  * server's message is searched for "denied the request" to tell MetalLB's webhook apart from other webhooks
  * and from other errors. */
@@ -194,11 +207,12 @@ static void check_admission(struct check_report *c, const struct cli_check_probe
                 check_add_row(
                         c, CHECK_UNKNOWN, "admission", "the dry run did not reach the webhook: %s", message);
         else if (probes->dry_run_status / 100 != 2)
-                check_add_row(c, CHECK_FAIL, "admission", "pools cannot be changed: %s",
-                        message[0] ? message : "the API server does not respond");
+                check_add_row(c, CHECK_FAIL, "admission", "pools cannot be changed: %s%s",
+                        message[0] ? message : "the API server does not respond",
+                        unreachable_webhook_fix(message));
         else if (has_hook)
                 check_add_row(c, CHECK_FAIL, "admission",
-                        "an invalid pool would be accepted, because the webhook does not respond. Check the controller's log");
+                        "an invalid pool would be accepted, because the webhook does not respond. Check the controller's log, and let the API server reach its port 9443");
 }
 
 /* Checks the ValidatingWebhookConfigurations. Returns true if this installation has one, or if they cannot be

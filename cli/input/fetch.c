@@ -345,18 +345,26 @@ static int request_access_review(struct fetch_state *f, struct fetch_access_revi
 
 /* ---- Admission probe ---- */
 
+/* Longer than the API server's default wait for a webhook, 10 s, and shorter than the default of --timeout. */
+#define DRY_RUN_TIMEOUT_MS 12000
+
 static void on_dry_run(void *ctx, const struct kube_response *res)
 {
         struct fetch_state *f = ctx;
+        CLEANUP(json_deletep) cJSON *status = NULL;
+        const char *message = res->error;
 
         assert(f->n_in_flight > 0);
         f->n_in_flight--;
         if (f->closing)
                 return;
         f->conf->probes->dry_run_status = res->status;
+        /* res->error has only the start of a long message, and the cause is at its end. */
+        if (json_parse(&status, res->body, res->len) == 0)
+                message = json_str_at(status, "message", message);
         /* A message that is too long is truncated. */
         (void)snprintf(
-                f->conf->probes->dry_run_message, sizeof(f->conf->probes->dry_run_message), "%s", res->error);
+                f->conf->probes->dry_run_message, sizeof(f->conf->probes->dry_run_message), "%s", message);
         advance(f);
 }
 
@@ -365,7 +373,9 @@ static void on_dry_run(void *ctx, const struct kube_response *res)
 static int dry_run_invalid_pool(struct fetch_state *f)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT, body = BUF_INIT;
-        struct kube_call call = { .method = "POST", .on_done = on_dry_run, .ctx = f };
+        struct kube_call call = {
+                .method = "POST", .timeout_ms = DRY_RUN_TIMEOUT_MS, .on_done = on_dry_run, .ctx = f
+        };
         int r;
 
         kube_path(&path, "metallb.io", "v1beta1", f->snap->ns, "ipaddresspools", NULL, NULL);

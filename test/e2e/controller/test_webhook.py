@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 import time
 from typing import Any
 
@@ -230,6 +231,31 @@ def test_ca_bundle_injection_changes_no_other_field(lab: Lab) -> None:
         h["clientConfig"].pop("caBundle")
     assert after["webhooks"] == patched and after["metadata"]["annotations"]["mine"] == "yes"
     lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
+
+
+@pytest.mark.parametrize(("policy", "problem"), [
+    ("Fail", r'pools cannot be changed: .*failed calling webhook "ipaddresspoolvalidationwebhook.metallb.io".*timeout=10s": \S.{10,}'),
+    ("Ignore", "an invalid pool would be accepted, because the webhook does not respond")], ids=["Fail", "Ignore"])
+def test_check_names_a_webhook_behind_a_firewall(lab: Lab, policy: str, problem: str) -> None:
+    """The API server waits for the webhook for 10 s, and gives the cause at the end of a long message."""
+    def set_failure_policy(value: str) -> None:
+        hooks = lab.api.get(HOOKS)["webhooks"]
+        lab.api.patch(HOOKS, {"webhooks": [{**hook, "failurePolicy": value, "timeoutSeconds": 10} for hook in hooks]})
+
+    def nft(script: str) -> None:
+        lab.sandbox.run(["nft", script], netns=lab.cp.name)
+
+    set_failure_policy(policy)
+    nft("add table inet wall; add chain inet wall in { type filter hook input priority 0; }; add rule inet wall in tcp dport 9443 drop")
+    try:
+        r = lab.sandbox.run([str(lab.build / "kubectl-metallb"), "check"], netns=lab.cp.name, env={"KUBECONFIG": str(lab.kubeconfig)},
+                            check=False)
+    finally:
+        nft("delete table inet wall")
+        set_failure_policy("Fail")
+        lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab), 60)
+    print(r.stdout)
+    assert re.search(rf"(?m)^FAIL +admission +{problem}\. .*the API server reach .*port 9443$", r.stdout), r.stdout + r.stderr
 
 
 def test_bgp_objects_are_validated(lab: Lab) -> None:

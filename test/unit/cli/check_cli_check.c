@@ -231,7 +231,10 @@ static const struct {
         "labels: {kubernetes.io/service-name: w}}\nendpoints: [{nodeName: n1}]\n" \
         "---\napiVersion: admissionregistration.k8s.io/v1\nkind: ValidatingWebhookConfiguration\nmetadata: {name: hook}\n" \
         "webhooks: [{clientConfig: {service: {namespace: metallb-system, name: w}, caBundle: '" ca "'}}]\n"
-#define DENIED "admission webhook \"ipaddresspoolvalidationwebhook.metallb.io\" denied the request: no range"
+#define DENIED                      "admission webhook \"ipaddresspoolvalidationwebhook.metallb.io\" denied the request: no range"
+#define FAILED_CALL(webhook, cause) "failed calling webhook \"" webhook "\": failed to call webhook: " cause
+#define OWN_WEBHOOK                 "ipaddresspoolvalidationwebhook.metallb.io"
+#define OPEN_THE_PORT               ". Let the API server reach the controller's port 9443\n"
 
 /* Cases for the probe results: the response to the invalid pool, and missing RBAC permissions. */
 static const struct {
@@ -259,11 +262,25 @@ static const struct {
                 NULL,
                 "FAIL      admission           pools cannot be changed: failed calling webhook: connection refused\n",
                 CLI_EXIT_FINDINGS },
+        { "a firewall drops the calls", WEBHOOK("x"), 500,
+                FAILED_CALL(OWN_WEBHOOK, "context deadline exceeded"), NULL, NULL,
+                "FAIL      admission           pools cannot be changed: " FAILED_CALL(
+                        OWN_WEBHOOK, "context deadline exceeded") OPEN_THE_PORT,
+                CLI_EXIT_FINDINGS },
+        { "a firewall rejects the calls", WEBHOOK("x"), 500,
+                FAILED_CALL(OWN_WEBHOOK, "connect: no route to host"), NULL, NULL,
+                "no route to host" OPEN_THE_PORT, CLI_EXIT_FINDINGS },
+        { "the controller is not ready", WEBHOOK("x"), 500,
+                FAILED_CALL(OWN_WEBHOOK, "no endpoints available"), NULL, NULL, "no endpoints available\n",
+                CLI_EXIT_FINDINGS },
+        { "another webhook is unreachable", WEBHOOK("x"), 500,
+                FAILED_CALL("policy.example", "context deadline exceeded"), NULL, NULL,
+                "context deadline exceeded\n", CLI_EXIT_FINDINGS },
         { "the API server does not respond", WEBHOOK("x"), 0, "", NULL, NULL,
                 "FAIL      admission           pools cannot be changed: the API server does not respond\n",
                 CLI_EXIT_FINDINGS },
         { "the invalid pool is accepted", WEBHOOK("x"), 201, "", NULL, NULL,
-                "FAIL      admission           an invalid pool would be accepted, because the webhook does not respond. Check the controller's log\n",
+                "FAIL      admission           an invalid pool would be accepted, because the webhook does not respond. Check the controller's log, and let the API server reach its port 9443\n",
                 CLI_EXIT_FINDINGS },
         { "all permissions are granted", "", 403, DENIED, NULL, NULL,
                 "ok        RBAC                the controller and the speakers have all required permissions\n",
