@@ -121,7 +121,7 @@ static void log_write_timeout(struct elector *el)
 
         if (log_limit_ok(&el->timeout_log_limit, now(el), LOG_INTERVAL_MS, &suppressed))
                 log_warn("the leader-election Lease can be read, but its update times out, retrying; "
-                         "check the admission webhooks",
+                         "check the admission webhooks, and whether etcd's disk is slow",
                         F_STR("server", kube_server(el->k)), F_UINT("more", suppressed));
 }
 
@@ -133,7 +133,7 @@ static void log_failure(struct elector *el, const struct kube_response *res)
                 was_read && el->current_op.action != LEASE_READ && res->code == -ETIMEDOUT;
         uint64_t suppressed = 0;
 
-        if (only_writes_time_out) /* Admission webhooks see only writes. */
+        if (only_writes_time_out) /* Only writes wait for admission webhooks and for etcd's disk. */
                 log_write_timeout(el);
         else if (log_limit_ok(&el->log_limit, now(el), LOG_INTERVAL_MS, &suppressed))
                 log_warn("cannot read or update the leader-election Lease, retrying",

@@ -490,7 +490,8 @@ TEST(warning_points_to_webhooks_if_only_writes_time_out, .rows = ARRAY_LEN(lease
         fake_run_for(&s.loop, 40000);
         log_set_fd(STDOUT_FILENO);
         ck_assert(!s.b_leads);
-        ck_assert_uint_eq(unit_count_log_lines(log, "check the admission webhooks"),
+        ck_assert_uint_eq(
+                unit_count_log_lines(log, "check the admission webhooks, and whether etcd's disk is slow"),
                 lease_faults[_i].points_to_webhooks);
         ck_assert_uint_eq(unit_count_log_lines(log, "cannot read or update the leader-election Lease"), 1);
         (void)fclose(log);
