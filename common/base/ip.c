@@ -462,8 +462,9 @@ int ip_range_parse(struct ip_range *ret, const char *text, struct err *e)
                 return err_set(e, ERR_MALFORMED, "invalid IP range \"%.100s\": invalid start IP \"%.*s\"",
                         text, (int)MIN(first.len, (size_t)60), first.p);
         if (!parse_literal(&range.last, last, &was_mapped))
-                return err_set(e, ERR_MALFORMED, "invalid IP range \"%.100s\": invalid end IP \"%.*s\"", text,
-                        (int)MIN(last.len, (size_t)60), last.p);
+                return err_set(e, ERR_MALFORMED,
+                        "invalid IP range \"%.100s\": invalid end IP \"%.*s\"; both ends need the whole address",
+                        text, (int)MIN(last.len, (size_t)60), last.p);
         if (range.first.family != range.last.family)
                 return err_set(e, ERR_MALFORMED,
                         "invalid IP range \"%.100s\": start and end must both be IPv4 or both be IPv6", text);

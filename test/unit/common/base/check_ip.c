@@ -275,6 +275,8 @@ static const struct {
                 "invalid CIDR \"1.2.3.0/24,1.2.4.0/24\": it contains a comma; write each range as a separate list entry" },
         { "1.2.3.1-1.2.3.2, 1.2.3.4-1.2.3.5",
                 "invalid IP range \"1.2.3.1-1.2.3.2, 1.2.3.4-1.2.3.5\": it contains a comma; write each range as a separate list entry" },
+        { "192.168.1.240-250",
+                "invalid IP range \"192.168.1.240-250\": invalid end IP \"250\"; both ends need the whole address" },
         { "1.2.3.1\xe2\x80\x93"
           "1.2.3.9",
                 "invalid CIDR \"1.2.3.1\xe2\x80\x93"
