@@ -106,6 +106,8 @@ TEST(failure_lasts_while_syns_pass_only_elsewhere)
         peer(2)->check_failed_ms = t.now_ms;
         run(BRIEF_MS);
         EXPECT_EQ(warnings(), 1);
+        run(MINUTE_MS);
+        EXPECT_EQ(scope()->verdict, VERDICT_NO_FORWARDING);
 }
 
 /* A failure would also move the VIPs for which the owner is the best node. */
