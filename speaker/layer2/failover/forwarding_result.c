@@ -84,6 +84,11 @@ bool forwarding_take_witness(const struct failover *fo, struct failover_scope *s
         return answered;
 }
 
+static bool is_failing(const struct failover_scope *s)
+{
+        return failover_verdict_fails(s->verdict) || s->failing_ms != 0;
+}
+
 /* A node fails the first comparison only once that failure has lasted for M. A firewall that reloads refuses new
  * connections for a moment, and a move would reset the open ones that it keeps. */
 static void conclude_burst(
@@ -114,7 +119,7 @@ void forwarding_end_burst(
         bool is_unproven;
 
         e->comparable = v && failover_desired(fo, v)->comparable && v->endpoints_ms + fo->ms.m <= now_ms;
-        e->has_failed = failover_verdict_fails(s->verdict) || s->failing_ms != 0;
+        e->has_failed = is_failing(s);
         e->used_to_ping = s->pinged;
         e->witnessed = forwarding_take_witness(fo, s, now_ms) && b->early_witness;
         e->third_node.trusted = third && forwarding_is_trusted(fo, third->peer, now_ms);
