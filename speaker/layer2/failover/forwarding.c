@@ -39,6 +39,7 @@ static void start_check(
         *b = (struct failover_burst){ .started_ms = now_ms,
                 .token = (uint32_t)rng_next(&fo->rng),
                 .for_failback = s->decides_failback,
+                .third_node = s->failing_ms != 0 ? b->third_node : 0,
                 .witness_mark_ms = now_ms };
         if (!v) {
                 forwarding_conclude(fo, p, s, VERDICT_INCONCLUSIVE, now_ms);

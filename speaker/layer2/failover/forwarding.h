@@ -46,7 +46,8 @@ struct failover_vip *forwarding_choose_compared(
         struct failover *fo, const struct failover_peer *p, struct failover_scope *s);
 /* Some faults follow the load. A node that has had one is no reference, or the VIP would move in a circle. */
 bool forwarding_is_trusted(const struct failover *fo, const struct failover_peer *p, uint64_t now_ms);
-/* Returns a trusted third candidate if there is one, or else any; or NULL. The checks take them in turn. */
+/* Returns a trusted third candidate if there is one, or else any; or NULL. The checks take them in turn, but
+ * keep the same one until a failure has lasted for M, because the next one may be broken too. */
 const struct failover_peer *forwarding_choose_third_node(const struct failover *fo,
         const struct failover_vip *v, const struct failover_peer *p, const struct failover_scope *s,
         uint64_t now_ms);

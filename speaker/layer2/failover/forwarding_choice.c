@@ -119,10 +119,12 @@ const struct failover_peer *forwarding_choose_third_node(const struct failover *
         const struct failover_vip *v, const struct failover_peer *p, const struct failover_scope *s,
         uint64_t now_ms)
 {
+        const struct failover_slot *kept = forwarding_find_third_node(v, &s->burst);
+        const size_t first = kept ? (size_t)(kept - v->slots) : s->n_checks;
         const struct failover_peer *any = NULL;
 
         for (size_t i = 0; i < v->n_listed; i++) {
-                const struct failover_slot *slot = &v->slots[(s->n_checks + i) % v->n_listed];
+                const struct failover_slot *slot = &v->slots[(first + i) % v->n_listed];
                 const bool is_third = slot->peer != p && slot->peer != fo->self && can_test(v, slot) &&
                         slot->peer->contact != CONTACT_LOST;
 

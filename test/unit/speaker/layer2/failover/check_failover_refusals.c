@@ -110,6 +110,17 @@ TEST(failure_lasts_while_syns_pass_only_elsewhere)
         EXPECT_EQ(scope()->verdict, VERDICT_NO_FORWARDING);
 }
 
+/* Only n2 forwards. If the other nodes had their turns, each would start the time again. */
+TEST(failure_is_followed_up_with_the_third_node_that_proved_it, .rows = 4)
+{
+        t.hosts[3].no_forwarding = true;
+        start_as_standby("n0,n1,n2,n3 n0,n1,n3,n2");
+        scope()->n_checks = _i;
+        refuse();
+        run(2 * NOT_FORWARDING_MS);
+        ck_assert(failover_peer_has_failed(peer(0), t.now_ms));
+}
+
 /* A failure would also move the VIPs for which the owner is the best node. */
 TEST(brief_refusal_decides_a_failback_but_is_no_failure)
 {
