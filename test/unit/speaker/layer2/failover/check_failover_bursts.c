@@ -269,6 +269,14 @@ TEST(former_owner_that_is_no_candidate_is_not_checked)
         EXPECT_EQ(t.seen.syns[0], 0);
 }
 
+TEST(third_nodes_take_turns_while_no_burst_proves_a_failure)
+{
+        t.no_pods[0] = true;
+        start_as_standby("n0,n1,n2,n3");
+        run(5 * M_MS);
+        ck_assert(t.seen.syns[2] > 0 && t.seen.syns[3] > 0);
+}
+
 TEST(third_node_with_an_unknown_mac_address_never_has_its_turn, .rows = 4)
 {
         memset(t.hosts[2].says.mac, 0, 6);
