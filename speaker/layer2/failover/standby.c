@@ -37,6 +37,16 @@ static bool waits_for_owner(
         }
 }
 
+/* An owner that does not forward may be cut off too. Its list is stale then, and the best node is about to ask for the VIP. */
+static bool waits_for_best(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
+        const struct failover_order *o, uint64_t now_ms)
+{
+        const bool may_be_detour = owner->fitness == FITNESS_NOT_FORWARDING && o->self != 0 &&
+                !failover_peer_has_failed(o->v[0]->peer, now_ms);
+
+        return may_be_detour && !failover_wait_until(fo, v, v->owner_unfit_ms + FAILOVER_RETRY_MS, now_ms);
+}
+
 /* This node accepts an offer only if it agrees that it is the better node. Otherwise two nodes with different
  * views would pass the VIP back and forth. */
 static bool accepts_offer(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
@@ -51,6 +61,8 @@ static bool accepts_offer(struct failover *fo, struct failover_vip *v, const str
         if (!is_better)
                 return false;
         if (waits_for_owner(fo, v, owner))
+                return false;
+        if (waits_for_best(fo, v, owner, o, now_ms))
                 return false;
         if (owner->fitness != FITNESS_CUT_OFF)
                 return true;
@@ -86,8 +98,9 @@ static bool was_removed(const struct failover_vip *v, const struct failover_slot
 static uint16_t demands_by_api(struct failover *fo, struct failover_vip *v, const struct failover_slot *owner,
         const struct failover_order *o, uint64_t now_ms)
 {
-        const bool outranks = o->self == 0 &&
-                (failover_peer_is_member(fo, owner->peer) || owner->fitness == FITNESS_CUT_OFF);
+        const bool may_be_cut_off =
+                owner->fitness == FITNESS_CUT_OFF || owner->fitness == FITNESS_NOT_FORWARDING;
+        const bool outranks = o->self == 0 && (failover_peer_is_member(fo, owner->peer) || may_be_cut_off);
         bool is_overdue, insists;
 
         track_since(&v->best_ms, outranks, now_ms);

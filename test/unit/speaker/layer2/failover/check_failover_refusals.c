@@ -155,4 +155,38 @@ TEST(node_that_also_refuses_pings_fails_only_after_m, .rows = 2)
         EXPECT_EQ(scope()->verdict, VERDICT_NO_FORWARDING);
 }
 
+/* ---- After M, an owner that has lost the cluster's network too may have taken the best standby for dead ---- */
+
+TEST(best_standby_asks_a_failed_owner_that_is_no_member, .rows = 2)
+{
+        start_as_standby(FOLLOWED);
+        set_status(0, FAILOVER_PEER_DEAD);
+        set_lists("n1,n2");
+        set_fitness(0, _i ? FITNESS_NOT_FORWARDING : FITNESS_FIT);
+        run(2 * FAILOVER_REPLY_MS);
+        EXPECT_EQ(tell(0).flags & OWNERSHIP_WANTED, _i ? OWNERSHIP_WANTED : 0);
+}
+
+TEST(other_standby_gives_the_best_one_time_to_ask, .rows = 4)
+{
+        static const struct {
+                const char *list;
+                enum fitness owner;
+                uint8_t flags_of_n2;
+                uint64_t wait_ms;
+        } rows[] = {
+                { "n0,n2,n1", FITNESS_NOT_FORWARDING, 0, FAILOVER_RETRY_MS },
+                { "n0,n2,n1", FITNESS_NOT_FORWARDING, OWNERSHIP_HAS_FAILED, 0 },
+                { "n0,n2,n1", FITNESS_LEAVING, 0, 0 },
+                { FOLLOWED, FITNESS_NOT_FORWARDING, 0, 0 },
+        };
+
+        start_as_standby(rows[_i].list);
+        t.hosts[2].flags = rows[_i].flags_of_n2;
+        (void)tell(2);
+        t.hosts[0].says.fitness = rows[_i].owner;
+        (void)say(0, OWNERSHIP_OWNER, 3, OWNERSHIP_OFFER);
+        EXPECT_NEAR(run_until(FAILOVER_ACTIVE, M_MS), rows[_i].wait_ms, 5);
+}
+
 UNIT_MAIN(.setup = setup, .teardown = teardown);
