@@ -79,9 +79,19 @@ def test_owner_cannot_forward(labs: Labs, proxy_mode: str, fault: Callable[[Scen
     assert warnings(outcome) or fault is situations.unplug_bridge_uplink
 
 
-def test_firewall_that_also_drops_pings_moves_the_ips(labs: Labs) -> None:
-    outcome = situations.forwarding_fault(labs, situations.close_firewall, rest=PINGS_EXPIRED_S)
-    assert_moved_once(outcome, situations.NOT_FORWARDING_S)
+@pytest.mark.parametrize("passes_ndp", [True, False])
+def test_firewall_that_also_drops_pings_moves_the_ips(labs: Labs, passes_ndp: bool) -> None:
+    """The standby has no neighbor entry for the owner. Without NDP it cannot answer the owner's IPv6 SYNs, so it has no proof for IPv6."""
+    def close(s: Scenario) -> None:
+        situations.close_firewall(s)
+        for chain in ("input", "output") if passes_ndp else ():
+            s.owner.exec("nft", f"add rule inet closed {chain} icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept")
+        s.standby.exec("ip", "-6", "neigh", "flush", "to", s.owner.ip6)
+    outcome = situations.forwarding_fault(labs, close, rest=PINGS_EXPIRED_S)
+    ip4, ip6 = outcome.ips
+    moved = [ip4, ip6] if passes_ndp else [ip4]
+    assert_moved_once(Outcome(outcome.scenario, {ip: outcome.ips[ip] for ip in moved}), situations.NOT_FORWARDING_S)
+    assert outcome.ips[ip6].moves == passes_ndp, outcome
     assert_move_reported(outcome, "notForwarding")
 
 
