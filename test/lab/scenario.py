@@ -181,6 +181,10 @@ class Scenario:
         self.lab.wait_for("every kube-proxy has removed its rules",
                           lambda: not any(map(self._ips_with_rules, self._nodes_with_kube_proxy())), CATCH_UP_S)
 
+    def has_failed_watch(self) -> bool:
+        """Returns whether a kube-proxy has logged that it could not list or watch a resource."""
+        return any("Failed to watch" in node.kube_proxy.log() for node in self.lab.nodes if node.kube_proxy)
+
     def _nodes_with_kube_proxy(self) -> list[Node]:
         return [node for node in self.lab.nodes if node.kube_proxy and node.kube_proxy.alive]
 
@@ -363,7 +367,13 @@ class Labs:
 
     def _close_lab_if_behind(self, ended: Scenario) -> None:
         """After an outage, a kube-proxy hears from the API server only at the next TCP retransmission. Until then its node would not
-        forward for the next scenario's Services, and the speakers would rightly move their IPs."""
+        forward for the next scenario's Services, and the speakers would rightly move their IPs.
+
+        After a longer outage, it retries each watch with a backoff of its own. Its rules show when it has the Services again, but not
+        when it has their endpoints, so such a lab is never reused."""
+        if ended.has_failed_watch():
+            self._close_lab()
+            return
         try:
             ended.wait_rules_removed()
         except Late:

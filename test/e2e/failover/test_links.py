@@ -107,6 +107,21 @@ def test_scenario_does_not_inherit_a_late_kube_proxy(labs: Labs) -> None:
     assert not s.counted_moves()
 
 
+def test_scenario_does_not_inherit_a_kube_proxy_that_retries_a_watch(labs: Labs) -> None:
+    """Tests the lab. After a lost connection, kube-proxy retries each watch with a backoff of its own. It may then know the next
+    scenario's Services long before their endpoints. A missing permission makes that order certain."""
+    s = labs.scenario()
+    s.serve()
+    role, proxy = "/apis/rbac.authorization.k8s.io/v1/clusterroles/system:node-proxier", s.standby.kube_proxy
+    assert proxy
+    rules = s.lab.api.get(role)["rules"]
+    s.lab.api.patch(role, {"rules": [rule for rule in rules if "endpointslices" not in rule["resources"]]})
+    s.undo.callback(s.lab.api.patch, role, {"rules": rules})
+    s.standby.exec("ss", "--kill", "dport", str(API_PORT))
+    s.lab.wait_for("the backoff is more than 12 s", lambda: proxy.log().count("failed to list *v1.EndpointSlice") >= 5, 60)
+    assert_moved_once(situations.shutdown(labs), 0)
+
+
 def test_takeover_that_no_client_saw_is_not_reported(labs: Labs) -> None:
     """The switch forwards nothing while it reboots, so each standby takes the IPs over on its own. The client asks only afterwards."""
     s = labs.scenario()
