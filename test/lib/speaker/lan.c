@@ -47,6 +47,19 @@ int lan_new_with_link(void)
         return lan_socket("b0", true);
 }
 
+int lan_new_with_two_links(void)
+{
+        lan_new();
+        lan_veth("a0", "b0", 0);
+        lan_veth("a1", "b1", 1);
+        /* The bridge has the client's MAC address, so that it receives the replies. */
+        lan_ip_remote("link add br0 address 02:ff:00:00:00:01 type bridge");
+        lan_ip_remote("link set b0 master br0");
+        lan_ip_remote("link set b1 master br0");
+        lan_ip_remote("link set br0 up");
+        return lan_socket("br0", true);
+}
+
 static void run(const char *program, int ns, char *text)
 {
         char *argv[48] = { strdup(program) }, *remaining = text;

@@ -11,6 +11,9 @@
 bool lan_new(void);
 /* Calls lan_new(), and connects the local interface a0 to the remote interface b0. Returns a socket on b0. */
 int lan_new_with_link(void);
+/* Calls lan_new(), and puts the local interfaces a0 and a1 on one LAN: their remote ends b0 and b1 are ports of the
+ * bridge br0. Returns a socket on br0. */
+int lan_new_with_two_links(void);
 /* These run ip(8) in the local or the remote namespace, and fail the test if the command fails. The token
  * "THERE" stands for the remote namespace, as in "link add a0 type veth peer name b0 netns THERE". */
 void lan_ip(const char *fmt, ...) PRINTF_LIKE(1, 2);

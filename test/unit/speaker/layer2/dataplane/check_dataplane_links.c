@@ -376,20 +376,6 @@ static bool sharing(struct dataplane_fixture *b, const void *n)
         return dataplane_fixture_metric(b, "metallb_layer2_shared_interfaces") == *(const unsigned *)n;
 }
 
-/* Puts two NICs on one LAN by making both remote veth ends ports of one bridge. Returns a socket on the
- * bridge. */
-static int setup_shared_lan(void)
-{
-        lan_veth("a0", "b0", 0);
-        lan_veth("a1", "b1", 1);
-        /* The bridge has the client's MAC address, so that it receives the replies. */
-        lan_ip_remote("link add br0 address 02:ff:00:00:00:01 type bridge");
-        lan_ip_remote("link set b0 master br0");
-        lan_ip_remote("link set b1 master br0");
-        lan_ip_remote("link set br0 up");
-        return lan_socket("br0", true);
-}
-
 /* Both NICs receive both requests, each on its own socket. The NIC that does not reply must have processed
  * the requests before the replies are counted. */
 static void expect_one_answer(struct dataplane_fixture *b, int fd)
@@ -408,8 +394,7 @@ TEST(two_nics_on_one_lan_reply_once)
         struct dataplane_fixture b;
         int br0;
 
-        lan_new();
-        br0 = setup_shared_lan();
+        br0 = lan_new_with_two_links();
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
@@ -444,8 +429,7 @@ TEST(detects_nic_moved_to_another_lan)
         struct dataplane_fixture b;
         int br0, br1;
 
-        lan_new();
-        br0 = setup_shared_lan();
+        br0 = lan_new_with_two_links();
         dataplane_fixture_start(&b, &often);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
@@ -472,8 +456,7 @@ TEST(vips_restricted_to_one_nic_keep_lan_shared)
         size_t len;
         int br0;
 
-        lan_new();
-        br0 = setup_shared_lan();
+        br0 = lan_new_with_two_links();
         dataplane_fixture_start(&b, &often);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10", "192.0.2.11@a1", "192.0.2.12@a1", "192.0.2.13@a1");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
@@ -503,8 +486,7 @@ TEST(family_restricted_to_one_nic_keeps_lan_shared)
         struct dataplane_fixture b;
         int br0;
 
-        lan_new();
-        br0 = setup_shared_lan();
+        br0 = lan_new_with_two_links();
         dataplane_fixture_start(&b, &once);
         DATAPLANE_FIXTURE_PUBLISH(&b, NULL, "192.0.2.10");
         dataplane_fixture_until(&b, sharing, &two, "both cards are found on one LAN");
@@ -532,8 +514,7 @@ TEST(nics_with_duplicate_macs_all_reply)
         uint8_t mac[6];
         int br0;
 
-        lan_new();
-        br0 = setup_shared_lan();
+        br0 = lan_new_with_two_links();
         lan_veth("a2", "b2", 2);
         lan_veth("a3", "b3", 3);
         lan_ip("link set a2 address 02:00:00:00:00:0a");
@@ -564,8 +545,7 @@ TEST(only_allowed_nic_replies)
         struct dataplane_fixture b;
         int br0;
 
-        lan_new();
-        br0 = setup_shared_lan();
+        br0 = lan_new_with_two_links();
         dataplane_fixture_start(&b, NULL);
         DATAPLANE_FIXTURE_PUBLISH(&b, "a1", "192.0.2.10", "192.0.2.11");
         ck_assert_uint_eq(dataplane_fixture_until_answered(&b, br0, "192.0.2.10"), A1);
