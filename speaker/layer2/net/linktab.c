@@ -503,17 +503,19 @@ void linktab_apply(struct linktab *t, const void *bytes, size_t len, struct link
                 apply_message(t, &m, result);
 }
 
-unsigned linktab_local_route(const void *bytes, size_t len)
+struct linktab_route linktab_parse_route(const void *bytes, size_t len)
 {
+        const struct linktab_route none = { .type = RTN_UNSPEC };
         struct rtnl_span s = { bytes, len };
         struct rtnl_message m;
         struct rtmsg head;
 
         if (!rtnl_next_message(&m, &s) || m.header.nlmsg_type != RTM_NEWROUTE)
-                return 0;
-        if (!rtnl_take(&head, sizeof(head), &m.body) || head.rtm_type != RTN_LOCAL)
-                return 0;
-        return rtnl_u32(rtnl_find(m.body, RTA_OIF));
+                return none;
+        if (!rtnl_take(&head, sizeof(head), &m.body))
+                return none;
+        return (struct linktab_route){ head.rtm_type, head.rtm_dst_len,
+                rtnl_u32(rtnl_find(m.body, RTA_OIF)) };
 }
 
 void linktab_mark(struct linktab *t)

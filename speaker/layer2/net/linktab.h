@@ -66,15 +66,21 @@ struct linktab_result {
         int error; /* the kernel's error response to a request, as -errno; 0: none */
 };
 
+struct linktab_route {
+        unsigned type; /* RTN_* route type */
+        unsigned prefix_len;
+        unsigned
+                ifindex; /* For RTN_LOCAL, the interface that has the address. 0: several next hops, or none. */
+};
+
 /* Applies one datagram of rtnetlink messages, skipping malformed ones. @result is always filled. */
 void linktab_apply(struct linktab *t, const void *bytes, size_t len, struct linktab_result *result);
 /* Propagates a notify event from a bridge member to the bridge and to all interfaces stacked on it, at any
  * depth, by changing their notify_seq. This scans the whole table, so call it once before the table is read,
  * not after each message. */
 void linktab_propagate_notify(struct linktab *t);
-/* Parses the response to a route lookup. Returns the ifindex of the local interface that has the address, or
- * 0 if the address is not local. */
-unsigned linktab_local_route(const void *bytes, size_t len);
+/* Parses the response to a route lookup. The result is all zero if there is no route. */
+struct linktab_route linktab_parse_route(const void *bytes, size_t len);
 void linktab_mark(struct linktab *t);
 bool linktab_sweep(struct linktab *t); /* returns true if anything was removed */
 

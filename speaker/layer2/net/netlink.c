@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements the rtnetlink interface monitor and the lookup of local addresses.
+/* Implements the rtnetlink interface monitor and the route lookups.
  *
  * A dump consists of two requests, for interfaces and then for addresses. They use the socket that also
  * receives the notifications, so no change is missed. Old entries stay usable during a dump and are removed
@@ -10,6 +10,7 @@
 #include "speaker/layer2/net/netlink.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <linux/rtnetlink.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,7 @@
  * relevant. */
 #define BATCH_ADDRS       16
 #define BATCH_TIME_MAX_MS 20 /* Time limit of one batch, because the kernel may delay each read. */
+#define ROUTE_SAMPLES     16 /* The most addresses of one prefix that are looked up. */
 
 enum netlink_dump_phase { DUMP_NONE, DUMP_LINKS, DUMP_ADDRS };
 
@@ -234,36 +236,92 @@ void netlink_monitor_close(struct netlink_monitor *l, void (*closed)(void *ctx),
         closer_close_last(&l->closer, &l->timer);
 }
 
-/* ---- Local address lookup (without a monitor) ---- */
+/* ---- Route lookups (without a monitor) ---- */
 
-static unsigned find_local(int fd, const struct ip *ip)
+/* Returns the socket, or -errno. */
+static int open_lookup_socket(void)
 {
+        const struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
+        const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
+        int r;
+
+        if (fd < 0)
+                return -errno;
+        if (connect(fd, (const struct sockaddr *)&kernel, sizeof(kernel)) == 0)
+                return fd;
+        r = -errno;
+        (void)close(fd); /* a failure cannot be handled */
+        return r;
+}
+
+static struct linktab_route look_up(int fd, const struct ip *ip)
+{
+        const unsigned ip_len = ip_bits(ip) / 8;
         struct {
                 struct nlmsghdr h;
                 struct rtmsg body;
                 struct rtattr to;
-                uint8_t ip[4];
-        } req = { .h = { .nlmsg_len = sizeof(req), .nlmsg_type = RTM_GETROUTE, .nlmsg_flags = NLM_F_REQUEST },
-                .body = { .rtm_family = AF_INET, .rtm_dst_len = 32, .rtm_flags = RTM_F_FIB_MATCH },
-                .to = { .rta_len = RTA_LENGTH(sizeof(req.ip)), .rta_type = RTA_DST } };
+                uint8_t ip[16];
+        } req = { .h = { .nlmsg_len = (uint32_t)(sizeof(req) - sizeof(req.ip) + ip_len),
+                          .nlmsg_type = RTM_GETROUTE,
+                          .nlmsg_flags = NLM_F_REQUEST },
+                .body = { .rtm_family = ip->family == IP_V4 ? AF_INET : AF_INET6,
+                        .rtm_dst_len = (uint8_t)ip_bits(ip),
+                        .rtm_flags = RTM_F_FIB_MATCH },
+                .to = { .rta_len = (uint16_t)RTA_LENGTH(ip_len), .rta_type = RTA_DST } };
         uint8_t bytes[2048];
         ssize_t len;
 
-        memcpy(req.ip, ip->b, sizeof(req.ip));
-        len = send(fd, &req, sizeof(req), 0) < 0 ? 0 : recv(fd, bytes, sizeof(bytes), 0);
-        return len > 0 ? linktab_local_route(bytes, (size_t)len) : 0;
+        memcpy(req.ip, ip->b, ip_len);
+        /* The kernel queues the response before send() returns. */
+        len = send(fd, &req, req.h.nlmsg_len, 0) < 0 ? 0 : recv(fd, bytes, sizeof(bytes), 0);
+        return linktab_parse_route(bytes, len > 0 ? (size_t)len : 0);
 }
 
 int netlink_find_local(unsigned *ret, const struct ip *ips, size_t n)
 {
-        const struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
-        int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE), r = 0;
+        const int fd = open_lookup_socket();
 
-        if (fd < 0 || connect(fd, (const struct sockaddr *)&kernel, sizeof(kernel)) < 0)
-                r = -errno;
-        for (size_t i = 0; i < n && r == 0; i++)
-                ret[i] = find_local(fd, &ips[i]); /* The kernel queues the response before send() returns. */
-        if (fd >= 0)
-                (void)close(fd); /* a failure cannot be handled */
-        return r;
+        if (fd < 0)
+                return fd;
+        for (size_t i = 0; i < n; i++) {
+                const struct linktab_route route = look_up(fd, &ips[i]);
+
+                ret[i] = route.type == RTN_LOCAL ? route.ifindex : 0;
+        }
+        (void)close(fd); /* a failure cannot be handled */
+        return 0;
+}
+
+/* Returns an odd address of the prefix, because the first one is special. @sample fills the highest host bits. */
+static struct ip sample_address(const struct ip_prefix *prefix, unsigned sample)
+{
+        const unsigned last_bit = ip_bits(&prefix->ip) - 1;
+        struct ip ip = prefix->ip;
+
+        for (unsigned bit = prefix->len; bit <= last_bit; bit++, sample >>= 1)
+                if (sample & 1 || bit == last_bit)
+                        ip.b[bit / 8] |= (uint8_t)(0x80 >> bit % 8);
+        return ip;
+}
+
+/* The kernel looks up only single addresses. One may be local, as IPVS makes every VIP, or have a route of its own. So
+ * the least specific route of several addresses counts. */
+unsigned netlink_find_route(const struct ip_prefix *prefix)
+{
+        struct linktab_route best = { .prefix_len = UINT_MAX };
+        const int fd = open_lookup_socket();
+
+        if (fd < 0)
+                return 0;
+        for (unsigned i = 0; i < ROUTE_SAMPLES && best.prefix_len > prefix->len; i++) {
+                const struct ip ip = sample_address(prefix, i);
+                const struct linktab_route route = look_up(fd, &ip);
+                const bool is_better = route.type == RTN_UNICAST && route.prefix_len < best.prefix_len;
+
+                if (is_better)
+                        best = route;
+        }
+        (void)close(fd); /* a failure cannot be handled */
+        return best.ifindex;
 }

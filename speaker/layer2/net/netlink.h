@@ -23,3 +23,6 @@ const struct linktab *netlink_monitor_table(const struct netlink_monitor *l);
  * Interfaces that cannot announce are included. This needs no monitor, and its cost does not depend on how
  * many addresses the node has. Returns 0 or a negative error code. */
 int netlink_find_local(unsigned *ret, const struct ip *ips, size_t n) MUST_CHECK;
+/* Returns the ifindex through which the kernel sends to the hosts of @prefix, or 0 if that is unknown. This needs no
+ * monitor, and its cost does not depend on how many routes the node has. */
+unsigned netlink_find_route(const struct ip_prefix *prefix);

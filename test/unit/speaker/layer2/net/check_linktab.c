@@ -454,7 +454,7 @@ TEST(tracks_addresses_and_subnets)
 
 static void put_route(struct nl_builder *n, uint8_t type, uint32_t oif)
 {
-        struct rtmsg body = { .rtm_family = AF_INET, .rtm_type = type };
+        struct rtmsg body = { .rtm_family = AF_INET, .rtm_dst_len = 24, .rtm_type = type };
 
         n->len = 0;
         begin(n, RTM_NEWROUTE, 0, &body, sizeof(body));
@@ -463,25 +463,27 @@ static void put_route(struct nl_builder *n, uint8_t type, uint32_t oif)
         end(n);
 }
 
-TEST(local_route_gives_ifindex)
+TEST(route_gives_type_length_and_ifindex)
 {
         struct nl_builder n = { .len = 0 };
 
         put_route(&n, RTN_LOCAL, 7);
-        ck_assert_uint_eq(linktab_local_route(n.b, n.len), 7);
+        ck_assert_uint_eq(linktab_parse_route(n.b, n.len).type, RTN_LOCAL);
+        ck_assert_uint_eq(linktab_parse_route(n.b, n.len).prefix_len, 24);
+        ck_assert_uint_eq(linktab_parse_route(n.b, n.len).ifindex, 7);
         for (size_t i = 0; i < n.len; i++) { /* truncated at every length */
                 uint8_t *exact = malloc(MAX(i, (size_t)1));
 
                 ck_assert_ptr_nonnull(exact);
                 memcpy(exact, n.b, i);
-                ck_assert_uint_eq(linktab_local_route(exact, i), 0);
+                ck_assert_uint_eq(linktab_parse_route(exact, i).type, RTN_UNSPEC);
                 free(exact);
         }
         put_route(&n, RTN_UNICAST, 7);
-        ck_assert_msg(linktab_local_route(n.b, n.len) == 0, "on the way to somebody else");
+        ck_assert_uint_eq(linktab_parse_route(n.b, n.len).type, RTN_UNICAST);
         n.len = 0;
         put_done(&n, NLMSG_ERROR, 0, -ENETUNREACH);
-        ck_assert_uint_eq(linktab_local_route(n.b, n.len), 0);
+        ck_assert_uint_eq(linktab_parse_route(n.b, n.len).type, RTN_UNSPEC);
 }
 
 /* IPVS keeps thousands of addresses on an interface that cannot announce. Those addresses must not be
