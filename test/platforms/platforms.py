@@ -51,6 +51,7 @@ NOT_UNDER_QEMU: dict[str, str] = {
     "check_dataplane_load": NO_PACKET_SOCKETS,
     "check_dataplane_macvlan": NO_PACKET_SOCKETS,
     "check_dataplane_rate": NO_PACKET_SOCKETS,
+    "check_dataplane_routes": NO_PACKET_SOCKETS,
     "check_dataplane_ndp": NO_PACKET_SOCKETS,
     "check_packet_socket": NO_PACKET_SOCKETS,
     "check_neigh": NO_NEIGHBOR_TABLE,

@@ -22,12 +22,50 @@ struct dataplane_iface *ifaces_find(const struct dataplane_ifaces *t, unsigned i
         return NULL;
 }
 
-/* Returns a sort key. Of several interfaces on one LAN, the interface with the lowest key replies for @ip. */
+/* Returns the most specific known route for @ip, or NULL. */
+static const struct ifaces_route *find_route(const struct dataplane_ifaces *t, const struct ip *ip)
+{
+        const struct ifaces_route *best = NULL;
+
+        for (const struct ifaces_route *r = t->routes; r < t->routes + t->n_routes; r++) {
+                const bool applies = r->index != 0 && ip_prefix_has(&r->prefix, ip);
+                const bool is_better = applies && (!best || r->prefix.len > best->prefix.len);
+
+                if (is_better)
+                        best = r;
+        }
+        return best;
+}
+
+/* Returns a sort key. Of several interfaces on one LAN, the interface with the lowest key replies for @ip. The routed
+ * interface moves just before the first one of its LAN, so that a route does not change the order of the LANs. */
 static uint64_t iface_rank(const struct dataplane_iface *iface, const struct ip *ip)
 {
+        const struct ifaces_route *route = find_route(iface->table, ip);
         const bool is_off_subnet = !linktab_link_subnet_contains(iface->link, ip);
+        const bool is_routed = route && route->index == iface->index;
+        const uint64_t position = is_routed ? iface->first_on_lan : iface->index;
 
-        return (uint64_t)is_off_subnet << 33 | (uint64_t)iface->is_pod_device << 32 | iface->index;
+        return (uint64_t)is_off_subnet << 34 | (uint64_t)iface->is_pod_device << 33 | position << 1 |
+                !is_routed;
+}
+
+/* Returns the interface with the lowest rank for @v among those that @qualifies accepts, or NULL. */
+static const struct dataplane_iface *find_best(const struct dataplane_ifaces *t, const struct desired_vip *v,
+        bool (*qualifies)(const struct desired_vip *v, const struct dataplane_iface *iface))
+{
+        const struct dataplane_iface *best = NULL;
+        uint64_t best_rank = UINT64_MAX;
+
+        for (size_t i = 0; i < t->n; i++) {
+                const uint64_t rank = qualifies(v, t->v[i]) ? iface_rank(t->v[i], &v->ip) : UINT64_MAX;
+
+                if (rank >= best_rank)
+                        continue;
+                best = t->v[i];
+                best_rank = rank;
+        }
+        return best;
 }
 
 bool iface_can_announce(const struct desired_vip *v, const struct dataplane_iface *iface)
@@ -67,12 +105,8 @@ bool iface_preferred_one_hears(const struct desired_vip *v, const struct datapla
 
 unsigned ifaces_primary_index(const struct dataplane_ifaces *t, const struct desired_vip *v)
 {
-        const struct dataplane_iface *best = NULL;
+        const struct dataplane_iface *best = find_best(t, v, iface_can_announce);
 
-        for (size_t i = 0; i < t->n; i++)
-                if (iface_can_announce(v, t->v[i]) &&
-                        (!best || iface_rank(t->v[i], &v->ip) < iface_rank(best, &v->ip)))
-                        best = t->v[i];
         return best ? best->index : 0;
 }
 
@@ -109,19 +143,11 @@ static bool has_unaddressed_iface(
 struct failover_link ifaces_best_link(
         const struct dataplane_ifaces *t, const struct desired_vip *v, bool require_subnet)
 {
-        const struct dataplane_iface *best = NULL;
+        const struct dataplane_iface *best = find_best(t, v, is_usable_for);
+        const bool on_subnet = best && linktab_link_subnet_contains(best->link, &v->ip);
         unsigned f = family_index(&v->ip);
-        bool on_subnet = false;
         struct failover_link link;
 
-        for (size_t i = 0; i < t->n && !on_subnet; i++) {
-                const struct dataplane_iface *iface = t->v[i];
-
-                if (!is_usable_for(v, iface))
-                        continue;
-                on_subnet = linktab_link_subnet_contains(iface->link, &v->ip);
-                best = !best || on_subnet ? iface : best;
-        }
         link = (struct failover_link){ .lan = best && iface_can_send(&best->family[f]) ? best->index : 0,
                 .fitness = (uint8_t)fitness_of_links(best, on_subnet, require_subnet),
                 .ambiguous = !on_subnet && has_unaddressed_iface(t, v, best) };

@@ -40,6 +40,8 @@ void ifaces_on_segments_changed(struct dataplane_ifaces *t)
         reannounce_on_shared(t);
         update_shared_flags(t);
         reannounce_on_shared(t);
+        ifaces_list_routes(t);
+        t->segments_changed = true;
 }
 
 /* ---- sockets ---- */

@@ -7,9 +7,9 @@
  * packet socket for an address family while the desired set allows a VIP of that family on the interface.
  *
  * If several interfaces are on the same LAN (see net/segment.h), only one of them replies. Among the running
- * interfaces on which the VIP is allowed, one whose subnet contains the VIP is preferred, and then the lowest
- * interface index. Another interface replies, after a short wait, only to a host that the preferred interfaces do
- * not hear. */
+ * interfaces on which the VIP is allowed, one whose subnet contains the VIP is preferred, then one that is no device
+ * of the Pod network, then the one that the kernel's route uses, and then the lowest interface index. Another
+ * interface replies, after a short wait, only to a host that the preferred interfaces do not hear. */
 #include "common/runtime/closer.h"
 #include "speaker/layer2/dataplane/events.h"
 #include "speaker/layer2/dataplane/metrics.h"
@@ -19,6 +19,8 @@
 #include "speaker/layer2/net/packet_socket.h"
 #include "speaker/layer2/net/segment.h"
 #include "speaker/layer2/net/senders.h"
+
+#define IFACES_ROUTES_MAX 64 /* In further subnets, the route does not count. */
 
 struct dataplane_filter { /* The packet filter of one address family. */
         unsigned gen; /* Changes with the program. */
@@ -49,6 +51,9 @@ struct dataplane_iface {
         unsigned groups_gen; /* Incremented to make the interface join its multicast groups again. */
         bool has_vip; /* A VIP is configured as an address of the interface itself. */
         bool shared; /* Another of this node's interfaces is on the same LAN. */
+        /* The number and the lowest index of this node's interfaces on the same LAN, including this one. Unlike
+         * `shared`, these also go by the subnets. iface_routes.c sets them. */
+        unsigned n_on_lan, first_on_lan;
         bool reannounce; /* All VIPs must be announced again on this interface. */
         bool gone; /* The interface is no longer usable, and `link` is invalid. See ifaces_match(). */
         struct dataplane_iface_family family[N_FAMILIES];
@@ -58,6 +63,11 @@ struct ifaces_exclude_cache_entry { /* Cached result of matching one interface a
         unsigned index; /* Interface index; 0 if the entry is free. */
         char name[LINKTAB_NAME_MAX];
         bool excluded;
+};
+
+struct ifaces_route { /* The kernel's choice among interfaces on one LAN. */
+        struct ip_prefix prefix; /* A subnet of several interfaces, or the prefix of a default route. */
+        unsigned index; /* The interface that the route last used; 0 if none is known. */
 };
 
 struct dataplane_ifaces {
@@ -71,6 +81,9 @@ struct dataplane_ifaces {
         struct dataplane_iface **v; /* Owned, and sorted by interface index. */
         size_t n, cap;
         struct segment *segment;
+        struct ifaces_route routes[IFACES_ROUTES_MAX];
+        size_t n_routes;
+        bool segments_changed; /* Since the last ifaces_refresh_routes(). */
         uv_loop_t *loop;
         /* Of the object that contains this one. Each closing socket holds a reference. */
         struct closer *closer;
@@ -107,6 +120,16 @@ void ifaces_on_segments_changed(struct dataplane_ifaces *t);
 void ifaces_warn_if_idle(struct dataplane_ifaces *t);
 void ifaces_count_lost_frames(struct dataplane_ifaces *t);
 
+/* ---- iface_routes.c: the kernel's routes ---- */
+
+/* Determines which routes matter, without asking the kernel. None does on a node with one interface on each LAN. */
+void ifaces_list_routes(struct dataplane_ifaces *t);
+/* Lists the routes, and looks up only the unknown ones, because a DHCP client may add an address before its route.
+ * Returns true if an interface has gained a route, and sets its `reannounce`. */
+bool ifaces_add_routes(struct dataplane_ifaces *t) MUST_CHECK;
+/* Looks up all listed routes, and sets `reannounce` likewise. Returns true if the ranking may have changed. */
+bool ifaces_refresh_routes(struct dataplane_ifaces *t) MUST_CHECK;
+
 /* ---- iface_select.c: queries ---- */
 
 static inline bool iface_can_send(const struct dataplane_iface_family *fam)
@@ -127,9 +150,8 @@ bool ifaces_is_local_mac(
         const struct dataplane_ifaces *t, const uint8_t mac[static 6]); /* Covers unused interfaces too. */
 /* True if a running interface has a packet socket that is neither open nor known to have failed. */
 bool ifaces_any_socket_opening(const struct dataplane_ifaces *t);
-/* Returns the index of the interface on which the VIP's clients are expected. Among the interfaces that can
- * announce the VIP, prefers one on the VIP's subnet, then one that is no device of the Pod network, and then the lowest
- * index. Returns 0 if no interface can announce the VIP. */
+/* Returns the index of the interface on which the VIP's clients are expected, which is the most preferred one that can
+ * announce the VIP. Returns 0 if there is none. */
 unsigned ifaces_primary_index(const struct dataplane_ifaces *t, const struct desired_vip *v);
 /* Returns this node's best interface for the VIP, as the failover state machine needs it. */
 struct failover_link ifaces_best_link(

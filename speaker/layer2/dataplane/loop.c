@@ -25,6 +25,14 @@ static bool accepts_commands(const struct dataplane_loop *l)
 
 /* ---- interfaces ---- */
 
+/* Tells failover and the clients that other interfaces may now be preferred. */
+static void on_routes_changed(struct dataplane_loop *l)
+{
+        announcer_sync_ifaces(&l->announcer);
+        failover_io_on_links(&l->failover_io);
+        announcer_send_soon(&l->announcer);
+}
+
 static void report_links_if_changed(struct dataplane_loop *l)
 {
         struct dataplane_link_list *now = link_list_new(&l->ifaces);
@@ -35,6 +43,8 @@ static void report_links_if_changed(struct dataplane_loop *l)
         }
         free(l->reported_links);
         l->reported_links = now;
+        if (ifaces_add_routes(&l->ifaces))
+                on_routes_changed(l);
         failover_io_on_links(&l->failover_io);
         if (l->membership)
                 membership_set_links(l->membership, now->v, now->n_all);
@@ -92,6 +102,8 @@ static void on_housekeeping_timer(uv_timer_t *t)
         ifaces_count_lost_frames(&l->ifaces);
         groups_retry_failed(&l->groups);
         filters_prune(&l->filters, l->failover_io.n_owned);
+        if (ifaces_refresh_routes(&l->ifaces))
+                on_routes_changed(l);
 }
 
 /* Records how long the loop has been busy. libuv updates uv_now() when the loop wakes up and when timers run,
