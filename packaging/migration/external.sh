@@ -76,6 +76,8 @@ describe_commit() {
         if [ -n "$chart" ]; then
                 echo "Replace MetalLB's chart with charts/metallb of this repository, version $VERSION. Keep the release name, an alias,"
                 echo "and your own objects. $PARENT_STEPS"
+                echo "Remove controller.extraArgs and speaker.extraArgs if your values have them, and $EMPTY_KEY."
+                echo "MetalLB ignores those flags, but metallb-c exits if it does not know one."
                 print_values "$chart" "$(migration_values)"
         elif [ "$daemonset" = speaker ]; then
                 write_kustomization '{"type": "OnDelete"}'

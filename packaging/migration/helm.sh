@@ -65,15 +65,34 @@ run_helm() { # ARGUMENT...
 
 # ---- forward ----
 
-render_chart() { # writes $work/rendered
+render_chart() { # [RENDER_FUNCTION]: writes $work/rendered
         local repository=${repository:-$NODE_REPOSITORY} tag=${tag:-v$VERSION} pull_policy=${pull_policy:-Never}
-        with_chart_arguments render_with >"$work/rendered" 2>"$log" || refuse "the chart rejects the values: $(last_error)"
+        with_chart_arguments "${1:-render_with}" >"$work/rendered" 2>"$log" || refuse "the chart rejects the values: $(last_error)"
 }
 
 render_with() { # RELEASE CHART --reset-values ARGUMENT...
         local version
         version=$(kube get --raw /version | sed -n 's/.*"gitVersion": *"\([^"]*\)".*/\1/p') || return
         helm_release template "$1" "$2" --is-upgrade --kube-version "$version" "${@:4}"
+}
+
+render_with_override() { # RELEASE CHART --reset-values -f VALUES ARGUMENT...: the override comes before HELM_ARGS
+        render_with "${@:1:5}" -f "$work/override.yaml" "${@:6}"
+}
+
+# The release's extraArgs must have no effect, because MetalLB has ignored them and an unknown flag makes a program exit. HELM_ARGS can
+# remove or replace them in many ways, so the chart is rendered with and without them.
+check_extra_args() {
+        local program rendered removals=''
+        grep -q extraArgs "$work/values.yaml" || return 0
+        rendered=$(cat "$work/rendered")
+        for program in $PROGRAMS; do
+                echo "$program: {extraArgs: []}" >"$work/override.yaml"
+                render_chart render_with_override
+                [ "$(cat "$work/rendered")" = "$rendered" ] || removals+="${removals:+,}$program.extraArgs=null"
+        done
+        [ -z "$removals" ] || refuse "the release's values have extraArgs, which MetalLB ignores. metallb-c would get those flags, and" \
+                "exits if it does not know one. Remove them with HELM_ARGS='--set $removals', or set the flags that you want in HELM_ARGS"
 }
 
 helm_check_forward() {
@@ -86,6 +105,7 @@ helm_check_forward() {
                 sed -n 's/^kind: //p' | sort -u | one_line)
         [ -z "$key" ] || refuse "values that MetalLB ignores would now create objects ($key). Remove those values, for example with" \
                 "HELM_ARGS='--set ipAddressPools=null', and add them after the migration if you want them"
+        check_extra_args
 }
 
 helm_pull_fields() {

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the scripts with a kubectl that gives fixed answers. The real Helm renders the chart."""
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from test.chart.chart import KUBE_VERSION, VERSION
+from test.lab.doc_commands import section
+from test.lab.lab import tool
+from test.lab.sandbox import ROOT
+from test.release.workstation import only_error
+
+# The cluster has one node, and a Helm release of MetalLB. $ANSWERS has the cases of a test, which come first.
+KUBECTL = f"""case "$*" in
+$ANSWERS
+*current-context) echo lab ;;
+*"get daemonsets,deployments"*) echo metallb-system speaker metallb-speaker metallb speaker:v0.14.5 Always program=metallb METALLB_X ;;
+*"get pods"*) echo node1 speaker-a 1 Pending no program=metallb ;;
+*"get daemonset/"*) echo program=metallb ;;
+*managedFields*) echo meta.helm.sh/release-name ;;
+*numberMisscheduled*) echo 0 ;;
+*nodeInfo.architecture*) echo amd64 ;;
+*'"Ready"'*) echo node1 True ;;
+*"--raw /version") echo '"gitVersion": "v{KUBE_VERSION}"' ;;
+*"-f -") cat >/dev/null ;;
+esac
+"""
+HELM = """case "$*" in
+*" template "*) exec "$REAL_HELM" "${@:3}" ;;
+*" history "*) printf '%s\\n' '  chart: metallb-0.14.5' '  revision: 1' '  status: deployed' ;;
+*" get values "*) echo "$RELEASE_VALUES" ;;
+esac
+"""
+CTRL_C = "kill -INT 0"
+QUESTION = "to continue without the question"
+FLAGS = {"extraArgs": ["--no-such-flag", "--another"]}
+LIBRARIES = """set -euo pipefail
+COMMAND="make migrate"
+. packaging/lib/cluster.sh
+for file in packaging/migration/*.sh; do . "$file"; done
+is_yes() { false; }
+begin_work
+context=lab daemonset=metallb-speaker
+"""
+
+
+def run(directory: Path, *command: str, answers: str = "", **env: str) -> subprocess.CompletedProcess[str]:
+    """The command has its own process group, so that Ctrl-C reaches nothing else."""
+    for name, text in {"kubectl": KUBECTL.replace("$ANSWERS", answers), "helm": HELM, "docker": ""}.items():
+        (directory / name).write_text(f"#!/bin/bash\n{text}")
+        (directory / name).chmod(0o755)
+    env |= {"PATH": f"{directory}:{os.environ['PATH']}", "HOME": str(directory), "BACKUP": str(directory), "KUBECONFIG": "/dev/null",
+            "VERSION": VERSION, "REGISTRY": "127.0.0.1:1/me"}
+    return subprocess.run(["env", "--default-signal=INT", *command], cwd=ROOT, env=env, stdin=subprocess.DEVNULL, capture_output=True,
+                          text=True, start_new_session=True, timeout=120)
+
+
+# ---- extraArgs ----
+
+def stop_of_migration(directory: Path, values: dict, helm_args: str = "", helm: str = "helm", answers: str = "") -> str:
+    """Returns the error of a run that ends at the question, or before it."""
+    return only_error(run(directory, "packaging/migrate", "forward", answers=answers, REAL_HELM=tool(helm), HELM_ARGS=helm_args,
+                          RELEASE_VALUES=yaml.safe_dump(values)))
+
+
+@pytest.mark.parametrize("helm", ["helm", "helm4"])
+@pytest.mark.parametrize("components,way_out", [
+    (["speaker"], "--set speaker.extraArgs=null"), (["controller"], "--set controller.extraArgs=null"),
+    (["controller", "speaker"], "--set controller.extraArgs=null,speaker.extraArgs=null")])
+def test_flags_in_the_release_stop_the_migration(tmp_path: Path, components: list[str], way_out: str, helm: str) -> None:
+    values = dict.fromkeys(components, FLAGS)
+    error = stop_of_migration(tmp_path, values, helm=helm)
+    assert "nothing was changed, because" in error and f"HELM_ARGS='{way_out}'" in error
+    assert QUESTION in stop_of_migration(tmp_path, values, way_out, helm)
+
+
+@pytest.mark.parametrize("helm_args", ["--set controller.extraArgs=null", "--set speaker.extraArgs[0]=--failback-delay=5"])
+def test_flags_that_helm_args_leaves_stop_the_migration(tmp_path: Path, helm_args: str) -> None:
+    assert "HELM_ARGS='--set speaker.extraArgs=null'" in stop_of_migration(tmp_path, {"speaker": FLAGS}, helm_args)
+
+
+@pytest.mark.parametrize("in_release", [{}, {"extraArgs": []}, FLAGS])
+@pytest.mark.parametrize("helm_args", ["--set speaker.extraArgs={--failback-delay=5}", "-f FILE"])
+def test_flags_in_helm_args_are_allowed(tmp_path: Path, in_release: dict, helm_args: str) -> None:
+    file = tmp_path / "mine.yaml"
+    file.write_text("speaker: {extraArgs: [--failback-delay=5]}")
+    assert QUESTION in stop_of_migration(tmp_path, {"speaker": in_release}, helm_args.replace("FILE", str(file)))
+
+
+@pytest.mark.parametrize("flags", [[], None])
+def test_a_key_without_flags_is_allowed(tmp_path: Path, flags: list | None) -> None:
+    assert QUESTION in stop_of_migration(tmp_path, {"speaker": {"extraArgs": flags}})
+
+
+def test_a_continued_migration_keeps_its_flags(tmp_path: Path) -> None:
+    assert QUESTION in stop_of_migration(tmp_path, {"speaker": FLAGS}, answers='*"get daemonset/"*) echo program=new,flag ;;')
+
+
+def test_the_steps_without_that_check_name_the_flags(tmp_path: Path) -> None:
+    commit = run(tmp_path, "bash", "-c", LIBRARIES + """chart_of() { echo metallb; }; recall() { :; }
+        installer=Flux mode=native repository=r tag=t pull_policy=Never; describe_commit""")
+    assert commit.returncode == 0 and "extraArgs" in commit.stdout
+    assert "extraArgs" in section("migrate-by-hand.md", "Migrating by hand")
+    for heading in ("With GitOps and layer 2", "In a parent chart"):
+        assert "(migrate-by-hand.md)" in section("migrate.md", heading) and "extraArgs" in section("migrate.md", heading)
