@@ -78,7 +78,9 @@ explain_problem() { # NODE
         local cause='' file=$BACKUP/$1-$implementation.log
         # The log is gone once the node is given back.
         kube logs "$pod" -c speaker --tail=1000 >"$file" 2>&1 || true # the file then has the error
-        if [ "$state" != running ]; then
+        if [[ $state =~ ^(CrashLoopBackOff|Exited)$ ]]; then
+                cause=$(awk -f packaging/migration/exit-cause.awk "$file")
+        elif [ "$state" != running ]; then
                 cause=$(kube get pod "$pod" -o 'jsonpath={..waiting.message}' 2>&1 | one_line)
         elif lacks_only_announcement; then
                 [ "$direction" = back ] || cause=$(print_announced_condition "${problem##* }")

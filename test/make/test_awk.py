@@ -175,6 +175,22 @@ def test_without_images(awk: Awk, given: dict | None, expected: dict | None) -> 
     assert yaml.safe_load(awk("migration/without-images", yaml.safe_dump(given))) == expected
 
 
+INFO = '{"level":"info","msg":"done"}'
+CANNOT_START = r'{"caller":"main.c:1","error":"open \"a\": denied","level":"error","msg":"cannot start"}'
+
+
+@pytest.mark.parametrize("log,expected", [
+    (["flag provided but not defined: -x", "Usage of speaker:", "", "  -port int"], "flag provided but not defined: -x"),
+    (["a warning", '{"level":"error","msg":"earlier"}', CANNOT_START, INFO], "cannot start: open 'a': denied"),
+    (['{"level":"error","msg":"invalid level"}'], "invalid level"),
+    (["a warning", CANNOT_START, "", "panic: nil map", "goroutine 1"], "panic: nil map"),
+    ([INFO], ""),
+    ([], ""),
+])
+def test_exit_cause(awk: Awk, log: list[str], expected: str) -> None:
+    assert awk("migration/exit-cause", "".join(f"{line}\n" for line in log)) == expected
+
+
 WITH_IPV6 = 'IPAddressPool p addresses "[fd00::/64]",BGPAdvertisement a - -'
 
 

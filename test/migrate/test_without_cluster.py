@@ -108,3 +108,16 @@ def test_the_steps_without_that_check_name_the_flags(tmp_path: Path) -> None:
     assert "extraArgs" in section("migrate-by-hand.md", "Migrating by hand")
     for heading in ("With GitOps and layer 2", "In a parent chart"):
         assert "(migrate-by-hand.md)" in section("migrate.md", heading) and "extraArgs" in section("migrate.md", heading)
+
+
+# ---- a speaker that exits ----
+
+@pytest.mark.parametrize("state,cause", [("CrashLoopBackOff", "flag provided but not defined: -x"),
+                                         ("Exited", "flag provided but not defined: -x"), ("ImagePullBackOff", "the kubelet's message")])
+def test_the_error_quotes_why_a_speaker_does_not_run(tmp_path: Path, state: str, cause: str) -> None:
+    answers = f"""*"get pods"*) echo node1 speaker-a 1 {state} no program=new,flag ;;
+        *" logs "*) printf '%s\\n' 'flag provided but not defined: -x' 'Usage of speaker:' ;;
+        *waiting.message*) echo "the kubelet's message" ;;"""
+    r = run(tmp_path, "bash", "-c", LIBRARIES + 'wait_for_node node1 metallb-c 0 || echo "$problem"', answers=answers)
+    assert r.stdout == f"its speaker speaker-a is not ready: {state} ({cause}; its log is in {tmp_path}/node1-metallb-c.log)\n"
+    assert not r.stderr
