@@ -210,10 +210,13 @@ clean_up() {
         rm -rf "$work"
 }
 
+# An EXIT trap writes to the descriptors 7 and 8, the script's original output, because it inherits the redirections of the function in
+# which the script ends.
 begin_work() { # sets $work and $log
         work=$(mktemp -d "${TMPDIR:-/tmp}/metallb-c.XXXXXX")
         log=$work/log
-        trap clean_up EXIT
+        exec 7>&1 8>&2
+        trap 'clean_up >&7 2>&8' EXIT
         trap 'exit 130' INT
         trap 'exit 143' TERM HUP
 }

@@ -121,3 +121,22 @@ def test_the_error_quotes_why_a_speaker_does_not_run(tmp_path: Path, state: str,
     r = run(tmp_path, "bash", "-c", LIBRARIES + 'wait_for_node node1 metallb-c 0 || echo "$problem"', answers=answers)
     assert r.stdout == f"its speaker speaker-a is not ready: {state} ({cause}; its log is in {tmp_path}/node1-metallb-c.log)\n"
     assert not r.stderr
+
+
+# ---- traps ----
+
+@pytest.mark.parametrize("event,status", [(CTRL_C, 130), ("exit 1", 1)])
+def test_an_end_in_a_redirected_function_says_that_the_migration_is_unfinished(tmp_path: Path, event: str, status: int) -> None:
+    answers = f"""*"get pods"*) echo node1 speaker-a 1 Pending no program=new,flag ;;
+        *managedFields*) echo argocd-controller ;;
+        *updateStrategy.type*) echo OnDelete ;;
+        *"get daemonset "*"-o yaml") {event} ;;"""
+    r = run(tmp_path, "packaging/migrate", "back", answers=answers, YES="1")
+    assert r.returncode == status and "The migration is unfinished" in r.stdout, r.stderr
+
+
+def test_ctrl_c_in_a_redirected_function_warns_of_privileged_pods(tmp_path: Path) -> None:
+    """`make deploy` and `make cluster-images` have this trap."""
+    r = run(tmp_path, "bash", "-c", LIBRARIES + 'has_loaders=yes; kube wait >"$log" 2>&1',
+            answers=f'*" wait") {CTRL_C} ;; *"delete pods"*) exit 1 ;;')
+    assert r.returncode == 130 and "privileged Pods may be left" in r.stderr
