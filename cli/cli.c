@@ -189,7 +189,12 @@ static int refresh_credentials(struct cli_state *cli, struct err *e)
         if (!cli->kube.exec || time(NULL) < cli->credentials_expire_s)
                 return 0;
         r = plugin_policy_check(&cli->kube, e);
-        return r < 0 ? r : execrun(&cli->kube, &cli->credentials_expire_s, cli->opts.timeout_s, e);
+        if (r < 0)
+                return r;
+        r = execrun(&cli->kube, &cli->credentials_expire_s, cli->opts.timeout_s, e);
+        if (r == -ETIMEDOUT)
+                return err_set(e, r, "%s. Log in with kubectl first, or raise --timeout", e->text);
+        return r;
 }
 
 static int load_from_cluster(struct cli_state *cli, struct cli_check_probes *probes, struct err *e)

@@ -159,6 +159,36 @@ TEST(commands_give_expected_output_and_exit_code, .rows = ARRAY_LEN(cases))
         ck_assert(fchdir(back) == 0 && close(back) == 0 && rmdir(dir) == 0);
 }
 
+static const struct {
+        const char *script, *error;
+} credential_plugins[] = {
+        { "exec sleep 60",
+                "exec: sh did not exit within 1 s. Log in with kubectl first, or raise --timeout\n" },
+        { "exit 3", "exec: sh failed (exit code 3)\n" },
+};
+
+TEST(only_a_slow_credential_plugin_gets_advice, .rows = ARRAY_LEN(credential_plugins), .timeout_s = 60)
+{
+        char path[] = "/tmp/check_cli_main.XXXXXX", out[OUT_MAX];
+        CLEANUP(buf_fini) struct buf config = BUF_INIT;
+        int r;
+
+        ck_assert_int_eq(close(mkstemp(path)), 0);
+        buf_addf(&config,
+                "current-context: c\ncontexts: [{name: c, context: {cluster: c, user: u}}]\n"
+                "clusters: [{name: c, cluster: {server: 'https://127.0.0.1:1'}}]\n"
+                "users: [{name: u, user: {exec: {apiVersion: client.authentication.k8s.io/v1, "
+                "interactiveMode: Never, command: sh, args: [-c, '%s']}}}]\n",
+                credential_plugins[_i].script);
+        write_file(path, buf_str(&config));
+        ck_assert_int_eq(setenv("KUBECONFIG", path, 1), 0);
+        ck_assert_int_eq(setenv("KUBERC", "off", 1), 0);
+        r = run("it", "pools --timeout 1", out);
+        ck_assert_int_eq(remove(path), 0);
+        ck_assert_int_eq(r, 1);
+        ck_assert_msg(strstr(out, credential_plugins[_i].error), "%s", out);
+}
+
 TEST(write_error_is_reported)
 {
         char *argv[] = { (char[]){ "it" }, (char[]){ "version" } }, out[64] = "";
