@@ -142,9 +142,18 @@ static void check_images(struct check_report *c)
                         nodes, n > MISSING_IMAGES_MAX ? " and others" : "");
 }
 
+static size_t count_ready_controllers(const struct check_report *c)
+{
+        size_t n = 0;
+
+        SNAPSHOT_FOREACH (o, c->model->snap, SNAP_POD)
+                n += pods_is_controller(pod_of(o)) && pod_of(o)->ready;
+        return n;
+}
+
 static void check_pods(struct check_report *c)
 {
-        size_t controllers = 0, speakers = 0, n_ready = 0;
+        size_t controllers = count_ready_controllers(c), speakers = 0, n_ready = 0;
         const char *pod_security = diagnose_pod_security(c->model);
 
         if (c->model->speakers_disabled)
@@ -157,7 +166,6 @@ static void check_pods(struct check_report *c)
                 return;
         }
         SNAPSHOT_FOREACH (o, c->model->snap, SNAP_POD) {
-                controllers += pods_is_controller(pod_of(o)) && pod_of(o)->ready;
                 speakers += pods_is_speaker(pod_of(o));
                 n_ready += pods_is_speaker(pod_of(o)) && pod_of(o)->ready;
         }
@@ -178,13 +186,16 @@ static void check_pods(struct check_report *c)
                         n_ready < speakers ? ". `kubectl metallb speakers` shows which are not" : "");
 }
 
-/* Returns the fix if @message says that the network keeps the API server from MetalLB's webhook, or else "". */
-static const char *unreachable_webhook_fix(const char *message)
+/* Returns the fix if @message says that the network keeps the API server from MetalLB's webhook, or else "".
+ * A controller must be ready, because the calls also fail while none is. "proxy error from" is what k3s reports. */
+static const char *unreachable_webhook_fix(const struct check_report *c, const char *message)
 {
         static const char *const causes[] = { "deadline exceeded", "i/o timeout", "Client.Timeout",
-                "no route to host", "connection refused" };
+                "no route to host", "connection refused", "proxy error from" };
         const char *call = strstr(message, "metallb.io\": failed to call webhook");
 
+        if (count_ready_controllers(c) == 0)
+                return "";
         for (size_t i = 0; call && i < ARRAY_LEN(causes); i++)
                 if (strstr(call, causes[i]))
                         return ". Let the API server reach the controller's port 9443";
@@ -209,7 +220,7 @@ static void check_admission(struct check_report *c, const struct cli_check_probe
         else if (probes->dry_run_status / 100 != 2)
                 check_add_row(c, CHECK_FAIL, "admission", "pools cannot be changed: %s%s",
                         message[0] ? message : "the API server does not respond",
-                        unreachable_webhook_fix(message));
+                        unreachable_webhook_fix(c, message));
         else if (has_hook)
                 check_add_row(c, CHECK_FAIL, "admission",
                         "an invalid pool would be accepted, because the webhook does not respond. Check the controller's log, and let the API server reach its port 9443");

@@ -235,6 +235,8 @@ static const struct {
 #define FAILED_CALL(webhook, cause) "failed calling webhook \"" webhook "\": failed to call webhook: " cause
 #define OWN_WEBHOOK                 "ipaddresspoolvalidationwebhook.metallb.io"
 #define OPEN_THE_PORT               ". Let the API server reach the controller's port 9443\n"
+#define K3S_PROXY_ERROR \
+        "proxy error from 127.0.0.1:6443 while dialing 10.42.0.5:9443, code 502: 502 Bad Gateway"
 
 /* Cases for the probe results: the response to the invalid pool, and missing RBAC permissions. */
 static const struct {
@@ -270,6 +272,15 @@ static const struct {
         { "a firewall rejects the calls", WEBHOOK("x"), 500,
                 FAILED_CALL(OWN_WEBHOOK, "connect: no route to host"), NULL, NULL,
                 "no route to host" OPEN_THE_PORT, CLI_EXIT_FINDINGS },
+        { "the proxy of k3s cannot connect", WEBHOOK("x"), 500, FAILED_CALL(OWN_WEBHOOK, K3S_PROXY_ERROR),
+                NULL, NULL, K3S_PROXY_ERROR OPEN_THE_PORT, CLI_EXIT_FINDINGS },
+        { "the calls are refused although a controller is ready", WEBHOOK("x"), 500,
+                FAILED_CALL(OWN_WEBHOOK, "connect: connection refused"), NULL, NULL,
+                "connection refused" OPEN_THE_PORT, CLI_EXIT_FINDINGS },
+        { "the calls are refused, and no controller is ready",
+                WEBHOOK("x") COMPONENT_POD("c", "controller", "n1", "False", ""), 500,
+                FAILED_CALL(OWN_WEBHOOK, "connect: connection refused"), NULL, NULL, "connection refused\n",
+                CLI_EXIT_FINDINGS },
         { "the controller is not ready", WEBHOOK("x"), 500,
                 FAILED_CALL(OWN_WEBHOOK, "no endpoints available"), NULL, NULL, "no endpoints available\n",
                 CLI_EXIT_FINDINGS },
@@ -331,8 +342,9 @@ TEST(check_reports_probe_results, .rows = ARRAY_LEN(probe_cases))
                 else if (strcmp(check_rbac_rules[i].resource, probe_cases[_i].resource) == 0)
                         probes.permissions[i].allowed = ~1u;
         }
-        fixture_build(&s, probe_cases[_i].objects);
-        fixture_add_yaml(&s, ALL_PODS("True", ""));
+        fixture_build(&s, ALL_PODS("True", ""));
+        fixture_add_yaml(&s, probe_cases[_i].objects);
+        snapshot_seal(&s);
         ck_assert_int_eq(model_init(&m, &s), 0);
         p.arena = m.arena;
         r = cli_cmd_check(&p, &m, &probes, NULL);
