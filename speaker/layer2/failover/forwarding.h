@@ -62,7 +62,8 @@ bool forwarding_take_witness(const struct failover *fo, struct failover_scope *s
 void forwarding_end_burst(
         struct failover *fo, struct failover_peer *p, struct failover_scope *s, uint64_t now_ms);
 /* Clients may be waiting for a failback. A wrong verdict on it does no more than MetalLB does, or lasts only until
- * the burst ends, so it needs fewer SYNs than a failure. */
+ * the burst ends, so it needs fewer SYNs than a failure. A node that is failing a comparison gets no early
+ * verdict, because each further burst would be another chance for a wrong one. */
 void forwarding_judge_failback_early(
         struct failover *fo, const struct failover_peer *p, struct failover_scope *s, uint64_t now_ms);
 void forwarding_expire_unproven(struct failover *fo, struct failover_scope *s, uint64_t now_ms);

@@ -141,7 +141,7 @@ void forwarding_judge_failback_early(
         struct failover *fo, const struct failover_peer *p, struct failover_scope *s, uint64_t now_ms)
 {
         const struct failover_burst *b = &s->burst;
-        const bool is_awaited = b->for_failback && !failover_verdict_fails(s->verdict);
+        const bool is_awaited = b->for_failback && !is_failing(s);
         const bool has_evidence =
                 b->round > FIRST_WAIT && now_ms - b->started_ms >= 2 * FAILOVER_REPLY_MS + p->rtt_ms;
         const bool judges = is_awaited && has_evidence;

@@ -155,5 +155,7 @@ enum failover_verdict failover_forwarding_verdict(const struct failover_burst_ev
                 return if_paths_are_alike(e, VERDICT_NO_FORWARDING);
         if (!has_path)
                 return VERDICT_WORSE;
-        return most_passed(&e->this_node) ? if_paths_are_alike(e, VERDICT_WORSE) : VERDICT_INCONCLUSIVE;
+        /* A verdict on a failback needs no majority, because SYNs for a broken node's Pods fail through every node. */
+        return e->this_node.passed >= PASSED_MIN ? if_paths_are_alike(e, VERDICT_WORSE)
+                                                 : VERDICT_INCONCLUSIVE;
 }

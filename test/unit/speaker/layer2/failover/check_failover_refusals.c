@@ -131,6 +131,21 @@ TEST(brief_refusal_decides_a_failback_but_is_no_failure)
         EXPECT_EQ(warnings(), 0);
 }
 
+/* n0 ranks higher. After the first burst, SYNs pass only through n2, which counts only at the end of a burst. */
+TEST(failback_waits_for_the_end_of_each_burst_while_a_refusal_lasts)
+{
+        start_as_owner("n1,n0,n2");
+        run(M_MS);
+        t.hosts[0].no_forwarding = true;
+        t.hosts[0].says.flags = OWNERSHIP_PASSED;
+        set_lists(FOLLOWED);
+        run(FAILOVER_CHECK_PERIOD_MS - 100);
+        ck_assert(scope()->failing_ms != 0);
+        t.hosts[0].says.flags = 0;
+        EXPECT_EQ(run_until(FAILOVER_YIELDING, 2 * M_MS), 2 * M_MS);
+        EXPECT_EQ(scope()->verdict, VERDICT_NO_FORWARDING);
+}
+
 TEST(node_that_has_left_the_lan_fails_at_once)
 {
         start_as_standby(FOLLOWED);

@@ -186,6 +186,12 @@ static const struct {
         { "two thirds pass through one node",
                 { ON_LAN, .comparable = true, .local_percent = 33, .this_node = { 17, 11, true } },
                 VERDICT_WORSE },
+        { "a minority passes through this node",
+                { ON_LAN, .comparable = true, .local_percent = 33, .this_node = { 16, 3, true } },
+                VERDICT_WORSE },
+        { "too few pass through this node",
+                { ON_LAN, .comparable = true, .local_percent = 33, .this_node = { 16, 2, true } },
+                VERDICT_INCONCLUSIVE },
         { "has failed, and no other node passes", { ON_LAN, .has_failed = true }, VERDICT_INCONCLUSIVE },
 };
 
