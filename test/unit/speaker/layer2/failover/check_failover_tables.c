@@ -395,6 +395,24 @@ TEST(proxy_answers_on_another_lan_with_the_owners_interface_in_that_subnet, .row
         EXPECT_EQ(mac ? mac[0] : 0, _i == 0 ? 6 : 0);
 }
 
+/* The owner has three interfaces in the subnet. It has stated the MAC address of the second, or in row 1 of none. */
+TEST(proxy_answers_on_a_second_interface_with_the_owners_replying_one, .rows = 2)
+{
+        static const struct ip_prefix subnet = { { IP_V4, { 10 } }, 8 };
+        const struct ip own = { IP_V4, { 10, 0, 0, 1 } };
+        struct node_meta_link links[] = { { "eth0", { 6 }, true, false, &subnet, 1 },
+                { "eth1", { 8 }, true, false, &subnet, 1 }, { "eth2", { 10 }, true, false, &subnet, 1 } };
+
+        if (_i == 0)
+                memcpy(links[1].mac, t.hosts[0].mac, 6);
+        t.hosts[0].meta.links = links;
+        t.hosts[0].meta.n_links = ARRAY_LEN(links);
+        start_as_standby(FIRST);
+        restart_speaker(0);
+        run(10);
+        ck_assert_mem_eq(failover_get_proxied(t.fo, 0, 2, &own), links[_i == 0 ? 1 : 0].mac, 6);
+}
+
 TEST(foreign_host_is_one_that_no_peer_or_proxy_explains, .rows = 4)
 {
         const uint8_t *mac = t.hosts[_i == 1 ? 2 : FOREIGN].mac;
