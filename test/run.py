@@ -66,7 +66,7 @@ LONG: dict[str, Part] = {
     "speaker": e2e("speaker", "link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
                    "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start"),
     "failover": e2e("failover", "failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts",
-                    "failover_eligibility", "failover_pod_network", "failover_aftermath", "restarts", "pods", "links"),
+                    "failover_eligibility", "failover_pod_network", "failover_aftermath", "restarts", "pods", "links", "two_interfaces"),
     "bgp": lambda: after_setup("--bgp", whole_folder("bgp")),
     "kernel": lambda: stages.kernel_stage("test/kernel/test_networks.py", "test/kernel/test_failover.py", "test/kernel/test_bgp_vrf.py"),
     "faults": e2e("access", "api_faults", "api_access", "etcd_restore"),

@@ -97,6 +97,27 @@ def put_on_bridge(s: Scenario, node: Node) -> None:
         *configure]), undo="ip link delete lan0; ip link delete veth-vm; ip link delete eth0")
 
 
+def second_mac(node: Node) -> str:
+    return node.mac.replace("02:00:0a", "02:02:0a")
+
+
+def add_second_interface(s: Scenario, node: Node) -> None:
+    """Connects the node to the LAN a second time, as eth2 on the switch port NODE-2. route_through() must follow."""
+    s.reusable = False
+    s.shell(network.SWITCH, f"ip link add {node.name}-2 type veth peer name eth2 netns {node.name} address {second_mac(node)}\n"
+                            f"ip link set {node.name}-2 master br0 up")
+    s.shell(node.name, f"ip link set eth2 up; ip addr add 10.4.1.{node.host.number}/20 dev eth2\n"
+                       f"ip addr add fd00:10:4::1:{node.host.number}/64 dev eth2 nodad noprefixroute")
+
+
+def route_through(s: Scenario, node: Node, device: str, pods: bool = True) -> None:
+    """Makes the node's routes on the LAN use this interface. If the routes to `pods` change, the kernel forgets masqueraded connections."""
+    routes = [network.LAN4, f"{network.LAN6} metric 256", f"default via {s.lab.cp.ip}", f"default via {s.lab.cp.ip6}"]
+    for other in (n.host for n in s.lab.nodes if pods and n is not node):
+        routes += [f"{other.pod_ip(0)}/24 via {other.ip}", f"{other.pod_ip6(0)}/64 via {other.ip6}"]
+    s.shell(node.name, "\n".join(f"ip route replace {route} dev {device}" for route in routes))
+
+
 def add_host(s: Scenario, spoofs: bool = False, index: int = 0) -> network.Host:
     """Connects a host that is not a node. If it `spoofs` other hosts' MACs, the switch does not learn MACs on its port.
     Several hosts need different values of `index`."""

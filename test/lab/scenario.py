@@ -164,9 +164,12 @@ class Scenario:
             self.lab.wait_for(f"{ip} leads to the Pod", lambda ip=ip: self.lab.client.tcp(ip))
 
     def wait_owner(self, node: Node, ips: list[str] | None = None, timeout: float = 30) -> None:
+        self.wait_replies_from(node.mac, ips, timeout)
+
+    def wait_replies_from(self, mac: str, ips: list[str] | None = None, timeout: float = 30) -> None:
         for ip in ips or self.ips:
-            self.lab.wait_for(f"only {node.name} answers for {ip}",
-                              lambda ip=ip: (m := self.lab.client.who_has(ip, 0.03)) and set(m) == {node.mac} or NotYet(m), timeout)
+            self.lab.wait_for(f"only {mac} answers for {ip}",
+                              lambda ip=ip: (m := self.lab.client.who_has(ip, 0.03)) and set(m) == {mac} or NotYet(m), timeout)
 
     def wait_ready(self, node: Node) -> None:
         speaker = self.lab.speakers[node.name]

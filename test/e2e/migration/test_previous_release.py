@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from test.lab import bgp, history, situations
+from test.lab import bgp, history, lan, situations
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
@@ -27,6 +27,7 @@ pytest_plugins = ["test.lab.scenario_checks"]
 LAST_WITHOUT_BGP = "1.0.0"
 LAST_WITHOUT_RECORD = "1.2.0"
 LAST_TO_CHECK_SSH = "1.4.3"
+LAST_TO_IGNORE_ROUTES = "1.5.2"
 RECORD = "metallb.io/assigned-ips"
 # The earlier releases hand their IPs over when a speaker stops.
 RESTARTS_GRACEFULLY = history.since("1.0.0")
@@ -223,6 +224,30 @@ def test_rolling_update_and_rollback_move_no_ip(labs: Labs, tmp_path_factory: py
         assert_stayed(outcome)
         assert outcome.worst("failed") == 0 and outcome.worst("silence") < 1, outcome
         assert_no_move_reported(outcome)
+
+
+def test_rolling_update_tells_clients_the_routed_interface(labs: Labs, tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Each node has two interfaces on the LAN. The previous release replies on the first, although the route uses the second."""
+    previous = build_release(LAST_TO_IGNORE_ROUTES, tmp_path_factory.getbasetemp()) / "build/speaker"
+    s = labs.scenario(default_failback=True)
+    for node in s.lab.nodes:
+        lan.add_second_interface(s, node)
+        lan.route_through(s, node, "eth2")
+        s.lab.speakers[node.name].binary = previous
+    s.serve(*s.lab.nodes, settle=situations.FORWARDING_SETTLE_S)
+
+    def roll_out() -> None:
+        for node in s.lab.nodes:
+            s.lab.speakers[node.name].binary = s.lab.build / "speaker"
+            s.lab.speakers[node.name].replace_pod(1)
+            s.wait_ready(node)
+    outcome = s.measure(roll_out, 7, interval=0.05, patience=3)
+    assert_no_move_reported(outcome)
+    for node, ips in zip(s.lab.nodes, s.services.values()):
+        for ip in ips:
+            m, mac = outcome.ips[ip], lan.second_mac(node)
+            assert set(m.responders) == {node.name, mac} and m.final == [mac] and s.lab.client.neighbour(ip) == mac, outcome
+            assert m.responders[mac].announcements and m.failed == 0 and m.resets == 0 and m.hung == 0, outcome
 
 
 @pytest.mark.parametrize("previous_on", ["owner", "standby"])
