@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from test.lab import network, situations
+from test.lab import failover, network, situations
 from test.lab.capture import Capture
 from test.lab.doc_commands import blocks, run_doc_command
 from test.lab.scenario import NEVER, SETTLE_S, Labs, Outcome, Scenario
@@ -100,6 +100,25 @@ def test_rules_flushed_with_two_nodes(labs: Labs) -> None:
     outcome = situations.forwarding_fault(labs, situations.flush_rules, nodes=2)
     assert_moved_once(outcome, situations.NOT_FORWARDING_S)
     assert_move_reported(outcome, "notForwarding")
+
+
+def test_ip_does_not_return_to_a_node_that_boots_without_forwarding(labs: Labs) -> None:
+    """Each node runs one Pod, so a third of the SYNs fail through the healthy nodes too. Chance decides which ones, so the node boots
+    several times. The other speakers start afresh each time, because they would remember that it has failed."""
+    s = labs.scenario("--failback-delay=2", pod_network="vxlan")
+    s.pods = [s.start_pod(node) for node in s.lab.nodes]
+    s.serve(settle=0)
+    situations.disable_ipv4_forwarding(s)
+    situations.disable_ipv6_forwarding(s)
+    for _ in range(3):
+        s.power_off(s.owner)
+        failover.restart_speakers(s.lab, s.args, [s.standby, s.backend])
+        s.wait_owner(s.standby)
+        outcome = s.measure(lambda: s.power_on(s.owner), situations.FORWARDING_WINDOW_S, connect=False, interval=0.05)
+        assert_stayed(outcome)
+        assert_no_move_reported(outcome)
+    s.shell(s.owner.name, "sysctl -w net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1")
+    s.wait_owner(s.owner)
 
 
 class Backend:
