@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
-#include "speaker/layer2/dataplane/exclude_file.h"
 #include "speaker/layer2/dataplane/thread_internal.h"
+#include "speaker/layer2/net/exclude_file.h"
 
 /* Interval at which the thread pool checks the exclusion file for changes. */
 #define EXCLUDE_POLL_MS      2000

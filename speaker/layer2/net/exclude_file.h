@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* exclude_file - reads the file that lists the interfaces to exclude (see net/exclude.h). */
+/* exclude_file - reads the file that lists the interfaces to exclude (see exclude.h). */
 #include "speaker/layer2/net/exclude.h"
 
 /* The exclusion list that is used if permission to read the file is denied. MetalLB's manifests up to 0.16.1

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements exclude_file.h with blocking reads, because the file is small. */
-#include "speaker/layer2/dataplane/exclude_file.h"
+#include "speaker/layer2/net/exclude_file.h"
 
 #include <errno.h>
 
