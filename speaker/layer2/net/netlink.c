@@ -293,14 +293,13 @@ int netlink_find_local(unsigned *ret, const struct ip *ips, size_t n)
         return 0;
 }
 
-/* Returns an odd address of the prefix, because the first one is special. @sample fills the highest host bits. */
+/* Returns an address of the prefix. @sample fills the highest host bits, so that the addresses are far apart. */
 static struct ip sample_address(const struct ip_prefix *prefix, unsigned sample)
 {
-        const unsigned last_bit = ip_bits(&prefix->ip) - 1;
         struct ip ip = prefix->ip;
 
-        for (unsigned bit = prefix->len; bit <= last_bit; bit++, sample >>= 1)
-                if (sample & 1 || bit == last_bit)
+        for (unsigned bit = prefix->len; bit < ip_bits(&ip); bit++, sample >>= 1)
+                if (sample & 1)
                         ip.b[bit / 8] |= (uint8_t)(0x80 >> bit % 8);
         return ip;
 }

@@ -3,6 +3,7 @@
 #include <net/if.h>
 #include <sys/resource.h>
 
+#include "speaker/layer2/failover/internal.h"
 #include "test/lib/literal.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
@@ -11,10 +12,11 @@
 #define A1 0x010a
 
 static const struct family_row {
-        const char *vip, *off_subnet_vip, *subnet, *a0, *a1, *gateway;
+        const char *vip, *off_subnet_vip, *subnet, *a0, *a1, *gateway, *first;
 } families[] = {
-        { "192.0.2.10", "203.0.113.10", "192.0.2.0/24", "192.0.2.2/24", "192.0.2.3/24", "192.0.2.1" },
-        { "fd00::10", "2001:db8::10", "fd00::/64", "fd00::2/64", "fd00::3/64", "fd00::1" },
+        { "192.0.2.10", "203.0.113.10", "192.0.2.0/24", "192.0.2.2/24", "192.0.2.3/24", "192.0.2.1",
+                "192.0.2.0" },
+        { "fd00::10", "2001:db8::10", "fd00::/64", "fd00::2/64", "fd00::3/64", "fd00::1", "fd00::" },
 };
 
 /* Both interfaces get an address in the subnet, and a1 gets the better route. Returns a socket on the LAN. */
@@ -77,6 +79,16 @@ static void expect_choice(struct dataplane_fixture *b, int fd, const char *vip, 
         ck_assert_uint_eq(best_mac(b, vip), mac);
 }
 
+static bool is_burst_over(struct dataplane_fixture *b, const void *unused UNUSED)
+{
+        return announce_deadline(b->inline_loop->announcer.schedule) == UINT64_MAX;
+}
+
+static bool failover_uses(struct dataplane_fixture *b, const void *name)
+{
+        return b->inline_loop->failover_io.failover->vips[0].link.lan == if_nametoindex(name);
+}
+
 static void wait_for_link_event(struct dataplane_fixture *b)
 {
         for (const unsigned before = b->n_link_events; b->n_link_events == before;)
@@ -91,8 +103,10 @@ TEST(replies_and_announcements_follow_the_route, .rows = ARRAY_LEN(families))
 
         start(&b, NULL, f->vip);
         expect_choice(&b, fd, f->vip, A1);
+        dataplane_fixture_until(&b, is_burst_over, NULL, "the first announcements end");
         lan_ip("route add %s dev a0 metric 50", f->subnet);
         run_housekeeping(&b);
+        dataplane_fixture_until(&b, failover_uses, "a0", "failover learns of the change");
         dataplane_fixture_until_announced(&b, fd, f->vip, A0);
         expect_choice(&b, fd, f->vip, A0);
         lan_ip("route del %s dev a0 metric 50", f->subnet);
@@ -123,23 +137,49 @@ TEST(local_addresses_do_not_hide_the_route, .rows = ARRAY_LEN(families))
         struct dataplane_fixture b;
 
         lan_ip("addr add %s dev lo", f->vip);
-        lan_ip("addr add %s dev lo", f->gateway);
+        lan_ip("addr add %s dev lo", f->first);
         start(&b, NULL, f->vip);
         ck_assert_uint_eq(best_mac(&b, f->vip), A1);
         dataplane_fixture_until_announced(&b, fd, f->vip, A1);
         dataplane_fixture_stop(&b);
 }
 
-/* DHCP clients add host routes to the gateway and to name servers. */
-TEST(host_route_does_not_hide_the_route, .rows = ARRAY_LEN(families))
+/* DHCP clients add host routes, and so do programs that block hosts. */
+TEST(host_route_does_not_hide_the_route, .rows = 2 * ARRAY_LEN(families))
 {
-        const struct family_row *f = &families[_i];
+        const struct family_row *f = &families[_i / 2];
         const int fd = new_lan(f);
         struct dataplane_fixture b;
 
-        lan_ip("route add %s dev a0", f->gateway);
+        lan_ip(_i % 2 ? "route add prohibit %s" : "route add %s dev a0", f->first);
         start(&b, NULL, f->vip);
         expect_choice(&b, fd, f->vip, A1);
+        dataplane_fixture_stop(&b);
+}
+
+TEST(routes_to_both_halves_outrank_the_subnets_route)
+{
+        const int fd = new_lan(families);
+        struct dataplane_fixture b;
+
+        lan_ip("route add 192.0.2.0/24 dev a0 metric 50");
+        lan_ip("route add 192.0.2.0/25 dev a1");
+        lan_ip("route add 192.0.2.128/25 dev a1");
+        lan_ip("route add 192.0.2.240/28 dev a0");
+        start(&b, NULL, families->vip);
+        expect_choice(&b, fd, families->vip, A1);
+        dataplane_fixture_stop(&b);
+}
+
+TEST(default_route_decides_while_the_subnets_route_is_unknown)
+{
+        const int fd = new_lan(families);
+        struct dataplane_fixture b;
+
+        lan_ip("route add default via 192.0.2.1 dev a1");
+        lan_ip("route add prohibit 192.0.2.0/24");
+        start(&b, NULL, families->vip);
+        expect_choice(&b, fd, families->vip, A1);
         dataplane_fixture_stop(&b);
 }
 
