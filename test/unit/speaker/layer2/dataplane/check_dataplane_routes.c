@@ -271,6 +271,7 @@ TEST(default_route_decides_without_a_common_subnet)
         const int fd = lan_new_with_two_links();
         struct dataplane_ifaces *t;
         struct dataplane_fixture b;
+        bool is_pending;
 
         lan_ip("addr add 192.0.2.3/24 dev a1");
         lan_ip("route add default via 192.0.2.1 dev a1");
@@ -279,6 +280,9 @@ TEST(default_route_decides_without_a_common_subnet)
         dataplane_fixture_until(&b, shares_lan, NULL, "both interfaces are found on one LAN");
         run_housekeeping(&b);
         expect_choice(&b, fd, "203.0.113.10", A1);
+        /* The other direction of the pair may have been learned since. Each change is reported once. */
+        is_pending = t->segments_changed;
+        ck_assert_int_eq(ifaces_refresh_routes(t), is_pending);
         ck_assert(!ifaces_refresh_routes(t));
         /* The choice ends with the shared LAN, and failover must learn that. */
         ck_assert(segment_reset(t->segment, t->v[0]->index));
