@@ -90,6 +90,13 @@ enum nodereport_reason {
         NODEREPORT_N_REASONS
 };
 
+/* The interface on which kube-proxy puts every Service IP in IPVS mode. For a NODEREPORT_KERNEL on any other
+ * interface, strictARP is no cure. */
+#define NODEREPORT_IPVS_IFACE "kube-ipvs0"
+/* Ends the advice for the anomalies that a working floating IP also causes. */
+#define NODEREPORT_FLOATING_IP_ADVICE \
+        "or set the speaker flag --self-test-interval=0 if a provider routes the IP"
+
 struct nodereport_address {
         struct ip ip;
         enum nodereport_reason reason;

@@ -32,6 +32,13 @@ bool diagnose_is_unreliable(
         return s->is_isolated && x->reason != NODEREPORT_KERNEL && !diagnose_is_ip_conflict(m, x);
 }
 
+static const char *kernel_reply_advice(struct model *m, const char *iface)
+{
+        if (strcmp(iface, NODEREPORT_IPVS_IFACE) == 0)
+                return "Set strictARP: true in the kube-proxy configuration";
+        return bounded_printf(m->arena, "Remove the IP from %s, " NODEREPORT_FLOATING_IP_ADVICE, iface);
+}
+
 const char *diagnose_describe_selftest(
         struct model *m, const struct model_speaker *s, const struct nodereport_address *failure)
 {
@@ -40,12 +47,12 @@ const char *diagnose_describe_selftest(
 
         if (failure->reason == NODEREPORT_NO_REPLY)
                 return bounded_printf(m->arena,
-                        "ARP/NDP probes from %s get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP",
+                        "ARP/NDP probes from %s get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP, " NODEREPORT_FLOATING_IP_ADVICE,
                         s->node);
         if (failure->reason == NODEREPORT_KERNEL)
                 return bounded_printf(m->arena,
-                        "the kernel of %s also replies to ARP for it, because the IP is on %s. Set strictARP: true in the kube-proxy configuration",
-                        s->node, failure->iface);
+                        "the kernel of %s also replies to ARP for it, because the IP is on %s. %s", s->node,
+                        failure->iface, kernel_reply_advice(m, failure->iface));
         observer = bounded_printf(
                 m->arena, "detected by %s%s%s", s->node, failure->iface[0] ? " on " : "", failure->iface);
         if (!other)

@@ -317,7 +317,7 @@ static const struct {
                 SPEAKER("n2",
                         "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"silent\"}]," LINK(
                                 "true", "02:00:00:00:00:02") "}"),
-                "192.168.1.240 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP" },
+                "192.168.1.240 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
         { "in no pool", SERVICE("web", INGRESS_IP("10.0.0.1"), ""),
                 "10.0.0.1 is not announced: no IPAddressPool contains it. Add the IP to a pool, or request an IP from an existing pool" },
         { "invalid IP in the status", SERVICE("web", INGRESS_IP("nonsense"), ""),

@@ -353,7 +353,7 @@ static const struct {
         { "only another host replies", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "other", ""), SVC },
                 "AnotherAnswers", "10.0.0.1 is announced by n1, but " MAC_9("n2 on e") },
         { "no reply", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n1"), SVC }, "NobodyAnswers",
-                "10.0.0.1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP" },
+                "10.0.0.1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
         { "a conflict takes precedence over a missing reply",
                 { NODES, "node 'name':'n3'", SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n1"),
                         SELFTEST_FAILURE("n3", "10.0.0.1", "more", "n1"), SVC },
@@ -363,6 +363,9 @@ static const struct {
                         SVC },
                 "AnotherAnswers",
                 "10.0.0.1 is announced by n1, but the kernel of n2 also replies to ARP for it, because the IP is on kube-ipvs0. Set strictARP: true in the kube-proxy configuration" },
+        { "the IP is on an ordinary interface",
+                { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "kernel", ""), SVC }, "AnotherAnswers",
+                "10.0.0.1 is announced by n1, but the kernel of n2 also replies to ARP for it, because the IP is on e. Remove the IP from e, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
         { "the owner's kernel replies", { NODES, KERNEL("n1"), SVC }, NULL, NULL },
         { "the IP has moved since", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n3"), SVC }, NULL,
                 NULL },
@@ -371,7 +374,7 @@ static const struct {
                 NULL, NULL },
         { "the second address of two",
                 { NODES, SELFTEST_FAILURE("n2", "fd00::1", "silent", "n1"), DUAL_STACK_SVC }, "NobodyAnswers",
-                "fd00::1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP" },
+                "fd00::1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
 };
 
 TEST(reports_selftest_failures, .rows = ARRAY_LEN(selftest_cases))
