@@ -205,6 +205,7 @@ int layer2_start(struct layer2 *s, uv_loop_t *loop, struct metrics *reg, struct 
                 l2control_new(&(struct l2control_conf){ .probes = strcmp(opt->conflict_probe, "off") != 0,
                         .any_subnet = strcmp(opt->require_subnet, "off") == 0,
                         .forwarding = speaker_options_forwarding(opt),
+                        .is_selftest_off = opt->selftest_s == 0,
                         .report_dead_nodes = opt->report_dead_nodes,
                         .failover_ms = (uint32_t)opt->failover_ms,
                         .memberlist_port = s->memberlist.port,

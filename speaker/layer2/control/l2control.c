@@ -401,6 +401,7 @@ static int open_announcer(void *self, const struct control_host *h)
                 .any_subnet = conf->any_subnet,
                 .forwarding = conf->forwarding,
                 .unannounced_ips = get_inactive_vips,
+                .is_selftest_off = conf->is_selftest_off,
                 .is_address_gone = bind_address_is_gone,
                 .reg = h->reg,
                 .ctx = l });

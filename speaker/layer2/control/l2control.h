@@ -15,6 +15,7 @@ struct l2control_conf { /* Copied by l2control_new(). The strings are borrowed. 
         bool probes; /* --conflict-probe is not off. */
         bool any_subnet; /* --require-subnet=off; used only for the node report. */
         enum failover_forwarding_mode forwarding; /* --forwarding-check; used only for the node report. */
+        bool is_selftest_off; /* --self-test-interval=0; used only for the node report. */
         bool report_dead_nodes; /* --report-dead-nodes; see node_watch.h, also for the next two fields. */
         uint32_t failover_ms;
         uint16_t memberlist_port;

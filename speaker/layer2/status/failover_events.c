@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/nodereport.h"
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/mac.h"
@@ -394,7 +395,8 @@ static void report_selftest_failure(
         struct failover_events *fe, struct l2view *view, const struct selftest_failure *failure)
 {
         char message[EVENT_MESSAGE_MAX],
-                observed[160] = "no host replied. Check the VLAN and port isolation between the nodes",
+                observed[160] =
+                        "no host replied. Check the VLAN and port isolation between the nodes, " NODEREPORT_FLOATING_IP_ADVICE,
                 ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
         struct failover_warning warning = { fe, "selfTestFailed", message };
 

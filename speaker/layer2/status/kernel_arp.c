@@ -68,6 +68,13 @@ int kernel_arp_check(const struct nodereport_link *links, size_t n_links, const 
         return r;
 }
 
+static const char *advice(const char *iface)
+{
+        if (strcmp(iface, NODEREPORT_IPVS_IFACE) == 0)
+                return "set strictARP: true for kube-proxy, or the sysctl net.ipv4.conf.all.arp_ignore=1";
+        return "remove the IP from that interface, " NODEREPORT_FLOATING_IP_ADVICE;
+}
+
 void kernel_arp_log_change(const struct strictarp *previous, const struct strictarp *current)
 {
         char ip[IP_TEXT_MAX];
@@ -78,6 +85,5 @@ void kernel_arp_log_change(const struct strictarp *previous, const struct strict
                 log_warn("the kernel answers ARP for IPs that this node does not announce",
                         F_STR("event", "strictARP"), F_STR("interface", current->v[0].iface),
                         F_STR("ip", ip_format(&current->v[0].ip, ip)), F_UINT("addresses", current->n),
-                        F_STR("mend",
-                                "set strictARP: true for kube-proxy, or the sysctl net.ipv4.conf.all.arp_ignore=1"));
+                        F_STR("mend", advice(current->v[0].iface)));
 }

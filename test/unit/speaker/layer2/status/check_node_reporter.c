@@ -355,7 +355,7 @@ static void wait_for_report(struct fixture *r, const char *want)
                 (void)uv_run(&r->loop, UV_RUN_ONCE);
 }
 
-static size_t count_warnings(int log_fd)
+static size_t count_in_log(int log_fd, const char *wanted)
 {
         char text[4096];
         ssize_t len = pread(log_fd, text, sizeof(text) - 1, 0);
@@ -363,9 +363,15 @@ static size_t count_warnings(int log_fd)
 
         ck_assert_int_ge(len, 0);
         text[len] = '\0';
-        for (const char *at = text; (at = strstr(at, "\"strictARP\"")); at++)
+        for (const char *at = text; (at = strstr(at, wanted)); at++)
                 n++;
         return n;
+}
+
+static struct series *kernel_answers(struct metrics *reg)
+{
+        return metrics_series(
+                metrics_family(reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", NULL, NULL, 0), NULL);
 }
 
 /* Puts Service addresses on kube-ipvs0, as kube-proxy does in IPVS mode. */
@@ -401,16 +407,15 @@ TEST(detects_kernel_arp_replies)
         ck_assert_int_eq(uv_loop_init(&r.loop), 0);
         conf.reg = metrics_new();
         start(&r, conf, 20, false);
-        kernel_replies = metrics_series(
-                metrics_family(conf.reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", NULL, NULL, 0),
-                NULL);
+        kernel_replies = kernel_answers(conf.reg);
         send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &a0, .n_links = 1 });
         wait_for_report(&r, "\"wrong\":[{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]");
         ck_assert_double_eq(series_value(kernel_replies), 1);
         lan_ip("addr add 192.0.2.102/32 dev kube-ipvs0");
         wait_for_report(&r, "192.0.2.102");
         ck_assert_double_eq(series_value(kernel_replies), 2);
-        ck_assert_uint_eq(count_warnings(log_fd), 1);
+        ck_assert_uint_eq(count_in_log(log_fd, "\"strictARP\""), 1);
+        ck_assert_uint_eq(count_in_log(log_fd, "set strictARP: true"), 1);
         lan_sysctl(false, "net/ipv4/conf/all/arp_ignore", "1"); /* This is the effect of strictARP. */
         while (strstr(r.text, "kernel"))
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
@@ -424,6 +429,57 @@ TEST(detects_kernel_arp_replies)
         for (uint64_t end = uv_now(&r.loop) + 70000; uv_now(&r.loop) < end;)
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
         ck_assert_double_eq(series_value(kernel_replies), 0);
+        fixture_fini(&r);
+        (void)metrics_free(conf.reg);
+        log_set_fd(1);
+        (void)close(log_fd);
+}
+
+static const struct {
+        bool is_selftest_off;
+        const char *wrong, *advice, *other_advice;
+        double n_replies;
+} floating_cases[] = {
+        { false,
+                "\"wrong\":[{\"ip\":\"192.0.2.100\",\"s\":\"kernel\",\"if\":\"a0\"},"
+                "{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]",
+                "remove the IP from that interface, or set the speaker flag --self-test-interval=0 if a provider routes the IP",
+                "strictARP: true", 2 },
+        { true, "\"wrong\":[{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]",
+                "set strictARP: true", "--self-test-interval", 1 },
+};
+
+/* The first address is on the node's own interface, as a floating IP is. The log names only the first reply. */
+TEST(ip_on_an_ordinary_interface_needs_the_selftest, .rows = ARRAY_LEN(floating_cases))
+{
+        static const struct link_state_iface a0 = { .name = "a0", .up = true };
+        struct fixture r = { .n_reports = 0 };
+        struct l2report_conf conf = { .loop = &r.loop,
+                .unannounced_ips = unannounced_ips,
+                .is_selftest_off = floating_cases[_i].is_selftest_off };
+        char path[] = "/tmp/check_selfreport.XXXXXX";
+        int log_fd;
+
+        if (!lan_new())
+                return;
+        log_fd = mkstemp(path);
+        ck_assert(log_fd >= 0 && unlink(path) == 0);
+        log_set_fd(log_fd);
+        lan_veth("a0", "b0", 0);
+        lan_veth("kube-ipvs0", "b1", 1);
+        lan_sysctl(false, "net/ipv4/conf/all/arp_ignore", "0");
+        lan_sysctl(false, "net/ipv4/conf/a0/arp_ignore", "0");
+        lan_ip("addr add 192.0.2.100/32 dev a0");
+        lan_ip("addr add 192.0.2.101/32 dev kube-ipvs0");
+        ck_assert_int_eq(uv_loop_init(&r.loop), 0);
+        conf.reg = metrics_new();
+        start(&r, conf, 20, false);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &a0, .n_links = 1 });
+        wait_for_report(&r, "\"wrong\"");
+        ck_assert_msg(strstr(r.text, floating_cases[_i].wrong), "%s", r.text);
+        ck_assert_double_eq(series_value(kernel_answers(conf.reg)), floating_cases[_i].n_replies);
+        ck_assert_uint_eq(count_in_log(log_fd, floating_cases[_i].advice), 1);
+        ck_assert_uint_eq(count_in_log(log_fd, floating_cases[_i].other_advice), 0);
         fixture_fini(&r);
         (void)metrics_free(conf.reg);
         log_set_fd(1);
