@@ -64,7 +64,7 @@ LONG: dict[str, Part] = {
                       "restore"),
     "rbac": e2e("access", "rbac_upstream", "rbac_leader_lock", "rbac_audit", "network_policies"),
     "speaker": e2e("speaker", "link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
-                   "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start"),
+                   "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start", "speaker_floating_ip"),
     "failover": e2e("failover", "failover", "failover_stay", "failover_move", "failover_forwarding", "failover_conflicts",
                     "failover_eligibility", "failover_pod_network", "failover_aftermath", "restarts", "pods", "links", "two_interfaces"),
     "bgp": lambda: after_setup("--bgp", whole_folder("bgp")),

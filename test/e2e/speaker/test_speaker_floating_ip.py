@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Imitates a provider that routes a floating IP to one machine. Each node has a /32 and hears only its gateway, which is the host of the
+control plane. The tests change the gateway's route, as a user's tool would through the provider's API."""
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+
+import pytest
+
+from test.lab import failover, network
+from test.lab.api import METALLB
+from test.lab.lab import Lab, Node
+from test.lab.process import NotYet
+
+PROGRAMS = False
+REVIVE = False
+IP = "203.0.113.7"
+FLAG = "--self-test-interval=0"
+KERNEL_CHECK_S = 30
+EVENT_DELAY_S = 30  # between the condition and its event
+REPORT_S = 10  # for a speaker's report to reach the condition
+
+
+def shell(lab: Lab, netns: str, *lines: str) -> None:
+    lab.sandbox.run(["sh", "-ec", "\n".join(lines)], netns=netns)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def provider(shared_lab: Lab) -> None:
+    lab, gateway = shared_lab, shared_lab.cp.ip
+    shell(lab, lab.cp.name, "sysctl -w net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0",
+          *(f"ip route replace {n.host.pod_ip(0)}/24 via {n.host.ip}" for n in lab.nodes))
+    for node in lab.nodes:
+        shell(lab, node.name, "ip -4 addr flush dev eth0", f"ip addr add {node.host.ip}/32 dev eth0", f"ip route add {gateway} dev eth0",
+              f"ip route add default via {gateway}")
+    shell(lab, network.CLIENT.name, f"ip route add {IP} via {gateway}")
+    shell(lab, network.SWITCH, *(f"bridge link set dev {n.name} isolated on" for n in lab.nodes))
+
+
+@pytest.fixture
+def on_eth0(lab: Lab) -> Iterator[None]:
+    for node in lab.nodes:
+        node.exec("ip", "addr", "add", f"{IP}/32", "dev", "eth0")
+    yield
+    for node in lab.nodes:
+        node.exec("ip", "addr", "del", f"{IP}/32", "dev", "eth0")
+
+
+def follow_announcer(lab: Lab, other_than: Node | None = None) -> Node:
+    """Routes the IP to the node that announces it, and waits until the client is served."""
+    def announcer() -> Node | NotYet:
+        names = {s.get("status", {}).get("node") for s in lab.api.items(f"{METALLB}/servicel2statuses")}
+        return next((n for n in lab.nodes if n.name in names and n is not other_than), NotYet(names))
+    node = lab.wait_for("a node announces the IP", announcer, 60)
+    shell(lab, lab.cp.name, f"ip route replace {IP} via {node.host.ip}")
+    lab.wait_for("the client is served", lambda: lab.client.tcp(IP))
+    return node
+
+
+def serve(lab: Lab, name: str, *args: str) -> Node:
+    if not lab.controller:
+        lab.start_programs()
+    failover.restart_speakers(lab, ["--failback-delay=0", "--metrics-plain-http", *args])
+    failover.wait_members(lab)
+    lab.pool("floating", f"{IP}/32")
+    lab.advertisement("floating")
+    lab.service(name, lab.web)
+    assert lab.wait_address(name) == IP
+    return follow_announcer(lab)
+
+
+def condition(lab: Lab, name: str) -> dict[str, str]:
+    conditions = lab.api.get(f"/api/v1/namespaces/default/services/{name}")["status"].get("conditions", [])
+    return next((c for c in conditions if c["type"] == "metallb.io/Announced"), {})
+
+
+def wait_alarm(lab: Lab, name: str, reason: str) -> str:
+    lab.wait_for(f"the condition has the reason {reason}", lambda: (c := condition(lab, name)).get("reason") == reason or NotYet(c),
+                 3 * KERNEL_CHECK_S, pause=0.5)
+    assert condition(lab, name)["status"] == "False"
+    return condition(lab, name)["message"]
+
+
+def warnings(lab: Lab, name: str) -> list[str]:
+    return [e["message"] for e in lab.events(name) if e["type"] == "Warning"]
+
+
+def plugin(lab: Lab, *args: str) -> str:
+    return lab.sandbox.run([str(lab.build / "kubectl-metallb"), *args], netns=lab.cp.name, check=False,
+                           env={"KUBECONFIG": str(lab.kubeconfig)}).stdout
+
+
+def test_ip_on_no_interface_gets_the_flag_as_advice(lab: Lab) -> None:
+    serve(lab, "bare", "--self-test-interval=1")
+    assert FLAG in wait_alarm(lab, "bare", "NobodyAnswers") and FLAG in plugin(lab, "why", "bare")
+    event = lab.wait_for("a speaker records an event", lambda: [m for m in warnings(lab, "bare") if "no host replied" in m])[0]
+    assert "VLAN" in event and event.endswith(f"{FLAG} if a provider routes the IP")
+
+
+def test_ip_on_eth0_gets_no_advice_about_strict_arp(lab: Lab, on_eth0: None) -> None:
+    owner = serve(lab, "loud")
+    texts = [wait_alarm(lab, "loud", "AnotherAnswers"), plugin(lab, "why", "loud"), plugin(lab, "status"), plugin(lab, "check")]
+    texts += lab.wait_for("the controller records an event", lambda: [m for m in warnings(lab, "loud") if "the kernel of" in m],
+                          2 * EVENT_DELAY_S, pause=0.5)
+    for speaker in (s for name, s in lab.speakers.items() if name != owner.name):
+        texts += [line["mend"] for line in lab.wait_for("a standby warns", lambda s=speaker: s.lines(event="strictARP"))]
+    for text in texts:
+        assert "remove the ip from" in text.lower() and FLAG in text and "strictARP: true" not in text, text
+
+
+def test_flag_ends_the_alarm_except_for_ipvs(lab: Lab, on_eth0: None) -> None:
+    first = serve(lab, "quiet", FLAG)
+    time.sleep(KERNEL_CHECK_S + REPORT_S)
+    assert condition(lab, "quiet")["status"] == "True" and not warnings(lab, "quiet")
+    assert not [line for s in lab.speakers.values() for line in s.lines(event="strictARP")]
+    rows = plugin(lab, "check")
+    assert "ok        strictARP" in rows and "FAIL" not in rows, rows
+
+    lab.speakers[first.name].kill()
+    second = follow_announcer(lab, other_than=first)
+
+    (standby,) = (n for n in lab.nodes if n not in (first, second))
+    shell(lab, standby.name, f"ip addr del {IP}/32 dev eth0", "ip link add kube-ipvs0 type veth", f"ip addr add {IP}/32 dev kube-ipvs0")
+    try:
+        assert wait_alarm(lab, "quiet", "AnotherAnswers").endswith("kube-ipvs0. Set strictARP: true in the kube-proxy configuration")
+    finally:
+        shell(lab, standby.name, "ip link delete kube-ipvs0", f"ip addr add {IP}/32 dev eth0")
