@@ -2,6 +2,7 @@
 """Checks the spelling of keys, and the ways in which numbers and durations may be written. The cases cover every key in files/keys.yaml."""
 from __future__ import annotations
 
+import functools
 import json
 import re
 import runpy
@@ -112,6 +113,31 @@ def test_flags_of_durations(path: str, given: Any, flag: str | None) -> None:
     kind = "Deployment" if path.startswith("controller") else "DaemonSet"
     default = render().container(kind)["args"]
     assert [a for a in render(nested({path: given})).container(kind)["args"] if a not in default] == ([flag] if flag else [])
+
+
+def lists_in(schema: dict[str, Any], node: dict[str, Any], prefix: str = "") -> Iterator[str]:
+    """Yields the path of each list that is not inside another list."""
+    for name, child in node.get("properties", {}).items():
+        child = schema["definitions"][child["$ref"].rpartition("/")[2]] if "$ref" in child else child
+        if "array" in child.get("type", []):
+            yield prefix + name
+        yield from lists_in(schema, child, f"{prefix}{name}.")
+
+
+@pytest.mark.parametrize("monitor", ["podMonitor", "serviceMonitor"])
+def test_every_list_may_stay_null(monitor: str, tmp_path: Path) -> None:
+    """Helm drops a null together with the key's default. With --reuse-values that default is gone, so the chart gets the null."""
+    schema = json.loads((CHART / "values.schema.json").read_text())
+    paths = list(lists_in(schema, schema))
+    assert {"ipAddressPools", "speaker.extraArgs", "speaker.tolerations", "speaker.command"} <= set(paths)
+    defaults = yaml.safe_load((CHART / "values.yaml").read_text())
+    for *parents, last in (path.split(".") for path in paths):
+        functools.reduce(dict.__getitem__, parents, defaults).pop(last, None)
+    reused = shutil.copytree(CHART, tmp_path / "metallb")
+    (reused / "values.yaml").write_text(yaml.safe_dump(defaults))
+    values = nested({"prometheus.prometheusRule.enabled": True, f"prometheus.{monitor}.enabled": True, "prometheus.rbacPrometheus": False,
+                     **dict.fromkeys(paths)})
+    assert render(values, chart=reused) == render(values)
 
 
 def test_percentages() -> None:

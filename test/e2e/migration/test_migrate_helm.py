@@ -16,6 +16,7 @@ import yaml
 from test.chart import upstream
 from test.chart.chart import CHART, CHART_TESTS, FORCE_CONFLICTS, IS_HELM_4, ROOT, helm_in, render
 from test.lab.api import METALLB
+from test.lab.doc_commands import blocks
 from test.lab.failover import responders
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
@@ -162,6 +163,35 @@ def uninstall(lab: Lab) -> None:
     lab.kubectl("delete", "pods", "--all", "--force", "-n", NAMESPACE)  # The lab has no garbage collector.
     lab.kubectl("delete", "secret", "metallb-memberlist", "-n", NAMESPACE)
     lab.wait_for("the CRDs are deleted", lambda: not lab.api.items("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"))
+
+
+def test_a_value_can_be_changed_after_lists_were_removed(lab: Lab, namespace: None, tmp_path: Path) -> None:
+    """Removes the lists as `make migrate` advises, and goes on with the manual's command."""
+    values = tmp_path / "values.yaml"
+    flags = {"extraArgs": ["--no-such-flag"]}
+    values.write_text(yaml.safe_dump({"controller": flags, "speaker": flags,
+                                      "ipAddressPools": [{"name": "ignored", "addresses": ["192.0.2.0/28"]}]}))
+    helm(lab, "install", "metallb", str(upstream_chart(lab, "0.14.5", tmp_path / "theirs")), "-f", str(values))
+    lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
+    create_upstream_state(lab, "0.14.5")
+    helm(lab, "upgrade", "metallb", str(CHART), "--reset-values", "-f", str(values),
+         "--set", "controller.extraArgs=null,speaker.extraArgs=null", "--set", "ipAddressPools=null")
+    create_webhook_endpoint(lab)
+    start_installed_programs(lab)
+
+    def speaker_args() -> list[str]:
+        found = lab.api.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets/metallb-speaker")
+        return found["spec"]["template"]["spec"]["containers"][0]["args"]
+
+    before = speaker_args()
+    command = blocks("install.md", "Changing a Helm value", "sh")[0]
+    assert "--reuse-values --set speaker.logLevel=debug" in command and "--no-such-flag" not in before
+    helm_in(lab, *(str(CHART) if word == "charts/metallb" else word for word in command.split()[1:]))
+    assert set(speaker_args()) ^ set(before) == {"--log-level=info", "--log-level=debug"}
+    assert [p["metadata"]["name"] for p in lab.api.items(f"{METALLB}/ipaddresspools")] == ["pool"]
+    for p in lab.programs():
+        p.stop()
+    uninstall(lab)
 
 
 def denied_permissions(lab: Lab, release: list[dict[str, Any]]) -> set[tuple[str, str, str]]:
