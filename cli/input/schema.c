@@ -396,11 +396,25 @@ static bool is_known_version(const char *version, const char *known)
         return at && n > 0 && (at == known || at[-1] == ' ') && (at[n] == ' ' || at[n] == '\0');
 }
 
+/* True if the apiVersion @version names another project's API group. A missing group, or one that resembles
+ * MetalLB's, is more likely a mistake. */
+static bool is_of_other_project(const char *version)
+{
+        const size_t len = strcspn(version, "/");
+        const bool has_group = len > 0 && version[len] == '/';
+        char group[TYPO_LEN_MAX + 1];
+
+        /* A truncated group is still far from MetalLB's. */
+        (void)snprintf(group, sizeof(group), "%.*s/", (int)MIN(len, sizeof(group)), version);
+        return has_group && !strcasestr(group, "metallb") && typo_distance(group, GROUP) > TYPO_DISTANCE_MAX;
+}
+
 /* SOPS adds the member "sops", and may encrypt any value. An encrypted object of another kind does no harm. */
 static bool is_needed_but_encrypted(const cJSON *json, const char *version, const char *kind)
 {
         bool hides_kind = kind[0] == '\0' || strncmp(kind, "ENC[", 4) == 0;
-        bool is_needed = strncmp(version, GROUP, strlen(GROUP)) == 0 || strcmp(kind, "Service") == 0;
+        bool is_service = strcmp(kind, "Service") == 0 && !is_of_other_project(version);
+        bool is_needed = strncmp(version, GROUP, strlen(GROUP)) == 0 || is_service;
 
         return json_at(json, "sops.mac") && (hides_kind || is_needed);
 }
@@ -427,6 +441,8 @@ static int check_one(const cJSON *json, struct err *e)
                         "the file is encrypted with SOPS: decrypt it first (sops -d FILE | kubectl metallb plan -f -)");
         if (kind[0] == '\0')
                 return reject_without_kind(json, e);
+        if (is_of_other_project(version))
+                return 0;
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
                 const struct schema_field top = { .type = OBJECT, .children = kinds[i].fields };
 
@@ -439,7 +455,7 @@ static int check_one(const cJSON *json, struct err *e)
                 return top.children ? check_object(&c, json, &top) : 0;
         }
         if (strncmp(version, GROUP, strlen(GROUP)) != 0)
-                return 0; /* The object belongs to another API group. */
+                return 0; /* Such as a Service or an FRRConfiguration. */
         return reject(&c, "unknown kind%s%s%s", suggestion.word ? " (" : "",
                 suggestion.word ? suggestion.word : "", suggestion.word ? "?)" : "");
 }

@@ -21,6 +21,12 @@
 #define SERVICES \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: services}\nspec: {type: ClusterIP}\n"
 
+/* Objects of other projects that have the kinds, and in one case the name, of objects in the saved cluster. */
+#define NAMESAKES \
+        "---\napiVersion: projectcalico.org/v3\nkind: BGPPeer\nmetadata: {name: router}\nspec: {peerIP: 192.0.2.1}\n" \
+        "---\napiVersion: other.example/v1\nkind: L2Advertisement\nmetadata: {name: ad, namespace: metallb-system}\n" \
+        "spec: {ipAddressPools: [none]}\n"
+
 #define SAVE \
         ": save the cluster with `kubectl get -A -o yaml svc,endpointslices,nodes,ns,ipaddresspools.metallb.io," \
         "l2advertisements.metallb.io,servicel2statuses.metallb.io,configurationstates.metallb.io," \
@@ -105,6 +111,12 @@ static const struct {
                 "L2Advertisement ad would be deleted\n"
                 "IPAddressPool lan: no valid L2Advertisement selects this pool, so its IPs are not announced. Create or correct an L2Advertisement in the pool's namespace\n"
                 "shop/web   no longer announced   192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\". Create an L2Advertisement for the pool in namespace metallb-system\n" },
+        { "plan -f mixed --from now", 0,
+                "2 objects of other kinds in the files: ignored\nno Service would change\n" },
+        { "plan -f mixed --prune --from now", 2, "L2Advertisement ad would be deleted\n" },
+        { "plan -f pools --prune --from now-mixed", 2,
+                "L2Advertisement ad would be deleted\nIPAddressPool lan: no valid L2Advertisement" },
+        { "why shop/web --from now-mixed", 0, "shop/web: 192.168.1.240 is announced by n1\n" },
         { "plan -f pools --from pools", 1, "it: pools contains no Service and no Node" SAVE },
         { "plan -f pools --from no-pools", 1,
                 "it: the files contain no IPAddressPool, but a has an IP from \"x\"" SAVE },
@@ -132,6 +144,9 @@ TEST(commands_give_expected_output_and_exit_code, .rows = ARRAY_LEN(cases))
         buf_addf(&now, "%s%s%s", base_cluster, base_speakers, SERVICES);
         write_file("now", buf_str(&now));
         write_file("pools", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]"));
+        buf_addf(&now, NAMESAKES);
+        write_file("now-mixed", buf_str(&now));
+        write_file("mixed", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]") NAMESAKES);
         write_file("typo", L2ADV("ad", "interface: [eth0]"));
         write_file("odd", POOL("lan", "addresses: [10.0.0.0/24]") "\"\\e[2J\\x9b\": 1\n");
         write_file("nothing", "");
@@ -151,9 +166,9 @@ TEST(commands_give_expected_output_and_exit_code, .rows = ARRAY_LEN(cases))
         ck_assert_msg(r == cases[_i].code &&
                         strncmp(out, cases[_i].output_prefix, strlen(cases[_i].output_prefix)) == 0,
                 "%s: %d\n%s", cases[_i].line, r, out);
-        for (const char *const *f = (const char *const[]){ "now", "pools", "typo", "odd", "nothing", "cut",
-                     "no-pools", "packed", "second", "folder/a.yml", "folder/notes", "folder/old.yaml",
-                     "folder", NULL };
+        for (const char *const *f = (const char *const[]){ "now", "now-mixed", "mixed", "pools", "typo",
+                     "odd", "nothing", "cut", "no-pools", "packed", "second", "folder/a.yml", "folder/notes",
+                     "folder/old.yaml", "folder", NULL };
                 *f; f++)
                 ck_assert_int_eq(remove(*f), 0);
         ck_assert(fchdir(back) == 0 && close(back) == 0 && rmdir(dir) == 0);

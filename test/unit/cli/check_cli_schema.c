@@ -16,7 +16,9 @@
 #define L2ADV(spec) \
         OBJECT_HEADER("L2Advertisement") \
         "spec: {" spec "}\n"
-#define BGP(kind, spec) OBJECT_HEADER(kind) "spec: {" spec "}\n"
+#define PEER_OF(version) "apiVersion: " version "\nkind: BGPPeer\nmetadata: {name: a}\nspec: {asNumber: 1}\n"
+#define NEEDS_V1BETA2    "its apiVersion must be metallb.io/v1beta2"
+#define BGP(kind, spec)  OBJECT_HEADER(kind) "spec: {" spec "}\n"
 
 static const struct {
         /* message is the text after "KIND NAME would be rejected: ", or NULL if the object is accepted. */
@@ -55,6 +57,18 @@ static const struct {
         { "kind: IPAddressPool\nmetadata: {name: a}\n", "its apiVersion must be metallb.io/v1beta1" },
         { "apiVersion: metalb.io/v1beta1\nkind: BGPPeer\nmetadata: {name: a}\n",
                 "its apiVersion must be metallb.io/v1beta2" },
+        { PEER_OF("projectcalico.org/v3"), NULL },
+        { PEER_OF("crd.projectcalico.org/v1"), NULL },
+        { PEER_OF("cilium.io/v2"), NULL },
+        { PEER_OF("a-group-that-is-longer-than-any-misspelled-one.example/v1"), NULL },
+        { PEER_OF("v1beta2"), NEEDS_V1BETA2 },
+        { PEER_OF("/v1beta2"), NEEDS_V1BETA2 },
+        { PEER_OF("metallb.io"), NEEDS_V1BETA2 },
+        { PEER_OF("metlalb.io/v1beta2"), NEEDS_V1BETA2 },
+        { PEER_OF("MetalLB.io/v1beta2"), NEEDS_V1BETA2 },
+        { PEER_OF("metallb.universe.tf/v1beta2"), NEEDS_V1BETA2 },
+        { "apiVersion: frrk8s.metallb.io/v1beta1\nkind: FRRConfiguration\nmetadata: {name: a}\n", NULL },
+        { "apiVersion: serving.knative.dev/v1\nkind: Service\nmetadata: {name: a}\nsops: {mac: x}\n", NULL },
         { OBJECT_HEADER("IPAdressPool"), "unknown kind (IPAddressPool?)" },
         { BGP("BGPPeer", "myASN: 1, vrf: red"),
                 "spec.vrf does not exist in v1beta1: set apiVersion to metallb.io/v1beta2" },
