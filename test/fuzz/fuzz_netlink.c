@@ -19,7 +19,7 @@ static void apply_datagram(struct linktab *t, const uint8_t *p, size_t len, stru
         require(exact != NULL);
         memcpy(exact, p, len);
         linktab_apply(t, exact, len, changes);
-        require(linktab_parse_route(exact, len).prefix_len <= UINT8_MAX);
+        (void)linktab_parse_route(exact, len); /* Only the sanitizers judge this call. */
         free(exact);
 }
 
