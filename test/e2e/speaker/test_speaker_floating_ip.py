@@ -3,15 +3,22 @@
 control plane. The tests change the gateway's route, as a user's tool would through the provider's API."""
 from __future__ import annotations
 
+import shutil
+import subprocess
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
+import yaml
 
+from test.chart.chart import objects, render
 from test.lab import failover, network
 from test.lab.api import METALLB
-from test.lab.lab import Lab, Node
+from test.lab.doc_commands import blocks
+from test.lab.lab import Lab, Node, tool
 from test.lab.process import NotYet
+from test.lab.sandbox import ROOT
 
 PROGRAMS = False
 REVIVE = False
@@ -126,3 +133,12 @@ def test_flag_ends_the_alarm_except_for_ipvs(lab: Lab, on_eth0: None) -> None:
         assert wait_alarm(lab, "quiet", "AnotherAnswers").endswith("kube-ipvs0. Set strictARP: true in the kube-proxy configuration")
     finally:
         shell(lab, standby.name, "ip link delete kube-ipvs0", f"ip addr add {IP}/32 dev eth0")
+
+
+def test_the_manual_sets_the_flag(tmp_path: Path) -> None:
+    values, patches = blocks("distributions.md", "Floating IPs, as at Hetzner", "yaml")
+    assert FLAG in render(yaml.safe_load(values)).container("DaemonSet")["args"]
+    shutil.copytree(ROOT / "manifests", tmp_path / "manifests")
+    (tmp_path / "kustomization.yaml").write_text(blocks("install.md", "Manifests and kustomize", "yaml")[0] + patches)
+    built = subprocess.run([tool("kubectl"), "kustomize", tmp_path], stdout=subprocess.PIPE, text=True, check=True).stdout
+    assert FLAG in objects(built).container("DaemonSet")["args"]
