@@ -36,7 +36,9 @@ static const char *kernel_reply_advice(struct model *m, const char *iface)
 {
         if (strcmp(iface, NODEREPORT_IPVS_IFACE) == 0)
                 return "Set strictARP: true in the kube-proxy configuration";
-        return bounded_printf(m->arena, "Remove the IP from %s, " NODEREPORT_FLOATING_IP_ADVICE, iface);
+        return bounded_printf(m->arena,
+                "Remove the IP from %s unless it is the node's own address, " NODEREPORT_FLOATING_IP_ADVICE,
+                iface);
 }
 
 const char *diagnose_describe_selftest(

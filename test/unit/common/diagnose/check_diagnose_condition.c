@@ -365,7 +365,7 @@ static const struct {
                 "10.0.0.1 is announced by n1, but the kernel of n2 also replies to ARP for it, because the IP is on kube-ipvs0. Set strictARP: true in the kube-proxy configuration" },
         { "the IP is on an ordinary interface",
                 { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "kernel", ""), SVC }, "AnotherAnswers",
-                "10.0.0.1 is announced by n1, but the kernel of n2 also replies to ARP for it, because the IP is on e. Remove the IP from e, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
+                "10.0.0.1 is announced by n1, but the kernel of n2 also replies to ARP for it, because the IP is on e. Remove the IP from e unless it is the node's own address, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
         { "the owner's kernel replies", { NODES, KERNEL("n1"), SVC }, NULL, NULL },
         { "the IP has moved since", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n3"), SVC }, NULL,
                 NULL },
