@@ -136,9 +136,9 @@ def test_flag_ends_the_alarm_except_for_ipvs(lab: Lab, on_eth0: None) -> None:
 
 
 def test_the_manual_sets_the_flag(tmp_path: Path) -> None:
-    values, patches = blocks("distributions.md", "Floating IPs, as at Hetzner", "yaml")
+    values, kustomization = blocks("distributions.md", "Floating IPs, as at Hetzner", "yaml")
     assert FLAG in render(yaml.safe_load(values)).container("DaemonSet")["args"]
     shutil.copytree(ROOT / "manifests", tmp_path / "manifests")
-    (tmp_path / "kustomization.yaml").write_text(blocks("install.md", "Manifests and kustomize", "yaml")[0] + patches)
+    (tmp_path / "kustomization.yaml").write_text(kustomization)
     built = subprocess.run([tool("kubectl"), "kustomize", tmp_path], stdout=subprocess.PIPE, text=True, check=True).stdout
     assert FLAG in objects(built).container("DaemonSet")["args"]
