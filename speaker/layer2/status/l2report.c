@@ -323,16 +323,6 @@ void l2report_set_speaker_nodes(
 
 /* ---- ARP replies from the kernel ---- */
 
-static struct strictarp only_ipvs(const struct strictarp *all)
-{
-        struct strictarp kept = { .n = 0 };
-
-        for (size_t i = 0; i < all->n; i++)
-                if (strcmp(all->v[i].iface, NODEREPORT_IPVS_IFACE) == 0)
-                        kept.v[kept.n++] = all->v[i];
-        return kept;
-}
-
 static void on_kernel_timer(uv_timer_t *t)
 {
         struct l2report *nr = container_of(t, struct l2report, kernel_timer);
@@ -347,7 +337,7 @@ static void on_kernel_timer(uv_timer_t *t)
         if (kernel_arp_check(nr->report->links, nr->report->n_links, ips, n, &current) < 0)
                 return; /* Wait for the next check. */
         if (nr->conf.is_selftest_off)
-                current = only_ipvs(&current);
+                current = strictarp_only_ipvs(&current);
         series_set(nr->kernel_replies, (double)current.n);
         if (strictarp_equal(&nr->kernel, &current))
                 return;

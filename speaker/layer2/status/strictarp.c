@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/api/nodereport.h"
+
 bool strictarp_is_off(unsigned all, unsigned per_iface)
 {
         switch (MAX(all, per_iface)) {
@@ -25,6 +27,16 @@ void strictarp_add(struct strictarp *s, const char *iface, const struct ip *ip)
         s->v[s->n].ip = *ip;
         /* Never truncates: the buffer has IFNAMSIZ (16) bytes, the kernel's limit for an interface name. */
         (void)snprintf(s->v[s->n++].iface, sizeof(s->v[0].iface), "%s", iface);
+}
+
+struct strictarp strictarp_only_ipvs(const struct strictarp *all)
+{
+        struct strictarp kept = { .n = 0 };
+
+        for (size_t i = 0; i < all->n; i++)
+                if (strcmp(all->v[i].iface, NODEREPORT_IPVS_IFACE) == 0)
+                        kept.v[kept.n++] = all->v[i];
+        return kept;
 }
 
 bool strictarp_equal(const struct strictarp *a, const struct strictarp *b)

@@ -27,4 +27,6 @@ bool strictarp_is_off(unsigned all, unsigned per_iface);
 /* Records that the local interface @iface has @ip, although this node does not announce @ip. Addresses on
  * "lo" are ignored. */
 void strictarp_add(struct strictarp *s, const char *iface, const struct ip *ip);
+/* Returns the addresses of @all that are on kube-ipvs0. */
+struct strictarp strictarp_only_ipvs(const struct strictarp *all);
 bool strictarp_equal(const struct strictarp *a, const struct strictarp *b);
