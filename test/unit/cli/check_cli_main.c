@@ -21,8 +21,8 @@
 #define SERVICES \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: services}\nspec: {type: ClusterIP}\n"
 
-/* Objects of other projects that have the kinds, and in one case the name, of objects in the saved cluster. */
-#define NAMESAKES \
+/* A BGPPeer and an L2Advertisement of other API groups. MetalLB's L2Advertisement is also called "ad". */
+#define OTHER_API_GROUPS \
         "---\napiVersion: projectcalico.org/v3\nkind: BGPPeer\nmetadata: {name: router}\nspec: {peerIP: 192.0.2.1}\n" \
         "---\napiVersion: other.example/v1\nkind: L2Advertisement\nmetadata: {name: ad, namespace: metallb-system}\n" \
         "spec: {ipAddressPools: [none]}\n"
@@ -144,9 +144,9 @@ TEST(commands_give_expected_output_and_exit_code, .rows = ARRAY_LEN(cases))
         buf_addf(&now, "%s%s%s", base_cluster, base_speakers, SERVICES);
         write_file("now", buf_str(&now));
         write_file("pools", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]"));
-        buf_addf(&now, NAMESAKES);
+        buf_addf(&now, OTHER_API_GROUPS);
         write_file("now-mixed", buf_str(&now));
-        write_file("mixed", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]") NAMESAKES);
+        write_file("mixed", POOL("lan", "addresses: [192.168.1.240-192.168.1.241]") OTHER_API_GROUPS);
         write_file("typo", L2ADV("ad", "interface: [eth0]"));
         write_file("odd", POOL("lan", "addresses: [10.0.0.0/24]") "\"\\e[2J\\x9b\": 1\n");
         write_file("nothing", "");

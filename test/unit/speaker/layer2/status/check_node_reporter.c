@@ -450,7 +450,7 @@ static const struct {
 };
 
 /* The first address is on the node's own interface, as a floating IP is. The log names only the first reply. */
-TEST(ip_on_an_ordinary_interface_needs_the_selftest, .rows = ARRAY_LEN(floating_cases))
+TEST(only_ipvs_is_reported_without_the_selftest, .rows = ARRAY_LEN(floating_cases))
 {
         static const struct link_state_iface a0 = { .name = "a0", .up = true };
         struct fixture r = { .n_reports = 0 };
