@@ -13,6 +13,7 @@ import pytest
 import yaml
 
 from test.chart.chart import objects, render
+from test.e2e.bgp.diagnosis import plugin, wait_condition
 from test.lab import failover, network
 from test.lab.api import METALLB
 from test.lab.doc_commands import blocks
@@ -83,19 +84,13 @@ def condition(lab: Lab, name: str) -> dict[str, str]:
 
 
 def wait_alarm(lab: Lab, name: str, reason: str) -> str:
-    lab.wait_for(f"the condition has the reason {reason}", lambda: (c := condition(lab, name)).get("reason") == reason or NotYet(c),
-                 3 * KERNEL_CHECK_S, pause=0.5)
+    message = wait_condition(lab, reason, name=name, timeout=3 * KERNEL_CHECK_S)
     assert condition(lab, name)["status"] == "False"
-    return condition(lab, name)["message"]
+    return message
 
 
 def warnings(lab: Lab, name: str) -> list[str]:
     return [e["message"] for e in lab.events(name) if e["type"] == "Warning"]
-
-
-def plugin(lab: Lab, *args: str) -> str:
-    return lab.sandbox.run([str(lab.build / "kubectl-metallb"), *args], netns=lab.cp.name, check=False,
-                           env={"KUBECONFIG": str(lab.kubeconfig)}).stdout
 
 
 def test_ip_on_no_interface_gets_the_flag_as_advice(lab: Lab) -> None:
@@ -107,7 +102,7 @@ def test_ip_on_no_interface_gets_the_flag_as_advice(lab: Lab) -> None:
 
 def test_ip_on_eth0_gets_no_advice_about_strict_arp(lab: Lab, on_eth0: None) -> None:
     owner = serve(lab, "loud")
-    texts = [wait_alarm(lab, "loud", "AnotherAnswers"), plugin(lab, "why", "loud"), plugin(lab, "status"), plugin(lab, "check")]
+    texts = [wait_alarm(lab, "loud", "AnotherAnswers"), plugin(lab, "why", "loud"), plugin(lab, "status"), plugin(lab, "check", code=2)]
     texts += lab.wait_for("the controller records an event", lambda: [m for m in warnings(lab, "loud") if "the kernel of" in m],
                           2 * EVENT_DELAY_S, pause=0.5)
     for speaker in (s for name, s in lab.speakers.items() if name != owner.name):
@@ -121,8 +116,7 @@ def test_flag_ends_the_alarm_except_for_ipvs(lab: Lab, on_eth0: None) -> None:
     time.sleep(KERNEL_CHECK_S + REPORT_S)
     assert condition(lab, "quiet")["status"] == "True" and not warnings(lab, "quiet")
     assert not [line for s in lab.speakers.values() for line in s.lines(event="strictARP")]
-    rows = plugin(lab, "check")
-    assert "ok        strictARP" in rows and "FAIL" not in rows, rows
+    assert "ok        strictARP" in plugin(lab, "check", code=0)
 
     lab.speakers[first.name].kill()
     second = follow_announcer(lab, other_than=first)
