@@ -59,6 +59,18 @@ class Objects(list[dict[str, Any]]):
         return only
 
 
+def nested(flat: dict[str, Any]) -> dict[str, Any]:
+    """Turns paths into values. [] becomes a list of one item."""
+    values: dict[str, Any] = {}
+    for path, value in flat.items():
+        *parents, last = path.split(".")
+        at = values
+        for name in parents:
+            at = at.setdefault(name[:-2], [{}])[0] if name.endswith("[]") else at.setdefault(name, {})
+        at[last] = value
+    return values
+
+
 def _template(values: Any, release: str, namespace: str, chart: Path, check: bool,
               apis: Iterable[str] = ()) -> subprocess.CompletedProcess[str]:
     args = ["template", release, str(chart), "-n", namespace, "--kube-version", KUBE_VERSION, *(f"--api-versions={a}" for a in apis)]

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from test.chart.chart import CHART, ROOT, render, render_error
-from test.chart.test_value_forms import FORMS, NUMBERS, every_number, nested
+from test.chart.chart import CHART, ROOT, nested, render, render_error
+from test.chart.test_value_forms import FORMS, NUMBERS, every_number
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 from test.lab.programs import Program

@@ -14,7 +14,8 @@ from typing import Any
 import pytest
 import yaml
 
-from test.chart.chart import CHART, CHART_TESTS, ROOT, UPSTREAM_VERSIONS, chart_with_reused_values, helm, render, render_error, umbrella
+from test.chart.chart import (CHART, CHART_TESTS, ROOT, UPSTREAM_VERSIONS, chart_with_reused_values, helm, nested, render, render_error,
+                              umbrella)
 
 KEYS: dict[str, dict[str, Any]] = yaml.safe_load((CHART / "files/keys.yaml").read_text())
 NUMBERS = {path: rules for path, rules in KEYS.items() if rules}
@@ -23,18 +24,6 @@ ENABLED: dict[str, Any] = {
     "prometheus.prometheusRule.enabled": True, "prometheus.podMonitor.enabled": True, "prometheus.rbacPrometheus": False,
     "networkpolicies.enabled": True, "ipAddressPools[].name": "a", "l2Advertisements[].name": "a", "bgpPeers[].name": "a",
     "bgpAdvertisements[].name": "a", "bfdProfiles[].name": "a"}
-
-
-def nested(flat: dict[str, Any]) -> dict[str, Any]:
-    """Turns paths into values. [] becomes a list of one item."""
-    values: dict[str, Any] = {}
-    for path, value in flat.items():
-        *parents, last = path.split(".")
-        at = values
-        for name in parents:
-            at = at.setdefault(name[:-2], [{}])[0] if name.endswith("[]") else at.setdefault(name, {})
-        at[last] = value
-    return values
 
 
 def example(path: str) -> int:
