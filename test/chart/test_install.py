@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 import yaml
 
-from test.chart import upstream
-from test.chart.chart import CHART, CHART_TESTS, FORCE_CONFLICTS, IS_HELM_4, ROOT, Objects, helm_in, objects, render, umbrella
+from test.chart import nulls, upstream
+from test.chart.chart import CHART, CHART_TESTS, FORCE_CONFLICTS, IS_HELM_4, ROOT, Objects, helm_in, nested, objects, render, umbrella
 from test.lab.api import METALLB
 from test.lab.doc_commands import commands
 from test.lab.lab import Lab
@@ -256,6 +256,21 @@ def test_helm_upgrade_from_upstream_and_rollback(lab: Lab, tmp_path: Path) -> No
     assert "--metrics-plain-http" in args_now and "--port=7472" in args_now
     helm(lab, "uninstall", "metallb", *where)
     lab.wait_for("the CRDs are deleted", lambda: not lab.api.items(CRDS))
+
+
+def test_reuse_values_keeps_the_objects_after_nulls(lab: Lab, tmp_path: Path) -> None:
+    """Reuses the values twice, because each upgrade stores other defaults with the release."""
+    namespace(lab, "metallb-system")
+    where = ["-n", "metallb-system"]
+    values = tmp_path / "values.yaml"
+    for group, paths in nulls.groups().items():
+        values.write_text(yaml.safe_dump(nested(dict.fromkeys(paths))))
+        helm(lab, "upgrade", "--install", "metallb", str(CHART), "-f", str(values), *where)
+        installed = objects(helm(lab, "get", "manifest", "metallb", *where))
+        assert installed.of("DaemonSet")
+        for _ in range(2):
+            helm(lab, "upgrade", "metallb", str(CHART), "--reuse-values", *where)
+            assert objects(helm(lab, "get", "manifest", "metallb", *where)) == installed, group
 
 
 def take_over_from_manifests(lab: Lab) -> list[str]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the spelling of keys, and the ways in which numbers and durations may be written. The cases cover every key in files/keys.yaml."""
+"""Checks the spelling of keys, nulls, and the forms of numbers and durations. The cases cover every key in files/keys.yaml."""
 from __future__ import annotations
 
 import functools
@@ -14,8 +14,19 @@ from typing import Any
 import pytest
 import yaml
 
-from test.chart.chart import (CHART, CHART_TESTS, ROOT, UPSTREAM_VERSIONS, chart_with_reused_values, helm, nested, render, render_error,
-                              umbrella)
+from test.chart import nulls
+from test.chart.chart import (
+    CHART,
+    CHART_TESTS,
+    ROOT,
+    UPSTREAM_VERSIONS,
+    chart_with_reused_values,
+    helm,
+    nested,
+    render,
+    render_error,
+    umbrella,
+)
 
 KEYS: dict[str, dict[str, Any]] = yaml.safe_load((CHART / "files/keys.yaml").read_text())
 NUMBERS = {path: rules for path, rules in KEYS.items() if rules}
@@ -104,29 +115,57 @@ def test_flags_of_durations(path: str, given: Any, flag: str | None) -> None:
     assert [a for a in render(nested({path: given})).container(kind)["args"] if a not in default] == ([flag] if flag else [])
 
 
-def lists_in(schema: dict[str, Any], node: dict[str, Any], prefix: str = "") -> Iterator[str]:
-    """Yields the path of each list that is not inside another list."""
-    for name, child in node.get("properties", {}).items():
-        child = schema["definitions"][child["$ref"].rpartition("/")[2]] if "$ref" in child else child
-        if "array" in child.get("type", []):
-            yield prefix + name
-        yield from lists_in(schema, child, f"{prefix}{name}.")
+NULL_GROUPS = nulls.groups()
+
+
+def test_groups_of_nulls_have_every_kind_of_key() -> None:
+    assert {"ipAddressPools", "speaker.extraArgs", "speaker.tolerations", "speaker.command", "speaker.labels", "fullnameOverride",
+            "controller.securityContext", "tls.minVersion", "speaker.livenessProbe.port", "rbac.findOthers",
+            "prometheus.prometheusRule.staleConfig.labels.severity"} <= {path for paths in NULL_GROUPS.values() for path in paths}
 
 
 @pytest.mark.parametrize("monitor", ["podMonitor", "serviceMonitor"])
-def test_every_list_may_stay_null(monitor: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("group", NULL_GROUPS)
+def test_every_optional_key_may_stay_null(group: str, monitor: str, tmp_path: Path) -> None:
     """Helm drops a null together with the key's default. With --reuse-values that default is gone, so the chart gets the null."""
-    schema = json.loads((CHART / "values.schema.json").read_text())
-    paths = list(lists_in(schema, schema))
-    assert {"ipAddressPools", "speaker.extraArgs", "speaker.tolerations", "speaker.command"} <= set(paths)
-    defaults = yaml.safe_load((CHART / "values.yaml").read_text())
-    for *parents, last in (path.split(".") for path in paths):
+    defaults = nulls.defaults()
+    for *parents, last in (path.split(".") for path in NULL_GROUPS[group]):
         functools.reduce(dict.__getitem__, parents, defaults).pop(last, None)
     reused = shutil.copytree(CHART, tmp_path / "metallb")
     (reused / "values.yaml").write_text(yaml.safe_dump(defaults))
-    values = nested({"prometheus.prometheusRule.enabled": True, f"prometheus.{monitor}.enabled": True, "prometheus.rbacPrometheus": False,
-                     **dict.fromkeys(paths)})
+    switches = ("prometheus.prometheusRule", f"prometheus.{monitor}", "prometheus.grafanaDashboard", "networkpolicies", "seccomp")
+    values = nested({**{f"{name}.enabled": True for name in switches}, "prometheus.rbacPrometheus": False, "controller.replicas": 2,
+                     **dict.fromkeys(NULL_GROUPS[group])})
     assert render(values, chart=reused) == render(values)
+
+
+RULE = "prometheus.prometheusRule"
+
+
+def test_null_is_rejected_for_a_key_without_a_default() -> None:
+    """Helm keeps such a null. Dropping the one of a nodeSelector label would put Pods on every node."""
+    paths = ["speaker.nodeSelector.role", "controller.nodeSelector.role", "speaker.labels.team", "commonLabels.team", "speaker.wanConfig",
+             "speaker.podAnnotations.note", "prometheus.grafanaDashboard.labels.team", f"{RULE}.staleConfig.labels.team",
+             f"{RULE}.staleConfig.excludePools", f"{RULE}.addressPoolExhausted.excludeReasons", f"{RULE}.addressNotAnnounced.spans",
+             f"{RULE}.takeoversFrequent.excludePools", f"{RULE}.addressPoolUsage.thresholds[].labels.severity", "ipAddressPools[].labels"]
+    rejected = re.findall(r"at '/(\S+)': got null", render_error(nested(dict.fromkeys(paths))))
+    assert sorted(rejected) == sorted(path.replace("[]", ".0").replace(".", "/") for path in paths)
+
+
+def test_null_is_rejected_for_the_keys_of_the_subchart() -> None:
+    output = render_error({"crds": {"enabled": None, "validationFailurePolicy": None}})
+    assert "/crds/enabled" in output and "/crds/validationFailurePolicy" in output
+
+
+def test_null_in_a_list_is_kept() -> None:
+    assert "ipAddressPools[0].typo: unknown field" in render_error({"ipAddressPools": [{"name": "a", "typo": None}]})
+
+
+def test_default_labels_reserve_no_other_spelling() -> None:
+    found = render(nested({f"{RULE}.enabled": True, f"{RULE}.staleConfig.labels.Severity": "a",
+                           "prometheus.grafanaDashboard.enabled": True, "prometheus.grafanaDashboard.labels.grafana-dashboard": "b"}))
+    assert found.get("PrometheusRule")["spec"]["groups"][0]["rules"][0]["labels"] == {"Severity": "a", "severity": "warning"}
+    assert found.get("ConfigMap", "metallb-dashboard")["metadata"]["labels"]["grafana-dashboard"] == "b"
 
 
 def test_percentages() -> None:
@@ -144,6 +183,8 @@ def test_percentages() -> None:
     ("controller.reuseDelay", "0.5ms", "such as 1m30s"), ("controller.replicas", "2s", "a whole number"),
     ("controller.replicas", "2%", "a whole number"), ("controller.replicas", "1.5", "a whole number"),
     ("speaker.livenessProbe.periodSeconds", "", "whole seconds from 1"), ("speaker.livenessProbe.port", "99999", "1 to 65535"),
+    ("speaker.livenessProbe.port", "", "1 to 65535"), ("networkpolicies.apiPort", "", "1 to 65535"),
+    ("prometheus.prometheusRule.takeoversFrequent.spans", "", "1 to 12"),
     ("speaker.updateStrategy.rollingUpdate.maxUnavailable", "all", "or a percentage such as 25%"),
     ("prometheus.serviceMonitor.interval", "often", "seconds from 0, as"), ("speaker.announceRate", "4", "5 to 1000"),
     ("ipAddressPools[].serviceAllocation.priority", "high", "Use a whole number."),

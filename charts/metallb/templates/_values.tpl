@@ -3,8 +3,11 @@
 Rejects misspelled keys, and converts numbers and durations in place to the form that the programs and Kubernetes accept. Every
 template starts with metallb.readValues, because Helm does not define the order of templates.
 
+It also removes the nulls outside lists. Helm removes a null together with the key's default, but keeps it in the release. With
+--reuse-values that default is gone, so the schema and the templates get the null.
+
 files/keys.yaml lists the keys. A number has `min` and `max`, and may have:
-  optional  "" is the same as null.
+  optional  "" is the same as null. The default is true if the schema allows null.
   words     A regular expression of texts that are kept as they are, such as `never`.
   unit      `s` or `ms`: a whole number of that unit, which may also be written as a duration.
             `duration`: seconds or a duration. The result is a duration, or no value for 0.
@@ -34,6 +37,7 @@ files/keys.yaml lists the keys. A number has `min` and `max`, and may have:
 {{- $path := print $.prefix $key }}
 {{- $shown := print $.shown $key }}
 {{- if kindIs "invalid" $value }}
+{{- if not (contains "[]" $.prefix) }}{{ $_ := unset $.map $key }}{{ end }}
 {{- else if not (hasKey $.keys $path) }}
 {{- include "metallb.unknownKey" (list $ $key) }}
 {{- else if contains "." $key }}
