@@ -3,6 +3,7 @@
  * the closest known name. */
 #include "cli/input/schema.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <math.h>
 #include <stdarg.h>
@@ -10,21 +11,24 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/api/selector.h"
 #include "common/base/typo.h"
 
 #define GROUP          "metallb.io/"
 #define FIELD_PATH_MAX 160
+#define KEY_MAX        320 /* Above the longest valid key: a prefix of 253 bytes, a slash and 63 bytes. */
+#define LABEL_RULE     "Use at most 63 letters, digits, \"-\", \"_\" and \".\""
 
 /* ---- The schemas ---- */
 
-/* NAME is a Kubernetes object name. STRING_MAP is an object whose values are strings. */
-enum schema_type { STRING, NAME, BOOL, INT, STRING_MAP, OBJECT, ANY };
+/* NAME is a Kubernetes object name. LABELS, ANNOTATIONS and MATCH_LABELS are objects whose values are
+ * strings. */
+enum schema_type { STRING, NAME, BOOL, INT, LABELS, ANNOTATIONS, MATCH_LABELS, OBJECT, ANY };
 
 struct schema_field {
         const char *name; /* NULL terminates a list of fields. */
         enum schema_type type;
         bool is_list, required;
-        bool allows_unknown; /* For an OBJECT: fields that are not in children are allowed. */
         const struct schema_field *children; /* For an OBJECT: its fields. */
         int max; /* For an INT: the valid range is 1 to max; 0 allows any value. */
         /* A valid value, for a field whose form matters. Quotes alone would then not correct a wrong type. */
@@ -38,18 +42,35 @@ struct schema_field {
         }
 #define TOP_LEVEL_FIELDS(...) \
         { .name = "apiVersion" }, { .name = "kind" }, { .name = "status", .type = ANY }, \
-                { .name = "metadata", \
-                        .type = OBJECT, \
-                        .required = true, \
-                        .allows_unknown = true, \
-                        .children = metadata }, \
+                { .name = "metadata", .type = OBJECT, .required = true, .children = metadata }, \
                 { .name = "spec", .type = OBJECT, __VA_ARGS__ }, END
 
+static const struct schema_field owner_reference[] = {
+        { .name = "apiVersion", .required = true },
+        { .name = "kind", .required = true },
+        { .name = "name", .required = true },
+        { .name = "uid", .required = true },
+        { .name = "controller", .type = BOOL },
+        { .name = "blockOwnerDeletion", .type = BOOL },
+        END,
+};
+/* The fields of ObjectMeta. */
 static const struct schema_field metadata[] = {
         { .name = "name", .type = NAME, .required = true },
         { .name = "namespace" },
-        { .name = "labels", .type = STRING_MAP },
-        { .name = "annotations", .type = STRING_MAP },
+        { .name = "labels", .type = LABELS },
+        { .name = "annotations", .type = ANNOTATIONS },
+        { .name = "finalizers", .is_list = true },
+        { .name = "ownerReferences", .type = OBJECT, .is_list = true, .children = owner_reference },
+        { .name = "generateName" },
+        { .name = "selfLink" },
+        { .name = "uid" },
+        { .name = "resourceVersion" },
+        { .name = "generation", .type = INT },
+        { .name = "creationTimestamp" },
+        { .name = "deletionTimestamp" },
+        { .name = "deletionGracePeriodSeconds", .type = INT },
+        { .name = "managedFields", .type = ANY, .is_list = true },
         END,
 };
 static const struct schema_field expression[] = {
@@ -59,7 +80,7 @@ static const struct schema_field expression[] = {
         END,
 };
 static const struct schema_field selector[] = {
-        { .name = "matchLabels", .type = STRING_MAP },
+        { .name = "matchLabels", .type = MATCH_LABELS },
         { .name = "matchExpressions", .type = OBJECT, .is_list = true, .children = expression },
         END,
 };
@@ -197,6 +218,7 @@ struct schema_validator {
         struct err *e;
         const char *kind, *name;
         bool is_v1beta2;
+        const struct schema_field *spec; /* The field "spec" of this kind. */
         char path[FIELD_PATH_MAX]; /* Path of the field that is being validated. */
 };
 
@@ -251,7 +273,48 @@ static int check_name(const struct schema_validator *c, const cJSON *json)
                 c->path);
 }
 
-static int check_string_map(struct schema_validator *c, const cJSON *json)
+/* The API server converts the key of an annotation to lower case before it validates the key. */
+static bool is_valid_key(const char *key, enum schema_type type)
+{
+        char lower[KEY_MAX] = "";
+
+        if (type != ANNOTATIONS)
+                return selector_is_label_key(key);
+        for (size_t i = 0; key[i] != '\0' && i < sizeof(lower) - 1; i++)
+                lower[i] = (char)tolower((unsigned char)key[i]);
+        return selector_is_label_key(lower);
+}
+
+/* The cluster would accept the object, but not as it was meant. */
+static int reject_without_value(const struct schema_validator *c, enum schema_type type)
+{
+        return err_set(c->e, -EINVAL,
+                "%.40s %.60s: %s has no value, so kubectl apply drops it%s. For an empty value, write \"\"",
+                c->kind, c->name, c->path,
+                type == MATCH_LABELS ? ", and the selector can match everything" : "");
+}
+
+static int check_map_entry(const struct schema_validator *c, const cJSON *entry, enum schema_type type)
+{
+        if (cJSON_IsNull(entry))
+                return reject_without_value(c, type);
+        if (!cJSON_IsString(entry))
+                return check_string(c, entry);
+        if (type == MATCH_LABELS)
+                return 0; /* The decoders validate selectors. */
+        if (!is_valid_key(entry->string, type))
+                return reject(c,
+                        "%s: the key is invalid. " LABEL_RULE
+                        ", with an optional prefix such as example.com/",
+                        c->path);
+        if (type == ANNOTATIONS)
+                return 0;
+        if (!selector_is_label_value(entry->valuestring))
+                return reject(c, "%s: the value is invalid. " LABEL_RULE ", or an annotation", c->path);
+        return 0;
+}
+
+static int check_string_map(struct schema_validator *c, const cJSON *json, enum schema_type type)
 {
         const cJSON *item;
         int r = 0;
@@ -262,7 +325,7 @@ static int check_string_map(struct schema_validator *c, const cJSON *json)
                 size_t len = push_path(c, item->string);
 
                 if (r == 0)
-                        r = check_string(c, item);
+                        r = check_map_entry(c, item, type);
                 c->path[len] = '\0';
         }
         return r;
@@ -314,10 +377,19 @@ static int check_value(struct schema_validator *c, const cJSON *json, const stru
         case NAME: return check_name(c, json);
         case BOOL: return check_bool(c, json);
         case INT: return check_int(c, json, f);
-        case STRING_MAP: return check_string_map(c, json);
+        case LABELS:
+        case ANNOTATIONS:
+        case MATCH_LABELS: return check_string_map(c, json, f->type);
         case OBJECT: return check_object(c, json, f);
         default: return 0;
         }
+}
+
+static int check_item(struct schema_validator *c, const cJSON *item, const struct schema_field *f)
+{
+        if (cJSON_IsNull(item))
+                return reject(c, "%s has an empty item: remove it", c->path);
+        return check_value(c, item, f);
 }
 
 static int check_field(struct schema_validator *c, const cJSON *json, const struct schema_field *f)
@@ -336,22 +408,35 @@ static int check_field(struct schema_validator *c, const cJSON *json, const stru
                 r = reject(c, "%s must be a list", c->path);
         else
                 cJSON_ArrayForEach (item, json)
-                        r = r == 0 ? check_value(c, item, f) : r;
+                        r = r == 0 ? check_item(c, item, f) : r;
         c->path[len] = '\0';
         return r;
 }
 
-static int check_known(struct schema_validator *c, const cJSON *member, const struct schema_field *fields)
+static const struct schema_field *find_field(const struct schema_field *fields, const char *name)
+{
+        for (; fields->name; fields++)
+                if (strcmp(fields->name, name) == 0)
+                        return fields;
+        return NULL;
+}
+
+static int check_known(struct schema_validator *c, const char *name, const struct schema_field *fields)
 {
         struct schema_suggestion suggestion = { NULL, 0 };
+        const bool is_of_spec = strcmp(name, "spec") == 0 || find_field(c->spec->children, name);
+        const bool is_indented_too_far = fields == metadata && is_of_spec;
 
-        for (; fields->name; fields++) {
-                if (strcmp(fields->name, member->string) == 0)
-                        return 0;
-                consider_suggestion(&suggestion, member->string, fields->name);
-        }
+        if (find_field(fields, name))
+                return 0;
         /* Validation ends here, so the path does not need to be restored. */
-        (void)push_path(c, member->string);
+        (void)push_path(c, name);
+        if (is_indented_too_far)
+                return reject(c,
+                        "unknown field %s: it is indented too far. Put spec at the level of metadata, and its fields below spec",
+                        c->path);
+        for (; fields->name; fields++)
+                consider_suggestion(&suggestion, name, fields->name);
         return reject(c, "unknown field %s%s%s%s", c->path, suggestion.word ? " (" : "",
                 suggestion.word ? suggestion.word : "", suggestion.word ? "?)" : "");
 }
@@ -374,9 +459,8 @@ static int check_object(struct schema_validator *c, const cJSON *json, const str
                 return reject_non_object(c, f);
         /* Check for unknown fields first, because a misspelled required field would otherwise be reported as
          * missing. */
-        if (!f->allows_unknown)
-                cJSON_ArrayForEach (item, json)
-                        r = r == 0 ? check_known(c, item, f->children) : r;
+        cJSON_ArrayForEach (item, json)
+                r = r == 0 ? check_known(c, item->string, f->children) : r;
         for (const struct schema_field *x = f->children; x->name && r == 0; x++)
                 r = check_field(c, cJSON_GetObjectItemCaseSensitive(json, x->name), x);
         return r;
@@ -427,6 +511,15 @@ static int reject_without_kind(const cJSON *json, struct err *e)
                 "this is not a Kubernetes object, because it has no kind: render Helm values with `helm template`, and keep other files out of the directory");
 }
 
+static int check_top_level(struct schema_validator *c, const cJSON *json, const struct schema_field *fields)
+{
+        const struct schema_field top = { .type = OBJECT, .children = fields };
+
+        c->spec = find_field(fields, "spec");
+        assert(c->spec);
+        return check_object(c, json, &top);
+}
+
 static int check_one(const cJSON *json, struct err *e)
 {
         const char *version = json_str_at(json, "apiVersion", ""), *kind = json_str_at(json, "kind", "");
@@ -444,15 +537,13 @@ static int check_one(const cJSON *json, struct err *e)
         if (is_of_other_project(version))
                 return 0;
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-                const struct schema_field top = { .type = OBJECT, .children = kinds[i].fields };
-
                 consider_suggestion(&suggestion, kind, kinds[i].name);
                 if (strcmp(kinds[i].name, kind) != 0)
                         continue;
                 if (!is_known_version(version, kinds[i].versions))
                         return reject(&c, "its apiVersion must be " GROUP "%.*s",
                                 (int)strcspn(kinds[i].versions, " "), kinds[i].versions);
-                return top.children ? check_object(&c, json, &top) : 0;
+                return kinds[i].fields ? check_top_level(&c, json, kinds[i].fields) : 0;
         }
         if (strncmp(version, GROUP, strlen(GROUP)) != 0)
                 return 0; /* Such as a Service or an FRRConfiguration. */

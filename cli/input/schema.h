@@ -4,8 +4,9 @@
  * and fields, and values of the wrong type. Pure: no I/O, clock or logging.
  *
  * Unknown fields are errors because kubectl requests strict validation; for other clients the server drops
- * them silently. The schema mirrors the CRDs, and a unit test compares the two. The meaning of values is
- * validated by the decoders, not here. */
+ * them silently. The schema mirrors the CRDs, and a unit test compares the two. The meaning of the values in
+ * spec is validated by the decoders, not here. A label without a value is an error too, because kubectl apply
+ * drops it silently. */
 #include "common/base/json.h"
 
 /* Validates one object, a List or an array, as parsed from a file. Objects of other API groups are ignored.

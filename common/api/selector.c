@@ -91,7 +91,7 @@ bool selector_is_label_key(const char *key)
         return slash ? is_label_name(slash + 1, strlen(slash + 1)) : is_label_name(key, strlen(key));
 }
 
-static bool is_label_value(const char *value)
+bool selector_is_label_value(const char *value)
 {
         return value[0] == '\0' || is_label_name(value, strlen(value));
 }
@@ -129,7 +129,7 @@ static int add_label(struct selector_requirement *req, struct arena *a, const cJ
 {
         if (!selector_is_label_key(item->string))
                 return err_set(e, -EINVAL, "matchLabels: \"%.100s\" is not a valid label key", item->string);
-        if (!cJSON_IsString(item) || !is_label_value(item->valuestring))
+        if (!cJSON_IsString(item) || !selector_is_label_value(item->valuestring))
                 return err_set(e, -EINVAL, "matchLabels: the value of \"%.100s\" is not a valid label value",
                         item->string);
         *req = (struct selector_requirement){ .key = arena_dup(a, item->string), .op = OP_IN, .n_values = 1 };
@@ -145,7 +145,7 @@ static int read_values(struct selector_requirement *req, struct arena *a, const 
         size_t n = 0;
 
         cJSON_ArrayForEach (item, json) {
-                if (!cJSON_IsString(item) || !is_label_value(item->valuestring))
+                if (!cJSON_IsString(item) || !selector_is_label_value(item->valuestring))
                         return err_set(e, -EINVAL, "values[%zu] is not a valid label value", n);
                 n++;
         }

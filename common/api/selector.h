@@ -66,6 +66,7 @@ bool kv_list_equal(const struct kv_list *a, const struct kv_list *b);
 /* True if @name is a DNS subdomain (RFC 1123), as the name of most objects must be. */
 bool selector_is_object_name(const char *name);
 bool selector_is_label_key(const char *key); /* The keys of annotations and taints have the same form. */
+bool selector_is_label_value(const char *value);
 
 struct selector;
 

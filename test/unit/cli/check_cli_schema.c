@@ -16,6 +16,12 @@
 #define L2ADV(spec) \
         OBJECT_HEADER("L2Advertisement") \
         "spec: {" spec "}\n"
+#define METADATA(more) \
+        "apiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: a, " more "}\n"
+#define TOO_FAR ": it is indented too far. Put spec at the level of metadata, and its fields below spec"
+#define INVALID_KEY \
+        ": the key is invalid. Use at most 63 letters, digits, \"-\", \"_\" and \".\", with an optional prefix such as example.com/"
+#define OWNER            "apiVersion: v1, kind: K, name: b"
 #define PEER_OF(version) "apiVersion: " version "\nkind: BGPPeer\nmetadata: {name: a}\nspec: {asNumber: 1}\n"
 #define NEEDS_V1BETA2    "its apiVersion must be metallb.io/v1beta2"
 #define BGP(kind, spec)  OBJECT_HEADER(kind) "spec: {" spec "}\n"
@@ -80,6 +86,28 @@ static const struct {
         { BGP("Community", "communities: ['64512:10']"),
                 "each item of spec.communities must be an object with the fields name and value" },
         { OBJECT_HEADER("Something"), "unknown kind" },
+        { METADATA("namspace: b"), "unknown field metadata.namspace (namespace?)" },
+        { METADATA("labels: {}, department: b"), "unknown field metadata.department" },
+        { METADATA("spec: {ipAddressPools: [b]}"), "unknown field metadata.spec" TOO_FAR },
+        { METADATA("ipAddressPools: [b]"), "unknown field metadata.ipAddressPools" TOO_FAR },
+        { METADATA("addresses: [b]"), "unknown field metadata.addresses" },
+        { OBJECT_HEADER("L2Advertisement") "interfaces: [b]\n", "unknown field interfaces" },
+        { METADATA("generateName: a, selfLink: /a, uid: b, resourceVersion: '1', generation: 1, "
+                   "creationTimestamp: 2024-01-01T00:00:00Z, deletionTimestamp: null, "
+                   "deletionGracePeriodSeconds: 0, finalizers: [a/b]"),
+                NULL },
+        { METADATA("managedFields: [{manager: a, operation: Update, apiVersion: v1, time: a, "
+                   "fieldsType: FieldsV1, fieldsV1: {'f:spec': {.: {}}}, subresource: status}]"),
+                NULL },
+        { METADATA("ownerReferences: [{" OWNER ", uid: c, controller: true, blockOwnerDeletion: true}]"),
+                NULL },
+        { METADATA("ownerReferences: [{" OWNER "}]"), "metadata.ownerReferences.uid is missing" },
+        { METADATA("labels: {example.com/a: B_1, c: ''}, annotations: {Example.com/a: two words}"), NULL },
+        { METADATA("labels: {Example.com/a: b}"), "metadata.labels.Example.com/a" INVALID_KEY },
+        { METADATA("annotations: {two words: b}"), "metadata.annotations.two words" INVALID_KEY },
+        { METADATA("labels: {a: two words}"),
+                "metadata.labels.a: the value is invalid. Use at most 63 letters, digits, \"-\", \"_\" and \".\", or an annotation" },
+        { L2ADV("interfaces: [null]"), "spec.interfaces has an empty item: remove it" },
 };
 
 static int check(const char *text, struct err *e)
@@ -101,6 +129,23 @@ TEST(schema_violations_are_reported, .rows = ARRAY_LEN(cases))
         ck_assert_msg(!message == !actual, "%s", e.text);
         if (message)
                 ck_assert_str_eq(actual + strlen(" a would be rejected: "), message);
+}
+
+static const struct {
+        const char *text, *message;
+} without_value[] = {
+        { L2ADV("nodeSelectors: [{matchLabels: {role: }}]"),
+                "L2Advertisement a: spec.nodeSelectors.matchLabels.role has no value, so kubectl apply drops it, and the selector can match everything. For an empty value, write \"\"" },
+        { METADATA("labels: {role: }"),
+                "L2Advertisement a: metadata.labels.role has no value, so kubectl apply drops it. For an empty value, write \"\"" },
+};
+
+TEST(label_without_a_value_is_an_error, .rows = ARRAY_LEN(without_value))
+{
+        struct err e = { "" };
+
+        ck_assert_int_eq(check(without_value[_i].text, &e), -EINVAL);
+        ck_assert_str_eq(e.text, without_value[_i].message);
 }
 
 TEST(kind_and_string_name_are_required)
