@@ -72,7 +72,7 @@ static const struct flag_def defs[] = {
         FLAG_INT("self-test-interval", struct speaker_options, selftest_s, "60", NULL, 0, 86400,
                 "Seconds between probes that check whether only the elected node answers for an IP. 0 "
                 "disables them. The speaker then warns about its kernel's ARP replies only for an IP on "
-                "kube-ipvs0. Use 0 if a provider routes the IPs."),
+                "kube-ipvs0. Use 0 if the probes fail although clients are served."),
         FLAG_BOOL("bgp", struct speaker_options, bgp, "true", NULL,
                 "Announce Services to BGPPeers. If false, the speaker reads no BGP resource. METALLB_BGP_TYPE "
                 "selects the MetalLB mode whose defaults apply: native, frr or frr-k8s."),

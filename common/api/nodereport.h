@@ -93,9 +93,9 @@ enum nodereport_reason {
 /* The interface on which kube-proxy puts every Service IP in IPVS mode. For a NODEREPORT_KERNEL on any other
  * interface, strictARP is no cure. */
 #define NODEREPORT_IPVS_IFACE "kube-ipvs0"
-/* Ends the advice for the anomalies that a working floating IP also causes. */
-#define NODEREPORT_FLOATING_IP_ADVICE \
-        "or set the speaker flag --self-test-interval=0 if a provider routes the IP"
+/* The advice for the anomalies that a working network can also cause. */
+#define NODEREPORT_SELFTEST_OFF_ADVICE "set the speaker flag --self-test-interval=0"
+#define NODEREPORT_NO_REPLY_ADVICE     "If clients are served, " NODEREPORT_SELFTEST_OFF_ADVICE
 
 struct nodereport_address {
         struct ip ip;

@@ -146,7 +146,7 @@ spec:
         - alert: MetalLBAddressConflict
           annotations:
             summary: {{ `'{{ $labels.instance }} detected an IP address conflict'` }}
-            description: {{ `'Another host uses an IP from a pool ({{ $labels.ip }}). Its MAC address is in the events of the Service and the log of {{ $labels.pod }}. Change the IP of that host, or exclude the pool from DHCP.'` }}
+            description: {{ `'Another host uses an IP from a pool ({{ $labels.ip }}). Its MAC address is in the events of the Service and the log of {{ $labels.pod }}. Give the Service another IP, or change the IP of that host. Also exclude the pool from DHCP.'` }}
           expr: >-
             increase(metallb_layer2_conflicts_total{ {{- $job -}} }[10m]) > 0
             or increase(metallb_layer2_strangers_total{ {{- $job -}} }[10m]) > 0

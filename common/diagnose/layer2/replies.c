@@ -32,12 +32,14 @@ bool diagnose_is_unreliable(
         return s->is_isolated && x->reason != NODEREPORT_KERNEL && !diagnose_is_ip_conflict(m, x);
 }
 
+/* The provider comes first, because some tools for floating IPs need the IP on every node. */
 static const char *kernel_reply_advice(struct model *m, const char *iface)
 {
         if (strcmp(iface, NODEREPORT_IPVS_IFACE) == 0)
                 return "Set strictARP: true in the kube-proxy configuration";
         return bounded_printf(m->arena,
-                "Remove the IP from %s unless it is the node's own address, " NODEREPORT_FLOATING_IP_ADVICE,
+                "If a provider routes the IP, " NODEREPORT_SELFTEST_OFF_ADVICE
+                ". Otherwise remove the IP from %s, unless it is the node's own address",
                 iface);
 }
 
@@ -49,7 +51,7 @@ const char *diagnose_describe_selftest(
 
         if (failure->reason == NODEREPORT_NO_REPLY)
                 return bounded_printf(m->arena,
-                        "ARP/NDP probes from %s get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP, " NODEREPORT_FLOATING_IP_ADVICE,
+                        "ARP/NDP probes from %s get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP. " NODEREPORT_NO_REPLY_ADVICE,
                         s->node);
         if (failure->reason == NODEREPORT_KERNEL)
                 return bounded_printf(m->arena,
@@ -60,13 +62,13 @@ const char *diagnose_describe_selftest(
         if (!other)
                 return bounded_printf(m->arena,
                         "another host (MAC %s) uses the IP (IP address conflict, %s). "
-                        "Change that host's IP, and exclude the pool from DHCP or list the IP in the pool annotation metallb.io/" POOL_RESERVED_ANNOTATION,
+                        "Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool annotation metallb.io/" POOL_RESERVED_ANNOTATION,
                         mac, observer);
         return bounded_printf(m->arena, "node %s (MAC %s) replies for it%s (%s). %s", other->node, mac,
                 failure->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead", observer,
                 other->is_isolated || s->is_isolated
                         ? diagnose_gossip_advice(m, DIAGNOSE_OPEN_PORT)
-                        : "Check that node for strictARP, proxy ARP and a blocked port 7946");
+                        : "Check that node for another load balancer, strictARP, proxy ARP and a blocked port 7946");
 }
 
 /* Describes the foreign host that blocks a node from announcing @ip, or returns NULL. If @announcer is not

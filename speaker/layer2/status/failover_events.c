@@ -396,7 +396,7 @@ static void report_selftest_failure(
 {
         char message[EVENT_MESSAGE_MAX],
                 observed[160] =
-                        "no host replied. Check the VLAN and port isolation between the nodes, " NODEREPORT_FLOATING_IP_ADVICE,
+                        "no host replied. Check the VLAN and port isolation between the nodes. " NODEREPORT_NO_REPLY_ADVICE,
                 ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
         struct failover_warning warning = { fe, "selfTestFailed", message };
 

@@ -72,7 +72,8 @@ static const char *advice(const char *iface)
 {
         if (strcmp(iface, NODEREPORT_IPVS_IFACE) == 0)
                 return "set strictARP: true for kube-proxy, or the sysctl net.ipv4.conf.all.arp_ignore=1";
-        return "remove the IP from that interface unless it is the node's own address, " NODEREPORT_FLOATING_IP_ADVICE;
+        return "if a provider routes the IP, " NODEREPORT_SELFTEST_OFF_ADVICE
+               ". Otherwise remove the IP from that interface, unless it is the node's own address";
 }
 
 void kernel_arp_log_change(const struct strictarp *previous, const struct strictarp *current)

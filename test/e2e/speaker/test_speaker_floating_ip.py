@@ -97,7 +97,7 @@ def test_ip_on_no_interface_gets_the_flag_as_advice(lab: Lab) -> None:
     serve(lab, "bare", "--self-test-interval=1")
     assert FLAG in wait_alarm(lab, "bare", "NobodyAnswers") and FLAG in plugin(lab, "why", "bare")
     event = lab.wait_for("a speaker records an event", lambda: [m for m in warnings(lab, "bare") if "no host replied" in m])[0]
-    assert "VLAN" in event and event.endswith(f"{FLAG} if a provider routes the IP")
+    assert "VLAN" in event and event.endswith(f"If clients are served, set the speaker flag {FLAG}")
 
 
 def test_ip_on_eth0_gets_no_advice_about_strict_arp(lab: Lab, on_eth0: None) -> None:
@@ -108,7 +108,8 @@ def test_ip_on_eth0_gets_no_advice_about_strict_arp(lab: Lab, on_eth0: None) -> 
     for speaker in (s for name, s in lab.speakers.items() if name != owner.name):
         texts += [line["mend"] for line in lab.wait_for("a standby warns", lambda s=speaker: s.lines(event="strictARP"))]
     for text in texts:
-        assert "remove the ip from" in text.lower() and FLAG in text and "strictARP: true" not in text, text
+        assert f"a provider routes the IP, set the speaker flag {FLAG}. Otherwise remove the IP from" in text, text
+        assert "strictARP: true" not in text, text
 
 
 def test_flag_ends_the_alarm_except_for_ipvs(lab: Lab, on_eth0: None) -> None:

@@ -149,7 +149,7 @@ static const struct {
         { "the IP is on an ordinary interface",
                 SPEAKER("n2",
                         "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"kernel\",\"if\":\"eth0\"}]}"),
-                "FAIL      strictARP           192.168.1.240: the kernel of n2 also replies to ARP for it, because the IP is on eth0. Remove the IP from eth0 unless it is the node's own address, or set the speaker flag --self-test-interval=0 if a provider routes the IP\n",
+                "FAIL      strictARP           192.168.1.240: the kernel of n2 also replies to ARP for it, because the IP is on eth0. If a provider routes the IP, set the speaker flag --self-test-interval=0. Otherwise remove the IP from eth0, unless it is the node's own address\n",
                 CLI_EXIT_FINDINGS },
         { "strictARP", IPVS("true"),
                 "ok        strictARP           kube-proxy is in mode ipvs with strictARP\n", CLI_EXIT_OK },

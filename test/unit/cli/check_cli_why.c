@@ -284,7 +284,7 @@ static const struct {
                 SPEAKER("n1",
                         "{\"v\":1,\"held\":[{\"ip\":\"192.168.1.240\",\"s\":\"conflict\",\"mac\":"
                         "\"02:00:00:00:00:99\",\"if\":\"eth0\"}]," LINK("true", "02:00:00:00:00:01") "}"),
-                "192.168.1.240 is not announced: another host (MAC 02:00:00:00:00:99) uses the IP (IP address conflict, detected by n1 on eth0). Change that host's IP, and exclude the pool from DHCP or list the IP in the pool annotation metallb.io/reserved-addresses" },
+                "192.168.1.240 is not announced: another host (MAC 02:00:00:00:00:99) uses the IP (IP address conflict, detected by n1 on eth0). Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool annotation metallb.io/reserved-addresses" },
         { "the elected node waits for the owner",
                 SPEAKER("n1",
                         "{\"v\":1,\"held\":[{\"ip\":\"192.168.1.240\",\"s\":\"conflict\",\"mac\":"
@@ -296,12 +296,12 @@ static const struct {
                         "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"more\",\"mac\":"
                         "\"02:00:00:00:00:99\",\"if\":\"eth0\",\"node\":\"n1\"}]," LINK(
                                 "true", "02:00:00:00:00:02") "}"),
-                "192.168.1.240 is announced by n1, but another host (MAC 02:00:00:00:00:99) uses the IP (IP address conflict, detected by n2 on eth0). Change that host's IP, and exclude the pool from DHCP or list the IP in the pool annotation metallb.io/reserved-addresses" },
+                "192.168.1.240 is announced by n1, but another host (MAC 02:00:00:00:00:99) uses the IP (IP address conflict, detected by n2 on eth0). Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool annotation metallb.io/reserved-addresses" },
         { "another node replies",
                 SPEAKER("n2",
                         "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"other\",\"mac\":"
                         "\"02:00:00:00:00:02\",\"if\":\"eth0\"}]," LINK("true", "02:00:00:00:00:02") "}"),
-                "192.168.1.240 is announced by n1, but node n2 (MAC 02:00:00:00:00:02) replies for it instead (detected by n2 on eth0). Check that node for strictARP, proxy ARP and a blocked port 7946" },
+                "192.168.1.240 is announced by n1, but node n2 (MAC 02:00:00:00:00:02) replies for it instead (detected by n2 on eth0). Check that node for another load balancer, strictARP, proxy ARP and a blocked port 7946" },
         { "another node's kernel replies",
                 SPEAKER("n2",
                         "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"},"
@@ -317,7 +317,7 @@ static const struct {
                 SPEAKER("n2",
                         "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"silent\"}]," LINK(
                                 "true", "02:00:00:00:00:02") "}"),
-                "192.168.1.240 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
+                "192.168.1.240 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP. If clients are served, set the speaker flag --self-test-interval=0" },
         { "in no pool", SERVICE("web", INGRESS_IP("10.0.0.1"), ""),
                 "10.0.0.1 is not announced: no IPAddressPool contains it. Add the IP to a pool, or request an IP from an existing pool" },
         { "invalid IP in the status", SERVICE("web", INGRESS_IP("nonsense"), ""),
@@ -419,7 +419,7 @@ static const struct {
                 "192.168.1.240 is announced by n1; " BLOCKED("n3") },
         { "an isolated speaker still detects an IP conflict",
                 N3_PARTITIONED(SELFTEST("other", "02:00:00:00:00:99")),
-                "192.168.1.240 is announced by n1, but another host (MAC 02:00:00:00:00:99) uses the IP (IP address conflict, detected by n3). Change that host's IP, and exclude the pool from DHCP or list the IP in the pool annotation metallb.io/reserved-addresses" },
+                "192.168.1.240 is announced by n1, but another host (MAC 02:00:00:00:00:99) uses the IP (IP address conflict, detected by n3). Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool annotation metallb.io/reserved-addresses" },
         { "only incoming packets are blocked on n2", PODS("True", "True") N1_SEES("dead") N2_SEES("alive"),
                 "192.168.1.240 is announced by n1; no running speaker on n2; " BLOCKED("n2") },
         { "incoming packets are blocked on the node that announces",

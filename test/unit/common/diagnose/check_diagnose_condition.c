@@ -197,7 +197,7 @@ static const struct {
                         "state n1 {^v^:1,^held^:[{^ip^:^10.0.0.1^,^s^:^conflict^,^mac^:^02:00:00:00:00:09^}]}",
                         ENDPOINT, POOL, L2ADV, SVC },
                 "NotTaken",
-                "10.0.0.1 is not announced: another host (MAC 02:00:00:00:00:09) uses the IP (IP address conflict, detected by n1). Change that host's IP, and exclude the pool from DHCP or list the IP in the pool annotation metallb.io/reserved-addresses" },
+                "10.0.0.1 is not announced: another host (MAC 02:00:00:00:00:09) uses the IP (IP address conflict, detected by n1). Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool annotation metallb.io/reserved-addresses" },
         { "another node replies",
                 { "node 'name':'n1'",
                         "state n1 {^v^:1,^held^:[{^ip^:^10.0.0.1^,^s^:^hold^,^mac^:^02:00:00:00:00:02^}]," LINKS
@@ -339,7 +339,7 @@ TEST(estimates_speaker_liveness, .rows = ARRAY_LEN(liveness_cases))
 #define KERNEL(node) "state " node " {^v^:1,^wrong^:[{^ip^:^10.0.0.1^,^s^:^kernel^,^if^:^kube-ipvs0^}]}"
 #define MAC_9(by) \
         "another host (MAC 02:00:00:00:00:09) uses the IP (IP address conflict, detected by " by \
-        "). Change that host's IP, and exclude the pool from DHCP or list the IP in the pool annotation metallb.io/reserved-addresses"
+        "). Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool annotation metallb.io/reserved-addresses"
 
 static const struct {
         const char *name;
@@ -353,7 +353,7 @@ static const struct {
         { "only another host replies", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "other", ""), SVC },
                 "AnotherAnswers", "10.0.0.1 is announced by n1, but " MAC_9("n2 on e") },
         { "no reply", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n1"), SVC }, "NobodyAnswers",
-                "10.0.0.1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
+                "10.0.0.1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP. If clients are served, set the speaker flag --self-test-interval=0" },
         { "a conflict takes precedence over a missing reply",
                 { NODES, "node 'name':'n3'", SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n1"),
                         SELFTEST_FAILURE("n3", "10.0.0.1", "more", "n1"), SVC },
@@ -365,7 +365,7 @@ static const struct {
                 "10.0.0.1 is announced by n1, but the kernel of n2 also replies to ARP for it, because the IP is on kube-ipvs0. Set strictARP: true in the kube-proxy configuration" },
         { "the IP is on an ordinary interface",
                 { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "kernel", ""), SVC }, "AnotherAnswers",
-                "10.0.0.1 is announced by n1, but the kernel of n2 also replies to ARP for it, because the IP is on e. Remove the IP from e unless it is the node's own address, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
+                "10.0.0.1 is announced by n1, but the kernel of n2 also replies to ARP for it, because the IP is on e. If a provider routes the IP, set the speaker flag --self-test-interval=0. Otherwise remove the IP from e, unless it is the node's own address" },
         { "the owner's kernel replies", { NODES, KERNEL("n1"), SVC }, NULL, NULL },
         { "the IP has moved since", { NODES, SELFTEST_FAILURE("n2", "10.0.0.1", "silent", "n3"), SVC }, NULL,
                 NULL },
@@ -374,7 +374,7 @@ static const struct {
                 NULL, NULL },
         { "the second address of two",
                 { NODES, SELFTEST_FAILURE("n2", "fd00::1", "silent", "n1"), DUAL_STACK_SVC }, "NobodyAnswers",
-                "fd00::1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP, or set the speaker flag --self-test-interval=0 if a provider routes the IP" },
+                "fd00::1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP. If clients are served, set the speaker flag --self-test-interval=0" },
 };
 
 TEST(reports_selftest_failures, .rows = ARRAY_LEN(selftest_cases))

@@ -292,7 +292,7 @@ TEST(selftest_failure_sets_condition_false)
                 "{\"v\":1,\"wrong\":[{\"ip\":\"10.0.0.10\",\"s\":\"more\",\"mac\":\"02:00:00:00:00:09\",\"if\":\"e\",\"node\":\"n1\"}]}");
         wait_for(&s,
                 "10.0.0.10 is announced by n1, but another host (MAC 02:00:00:00:00:09) uses the IP (IP address conflict, "
-                "detected by n2 on e). Change that host's IP, and exclude the pool from DHCP or list the IP in the pool "
+                "detected by n2 on e). Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool "
                 "annotation metallb.io/reserved-addresses");
         ck_assert_str_eq(announced(&s, "status"), "False");
         ck_assert_str_eq(announced(&s, "reason"), "AnotherAnswers");

@@ -443,7 +443,7 @@ static const struct {
         { false,
                 "\"wrong\":[{\"ip\":\"192.0.2.100\",\"s\":\"kernel\",\"if\":\"a0\"},"
                 "{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]",
-                "remove the IP from that interface unless it is the node's own address, or set the speaker flag --self-test-interval=0 if a provider routes the IP",
+                "if a provider routes the IP, set the speaker flag --self-test-interval=0. Otherwise remove the IP from that interface, unless it is the node's own address",
                 "strictARP: true", 2 },
         { true, "\"wrong\":[{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]",
                 "set strictARP: true", "--self-test-interval", 1 },
