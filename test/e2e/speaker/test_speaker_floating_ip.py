@@ -131,7 +131,7 @@ def test_flag_ends_the_alarm_except_for_ipvs(lab: Lab, on_eth0: None) -> None:
 
 
 def test_the_manual_sets_the_flag(tmp_path: Path) -> None:
-    values, kustomization = blocks("distributions.md", "Floating IPs, as at Hetzner", "yaml")
+    values, kustomization = blocks("troubleshoot.md", "An alarm, although clients are served", "yaml")
     assert FLAG in render(yaml.safe_load(values)).container("DaemonSet")["args"]
     shutil.copytree(ROOT / "manifests", tmp_path / "manifests")
     (tmp_path / "kustomization.yaml").write_text(kustomization)
