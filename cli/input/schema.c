@@ -17,7 +17,7 @@
 #define GROUP          "metallb.io/"
 #define FIELD_PATH_MAX 160
 #define KEY_MAX        320 /* Above the longest valid key: a prefix of 253 bytes, a slash and 63 bytes. */
-#define LABEL_RULE     "Use at most 63 letters, digits, \"-\", \"_\" and \".\""
+#define LABEL_RULE     "at most 63 letters, digits, \"-\", \"_\" and \".\", with a letter or digit at both ends"
 
 /* ---- The schemas ---- */
 
@@ -303,14 +303,11 @@ static int check_map_entry(const struct schema_validator *c, const cJSON *entry,
         if (type == MATCH_LABELS)
                 return 0; /* The decoders validate selectors. */
         if (!is_valid_key(entry->string, type))
-                return reject(c,
-                        "%s: the key is invalid. " LABEL_RULE
-                        ", with an optional prefix such as example.com/",
-                        c->path);
+                return reject(c, "%s: after an optional DNS prefix, the key must have " LABEL_RULE, c->path);
         if (type == ANNOTATIONS)
                 return 0;
         if (!selector_is_label_value(entry->valuestring))
-                return reject(c, "%s: the value is invalid. " LABEL_RULE ", or an annotation", c->path);
+                return reject(c, "%s: the value must have " LABEL_RULE, c->path);
         return 0;
 }
 

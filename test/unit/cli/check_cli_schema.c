@@ -18,9 +18,9 @@
         "spec: {" spec "}\n"
 #define METADATA(more) \
         "apiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: a, " more "}\n"
-#define TOO_FAR ": it is indented too far. Put spec at the level of metadata, and its fields below spec"
-#define INVALID_KEY \
-        ": the key is invalid. Use at most 63 letters, digits, \"-\", \"_\" and \".\", with an optional prefix such as example.com/"
+#define TOO_FAR          ": it is indented too far. Put spec at the level of metadata, and its fields below spec"
+#define LABEL_RULE       "at most 63 letters, digits, \"-\", \"_\" and \".\", with a letter or digit at both ends"
+#define INVALID_KEY      ": after an optional DNS prefix, the key must have " LABEL_RULE
 #define OWNER            "apiVersion: v1, kind: K, name: b"
 #define PEER_OF(version) "apiVersion: " version "\nkind: BGPPeer\nmetadata: {name: a}\nspec: {asNumber: 1}\n"
 #define NEEDS_V1BETA2    "its apiVersion must be metallb.io/v1beta2"
@@ -105,8 +105,8 @@ static const struct {
         { METADATA("labels: {example.com/a: B_1, c: ''}, annotations: {Example.com/a: two words}"), NULL },
         { METADATA("labels: {Example.com/a: b}"), "metadata.labels.Example.com/a" INVALID_KEY },
         { METADATA("annotations: {two words: b}"), "metadata.annotations.two words" INVALID_KEY },
-        { METADATA("labels: {a: two words}"),
-                "metadata.labels.a: the value is invalid. Use at most 63 letters, digits, \"-\", \"_\" and \".\", or an annotation" },
+        { METADATA("labels: {a: two words}"), "metadata.labels.a: the value must have " LABEL_RULE },
+        { L2ADV("nodeSelectors: [{matchLabels: {a: two words}}]"), NULL }, /* The decoder rejects it. */
         { L2ADV("interfaces: [null]"), "spec.interfaces has an empty item: remove it" },
 };
 
