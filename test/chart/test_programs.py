@@ -73,7 +73,7 @@ def test_limits_of_the_flags(lab: Lab, limit: str) -> None:
                                         if re.fullmatch(r"(controller|speaker)\.\w+", path)}))
 
 
-@pytest.mark.parametrize("n", range(7))
+@pytest.mark.parametrize("n", range(8))
 def test_every_choice(lab: Lab, n: int) -> None:
     """Each run takes the next choice of every enumeration, and the other value of every switch that becomes a flag."""
     schema = json.loads((CHART / "values.schema.json").read_text())
@@ -81,7 +81,7 @@ def test_every_choice(lab: Lab, n: int) -> None:
                for top in ("controller", "speaker") for key, node in schema["properties"][top]["properties"].items()}
     choices |= dict.fromkeys(("controller.markDeadPods", "speaker.ignoreExcludeLB", "speaker.wanConfig", "speaker.spreadGroups",
                               "prometheus.plainHTTP"), [True, False])
-    assert max(len(c or []) for c in choices.values()) == 7
+    assert max(len(c or []) for c in choices.values()) == 8
     assert_programs_accept(lab, nested({path: c[n % len(c)] for path, c in choices.items() if c}))
 
 
