@@ -255,19 +255,11 @@ static int check_string(const struct schema_validator *c, const cJSON *json)
                 cJSON_IsObject(json) || cJSON_IsArray(json) ? "" : ": put it in quotes");
 }
 
-/* Checks for an RFC 1123 subdomain: labels joined by dots. */
 static int check_name(const struct schema_validator *c, const cJSON *json)
 {
-        const char *t = json->valuestring;
-        int r = check_string(c, json);
-        size_t len;
-
-        if (r < 0)
-                return r;
-        len = strlen(t);
-        if (len > 0 && len <= 253 && strspn(t, "abcdefghijklmnopqrstuvwxyz0123456789-.") == len &&
-                !strchr("-.", t[0]) && !strchr("-.", t[len - 1]) && !strstr(t, "..") && !strstr(t, "-.") &&
-                !strstr(t, ".-"))
+        if (!cJSON_IsString(json))
+                return check_string(c, json);
+        if (selector_is_object_name(json->valuestring))
                 return 0;
         return reject(c, "%s must consist of a-z, 0-9, \"-\" and \".\", with a letter or digit at both ends",
                 c->path);
