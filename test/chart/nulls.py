@@ -11,8 +11,8 @@ import yaml
 from test.chart.chart import CHART
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
-# These keys are those of a subchart. With --reuse-values, Helm itself refuses a null for the first. It never drops one for the others, so
-# the schema rejects them.
+# `crds` is a subchart, so Helm refuses `crds: null` with --reuse-values. It also keeps a null for the other two keys, so the schema rejects
+# that even in a first installation.
 NEVER_NULL = ("crds", "crds.enabled", "crds.validationFailurePolicy")
 
 
@@ -36,7 +36,7 @@ def optional_keys(values: dict[str, Any], node: dict[str, Any], prefix: str = ""
 
 
 def group_of(path: str, default: Any) -> str:
-    """A null must not hide another of its group, as that of a map hides its entries, and that of a switch the switch's settings."""
+    """Separates the keys whose nulls would hide others: a null map has no entries, and a null switch turns its settings off."""
     if isinstance(default, dict) and default:
         return f"maps of level {path.count('.') + 1}"
     return "switches" if isinstance(default, bool) else "settings"

@@ -4,10 +4,11 @@ Rejects misspelled keys, and converts numbers and durations in place to the form
 template starts with metallb.readValues, because Helm does not define the order of templates.
 
 It also removes the nulls outside lists. Helm removes a null together with the key's default, but keeps it in the release. With
---reuse-values that default is gone, so the schema and the templates get the null.
+--reuse-values that default is gone, so the schema and the templates get the null. Helm never removes a null inside a list,
+so such a null stays, and is checked like any other value.
 
 files/keys.yaml lists the keys. A number has `min` and `max`, and may have:
-  optional  "" is the same as null. The default is true if the schema allows null.
+  optional  "" is the same as null. It is true if the schema allows null, unless `x-optional` is false there.
   words     A regular expression of texts that are kept as they are, such as `never`.
   unit      `s` or `ms`: a whole number of that unit, which may also be written as a duration.
             `duration`: seconds or a duration. The result is a duration, or no value for 0.
