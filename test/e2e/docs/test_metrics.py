@@ -20,14 +20,13 @@ from test.chart.test_metrics_doc import documented
 from test.chart.test_users import cluster
 from test.lab import bgp, network
 from test.lab.frames import RawSocket, arp
-from test.lab.lab import Lab, tool
+from test.lab.lab import NAMESPACE, Lab, tool
+from test.lab.monitoring import PROMETHEUS_ACCOUNT, MonitoredLab, without_monitoring_objects
 from test.lab.process import NotYet
 from test.lab.programs import Program
-from test.lab.prometheus import Prometheus, curl, endpoints, scrape_config, token
+from test.lab.prometheus import curl, token
 from test.lab.routers import Router, new_router
 
-NAMESPACE = "metallb-system"
-PROMETHEUS_ACCOUNT = {"serviceAccount": "prometheus", "namespace": "monitoring"}
 CURRENT_VALUES = {"prometheus": {**PROMETHEUS_ACCOUNT, "serviceMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}},
                   "tls": {"speakerMetricsTLSSecret": "speaker-metrics"}}
 VALUES_0_14 = {"prometheus": {**PROMETHEUS_ACCOUNT, "metricsPort": 7472, "podMonitor": {"enabled": True}}}
@@ -66,49 +65,6 @@ def certificate(directory: Path, name: str, host: str, days: int = 30) -> tuple[
                         "-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{host}", "-days", str(days)],
                        check=True, capture_output=True)
     return crt, key
-
-
-class MonitoredLab:
-    """A lab with a release, and a Prometheus configured from the release's monitors."""
-
-    def __init__(self, lab: Lab, found: Objects) -> None:
-        self.lab, self.found = lab, found
-        lab.apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "monitoring"}},
-                   {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "prometheus", "namespace": "monitoring"}},
-                   {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "nobody", "namespace": "monitoring"}}])
-        self.account = token(lab, "monitoring", "prometheus")
-        endpoints(lab, found)
-        monitors = found.of("ServiceMonitor") + found.of("PodMonitor")
-        groups = [g for o in found.of("PrometheusRule") for g in o["spec"]["groups"]]
-        for rule in (r for g in groups for r in g["rules"] if "for" in r):
-            rule["for"] = "1s"  # test/chart tests the real durations with promtool
-        self.prometheus = Prometheus(lab, [scrape_config(lab, found, m, self.account) for m in monitors], groups)
-        lab.web = [lab.pod("web1", 1)]
-
-    def grant_scrape_permission(self) -> None:
-        """Grants `get` on /metrics, which every Prometheus installation has."""
-        self.lab.apply([{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "scrape"},
-                         "rules": [{"nonResourceURLs": ["/metrics"], "verbs": ["get"]}]},
-                        {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
-                         "metadata": {"name": "scrape"},
-                         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "scrape"},
-                         "subjects": [{"kind": "ServiceAccount", "name": "prometheus", "namespace": "monitoring"}]}])
-
-    def bearer(self) -> str:
-        return f"Authorization: Bearer {self.account.read_text()}"
-
-    def page(self, program: Program) -> str:
-        status, body = curl(program, self.lab.cp, "-k", "-H", self.bearer())
-        assert status == 200, body
-        return body
-
-    def speaker(self, n: int = 1) -> Program:
-        return self.lab.speakers[f"node{n}"]
-
-
-def without_monitoring_objects(found: Objects) -> Objects:
-    """Drops the Prometheus operator's objects, whose CRDs are not installed here."""
-    return Objects(o for o in found if not o["apiVersion"].startswith("monitoring.coreos.com/"))
 
 
 @contextmanager
