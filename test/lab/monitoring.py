@@ -2,7 +2,12 @@
 """A lab with a release of the chart, and a real Prometheus that scrapes it and evaluates its rules."""
 from __future__ import annotations
 
-from test.chart.chart import Objects
+import json
+import re
+from collections.abc import Callable
+from typing import Any
+
+from test.chart.chart import CHART, Objects
 from test.lab.lab import Lab
 from test.lab.programs import Program
 from test.lab.prometheus import Prometheus, curl, endpoints, scrape_config, token
@@ -10,10 +15,25 @@ from test.lab.prometheus import Prometheus, curl, endpoints, scrape_config, toke
 PROMETHEUS_ACCOUNT = {"serviceAccount": "prometheus", "namespace": "monitoring"}
 
 
-class MonitoredLab:
-    """A lab with a release, and a Prometheus configured from the release's monitors."""
+def without_waiting(rule: dict[str, Any]) -> None:
+    if "for" in rule:
+        rule["for"] = "1s"
 
-    def __init__(self, lab: Lab, found: Objects) -> None:
+
+def panel(title: str) -> dict[str, Any]:
+    (found,) = (p for p in json.loads((CHART / "dashboards/metallb.json").read_text())["panels"] if p["title"] == title)
+    return found
+
+
+def legend(target: dict[str, Any], labels: dict[str, str]) -> str:
+    return re.sub(r"{{(\w+)}}", lambda m: labels.get(m[1], ""), target.get("legendFormat") or "")
+
+
+class MonitoredLab:
+    """A lab with a release, and a Prometheus configured from the release's monitors. `shorten` changes the durations of a rule;
+    test/chart tests the real ones with promtool."""
+
+    def __init__(self, lab: Lab, found: Objects, shorten: Callable[[dict[str, Any]], None] = without_waiting) -> None:
         self.lab, self.found = lab, found
         lab.apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "monitoring"}},
                    {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "prometheus", "namespace": "monitoring"}},
@@ -22,8 +42,8 @@ class MonitoredLab:
         endpoints(lab, found)
         monitors = found.of("ServiceMonitor") + found.of("PodMonitor")
         groups = [g for o in found.of("PrometheusRule") for g in o["spec"]["groups"]]
-        for rule in (r for g in groups for r in g["rules"] if "for" in r):
-            rule["for"] = "1s"  # test/chart tests the real durations with promtool
+        for rule in (r for g in groups for r in g["rules"]):
+            shorten(rule)
         self.prometheus = Prometheus(lab, [scrape_config(lab, found, m, self.account) for m in monitors], groups)
         lab.web = [lab.pod("web1", 1)]
 
@@ -46,6 +66,11 @@ class MonitoredLab:
 
     def speaker(self, n: int = 1) -> Program:
         return self.lab.speakers[f"node{n}"]
+
+    def shown(self, title: str) -> dict[str, float]:
+        """Returns the current values of a dashboard panel, by legend. The legend of a single number is empty."""
+        return {legend(target, labels): value for target in panel(title)["targets"]
+                for labels, value in self.prometheus.query(target["expr"])}
 
 
 def without_monitoring_objects(found: Objects) -> Objects:

@@ -4,7 +4,6 @@ used, and a node loses power and returns."""
 from __future__ import annotations
 
 import json
-import re
 import threading
 import time
 from typing import Any
@@ -15,6 +14,7 @@ from test.e2e.docs.test_metrics import monitored_lab
 from test.lab import root
 from test.lab.dashboard_svg import Labels, Series, draw
 from test.lab.lab import Lab
+from test.lab.monitoring import legend
 from test.lab.prometheus import Prometheus
 
 OUTPUT = CHART.parents[1] / "docs/dashboard.svg"
@@ -49,10 +49,6 @@ def run_scenario(lab: Lab) -> None:
     time.sleep(70)  # the node takes its IPs back after 30 s
     lab.delete_service("hub", "home")
     time.sleep(10)
-
-
-def legend(target: dict[str, Any], labels: dict[str, str]) -> str:
-    return re.sub(r"{{(\w+)}}", lambda m: labels.get(m[1], ""), target.get("legendFormat") or "")
 
 
 def picture(p: Prometheus, started: float, ended: float) -> str:

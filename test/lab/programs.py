@@ -105,7 +105,8 @@ class Program(Process):
         ips = [{"ip": ip} for ip in self.ips]
         labels = self._template["metadata"].get("labels", {}) | ({"controller-revision-hash": self.revision} if self._owners else {})
         self.api.create(f"{CORE}/{self.namespace}/pods", {
-            "metadata": {"name": self.pod_name, "labels": labels, "ownerReferences": self._owners},
+            "metadata": {"name": self.pod_name, "labels": labels, "ownerReferences": self._owners,
+                         "annotations": self._template["metadata"].get("annotations", {})},
             "spec": {"nodeName": self.host.name, "hostNetwork": self._pod_spec.get("hostNetwork", False),
                      "serviceAccountName": self._pod_spec.get("serviceAccountName", "default"),
                      "automountServiceAccountToken": False,

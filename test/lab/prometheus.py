@@ -118,6 +118,18 @@ def scrape_config(lab: Lab, found: Objects, monitor: dict[str, Any], account: Pa
     return config
 
 
+def annotated_pods_config(lab: Lab) -> dict[str, Any]:
+    """Returns the usual job for Pods with the annotations `prometheus.io/*`. It has no token and no TLS settings."""
+    annotation = "__meta_kubernetes_pod_annotation_"
+    targets = [{"targets": [pod["status"]["podIP"]],
+                "labels": {annotation + _meta(k): v for k, v in pod["metadata"].get("annotations", {}).items()}}
+               for pod in lab.api.items(f"/api/v1/namespaces/{lab.namespace}/pods")]
+    return {"job_name": "kubernetes-pods", "static_configs": targets, "relabel_configs": [
+        {"action": "keep", "source_labels": [f"{annotation}prometheus_io_scrape"], "regex": "true"},
+        {"source_labels": [f"{annotation}prometheus_io_scheme"], "regex": "(https?)", "target_label": "__scheme__"},
+        {"source_labels": ["__address__", f"{annotation}prometheus_io_port"], "separator": ":", "target_label": "__address__"}]}
+
+
 class Prometheus:
     def __init__(self, lab: Lab, scrape: list[dict[str, Any]], groups: list[dict[str, Any]] | None = None) -> None:
         self.lab = lab
