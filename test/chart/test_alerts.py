@@ -58,6 +58,20 @@ def total(n: int, pool: str = "web", target: str = CTL) -> Series:
     return {f'{TOTAL}{{{target},pool="{pool}"}}': f"{n}x2000"}
 
 
+def family(name: str, in_use: int, size: int, target: str = CTL) -> Series:
+    return {f'metallb_allocator_{name}_addresses_in_use_total{{{target},pool="web"}}': f"{in_use}x60",
+            f'metallb_allocator_{name}_addresses_total{{{target},pool="web"}}': f"{size}x60"}
+
+
+def pool(v4: tuple[int, int], v6: tuple[int, int] = (0, 0)) -> Series:
+    """Returns all series of a pool. Each family is given as (in use, size)."""
+    return {**family("ipv4", *v4), **family("ipv6", *v6), **used(f"{v4[0] + v6[0]}x60"), **total(v4[1] + v6[1])}
+
+
+def pending(reason: str, n: int = 1, target: str = CTL) -> Series:
+    return {f'metallb_controller_services_pending{{{target},reason="{reason}"}}': f"{n}x60"}
+
+
 def reserved_ips(n: int, pool: str = "web") -> Series:
     """Returns the series of reserved addresses. The pool total already excludes them, so a rule must not subtract them again."""
     return {f'metallb_allocator_addresses_withheld{{{CTL},pool="{pool}"}}': f"{n}x2000"}
@@ -68,6 +82,7 @@ def expiry(values: str) -> Series:
 
 
 A_SPEAKER = f"metallb_layer2_owned_addresses{{{A}}}"  # present unless a case overrides this series
+IPV4_IS_FULL = pool((2, 2), (0, 1000))
 OTHER_CTL = CTL.replace('"c"', '"d"').replace("c-1", "d-1")
 FULL = {"MetalLBAddressPoolExhausted", "MetalLBAddressPoolUsage75Percent", "MetalLBAddressPoolUsage85Percent",
         "MetalLBAddressPoolUsage95Percent"}
@@ -84,6 +99,16 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "full in one of two clusters": ({**used("16x5"), **total(16), **used("1x5", target=CTL + ',cluster="b"'),
                                      **total(999, target=CTL + ',cluster="b"')}, 2, FULL),
     "full but for a reserved one": ({**used("3x5"), **total(3), **reserved_ips(1)}, 2, FULL),
+    "IPv4 is full, and a Service waits": ({**IPV4_IS_FULL, **pending("full")}, 2, {"MetalLBAddressPoolExhausted"}),
+    "IPv6 is full, and a Service waits": ({**pool((0, 100), (2, 2)), **pending("full")}, 2, {"MetalLBAddressPoolExhausted"}),
+    "the rest of IPv4 is reserved": ({**IPV4_IS_FULL, **pending("withheld")}, 2, {"MetalLBAddressPoolExhausted"}),
+    "IPv4 is full, and no Service waits": ({**IPV4_IS_FULL, **pending("full", 0)}, 2, set()),
+    "a Service waits for another reason": ({**IPV4_IS_FULL, **pending("noPool")}, 2, set()),
+    "a Service waits in another cluster": ({**IPV4_IS_FULL, **pending("full", target=CTL + ',cluster="b"')}, 2, set()),
+    "a Service waits, and this pool lacks IPv6": ({**pool((1, 16)), **pending("full")}, 2, set()),
+    "a Service waits, and this pool lacks IPv4": ({**pool((0, 0), (1, 16)), **pending("full")}, 2, set()),
+    "an invalid pool": ({**pool((0, 0)), **pending("full")}, 2, set()),
+    "a pool without addresses, of which a Service still has one": (pool((1, 0)), 2, set()),
     "one left beside a reserved one": ({**used("2x5"), **total(3), **reserved_ips(1)}, 2, set()),
     "80 percent of what may be given out": ({**used("60x5"), **total(75), **reserved_ips(25)}, 0, {"MetalLBAddressPoolUsage75Percent"}),
     "filling up, half of it reserved": (
@@ -93,6 +118,7 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "filling up": ({**used("0+1x600"), **total(1500)}, 400, {"MetalLBAddressPoolExhaustionPredicted"}),
     "filling up slowly": ({**used("0+0.1x600"), **total(400)}, 400, set()),
     "filled at the start, then at rest": ({**used("0+1x60 60x600"), **total(100)}, 300, set()),
+    "it stopped growing three hours ago": ({**used("0+1x200 200x300"), **total(300)}, 400, set()),
     "no history yet": ({**used("0+1x100"), **total(1000)}, 100, set()),
     "emptying": ({**used("900-1x600"), **total(1000)}, 400, set()),
     "nobody announces": (known(A, "noAdvertisement", 1), 3, {"MetalLBAddressNotAnnounced"}),
@@ -111,12 +137,15 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "a gap in a take-over": ({**known(B, "notOwner", 1), **announced(A, values="1 stale"),
                               **announced(B, values="_ _ 1x60")}, 4, set()),
     "two announce": ({**announced(A), **announced(B)}, 2, {"MetalLBAddressTwoMACs"}),
+    "two installations announce": ({**announced(A), **announced(B.replace("metallb-system", "other"))}, 2, {"MetalLBAddressTwoMACs"}),
     "two addresses": ({**announced(A), **announced(B, "10.0.0.2")}, 2, set()),
     "a wrong answer": ({f"metallb_layer2_selftest_wrong{{{A}}}": "0 1x10"}, 5, {"MetalLBAddressAnsweredWrong"}),
     "a wrong answer for a moment": ({f"metallb_layer2_selftest_wrong{{{A}}}": "0 1 0x10"}, 5, set()),
     "a foreign claim": ({f'metallb_layer2_conflicts_total{{{A},ip="10.0.0.1"}}': "0 0 1x10"}, 4, {"MetalLBAddressConflict"}),
     "a foreign claim long ago": ({f'metallb_layer2_conflicts_total{{{A},ip="10.0.0.1"}}': "0 0 1x60"}, 30, set()),
-    "a stranger": ({f"metallb_layer2_strangers_total{{{A}}}": "0 0 1x10"}, 4, {"MetalLBAddressConflict"}),
+    "an occupied address is skipped": ({f"metallb_layer2_strangers_total{{{A}}}": "0 0 1x10",
+                                        f'metallb_speaker_addresses{{{A},reason="conflict"}}': "_ _ 1 stale"}, 2, set()),
+    "another host blocks an IP": (known(A, "conflict", 1), 30, {"MetalLBAddressConflict", "MetalLBAddressNotAnnounced"}),
     "a flapping node": ({f'metallb_layer2_taken_total{{{A},cause="died"}}': "0 1 1 1 1 1 1 1 1 2 2 2 2 2 2 2 3 3 3 3 3 4x30"},
                         40, {"MetalLBTakeoversFrequent"}),
     "a node with many addresses ends": ({f'metallb_layer2_taken_total{{{A},cause="died"}}': "0 0 100x60"}, 30, set()),
@@ -168,6 +197,16 @@ def promtool(directory: Path, groups: list[dict[str, Any]], tests: list[dict[str
                           timeout=120)
 
 
+def assert_query(directory: Path, groups: list[dict[str, Any]], series: Series, query: str, expected: dict[str, float],
+                 minute: int = 2) -> None:
+    """`expected` has the value of each result, by its labels."""
+    r = promtool(directory, groups, [{
+        "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
+        "promql_expr_test": [{"expr": query, "eval_time": f"{minute}m",
+                              "exp_samples": [{"labels": labels, "value": value} for labels, value in expected.items()]}]}])
+    assert r.returncode == 0, r.stdout + r.stderr
+
+
 def case(name: str, groups: list[dict[str, Any]]) -> dict[str, Any]:
     series, minute, firing = CASES[name]
     series = {A_SPEAKER: "0x600", **series}
@@ -176,7 +215,9 @@ def case(name: str, groups: list[dict[str, Any]]) -> dict[str, Any]:
             "promql_expr_test": [{
                 "expr": 'max by (alertname, severity) (ALERTS{alertstate="firing"})', "eval_time": f"{minute}m",
                 "exp_samples": [{"labels": f'{{alertname="{a}", severity="{severity[a]}"}}', "value": 1}
-                                for a in sorted(firing)]}]}
+                                for a in sorted(firing)]},
+                # An AlertmanagerConfig routes only the alerts of its namespace.
+                {"expr": 'ALERTS{namespace=""}', "eval_time": f"{minute}m", "exp_samples": []}]}
 
 
 @pytest.mark.parametrize("name", CASES)
@@ -204,16 +245,27 @@ def test_write_alert_keeps_firing_during_backoff(pauses: list[int], fires: bool,
     assert r.returncode == 0, r.stdout + r.stderr
 
 
+def test_one_new_service_predicts_nothing(groups: list[dict[str, Any]], tmp_path: Path) -> None:
+    assert_query(tmp_path, groups, {**used("5x400 6x400"), **total(11), A_SPEAKER: "0x800"}, "count_over_time(ALERTS[13h])", {}, 800)
+
+
+@pytest.mark.parametrize("series", [pool((2, 2)), IPV4_IS_FULL, pool((0, 100), (2, 2))], ids=["pool", "ipv4", "ipv6"])
+def test_excluded_pool_is_never_exhausted(series: Series, tmp_path: Path) -> None:
+    own = group({"prometheus": {"prometheusRule": {"enabled": True, "addressPoolExhausted": {"excludePools": "w.*"}}}})
+    assert_query(tmp_path, own, {**series, **pending("full")}, 'ALERTS{alertname="MetalLBAddressPoolExhausted"}', {})
+
+
 def test_each_alert_has_a_case(groups: list[dict[str, Any]]) -> None:
     rules = {r["alert"] for g in groups for r in g["rules"]}
     assert rules == set().union(*(firing for _, _, firing in CASES.values()))
 
 
-def test_pool_alert_labels_and_annotations(groups: list[dict[str, Any]], tmp_path: Path) -> None:
+@pytest.mark.parametrize("name", ["full, as two controllers say", "IPv4 is full, and a Service waits"])
+def test_pool_alert_labels_and_annotations(name: str, groups: list[dict[str, Any]], tmp_path: Path) -> None:
     """A pool alert has all labels that do not tell the replicas of the controller apart."""
-    series, _, _ = CASES["full, as two controllers say"]
-    annotations = {"summary": "Pool web has no free IP address",
-                   "description": "New Services that need an IP from web stay pending. "
+    series, _, _ = CASES[name]
+    annotations = {"summary": "Pool web has run out of IPv4 or IPv6 addresses",
+                   "description": "New Services that need such an IP from web stay pending. "
                                   "Add addresses to the pool, or delete unused Services."}
     r = promtool(tmp_path, groups, [{
         "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],

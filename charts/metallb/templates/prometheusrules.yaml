@@ -1,5 +1,6 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
-{{/* Alerts that MetalLB also has keep their names and severities, because Alertmanager routes depend on them. */}}
+{{/* Alerts that MetalLB also has keep their names and severities, because Alertmanager routes depend on them. Every alert keeps
+the label namespace, because an AlertmanagerConfig routes only the alerts of its own namespace. */}}
 {{- include "metallb.readValues" . }}
 {{- $rule := .Values.prometheus.prometheusRule }}
 {{- if $rule.enabled }}
@@ -10,7 +11,8 @@
 {{- $bgp := and $speakers (include "metallb.bgp" .) }}
 {{- /* Merges the replicas of the controller, and keeps the labels by which alerts are routed, such as namespace or cluster. */}}
 {{- $merged := "max without (instance, pod)" }}
-{{- $total := print $merged " (metallb_allocator_addresses_total)" }}
+{{- /* A pool without addresses, such as an invalid one, is never full. */}}
+{{- $total := print $merged " (metallb_allocator_addresses_total > 0)" }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -55,9 +57,17 @@ spec:
         {{- $pools := ternary (printf "{pool!~%q}" (toString .excludePools)) "" (not (empty .excludePools)) }}
         - alert: MetalLBAddressPoolExhausted
           annotations:
-            summary: {{ `'Pool {{ $labels.pool }} has no free IP address'` }}
-            description: {{ `'New Services that need an IP from {{ $labels.pool }} stay pending. Add addresses to the pool, or delete unused Services.'` }}
-          expr: {{ $merged }} (metallb_allocator_addresses_in_use_total{{ $pools }}) >= {{ $total }}
+            summary: {{ `'Pool {{ $labels.pool }} has run out of IPv4 or IPv6 addresses'` }}
+            description: {{ `'New Services that need such an IP from {{ $labels.pool }} stay pending. Add addresses to the pool, or delete unused Services.'` }}
+          # One family may be used up on purpose, so it counts only while a Service waits. If a part of the pool is reserved, that
+          # Service has the reason "withheld".
+          expr: >-
+            {{ $merged }} (metallb_allocator_addresses_in_use_total{{ $pools }}) >= {{ $total }}
+            {{- range list "ipv4" "ipv6" }}
+            or ({{ $merged }} (metallb_allocator_{{ . }}_addresses_in_use_total{{ $pools }})
+            >= {{ $merged }} (metallb_allocator_{{ . }}_addresses_total > 0)
+            and ignoring (pool, reason) {{ $merged }} (metallb_controller_services_pending{reason=~"full|withheld"}) > 0)
+            {{- end }}
           for: 1m
           {{- with .labels }}
           labels:
@@ -92,42 +102,50 @@ spec:
             {{- dig "bgpSessionDown" "labels" (dict "severity" "critical") $rule | toYaml | nindent 12 }}
         {{- end }}
         {{- /* MetalLB does not have the alerts below. Reused values lack their keys, so they are read with dig. */}}
-        {{- $rising := printf "%s (metallb_allocator_addresses_in_use_total{pool!~%q})" $merged (dig "addressPoolExhaustionPredicted" "excludePools" "" $rule | toString) }}
+        {{- $inUse := printf "metallb_allocator_addresses_in_use_total{pool!~%q}" (dig "addressPoolExhaustionPredicted" "excludePools" "" $rule | toString) }}
         {{- if dig "addressPoolExhaustionPredicted" "enabled" true $rule }}
         - alert: MetalLBAddressPoolExhaustionPredicted
           annotations:
             summary: {{ `'Pool {{ $labels.pool }} will be full within a day'` }}
             description: {{ `'At the rate of the last six hours, {{ $labels.pool }} runs out of IPs within a day. Add addresses to the pool.'` }}
+          # The usage must have grown in both halves of the six hours, because a single step is no trend.
           expr: >-
-            predict_linear(({{ $rising }})[6h:5m], 86400) >= {{ $total }}
-            and {{ $rising }} > ({{ $rising | replace "})" "} offset 3h)" }})
-            and {{ $rising }} < {{ $total }}
+            predict_linear(({{ $merged }} ({{ $inUse }}))[6h:5m], 86400) >= {{ $total }}
+            and {{ $merged }} ({{ $inUse }}) > {{ $merged }} ({{ $inUse }} offset 3h)
+            and {{ $merged }} ({{ $inUse }} offset 3h) > {{ $merged }} ({{ $inUse }} offset 6h)
+            and {{ $merged }} ({{ $inUse }}) < {{ $total }}
           for: 15m
           labels:
             {{- dig "addressPoolExhaustionPredicted" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
         {{- end }}
         {{- if and $speakers (dig "addressNotAnnounced" "enabled" true $rule) }}
         {{- $reasons := dig "addressNotAnnounced" "excludeReasons" "" $rule | toString }}
+        {{- $assigned := printf "max by (namespace) (sum by (namespace, instance) (metallb_speaker_addresses{%s,reason!=\"noIPAllocated\",reason!~%q}))" $job $reasons }}
         - alert: MetalLBAddressNotAnnounced
           annotations:
             summary: {{ `'{{ $value }} Service IPs are not announced by any node'` }}
             description: {{ `'Clients cannot reach these IPs. Run kubectl metallb status to see the Services and the cause.'` }}
           expr: >-
-            max(sum by (instance) (metallb_speaker_addresses{ {{- $job }},reason!="noIPAllocated",reason!~{{ $reasons | quote }}}))
-            - (count(count by (service, ip) (metallb_speaker_announced{ {{- $job -}} })) or vector(0)) > 0
+            {{ $assigned }}
+            - (count by (namespace) (count by (namespace, service, ip) (metallb_speaker_announced{ {{- $job -}} }))
+            or 0 * {{ $assigned }}) > 0
             {{- /* Also fire if no speaker of metallb-c or MetalLB is running. */}}
-            or (sum(max by (pool) (metallb_allocator_addresses_in_use_total)) > 0
+            or (sum by (namespace) (max by (namespace, pool) (metallb_allocator_addresses_in_use_total)) > 0
             unless on () (metallb_layer2_owned_addresses or metallb_speaker_announced))
           for: 2m
           labels:
             {{- dig "addressNotAnnounced" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
         {{- end }}
         {{- if and $speakers (dig "addressTwoMACs" "enabled" true $rule) }}
+        {{- $announced := printf "metallb_speaker_announced{%s,protocol=\"layer2\"}" $job }}
         - alert: MetalLBAddressTwoMACs
           annotations:
             summary: {{ `'More than one node announces {{ $labels.ip }}'` }}
             description: {{ `'{{ $value }} speakers announce {{ $labels.ip }} of {{ $labels.service }}. Check that the nodes can reach each other on the LAN and on port 7946 (TCP and UDP).'` }}
-          expr: count by (service, ip) (metallb_speaker_announced{ {{- $job }},protocol="layer2"}) > 1
+          # Counts across namespaces, because the speakers may belong to two installations.
+          expr: >-
+            max by (namespace, service, ip) ({{ $announced }})
+            * on (service, ip) group_left () count by (service, ip) ({{ $announced }}) > 1
           for: 1m
           labels:
             {{- dig "addressTwoMACs" "labels" (dict "severity" "critical") $rule | toYaml | nindent 12 }}
@@ -146,10 +164,13 @@ spec:
         - alert: MetalLBAddressConflict
           annotations:
             summary: {{ `'{{ $labels.instance }} detected an IP address conflict'` }}
-            description: {{ `'Another host uses an IP from a pool ({{ $labels.ip }}). Its MAC address is in the events of the Service and the log of {{ $labels.pod }}. Give the Service another IP, or change the IP of that host. Also exclude the pool from DHCP.'` }}
+            description: {{ `'Another host uses the IP of a Service{{ with $labels.ip }} ({{ . }}){{ end }}. Its MAC address is in the events of the Service and the log of {{ $labels.pod }}. Give the Service another IP, or change the IP of that host. Also exclude the pool from DHCP.'` }}
+          # The first term finds a claim to an announced IP, and the second an IP that is not announced because of the conflict.
+          # "for" outlasts the seconds in which the controller replaces a new IP that is occupied.
           expr: >-
             increase(metallb_layer2_conflicts_total{ {{- $job -}} }[10m]) > 0
-            or increase(metallb_layer2_strangers_total{ {{- $job -}} }[10m]) > 0
+            or max without (reason) (metallb_speaker_addresses{ {{- $job }},reason="conflict"}) > 0
+          for: 1m
           labels:
             {{- dig "addressConflict" "labels" (dict "severity" "critical") $rule | toYaml | nindent 12 }}
         {{- end }}
@@ -160,7 +181,7 @@ spec:
             description: {{ `'Failovers occurred in {{ $value }} five-minute intervals of the last hour. Look for a flapping link or a restarting node. metallb_layer2_moves_total shows the nodes.'` }}
           # Counts intervals instead of IPs, so that the failure of a node with many IPs counts once.
           expr: >-
-            count_over_time((sum(increase(metallb_layer2_taken_total{ {{- $job }},cause="died"}[5m])) > 0)[1h:5m])
+            count_over_time((sum by (namespace) (increase(metallb_layer2_taken_total{ {{- $job }},cause="died"}[5m])) > 0)[1h:5m])
             >= {{ dig "takeoversFrequent" "spans" 4 $rule }}
           labels:
             {{- dig "takeoversFrequent" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
