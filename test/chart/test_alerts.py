@@ -14,6 +14,7 @@ import yaml
 
 from test.chart.chart import CHART, UPSTREAM_VERSIONS, chart_with_reused_values, render
 from test.lab.lab import tool
+from test.lab.monitoring import panel
 
 RULE: dict[str, Any] = {"prometheus": {"prometheusRule": {"enabled": True}}}
 CTL = 'job="metallb-controller-monitor-service",instance="c",namespace="metallb-system",pod="c-1",container="controller"'
@@ -70,6 +71,10 @@ def pool(v4: tuple[int, int], v6: tuple[int, int] = (0, 0)) -> Series:
 
 def pending(reason: str, n: int = 1, target: str = CTL) -> Series:
     return {f'metallb_controller_services_pending{{{target},reason="{reason}"}}': f"{n}x60"}
+
+
+def controller(is_leader: bool) -> Series:
+    return {f"metallb_controller_leader{{{CTL}}}": f"{int(is_leader)}x60", f"metallb_k8s_client_config_loaded_bool{{{CTL}}}": "1x60"}
 
 
 def reserved_ips(n: int, pool: str = "web") -> Series:
@@ -275,42 +280,61 @@ def test_pool_alert_labels_and_annotations(name: str, groups: list[dict[str, Any
     assert r.returncode == 0, r.stdout + r.stderr
 
 
-def panels() -> dict[str, str]:
-    """Returns the first query of each dashboard panel, by title."""
-    found = json.loads((CHART / "dashboards/metallb.json").read_text())["panels"]
-    return {p["title"]: p["targets"][0]["expr"] for p in found if p.get("targets")}
+def query_of(title: str, target: int = 0) -> str:
+    return panel(title)["targets"][target]["expr"]
 
 
 @pytest.mark.parametrize("reserved", [reserved_ips(1), {}], ids=["withheld", "none"])
 def test_dashboard_shows_assignable_addresses(reserved: Series, tmp_path: Path) -> None:
     usable = 3 if reserved else 4
-    series = {**used("3x5"), **total(usable), **reserved}
-    r = promtool(tmp_path, [], [{
-        "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
-        "promql_expr_test": [{"expr": panels()[title], "eval_time": "2m", "exp_samples": [{"labels": labels, "value": value}]}
-                             for title, labels, value in (("Free IPs", "{}", usable - 3), ("Free", '{pool="web"}', usable - 3),
-                                                          ("Used", '{pool="web"}', 3 / usable))]}])
-    assert r.returncode == 0, r.stdout + r.stderr
+    for title, labels, value in (("Free IPs (IPv4)", "{}", usable - 3), ("Free", '{pool="web"}', usable - 3),
+                                 ("Used", '{pool="web"}', 3 / usable)):
+        assert_query(tmp_path, [], {**pool((3, usable), (1, 1000)), **reserved}, query_of(title), {labels: value})
+
+
+@pytest.mark.parametrize("title,value", [("Used", 0.25), ("Free", 3)])
+def test_dashboard_shows_only_the_families_of_a_pool(title: str, value: float, tmp_path: Path) -> None:
+    for target, series in enumerate((pool((1, 4)), pool((0, 0), (1, 4)))):
+        assert_query(tmp_path, [], series, query_of(title, target), {'{pool="web"}': value})
+        assert_query(tmp_path, [], series, query_of(title, 1 - target), {})
 
 
 @pytest.mark.parametrize("series,unannounced", [
-    (known(A, "noIPAllocated", 2), 0), ({**known(A, "noIPAllocated", 2), **known(A, "noCandidate", 1)}, 1),
-    ({**known(A, "announced", 1), **known(A, "noCandidate", 1), **announced(A)}, 1)])
-def test_dashboard_counts_unannounced_ips(series: Series, unannounced: int, tmp_path: Path) -> None:
-    r = promtool(tmp_path, [], [{
-        "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
-        "promql_expr_test": [{"expr": panels()["Not announced"], "eval_time": "2m",
-                              "exp_samples": [{"labels": "{}", "value": unannounced}]}]}])
-    assert r.returncode == 0, r.stdout + r.stderr
+    ({**known(A, "noIPAllocated", 2), f"metallb_k8s_client_config_loaded_bool{{{A}}}": "1x60"}, 0),
+    ({**known(A, "noIPAllocated", 2), **known(A, "noCandidate", 1)}, 1),
+    ({**known(A, "announced", 1), **known(A, "noCandidate", 1), **announced(A)}, 1),
+    ({**controller(True), **pool((3, 16))}, 3), ({**controller(True), **pool((3, 16)), **announced(A)}, 2),
+    (controller(True), 0), (controller(False), None), ({f"metallb_k8s_client_config_loaded_bool{{{A}}}": "0x60"}, None)],
+    ids=["pending", "one of one", "one of two", "no speaker", "MetalLB's speakers", "no pool", "only a standby", "no configuration"])
+def test_dashboard_counts_unannounced_ips(series: Series, unannounced: int | None, tmp_path: Path) -> None:
+    assert_query(tmp_path, [], series, query_of("Not announced"), {} if unannounced is None else {"{}": unannounced})
+
+
+@pytest.mark.parametrize("series,expected", [
+    (controller(True), {"{}": 0}), ({**controller(True), **pending("full", 2)}, {"{}": 2}),
+    ({**controller(False), **pending("full", 0)}, {})], ids=["none", "two", "only a standby"])
+def test_dashboard_counts_pending_services_only_with_a_leader(series: Series, expected: dict[str, float], tmp_path: Path) -> None:
+    assert_query(tmp_path, [], series, query_of("Pending Services"), expected)
 
 
 def test_dashboard_plots_only_reasons_for_not_announcing(tmp_path: Path) -> None:
     series = {**known(A, "announced", 3), **known(B, "notOwner", 3), **known(B, "noEndpoints", 1)}
-    r = promtool(tmp_path, [], [{
-        "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
-        "promql_expr_test": [{"expr": panels()["IPs that a node does not announce, by reason"], "eval_time": "2m", "exp_samples": [
-            {"labels": '{reason="notOwner"}', "value": 3}, {"labels": '{reason="noEndpoints"}', "value": 1}]}]}])
-    assert r.returncode == 0, r.stdout + r.stderr
+    assert_query(tmp_path, [], series, query_of("IPs that a node does not announce, by reason"),
+                 {'{reason="notOwner"}': 3, '{reason="noEndpoints"}': 1})
+
+
+def test_gauge_of_the_pools_runs_from_empty_to_full() -> None:
+    """Without limits, Grafana fills the bar of the fullest pool. Its default threshold is 80, which a ratio never reaches."""
+    defaults = panel("Used")["fieldConfig"]["defaults"]
+    assert (defaults["min"], defaults["max"]) == (0, 1)
+    assert [(s["color"], s["value"]) for s in defaults["thresholds"]["steps"]] == [("green", None), ("orange", 0.75), ("red", 0.95)]
+
+
+def test_no_data_is_not_green() -> None:
+    """Grafana shows "No data" in the color of the first threshold."""
+    panels = json.loads((CHART / "dashboards/metallb.json").read_text())["panels"]
+    colored = [p for p in panels if p["type"] == "stat" and p["options"]["colorMode"] != "none"]
+    assert {p["fieldConfig"]["defaults"]["thresholds"]["steps"][0]["color"] for p in colored} == {"text"}
 
 
 def test_values_customize_the_rules(groups: list[dict[str, Any]], tmp_path: Path) -> None:
