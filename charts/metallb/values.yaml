@@ -53,7 +53,8 @@ tls:
   speakerMetricsTLSSecret: ""
 
 prometheus:
-  # Add the annotations `prometheus.io/scrape`, `prometheus.io/port` and `prometheus.io/scheme` to the Pods.
+  # Add the annotations `prometheus.io/scrape`, `prometheus.io/port` and `prometheus.io/scheme` to the Pods. The usual job for
+  # annotated Pods has no token and rejects the self-signed certificate, so it also needs `plainHTTP: true`.
   scrapeAnnotations: false
   # Metrics port. Null means 9120. The port serves HTTPS, and the client needs RBAC permission to GET `/metrics`. Port 7472 serves
   # plain HTTP without authentication, as in MetalLB before 0.16. 0 disables metrics.
@@ -126,13 +127,15 @@ prometheus:
       enabled: true
       labels:
         severity: warning
-    # Fires when a pool is full. `excludePools` is a regular expression of pool names to ignore.
+    # Fires when a pool is full, or when one of its IP families is full while a Service waits for a free IP.
+    # `excludePools` is a regular expression of pool names to ignore.
     addressPoolExhausted:
       enabled: true
       labels:
         severity: critical
       excludePools: ""
-    # Fires when the usage of a pool exceeds a threshold. Each threshold is a separate alert.
+    # Fires when the usage of a pool exceeds a threshold. Each threshold is a separate alert. As in MetalLB, IPv4 and IPv6 are
+    # added up.
     addressPoolUsage:
       enabled: true
       thresholds:
@@ -146,14 +149,16 @@ prometheus:
           labels:
             severity: critical
       excludePools: ""
-    # Fires when a pool will be full within a day at the rate of the last six hours.
+    # Fires when a pool will be full within a day at the rate of the last six hours, if its usage grew in both halves of them.
+    # IPv4 and IPv6 are added up.
     addressPoolExhaustionPredicted:
       enabled: true
       labels:
         severity: warning
       excludePools: ""
     # Fires when no node announces an assigned IP. `excludeReasons` is a regular expression of reasons to ignore, such as
-    # `noEndpoints` (see the metric `metallb_speaker_addresses`).
+    # `noEndpoints` (see the metric `metallb_speaker_addresses`). With BGP, an IP counts as announced even if no session carries
+    # it, as in MetalLB. The Service's condition `metallb.io/Announced` shows that case.
     addressNotAnnounced:
       enabled: true
       labels:
@@ -169,7 +174,7 @@ prometheus:
       enabled: true
       labels:
         severity: critical
-    # Fires when another host on the LAN uses an IP from a pool.
+    # Fires when another host on the LAN uses the IP of a Service.
     addressConflict:
       enabled: true
       labels:
