@@ -73,7 +73,7 @@ LONG: dict[str, Part] = {
     "migration": e2e("migration", "migrate_speakers", "migrate_helm", "third_party", "gitops"),
     "upgrade": e2e("migration", "previous_release"),
     "docs": e2e("docs", "lab_sandbox", "lab_outage", "demo", "metrics", "docs", "docs_live", "docs_static", "docs_failures",
-                "docs_gitops", "docs_restore"),
+                "docs_gitops", "docs_restore", "monitored_states"),
     "plugin": e2e("plugin", "cli", "plan_files"),
     "site": lambda: after_setup("--site", lambda: stages.files_stage("test/site/test_site.py", variants=())),
     "chart": lambda: stages.files_stage("test/chart/test_install.py", "test/chart/test_users.py", "test/chart/test_first_steps.py",
