@@ -387,12 +387,13 @@ spec:
                   maximum: 16384
                 holdTime:
                   type: string
-                  description: Hold time to offer, at least 3s. 0s turns the timers off. If absent, it is three times keepaliveTime,
-                    or else 9s, or more if the router refuses that.
+                  description: Hold time to offer, at least 3s. Without BFD, the router sends traffic to a dead node until
+                    the hold time expires. 0s turns the timers off. If absent, it is 3 times keepaliveTime, or else 90s in
+                    the native mode and 180s in the other modes.
                 keepaliveTime:
                   type: string
                   description: Time between keepalives, such as 3s, and at most holdTime. The default is a third of the hold
-                    time.
+                    time, but can be less for a hold time below 17s.
                 routerID:
                   type: string
                   description: BGP identifier of the nodes, as an IPv4 address. If absent, each node chooses its own.
@@ -511,12 +512,13 @@ spec:
                   default: 179
                 holdTime:
                   type: string
-                  description: Hold time to offer, at least 3s. 0s turns the timers off. If absent, it is three times keepaliveTime,
-                    or else 9s, or more if the router refuses that.
+                  description: Hold time to offer, at least 3s. Without BFD, the router sends traffic to a dead node until
+                    the hold time expires. 0s turns the timers off. If absent, it is 3 times keepaliveTime, or else 90s in
+                    the native mode and 180s in the other modes.
                 keepaliveTime:
                   type: string
                   description: Time between keepalives, such as 3s, and at most holdTime. The default is a third of the hold
-                    time.
+                    time, but can be less for a hold time below 17s.
                 routerID:
                   type: string
                   description: BGP identifier of the nodes, as an IPv4 address. If absent, each node chooses its own.
@@ -590,9 +592,10 @@ spec:
                       description: Ignored. The Secret must be in the namespace of the BGPPeer.
                 enableGracefulRestart:
                   type: boolean
-                  description: With true, the router keeps the routes for 120 s after any exit of the speaker, and with false
-                    never. If absent, it keeps them for 30 s after a crash or while the Pod is replaced, unless the speakers
-                    run with --bgp-graceful-restart=false. Cannot be changed.
+                  description: With true, the router keeps the routes after any exit of the speaker, and with false never.
+                    If absent, it keeps them after a crash or while the Pod is replaced, unless the speakers run with --bgp-graceful-restart=false.
+                    The field can be added and removed, but its value cannot be changed. The routes are kept for --bgp-restart-time,
+                    and with true for at least 120s.
                   x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: enableGracefulRestart cannot be changed
@@ -714,7 +717,8 @@ spec:
               properties:
                 result:
                   type: string
-                  description: Valid, Invalid, or Unknown before the first reconcile.
+                  description: Valid or Invalid. The status is empty before the first reconcile. Unknown means that the controller
+                    only serves the webhook, and does not reconcile.
                   enum: [Valid, Invalid, Unknown]
                 errorSummary:
                   type: string
@@ -855,12 +859,14 @@ spec:
                       description: Pools with a lower number are tried first. Pools with 0 or no priority are tried last.
                     namespaces:
                       type: array
-                      description: Namespaces whose Services may use the pool.
+                      description: Namespaces whose Services may use the pool, in addition to those that namespaceSelectors
+                        selects.
                       items:
                         type: string
                     namespaceSelectors:
                       type: array
-                      description: Selects namespaces by label. A namespace must match at least one selector.
+                      description: Selects namespaces by label, in addition to those in namespaces, so setting both widens
+                        the pool. If both are empty, all namespaces are selected.
                       items:
                         type: object
                         description: One selector.
@@ -951,13 +957,13 @@ spec:
                   format: int64
                 withheldIPv4:
                   type: integer
-                  description: 'IPv4 addresses of the pool that cannot be assigned: reserved, used by a node, used by a Service
-                    in another way (such as spec.externalIPs), or in the cool-down before reuse.'
+                  description: 'IPv4 addresses of the pool that cannot be assigned: reserved, used by a node or another device,
+                    used by a Service in another way (such as spec.externalIPs), or in the cool-down before reuse.'
                   format: int64
                 withheldIPv6:
                   type: integer
-                  description: 'IPv6 addresses of the pool that cannot be assigned: reserved, used by a node, used by a Service
-                    in another way (such as spec.externalIPs), or in the cool-down before reuse.'
+                  description: 'IPv6 addresses of the pool that cannot be assigned: reserved, used by a node or another device,
+                    used by a Service in another way (such as spec.externalIPs), or in the cool-down before reuse.'
                   format: int64
                 conditions:
                   type: array
