@@ -8,7 +8,7 @@ imagePullSecrets: []
 nameOverride: ""
 # Replaces the whole prefix of object names, including the release name.
 fullnameOverride: ""
-# Labels for the Pods and all other objects, except CRDs, pools and advertisements.
+# Labels for the Pods and all other objects, except CRDs, pools, advertisements and the BGP objects.
 commonLabels: {}
 
 # Handle only Services with this `spec.loadBalancerClass`. If empty, handle only Services without a class.
@@ -385,8 +385,9 @@ speaker:
     mlBindAddrOverride: ""
     # Directory in which the memberlist Secret is mounted.
     mlSecretKeyPath: "/etc/ml_secret_key"
-  # Field of the Secret that holds the memberlist encryption key. `speaker.secretName` names the Secret (default:
-  # `metallb-memberlist`). The controller creates a missing Secret only if the field is `secretkey`.
+  # Field of the Secret that holds the memberlist encryption key. `speaker.secretName` names the Secret (default: the prefix
+  # of the object names and `-memberlist`, as in `metallb-memberlist` for the release `metallb`). The controller creates a missing
+  # Secret only if the field is `secretkey`.
   secretKey: secretkey
   excludeInterfaces:
     # Never announce on the interfaces of containers, tunnels and virtual machines.
@@ -472,7 +473,8 @@ crds:
   # another installation are always kept.
   keep: false
   # Whether changes to pools and advertisements are rejected (`Fail`) or accepted (`Ignore`) while the webhook is unreachable.
-  # On Kubernetes 1.30 and later, those that Argo CD creates are accepted in both cases, so that the first sync can finish.
+  # On Kubernetes 1.30 and later, the pools and L2Advertisements that Argo CD creates are accepted in both cases, so that the first
+  # sync can finish. That applies to BGPAdvertisements only if `bgpAdvertisements` is set, and likewise to `bgpPeers` and `communities`.
   validationFailurePolicy: Fail
 
 seccomp:

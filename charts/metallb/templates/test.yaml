@@ -1,7 +1,7 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/*
-`helm test` runs the plugin's `check` command from the controller image. The Pod uses the speakers' ServiceAccount, which can read
-what the check needs but cannot read Secrets or change Services and pools. The test therefore adds no RBAC permission.
+`helm test` runs the plugin's `check` command from the controller image. The Pod uses the speakers' ServiceAccount, so the test
+adds no RBAC permission. The Pod has all of the speakers' permissions, including those for the Secrets of BGP passwords.
 
 `helm template` prints hooks too, and `kubectl apply` would start the Pod. The lookup prevents that: it returns a list, even an
 empty one, only when Helm is connected to a cluster.
