@@ -273,6 +273,15 @@ def test_reuse_values_keeps_the_objects_after_nulls(lab: Lab, tmp_path: Path) ->
             assert objects(helm(lab, "get", "manifest", "metallb", *where)) == installed, group
 
 
+def test_reuse_values_after_a_null_for_keep_without_the_crds(lab: Lab) -> None:
+    namespace(lab, "metallb-system")
+    release = ["metallb", str(CHART), "-n", "metallb-system"]
+    helm(lab, "install", *release, "--set", "crds.enabled=false,crds.keep=null")
+    for _ in range(2):
+        helm(lab, "upgrade", *release, "--reuse-values")
+    assert not lab.api.items(CRDS)
+
+
 def take_over_from_manifests(lab: Lab) -> list[str]:
     """Installs the manifests and some objects, and prepares the takeover as the manual says. Returns the arguments for Helm."""
     lab.kubectl("apply", "-f", str(ROOT / "manifests/metallb.yaml"))

@@ -118,6 +118,16 @@ def test_flags_of_durations(path: str, given: Any, flag: str | None) -> None:
 NULL_GROUPS = nulls.groups()
 
 
+def chart_without_defaults(paths: list[str], directory: Path) -> Path:
+    """Returns a chart that renders like `helm upgrade --reuse-values` after these keys were set to null."""
+    defaults = nulls.defaults()
+    for *parents, last in (path.split(".") for path in paths):
+        functools.reduce(dict.__getitem__, parents, defaults).pop(last, None)
+    copy = shutil.copytree(CHART, directory / "metallb")
+    (copy / "values.yaml").write_text(yaml.safe_dump(defaults))
+    return copy
+
+
 def test_groups_of_nulls_have_every_kind_of_key() -> None:
     assert {"ipAddressPools", "speaker.extraArgs", "speaker.tolerations", "speaker.command", "speaker.labels", "fullnameOverride",
             "controller.securityContext", "tls.minVersion", "speaker.livenessProbe.port", "rbac.findOthers",
@@ -128,11 +138,7 @@ def test_groups_of_nulls_have_every_kind_of_key() -> None:
 @pytest.mark.parametrize("group", NULL_GROUPS)
 def test_every_optional_key_may_stay_null(group: str, monitor: str, tmp_path: Path) -> None:
     """Helm drops a null together with the key's default. With --reuse-values that default is gone, so the chart gets the null."""
-    defaults = nulls.defaults()
-    for *parents, last in (path.split(".") for path in NULL_GROUPS[group]):
-        functools.reduce(dict.__getitem__, parents, defaults).pop(last, None)
-    reused = shutil.copytree(CHART, tmp_path / "metallb")
-    (reused / "values.yaml").write_text(yaml.safe_dump(defaults))
+    reused = chart_without_defaults(NULL_GROUPS[group], tmp_path)
     switches = ("prometheus.prometheusRule", f"prometheus.{monitor}", "prometheus.grafanaDashboard", "networkpolicies", "seccomp")
     values = nested({**{f"{name}.enabled": True for name in switches}, "prometheus.rbacPrometheus": False, "controller.replicas": 2,
                      **dict.fromkeys(NULL_GROUPS[group])})
@@ -155,6 +161,12 @@ def test_null_is_rejected_for_a_key_without_a_default() -> None:
 def test_null_is_rejected_for_the_keys_of_the_subchart() -> None:
     output = render_error({"crds": {"enabled": None, "validationFailurePolicy": None}})
     assert "/crds/enabled" in output and "/crds/validationFailurePolicy" in output
+
+
+def test_keep_may_stay_null_without_the_crds(tmp_path: Path) -> None:
+    """While the subchart is enabled, its own default of `keep` makes Helm drop the null."""
+    values = {"crds": {"enabled": False, "keep": None}}
+    assert render(values, chart=chart_without_defaults(["crds.keep"], tmp_path)) == render(values)
 
 
 def test_null_in_a_list_is_kept() -> None:
