@@ -18,6 +18,7 @@ import yaml
 
 from test.chart import nulls, upstream
 from test.chart.chart import CHART, CHART_TESTS, FORCE_CONFLICTS, IS_HELM_4, ROOT, Objects, helm_in, nested, objects, render, umbrella
+from test.lab import history
 from test.lab.api import METALLB
 from test.lab.doc_commands import commands
 from test.lab.lab import Lab
@@ -280,6 +281,32 @@ def test_reuse_values_after_a_null_for_keep_without_the_crds(lab: Lab) -> None:
     for _ in range(2):
         helm(lab, "upgrade", *release, "--reuse-values")
     assert not lab.api.items(CRDS)
+
+
+def test_upgrade_step_for_a_label_without_a_value(lab: Lab, tmp_path: Path) -> None:
+    """Follows "From 1.5.5" in docs/upgrade.md."""
+    def values(**labels: str | None) -> list[str]:
+        (tmp_path / "values.yaml").write_text(json.dumps({
+            "controller": {"webhookMode": "disabled"}, "l2Advertisements": [{"name": "a", "nodeSelectors": [{"matchLabels": labels}]}]}))
+        return ["-f", str(tmp_path / "values.yaml")]
+
+    def stored() -> dict[str, str]:
+        return lab.api.get(f"{METALLB}/namespaces/metallb-system/l2advertisements/a")["spec"]["nodeSelectors"][0]["matchLabels"]
+
+    namespace(lab, "metallb-system")
+    old, new = (["metallb", str(chart), "-n", "metallb-system"]
+                for chart in (history.extract("1.5.5", tmp_path / "old", "charts/metallb") / "charts/metallb", CHART))
+    helm(lab, "install", *old, "--set", "controller.webhookMode=disabled")
+    installed = helm_in(lab, "upgrade", *old, *values(zone="a", role=None), check=False)
+    if not IS_HELM_4:  # the API server refuses the null in Helm 4's server-side apply
+        assert installed.returncode == 0 and stored() == {"zone": "a"}, installed.stderr
+        assert 'the label "role" has no value' in helm_in(lab, "upgrade", *new, "--reuse-values", check=False).stderr
+    else:
+        assert installed.returncode != 0 and "matchLabels.role" in installed.stderr, installed.stderr
+    helm(lab, "upgrade", *new, "--reuse-values", *values(zone="a"))
+    assert stored() == {"zone": "a"}
+    helm(lab, "upgrade", *new, *values(zone="a", role=""))
+    assert stored() == {"zone": "a", "role": ""}
 
 
 def take_over_from_manifests(lab: Lab) -> list[str]:

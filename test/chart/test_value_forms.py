@@ -169,6 +169,23 @@ def test_keep_may_stay_null_without_the_crds(tmp_path: Path) -> None:
     assert render(values, chart=chart_without_defaults(["crds.keep"], tmp_path)) == render(values)
 
 
+SELECTORS = ["ipAddressPools[].serviceAllocation.namespaceSelectors[]", "ipAddressPools[].serviceAllocation.serviceSelectors[]",
+             *(f"{kind}[].{field}[]" for kind in ("l2Advertisements", "bgpAdvertisements")
+               for field in ("ipAddressPoolSelectors", "nodeSelectors", "serviceSelectors")),
+             "l2Advertisements[].preferredNodeSelectors[].preference", "bgpPeers[].nodeSelectors[]", "bgpPeers[].spec.nodeSelectors[]"]
+
+
+@pytest.mark.parametrize("selector", SELECTORS)
+def test_selector_label_needs_a_value(selector: str) -> None:
+    """The cluster would store the selector without that label, so it could match everything."""
+    def values(value: str | None) -> dict[str, Any]:
+        return nested({f"{selector.split('.')[0]}.name": "a", f"{selector}.matchLabels": {"a": "b", "node-role.kubernetes.io/edge": value}})
+
+    error = render_error(values(None))
+    assert f'{selector.replace("[]", "[0]")}.matchLabels: the label "node-role.kubernetes.io/edge" has no value' in error
+    assert '"node-role.kubernetes.io/edge": ""' in json.dumps(render(values("")))
+
+
 def test_null_in_a_list_is_kept() -> None:
     assert "ipAddressPools[0].typo: unknown field" in render_error({"ipAddressPools": [{"name": "a", "typo": None}]})
 

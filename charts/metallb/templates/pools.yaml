@@ -31,6 +31,7 @@
 {{- fail (printf "%s[%d].%s: unknown field of %s. Use one of %s." $key $n $field $kind (join ", " (index $fields $kind))) }}
 {{- end }}
 {{- end }}
+{{- include "metallb.checkSelectors" (list (printf "%s[%d]" $key $n) $entry) }}
 {{- if eq $kind "BGPPeer" }}
 {{- include "metallb.checkTimers" (list (printf "%s[%d]" $key $n) $spec) }}
 {{- end }}
