@@ -83,7 +83,7 @@ struct model_speaker { /* What is known about the speaker on one node. */
         bool alive; /* Best estimate, from is_running, alive_votes and down_votes. */
         /* The speaker is not alive, but a peer expects it back. The node keeps its IPs and stays a candidate. */
         bool is_restarting;
-        /* The speaker runs, but most other speakers cannot reach it. Port 7946 is probably blocked. */
+        /* The speaker runs, but most other speakers cannot reach it. The memberlist port is probably blocked. */
         bool is_isolated;
         bool is_legacy; /* The speaker is MetalLB's Go speaker. */
         struct ip node_ip; /* The Node's first InternalIP, which its speaker Pod gets. IP_NONE if unknown. */

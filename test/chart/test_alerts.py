@@ -355,6 +355,12 @@ def test_values_customize_the_rules(groups: list[dict[str, Any]], tmp_path: Path
     assert r.returncode == 0, r.stdout + r.stderr
 
 
+def test_alerts_name_the_memberlist_port_in_use() -> None:
+    rules = group({**RULE, "speaker": {"memberlist": {"mlBindPort": 7000}}})[0]["rules"]
+    assert {r["alert"] for r in rules if "port 7000 " in json.dumps(r)} == {"MetalLBAddressTwoMACs", "MetalLBSpeakerWithoutPeers"}
+    assert "7946" not in json.dumps(rules)
+
+
 @pytest.mark.parametrize("version", UPSTREAM_VERSIONS)
 def test_rules_with_the_values_of_an_old_release(version: str, groups: list[dict[str, Any]], tmp_path: Path) -> None:
     old = {r["alert"] for g in group(RULE, chart_with_reused_values(version, tmp_path)) for r in g["rules"]}

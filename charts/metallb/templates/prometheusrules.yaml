@@ -8,6 +8,7 @@ the label namespace, because an AlertmanagerConfig routes only the alerts of its
 {{- /* A job is named after the Service, or after the label app.kubernetes.io/name. */}}
 {{- $job := printf "job=~%q" (printf "%s.*|%s" $full (include "metallb.name" .)) }}
 {{- $speakers := .Values.speaker.enabled }}
+{{- $port := .Values.speaker.memberlist.mlBindPort | int }}
 {{- $bgp := and $speakers (include "metallb.bgp" .) }}
 {{- /* Merges the replicas of the controller, and keeps the labels by which alerts are routed, such as namespace or cluster. */}}
 {{- $merged := "max without (instance, pod)" }}
@@ -141,7 +142,7 @@ spec:
         - alert: MetalLBAddressTwoMACs
           annotations:
             summary: {{ `'More than one node announces {{ $labels.ip }}'` }}
-            description: {{ `'{{ $value }} speakers announce {{ $labels.ip }} of {{ $labels.service }}. Check that the nodes can reach each other on the LAN and on port 7946 (TCP and UDP).'` }}
+            description: {{ printf "'{{ $value }} speakers announce {{ $labels.ip }} of {{ $labels.service }}. Check that the nodes can reach each other on the LAN and on port %d (TCP and UDP).'" $port }}
           # Counts across namespaces, because the speakers may belong to two installations.
           expr: >-
             max by (namespace, service, ip) ({{ $announced }})
@@ -190,7 +191,7 @@ spec:
         - alert: MetalLBSpeakerWithoutPeers
           annotations:
             summary: {{ `'The speaker {{ $labels.instance }} cannot reach any other speaker'` }}
-            description: {{ `'Failover does not work reliably for this node. Open port 7946 (TCP and UDP) between the nodes. ({{ $labels.pod }})'` }}
+            description: {{ printf "'Failover does not work reliably for this node. Open port %d (TCP and UDP) between the nodes. ({{ $labels.pod }})'" $port }}
           expr: >-
             metallb_memberlist_members{ {{- $job }},state="alive"} <= 1
             and on () count(metallb_memberlist_members{ {{- $job }},state="alive"}) > 1

@@ -52,7 +52,7 @@ bool diagnose_is_joining(const struct nodereport *r);
 /* Returns a running speaker whose node no longer has the address to which memberlist is bound, or NULL. */
 const struct model_speaker *diagnose_find_unbound(const struct model *m);
 /* Says what to do about speakers that cannot reach each other: replace such a speaker if there is one, else
- * diagnose_node_ip_problem(), and else @otherwise, which is about port 7946. The string is @otherwise, or is allocated
+ * diagnose_node_ip_problem(), and else @otherwise, which is about the port. The string is @otherwise, or is allocated
  * in m->arena. */
 const char *diagnose_gossip_advice(struct model *m, const char *otherwise);
 /* Explains that another node has the address of an isolated speaker's node, as under Vagrant, or returns NULL. */
@@ -61,7 +61,7 @@ const char *diagnose_duplicate_node_ip(struct model *m);
 const char *diagnose_node_ip_problem(struct model *m);
 
 /* Detects a live speaker that reaches fewer than half of the other live speakers over memberlist. This
- * happens when port 7946 is blocked, and each part of the partitioned cluster then announces all IPs. Returns
+ * happens when its port is blocked, and each part of the partitioned cluster then announces all IPs. Returns
  * "@subject can reach 0 of 2 other speakers ..." in m->arena, or NULL if the speaker is not isolated. */
 const char *diagnose_isolation(struct model *m, const struct model_speaker *s, const char *subject);
 
@@ -69,8 +69,9 @@ const char *diagnose_isolation(struct model *m, const struct model_speaker *s, c
  * reach each other, and the advice. */
 #define DIAGNOSE_SPLIT_BRAIN_FORMAT \
         "%s is announced by %s and %s at once (split brain), because their speakers cannot reach each other. %s"
-#define DIAGNOSE_OPEN_PORT_IF_UP "If the node is up, open TCP and UDP port 7946 between the nodes"
-#define DIAGNOSE_OPEN_PORT       "Open TCP and UDP port 7946 between the nodes"
+#define DIAGNOSE_OPEN_PORT_IF_UP \
+        "If the node is up, open the memberlist port (7946 by default) between the nodes for TCP and UDP"
+#define DIAGNOSE_OPEN_PORT "Open the memberlist port (7946 by default) between the nodes for TCP and UDP"
 /* Advice for a pool without an advertisement. Its arguments are diagnose_advertisement_kinds(), the install namespace
  * and the result of spare_pool_advice(). */
 #define DIAGNOSE_CREATE_L2ADV_FORMAT "Create an %s for the pool in namespace %s%s"

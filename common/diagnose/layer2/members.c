@@ -68,7 +68,7 @@ static const char *describe_captured_node_ip(struct model *m)
 
                         if (user)
                                 return bounded_printf(m->arena,
-                                        "%s%s has the IP %s of node %s. In IPVS mode, kube-proxy binds that IP on every node, which cuts %s off, so use another IP. In other modes, check port 7946",
+                                        "%s%s has the IP %s of node %s. In IPVS mode, kube-proxy binds that IP on every node, which cuts %s off, so use another IP. In other modes, check the memberlist port (7946 by default)",
                                         describe_silence(m, s), user,
                                         ip_format(&node_of(o)->addresses[i], text), o->name, o->name);
                 }

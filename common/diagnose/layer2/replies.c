@@ -68,7 +68,7 @@ const char *diagnose_describe_selftest(
                 failure->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead", observer,
                 other->is_isolated || s->is_isolated
                         ? diagnose_gossip_advice(m, DIAGNOSE_OPEN_PORT)
-                        : "Check that node for another load balancer, strictARP, proxy ARP and a blocked port 7946");
+                        : "Check that node for another load balancer, strictARP, proxy ARP and a blocked memberlist port (7946 by default)");
 }
 
 /* Describes the foreign host that blocks a node from announcing @ip, or returns NULL. If @announcer is not

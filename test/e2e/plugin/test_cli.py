@@ -165,7 +165,7 @@ def test_why_names_a_blocked_memberlist_port(web: Lab, ports: tuple[str, ...]) -
     rules = " ".join(f"meta l4proto {{ tcp, udp }} th {port} 7946 drop;" for port in ports)
     web.nodes[1].exec("nft", f"table inet cut {{ chain c {{ type filter hook input priority -300; {rules} }}; }}")
     try:
-        wait_why(web, "TCP and UDP port 7946 between the nodes")
+        wait_why(web, "the memberlist port (7946 by default) between the nodes")
     finally:
         web.nodes[1].exec("nft", "delete", "table", "inet", "cut")
     web.wait_for("the speakers reach each other", lambda: (t := plugin_output(web, "speakers")).count(" 2 alive") == 2 or NotYet(t), 90, 1)

@@ -163,8 +163,8 @@ static const struct {
                         NODE_THAT_LOST_N1("7") NODE_THAT_LOST_N1("8") NODE_THAT_LOST_N1("9"),
                 "FAIL      port 7946           ... and 2 more\n", CLI_EXIT_FINDINGS },
         { "the speakers never joined each other", ISOLATED_SPEAKER("1") ISOLATED_SPEAKER("2"),
-                "FAIL      port 7946           n1 can reach 0 of 1 other speakers. Open TCP and UDP port 7946 between the nodes\n"
-                "FAIL      port 7946           n2 can reach 0 of 1 other speakers. Open TCP and UDP port 7946 between the nodes\n",
+                "FAIL      port 7946           n1 can reach 0 of 1 other speakers. Open the memberlist port (7946 by default) between the nodes for TCP and UDP\n"
+                "FAIL      port 7946           n2 can reach 0 of 1 other speakers. Open the memberlist port (7946 by default) between the nodes for TCP and UDP\n",
                 CLI_EXIT_FINDINGS },
         { "the speakers have contacted each other",
                 SPEAKER("n1", CONTACTED_REPORT) SPEAKER("n2", CONTACTED_REPORT),

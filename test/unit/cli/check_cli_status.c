@@ -91,7 +91,7 @@ static const struct {
                 "is elected" },
         { "port 7946 is closed",
                 MEMBER_COUNTS("n1", "\"alive\":1,\"dead\":1") MEMBER_COUNTS("n2", "\"alive\":1"),
-                { "Speaker   n1   the speaker can reach 0 of 1 other speakers. Open TCP and UDP port 7946 between the nodes\n",
+                { "Speaker   n1   the speaker can reach 0 of 1 other speakers. Open the memberlist port (7946 by default) between the nodes for TCP and UDP\n",
                         "Speaker   n2   the speaker can reach 0 of 1 other speakers" },
                 "no problems" },
         { "no speaker is isolated",

@@ -25,7 +25,7 @@
                 "{\"v\":1,\"ring\":{\"alive\":1,\"members\":[{\"n\":\"" node \
                 "\",\"s\":\"alive\"}]}," LINK("true", mac) "}")
 #define SPLIT_BRAIN \
-        "192.168.1.240 is announced by n1 and n2 at once (split brain), because their speakers cannot reach each other. Open TCP and UDP port 7946 between the nodes"
+        "192.168.1.240 is announced by n1 and n2 at once (split brain), because their speakers cannot reach each other. Open the memberlist port (7946 by default) between the nodes for TCP and UDP"
 #define BAD_SELECTOR  "{matchExpressions: [{key: a, operator: Foo}]}"
 #define UNTIL_RESTART "192.168.1.240 is announced by n1, but only until the speakers restart: "
 #define BAD_OPERATOR_ERROR \
@@ -71,7 +71,7 @@
 
 #define BLOCKED(nodes) \
         "the other speakers cannot reach the speaker on " nodes \
-        ". If the node is up, open TCP and UDP port 7946 between the nodes"
+        ". If the node is up, open the memberlist port (7946 by default) between the nodes for TCP and UDP"
 #define MEMBER(node, state) "{\"n\":\"" node "\",\"s\":\"" state "\",\"ours\":true}"
 #define MEMBERS(n1, n2, n3) \
         "\"ring\":{\"joined\":true,\"members\":[" MEMBER("n1", n1) "," MEMBER("n2", n2) "," MEMBER( \
@@ -301,7 +301,7 @@ static const struct {
                 SPEAKER("n2",
                         "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"other\",\"mac\":"
                         "\"02:00:00:00:00:02\",\"if\":\"eth0\"}]," LINK("true", "02:00:00:00:00:02") "}"),
-                "192.168.1.240 is announced by n1, but node n2 (MAC 02:00:00:00:00:02) replies for it instead (detected by n2 on eth0). Check that node for another load balancer, strictARP, proxy ARP and a blocked port 7946" },
+                "192.168.1.240 is announced by n1, but node n2 (MAC 02:00:00:00:00:02) replies for it instead (detected by n2 on eth0). Check that node for another load balancer, strictARP, proxy ARP and a blocked memberlist port (7946 by default)" },
         { "another node's kernel replies",
                 SPEAKER("n2",
                         "{\"v\":1,\"wrong\":[{\"ip\":\"192.168.1.240\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"},"

@@ -405,7 +405,7 @@ TEST(reports_selftest_failures, .rows = ARRAY_LEN(selftest_cases))
         "state " node " {^v^:1,^ring^:{^members^:[{^n^:^" other "^,^s^:^" life "^},{^n^:^" third \
         "^,^s^:^" its "^}]}}"
 #define SPLIT_BRAIN \
-        "10.0.0.1 is announced by n1 and n2 at once (split brain), because their speakers cannot reach each other. Open TCP and UDP port 7946 between the nodes"
+        "10.0.0.1 is announced by n1 and n2 at once (split brain), because their speakers cannot reach each other. Open the memberlist port (7946 by default) between the nodes for TCP and UDP"
 #define BEHIND_NAT(name) \
         "node 'name':'" name "'},'status':{'addresses':[{'type':'InternalIP','address':'10.0.2.15'}]"
 #define N1_AND_N2 "announced by the nodes \"n1\" and \"n2\""

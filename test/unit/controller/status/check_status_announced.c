@@ -327,7 +327,7 @@ TEST(split_brain_is_reported)
         put_n2_view_of_n1(&s, "dead");
         wait_for(&s,
                 "10.0.0.10 is announced by n1 and n2 at once (split brain), because their speakers cannot reach each other. "
-                "Open TCP and UDP port 7946 between the nodes");
+                "Open the memberlist port (7946 by default) between the nodes for TCP and UDP");
         ck_assert_str_eq(announced(&s, "status"), "False");
         put_node_report(&s, "n1", N1_SEES("alive"));
         put_n2_view_of_n1(&s, "alive");
