@@ -231,7 +231,7 @@ static bool is_wanted(const struct snapshot *s, enum snapshot_kind kind, const s
                 return snapshot_find(s, SNAP_SERVICE, o->ns, endpointslice_of(o)->service) != NULL;
         case SNAP_POD: return is_component(pod_of(o));
         case SNAP_WORKLOAD:
-                return cli_check_reports_workload(o) ||
+                return cli_check_reports_workload(s, o) ||
                         (in_install_ns &&
                                 is_component(
                                         &(struct pod){ .meta = *o, .image = snapshot_summary_of(o)->text }));
@@ -414,6 +414,9 @@ static void collect_objects(struct bug_report *b)
                 collect_list(b, &own[i]);
         namespace_set(&b->kept, b->conf->install_ns ? b->conf->install_ns : namespace_detect(&b->kept));
         collect_bgp_objects(b);
+        /* The speakers' memberlist port decides which other workloads are wanted, so their DaemonSet is read first.
+         * The list of all DaemonSets then archives it, or reports the error. */
+        (void)request_list(b, &(struct bug_report_list){ .kind = SNAP_WORKLOAD }, "daemonsets", b->kept.ns);
         for (size_t i = 0; i < ARRAY_LEN(others); i++)
                 collect_list(b, &others[i]);
 }

@@ -10,11 +10,13 @@
 #include "cli/commands/check_migration.h"
 #include "cli/commands/check_migration_source.h"
 #include "cli/commands/internal.h"
+#include "cli/commands/workloads.h"
 #include "common/base/flags.h"
 #include "common/base/yaml.h"
 #include "common/diagnose/layer2/l2adv.h"
 
 #define CONFLICTS_MAX      5 /* Maximum number of IP conflicts that are listed. */
+#define PORT_TOPIC         "port 7946" /* Scripts match this topic, so it is the same for every memberlist port. */
 #define MISSING_IMAGES_MAX 5 /* Likewise, of Pods without their image. */
 
 static const char *append_name(struct check_report *c, const char *list, const char *name)
@@ -337,12 +339,12 @@ static const struct {
         { "openelb", "OpenELB" }, { "porter-manager", "OpenELB" }, { "loxilb", "LoxiLB" },
         { "metallb/controller", "MetalLB" }, { "metallb/speaker", "MetalLB" } };
 
-bool cli_check_reports_workload(const struct object *o)
+bool cli_check_reports_workload(const struct snapshot *s, const struct object *o)
 {
         for (size_t i = 0; i < ARRAY_LEN(balancers); i++)
                 if (strstr(snapshot_summary_of(o)->text, balancers[i].image))
                         return true;
-        return !snapshot_summary_of(o)->is_ok;
+        return workloads_uses_host_port(o, workloads_memberlist_port(s));
 }
 
 static void check_other_load_balancers(struct check_report *c)
@@ -493,31 +495,34 @@ static void check_exclude_label(struct check_report *c)
                         n, c->model->tables->n_nodes, names);
 }
 
-/* Looks for other workloads that use host port 7946, which memberlist needs. Whether a firewall blocks the
+/* Looks for other workloads that use the host port of memberlist. Whether a firewall blocks the
  * port cannot be seen until speakers are running. */
 static void check_memberlist_port(struct check_report *c)
 {
+        const uint16_t port = workloads_memberlist_port(c->model->snap);
         size_t n = 0;
 
         SNAPSHOT_FOREACH (o, c->model->snap, SNAP_WORKLOAD) {
-                if (snapshot_summary_of(o)->is_ok ||
-                        (is_in_install_namespace(c, o) &&
-                                (strstr(o->name, "speaker") ||
-                                        strstr(snapshot_summary_of(o)->text, "speaker"))))
+                const bool is_speaker =
+                        strstr(o->name, "speaker") || strstr(snapshot_summary_of(o)->text, "speaker");
+                const bool is_own = is_speaker && is_in_install_namespace(c, o);
+                const bool clashes = !is_own && workloads_uses_host_port(o, port);
+
+                if (!clashes)
                         continue;
                 n++;
-                check_add_row(c, CHECK_FAIL, "port 7946",
-                        "%s/%s uses this host port, which the speakers require. Change its port, or the chart value speaker.memberlist.mlBindPort",
-                        o->ns, o->name);
+                check_add_row(c, CHECK_FAIL, PORT_TOPIC,
+                        "%s/%s uses host port %u, which the speakers require. Change its port, or the chart value speaker.memberlist.mlBindPort",
+                        o->ns, o->name, port);
         }
         if (n == 0 && c->not_installed)
-                check_add_row(c, CHECK_UNKNOWN, "port 7946",
-                        "the speakers will require this port: open TCP and UDP 7946 between all nodes");
+                check_add_row(c, CHECK_UNKNOWN, PORT_TOPIC,
+                        "the speakers will require the memberlist port (7946 by default): open it between all nodes for TCP and UDP");
 }
 
 static const char *members_topic(struct check_report *c)
 {
-        return diagnose_node_ip_problem(c->model) ? "node IP" : "port 7946";
+        return diagnose_node_ip_problem(c->model) ? "node IP" : PORT_TOPIC;
 }
 
 /* Adds the rows about the speakers that @reporter cannot reach. @n_rows also counts the rows over the
@@ -547,7 +552,7 @@ static void check_members(struct check_report *c, const struct model_speaker *re
         }
 }
 
-/* Infers from the member lists in the node reports whether the memberlist port 7946 is open between the
+/* Infers from the member lists in the node reports whether the memberlist port is open between the
  * nodes. */
 static void check_memberlist_connectivity(struct check_report *c)
 {
@@ -571,10 +576,10 @@ static void check_memberlist_connectivity(struct check_report *c)
                 check_add_row(c, CHECK_FAIL, members_topic(c), "... and %zu more",
                         n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
         if (reports == 0)
-                check_add_row(c, CHECK_UNKNOWN, "port 7946", "no speaker reports its memberlist members");
+                check_add_row(c, CHECK_UNKNOWN, PORT_TOPIC, "no speaker reports its memberlist members");
         else if (n_unreachable == 0)
                 check_add_row(
-                        c, CHECK_OK, "port 7946", "the %zu reporting speakers can reach each other", reports);
+                        c, CHECK_OK, PORT_TOPIC, "the %zu reporting speakers can reach each other", reports);
 }
 
 /* Returns the number of live speakers that watch @node. */

@@ -5,18 +5,8 @@
 
 #include <string.h>
 
+#include "cli/commands/workloads.h"
 #include "common/diagnose/pods.h"
-
-static const struct snapshot_summary *find_speakers(const struct snapshot *s)
-{
-        SNAPSHOT_FOREACH (o, s, SNAP_WORKLOAD) {
-                bool is_installed_here = strcmp(o->ns, s->ns) == 0;
-
-                if (is_installed_here && strcmp(pods_component(o), "speaker") == 0)
-                        return snapshot_summary_of(o);
-        }
-        return NULL;
-}
 
 /* Returns the tag of the first of @images, without a leading "v", and with the text that follows it. */
 static const char *first_version(const char *images)
@@ -76,7 +66,7 @@ static const char *external_ns_of(const struct snapshot_summary *speakers)
 struct migration_source migration_source_of(const struct model *m)
 {
         const struct snapshot *s = m->snap;
-        struct migration_source from = { .speakers = find_speakers(s) };
+        struct migration_source from = { .speakers = workloads_find_speakers(s) };
         bool has_pod = false;
 
         SNAPSHOT_FOREACH (o, s, SNAP_POD) {

@@ -57,8 +57,9 @@ struct cli_check_probes {
 int cli_cmd_check(struct cli_output *out, struct model *m, const struct cli_check_probes *probes,
         struct err *e) MUST_CHECK;
 
-/* Returns true if `check` reports the Deployment or DaemonSet @o as a load balancer or as a user of port 7946. */
-bool cli_check_reports_workload(const struct object *o);
+/* Returns true if `check` reports the Deployment or DaemonSet @o as a load balancer or as a user of the memberlist
+ * port. That port comes from the speakers' DaemonSet in @s. */
+bool cli_check_reports_workload(const struct snapshot *s, const struct object *o);
 
 /* Prints one line for each kind of data that the command needed but did not have, such as "(not allowed to
  * read pods: ...)". @kinds is the bitmask (1u << enum snapshot_kind) of the kinds that the command uses. */

@@ -150,8 +150,8 @@ struct snapshot_summary {
          * - SNAP_CIDR: the prefixes, separated by commas.
          * - SNAP_STATUS_MANAGER: the field manager that wrote the IPs. */
         const char *text;
-        /* SNAP_WEBHOOK: every webhook has a CA bundle or failurePolicy Ignore. SNAP_WORKLOAD: the Pods do not
-         * use host port 7946. SNAP_BGP_EXTRAS: it has no FRR configuration. */
+        /* SNAP_WEBHOOK: every webhook has a CA bundle or failurePolicy Ignore.
+         * SNAP_BGP_EXTRAS: it has no FRR configuration. */
         bool is_ok;
         /* SNAP_WORKLOAD: it is from metallb-c's chart or manifest, which pass a flag that MetalLB lacks. */
         bool is_metallb_c;
@@ -160,6 +160,12 @@ struct snapshot_summary {
         /* SNAP_WORKLOAD: the variables METALLB_BGP_TYPE and FRRK8S_NAMESPACE, and the type and maxUnavailable of
          * spec.updateStrategy. Each is "" if it is not set. */
         const char *bgp_type, *frrk8s_ns, *update_strategy, *max_unavailable;
+        /* SNAP_WORKLOAD: the memberlist port as a speaker reads it from its flags and variables, and whether the Pods
+         * have the variable METALLB_ML_LABELS. The port is "" if it is not set. */
+        const char *memberlist_port;
+        bool has_memberlist_labels;
+        const uint16_t *host_ports; /* SNAP_WORKLOAD: the host ports that the Pods declare. */
+        size_t n_host_ports;
 };
 static inline const struct snapshot_summary *snapshot_summary_of(const struct object *o)
 {

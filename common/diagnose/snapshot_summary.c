@@ -6,6 +6,7 @@
 #include "common/api/service.h"
 #include "common/base/buf.h"
 #include "common/diagnose/internal.h"
+#include "common/diagnose/pods.h"
 
 static const char *arena_text(struct arena *a, const struct buf *b)
 {
@@ -65,18 +66,26 @@ static bool is_control_plane_only_kube_vip(const cJSON *container)
         return true;
 }
 
-static bool uses_host_port(const cJSON *pod, int64_t port)
+static void fill_host_ports(struct snapshot_summary *summary, const cJSON *pod)
 {
         const cJSON *c, *item;
         bool host = false;
+        uint16_t *ports;
+        size_t max = 0;
 
         (void)json_bool(pod, "hostNetwork", &host); /* An absent hostNetwork means false. */
+        cJSON_ArrayForEach (c, json_at(pod, "containers"))
+                max += (size_t)cJSON_GetArraySize(json_at(c, "ports"));
+        summary->host_ports = ports = arena_calloc(summary->meta.arena, max, sizeof(*ports));
         cJSON_ArrayForEach (c, json_at(pod, "containers")) {
-                cJSON_ArrayForEach (item, json_at(c, "ports"))
-                        if (json_int_clamped(item, host ? "containerPort" : "hostPort", 0) == port)
-                                return true;
+                cJSON_ArrayForEach (item, json_at(c, "ports")) {
+                        const int64_t port = json_int_clamped(item, host ? "containerPort" : "hostPort", 0);
+                        const bool is_port = port > 0 && port <= UINT16_MAX;
+
+                        if (is_port)
+                                ports[summary->n_host_ports++] = (uint16_t)port;
+                }
         }
-        return false;
 }
 
 static const char *copy_variable(struct arena *a, const cJSON *workload, const char *name)
@@ -89,6 +98,21 @@ static const char *copy_variable(struct arena *a, const cJSON *workload, const c
                                 return object_text(a, variable, "value");
         }
         return "";
+}
+
+/* The flag takes precedence over the variable. */
+static const char *copy_memberlist_port(struct arena *a, const cJSON *workload)
+{
+        const cJSON *container;
+
+        cJSON_ArrayForEach (container, json_at(workload, "spec.template.spec.containers")) {
+                const struct pod pod = { .args = str_list_from(a, json_at(container, "args")) };
+                const char *flag = pods_flag_value(&pod, "ml-bindport");
+
+                if (flag)
+                        return flag;
+        }
+        return copy_variable(a, workload, "METALLB_ML_BIND_PORT");
 }
 
 static const char *copy_int_or_string(struct arena *a, const cJSON *json, const char *key)
@@ -125,7 +149,9 @@ static void fill_workload(struct object *o, const cJSON *json)
                 status, "desiredNumberScheduled", json_int_clamped(json_at(json, "spec"), "replicas", 0));
         summary->ready =
                 json_int_clamped(status, "numberReady", json_int_clamped(status, "readyReplicas", 0));
-        summary->is_ok = !uses_host_port(json_at(json, "spec.template.spec"), 7946);
+        fill_host_ports(summary, json_at(json, "spec.template.spec"));
+        summary->memberlist_port = copy_memberlist_port(o->arena, json);
+        summary->has_memberlist_labels = copy_variable(o->arena, json, "METALLB_ML_LABELS")[0] != '\0';
         summary->is_metallb_c = has_flag(json, "--metrics-plain-http");
         summary->bgp_type = copy_variable(o->arena, json, "METALLB_BGP_TYPE");
         summary->frrk8s_ns = copy_variable(o->arena, json, "FRRK8S_NAMESPACE");

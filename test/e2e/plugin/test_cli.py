@@ -394,6 +394,28 @@ def test_check_reports_pool_overlaps(web: Lab) -> None:
     assert "pool wrong: 203.0.113.0/24 is outside every node's subnet" in text
 
 
+def test_check_follows_the_memberlist_port(web: Lab) -> None:
+    def clashes(*args: str) -> list[str]:
+        return re.findall(r"(?m)^FAIL +port 7946 +default/(\S+) uses host port (\d+)", run(web, "check", *args).stdout)
+
+    def set_port(port: int) -> None:
+        web.kubectl("set", "env", "daemonset/speaker", "-n", NAMESPACE, f"METALLB_ML_BIND_PORT={port}")
+
+    for name, port in (("old", 7946), ("new", 7000)):
+        web.apply({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": name}, "spec": {
+            "selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": {
+                "containers": [{"name": "a", "image": "a", "ports": [{"containerPort": 80, "hostPort": port}]}]}}}})
+    web.after_test += [lambda: web.kubectl("delete", "daemonset", "old", "new"), lambda: set_port(7946)]
+    assert clashes() == [("old", "7946")]
+    set_port(7001)
+    assert clashes() == []
+    set_port(7000)
+    assert clashes() == [("new", "7000")]
+    report = web.dir / "port.tar"
+    plugin_output(web, "bug-report", str(report))
+    assert clashes("--from", str(report)) == [("new", "7000")]
+
+
 # ---- empty clusters and errors ----
 
 def test_output_for_an_empty_cluster(lab: Lab) -> None:

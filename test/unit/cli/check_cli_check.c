@@ -369,7 +369,7 @@ TEST(check_runs_before_installation)
 {
         static const char *const rows[] = {
                 "ok        installation        not installed yet; checking the prerequisites\n",
-                "FAIL      port 7946           kube-system/swarm uses this host port, which the speakers require. Change its port, or the chart value speaker.memberlist.mlBindPort\n",
+                "FAIL      port 7946           kube-system/swarm uses host port 7946, which the speakers require. Change its port, or the chart value speaker.memberlist.mlBindPort\n",
                 "warning   exclude label       1 of 2 nodes do not announce (n2), because they have the label " EXCLUDE_LABEL
                 ". To use them",
                 "FAIL      other controllers   MetalLB in metallb-system/speaker also assigns external IPs. Disable it, or give each load balancer its own loadBalancerClass\n",

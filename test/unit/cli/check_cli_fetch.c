@@ -394,7 +394,13 @@ TEST(class_is_not_taken_from_a_replaced_service)
         "], livenessProbe: {httpGet: {httpHeaders: [{value: " SECRET "}]}}}, " \
         "{name: speaker, image: x, args: [--lb-class, a/b, --log-level=debug], env: [{name: METALLB_ML_SECRET_KEY, value: " SECRET \
         "}, {name: HTTPS_PROXY, value: 'http://u:" SECRET \
-        "@p'}, {name: METALLB_ML_BIND_PORT, value: '7946'}]}]}"
+        "@p'}, {name: METALLB_ML_BIND_PORT, value: '7000'}]}]}"
+
+/* These come before the DaemonSet of the speakers. Only the first one uses their port. */
+#define HOST_PORT_USER(name, port) \
+        "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: " name ", namespace: a}\n" \
+        "spec: {template: {spec: {containers: [{ports: [{hostPort: " port "}]}]}}}\n"
+static const char host_port_users[] = HOST_PORT_USER("clash", "7000") HOST_PORT_USER(SECRET, "7946");
 
 static const char leaky_objects[] = "---\napiVersion: v1\nkind: Pod\n" LEAKY_META("s1",
         "metallb-system") "\nspec: " LEAKY_POD_SPEC
@@ -428,7 +434,7 @@ static void make_bug_report(struct buf *archive, struct buf *summary, const char
         pid_t pid;
         FILE *f;
 
-        buf_addf(&objects, "%s%s%s", base_cluster, base_speakers, leaky_objects);
+        buf_addf(&objects, "%s%s%s%s", base_cluster, base_speakers, host_port_users, leaky_objects);
         pid = start_server(buf_str(&objects), denied, url);
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(path, sizeof(path), "%s/report.tar", dir);
@@ -450,9 +456,9 @@ static bool contains(const struct buf *archive, const char *text)
 TEST(bug_report_has_everything_but_secrets)
 {
         static const char *const wanted[] = { "v1.99.0", "\"--lb-class\",\"a/b\",\"--log-level=debug\"",
-                "--key=REDACTED", "\"value\":\"7946\"", "HTTPS_PROXY", "{\\\"mode\\\":\\\"ipvs\\\"}",
-                "node-reports/n2.json", "true&container=speaker", "previous=true&container=speaker",
-                "\"hook\"" };
+                "--key=REDACTED", "\"value\":\"7000\"", "\"name\":\"clash\"", "HTTPS_PROXY",
+                "{\\\"mode\\\":\\\"ipvs\\\"}", "node-reports/n2.json", "true&container=speaker",
+                "previous=true&container=speaker", "\"hook\"" };
         CLEANUP(buf_fini) struct buf archive = BUF_INIT, summary = BUF_INIT;
         struct snapshot s = SNAPSHOT_INIT;
 
@@ -466,7 +472,7 @@ TEST(bug_report_has_everything_but_secrets)
         ck_assert_int_eq(bug_report_read(&s, archive.p, archive.len, NULL), 0);
         ck_assert_str_eq(s.ns, "metallb-system");
         ck_assert(s.now_s == 1800000000 && s.lists[SNAP_NODE].n == 2 && s.lists[SNAP_POD].n == 1 &&
-                s.lists[SNAP_WORKLOAD].n == 1 && s.lists[SNAP_ENDPOINTSLICE].n == 1);
+                s.lists[SNAP_WORKLOAD].n == 2 && s.lists[SNAP_ENDPOINTSLICE].n == 1);
         snapshot_fini(&s);
 }
 

@@ -19,7 +19,7 @@
 #define NEW_ADDRESS    ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "\"unbound\":\"192.168.1.2\",")
 #define ADDRESS_ADVICE "Node n2 no longer has its speaker's bind address 192.168.1.2. Delete that speaker Pod"
 #define N2_HAS(ip)     NODE(META("n2") "status: {addresses: [{type: InternalIP, address: " ip "}]}\n")
-#define CUT_OFF        ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "")
+#define CUT_OFF ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "")
 #define CAPTURED \
         N2_HAS("192.168.1.240") \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: " \
@@ -60,6 +60,22 @@
         NODE(META( \
                 "n2") "status: {conditions: [{type: NetworkUnavailable, status: 'True', reason: CalicoIsDown, " \
                       "lastTransitionTime: '2027-01-15T" time "Z'}]}\n")
+
+#define DAEMONSET(metadata, pod) \
+        "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {" metadata "}\nspec: {template: {spec: {" pod \
+        "}}}\n"
+#define SPEAKERS_IN(ns, container) \
+        DAEMONSET("name: speaker, namespace: " ns ", labels: {component: speaker}", \
+                "hostNetwork: true, containers: [{" container "}]")
+#define SPEAKERS(container) SPEAKERS_IN("metallb-system", container)
+#define PORT_VARIABLE(port) "env: [{name: METALLB_ML_BIND_PORT, value: '" port "'}]"
+#define OWN_FLAG            "args: [--metrics-plain-http=false]"
+#define SWARM(pod)          DAEMONSET("name: swarm, namespace: kube-system", pod)
+#define SWARM_ON(port) \
+        SWARM("hostNetwork: true, containers: [{ports: [{containerPort: 80}]}, {ports: [{containerPort: " port \
+              "}]}]")
+#define CLASH(port) \
+        "FAIL      port 7946           kube-system/swarm uses host port " port ", which the speakers require"
 
 enum command { WHY, STATUS, CHECK };
 
@@ -111,6 +127,28 @@ static const struct {
         { WHY, ON_SUBNET("10.213.0.30/31", "10.213.0.31"), "is announced by", "broadcast" },
         { WHY, ON_SUBNET("fd00::/16", "fd00:ffff:ffff:ffff:ffff:ffff:ffff:ffff"), "is announced by",
                 "broadcast" },
+        { CHECK, SWARM_ON("7946"), CLASH("7946"), NULL },
+        { CHECK, SPEAKERS("") SWARM_ON("7946"), CLASH("7946"), NULL },
+        { CHECK, SPEAKERS(PORT_VARIABLE("7000")) SWARM_ON("7946"), "port 7946", "swarm" },
+        { CHECK, SPEAKERS(OWN_FLAG ", " PORT_VARIABLE("7000")) SWARM_ON("7000"), CLASH("7000"), NULL },
+        { CHECK, SPEAKERS("args: [--ml-bindport, '7001'], " PORT_VARIABLE("7000")) SWARM_ON("7001"),
+                CLASH("7001"), NULL },
+        { CHECK, SPEAKERS(PORT_VARIABLE("eighty")) SWARM_ON("7946"), CLASH("7946"), NULL },
+        { CHECK, SPEAKERS(PORT_VARIABLE("72536")) SWARM_ON("7946"), CLASH("7946"), NULL },
+        { CHECK, SWARM_ON("73482"), "port 7946", "swarm" },
+        { CHECK, SPEAKERS_IN("other", PORT_VARIABLE("7000")) SWARM_ON("7946"), CLASH("7946"), NULL },
+        { CHECK,
+                SPEAKERS(PORT_VARIABLE("7000"))
+                        SWARM("containers: [{ports: [{containerPort: 80, hostPort: 7000}]}]"),
+                CLASH("7000"), NULL },
+        { CHECK, SPEAKERS(PORT_VARIABLE("7000")) SWARM("containers: [{ports: [{containerPort: 7000}]}]"),
+                "port 7946", "swarm" },
+        /* The chart omits these variables if memberlist is off. */
+        { CHECK, SPEAKERS(OWN_FLAG) SWARM_ON("7946"), "port 7946", "swarm" },
+        { CHECK, SPEAKERS(OWN_FLAG) SWARM("containers: [{ports: [{containerPort: 80}]}]"), "port 7946",
+                "swarm" },
+        { CHECK, SPEAKERS(OWN_FLAG ", env: [{name: METALLB_ML_LABELS, value: a=b}]") SWARM_ON("7946"),
+                CLASH("7946"), NULL },
         { CHECK, CUT_OFF N2_HAS("192.168.1.241"), "Open the memberlist port", "IPVS mode" },
         { CHECK, ALL_PODS("True", "") CAPTURED, "port 7946", "IPVS mode" },
         { WHY,
