@@ -85,3 +85,14 @@ const char *diagnose_no_speaker(struct model *m)
                 "If Pod Security rejects the Pods, run " ALLOW_PRIVILEGED,
                 ns, ns, ns);
 }
+
+const char *diagnose_advise_missing_speaker(struct model *m, const struct ip *ip)
+{
+        const size_t owner = inventory_owner_of(m->inventory, ip);
+
+        if (owner == SIZE_MAX)
+                return bounded_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
+        return bounded_printf(m->arena,
+                DIAGNOSE_CHECK_PODS ". If node %s is gone for good, run `kubectl delete node %s`",
+                m->snap->ns, m->tables->nodes[owner].name, m->tables->nodes[owner].name);
+}

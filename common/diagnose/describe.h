@@ -7,6 +7,9 @@
 
 /* The format takes the install namespace. */
 #define DIAGNOSE_CHECK_PODS "See `kubectl get pods -n %s -o wide`"
+/* Returns the advice for an IP whose node has no running speaker. The address of a Node stays with it until it is
+ * deleted, so the advice for such an IP includes that. */
+const char *diagnose_advise_missing_speaker(struct model *m, const struct ip *ip);
 
 /* Names what a pool needs in order to be announced. Users of layer 2 alone are not told about BGP. */
 static inline const char *diagnose_advertisement_kinds(bool uses_bgp)

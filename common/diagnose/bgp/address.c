@@ -91,7 +91,7 @@ static const char *condition_reason(const struct diagnose_bgp_node *n)
         }
 }
 
-static const char *advise(struct model *m, const struct diagnose_bgp_node *n)
+static const char *advise(struct model *m, const struct diagnose_bgp_node *n, const struct ip *ip)
 {
         static const char *const for_reason[BGPCONF_N_REASONS] = {
                 [BGPCONF_NODE_NOT_SELECTED] = "Label a node to match, or correct the nodeSelectors",
@@ -114,7 +114,7 @@ static const char *advise(struct model *m, const struct diagnose_bgp_node *n)
         case DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED:
                 return "Set dualStackAddressFamily: true, or add a BGPPeer with an address of that family";
         case DIAGNOSE_BGP_NO_SPEAKER:
-        case DIAGNOSE_BGP_RESTARTING: return bounded_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
+        case DIAGNOSE_BGP_RESTARTING: return diagnose_advise_missing_speaker(m, ip);
         case DIAGNOSE_BGP_SESSION_DOWN: return SEE_SESSIONS;
         case DIAGNOSE_BGP_FAMILY_NOT_CARRIED:
                 return "Activate that family for the neighbor on the router, and give the node's interface an address of it";
@@ -160,7 +160,7 @@ static void diagnose_unannounced(struct diagnose_context *ctx, const struct diag
         ctx->reason = condition_reason(best);
         cause = no_speaker_runs ? diagnose_no_speaker(m) : blame_invalid_object(ctx, a);
         if (!cause) {
-                ctx->fix = advise(m, best);
+                ctx->fix = advise(m, best, &a->claim->ip);
                 cause = bounded_printf(m->arena, "on %s, %s", m->speakers[a->bgp.best].node,
                         diagnose_bgp_describe_node(m, a, a->bgp.best));
         }

@@ -45,8 +45,7 @@ static void diagnose_not_elected(struct diagnose_context *ctx, struct diagnose_a
         if (a->l2.reason == REASON_NO_ADVERTISEMENT)
                 cause = l2_explain_no_l2adv(ctx, a->pool);
         else
-                cause = bounded_printf(
-                        m->arena, "%s%s", l2_explain_no_candidate(ctx, a->l2.election.node_results), invalid);
+                cause = bounded_printf(m->arena, "%s%s", l2_explain_no_candidate(ctx, a), invalid);
         if (has_invalid_l2adv)
                 ctx->fix = "Correct that L2Advertisement";
         if (has_invalid_l2adv && ctx->result->service->n_claims == 1)

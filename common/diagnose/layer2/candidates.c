@@ -43,10 +43,10 @@ static const char *describe_ineligible(
 }
 
 /* Returns the advice that makes nodes with this status eligible, or NULL. */
-static const char *fix_ineligible(struct model *m, enum eligibility_status status)
+static const char *fix_ineligible(struct model *m, enum eligibility_status status, const struct ip *ip)
 {
         switch (status) {
-        case NODE_NO_SPEAKER: return bounded_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
+        case NODE_NO_SPEAKER: return diagnose_advise_missing_speaker(m, ip);
         case NODE_NETWORK_UNAVAILABLE: return "Check the network plugin (CNI) on those nodes";
         case NODE_EXCLUDED: return "Remove the label, or set the chart value speaker.ignoreExcludeLB=true";
         case NODE_NOT_COVERED: return "Correct the nodeSelectors of the L2Advertisement";
@@ -56,9 +56,9 @@ static const char *fix_ineligible(struct model *m, enum eligibility_status statu
         }
 }
 
-const char *l2_explain_no_candidate(
-        struct diagnose_context *ctx, const struct elect_node_result *node_results)
+const char *l2_explain_no_candidate(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
+        const struct elect_node_result *node_results = a->l2.election.node_results;
         struct model *m = ctx->model;
         const char *text = "";
 
@@ -75,7 +75,7 @@ const char *l2_explain_no_candidate(
                         m->arena, "%s%s%s", text, text[0] ? "; " : "", describe_ineligible(m, status, &l));
                 /* The nodes with the last status have passed the most checks, so one change makes them
                  * eligible. */
-                ctx->fix = fix_ineligible(m, status);
+                ctx->fix = fix_ineligible(m, status, &a->claim->ip);
         }
         return bounded_printf(m->arena, "no eligible node: %s", text);
 }

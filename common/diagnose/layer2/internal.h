@@ -23,8 +23,7 @@ const char *l2_explain_no_l2adv(struct diagnose_context *ctx, const struct clust
 /* ---- candidates.c ---- */
 
 /* Returns why no node is eligible, and sets the advice in ctx->fix. */
-const char *l2_explain_no_candidate(
-        struct diagnose_context *ctx, const struct elect_node_result *node_results);
+const char *l2_explain_no_candidate(struct diagnose_context *ctx, const struct diagnose_address_result *a);
 /* Adds notes about nodes that would be candidates if they were not excluded, down or unfit. */
 void l2_note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a);
 

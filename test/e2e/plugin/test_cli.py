@@ -171,6 +171,18 @@ def test_why_names_a_blocked_memberlist_port(web: Lab, ports: tuple[str, ...]) -
     web.wait_for("the speakers reach each other", lambda: (t := plugin_output(web, "speakers")).count(" 2 alive") == 2 or NotYet(t), 90, 1)
 
 
+def test_advice_for_the_address_of_a_retired_node_works(lab: Lab) -> None:
+    lab.api.create("/api/v1/nodes", {"metadata": {"name": "retired"}, "status": {
+        "addresses": [{"type": "InternalIP", "address": "10.4.8.77"}], "conditions": [{"type": "Ready", "status": "Unknown"}]}})
+    lab.after_test.append(lambda: lab.kubectl("delete", "node", "retired", "--ignore-not-found"))
+    lab.pool("lan", "10.4.8.77/32")
+    lab.advertisement("ad")
+    lab.service("web", lab.web)
+    (command,) = re.findall(r"gone for good, run `kubectl (.*?)`", wait_why(lab, "is not announced", "gone for good").split("\n")[0])
+    lab.kubectl(*command.split())
+    wait_why(lab, "10.4.8.77 is announced by")
+
+
 def test_a_pool_outside_the_subnets_is_a_warning_until_it_is_marked_as_routed(web: Lab) -> None:
     web.pool("far", "192.168.1.240-192.168.1.250")
     warning = r"192.168.1.240-192.168.1.250 is outside every node's subnet \(10\.4\.0\.0/.*metallb.io/routed=true\n"

@@ -16,7 +16,12 @@
         "metadata: {name: s1, namespace: metallb-system, labels: {app: metallb, component: speaker}}\n" \
         "spec: {nodeName: n1, containers: [{name: speaker}]}\n" \
         "status: {phase: Running, containerStatuses: [{name: speaker, state: {" state ": {}}}]}\n"
-#define UNREADY(node)  NODE(META(node) "status: {conditions: [{type: Ready, status: Unknown}]}\n")
+#define UNREADY(node) NODE(META(node) "status: {conditions: [{type: Ready, status: Unknown}]}\n")
+#define HAS_SERVICE_IP(node) \
+        NODE(META(node) "status: {addresses: [{type: InternalIP, address: 10.9.0.1}]}\n") \
+        "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: " \
+        "{metallb.io/ip-allocated-from-pool: lan}}\nspec: {type: LoadBalancer, clusterIP: 10.96.0.5}\n" INGRESS_IP( \
+                "10.9.0.1")
 #define OTHER_SERVICES "serviceSelectors: [{matchLabels: {a: b}}]"
 
 static const struct {
@@ -56,6 +61,9 @@ static const struct {
                 NOT_ANNOUNCED "on n1, the speaker is not running" },
         { LOCAL N1_NOT_READY SPEAKER("n1", UP_WITH(",\"restart\":30")), "NoSpeaker", DIAGNOSE_ERROR,
                 NOT_ANNOUNCED "on n1, the speaker is restarting" },
+        { N1_NOT_READY HAS_SERVICE_IP("n1"), "NoSpeaker", DIAGNOSE_ERROR,
+                NOT_ANNOUNCED
+                "on n1, the speaker is not running. See `kubectl get pods -n metallb-system -o wide`. If node n1 is gone for good, run `kubectl delete node n1`" },
         { NO_PODS N1_NOT_READY COMPONENT_POD("s2", "speaker", "n2", "False", ""), "NoSpeaker", DIAGNOSE_ERROR,
                 NOT_ANNOUNCED "no speaker is ready" },
         /* Configuration */

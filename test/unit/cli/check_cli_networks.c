@@ -19,6 +19,9 @@
 #define NEW_ADDRESS    ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "\"unbound\":\"192.168.1.2\",")
 #define ADDRESS_ADVICE "Node n2 no longer has its speaker's bind address 192.168.1.2. Delete that speaker Pod"
 #define N2_HAS(ip)     NODE(META("n2") "status: {addresses: [{type: InternalIP, address: " ip "}]}\n")
+#define EXCLUDED_N2_HAS(ip) \
+        NODE("metadata: {name: n2, labels: {" EXCLUDE_LABEL \
+             ": ''}}\nstatus: {addresses: [{type: InternalIP, address: " ip "}]}\n")
 #define CUT_OFF ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "")
 #define CAPTURED \
         N2_HAS("192.168.1.240") \
@@ -76,6 +79,9 @@
               "}]}]")
 #define CLASH(port) \
         "FAIL      port 7946           kube-system/swarm uses host port " port ", which the speakers require"
+#define RETIRED \
+        "See `kubectl get pods -n metallb-system -o wide`. If node n2 is gone for good, run `kubectl delete node n2`"
+#define N2_IS_DOWN ALL_PODS("True", "") COMPONENT_POD("s2", "speaker", "n2", "False", "") SPEAKER("n2", "")
 
 enum command { WHY, STATUS, CHECK };
 
@@ -149,6 +155,11 @@ static const struct {
                 "swarm" },
         { CHECK, SPEAKERS(OWN_FLAG ", env: [{name: METALLB_ML_LABELS, value: a=b}]") SWARM_ON("7946"),
                 CLASH("7946"), NULL },
+        { WHY, N2_IS_DOWN CAPTURED, RETIRED, NULL },
+        { WHY, ALL_PODS("True", "") CAPTURED EXCLUDED_N2_HAS("192.168.1.240"), "Remove the label",
+                "delete node" },
+        { WHY, N2_IS_DOWN L2ADV("ad", "nodeSelectors: [{matchLabels: {a: b}}]"), "no running speaker on n2",
+                "delete node" },
         { CHECK, CUT_OFF N2_HAS("192.168.1.241"), "Open the memberlist port", "IPVS mode" },
         { CHECK, ALL_PODS("True", "") CAPTURED, "port 7946", "IPVS mode" },
         { WHY,
