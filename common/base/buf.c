@@ -90,12 +90,11 @@ void buf_addc(struct buf *b, char c)
         buf_add(b, &c, 1);
 }
 
-void buf_addf(struct buf *b, const char *fmt, ...)
+void buf_addv(struct buf *b, const char *fmt, va_list ap)
 {
-        va_list ap, ap_copy;
+        va_list ap_copy;
         int n;
 
-        va_start(ap, fmt);
         va_copy(ap_copy, ap);
         n = vsnprintf(NULL, 0, fmt, ap);
         if (n >= 0 && buf_reserve(b, (size_t)n)) {
@@ -106,6 +105,14 @@ void buf_addf(struct buf *b, const char *fmt, ...)
                 b->failed = true;
         }
         va_end(ap_copy);
+}
+
+void buf_addf(struct buf *b, const char *fmt, ...)
+{
+        va_list ap;
+
+        va_start(ap, fmt);
+        buf_addv(b, fmt, ap);
         va_end(ap);
 }
 

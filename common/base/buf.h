@@ -6,6 +6,8 @@
  * Only a buffer with a @max can fail, and the error is sticky. After an append would have exceeded @max,
  * buf_ok() is false and further appends do nothing. A caller can therefore append everything and check for
  * failure once. The content written before the error stays readable. */
+#include <stdarg.h>
+
 #include "common/base/base.h"
 
 struct buf {
@@ -33,6 +35,7 @@ void buf_add(struct buf *b, const void *bytes, size_t len);
 void buf_adds(struct buf *b, const char *text);
 void buf_addc(struct buf *b, char c);
 void buf_addf(struct buf *b, const char *fmt, ...) PRINTF_LIKE(2, 3);
+void buf_addv(struct buf *b, const char *fmt, va_list ap) PRINTF_LIKE(2, 0);
 
 /* Appends @text as a quoted JSON string (RFC 8259 section 7). Bytes that are not valid UTF-8 become
  * U+FFFD. */

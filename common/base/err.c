@@ -6,6 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/buf.h"
+
+#define SHORT_PATH_MAX 40 /* Leaves room for a caller that adds its own advice. */
+
 static const struct {
         int code;
         const char *name;
@@ -87,6 +91,43 @@ int err_wrap(struct err *e, int code, const char *fmt, ...)
                 drop_truncated_utf8(result.text);
         *e = result;
         return code;
+}
+
+/* Returns the last SHORT_PATH_MAX bytes or fewer, starting at a character. */
+static const char *end_of_path(const char *path)
+{
+        const size_t len = strlen(path);
+        const char *end = path + len - MIN(len, (size_t)SHORT_PATH_MAX);
+
+        while (((unsigned char)*end & 0xc0) == 0x80)
+                end++;
+        return end;
+}
+
+int err_set_with_path(struct err *e, int code, const char *path, const char *fmt, ...)
+{
+        CLEANUP(buf_fini) struct buf whole = BUF_INIT;
+        const size_t n_omitted = (size_t)(end_of_path(path) - path);
+        const char *text, *at;
+        bool must_shorten;
+        va_list ap;
+
+        va_start(ap, fmt);
+        buf_addv(&whole, fmt, ap);
+        va_end(ap);
+        text = buf_str(&whole);
+        at = strstr(text, path);
+        must_shorten = whole.len >= sizeof(e->text) && at && n_omitted > strlen("...");
+        if (!must_shorten)
+                return err_set(e, code, "%s", text);
+        return err_set(e, code, "%.*s...%s", (int)(at - text), text, at + n_omitted);
+}
+
+int err_wrap_path(struct err *e, int code, const char *path)
+{
+        if (!e)
+                return code;
+        return err_set_with_path(e, code, path, "%s%s%s", path, e->text[0] ? ": " : "", e->text);
 }
 
 const char *err_name(int code)

@@ -32,6 +32,11 @@ struct err {
  * with: return err_set(e, -EINVAL, "...", ...); */
 int err_set(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 int err_wrap(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
+/* Like err_set(), for a message that contains @path. If the message is too long, the start of the path is replaced with
+ * "...", so that the advice at the end of the message survives. */
+int err_set_with_path(struct err *e, int code, const char *path, const char *fmt, ...) PRINTF_LIKE(4, 5);
+/* Like err_wrap(), with @path as the prefix. It shortens the path in the same way. */
+int err_wrap_path(struct err *e, int code, const char *path);
 
 /* Returns a short description of any error code; never NULL. The string is static, except for unknown codes:
  * their text is in a thread-local buffer that is valid until the next call. */
