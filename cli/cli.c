@@ -52,6 +52,7 @@ struct cli_state {
         struct kube_conf kube;
         int64_t credentials_expire_s; /* Expiry time of the credentials from a kubeconfig exec plugin. */
         struct snapshot current, to_apply;
+        struct buf file_error; /* Why a file could not be loaded. It does not always fit into a struct err. */
         /* Namespace and name or IP of the Service given to `why`. The namespace is "" to search all. */
         char ns[256], name[256];
         /* For an argument like "svc/web" without -n, the prefix "svc"; otherwise "". If a namespace of that
@@ -124,12 +125,13 @@ static const char *target_namespace(const struct cli_state *cli, const struct mo
 
 /* ---- Loading the snapshot ---- */
 
-static int read_files(struct snapshot *s, const char *const *files, size_t n, bool to_apply, struct err *e)
+static int read_files(
+        struct snapshot *s, const char *const *files, size_t n, bool to_apply, struct buf *message)
 {
         int r = 0;
 
         for (size_t i = 0; i < n && r == 0; i++)
-                r = fetch_from_file(s, files[i], to_apply, e);
+                r = fetch_from_file(s, files[i], to_apply, message);
         return r;
 }
 
@@ -146,10 +148,10 @@ static const char *only_file(const struct cli_state *cli)
 
 static int load_from_files(struct cli_state *cli, struct err *e)
 {
-        int r = read_files(&cli->current, cli->opts.from, cli->opts.n_from, false, e);
+        int r = read_files(&cli->current, cli->opts.from, cli->opts.n_from, false, &cli->file_error);
 
         if (r == 0 && cli->opts.command != CLI_CMD_PLAN)
-                r = read_files(&cli->current, cli->opts.files, cli->opts.n_files, false, e);
+                r = read_files(&cli->current, cli->opts.files, cli->opts.n_files, false, &cli->file_error);
         snapshot_seal(&cli->current);
         if (r == 0)
                 r = completeness_check_cluster(
@@ -193,7 +195,8 @@ static int refresh_credentials(struct cli_state *cli, struct err *e)
                 return r;
         r = execrun(&cli->kube, &cli->credentials_expire_s, cli->opts.timeout_s, e);
         if (r == -ETIMEDOUT)
-                return err_set(e, r, "%s. Log in with kubectl first, or raise --timeout", e->text);
+                return err_set_with_path(e, r, cli->kube.exec_kubeconfig,
+                        "%s. Log in with kubectl first, or raise --timeout", e->text);
         return r;
 }
 
@@ -309,21 +312,23 @@ static int run_once(struct cli_state *cli, struct buf *out, struct err *e)
         return r;
 }
 
-static const char *error_message(int code, struct err *e)
+static const char *error_message(const struct cli_state *cli, int code, struct err *e)
 {
+        if (cli->file_error.len > 0)
+                return cli_sanitize(cli->file_error.p);
         return e->text[0] != '\0' ? cli_sanitize(e->text) : err_name(code);
 }
 
 static int print_error(const struct cli_state *cli, int code, struct err *e)
 {
-        (void)fprintf(stderr, "%s: %s\n", cli->program, error_message(code, e));
+        (void)fprintf(stderr, "%s: %s\n", cli->program, error_message(cli, code, e));
         return CLI_EXIT_ERROR;
 }
 
 static int print_incomplete_cluster(const struct cli_state *cli, struct err *e)
 {
         (void)fprintf(stderr, "%s: %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`\n", cli->program,
-                cli_sanitize(e->text));
+                error_message(cli, -ENODATA, e));
         return CLI_EXIT_ERROR;
 }
 
@@ -365,7 +370,7 @@ static int watch(struct cli_state *cli)
                         return print_error(cli, r, &e);
                 if (r < 0) {
                         buf_reset(&out);
-                        buf_addf(&out, "%s: %s\n", cli->program, error_message(r, &e));
+                        buf_addf(&out, "%s: %s\n", cli->program, error_message(cli, r, &e));
                 }
                 if (strcmp(buf_str(&out), buf_str(&last)) != 0 &&
                         (is_repeat ? write_watch_update(cli, &out, r < 0) : write_output(cli, &out)) != 0)
@@ -417,7 +422,7 @@ static int prepare(struct cli_state *cli, struct err *e)
         if (cli->opts.command == CLI_CMD_WHY)
                 return parse_why_argument(cli, e);
         if (cli->opts.command == CLI_CMD_PLAN)
-                return read_files(&cli->to_apply, cli->opts.files, cli->opts.n_files, true, e);
+                return read_files(&cli->to_apply, cli->opts.files, cli->opts.n_files, true, &cli->file_error);
         return 0;
 }
 
@@ -464,7 +469,7 @@ static void complete(struct cli_state *cli, struct buf *out)
                 r = refresh_credentials(cli, &e);
         for (size_t i = 0; i < cli->opts.n_from && r == 0; i++)
                 if (strcmp(cli->opts.from[i], "-") != 0)
-                        r = fetch_from_file(&cli->current, cli->opts.from[i], false, &e);
+                        r = fetch_from_file(&cli->current, cli->opts.from[i], false, &cli->file_error);
         if (r == 0 && cli->opts.n_from == 0)
                 r = fetch_from_cluster(&cli->current, &conf, &e);
         if (r < 0)
@@ -539,6 +544,7 @@ static int run_program(const char *program, bool in_controller, int argc, char *
                 : run_cluster_command(&cli);
         snapshot_fini(&cli.to_apply);
         kube_conf_fini(&cli.kube);
+        buf_fini(&cli.file_error);
         return r;
 }
 

@@ -215,7 +215,7 @@ static void consider_suggestion(struct schema_suggestion *suggestion, const char
 /* ---- Validating fields ---- */
 
 struct schema_validator {
-        struct err *e;
+        struct buf *message;
         const char *kind, *name;
         bool is_v1beta2;
         const struct schema_field *spec; /* The field "spec" of this kind. */
@@ -224,14 +224,13 @@ struct schema_validator {
 
 static int PRINTF_LIKE(2, 3) reject(const struct schema_validator *c, const char *fmt, ...)
 {
-        struct err message;
         va_list ap;
 
+        buf_addf(c->message, "%.40s %.60s would be rejected: ", c->kind, c->name);
         va_start(ap, fmt);
-        /* A message that is too long is truncated. */
-        (void)vsnprintf(message.text, sizeof(message.text), fmt, ap);
+        buf_addv(c->message, fmt, ap);
         va_end(ap);
-        return err_set(c->e, -EINVAL, "%.40s %.60s would be rejected: %s", c->kind, c->name, message.text);
+        return -EINVAL;
 }
 
 /* Appends @name to the path and returns the previous length, to which the caller truncates the path
@@ -280,10 +279,12 @@ static bool is_valid_key(const char *key, enum schema_type type)
 /* The cluster would accept the object, but not as it was meant. */
 static int reject_without_value(const struct schema_validator *c, enum schema_type type)
 {
-        return err_set(c->e, -EINVAL,
-                "%.40s %.60s: %s has no value, so kubectl apply drops it%s. For an empty value, write \"\"",
-                c->kind, c->name, c->path,
-                type == MATCH_LABELS ? ", and the selector can match everything" : "");
+        buf_addf(c->message, "%.40s %.60s: %s has no value", c->kind, c->name, c->path);
+        buf_adds(c->message, ", so kubectl apply drops it");
+        if (type == MATCH_LABELS)
+                buf_adds(c->message, ", and the selector can match everything");
+        buf_adds(c->message, ". For an empty value, write \"\"");
+        return -EINVAL;
 }
 
 static int check_map_entry(const struct schema_validator *c, const cJSON *entry, enum schema_type type)
@@ -492,11 +493,17 @@ static bool is_needed_but_encrypted(const cJSON *json, const char *version, cons
         return json_at(json, "sops.mac") && (hides_kind || is_needed);
 }
 
-static int reject_without_kind(const cJSON *json, struct err *e)
+static int reject_file(struct buf *message, const char *text)
+{
+        buf_adds(message, text);
+        return -EINVAL;
+}
+
+static int reject_without_kind(const cJSON *json, struct buf *message)
 {
         if (json_at(json, "metadata"))
-                return err_set(e, -EINVAL, "an object in the files would be rejected: it has no kind");
-        return err_set(e, -EINVAL,
+                return reject_file(message, "an object in the files would be rejected: it has no kind");
+        return reject_file(message,
                 "this is not a Kubernetes object, because it has no kind: render Helm values with `helm template`, and keep other files out of the directory");
 }
 
@@ -509,20 +516,20 @@ static int check_top_level(struct schema_validator *c, const cJSON *json, const 
         return check_object(c, json, &top);
 }
 
-static int check_one(const cJSON *json, struct err *e)
+static int check_one(const cJSON *json, struct buf *message)
 {
         const char *version = json_str_at(json, "apiVersion", ""), *kind = json_str_at(json, "kind", "");
-        struct schema_validator c = { .e = e,
+        struct schema_validator c = { .message = message,
                 .kind = kind,
                 .name = json_str_at(json, "metadata.name", ""),
                 .is_v1beta2 = strcmp(version, GROUP "v1beta2") == 0 };
         struct schema_suggestion suggestion = { NULL, 0 };
 
         if (is_needed_but_encrypted(json, version, kind))
-                return err_set(e, -EINVAL,
+                return reject_file(message,
                         "the file is encrypted with SOPS: decrypt it first (sops -d FILE | kubectl metallb plan -f -)");
         if (kind[0] == '\0')
-                return reject_without_kind(json, e);
+                return reject_without_kind(json, message);
         if (is_of_other_project(version))
                 return 0;
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
@@ -540,7 +547,7 @@ static int check_one(const cJSON *json, struct err *e)
                 suggestion.word ? suggestion.word : "", suggestion.word ? "?)" : "");
 }
 
-int schema_check(const cJSON *tree, struct err *e)
+int schema_check(const cJSON *tree, struct buf *message)
 {
         const cJSON *items = NULL, *item;
         int r = 0;
@@ -548,9 +555,9 @@ int schema_check(const cJSON *tree, struct err *e)
         if (cJSON_IsArray(tree))
                 items = tree;
         else if (json_arr(tree, "items", &items) < 0)
-                return check_one(tree, e);
+                return check_one(tree, message);
         /* The recursion is bounded, because the parser limits the nesting depth. */
         cJSON_ArrayForEach (item, items)
-                r = r == 0 ? schema_check(item, e) : r;
+                r = r == 0 ? schema_check(item, message) : r;
         return r;
 }

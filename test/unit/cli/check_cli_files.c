@@ -16,16 +16,15 @@
 static int read_as(struct snapshot *s, const char *text, size_t len, bool to_apply, struct err *e)
 {
         char path[] = "/tmp/check_explain_files.XXXXXX";
+        CLEANUP(buf_fini) struct buf message = BUF_INIT;
         int fd = mkstemp(path), r;
 
         ck_assert_int_ge(fd, 0);
         ck_assert_int_eq(write(fd, text, len), (ssize_t)len);
         ck_assert_int_eq(close(fd), 0);
-        r = fetch_from_file(s, path, to_apply, e);
+        r = fetch_from_file(s, path, to_apply, &message);
         ck_assert_int_eq(unlink(path), 0);
-        if (r < 0) /* Strip the "PATH: " prefix from the message. */
-                memmove(e->text, e->text + strlen(path) + 2, strlen(e->text) - strlen(path) - 1);
-        return r;
+        return r < 0 ? err_set(e, r, "%s", buf_str(&message) + strlen(path) + strlen(": ")) : r;
 }
 
 static int read_text(struct snapshot *s, const char *text, size_t len, struct err *e)

@@ -44,7 +44,7 @@ static void write_file(const char *name, const char *text)
 /* Runs the CLI with the arguments in @line, captures stdout and stderr in @out, and returns the exit code. */
 static int run(const char *program, const char *line, char out[static OUT_MAX])
 {
-        char copy[256], *argv[ARGS_MAX] = { copy }, *rest = copy, *arg;
+        char copy[2048], *argv[ARGS_MAX] = { copy }, *rest = copy, *arg;
         int argc = 1, saved[2] = { dup(1), dup(2) }, r, fd;
         ssize_t n;
 
@@ -182,9 +182,13 @@ static const struct {
         { "exit 3", "exec: sh failed (exit code 3)\n" },
 };
 
+/* With three of these in its path, the error of a plugin fits into a struct err, but not together with the advice. */
+#define SAME_DIRECTORY "/./././././././././././././././././././././././././././././."
+
 TEST(only_a_slow_credential_plugin_gets_advice, .rows = ARRAY_LEN(credential_plugins), .timeout_s = 60)
 {
-        char path[] = "/tmp/check_cli_main.XXXXXX", out[OUT_MAX];
+        char path[] = "/tmp" SAME_DIRECTORY SAME_DIRECTORY SAME_DIRECTORY "/check_cli_main.XXXXXX",
+             out[OUT_MAX];
         CLEANUP(buf_fini) struct buf config = BUF_INIT;
         int r;
 
@@ -202,6 +206,58 @@ TEST(only_a_slow_credential_plugin_gets_advice, .rows = ARRAY_LEN(credential_plu
         ck_assert_int_eq(remove(path), 0);
         ck_assert_int_eq(r, 1);
         ck_assert_msg(strstr(out, credential_plugins[_i].error), "%s", out);
+}
+
+#define NAME_60 "a12345678901234567890123456789012345678901234567890123456789"
+#define ADVERTISEMENT(name, more) \
+        "apiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: " name "}\n" more
+
+static const struct {
+        const char *command; /* The path follows it. */
+        const char *text; /* The content of the file, or NULL if there is none. */
+        const char *end; /* The end of the message. */
+        bool shows_whole_path;
+} long_path_cases[] = {
+        { "plan --from none -f", ADVERTISEMENT("a", "spec: {nodeSelectors: [{matchLabels: {role: }}]}"),
+                "For an empty value, write \"\"\n", true },
+        { "plan --from none -f",
+                ADVERTISEMENT(NAME_60, "spec: {nodeSelectors: [{matchLabels: {" NAME_60 ": }}]}"),
+                "For an empty value, write \"\"\n", true },
+        { "plan --from none -f", ADVERTISEMENT(NAME_60 ", labels: {" NAME_60 ": a b}", ""),
+                "with a letter or digit at both ends\n", true },
+        { "plan --from none -f", NULL, ": No such file or directory\n", true },
+        { "plan --from none -f", "a:\n\tb: 1\n", ": line 2: indented with a tab: use spaces\n", true },
+        { "status --from", "\x1f\x8b..", " is compressed. Decompress it with gunzip first\n", true },
+        { "status --from", "{\"kind\": \"List\", \"items\": [", ": the file is truncated" SAVE, true },
+        { "status --kubeconfig", NULL, ": No such file or directory\n", false },
+        { "status --kubeconfig", "a: b: c\n", "mapping values are not allowed in this context\n", false },
+        { "status --kubeconfig", "kind: Config\n",
+                " has no current-context; set one with kubectl config use-context\n", false },
+        { "status --kubeconfig", "current-context: a\n", "does not exist; see kubectl config get-contexts\n",
+                false },
+};
+
+TEST(long_path_does_not_shorten_a_message, .rows = ARRAY_LEN(long_path_cases))
+{
+        CLEANUP(buf_fini) struct buf path = BUF_INIT, line = BUF_INIT;
+        char dir[] = "/tmp/check_cli_main.XXXXXX", out[OUT_MAX];
+        const char *end = long_path_cases[_i].end;
+
+        ck_assert_ptr_nonnull(mkdtemp(dir));
+        buf_adds(&path, dir);
+        while (path.len < 1000)
+                buf_adds(&path, "/.");
+        buf_adds(&path, "/input.yaml");
+        if (long_path_cases[_i].text)
+                write_file(buf_str(&path), long_path_cases[_i].text);
+        buf_addf(&line, "%s %s", long_path_cases[_i].command, buf_str(&path));
+        ck_assert_int_eq(run("it", buf_str(&line), out), 1);
+        ck_assert_msg(strstr(out, long_path_cases[_i].shows_whole_path ? buf_str(&path) : "/./input.yaml"),
+                "%s", out);
+        ck_assert_uint_gt(strlen(out), strlen(end));
+        ck_assert_str_eq(out + strlen(out) - strlen(end), end);
+        (void)unlink(buf_str(&path));
+        ck_assert_int_eq(rmdir(dir), 0);
 }
 
 TEST(write_error_is_reported)

@@ -110,12 +110,20 @@ static const struct {
         { L2ADV("interfaces: [null]"), "spec.interfaces has an empty item: remove it" },
 };
 
+static int check_tree(const cJSON *tree, struct err *e)
+{
+        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        int r = schema_check(tree, &message);
+
+        return err_set(e, r, "%s", buf_str(&message));
+}
+
 static int check(const char *text, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
 
         ck_assert_int_eq(yaml_parse_all(&tree, text, strlen(text), NULL), 0);
-        return schema_check(tree, e);
+        return check_tree(tree, e);
 }
 
 TEST(schema_violations_are_reported, .rows = ARRAY_LEN(cases))
@@ -241,7 +249,7 @@ TEST(every_crd_field_is_accepted)
                                 cJSON_AddStringToObject(o, "kind", json_str_at(doc, "spec.names.kind", "")));
                         ck_assert(
                                 cJSON_AddStringToObject(cJSON_AddObjectToObject(o, "metadata"), "name", "a"));
-                        ck_assert_msg(schema_check(o, &e) == 0, "%s", e.text);
+                        ck_assert_msg(check_tree(o, &e) == 0, "%s", e.text);
                         n++;
                 }
         }
