@@ -280,7 +280,8 @@ static bool is_valid_key(const char *key, enum schema_type type)
 static int reject_without_value(const struct schema_validator *c, enum schema_type type)
 {
         buf_addf(c->message, "%.40s %.60s: %s has no value", c->kind, c->name, c->path);
-        buf_adds(c->message, ", so kubectl apply drops it");
+        if (type != ANNOTATIONS) /* For an annotation, kubectl 1.34 sends "". */
+                buf_adds(c->message, ", so kubectl apply drops it");
         if (type == MATCH_LABELS)
                 buf_adds(c->message, ", and the selector can match everything");
         buf_adds(c->message, ". For an empty value, write \"\"");

@@ -172,3 +172,10 @@ def test_label_without_a_value_is_refused_because_kubectl_drops_it(lab: Lab) -> 
     assert r.returncode == 1 and "matchLabels.role has no value" in r.stderr and '""' in r.stderr and "rejected" not in r.stderr, r.stderr
     advised = text.replace("role:", 'role: ""')
     assert plan(lab, advised).returncode == 0 and '"role": ""' in dry_run(lab, advised).stdout
+
+
+def test_annotation_without_a_value_is_not_said_to_be_dropped(lab: Lab) -> None:
+    text = valid("L2Advertisement").replace("note: two words", "note:")
+    assert '"note": ""' in dry_run(lab, text).stdout
+    r = plan(lab, text)
+    assert r.returncode == 1 and "annotations.note has no value" in r.stderr and "drops" not in r.stderr, r.stderr

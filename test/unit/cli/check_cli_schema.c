@@ -146,6 +146,8 @@ static const struct {
                 "L2Advertisement a: spec.nodeSelectors.matchLabels.role has no value, so kubectl apply drops it, and the selector can match everything. For an empty value, write \"\"" },
         { METADATA("labels: {role: }"),
                 "L2Advertisement a: metadata.labels.role has no value, so kubectl apply drops it. For an empty value, write \"\"" },
+        { METADATA("annotations: {note: }"),
+                "L2Advertisement a: metadata.annotations.note has no value. For an empty value, write \"\"" },
 };
 
 TEST(label_without_a_value_is_an_error, .rows = ARRAY_LEN(without_value))
