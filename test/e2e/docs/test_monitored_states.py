@@ -181,6 +181,18 @@ def test_claim_of_an_announced_ip_is_a_conflict(m: Monitor) -> None:
     assert [f"({ip})" in a["annotations"]["description"] for a in m.firing()] == [True]
 
 
+def test_occupied_ip_that_is_announced_anyway_fails_the_self_test(m: Monitor) -> None:
+    for speaker in m.lab.speakers.values():
+        speaker.restart(args=["--conflict-policy=warn", "--self-test-interval=1"])
+    m.prometheus.wait_value('sum(metallb_memberlist_members{state="alive"})', 4)
+    printer = m.connect_printer(FIRST)
+    m.advertise(f"{FIRST}/28")
+    m.lab.service("web", m.lab.web)
+    m.assert_alerts("AddressAnsweredWrong")
+    replies = set(m.lab.client.who_has(FIRST))
+    assert m.lab.addresses("web") == [FIRST] and printer.mac in replies and len(replies) == 2
+
+
 # ---- announcements ----
 
 
