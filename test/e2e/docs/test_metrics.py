@@ -241,9 +241,11 @@ def test_every_query_of_the_dashboard_finds_data(monitored: MonitoredLab, web: s
     assert json.loads((CHART / "dashboards/metallb.json").read_text()) == dashboard
     queries = [t["expr"] for panel in dashboard["panels"] for t in panel.get("targets", [])]
     assert len(queries) > 30
+    monitored.lab.pool("v6", "fd00:10:4:11::/64", autoAssign=False)
     for query in queries:
         query = query.replace("$__rate_interval", "1m")
         monitored.lab.wait_for(f"there is data for {query}", lambda q=query: bool(monitored.prometheus.query(q)), 15)
+    monitored.lab.remove("ipaddresspools", "v6")
 
 
 def test_scraping_requires_authorization(monitored: MonitoredLab) -> None:
