@@ -149,6 +149,11 @@ static const struct {
                 CLASH("7000"), NULL },
         { CHECK, SPEAKERS(PORT_VARIABLE("7000")) SWARM("containers: [{ports: [{containerPort: 7000}]}]"),
                 "port 7946", "swarm" },
+        { CHECK, SPEAKERS("ports: [{containerPort: 7946}]"), "port 7946", "uses host port" },
+        { CHECK,
+                DAEMONSET("name: other, namespace: metallb-system",
+                        "containers: [{ports: [{hostPort: 7946}]}]"),
+                "metallb-system/other uses host port 7946", NULL },
         /* The chart omits these variables if memberlist is off. */
         { CHECK, SPEAKERS(OWN_FLAG) SWARM_ON("7946"), "port 7946", "swarm" },
         { CHECK, SPEAKERS(OWN_FLAG) SWARM("containers: [{ports: [{containerPort: 80}]}]"), "port 7946",
