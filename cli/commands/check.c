@@ -16,8 +16,8 @@
 #include "common/diagnose/layer2/l2adv.h"
 
 #define CONFLICTS_MAX      5 /* Maximum number of IP conflicts that are listed. */
-#define PORT_TOPIC         "port 7946" /* Scripts match this topic, so it is the same for every memberlist port. */
 #define MISSING_IMAGES_MAX 5 /* Likewise, of Pods without their image. */
+#define PORT_TOPIC         "port 7946" /* Scripts match this topic, so it is the same for every memberlist port. */
 
 static const char *append_name(struct check_report *c, const char *list, const char *name)
 {

@@ -16,7 +16,7 @@
 #include "common/diagnose/completeness.h"
 #include "common/runtime/read_file.h"
 
-/* The path goes into the message only here, because it could fill a struct err by itself. */
+/* Appends "PATH: PROBLEM". The path is kept out of struct err, because a long one would cut off the problem. */
 static int fail(struct buf *message, int code, const char *path, const char *problem)
 {
         buf_addf(message, "%s%s%s", path, problem[0] ? ": " : "", problem);
