@@ -183,8 +183,11 @@ class Prometheus:
 
         self.lab.wait_for(f"{n} targets are scraped", scraped, 30)
 
+    def firing_alerts(self) -> list[dict[str, Any]]:
+        return [a for a in self.get("/api/v1/alerts")["alerts"] if a["state"] == "firing"]
+
     def firing(self) -> set[str]:
-        return {a["labels"]["alertname"] for a in self.get("/api/v1/alerts")["alerts"] if a["state"] == "firing"}
+        return {a["labels"]["alertname"] for a in self.firing_alerts()}
 
     def wait_firing(self, name: str, timeout: float = 40) -> None:
         self.lab.wait_for(f"{name} fires", lambda: name in (f := self.firing()) or NotYet(f), timeout)

@@ -14,6 +14,7 @@ import pytest
 
 from test.chart.chart import ROOT, nested, render
 from test.chart.test_users import cluster
+from test.e2e.bgp.diagnosis import wait_condition
 from test.lab import bgp, network
 from test.lab.frames import RawSocket, arp
 from test.lab.lab import NAMESPACE
@@ -41,23 +42,18 @@ class Monitor(MonitoredLab):
         return {labels["alertname"].removeprefix("MetalLB")
                 for labels, _ in self.prometheus.query('count_over_time(ALERTS{alertstate="firing"}[1h])')}
 
-    def firing(self) -> list[dict[str, Any]]:
-        return [a for a in self.prometheus.get("/api/v1/alerts")["alerts"] if a["state"] == "firing"]
+    def firing(self) -> set[str]:
+        return {name.removeprefix("MetalLB") for name in self.prometheus.firing()}
 
     def wait_alerts(self, *names: str) -> None:
-        def reached() -> bool | NotYet:
-            found = {a["labels"]["alertname"].removeprefix("MetalLB") for a in self.firing()}
-            return found == set(names) or NotYet(found)
-        self.lab.wait_for(f"exactly {names} fire", reached, 40, 0.2)
+        self.lab.wait_for(f"exactly {names} fire", lambda: (found := self.firing()) == set(names) or NotYet(found), 40, 0.2)
 
-    def assert_alerts(self, *names: str, earlier: tuple[str, ...] = ()) -> None:
-        """Exactly these alerts fire, and only the `earlier` ones have fired besides. Each can be routed, and its texts have no gap."""
+    def assert_alerts(self, *names: str) -> None:
+        """Exactly these alerts fire, and no other has fired before. Each can be routed, and its texts have no gap."""
         self.wait_alerts(*names)
         time.sleep(LONGEST_WAIT_S)
-        firing = self.firing()
-        assert {a["labels"]["alertname"].removeprefix("MetalLB") for a in firing} == set(names)
-        assert self.fired() == {*names, *earlier}
-        for alert in firing:
+        assert self.firing() == self.fired() == set(names)
+        for alert in self.prometheus.firing_alerts():
             assert alert["labels"].get("namespace") == NAMESPACE, alert
             assert not re.search(r"\(\)|  | [.,]|^ | $|<no value>", "\n".join(alert["annotations"].values()), re.M), alert
 
@@ -178,7 +174,7 @@ def test_claim_of_an_announced_ip_is_a_conflict(m: Monitor) -> None:
     with RawSocket(m.lab.sandbox) as s:
         s.send(arp(network.CLIENT.mac, ip, ip))
     m.assert_alerts("AddressConflict")
-    assert [f"({ip})" in a["annotations"]["description"] for a in m.firing()] == [True]
+    assert [f"({ip})" in a["annotations"]["description"] for a in m.prometheus.firing_alerts()] == [True]
 
 
 def test_occupied_ip_that_is_announced_anyway_fails_the_self_test(m: Monitor) -> None:
@@ -237,12 +233,6 @@ def test_shared_ip_counts_once(m: Monitor) -> None:
 
 def test_bgp_offer_counts_as_announced(m: Monitor) -> None:
     """docs/metrics.md says that only the Service's condition shows these two outages."""
-    def wait_unannounced(name: str) -> None:
-        def is_false() -> bool | NotYet:
-            conditions = m.lab.api.get(f"/api/v1/namespaces/default/services/{name}")["status"].get("conditions", [])
-            return any((c["type"], c["status"]) == ("metallb.io/Announced", "False") for c in conditions) or NotYet(conditions)
-        m.lab.wait_for(f"{name} has Announced=False", is_false, 40)
-
     router = new_router(m.lab, "bird")
     router.configure()
     bgp.peer(m.lab, router)
@@ -251,11 +241,11 @@ def test_bgp_offer_counts_as_announced(m: Monitor) -> None:
     m.lab.service("v4", m.lab.web)
     m.lab.wait_announced()
     m.lab.service("v6", m.lab.web, ipFamilies=["IPv6"])
-    wait_unannounced("v6")
+    wait_condition(m.lab, "NoPeer", name="v6")
     m.assert_alerts()
     m.wait_shown("Not announced", 0)
     router.kill()
-    wait_unannounced("v4")
+    wait_condition(m.lab, "NoSession", name="v4")
     m.assert_alerts("BGPSessionDown")
     m.wait_shown("Not announced", 0)
 
