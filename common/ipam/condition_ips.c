@@ -27,20 +27,36 @@ static const char *parse_quoted(struct ip *ret, const char *p)
         return len > 0 && p[1 + len] == '"' && ip_parse_n(ret, p + 1, len) == 0 ? p + len + 2 : NULL;
 }
 
+/* Appends the IPs of the list that begins at @open, if it is well-formed. */
+static void add_list(struct condition_ips *l, const char *open)
+{
+        struct ip ips[2];
+        const char *p = parse_quoted(&ips[0], open + 1);
+        size_t n = 1;
+
+        if (p && *p == ' ')
+                p = parse_quoted(&ips[n++], p + 1);
+        for (size_t i = 0; p && *p == ']' && i < n && l->n < ARRAY_LEN(l->v); i++)
+                l->v[l->n++] = ips[i];
+}
+
 struct condition_ips condition_ips_parse(const char *message)
 {
         struct condition_ips l = { .n = 0 };
 
-        for (const char *open = strchr(message, '['); open; open = strchr(open + 1, '[')) {
-                struct ip ips[2];
-                const char *p = parse_quoted(&ips[0], open + 1);
-                size_t n = 1;
+        for (const char *open = strchr(message, '['); open; open = strchr(open + 1, '['))
+                add_list(&l, open);
+        return l;
+}
 
-                if (p && *p == ' ')
-                        p = parse_quoted(&ips[n++], p + 1);
-                for (size_t i = 0; p && *p == ']' && i < n && l.n < ARRAY_LEN(l.v); i++)
-                        l.v[l.n++] = ips[i];
-        }
+struct condition_ips condition_ips_parse_assigned(const char *message)
+{
+        static const char *const starts[] = { "Assigned IP [", "keeps IP [" };
+        struct condition_ips l = { .n = 0 };
+
+        for (size_t i = 0; i < ARRAY_LEN(starts); i++)
+                if (strncmp(message, starts[i], strlen(starts[i])) == 0)
+                        add_list(&l, strchr(message, '['));
         return l;
 }
 

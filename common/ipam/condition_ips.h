@@ -10,7 +10,7 @@
  *   ["192.0.2.1"]   or   ["192.0.2.1" "2001:db8::1"]
  *
  * These lists are a stored format, which every release has written. The words around them may change,
- * except for those that condition_ips_refused_node_ip() reads. */
+ * except for those that condition_ips_parse_assigned() and condition_ips_refused_node_ip() read. */
 #include "common/base/ip.h"
 
 #define CONDITION_IPS_TYPE     "metallb.io/IPAllocated"
@@ -25,6 +25,8 @@ struct condition_ips {
 const char *condition_ips_format(const struct ip *ips, size_t n, char out[static CONDITION_IPS_TEXT_MAX]);
 /* Returns the IPs of the well-formed lists in @message. IPs beyond the fourth are ignored. */
 struct condition_ips condition_ips_parse(const char *message);
+/* Returns only the IPs that the start of @message states as the Service's own. The rest can quote the user's text. */
+struct condition_ips condition_ips_parse_assigned(const char *message);
 bool condition_ips_has(const struct condition_ips *l, const struct ip *ip);
 /* True if @message refuses the request for @ip because it belongs to a node. */
 bool condition_ips_refused_node_ip(const char *message, const struct ip *ip);

@@ -13,14 +13,17 @@ static int dirty_cmp(struct tree_node *a, struct tree_node *b)
         return ipam_svc_cmp_age(x, y);
 }
 
-static bool previous_ip_available(const struct ipam *m, struct ipam_svc *s)
+/* True if @s lacks the family with index @f, and a former or recorded address of that family is available. */
+static bool may_get_back(const struct ipam *m, struct ipam_svc *s, size_t f)
 {
-        struct ip last;
+        struct ip recorded;
 
-        for (size_t f = 0; f < 2; f++)
-                if (ipam_svc_previous_ip(s, f, &last) && ipam_available_on_request(m, s, &last))
+        if (ipam_svc_has_family(s, ipam_family_at(f)))
+                return false;
+        IPAM_FOREACH_FORMER (x, s, f)
+                if (ipam_available_on_request(m, s, &x->ip))
                         return true;
-        return false;
+        return ipam_svc_recorded_ip(s, f, &recorded) && ipam_available_on_request(m, s, &recorded);
 }
 
 /* Owners come before other Services, because their addresses may need to be confirmed before those choose. */
@@ -28,18 +31,31 @@ static enum ipam_rank rank_of(const struct ipam *m, struct ipam_svc *s)
 {
         if (s->lacks_requested_ip)
                 return IPAM_RANK_REQUEST;
-        if (previous_ip_available(m, s))
-                return IPAM_RANK_PREVIOUS;
+        for (size_t f = 0; f < 2; f++)
+                if (may_get_back(m, s, f))
+                        return IPAM_RANK_FORMER;
         return s->slot[0].alloc ? IPAM_RANK_OWNER : IPAM_RANK_OTHER;
+}
+
+static void mark_dirty(struct ipam *m, struct ipam_svc *s, enum ipam_rank rank)
+{
+        ipam_svc_clear_dirty(m, s);
+        s->is_dirty = true;
+        s->rank = rank;
+        /* The tree cannot contain an equal node, because Service keys are unique. */
+        ipam_tree_add(&m->dirty, &s->by_dirty, dirty_cmp);
 }
 
 void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s)
 {
-        ipam_svc_clear_dirty(m, s);
-        s->is_dirty = true;
-        s->rank = rank_of(m, s);
-        /* The tree cannot contain an equal node, because Service keys are unique. */
-        ipam_tree_add(&m->dirty, &s->by_dirty, dirty_cmp);
+        mark_dirty(m, s, rank_of(m, s));
+}
+
+void ipam_svc_mark_revoked(struct ipam *m, struct ipam_svc *s)
+{
+        const enum ipam_rank rank = rank_of(m, s);
+
+        mark_dirty(m, s, rank == IPAM_RANK_OTHER ? IPAM_RANK_OWNER : rank);
 }
 
 void ipam_serve_specific_first(struct ipam *m)

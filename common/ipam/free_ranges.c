@@ -2,6 +2,8 @@
 /* Tracks the free addresses of one pool as intervals, sorted by (position of the range in the spec, address).
  * Both ends of each interval are allocatable. Pure: no I/O, clock or logging.
  *
+ * Former addresses have intervals of their own, which sort after all others. So no search has to step over them.
+ *
  * avoidBuggyIPs never requires a scan. An interval may contain buggy addresses (IPv4 addresses that end in .0
  * or .255), but they are trimmed from its ends. At most two buggy addresses are adjacent, so trimming takes
  * at most two steps. */
@@ -210,17 +212,6 @@ static bool has_only_node_ips(const struct ipam *m, const struct ipam_pool_spec 
         return n > 0 && n == capacity.lo;
 }
 
-void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p)
-{
-        ipam_free_ranges_clear(p);
-        for (size_t f = 0; f < 2; f++)
-                p->has_only_node_ips[f] = !p->error && has_only_node_ips(m, p->spec, f);
-        if (p->error)
-                return;
-        for (size_t i = 0; i < p->spec->n_ranges; i++)
-                build_range(m, p, &p->spec->ranges[i]);
-}
-
 bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret)
 {
         struct tree_node *n = tree_first(&p->free[f]);
@@ -236,10 +227,13 @@ static bool is_end_of_subnet(struct u128 at, unsigned size)
         return at.lo % size == 0 || at.lo % size == size - 1;
 }
 
-/* Finds the last free address that is neither the first nor the last of a subnet of @size addresses. */
+/* Finds the last free address that is no former address, and neither the first nor the last of a subnet of @size
+ * addresses. */
 static bool find_last_inner(const struct ipam_pool *p, size_t f, unsigned size, struct ip *ret)
 {
-        for (struct tree_node *n = tree_last(&p->free[f]); n; n = tree_prev(n)) {
+        const struct free_range_key end = { .order = IPAM_ORDER_FORMER - 1 };
+
+        for (struct tree_node *n = tree_at_most(&p->free[f], &end, free_range_key_cmp); n; n = tree_prev(n)) {
                 const struct ipam_free_range *range = container_of(n, struct ipam_free_range, node);
                 struct u128 at = range->last;
 
@@ -263,12 +257,10 @@ bool ipam_free_ranges_last(const struct ipam_pool *p, size_t f, struct ip *ret)
         return ipam_free_ranges_first(p, f, ret);
 }
 
-/* Returns the free range that contains @ip, or NULL. */
-static struct ipam_free_range *free_range_at(
-        const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
+/* Returns the free range with this @order that contains @ip, or NULL. */
+static struct ipam_free_range *free_range_at(const struct ipam_pool *p, uint32_t order, const struct ip *ip)
 {
-        const struct ipam_range *r = ipam_range_at(m, ip);
-        struct free_range_key k = { r && r->pool == p ? r->order : UINT32_MAX, ipam_ip_to_u128(ip) };
+        struct free_range_key k = { order, ipam_ip_to_u128(ip) };
         struct tree_node *n = tree_at_most(&p->free[ipam_family_index(ip->family)], &k, free_range_key_cmp);
         struct ipam_free_range *range = n ? container_of(n, struct ipam_free_range, node) : NULL;
 
@@ -295,27 +287,42 @@ void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f)
         take_first_of(p, f, container_of(tree_first(&p->free[f]), struct ipam_free_range, node));
 }
 
-void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip)
+static bool take(struct ipam_pool *p, uint32_t order, const struct ip *ip)
 {
-        struct ipam_free_range *range = free_range_at(m, p, ip);
+        struct ipam_free_range *range = free_range_at(p, order, ip);
         struct u128 at = ipam_ip_to_u128(ip), one = ipam_u128_of(1), first, last;
         size_t f = ipam_family_index(ip->family);
 
         if (!range)
-                return;
+                return false;
+        if (is_buggy(p->spec, ip->family, at))
+                return false;
         p->n_free[f] = ipam_u128_sub(p->n_free[f], one);
         last = range->last;
         if (ipam_u128_cmp(range->first, at) == 0) {
                 take_first_of(p, f, range);
-                return;
+                return true;
         }
         range->last = ipam_u128_sub(at, one);
         (void)trim_buggy_ends(p->spec, ip->family, &range->first, &range->last);
         if (ipam_u128_cmp(at, last) == 0)
-                return;
+                return true;
         first = ipam_u128_add(at, one);
         (void)trim_buggy_ends(p->spec, ip->family, &first, &last);
         insert_range(p, f, range->order, first, last);
+        return true;
+}
+
+static uint32_t order_of(const struct ipam *m, const struct ipam_range *r, const struct ip *ip)
+{
+        return ipam_is_former(m, ip) ? r->order | IPAM_ORDER_FORMER : r->order;
+}
+
+bool ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip)
+{
+        const struct ipam_range *r = ipam_range_at(m, ip);
+
+        return r && r->pool == p && take(p, order_of(m, r, ip), ip);
 }
 
 /* True if there is no usable address between @low and @high. */
@@ -328,19 +335,15 @@ static bool are_adjacent(
         return ipam_u128_cmp(low, high) == 0;
 }
 
-void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip)
+static void put(struct ipam_pool *p, uint32_t order, const struct ip *ip)
 {
-        const struct ipam_range *r = ipam_range_at(m, ip);
         size_t f = ipam_family_index(ip->family);
         struct u128 at = ipam_ip_to_u128(ip);
         struct ipam_free_range *low, *high, *range;
         struct tree_node *n;
 
-        if (p->error || !r || r->pool != p || is_buggy(p->spec, ip->family, at) ||
-                ipam_pool_check_reserved(m, p, ip) || ipam_has_reservation(m, ip))
-                return;
         p->n_free[f] = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(1)); /* ::/0 has 2^128 addresses. */
-        range = insert_range(p, f, r->order, at, at);
+        range = insert_range(p, f, order, at, at);
         n = tree_prev(&range->node);
         low = n ? container_of(n, struct ipam_free_range, node) : NULL;
         if (low && low->order == range->order && are_adjacent(p->spec, ip->family, low->last, range->first)) {
@@ -356,5 +359,42 @@ void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *
                 tree_remove(&p->free[f], &high->node);
                 range->last = high->last;
                 free(high);
+        }
+}
+
+void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip)
+{
+        const struct ipam_range *r = ipam_range_at(m, ip);
+
+        if (p->error || !r || r->pool != p || is_buggy(p->spec, ip->family, ipam_ip_to_u128(ip)) ||
+                ipam_pool_check_reserved(m, p, ip) || ipam_has_reservation(m, ip))
+                return;
+        put(p, order_of(m, r, ip), ip);
+}
+
+static void move_former_ips_to_end(const struct ipam *m, struct ipam_pool *p, const struct ipam_range *r)
+{
+        const struct ip first = ip_from_u128(r->family, r->first), last = ip_from_u128(r->family, r->last);
+
+        for (struct tree_node *n = ipam_former_search(m, &first); n; n = tree_next(n)) {
+                const struct ip *ip = &ipam_former_of(n)->ip;
+
+                if (ipam_ip_cmp(ip, &last) > 0)
+                        return;
+                if (take(p, r->order, ip))
+                        put(p, r->order | IPAM_ORDER_FORMER, ip);
+        }
+}
+
+void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p)
+{
+        ipam_free_ranges_clear(p);
+        for (size_t f = 0; f < 2; f++)
+                p->has_only_node_ips[f] = !p->error && has_only_node_ips(m, p->spec, f);
+        if (p->error)
+                return;
+        for (size_t i = 0; i < p->spec->n_ranges; i++) {
+                build_range(m, p, &p->spec->ranges[i]);
+                move_former_ips_to_end(m, p, &p->spec->ranges[i]);
         }
 }

@@ -46,7 +46,7 @@ void ipam_reset(struct ipam *m)
         /* Every remaining structure belonged to a Service. */
         assert(m->n_svcs == 0 && m->allocs.n == 0 && m->groups.n == 0 && m->n_reuse_delayed == 0);
         assert(m->n_waiters == 0 && m->watches.n == 0 && m->awake_queues.n == 0 && m->dirty.n == 0);
-        assert(m->reserved_ips.n == 0 && m->n_swapped == 0 && !m->orphan_pools);
+        assert(m->reserved_ips.n == 0 && m->formers.n == 0 && m->n_swapped == 0 && !m->orphan_pools);
         m->conf.reuse_delay_ms = delay;
 }
 

@@ -16,6 +16,7 @@
  * - A pinned pool is an IPAddressPool that has spec.serviceAllocation.
  * - A reserved address cannot be allocated although it may have no owner, for example the address of a node.
  * - An orphaned address still has an owner, but is no longer in any pool.
+ * - A former address is one that a Service had and has no longer. The Service remembers it.
  * - A Service key is "namespace/name".
  * - A dirty Service must be planned again, because something other than the Service itself has changed.
  *
@@ -27,6 +28,7 @@
  *   ipam_set_pending_release(), ipam_set_external_ips(), ipam_set_foreign_ips()
  *                                        when a Service uses addresses that are not allocated to it
  *   ipam_release()                       when a Service is deleted
+ *   ipam_release_and_remember()          when a Service is not of type LoadBalancer
  *   ipam_next_runnable() until NULL      after each call above: the Services to plan again
  *   ipam_tick() at ipam_deadline()       for the delays in ipam_conf, and for ipam_set_aside()
  *   ipam_reset()                         before claiming again, if another instance led in between
@@ -50,8 +52,12 @@
  *   selection could give it that address now, whatever the pool's priority. If it cannot, it is served as usual. A
  *   Service that arrived without a status first waits until the restore has ended, see ipam_conf.orphan_grace_ms. It then
  *   takes the last free address of a pool instead of the first.
- * - A Service that lost an address and got no replacement receives the same address again, if that is still
- *   available, when it is next served from that pool.
+ * - While a Service exists, it remembers the last FORMER_IPS_PER_FAMILY addresses of each family that it has had, except
+ *   those that it lost because they were set aside. When it lacks a family and requests no address, it gets the most recent one that
+ *   automatic selection could give it, whatever the pool's priority. If that address is also its recorded one, the pool
+ *   needs no autoAssign. It never gives up an address for a former one.
+ * - Automatic selection takes the former address of another Service only if no pool has another address, apart from
+ *   node addresses. A request gets it at once.
  * - A node address is allocated only to a Service that requests that address, unless its pool has nothing but
  *   node addresses of that family. Automatic selection takes a family from such a pool only if no other pool has it.
  * - Addresses reserved by the pool, and addresses in their reuse delay, are never allocated, even on request.
@@ -62,6 +68,7 @@
  * - Pools must not overlap. Of two overlapping pools, the newer one (by creation time, then name) is invalid.
  *   An invalid pool allocates nothing, but its existing allocations remain. */
 #include "common/api/pool.h"
+#include "common/ipam/former_ips.h"
 #include "common/ipam/request.h"
 
 struct ipam;
@@ -226,6 +233,9 @@ struct ipam_assignment {
  * Service. */
 bool ipam_get_assignment(const struct ipam *m, const char *key, struct ipam_assignment *ret);
 bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip);
+/* Stores the former addresses of the Service @key in @ret: IPv4 before IPv6, and the most recent first. The allocator
+ * reads them from the request when it first sees a Service. */
+void ipam_get_former_ips(const struct ipam *m, const char *key, struct former_ips *ret);
 
 /* Registers the Service with its current request (pool, sharing keys, ports) and sets its addresses to
  * exactly those of @ips that it may keep. @ips has 0 to 2 addresses of different families. Special cases:
@@ -252,7 +262,7 @@ size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips,
 int ipam_allocate(
         struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections);
 
-/* Returns why the Service of @q cannot have its recorded address @ip. The reason is 0 if it can. */
+/* Returns why the Service of @q cannot have its recorded or former address @ip. The reason is 0 if it can. */
 struct ipam_rejection ipam_check_recorded(const struct ipam *m, const struct request *q, const struct ip *ip);
 /* True if the Service of @q may have @ip, which another client wrote into its status, instead of its own. */
 bool ipam_may_accept(const struct ipam *m, const struct request *q, const struct ip *ip);
@@ -283,6 +293,8 @@ void ipam_invalidate_request(struct ipam *m, const char *key);
 
 /* Removes the Service and releases its addresses. Returns false if the Service was not registered. */
 bool ipam_release(struct ipam *m, const char *key, uint64_t now_ms);
+/* Releases the addresses of a Service that still exists. It stays registered only if it has former addresses. */
+void ipam_release_and_remember(struct ipam *m, const struct request *q, uint64_t now_ms);
 /* Removes the Service from its wait queue. Used when no released address could satisfy its request. */
 void ipam_stop_waiting(struct ipam *m, const char *key);
 /* Removes all Services, as after a restart of the process. Pools and node addresses stay. */
@@ -323,11 +335,11 @@ const char *ipam_next_set_aside(const struct ipam *m, const char *pool, struct i
 /* Returns the key of a Service other than @self that owns @ip, or NULL. */
 const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const char *self);
 
-/* Makes ipam_next_runnable() return the Services that lack a specific address: one that they request, or a previous or
+/* Makes ipam_next_runnable() return the Services that lack a specific address: one that they request, or a former or
  * recorded one that is available. Call it before many Services are planned in some other order. */
 void ipam_serve_specific_first(struct ipam *m);
 /* Returns the key of the next Service that must be planned again, or NULL if there is none. Services that lack a
- * requested address come first, then those that can have a previous or recorded address again, then those whose
+ * requested address come first, then those that can have a former or recorded address again, then those whose
  * addresses were affected by a pool change. They are followed by other waiting Services whose request
  * can now be satisfied, and by Services that wait for an address which has a new owner (only a few of these
  * per change). Within each group the oldest Service comes first (by creation time, then key).

@@ -77,7 +77,8 @@ struct plan_log { /* The fields of one log entry. Unused fields are "". */
         /* For clearAssignment: "notLoadBalancer", "noConfig" and so on. For allocationFailed: the reason of
          * the condition. */
         const char *reason;
-        const char *ips; /* Comma-separated, such as "10.4.11.0,fd00::1". */
+        /* Comma-separated, such as "10.4.11.0,fd00::1". For clearAssignment, these and @pool are what was released. */
+        const char *ips;
         const char *pool;
         const char *error; /* Error message. */
         const char *msg; /* One of a few constant strings. */
@@ -112,6 +113,9 @@ struct plan {
         const char *record; /* Desired value of REQUEST_RECORD_ANNOTATION; NULL: no annotation. */
         bool record_differs; /* This alone does not set @needs_write, because such a write is not urgent. */
         const struct plan_condition *condition; /* Desired condition; NULL: no condition. */
+        const char *former_ips; /* Desired message of the condition FORMER_IPS_TYPE; NULL: no condition. */
+        /* This causes no write of its own. A Service that loses an IP is written anyway. */
+        bool former_ips_differ;
         /* Key of a Service whose status is about to lose an address that this Service needs, or NULL. The
          * request may succeed after that update, so the plan reports no failure yet. If the update takes too
          * long, call ipam_set_release_stuck() and plan again. */

@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/ipam/condition_ips.h"
+#include "common/ipam/former_ips.h"
 
 #define QUOTED_MAX 64 /* Maximum bytes of user input that an error message quotes. */
 
@@ -27,6 +28,14 @@ bool request_has_ip(const struct request *q, const struct ip *ip)
                 if (ip_equal(&q->ips[i], ip))
                         return true;
         return false;
+}
+
+const struct ip *request_recorded_ip(const struct request *q, uint8_t family)
+{
+        for (size_t i = 0; i < q->n_recorded; i++)
+                if (q->recorded[i].family == family)
+                        return &q->recorded[i];
+        return NULL;
 }
 
 /* Records an error, unless an earlier error is already recorded. */
@@ -194,10 +203,12 @@ static void read_record(struct request *q, struct arena *a, const struct service
                         q->recorded[q->n_recorded++] = list.ips[i];
 }
 
-static void read_refusal(struct request *q, const struct service *s)
+static void read_conditions(struct request *q, const struct service *s)
 {
         const struct condition *c = condition_get(&s->conditions, CONDITION_IPS_TYPE);
 
+        q->former_message = former_ips_message(s);
+        q->allocated_message = c ? c->message : "";
         for (size_t i = 0; c && i < q->n_ips; i++)
                 q->node_ip_is_refused |= condition_ips_refused_node_ip(c->message, &q->ips[i]);
 }
@@ -268,7 +279,7 @@ void request_init(
                 read_ips(&q, a, s);
         read_current(&q, s);
         read_record(&q, a, s);
-        read_refusal(&q, s);
+        read_conditions(&q, s);
         read_ports(&q, a, s);
         *ret = q;
 }

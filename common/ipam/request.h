@@ -57,6 +57,9 @@ struct request {
         struct ip recorded[2];
         size_t n_recorded;
         bool record_is_malformed;
+        /* The messages of the conditions FORMER_IPS_TYPE and CONDITION_IPS_TYPE, or "". They are parsed only when the
+         * allocator first sees the Service. */
+        const char *former_message, *allocated_message;
         /* Other evidence shows that this controller assigned the addresses in the status. The annotation
          * alone is not enough, because it can be lost when the object is replaced. */
         bool current_is_confirmed;
@@ -71,6 +74,9 @@ struct request {
 uint32_t request_port(const char *protocol, uint16_t port);
 
 bool request_has_ip(const struct request *q, const struct ip *ip); /* True if @ip is requested. */
+
+/* Returns the recorded address of @family, or NULL. */
+const struct ip *request_recorded_ip(const struct request *q, uint8_t family);
 
 /* Parses the request of @s into @ret. Strings are borrowed from @s and @ns_labels or allocated in @a, so all
  * three must outlive @ret. */

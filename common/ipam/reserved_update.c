@@ -70,8 +70,8 @@ static void reservation_link(struct ipam *m, struct ipam_reservation *reservatio
         for (struct ipam_reserved_ip *x = reservation->ips; x; x = x->next) {
                 const struct ipam_range *r = ipam_range_at(m, &x->ip);
 
-                if (r && !(r->pool->spec->avoid_buggy && ip_is_buggy(&x->ip))) {
-                        ipam_free_ranges_take(m, r->pool, &x->ip);
+                if (r) {
+                        (void)ipam_free_ranges_take(m, r->pool, &x->ip);
                         ipam_pool_bump_version(m, r->pool);
                 }
                 ipam_tree_add(&m->reserved_ips, &x->by_ip, ipam_reserved_ip_cmp);

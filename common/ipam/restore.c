@@ -22,11 +22,21 @@ static struct ipam_rejection check_unrequested(
         return r;
 }
 
+/* True if the Service has lost @ip and has had no other address of that family since. It would still have @ip
+ * otherwise, with or without autoAssign. The record alone proves nothing, because users can write it. */
+static bool was_taken_away(const struct ipam *m, const struct request *q, const struct ip *ip)
+{
+        const struct ip *recorded = request_recorded_ip(q, ip->family);
+
+        return recorded && ip_equal(recorded, ip) && ipam_svc_remembers(ipam_svc_find(m, q->key), ip);
+}
+
 struct ipam_rejection ipam_check_recorded(const struct ipam *m, const struct request *q, const struct ip *ip)
 {
         struct ipam_rejection r = check_unrequested(m, q, ip);
         const struct ipam_range *range = ipam_range_at(m, ip);
-        const bool needs_request = !r.reason && !*q->pool && !(range && range->pool->spec->auto_assign);
+        const bool is_automatic = range && range->pool->spec->auto_assign;
+        const bool needs_request = !r.reason && !*q->pool && !is_automatic && !was_taken_away(m, q, ip);
 
         if (needs_request)
                 r.reason = IPAM_NO_AUTO_ASSIGN;
@@ -62,5 +72,5 @@ void ipam_restore_track(struct ipam *m, struct ipam_svc *s, const struct request
         s->is_restoring = arrives || (s->is_restoring && lacks_recorded_ips);
         for (size_t i = 0; i < q->n_recorded; i++)
                 if (!ipam_svc_has_family(s, q->recorded[i].family))
-                        ipam_svc_set_previous_ip(s, &q->recorded[i]);
+                        ipam_svc_set_recorded_ip(s, &q->recorded[i]);
 }

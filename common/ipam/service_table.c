@@ -68,19 +68,19 @@ void ipam_svc_remove(struct ipam *m, struct ipam_svc *s)
         struct ipam_svc **b = &m->buckets[s->hash & (m->n_buckets - 1)];
 
         /* The caller frees @s next, so nothing else may point to it. */
-        assert(!s->slot[0].alloc && !s->slot[1].alloc && !s->waiter && !s->is_dirty);
+        assert(!s->slot[0].alloc && !s->slot[1].alloc && !s->waiter && !s->is_dirty && !s->formers);
         while (*b != s)
                 b = &(*b)->next;
         *b = s->next;
         m->n_svcs--;
 }
 
-bool ipam_svc_previous_ip(const struct ipam_svc *s, size_t f, struct ip *ret)
+bool ipam_svc_recorded_ip(const struct ipam_svc *s, size_t f, struct ip *ret)
 {
         static const struct ip none[2] = { { .family = IP_V4 }, { .family = IP_V6 } };
 
         *ret = none[f];
-        memcpy(ret->b, f ? s->previous6 : s->previous4, f ? sizeof(s->previous6) : sizeof(s->previous4));
+        memcpy(ret->b, f ? s->recorded6 : s->recorded4, f ? sizeof(s->recorded6) : sizeof(s->recorded4));
         return !ip_equal(ret, &none[f]);
 }
 

@@ -15,6 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         size_t n = MIN(parsed.n, (size_t)2);
         char list[CONDITION_IPS_TEXT_MAX];
 
+        assert(condition_ips_parse_assigned(text ? text : "").n <= n);
         again = condition_ips_parse(condition_ips_format(parsed.v, n, list));
         assert(again.n == n);
         for (size_t i = 0; i < n; i++)

@@ -36,6 +36,27 @@ static void audit_alloc(const struct ipam *m, const struct ipam_alloc *alloc)
         }
 }
 
+/* A free range has only former addresses, or none. */
+static void audit_former_order(const struct ipam *m, const struct ipam_pool *p,
+        const struct ipam_free_range *range, const struct ip *first, const struct ip *end)
+{
+        const struct ip *previous = NULL;
+        uint64_t n = 0;
+
+        for (struct tree_node *u = ipam_former_search(m, first); u; u = tree_next(u)) {
+                const struct ip *ip = &ipam_former_of(u)->ip;
+
+                if (ip_cmp(ip, end) > 0)
+                        break;
+                n += !(p->spec->avoid_buggy && ip_is_buggy(ip)) && !(previous && ip_equal(ip, previous));
+                previous = ip;
+        }
+        if (range->order & IPAM_ORDER_FORMER)
+                MUST(n == ipam_count_usable(p->spec, first->family, range->first, range->last).lo);
+        else
+                MUST_MSG(n == 0, "a former address is not among the last");
+}
+
 static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, size_t f)
 {
         struct u128 sum = { 0, 0 };
@@ -48,7 +69,8 @@ static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, s
                 const struct ipam_range *r = ipam_range_at(m, &first);
 
                 MUST(ipam_u128_cmp(range->first, range->last) <= 0);
-                MUST_MSG(r && r->pool == p && r->order == range->order && ipam_range_at(m, &end) == r,
+                MUST_MSG(r && r->pool == p && r->order == (range->order & ~IPAM_ORDER_FORMER) &&
+                                ipam_range_at(m, &end) == r,
                         "span outside its range");
                 MUST_MSG(!p->spec->avoid_buggy || (!ip_is_buggy(&first) && !ip_is_buggy(&end)),
                         "span ends buggy");
@@ -61,6 +83,7 @@ static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, s
                                 break;
                         MUST_MSG(p->spec->avoid_buggy && ip_is_buggy(ip), "free and used");
                 }
+                audit_former_order(m, p, range, &first, &end);
                 if (last && last->order == range->order)
                         MUST_MSG(ipam_u128_cmp(ipam_u128_add(last->last, ipam_u128_of(1)), range->first) < 0,
                                 "spans not joined");

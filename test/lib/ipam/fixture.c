@@ -30,6 +30,7 @@ static void svc_fini(struct ipam_fixture_svc *s)
         free(s->pool);
         free(s->record);
         free(s->condition);
+        free(s->former_ips);
         object_free(s->o);
         memset(s, 0, sizeof(*s));
 }
@@ -400,8 +401,14 @@ const struct service *ipam_fixture_service(struct ipam_fixture_svc *s)
         buf_adds(&meta, "'x':''}");
         if (s->ingress)
                 buf_addf(&status, "'loadBalancer':{'ingress':%s}", s->ingress);
+        buf_addf(&status, "%s'conditions':[", status.len ? "," : "");
         if (s->condition)
-                buf_addf(&status, "%s'conditions':%s", status.len ? "," : "", s->condition);
+                buf_addf(&status, "%.*s%s", (int)strlen(s->condition) - 2, s->condition + 1,
+                        s->former_ips ? "," : "");
+        if (s->former_ips)
+                buf_addf(&status, "{'type':'%s','status':'True','message':'%s'}", FORMER_IPS_TYPE,
+                        s->former_ips);
+        buf_addc(&status, ']');
         s->o = object_make_listed_service(&(struct object_text){
                 ns, slash + 1, s->created_s, buf_str(&meta), s->spec, buf_str(&status) });
         return service_of(s->o);

@@ -42,7 +42,8 @@ struct ipam_fixture_svc {
         char *ingress; /* JSON list, or NULL. */
         char *pool; /* Value of the pool annotation, or NULL. */
         char *record; /* Value of REQUEST_RECORD_ANNOTATION, or NULL. */
-        char *condition; /* JSON list, or NULL. */
+        char *condition; /* JSON list with PLAN_CONDITION, or NULL. */
+        char *former_ips; /* Message of the condition FORMER_IPS_TYPE, or NULL. */
         struct object *o; /* The decoded object; NULL if it must be decoded again. */
 };
 

@@ -58,6 +58,10 @@ static void store(struct ipam_fixture_svc *s, const struct plan *p)
                 free(s->record);
                 s->record = p->record ? strdup(p->record) : NULL;
         }
+        if (p->former_ips_differ) {
+                free(s->former_ips);
+                s->former_ips = p->former_ips ? strdup(p->former_ips) : NULL;
+        }
         if (p->condition_differs) {
                 free(s->condition);
                 s->condition = NULL;

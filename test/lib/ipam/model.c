@@ -405,12 +405,73 @@ static bool is_tried_before(const struct model *m, int a, int b, bool v6)
         return a < b;
 }
 
+int model_former_position(const struct model_former *l, int ip)
+{
+        for (int i = 0; i < l->n; i++)
+                if (l->v[i] == ip)
+                        return i;
+        return MODEL_REMEMBERS;
+}
+
+struct model_former model_expected_former(const struct model_svc *s, bool v6)
+{
+        const struct model_former *old = &s->was_former[v6];
+        struct model_former l = { .n = 0 };
+        int limit = MODEL_REMEMBERS;
+
+        for (int i = 0; i < s->n_now; i++)
+                limit -= (s->now[i] >= MODEL_V6) == v6;
+        for (int i = 0; i < s->n_was; i++)
+                if ((s->was[i] >= MODEL_V6) == v6 && !model_has(s, s->was[i]))
+                        l.v[l.n++] = s->was[i];
+        for (int i = 0; i < old->n && l.n < limit; i++)
+                if (!model_has(s, old->v[i]))
+                        l.v[l.n++] = old->v[i];
+        return l;
+}
+
+int model_first_free_former(const struct model *m, const struct model_svc *s, const struct model_former *l)
+{
+        for (int k = 0; k < l->n; k++) {
+                const int ip = l->v[k];
+                bool is_free = model_can_have(m, s, ip, s->pool != MODEL_NONE) &&
+                        (s->pool == MODEL_NONE || s->pool == model_pool_of(m, ip)) &&
+                        !model_is_external(m, ip);
+
+                for (int i = 0; i < MODEL_SVCS; i++)
+                        is_free &= !model_had(&m->svcs[i], ip);
+                if (is_free)
+                        return ip;
+        }
+        return MODEL_NONE;
+}
+
+static bool is_remembered(const struct model *m, int ip)
+{
+        for (int i = 0; i < MODEL_SVCS; i++)
+                if (model_former_position(&m->svcs[i].former[ip >= MODEL_V6], ip) < MODEL_REMEMBERS)
+                        return true;
+        return false;
+}
+
+static int first_in_pool(const struct model *m, const struct model_svc *s, const struct model_pool *p,
+        bool v6, bool remembered)
+{
+        for (int k = 0; k < p->n; k++)
+                for (int ip = p->r[k].first; ip <= p->r[k].last; ip++)
+                        if ((ip >= MODEL_V6) == v6 && model_can_have(m, s, ip, false) &&
+                                is_remembered(m, ip) == remembered)
+                                return ip;
+        return MODEL_NONE;
+}
+
 int model_first_fit(const struct model *m, const struct model_svc *s, bool v6)
 {
+        int first_remembered = MODEL_NONE;
         bool tried[MODEL_POOLS] = { false };
 
         for (int round = 0; round < MODEL_POOLS; round++) {
-                int best = MODEL_NONE;
+                int best = MODEL_NONE, ip;
 
                 for (int i = 0; i < MODEL_POOLS; i++)
                         if (!tried[i] && (best == MODEL_NONE || is_tried_before(m, i, best, v6)))
@@ -418,12 +479,15 @@ int model_first_fit(const struct model *m, const struct model_svc *s, bool v6)
                 tried[best] = true;
                 if (!m->pools[best].exists || m->pools[best].is_invalid)
                         continue;
-                for (int k = 0; k < m->pools[best].n; k++)
-                        for (int ip = m->pools[best].r[k].first; ip <= m->pools[best].r[k].last; ip++)
-                                if ((ip >= MODEL_V6) == v6 && model_can_have(m, s, ip, false))
-                                        return ip;
+                if (first_remembered != MODEL_NONE && model_has_only_nodes(m, &m->pools[best], v6))
+                        break;
+                ip = first_in_pool(m, s, &m->pools[best], v6, false);
+                if (ip != MODEL_NONE)
+                        return ip;
+                if (first_remembered == MODEL_NONE)
+                        first_remembered = first_in_pool(m, s, &m->pools[best], v6, true);
         }
-        return MODEL_NONE;
+        return first_remembered;
 }
 
 const char *model_ip_text(int ip, char out[static 32])

@@ -30,6 +30,12 @@ struct model_pool {
 enum model_policy { MODEL_SINGLE, MODEL_PREFER, MODEL_REQUIRE };
 enum model_families { MODEL_4, MODEL_6, MODEL_46, MODEL_64, MODEL_UNKNOWN, MODEL_EMPTY };
 
+enum { MODEL_REMEMBERS = 4 }; /* Addresses of each family, including the current one. */
+
+struct model_former { /* The former addresses of one family, most recent first. */
+        int v[MODEL_REMEMBERS], n;
+};
+
 struct model_svc {
         bool exists, is_lb;
         bool is_other_class; /* The Service has a different loadBalancerClass. */
@@ -48,7 +54,9 @@ struct model_svc {
         /* The status, read after each operation. */
         int now[2], n_now;
         int pool_annotation; /* The pool that the annotation names, or MODEL_NONE. */
+        struct model_former former[2]; /* For IPv4 and for IPv6. */
         /* The status before the operation. */
+        struct model_former was_former[2];
         int was[2], n_was, was_pool_annotation;
         bool was_satisfied, was_edited; /* @was_edited: the current operation changed the Service. */
         int was_pool[2];
@@ -99,6 +107,15 @@ bool model_could_swap(struct model *m, struct model_svc *a, struct model_svc *b)
 /* Returns the address of one family that a Service without a sharing key or specific request should get, or
  * MODEL_NONE. */
 int model_first_fit(const struct model *m, const struct model_svc *s, bool v6);
+
+/* Returns the position of @ip in @l, or MODEL_REMEMBERS. */
+int model_former_position(const struct model_former *l, int ip);
+/* Returns what the Service must remember of one family, if it has had no address but those before and after the
+ * operation. */
+struct model_former model_expected_former(const struct model_svc *s, bool v6);
+/* Returns the most recent address in @l that automatic selection could give @s, and that no other Service had before
+ * the operation. Returns MODEL_NONE if there is none. */
+int model_first_free_former(const struct model *m, const struct model_svc *s, const struct model_former *l);
 
 /* Convert between a model address and its text. Parsing returns MODEL_NONE for an address outside the
  * model. */

@@ -250,6 +250,23 @@ TEST(script_gives_the_expected_ips, .rows = ARRAY_LEN(rows))
         ipam_fixture_fini(&w);
 }
 
+TEST(skipped_ip_is_not_remembered)
+{
+        run_script(PLAN "; " HOST1 PLAN);
+        ck_assert_ptr_nonnull(strstr(buf_str(&w.out), "10.0.0.1 skipped"));
+        ck_assert_pstr_eq(ipam_fixture_find_svc(&w, "d/a")->former_ips, NULL);
+        ipam_fixture_fini(&w);
+}
+
+TEST(replacement_is_a_former_ip_only_if_no_other_is_free, .rows = 2)
+{
+#define MOVE_AND_SKIP "svc b ip=10.0.0.2; plan d/b; svc b ip=10.0.0.3; plan d/b; " PLAN "; " HOST1 PLAN
+        run_script(_i ? "pool p 10.0.0.1-10.0.0.3; " MOVE_AND_SKIP : MOVE_AND_SKIP);
+        ck_assert_str_eq(ipam_fixture_service(ipam_fixture_find_svc(&w, "d/a"))->ingress[0].ip,
+                _i ? "10.0.0.2" : "10.0.0.4");
+        ipam_fixture_fini(&w);
+}
+
 /* The controller gives up a replacement whose write has timed out, but the API server stores it afterwards. */
 TEST(late_write_of_a_replacement_stays)
 {

@@ -4,7 +4,7 @@
 
 TRANSCRIPTS(ipam, pool_changes, script_run_step)
 TRANSCRIPTS(ipam, orphans, script_run_step)
-TRANSCRIPTS(ipam, previous_ips, script_run_step)
+TRANSCRIPTS(ipam, former_ips, script_run_step)
 TRANSCRIPTS(ipam, reserved, script_run_step)
 
 UNIT_MAIN(.setup = script_begin);

@@ -16,6 +16,8 @@ static void fill_request(struct request *q, char key[static 32], size_t i)
 
         (void)snprintf(key, 32, "ns/svc-%05zu", i);
         *q = (struct request){ .key = key,
+                .former_message = "",
+                .allocated_message = "",
                 .ns = "ns",
                 .name = key + 3,
                 .labels = &none,
@@ -91,6 +93,29 @@ TEST(memory_per_service_is_bounded)
         free(w);
 }
 #endif
+
+/* The first addresses of the pool are free, but remembered. No new Service may have to step over them. */
+TEST(many_former_ips_cost_new_services_no_time)
+{
+        enum { N = 30000 };
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
+        const double start = unit_cpu_s();
+        struct ipam_assignment assigned;
+
+        ipam_fixture_init(w, 0);
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/16"));
+        for (size_t i = 0; i < N; i++)
+                MUST(allocate_plain(w->m, i) == 0);
+        ck_assert(ipam_fixture_exec(w, "nopool a"));
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/16"));
+        for (size_t i = 2 * N; i-- > 0;)
+                MUST(allocate_plain(w->m, i) == 0);
+        ck_assert(ipam_get_assignment(w->m, "ns/svc-00001", &assigned));
+        ck_assert_uint_eq(ip_to_u128(&assigned.ips[0]).lo & 0xffff, 1);
+        ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
+        ipam_fixture_fini(w);
+        free(w);
+}
 
 /* 10,000 Services wait for a full pool. Each released address must reach the next Service without a scan of
  * all waiters. */

@@ -10,7 +10,8 @@
  * - After a restore, every Service has its old addresses if it could have got them anyway.
  * - An address that another client writes is accepted if the Service could request it.
  * - The pool counters are exact.
- * - A new Service without special requests gets exactly the first free address.
+ * - A new Service without special requests gets exactly the first free address. Former addresses of others come last.
+ * - A Service remembers the last addresses that it has lost, and gets the most recent one that is free.
  *
  * Set MODEL_SEED to replay a run and MODEL_OPS to lengthen it. A failure prints both values and the last
  * operations. `make test-all PART=model` runs 10^6 operations with a new seed each time. */
@@ -45,9 +46,11 @@ struct run {
         int injected_ip[MODEL_SVCS]; /* An address that another client wrote into the Service's status. */
         bool must_accept[MODEL_SVCS]; /* That address must replace the one of its family. */
         unsigned written[MODEL_SVCS];
+        int edited_pool; /* The pool whose ranges were edited last, and its state before that. */
+        struct model_pool before_edit;
         /* A new Service without special requests, and the address that it must get. */
         int expect_svc, expect_ip;
-        size_t n_assigned, n_moved; /* Counters that show that the run exercised the allocator. */
+        size_t n_assigned, n_moved, n_returned; /* Counters that show that the run exercised the allocator. */
 };
 
 static void NORETURN PRINTF_LIKE(2, 3) fail_run(struct run *r, const char *fmt, ...)
@@ -171,6 +174,21 @@ static void send_nodes(struct run *r)
 
 /* ---- reading the fixture's state, and planning ---- */
 
+static void read_former(struct run *r, struct model_svc *s, const char *message)
+{
+        s->former[0].n = s->former[1].n = 0;
+        for (const char *p = message; (p = strpbrk(p, " ")); p++) {
+                const int ip = model_ip_number(p + 1);
+                struct model_former *l = &s->former[ip >= MODEL_V6];
+
+                if (ip == MODEL_NONE)
+                        continue;
+                if (l->n == MODEL_REMEMBERS)
+                        fail_run(r, "too many former addresses: %s", message);
+                l->v[l->n++] = ip;
+        }
+}
+
 static void read_status(struct run *r)
 {
         char key[16];
@@ -181,6 +199,7 @@ static void read_status(struct run *r)
                         s->exists ? ipam_fixture_find_svc(&r->w, model_key_text(i, key)) : NULL;
                 const char *p = stored && stored->ingress ? stored->ingress : "";
 
+                read_former(r, s, stored && stored->former_ips ? stored->former_ips : "");
                 s->n_now = 0;
                 s->pool_annotation = stored && stored->pool ? stored->pool[1] - '0' : MODEL_NONE;
                 while ((p = strstr(p, "'ip':'"))) {
@@ -198,6 +217,7 @@ static void snapshot(struct run *r)
                 struct model_svc *s = &r->m.svcs[i];
 
                 memcpy(s->was, s->now, sizeof(s->was));
+                memcpy(s->was_former, s->former, sizeof(s->former));
                 s->n_was = s->n_now;
                 s->was_pool_annotation = s->pool_annotation;
                 s->was_satisfied = s->exists && model_satisfied(&r->m, s);
@@ -487,6 +507,8 @@ static void op_pool(struct run *r)
                 pick_ranges(r, p);
                 pick_rules(r, p);
         } else if (chance(r, 45)) {
+                r->edited_pool = i;
+                r->before_edit = *p;
                 pick_ranges(r, p);
         } else {
                 pick_rules(r, p);
@@ -494,6 +516,18 @@ static void op_pool(struct run *r)
         model_validate_pools(&r->m);
         r->pools_changed = true;
         send_pool(r, i);
+}
+
+static void op_revert(struct run *r)
+{
+        struct model_pool *p = &r->m.pools[r->edited_pool];
+
+        r->before_edit.age = p->exists ? p->age : r->before_edit.age;
+        *p = r->before_edit;
+        r->before_edit.exists = false;
+        model_validate_pools(&r->m);
+        r->pools_changed = true;
+        send_pool(r, r->edited_pool);
 }
 
 static void op_toggle_broken(struct run *r)
@@ -799,9 +833,12 @@ static void operate(struct run *r)
                 { op_delete_pool, 2 }, { op_toggle_broken, 5 }, { op_ns, 2 }, { op_nodes, 3 },
                 { op_restart, 3 }, { op_takeover, 2 }, { op_crash, 3 }, { op_status, 4 }, { op_stale, 4 },
                 { op_swap, 2 } };
+        const bool reverts = r->before_edit.exists && chance(r, 20);
         int roll = below(r, 100);
 
-        for (size_t i = 0; i < ARRAY_LEN(ops); i++) {
+        if (reverts)
+                op_revert(r);
+        for (size_t i = 0; !reverts && i < ARRAY_LEN(ops); i++) {
                 roll -= ops[i].weight;
                 if (roll < 0) {
                         ops[i].run(r);
@@ -839,7 +876,10 @@ static void check_valid(struct run *r, int i)
         for (int a = 0; a < s->n_now; a++) {
                 int pool_index = model_pool_of(&r->m, s->now[a]);
                 bool own = s->n_now == 2 && model_pool_of(&r->m, s->now[!a]) == pool_index;
+                /* The address that it had last needs no autoAssign. */
+                const struct model_former *former = &s->was_former[s->now[a] >= MODEL_V6];
 
+                own |= model_former_position(former, s->now[a]) == 0;
                 model_ip_text(s->now[a], ip);
                 if (!model_wants(s, s->now[a]))
                         fail_run(r, "s%02d has %s of another family", i, ip);
@@ -917,6 +957,44 @@ static void check_kept(struct run *r, int i)
                 if (model_wants(s, s->was[a]) && (sure || model_may_keep(&r->m, s, s->was[a], true)) &&
                         !moved_by_request(r, s, s->was[a]) && !lost_by_edit(r, i, s->was[a]))
                         fail_run(r, "s%02d lost %s", i, model_ip_text(s->was[a], ip));
+        }
+}
+
+static void check_remembered(struct run *r, int i, bool v6)
+{
+        const struct model_svc *s = &r->m.svcs[i];
+        const struct model_former expected = model_expected_former(s, v6), *l = &s->former[v6];
+        /* With several writes, the Service may have had more addresses than the model has seen. */
+        const unsigned n_writes = r->written[i] + (r->injected_ip[i] != MODEL_NONE && !r->must_accept[i]);
+        const bool is_known = n_writes <= 1 && !r->may_collide[i] && !s->is_other_class;
+
+        for (int a = 0; a < s->n_now; a++)
+                if (model_former_position(l, s->now[a]) < MODEL_REMEMBERS)
+                        fail_run(r, "s%02d remembers an address that it has", i);
+        if (!is_known)
+                return;
+        if (l->n != expected.n || memcmp(l->v, expected.v, (size_t)l->n * sizeof(l->v[0])) != 0)
+                fail_run(r, "s%02d remembers the wrong addresses of family %d", i, v6);
+}
+
+static void check_returned(struct run *r, int i)
+{
+        const struct model_svc *s = &r->m.svcs[i];
+        char ip[32];
+
+        if (s->n_ips > 0 || r->may_collide[i])
+                return;
+        for (int a = 0; a < s->n_now; a++) {
+                const struct model_former *l = &s->was_former[s->now[a] >= MODEL_V6];
+                const int position = model_former_position(l, s->now[a]);
+                const int free_ip = model_first_free_former(&r->m, s, l);
+                const int free_position = model_former_position(l, free_ip);
+
+                if (model_had(s, s->now[a]) || r->injected_ip[i] == s->now[a])
+                        continue;
+                r->n_returned += position < MODEL_REMEMBERS;
+                if (free_position < position)
+                        fail_run(r, "s%02d did not get %s back", i, model_ip_text(free_ip, ip));
         }
 }
 
@@ -1040,6 +1118,9 @@ static void check_all(struct run *r)
                 check_unique(r, i);
                 check_valid(r, i);
                 check_kept(r, i);
+                check_remembered(r, i, false);
+                check_remembered(r, i, true);
+                check_returned(r, i);
                 check_second_family(r, i);
                 check_not_starved(r, i);
                 r->n_assigned += s->n_was == 0 && s->n_now > 0;
@@ -1080,8 +1161,10 @@ static void run_model(uint64_t seed, unsigned n_ops, uint64_t orphan_ms)
                 if (r->op % 16 == 0)
                         ipam_audit(r->w.m);
         }
-        if (n_ops >= 10000 && (r->n_assigned < n_ops / 20 || r->n_moved < n_ops / 100))
-                fail_run(r, "too few changes: %zu assigned, %zu moved", r->n_assigned, r->n_moved);
+        if (n_ops >= 10000 &&
+                (r->n_assigned < n_ops / 20 || r->n_moved < n_ops / 100 || r->n_returned < n_ops / 200))
+                fail_run(r, "too few changes: %zu assigned, %zu moved, %zu returned", r->n_assigned,
+                        r->n_moved, r->n_returned);
         ipam_free(r->standby);
         ipam_fixture_fini(&r->w);
         free(r);

@@ -2,6 +2,7 @@
 /* Tests the planner with the scripts in test/unit/golden/plan. Commands in addition to those of
  * test/lib/ipam/fixture.h:
  *   plan KEY...       plan the Services in order and store their writes
+ *   do KEY...         the same without output
  *   drain             plan all Services that the allocator reports as runnable
  *   restart [N]       create a new allocator, claim, and plan all Services in an order that depends
  *                     on N; Services without a write or an event are not printed
@@ -9,6 +10,8 @@
  *   wipe KEY          another client clears the status and the pool annotation
  *   replace KEY       another client replaces the object, which drops the pool annotation
  *   refused KEY TEXT  store a False condition with the message TEXT, as an earlier version did
+ *   settle            like drain, but print only each Service's IPs, and its former ones in brackets
+ *   early KEY         allocate without a plan, as for a Service whose write is in flight
  *   stale, fresh      stop or resume storing writes in the cache
  *   follow            set plan_conf.follows_status
  *   logs              also print log entries
@@ -59,6 +62,35 @@ static void do_drain(struct ipam_fixture *w)
                 buf_adds(&w->out, "nobody");
 }
 
+static void do_settle(struct ipam_fixture *w)
+{
+        do_drain(w);
+        buf_reset(&w->out);
+        for (size_t i = 0; i < w->n_svcs; i++) {
+                const struct service *s = ipam_fixture_service(&w->svcs[i]);
+                const char *former = strchr(former_ips_message(s), ':');
+
+                buf_addf(&w->out, "%s%s", i ? "\n" : "", s->meta.name);
+                for (size_t k = 0; k < s->n_ingress; k++)
+                        buf_addf(&w->out, " %s", s->ingress[k].ip);
+                if (former)
+                        buf_addf(&w->out, " (%s)", former + 2);
+        }
+}
+
+static void do_quiet_plans(struct ipam_fixture *w, char *args)
+{
+        do_plans(w, args);
+        buf_reset(&w->out);
+}
+
+static void do_early(struct ipam_fixture *w, const char *key)
+{
+        const struct plan_input in = { .service = ipam_fixture_service(ipam_fixture_find_svc(w, key)) };
+
+        plan_allocate_only(w->m, &w->conf, &in, w->now_ms);
+}
+
 static void do_restart(struct ipam_fixture *w, uint64_t seed)
 {
         size_t writes = w->n_writes, events = w->n_events, len;
@@ -95,7 +127,8 @@ static void do_wipe(struct ipam_fixture *w, const char *key)
 
         free(s->pool);
         free(s->condition);
-        s->pool = s->condition = NULL;
+        free(s->former_ips);
+        s->pool = s->condition = s->former_ips = NULL;
         ipam_fixture_set_status(w, key, NULL);
 }
 
@@ -131,6 +164,12 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 do_plans(w, args);
         else if (strcmp(verb, "drain") == 0)
                 do_drain(w);
+        else if (strcmp(verb, "do") == 0)
+                do_quiet_plans(w, args);
+        else if (strcmp(verb, "settle") == 0)
+                do_settle(w);
+        else if (strcmp(verb, "early") == 0)
+                do_early(w, full_key(key, args));
         else if (strcmp(verb, "restart") == 0)
                 do_restart(w, args ? strtoull(args, NULL, 10) : 1);
         else if (strcmp(verb, "status") == 0)
@@ -169,6 +208,7 @@ TRANSCRIPTS(plan, annotations, run_command)
 TRANSCRIPTS(plan, external_ips, run_command)
 TRANSCRIPTS(plan, node_pools, run_command)
 TRANSCRIPTS(plan, restores, run_command)
+TRANSCRIPTS(plan, former_ips, run_command)
 
 /* Another client chooses the length of the ingress list, and an arena that grows too large ends the process. */
 TEST(describing_a_long_ingress_list_takes_linear_memory)

@@ -55,6 +55,13 @@ static const struct {
         { OLD_ANNOTATION, { .pool_differs = true, .pool = "p" }, NULL,
                 "{\"metadata\":{\"resourceVersion\":\"77\",\"annotations\":{\"metallb.io/ip-allocated-from-pool\":"
                 "\"p\",\"metallb.universe.tf/ip-allocated-from-pool\":null}}}" },
+        { "former IPs", { .former_ips_differ = true, .former_ips = "x" }, NULL,
+                "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"type\":"
+                "\"metallb.io/FormerIPs\",\"status\":\"True\",\"reason\":\"Remembered\",\"message\":\"x\","
+                "\"lastTransitionTime\":\"2025-11-22T01:46:40Z\"}]}}" },
+        { "no former IPs any more", { .condition_differs = true, .former_ips_differ = true }, "True",
+                "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"$patch\":\"delete\","
+                "\"type\":\"metallb.io/IPAllocated\"},{\"$patch\":\"delete\",\"type\":\"metallb.io/FormerIPs\"}]}}" },
         { "condition alone, same status: the time stays",
                 { .condition_differs = true, .condition = &pool_full_condition }, "False",
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"type\":"
