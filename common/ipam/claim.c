@@ -132,3 +132,14 @@ size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips,
         ipam_svc_assign(m, s, q, to, n_kept, now_ms);
         return n_kept;
 }
+
+void ipam_explain_loss(
+        struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_rejection_list *rejections)
+{
+        struct ipam_rejection rejection;
+        struct ipam_target to;
+
+        rejection.reason = check_claim(m, ipam_svc_find(m, q->key), q, ip, &to, &rejection);
+        if (rejection.reason)
+                ipam_rejections_add(rejections, &rejection);
+}

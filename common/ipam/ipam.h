@@ -251,6 +251,10 @@ void ipam_get_former_ips(const struct ipam *m, const char *key, struct former_ip
 size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
         struct ipam_rejection_list *rejections);
 
+/* Adds to @rejections why ipam_claim() would not let the Service of @q keep @ip, if there is a reason. */
+void ipam_explain_loss(
+        struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_rejection_list *rejections);
+
 /* Allocates the requested addresses to a Service that was passed to ipam_claim(), starting from its current
  * addresses. Addresses that satisfy the request stay, missing families are added, and a requested address or
  * pool replaces the current one only if it is available. @q->error must be REQUEST_OK. Returns 0 if the
