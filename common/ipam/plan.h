@@ -170,6 +170,11 @@ const char *plan_format_record(
 const char *plan_explain_unrestored(struct arena *a, const struct ipam *m, const struct request *q,
         const struct ipam_assignment *assigned);
 
+/* Stores in @ret the addresses that the Service of @q had, in @before or in its status, and has no longer. A pool is ""
+ * if it is unknown. */
+void plan_find_released(struct ipam_assignment *ret, const struct ipam *m, const struct request *q,
+        const struct ipam_assignment *before);
+
 /* Plans the deletion of the Service @key ("namespace/name"). The rules of plan_service() apply; the plan
  * never needs a write. */
 void plan_deleted(struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms);
