@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The `who` command, which explains the state of one IP: which Services have it and which node announces it.
+/* The `who` command, which explains the state of one IP: which Services have or had it, and which node announces it.
  * Pure: no I/O, clock or logging. */
 #include <errno.h>
 
@@ -35,6 +35,22 @@ static bool is_in_external_ips(const struct model_service *s, const struct ip *i
                 if (ip_equal(x, ip))
                         return true;
         return false;
+}
+
+static bool is_former_ip(const struct model_service *s, const struct ip *ip)
+{
+        const struct former_ips l = former_ips_parse(former_ips_message(s->object));
+
+        /* The list is out of date if another controller has given the IP back. */
+        return former_ips_has(&l, ip) && !service_find_ingress(s->object->ingress, s->object->n_ingress, ip);
+}
+
+static void print_former_owners(
+        struct cli_output *out, struct model *m, const struct ip *ip, const char *text)
+{
+        for (const struct model_service *s = m->services; s; s = s->hh.next)
+                if (is_former_ip(s, ip))
+                        cli_print_line(out, CLI_COLOR_WARN, "%s is a former IP of %s", text, s->key);
 }
 
 static void print_unclaimed_ip(
@@ -105,6 +121,11 @@ static int print_document(struct cli_output *out, struct model *m, const struct 
                 if (is_in_external_ips(s, ip))
                         encode_string(&d, NULL, s->key);
         encode_close(&d, ']');
+        encode_open(&d, "formerIPOf", '[');
+        for (const struct model_service *s = m->services; s; s = s->hh.next)
+                if (is_former_ip(s, ip))
+                        encode_string(&d, NULL, s->key);
+        encode_close(&d, ']');
         encode_open(&d, "services", '[');
         for (struct model_service *s = m->services; s && r == 0; s = s->hh.next) {
                 struct diagnose_result result;
@@ -122,23 +143,16 @@ static int print_document(struct cli_output *out, struct model *m, const struct 
         return r;
 }
 
-int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, struct err *e)
+static int print_owners(struct cli_output *out, struct model *m, const struct ip *ip, const char *text)
 {
-        const struct model_address *at;
-        struct ip ip;
+        const struct model_address *at = model_find_address(m, ip);
 
-        if (ip_parse(&ip, address) < 0)
-                return err_set(
-                        e, -EINVAL, "\"%s\" is not an IP address. For a Service name, use `why`", address);
-        if (cli_is_document(out))
-                return print_document(out, m, &ip);
-        at = model_find_address(m, &ip);
         if (!at) {
                 bool has_other_owner = false;
-                int r = print_other_owners(out, m, &ip, address, &has_other_owner);
+                int r = print_other_owners(out, m, ip, text, &has_other_owner);
 
                 if (r == 0)
-                        print_unclaimed_ip(out, m, &ip, address, has_other_owner);
+                        print_unclaimed_ip(out, m, ip, text, has_other_owner);
                 return r;
         }
         for (const struct model_claim *c = at->claims; c; c = c->next) {
@@ -155,4 +169,19 @@ int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, st
                         }
         }
         return 0;
+}
+
+int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, struct err *e)
+{
+        struct ip ip;
+        int r;
+
+        if (ip_parse(&ip, address) < 0)
+                return err_set(
+                        e, -EINVAL, "\"%s\" is not an IP address. For a Service name, use `why`", address);
+        if (cli_is_document(out))
+                return print_document(out, m, &ip);
+        r = print_owners(out, m, &ip, address);
+        print_former_owners(out, m, &ip, address);
+        return r;
 }

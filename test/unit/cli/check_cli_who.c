@@ -63,6 +63,35 @@ static const struct {
                 "shop/web: fd00::1 is announced by n1; " OFF_SUBNET_NOTE "\n\nRANK" },
 };
 
+#define FORMER_OWNER(name, type, ips, status) \
+        "---\napiVersion: v1\nkind: Service\nmetadata: {name: " name ", namespace: a}\nspec: {type: " type \
+        "}\nstatus: {conditions: [{type: metallb.io/FormerIPs, status: 'True', message: 'Most recent first: " ips \
+        "'}]" status "}\n"
+
+TEST(who_names_the_services_that_had_the_ip, .rows = 2)
+{
+        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        struct cli_output p = { .buf = &out, .format = _i ? CLI_FORMAT_JSON : CLI_FORMAT_TEXT };
+        struct snapshot s;
+        struct model m;
+
+        fixture_build(&s,
+                FORMER_OWNER("had", "ClusterIP", "10.0.0.2, 10.0.0.1", "")
+                        FORMER_OWNER("other", "ClusterIP", "10.0.0.11", "") FORMER_OWNER("has",
+                                "LoadBalancer", "10.0.0.1", ", loadBalancer: {ingress: [{ip: 10.0.0.1}]}"));
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        p.arena = m.arena;
+        ck_assert_int_eq(cli_cmd_who(&p, &m, "10.0.0.1", NULL), 0);
+        if (_i)
+                ck_assert_msg(strstr(buf_str(&out), "\"formerIPOf\": [\n        \"a/had\"\n    ]"), "%s",
+                        buf_str(&out));
+        else
+                ck_assert_str_eq(
+                        strstr(buf_str(&out), "10.0.0.1 is a former"), "10.0.0.1 is a former IP of a/had\n");
+        model_fini(&m);
+        snapshot_fini(&s);
+}
+
 TEST(who_describes_the_given_ip, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
