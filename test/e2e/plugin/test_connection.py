@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that the plugin treats proxies, certificates and credential plugins as kubectl does."""
+from __future__ import annotations
+
+import base64
+import contextlib
+import json
+import select
+import socket
+import socketserver
+import ssl
+from typing import Any
+
+import pytest
+
+from test.e2e.access import test_api_access
+from test.e2e.access.test_api_access import NAME, assert_both_work, assert_lists_the_pool, plugin, run, serve, write_kubeconfig
+from test.lab.lab import API_PORT, Lab
+
+LAB = {"nodes": 1}
+PROGRAMS = REVIVE = False
+DEAD_PROXY = "http://me:secret@127.0.0.1:1"
+
+pool = test_api_access.pool
+
+
+# ---- proxies ----
+
+def accept_socks5(client: socket.socket) -> bool:
+    def field() -> bytes:
+        return client.recv(client.recv(1)[0])
+    client.recv(1), field()
+    client.sendall(b"\5\2")  # username and password, RFC 1929
+    login = client.recv(1), field(), field()
+    client.sendall(b"\1\0")
+    target = client.recv(4), field(), client.recv(2)
+    client.sendall(b"\5\0\0\1" + bytes(6))
+    return login[1:] == (b"me", b"a@b") and target[:2] == (b"\5\1\0\3", NAME.encode())
+
+
+def accept_connect(client: socket.socket) -> bool:
+    head = b""
+    while not head.endswith(b"\r\n\r\n") and (byte := client.recv(1)):
+        head += byte
+    client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+    return head.startswith(f"CONNECT {NAME}:{API_PORT} ".encode()) and base64.b64encode(b"me:a@b") in head
+
+
+@pytest.mark.parametrize("scheme", ["http", "https", "socks5"])
+@pytest.mark.parametrize("source", ["HTTPS_PROXY", "proxy-url"])
+def test_proxy_resolves_the_server_name(lab: Lab, scheme: str, source: str) -> None:
+    def relay(client: socket.socket, _: Any) -> None:
+        if scheme == "https":
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(lab.dir / "pki/server.crt", lab.dir / "pki/server.key")
+            client = tls.wrap_socket(client, server_side=True)
+        with lab.sandbox.in_netns(lab.cp.name):
+            server = socket.create_connection(("127.0.0.1", API_PORT))
+        with client, server, contextlib.suppress(OSError):
+            is_open = (accept_socks5 if scheme == "socks5" else accept_connect)(client)
+            while is_open:
+                ready = select.select([client, server], [], [])[0][0]
+                data = ready.recv(65536)
+                (server if ready is client else client).sendall(data)
+                is_open = bool(data)
+
+    with serve(lab, socketserver.ThreadingTCPServer, 0, relay) as port:
+        url = f"{scheme}://me:a%40b@127.0.0.1:{port}"
+        cluster, env = ({source: url}, {"NO_PROXY": "*"}) if source == "proxy-url" else ({}, {source: url})
+        path = write_kubeconfig(lab, lab.dir / "config", {"server": f"https://{NAME}:{API_PORT}", **cluster})
+        assert_both_work(lab, {"KUBECONFIG": path, **env})
+
+
+@pytest.mark.parametrize("cluster,env", [
+    ({}, {"ALL_PROXY": DEAD_PROXY}),
+    ({}, {"HTTPS_PROXY": DEAD_PROXY, "NO_PROXY": "{ip}:{port}"}),
+    ({}, {"HTTPS_PROXY": DEAD_PROXY, "NO_PROXY": "{ip}", "no_proxy": "other"}),
+    ({"tls-server-name": NAME}, {"HTTPS_PROXY": DEAD_PROXY, "NO_PROXY": "{ip}"})])
+def test_proxy_is_bypassed(lab: Lab, cluster: dict[str, str], env: dict[str, str]) -> None:
+    env = {name: value.format(ip=lab.cp.ip, port=API_PORT) for name, value in env.items()}
+    assert_both_work(lab, {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", cluster), **env})
+
+
+def test_errors_name_the_proxy_without_its_password(lab: Lab) -> None:
+    env = {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", {})}
+    with lab.sandbox.in_netns(lab.cp.name):
+        silent = socket.create_server(("127.0.0.1", 0))
+    with silent:
+        for port, timeout in ((1, 15), (silent.getsockname()[1], 1), (silent.getsockname()[1], 15)):
+            r = run(lab, [*plugin(lab), f"--timeout={timeout}"], {**env, "HTTPS_PROXY": f"me:secret@127.0.0.1:{port}"})
+            assert r.stderr.endswith(f" (via proxy http://127.0.0.1:{port} from HTTPS_PROXY)\n"), r.stderr
+            assert r.stderr.count("via proxy") == 1 and "secret" not in r.stderr, r.stderr
+    r = run(lab, plugin(lab), {**env, "HTTPS_PROXY": "http://me:secret/@127.0.0.1:1"})
+    assert "HTTPS_PROXY is not a valid proxy URL" in r.stderr and "secret" not in r.stderr, r.stderr
+
+
+# ---- certificates and credential plugins ----
+
+def test_ssl_cert_file_applies_only_without_a_ca_in_the_kubeconfig(lab: Lab) -> None:
+    env = {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", {"certificate-authority": ""})}
+    assert "certificate" in run(lab, plugin(lab), env).stderr
+    assert_both_work(lab, {**env, "SSL_CERT_FILE": str(lab.ca)})
+    lab.sandbox.run(["sh", "-ec", f"mkdir {lab.dir}/cas; cp {lab.ca} {lab.dir}/cas; openssl rehash {lab.dir}/cas"])
+    assert_both_work(lab, {**env, "SSL_CERT_DIR": f"{lab.dir}/missing:{lab.dir}/cas"})
+    lab.sandbox.run(["openssl", "req", "-x509", "-key", f"{lab.dir}/pki/sa.key", "-subj", "/CN=other", "-out", f"{lab.dir}/other.crt"])
+    write_kubeconfig(lab, lab.dir / "config", {"certificate-authority": f"{lab.dir}/other.crt"})
+    assert "certificate" in run(lab, plugin(lab), {**env, "SSL_CERT_FILE": str(lab.ca)}).stderr
+
+
+def credential_plugin(lab: Lab, cluster: dict[str, Any]) -> dict[str, str]:
+    """Sets up a credential plugin that saves its input in the file exec-info. Returns the environment that selects it."""
+    version, login = "client.authentication.k8s.io/v1", lab.dir / "login"
+    response = json.dumps({"kind": "ExecCredential", "apiVersion": version, "status": {"token": lab.tokens["admin"]}})
+    login.write_text(f"#!/bin/sh\nprintf %s \"$KUBERNETES_EXEC_INFO\" >{lab.dir}/exec-info\necho '{response}'\n")
+    login.chmod(0o700)
+    (lab.dir / "exec-info").unlink(missing_ok=True)
+    return {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", cluster, {"exec": {
+        "apiVersion": version, "command": "./login", "provideClusterInfo": True, "interactiveMode": "Never"}})}
+
+
+def test_credential_plugin_gets_the_cluster_extension(lab: Lab) -> None:
+    config = {"audience": "lab", "scopes": ["a", 1]}
+    assert_both_work(lab, credential_plugin(lab, {"extensions": [
+        {"name": "other", "extension": {"a": "b"}}, {"name": "client.authentication.k8s.io/exec", "extension": config}]}))
+    assert json.loads((lab.dir / "exec-info").read_text())["spec"]["cluster"].get("config") == config
+
+
+def test_kuberc_forbids_a_credential_plugin(lab: Lab) -> None:
+    kuberc = lab.dir / "kuberc"
+    env = {**credential_plugin(lab, {}), "KUBERC": str(kuberc)}
+    head = "apiVersion: kubectl.config.k8s.io/v1beta1\nkind: Preference\ncredentialPluginPolicy: "
+    kuberc.write_text(head + "DenyAll")
+    assert "credentialPluginPolicy forbids" in run(lab, plugin(lab), env).stderr
+    assert not (lab.dir / "exec-info").exists()
+    kuberc.write_text(head + f"Allowlist\ncredentialPluginAllowlist: [{{command: {lab.dir}/login}}]")
+    assert_lists_the_pool(run(lab, plugin(lab), env))
