@@ -89,6 +89,8 @@ SIMWRAP := swim_self_alive_msg swim_handle_ack swim_queue_retransmit_limit swim_
 LABTOOLS := $(patsubst test/lab/%.c,$(BIN)/lab/%,$(wildcard test/lab/*.c))
 CLUSTER := $(patsubst test/cluster/%.c,$(BIN)/cluster/%,$(wildcard test/cluster/*.c))
 INTEROP := $(patsubst test/interop/%.c,$(BIN)/interop/%,$(wildcard test/interop/*.c))
+# The plugin as users build it, with the system's libcurl. That has other features and defaults than the minimal one.
+SYSTEM_PLUGIN := $(BIN)/system-libcurl/kubectl-metallb
 # Every unit test links these objects, which replace library functions. The fixtures are in an archive, because linking all of them
 # would pull the whole project into each test.
 HOOKS   := $(patsubst %,$(O)/test/lib/%.o,clock keys)
@@ -186,7 +188,7 @@ deps-all: ## install what make test-all and make bench need
 	$(Q)test/deps --all
 lint: export WERROR := 1
 fuzzers: $(FUZZERS)
-labtools: $(LABTOOLS) $(CLUSTER) $(INTEROP)
+labtools: $(LABTOOLS) $(CLUSTER) $(INTEROP) $(SYSTEM_PLUGIN)
 list-parts: # for the matrix of the nightly workflow
 	@python3 -m test.run --list
 
@@ -282,6 +284,9 @@ $(CLUSTER): $(BIN)/cluster/%: test/cluster/%.c # static, for an image without li
 $(INTEROP): $(BIN)/interop/%: $(O)/test/interop/%.o $(O)/speaker.a $(O)/common.a
 	$(LINK)
 	$(Q)$(CC) $(LDALL) -o $@ $^ $(LIBS)
+$(SYSTEM_PLUGIN): $(O)/cli/main.o $(O)/cli.a $(O)/common.a
+	$(LINK)
+	$(Q)$(CC) $(LDALL) $(FASTLD) -o $@ $^ $(LIBS)
 $(O)/%.o: %.c $(O)/flags
 	@mkdir -p $(@D); $(if $(V),,echo '  CC    $<')
 	$(Q)$(CCACHE) $(CC) $(STRICT) $(CCALL) -MMD -MP -c -o $@ $< $(KEEP_WARNINGS)

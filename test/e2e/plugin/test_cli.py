@@ -471,43 +471,6 @@ def test_unreachable_api_server_gives_a_one_line_error(lab: Lab) -> None:
     assert text.count("\n") == 1
 
 
-LOGIN = """#!/bin/sh
-case $KUBERNETES_EXEC_INFO in *'"server":"https://127.0.0.1:'*) ;; *) exit 3;; esac
-echo run >>"$(dirname "$0")/logins"
-echo '{"kind":"ExecCredential","apiVersion":"client.authentication.k8s.io/v1","status":{"token":"TOKEN"}}'
-"""
-
-
-def login(lab: Lab, token: str) -> None:
-    path = lab.dir / "login"
-    path.write_text(LOGIN.replace("TOKEN", token))
-    path.chmod(0o700)
-    (lab.dir / "logins").unlink(missing_ok=True)
-
-
-def test_exec_credential_plugin_and_context_flag(web: Lab) -> None:
-    """Uses an exec credential plugin, as EKS, GKE and OIDC do, and a context other than the current one."""
-    server = {"server": f"https://127.0.0.1:{API_PORT}", "certificate-authority": str(web.ca)}
-    plugin = {"apiVersion": "client.authentication.k8s.io/v1", "command": "./login", "provideClusterInfo": True,
-              "interactiveMode": "Never"}
-    kubeconfig = web.dir / "kubeconfig-exec"
-    kubeconfig.write_text(json.dumps({
-        "apiVersion": "v1", "kind": "Config", "current-context": "nobody", "clusters": [{"name": "c", "cluster": server}],
-        "users": [{"name": "nobody", "user": {"token": "nonsense"}}, {"name": "me", "user": {"exec": plugin}}],
-        "contexts": [{"name": n, "context": {"cluster": "c", "user": n}} for n in ("nobody", "me")]}))
-    me = ("pools", "--kubeconfig", str(kubeconfig), "--context", "me")
-    login(web, web.tokens["admin"])
-    unauthorized = "kubectl metallb: the API server at https://127.0.0.1:6443 rejected the credentials: "
-    assert plugin_output(web, "pools", "--kubeconfig", str(kubeconfig), code=1).startswith(unauthorized)
-    assert "lan" in plugin_output(web, *me)
-    assert (web.dir / "logins").read_text() == "run\n"
-    login(web, "nonsense")
-    assert plugin_output(web, *me, code=1).startswith(unauthorized)
-    (web.dir / "login").unlink()
-    text = plugin_output(web, *me, code=1)
-    assert text.startswith("kubectl metallb: ") and "cannot be run: " in text and text.count("\n") == 1, text
-
-
 def test_status_watch_prints_only_changes(web: Lab) -> None:
     """The watch prints each change once, reports an unreachable API server in one line, and keeps running."""
     out = (web.dir / "watched").open("w+")

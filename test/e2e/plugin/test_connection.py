@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that the plugin treats proxies, certificates and credential plugins as kubectl does."""
+"""Tests that the plugin treats proxies, certificates and credential plugins as kubectl does. Each test runs twice: with the minimal
+libcurl of the releases, and with the system's, which `make plugin` links on a user's machine."""
 from __future__ import annotations
 
 import base64
@@ -9,19 +10,33 @@ import select
 import socket
 import socketserver
 import ssl
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from test.e2e.access import test_api_access
-from test.e2e.access.test_api_access import NAME, assert_both_work, assert_lists_the_pool, plugin, run, serve, write_kubeconfig
+from test.e2e.access.test_api_access import NAME, Result, assert_both_work, assert_lists_the_pool, plugin, run, serve, write_kubeconfig
 from test.lab.lab import API_PORT, Lab
 
-LAB = {"nodes": 1}
+LAB = {"nodes": 0}
 PROGRAMS = REVIVE = False
 DEAD_PROXY = "http://me:secret@127.0.0.1:1"
 
 pool = test_api_access.pool
+
+
+@pytest.fixture(autouse=True, params=["minimal", "system"])
+def libcurl(lab: Lab, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    if request.param == "system":
+        monkeypatch.setattr(lab, "build", lab.build / "system-libcurl")
+        assert b"libcurl.so" in (lab.build / "kubectl-metallb").read_bytes()
+
+
+def error_of(r: Result) -> str:
+    assert r.returncode == 1, r.stdout + r.stderr
+    return r.stderr
 
 
 # ---- proxies ----
@@ -46,18 +61,21 @@ def accept_connect(client: socket.socket) -> bool:
     return head.startswith(f"CONNECT {NAME}:{API_PORT} ".encode()) and base64.b64encode(b"me:a@b") in head
 
 
-@pytest.mark.parametrize("scheme", ["http", "https", "socks5"])
-@pytest.mark.parametrize("source", ["HTTPS_PROXY", "proxy-url"])
-def test_proxy_resolves_the_server_name(lab: Lab, scheme: str, source: str) -> None:
+@contextlib.contextmanager
+def proxy(lab: Lab, scheme: str, certificates: Path) -> Iterator[tuple[str, list[bool]]]:
+    """Runs a proxy for the API server. Yields its URL, and a list that says for each client whether it sent the password."""
+    logins: list[bool] = []
+
     def relay(client: socket.socket, _: Any) -> None:
-        if scheme == "https":
-            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            tls.load_cert_chain(lab.dir / "pki/server.crt", lab.dir / "pki/server.key")
-            client = tls.wrap_socket(client, server_side=True)
-        with lab.sandbox.in_netns(lab.cp.name):
-            server = socket.create_connection(("127.0.0.1", API_PORT))
-        with client, server, contextlib.suppress(OSError):
+        with contextlib.suppress(OSError), contextlib.ExitStack() as sockets:
+            if scheme == "https":
+                tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+                tls.load_cert_chain(certificates / "server.crt", certificates / "server.key")
+                client = sockets.enter_context(tls.wrap_socket(client, server_side=True))
+            with lab.sandbox.in_netns(lab.cp.name):
+                server = sockets.enter_context(socket.create_connection(("127.0.0.1", API_PORT)))
             is_open = (accept_socks5 if scheme == "socks5" else accept_connect)(client)
+            logins.append(is_open)
             while is_open:
                 ready = select.select([client, server], [], [])[0][0]
                 data = ready.recv(65536)
@@ -65,7 +83,13 @@ def test_proxy_resolves_the_server_name(lab: Lab, scheme: str, source: str) -> N
                 is_open = bool(data)
 
     with serve(lab, socketserver.ThreadingTCPServer, 0, relay) as port:
-        url = f"{scheme}://me:a%40b@127.0.0.1:{port}"
+        yield f"{scheme}://me:a%40b@127.0.0.1:{port}", logins
+
+
+@pytest.mark.parametrize("scheme", ["http", "https", "socks5"])
+@pytest.mark.parametrize("source", ["HTTPS_PROXY", "proxy-url"])
+def test_proxy_resolves_the_server_name(lab: Lab, scheme: str, source: str) -> None:
+    with proxy(lab, scheme, lab.ca.parent) as (url, _):
         cluster, env = ({source: url}, {"NO_PROXY": "*"}) if source == "proxy-url" else ({}, {source: url})
         path = write_kubeconfig(lab, lab.dir / "config", {"server": f"https://{NAME}:{API_PORT}", **cluster})
         assert_both_work(lab, {"KUBECONFIG": path, **env})
@@ -94,18 +118,20 @@ def test_errors_name_the_proxy_without_its_password(lab: Lab) -> None:
     assert "HTTPS_PROXY is not a valid proxy URL" in r.stderr and "secret" not in r.stderr, r.stderr
 
 
-# ---- certificates and credential plugins ----
+# ---- certificates ----
 
 def test_ssl_cert_file_applies_only_without_a_ca_in_the_kubeconfig(lab: Lab) -> None:
     env = {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", {"certificate-authority": ""})}
     assert "certificate" in run(lab, plugin(lab), env).stderr
     assert_both_work(lab, {**env, "SSL_CERT_FILE": str(lab.ca)})
-    lab.sandbox.run(["sh", "-ec", f"mkdir {lab.dir}/cas; cp {lab.ca} {lab.dir}/cas; openssl rehash {lab.dir}/cas"])
+    lab.sandbox.run(["sh", "-ec", f"mkdir -p {lab.dir}/cas; cp {lab.ca} {lab.dir}/cas; openssl rehash {lab.dir}/cas"])
     assert_both_work(lab, {**env, "SSL_CERT_DIR": f"{lab.dir}/missing:{lab.dir}/cas"})
     lab.sandbox.run(["openssl", "req", "-x509", "-key", f"{lab.dir}/pki/sa.key", "-subj", "/CN=other", "-out", f"{lab.dir}/other.crt"])
     write_kubeconfig(lab, lab.dir / "config", {"certificate-authority": f"{lab.dir}/other.crt"})
     assert "certificate" in run(lab, plugin(lab), {**env, "SSL_CERT_FILE": str(lab.ca)}).stderr
 
+
+# ---- credential plugins ----
 
 def credential_plugin(lab: Lab, cluster: dict[str, Any]) -> dict[str, str]:
     """Sets up a credential plugin that saves its input in the file exec-info. Returns the environment that selects it."""
@@ -134,3 +160,40 @@ def test_kuberc_forbids_a_credential_plugin(lab: Lab) -> None:
     assert not (lab.dir / "exec-info").exists()
     kuberc.write_text(head + f"Allowlist\ncredentialPluginAllowlist: [{{command: {lab.dir}/login}}]")
     assert_lists_the_pool(run(lab, plugin(lab), env))
+
+
+LOGIN = """#!/bin/sh
+case $KUBERNETES_EXEC_INFO in *'"server":"https://127.0.0.1:'*) ;; *) exit 3;; esac
+echo run >>"$(dirname "$0")/logins"
+echo '{"kind":"ExecCredential","apiVersion":"client.authentication.k8s.io/v1","status":{"token":"TOKEN"}}'
+"""
+
+
+def login(lab: Lab, token: str) -> None:
+    path = lab.dir / "login"
+    path.write_text(LOGIN.replace("TOKEN", token))
+    path.chmod(0o700)
+    (lab.dir / "logins").unlink(missing_ok=True)
+
+
+def test_exec_credential_plugin_and_context_flag(lab: Lab) -> None:
+    """Uses an exec credential plugin, as EKS, GKE and OIDC do, and a context other than the current one."""
+    server = {"server": f"https://127.0.0.1:{API_PORT}", "certificate-authority": str(lab.ca)}
+    command = {"apiVersion": "client.authentication.k8s.io/v1", "command": "./login", "provideClusterInfo": True,
+               "interactiveMode": "Never"}
+    kubeconfig = lab.dir / "kubeconfig-exec"
+    kubeconfig.write_text(json.dumps({
+        "apiVersion": "v1", "kind": "Config", "current-context": "nobody", "clusters": [{"name": "c", "cluster": server}],
+        "users": [{"name": "nobody", "user": {"token": "nonsense"}}, {"name": "me", "user": {"exec": command}}],
+        "contexts": [{"name": n, "context": {"cluster": "c", "user": n}} for n in ("nobody", "me")]}))
+    env, me = {"KUBECONFIG": str(kubeconfig)}, [*plugin(lab), "--context", "me"]
+    login(lab, lab.tokens["admin"])
+    unauthorized = "kubectl metallb: the API server at https://127.0.0.1:6443 rejected the credentials: "
+    assert error_of(run(lab, [*plugin(lab), "--kubeconfig", str(kubeconfig)], {})).startswith(unauthorized)
+    assert_lists_the_pool(run(lab, me, env))
+    assert (lab.dir / "logins").read_text() == "run\n"
+    login(lab, "nonsense")
+    assert error_of(run(lab, me, env)).startswith(unauthorized)
+    (lab.dir / "login").unlink()
+    text = error_of(run(lab, me, env))
+    assert text.startswith("kubectl metallb: ") and "cannot be run: " in text and text.count("\n") == 1, text
