@@ -172,21 +172,29 @@ static bool set_blob(CURL *easy, CURLoption option, const char *text)
         return curl_easy_setopt(easy, option, &blob) == CURLE_OK;
 }
 
-/* Sets the CAs that the server and an https:// proxy are verified with. client-go uses the same for both. */
+static bool set_ca_dirs(CURL *easy, const char *dirs)
+{
+        return curl_easy_setopt(easy, CURLOPT_CAPATH, dirs) == CURLE_OK &&
+                curl_easy_setopt(easy, CURLOPT_PROXY_CAPATH, dirs) == CURLE_OK;
+}
+
+/* Sets the CAs that the server and an https:// proxy are verified with. client-go uses the same for both.
+ *
+ * If the configuration names a CA, only that CA is trusted. A blob replaces libcurl's default file of CAs, but
+ * not its default directory. That becomes a path without certificates, because NULL restores the default in
+ * newer versions of libcurl. */
 static bool build_trust(CURL *easy, const struct kube_transport *t)
 {
         const char *ca = creds_text(t->creds, CREDS_CA);
 
         if (ca)
                 return set_blob(easy, CURLOPT_CAINFO_BLOB, ca) &&
-                        set_blob(easy, CURLOPT_PROXY_CAINFO_BLOB, ca);
+                        set_blob(easy, CURLOPT_PROXY_CAINFO_BLOB, ca) && set_ca_dirs(easy, "/dev/null");
         if (t->system_ca_file &&
                 (curl_easy_setopt(easy, CURLOPT_CAINFO, t->system_ca_file) != CURLE_OK ||
                         curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, t->system_ca_file) != CURLE_OK))
                 return false;
-        return !t->system_ca_dirs ||
-                (curl_easy_setopt(easy, CURLOPT_CAPATH, t->system_ca_dirs) == CURLE_OK &&
-                        curl_easy_setopt(easy, CURLOPT_PROXY_CAPATH, t->system_ca_dirs) == CURLE_OK);
+        return !t->system_ca_dirs || set_ca_dirs(easy, t->system_ca_dirs);
 }
 
 static bool build_tls(CURL *easy, const struct kube_transport *t)

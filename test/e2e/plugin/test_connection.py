@@ -7,9 +7,11 @@ import base64
 import contextlib
 import json
 import select
+import shutil
 import socket
 import socketserver
 import ssl
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -18,7 +20,8 @@ import pytest
 
 from test.e2e.access import test_api_access
 from test.e2e.access.test_api_access import NAME, Result, assert_both_work, assert_lists_the_pool, plugin, run, serve, write_kubeconfig
-from test.lab.lab import API_PORT, Lab
+from test.lab import pki
+from test.lab.lab import API_PORT, Lab, tool
 
 LAB = {"nodes": 0}
 PROGRAMS = REVIVE = False
@@ -32,6 +35,24 @@ def libcurl(lab: Lab, request: pytest.FixtureRequest, monkeypatch: pytest.Monkey
     if request.param == "system":
         monkeypatch.setattr(lab, "build", lab.build / "system-libcurl")
         assert b"libcurl.so" in (lab.build / "kubectl-metallb").read_bytes()
+
+
+def make_ca(lab: Lab, name: str) -> Path:
+    """Returns the directory of a new CA, and of a server certificate that it has signed. Each CA needs its own name, because OpenSSL
+    searches no directory for an issuer whose name it already knows."""
+    directory = Path(tempfile.mkdtemp(dir=lab.dir))
+    ca, ca_key = f"{directory}/ca.crt", f"{directory}/ca.key"
+    request = ["openssl", "req", "-x509", *pki.KEY]
+    lab.sandbox.run([*request, "-keyout", ca_key, "-out", ca, "-subj", f"/CN={name}"])
+    lab.sandbox.run([*request, "-keyout", f"{directory}/server.key", "-out", f"{directory}/server.crt", "-subj", "/CN=proxy",
+                     "-CA", ca, "-CAkey", ca_key, "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"])
+    return directory
+
+
+@pytest.fixture(scope="module")
+def public(shared_lab: Lab) -> Path:
+    """A CA that stands for a public one."""
+    return make_ca(shared_lab, "public")
 
 
 def error_of(r: Result) -> str:
@@ -119,6 +140,42 @@ def test_errors_name_the_proxy_without_its_password(lab: Lab) -> None:
 
 
 # ---- certificates ----
+
+def system_trusts(lab: Lab, bundle: list[Path], directory: list[Path]) -> list[str]:
+    """Returns an argv prefix that replaces the system's CAs, in a mount namespace of its own. The system has a bundle of CAs, and a
+    directory with one file for each."""
+    store = Path(tempfile.mkdtemp(dir=lab.dir))
+    for n, ca in enumerate(directory):
+        shutil.copy(ca, store / f"{n}.pem")
+    lab.sandbox.run(["openssl", "rehash", str(store)])
+    (store / "ca-certificates.crt").write_text("".join(ca.read_text() for ca in bundle))
+    return ["unshare", "--mount", "sh", "-ec", f'mount --bind {store} /etc/ssl/certs; exec "$@"', "sh"]
+
+
+def assert_both_refuse(lab: Lab, env: dict[str, str], prefix: list[str]) -> None:
+    assert "unknown authority" in error_of(run(lab, [*prefix, tool("kubectl"), "get", "--raw=/version"], env))
+    assert "certificate" in error_of(run(lab, [*prefix, *plugin(lab)], env))
+
+
+@pytest.mark.parametrize("field", ["certificate-authority", "certificate-authority-data"])
+def test_only_the_named_ca_is_trusted_for_the_server(lab: Lab, public: Path, field: str) -> None:
+    other = public / "ca.crt"
+    value = base64.b64encode(other.read_bytes()).decode() if field.endswith("-data") else str(other)
+    env = {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", {"certificate-authority": "", field: value})}
+    assert_both_refuse(lab, env, system_trusts(lab, [lab.ca], [lab.ca]))
+
+
+def test_only_the_named_ca_is_trusted_for_a_proxy(lab: Lab, public: Path) -> None:
+    system, both = system_trusts(lab, [public / "ca.crt"], [public / "ca.crt"]), lab.dir / "both.crt"
+    both.write_text(lab.ca.read_text() + (public / "ca.crt").read_text())
+    with proxy(lab, "https", public) as (url, logins):
+        cluster = {"server": f"https://{NAME}:{API_PORT}", "proxy-url": url}
+        env = {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", cluster)}
+        assert_both_refuse(lab, env, system)
+        assert not any(logins)
+        write_kubeconfig(lab, lab.dir / "config", {**cluster, "certificate-authority": str(both)})
+        assert_both_work(lab, env, system)
+
 
 def test_ssl_cert_file_applies_only_without_a_ca_in_the_kubeconfig(lab: Lab) -> None:
     env = {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", {"certificate-authority": ""})}
