@@ -86,18 +86,15 @@ static int set_server(struct kube_transport *t, CURLU *u, struct err *e)
         return 0;
 }
 
-/* As in Go, an unreadable $SSL_CERT_FILE is ignored, and a readable one does not replace the system's
- * directory of certificates. */
+/* As in Go, an unreadable $SSL_CERT_FILE is ignored, and only $SSL_CERT_DIR replaces the system's directory of
+ * certificates. That directory is always named, because not every libcurl has it as a default. */
 static void set_system_cas(struct kube_transport *t)
 {
         const char *file = getenv("SSL_CERT_FILE"), *dirs = getenv("SSL_CERT_DIR");
+        const bool has_file = file && access(file, R_OK) == 0, has_dirs = dirs && dirs[0] != '\0';
 
-        if (file && access(file, R_OK) == 0) {
-                t->system_ca_file = file;
-                t->system_ca_dirs = "/etc/ssl/certs";
-        }
-        if (dirs && dirs[0] != '\0')
-                t->system_ca_dirs = dirs;
+        t->system_ca_file = has_file ? file : NULL;
+        t->system_ca_dirs = has_dirs ? dirs : "/etc/ssl/certs";
 }
 
 int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
@@ -194,7 +191,7 @@ static bool build_trust(CURL *easy, const struct kube_transport *t)
                 (curl_easy_setopt(easy, CURLOPT_CAINFO, t->system_ca_file) != CURLE_OK ||
                         curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, t->system_ca_file) != CURLE_OK))
                 return false;
-        return !t->system_ca_dirs || set_ca_dirs(easy, t->system_ca_dirs);
+        return set_ca_dirs(easy, t->system_ca_dirs);
 }
 
 static bool build_tls(CURL *easy, const struct kube_transport *t)

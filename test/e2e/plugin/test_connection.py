@@ -177,6 +177,23 @@ def test_only_the_named_ca_is_trusted_for_a_proxy(lab: Lab, public: Path) -> Non
         assert_both_work(lab, env, system)
 
 
+@pytest.mark.parametrize("place", ["bundle", "directory"])
+def test_the_systems_cas_apply_if_none_is_named(lab: Lab, public: Path, place: str) -> None:
+    """One CA has signed the server's certificate, and another the proxy's."""
+    cas = [lab.ca, public / "ca.crt"]
+    system = system_trusts(lab, cas, []) if place == "bundle" else system_trusts(lab, [make_ca(lab, "unused") / "ca.crt"], cas)
+    with proxy(lab, "https", public) as (url, _):
+        cluster = {"server": f"https://{NAME}:{API_PORT}", "proxy-url": url, "certificate-authority": ""}
+        assert_both_work(lab, {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", cluster)}, system)
+
+
+def test_ssl_cert_dir_replaces_the_systems_directory(lab: Lab, public: Path) -> None:
+    env = {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", {"certificate-authority": ""})}
+    system = system_trusts(lab, [public / "ca.crt"], [lab.ca])
+    assert_both_refuse(lab, {**env, "SSL_CERT_DIR": str(public)}, system)
+    assert_both_work(lab, {**env, "SSL_CERT_DIR": ""}, system)
+
+
 def test_ssl_cert_file_applies_only_without_a_ca_in_the_kubeconfig(lab: Lab) -> None:
     env = {"KUBECONFIG": write_kubeconfig(lab, lab.dir / "config", {"certificate-authority": ""})}
     assert "certificate" in run(lab, plugin(lab), env).stderr
