@@ -227,6 +227,7 @@ static bool build_versioned_options(CURL *h)
  * - PIPEWAIT makes a transfer wait for a connection that is being established, so that all transfers share
  *   one HTTP/2 connection. The option is off without TLS, because sharing is then impossible and curl would
  *   only learn that from the first response.
+ * - As in Go, a SOCKS5 proxy is not offered GSS-API, which only some builds of libcurl have.
  * - Buffers are small, because responses are streamed. */
 static bool build_transport(CURL *h, const struct kube_transport *t)
 {
@@ -242,6 +243,7 @@ static bool build_transport(CURL *h, const struct kube_transport *t)
         /* PROXY and NOPROXY are set even if empty, because curl would otherwise read the environment. */
         return ok && curl_easy_setopt(h, CURLOPT_PROXY, t->proxy.url) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_NOPROXY, "") == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_SOCKS5_AUTH, (long)CURLAUTH_BASIC) == CURLE_OK &&
                 (!t->proxy_userinfo ||
                         curl_easy_setopt(h, CURLOPT_PROXYUSERPWD, t->proxy_userinfo) == CURLE_OK);
 }

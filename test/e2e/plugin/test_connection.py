@@ -26,6 +26,7 @@ from test.lab.lab import API_PORT, Lab, tool
 LAB = {"nodes": 0}
 PROGRAMS = REVIVE = False
 DEAD_PROXY = "http://me:secret@127.0.0.1:1"
+SOCKS5_GSSAPI = 1
 
 pool = test_api_access.pool
 
@@ -63,9 +64,12 @@ def error_of(r: Result) -> str:
 # ---- proxies ----
 
 def accept_socks5(client: socket.socket) -> bool:
+    """Refuses a client that offers GSS-API. A real proxy may prefer that method, which kubectl never offers."""
     def field() -> bytes:
         return client.recv(client.recv(1)[0])
-    client.recv(1), field()
+    _, methods = client.recv(1), field()
+    if SOCKS5_GSSAPI in methods:
+        return False
     client.sendall(b"\5\2")  # username and password, RFC 1929
     login = client.recv(1), field(), field()
     client.sendall(b"\1\0")
