@@ -25,6 +25,7 @@ from test.lab.lab import API_PORT, Lab, tool
 
 LAB = {"nodes": 0}
 PROGRAMS = REVIVE = False
+pytestmark = pytest.mark.gate
 DEAD_PROXY = "http://me:secret@127.0.0.1:1"
 SOCKS5_GSSAPI = 1
 
