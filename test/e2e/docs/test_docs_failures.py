@@ -120,12 +120,19 @@ def kube_proxy(lab: Lab, clone: Path) -> None:
                {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"config.conf": "strictARP: false"}}])
 
 
+def backed_up(lab: Lab, clone: Path) -> None:
+    native(lab, clone)
+    for name in ("backup.yaml", "services.txt"):
+        (clone / name).write_text("the previous backup\n")
+
+
 SAVE_BITNAMI, REPLACE_BITNAMI, *_ = blocks(*BITNAMI_STEPS, "sh")
 KEEP_FRRK8S, REPLACE_NODE, DELETE_FRRK8S = blocks("migrate-by-hand.md", "From FRR-K8s", "sh")
 IN_CLUSTER = {
     "save-bitnami": (SAVE_BITNAMI, bitnami), "replace-bitnami": (REPLACE_BITNAMI, bitnami),
     "keep-frr-k8s": (KEEP_FRRK8S, frrk8s), "replace-node": (REPLACE_NODE, frrk8s_kept), "delete-frr-k8s": (DELETE_FRRK8S, frrk8s_kept),
     "roll-back": (blocks("migrate-by-hand.md", "Rolling back", "sh")[0], migrated),
+    "backup": (blocks("operate.md", "Backup and restore", "sh")[0], backed_up),
     "bfd": (blocks("bgp.md", "BFD", "sh")[0], native),
     "strict-arp": (blocks("troubleshoot.md", "Every node replies: kube-proxy in IPVS mode", "sh")[0], kube_proxy)}
 IN_REPOSITORY = dict(zip(("forward", "back"), blocks(*PARENT_STEPS, "sh")))
@@ -140,7 +147,7 @@ def test_every_such_block_is_pasted() -> None:
 def test_a_failed_call_changes_nothing(lab: Lab, clone: Path, name: str) -> None:
     block, set_up = IN_CLUSTER[name]
     set_up(lab, clone)
-    files = list(clone.glob("*.yaml"))
+    files = [*clone.glob("*.yaml"), *clone.glob("*.txt")]
 
     def state() -> dict:
         return state_of(lab) | {path: path.read_text() for path in files}
@@ -151,6 +158,18 @@ def test_a_failed_call_changes_nothing(lab: Lab, clone: Path, name: str) -> None
         assert r.returncode != 0 and ERROR in r.stderr, text + r.stderr
     r = run_doc_command(lab, f"export KUBE_EDITOR='sed -i s/false/true/'\n{block}", clone)
     assert r.returncode == 0 and state() != before, f"the block works when it is pasted again: {r.stderr}"
+
+
+@pytest.mark.parametrize("number", [1, 2])
+def test_a_failed_backup_keeps_the_previous_one(lab: Lab, clone: Path, number: int) -> None:
+    """Does not depend on earlier_calls(), to which a redirection replaces nothing."""
+    block, set_up = IN_CLUSTER["backup"]
+    set_up(lab, clone)
+    files = [clone / "backup.yaml", clone / "services.txt"]
+    r = run_doc_command(lab, FAILING.format(tool="kubectl", number=number, calls=clone / "calls", error=ERROR) + block, clone)
+    assert r.returncode != 0 and [path.read_text() for path in files] == ["the previous backup\n"] * 2
+    assert run_doc_command(lab, block, clone).returncode == 0
+    assert not any("previous" in path.read_text() for path in files) and not list(clone.glob("*.new"))
 
 
 @pytest.mark.parametrize("environment", [

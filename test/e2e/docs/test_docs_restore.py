@@ -166,7 +166,7 @@ def backups() -> dict[str, Backup]:
         assert found["default", "dns"][0] == found["default", "mail"][0] and len(found["shop", "web"][0]) == 2
         for name, reader in READERS.items():
             paste(old, SAVE, **reader)
-            made[name] = Backup({file: (old.dir / file).read_text() for file in re.findall(r"> (\S+)", SAVE)}, found, configuration(old))
+            made[name] = Backup({file: (old.dir / file).read_text() for file in re.findall(r"> (\S+)\.new", SAVE)}, found, configuration(old))
     return made
 
 
