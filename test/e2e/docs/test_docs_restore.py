@@ -4,7 +4,6 @@ BGPPeers, and a garbage collector. Each application's own tool creates its Servi
 from __future__ import annotations
 
 import json
-import re
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,6 +17,18 @@ from test.lab.doc_commands import run_doc_command
 from test.lab.lab import NAMESPACE, Lab, tool, tools_dir
 
 BACKUP = ("operate.md", "Backup and restore")
+RESTORE = ("operate.md", "Restore in a new cluster")
+LACKING = ("operate.md", "A Service lacks its old IP")
+OTHER_TOOLS = ("operate.md", "Restore with other tools")
+# The backup in the manual of 1.5.6.
+RELEASED_SAVE = """\
+kubectl get ipaddresspools.metallb.io,l2advertisements.metallb.io,bgppeers.metallb.io,bgpadvertisements.metallb.io,\
+bfdprofiles.metallb.io,communities.metallb.io -n metallb-system -o yaml > backup.yaml &&
+  kubectl get services -A -o go-template='{{range .items}}{{if .status.loadBalancer.ingress}}{{.metadata.namespace}} {{.metadata.name}}
+  {{- range $key, $value := .metadata.annotations}}{{if eq (printf "%.8s" $key) "metallb."}} {{printf "%q: %q," $key $value}}{{end}}{{end}}
+{{end}}{{end}}' > services.txt
+"""
+FILES = ("backup.yaml", "services.txt")
 CALICO = """
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -28,14 +39,17 @@ spec:
   names: {kind: BGPPeer, plural: bgppeers, singular: bgppeer}
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
 """
+CLOSED_RANGES = ["10.98.0.0/28", "fd00:98::/124"]
 CONFIGURATION = [
+    ("v1beta1", "IPAddressPool", "closed", {"addresses": CLOSED_RANGES, "autoAssign": False}),
     ("v1beta1", "IPAddressPool", "routed", {"addresses": ["10.99.0.0/28", "fd00:99::/124"]}),
     ("v1beta1", "L2Advertisement", "lan", {"ipAddressPools": ["routed"]}),
     ("v1beta1", "Community", "names", {"communities": [{"name": "internal", "value": "64500:1"}]}),
     ("v1beta2", "BGPPeer", "router", {"myASN": 64500, "peerASN": 64501, "peerAddress": "10.4.0.201", "enableGracefulRestart": True}),
     ("v1beta1", "BGPAdvertisement", "routed", {"ipAddressPools": ["routed"], "peers": ["router"], "communities": ["internal"]})]
 WRITTEN_BY_THE_PROGRAMS = {"ConfigurationState", "ServiceL2Status", "ServiceBGPStatus"}
-SAVE, ANNOTATE, CREATE = doc_commands.blocks(*BACKUP, "sh")
+(SAVE,) = doc_commands.blocks(*BACKUP, "sh")
+ANNOTATE, CREATE, WRITE_STATUS = doc_commands.blocks(*RESTORE, "sh")
 MANIFESTS = yaml.safe_dump_all(
     {"apiVersion": f"metallb.io/{version}", "kind": kind, "metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec}
     for version, kind, name, spec in CONFIGURATION)
@@ -51,6 +65,10 @@ class Application(NamedTuple):
     installer: str
     fields: dict[str, Any] = {}
 
+    @property
+    def key(self) -> tuple[str, str]:
+        return self.namespace, self.name
+
 
 APPLICATIONS = [
     Application("shop", "web", "helm", {"ipFamilyPolicy": "RequireDualStack"}),
@@ -59,6 +77,12 @@ APPLICATIONS = [
     Application("default", "mail", "helm4", {"annotations": {SHARING_KEY: "pair"}, "port": 25}),
     Application("default", "odd", "apply"),
     Application("data", "db", "owner")]
+# These got their IPs before their pool had autoAssign: false, so they request nothing.
+IN_CLOSED_POOL = [
+    Application("legacy", "both", "helm4", {"ipFamilyPolicy": "RequireDualStack"}),
+    Application("legacy", "ftp", "apply", {"annotations": {SHARING_KEY: "files"}, "port": 21}),
+    Application("legacy", "ssh", "apply --server-side", {"annotations": {SHARING_KEY: "files"}, "port": 22})]
+EVERY_APPLICATION = APPLICATIONS + IN_CLOSED_POOL
 
 
 class Backup(NamedTuple):
@@ -88,8 +112,8 @@ def paste(lab: Lab, block: str, **reader: str) -> subprocess.CompletedProcess[st
     return r
 
 
-def quoted(text: str) -> str:
-    assert f"`{text}`" in " ".join(doc_commands.section(*BACKUP).split())
+def quoted(text: str, section: tuple[str, str] = OTHER_TOOLS) -> str:
+    assert f"`{text}`" in " ".join(doc_commands.section(*section).split())
     return text
 
 
@@ -125,15 +149,22 @@ def stored(lab: Lab, app: Application) -> dict:
     return lab.api.get(f"/api/v1/namespaces/{app.namespace}/services/{app.name}")
 
 
-def services(lab: Lab) -> dict:
+def services(lab: Lab, apps: list[Application] = EVERY_APPLICATION) -> dict:
     """Waits for the IPs of each application, and returns them with the annotations that the backup saves."""
     found = {}
-    for app in APPLICATIONS:
+    for app in apps:
         lab.wait_address(app.name, app.namespace)
         annotations = stored(lab, app)["metadata"]["annotations"]
         found[app.namespace, app.name] = ([entry["ip"] for entry in stored(lab, app)["status"]["loadBalancer"]["ingress"]],
                                           {key: value for key, value in annotations.items() if key.startswith("metallb.")})
     return found
+
+
+def install_in_turn(lab: Lab, apps: list[Application], version: int) -> None:
+    """Installs each application once the previous one has its IPs."""
+    for app in apps:
+        install(lab, app, version)
+        lab.wait_address(app.name, app.namespace)
 
 
 def configuration(lab: Lab) -> dict:
@@ -152,21 +183,25 @@ def configuration(lab: Lab) -> dict:
 
 @pytest.fixture(scope="module")
 def backups() -> dict[str, Backup]:
-    """The backup that each reader makes of the old cluster."""
+    """The backup that each reader makes of the old cluster, and the one of 1.5.6."""
     assert (tools_dir() / "oldest/kubectl").exists(), "run `test/deps --all`"
     made = {}
     with cluster() as old:
+        old.apply({"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "closed", "namespace": NAMESPACE},
+                   "spec": {"addresses": CLOSED_RANGES}})
+        install_in_turn(old, IN_CLOSED_POOL, 1)
         old.apply(MANIFESTS)
         paste(old, doc_commands.blocks("bgp.md", "BFD", "sh")[0])
-        for app in APPLICATIONS:
-            install(old, app, 1)
-            old.wait_address(app.name, app.namespace)
+        install_in_turn(old, APPLICATIONS, 1)
         old.kubectl("annotate", "service/odd", f"{SHARING_KEY}={ODD_KEY}", "other=not saved")
         found = services(old)
         assert found["default", "dns"][0] == found["default", "mail"][0] and len(found["shop", "web"][0]) == 2
-        for name, reader in READERS.items():
-            paste(old, SAVE, **reader)
-            made[name] = Backup({file: (old.dir / file).read_text() for file in re.findall(r"> (\S+)\.new", SAVE)}, found, configuration(old))
+        assert found["legacy", "ftp"][0] == found["legacy", "ssh"][0] and len(found["legacy", "both"][0]) == 2
+        for name, block, reader in [*((name, SAVE, reader) for name, reader in READERS.items()), ("1.5.6", RELEASED_SAVE, {})]:
+            paste(old, block, **reader)
+            made[name] = Backup({file: (old.dir / file).read_text() for file in FILES}, found, configuration(old))
+            for file in FILES:
+                (old.dir / file).unlink()
     return made
 
 
@@ -178,10 +213,32 @@ def new_cluster(backup: Backup) -> Iterator[Lab]:
         yield new
 
 
+def saved(backup: Backup, apps: list[Application]) -> dict:
+    return {app.key: backup.services[app.key] for app in apps}
+
+
+def lacking(backup: Backup, apps: list[Application]) -> list[str]:
+    """Returns the lines with which the last step lists these applications."""
+    return sorted(f"{app.namespace}/{app.name} lacks its old IP {ip}" for app in apps for ip in backup.services[app.key][0])
+
+
+def last_step(lab: Lab, **reader: str) -> list[str]:
+    return sorted(paste(lab, WRITE_STATUS, **reader).stdout.splitlines())
+
+
+def restore_only(lab: Lab, apps: list[Application]) -> None:
+    """Follows the first three steps, while the other applications are missing."""
+    for app in apps:
+        install(lab, app, 2)
+    run_doc_command(lab, ANNOTATE, lab.dir)
+    paste(lab, CREATE)
+    services(lab, apps)
+
+
 @pytest.mark.parametrize("name", READERS)
 def test_applications_get_their_ips_back_and_can_be_upgraded(backups: dict[str, Backup], name: str) -> None:
     backup, reader = backups[name], READERS[name]
-    late, *others = APPLICATIONS
+    late, *others = EVERY_APPLICATION
     with new_cluster(backup) as new:
         new.service("newcomer")
         for app in reversed(others):
@@ -190,12 +247,16 @@ def test_applications_get_their_ips_back_and_can_be_upgraded(backups: dict[str, 
         install(new, late, 2)
         assert not paste(new, ANNOTATE, **reader).stderr
         paste(new, CREATE, **reader)
+        assert services(new, APPLICATIONS) == saved(backup, APPLICATIONS)
+        pools = {annotations["metallb.io/ip-allocated-from-pool"] for _, annotations in services(new, IN_CLOSED_POOL).values()}
+        assert pools == {"routed"}, "an annotation alone does not open a pool with autoAssign: false"
+        assert last_step(new, **reader) == []
         assert services(new) == backup.services and configuration(new) == backup.configuration
         assert all(new.wait_address("newcomer") not in ips for ips, _ in backup.services.values())
         assert all(stored(new, app)["spec"]["clusterIP"].startswith("10.112.") for app in APPLICATIONS)
         assert "other" not in new.api.get("/api/v1/namespaces/default/services/odd")["metadata"]["annotations"]
 
-        for app in APPLICATIONS:
+        for app in EVERY_APPLICATION:
             install(new, app, 3)
             assert stored(new, app)["spec"]["ports"][0]["targetPort"] == 8083
         assert services(new) == backup.services
@@ -220,9 +281,73 @@ def test_step_2_does_no_harm_if_the_pools_arrive_first(backups: dict[str, Backup
         for app in db._replace(fields={"annotations": {"metallb.io/loadBalancerIPs": old_ip}}), *reversed(others):
             install(new, app, 2)
             new.wait_address(app.name, app.namespace)
-        before = {key: ips for key, (ips, _) in services(new).items()}
+        before = {key: ips for key, (ips, _) in services(new, APPLICATIONS).items()}
         assert before["data", "db"] == [old_ip] and before["shop", "web"] != backup.services["shop", "web"][0]
         paste(new, ANNOTATE)
         new.wait_for("each Service's record shows its present IPs", lambda: all(
-            annotations["metallb.io/assigned-ips"] == ",".join(ips) for ips, annotations in services(new).values()))
-        assert {key: ips for key, (ips, _) in services(new).items()} == before
+            annotations["metallb.io/assigned-ips"] == ",".join(ips) for ips, annotations in services(new, APPLICATIONS).values()))
+        assert {key: ips for key, (ips, _) in services(new, APPLICATIONS).items()} == before
+
+
+def test_the_last_step_restores_late_services_from_a_released_backup(backups: dict[str, Backup]) -> None:
+    """Two of the late Services are dual-stack. The manifests of the other two lack the sharing key, which only the backup has."""
+    backup = backups["1.5.6"]
+    late = [app for app in EVERY_APPLICATION if app.key in (("shop", "web"), ("default", "mail"), ("legacy", "both"), ("legacy", "ssh"))]
+    late = [app._replace(fields={**app.fields, "annotations": {}}) for app in reversed(late)]
+    with new_cluster(backup) as new:
+        restore_only(new, [app for app in EVERY_APPLICATION if app.key not in saved(backup, late)])
+        assert last_step(new) == lacking(backup, late)
+        for n, app in enumerate(late, 1):
+            install_in_turn(new, [app], 2)
+            assert last_step(new) == lacking(backup, late[n:])
+        assert services(new) == backup.services
+        for app in late:
+            install(new, app, 3)
+        assert services(new) == backup.services
+
+
+def test_the_last_step_takes_no_ip_from_another_service(backups: dict[str, Backup]) -> None:
+    """Two late Services arrive together, and each gets the old IP of the other."""
+    backup = backups["dash"]
+    *others, odd, db = APPLICATIONS
+    with new_cluster(backup) as new:
+        restore_only(new, others + IN_CLOSED_POOL)
+        install_in_turn(new, [db, odd], 2)
+        swapped = [backup.services[app.key][0] for app in (odd, db)]
+        assert last_step(new) == lacking(backup, [odd, db])
+        assert [new.addresses(app.name, app.namespace) for app in (db, odd)] == swapped
+
+        request = quoted("metallb.io/loadBalancerIPs", LACKING)
+        for app, (ip,) in zip((odd, db), swapped):
+            new.kubectl("annotate", "service", app.name, "-n", app.namespace, f"{request}={ip}")
+        assert last_step(new) == []
+        assert [new.addresses(app.name, app.namespace) for app in (odd, db)] == swapped
+
+
+def test_the_last_step_lists_what_the_controller_has_not_confirmed(backups: dict[str, Backup]) -> None:
+    """The controller is down at first. The backup lacks the open pool, so all Services are pending, and the IP of one Service."""
+    backup = backups["dash"]
+    *others, db = APPLICATIONS
+    (db_ip,), _ = backup.services[db.key]
+    objects = yaml.safe_load(backup.files["backup.yaml"])
+    objects["items"] = [o for o in objects["items"] if o["metadata"]["name"] == "closed"]
+    files = {"backup.yaml": yaml.safe_dump(objects),
+             "services.txt": backup.files["services.txt"].replace(f'"metallb.io/assigned-ips": "{db_ip}",', "")}
+    unknown = "data/db " + quoted("has no IP in the backup", LACKING)
+    with new_cluster(backup._replace(files=files)) as new:
+        for app in EVERY_APPLICATION:
+            install(new, app, 2)
+        paste(new, ANNOTATE)
+        paste(new, CREATE)
+        assert new.controller
+        new.controller.stop()
+        mark = stored(new, db)["metadata"]["resourceVersion"]
+        assert last_step(new) == sorted([unknown, *lacking(backup, others + IN_CLOSED_POOL)])
+        assert stored(new, db)["metadata"]["resourceVersion"] == mark
+
+        for app in EVERY_APPLICATION:
+            new.api.patch(f"/api/v1/namespaces/{app.namespace}/services/{app.name}/status", {"status": {"loadBalancer": {"ingress": None}}})
+        new.controller.start()
+        new.wait_for("the controller is ready", lambda: new.program_ready(new.controller), 30)
+        assert last_step(new) == sorted([unknown, *lacking(backup, others)])
+        assert services(new, IN_CLOSED_POOL) == saved(backup, IN_CLOSED_POOL)
