@@ -28,6 +28,7 @@ LAST_WITHOUT_BGP = "1.0.0"
 LAST_WITHOUT_RECORD = "1.2.0"
 LAST_TO_CHECK_SSH = "1.4.3"
 LAST_TO_IGNORE_ROUTES = "1.5.2"
+LAST_WITHOUT_FORMER_IPS = "1.5.6"
 RECORD = "metallb.io/assigned-ips"
 # The earlier releases hand their IPs over when a speaker stops.
 RESTARTS_GRACEFULLY = history.since("1.0.0")
@@ -202,6 +203,24 @@ def test_upgrade_and_rollback_change_no_ip(running: Lab, release: Path) -> None:
     replace_programs(lab)
     wait_all_recorded(lab)
     assert lab.addresses("any") == ["10.4.15.12"]
+
+
+@pytest.mark.parametrize("release", [LAST_WITHOUT_FORMER_IPS], indirect=True)
+def test_former_ips_survive_a_rollback(running: Lab, release: Path) -> None:
+    """A range is edited after the upgrade. The previous release then runs for a while, and the edit is reverted after a second upgrade."""
+    def set_ranges(*ranges: str) -> None:
+        lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools/pool", {"spec": {"addresses": ranges}})
+
+    lab, before = running, persistent_state(running)
+    replace_programs(lab)
+    set_ranges("10.4.14.0-10.4.14.15", "10.4.15.7/32", "10.4.15.9/32", "fd00:10:4:0:fb00::/124")
+    lab.wait_for("the Services have moved", lambda: all("10.4.14." in "".join(lab.addresses(name)) for name in ("any", "both")))
+    moved = persistent_state(lab)
+    replace_programs(lab, release / "build")
+    assert persistent_state(lab) == moved
+    replace_programs(lab)
+    set_ranges("10.4.15.0-10.4.15.15", "fd00:10:4:0:fa00::/124")
+    lab.wait_for("every Service has its IPs back", lambda: (now := persistent_state(lab)) == before or NotYet(now))
 
 
 @pytest.mark.parametrize("gap", [1, 8], ids=["image-present", "image-pulled"])
