@@ -86,13 +86,24 @@ const char *diagnose_no_speaker(struct model *m)
                 ns, ns, ns);
 }
 
-const char *diagnose_advise_missing_speaker(struct model *m, const struct ip *ip)
+/* Returns the Node that has the address @ip if it is not Ready, and otherwise NULL. */
+static const struct object *find_unready_owner(const struct model *m, const struct ip *ip)
 {
         const size_t owner = inventory_owner_of(m->inventory, ip);
+        const struct object *node = owner == SIZE_MAX
+                ? NULL
+                : snapshot_find(m->snap, SNAP_NODE, "", m->tables->nodes[owner].name);
 
-        if (owner == SIZE_MAX)
+        return node && !node_of(node)->ready ? node : NULL;
+}
+
+const char *diagnose_advise_missing_speaker(struct model *m, const struct ip *ip)
+{
+        const struct object *node = find_unready_owner(m, ip);
+
+        if (!node)
                 return bounded_printf(m->arena, DIAGNOSE_CHECK_PODS, m->snap->ns);
         return bounded_printf(m->arena,
                 DIAGNOSE_CHECK_PODS ". If node %s is gone for good, run `kubectl delete node %s`",
-                m->snap->ns, m->tables->nodes[owner].name, m->tables->nodes[owner].name);
+                m->snap->ns, node->name, node->name);
 }

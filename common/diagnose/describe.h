@@ -7,8 +7,8 @@
 
 /* The format takes the install namespace. */
 #define DIAGNOSE_CHECK_PODS "See `kubectl get pods -n %s -o wide`"
-/* Returns the advice for an IP that lacks a running speaker. If @ip is a Node's own address, the advice includes
- * deleting that Node, because no other node may announce the IP until then. */
+/* Returns the advice for an IP that lacks a running speaker. If @ip is the address of a Node that is not Ready, the
+ * advice includes deleting that Node, because no other node may announce the IP until then. */
 const char *diagnose_advise_missing_speaker(struct model *m, const struct ip *ip);
 
 /* Names what a pool needs in order to be announced. Users of layer 2 alone are not told about BGP. */

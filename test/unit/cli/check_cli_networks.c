@@ -81,6 +81,10 @@
         "FAIL      port 7946           kube-system/swarm uses host port " port ", which the speakers require"
 #define RETIRED \
         "See `kubectl get pods -n metallb-system -o wide`. If node n2 is gone for good, run `kubectl delete node n2`"
+#define N2_READY(status) \
+        NODE(META( \
+                "n2") "status: {addresses: [{type: InternalIP, address: 192.168.1.240}], conditions: [{type: Ready, status: '" status \
+                      "'}]}\n")
 #define N2_IS_DOWN ALL_PODS("True", "") COMPONENT_POD("s2", "speaker", "n2", "False", "") SPEAKER("n2", "")
 
 enum command { WHY, STATUS, CHECK };
@@ -161,6 +165,9 @@ static const struct {
         { CHECK, SPEAKERS(OWN_FLAG ", env: [{name: METALLB_ML_LABELS, value: a=b}]") SWARM_ON("7946"),
                 CLASH("7946"), NULL },
         { WHY, N2_IS_DOWN CAPTURED, RETIRED, NULL },
+        { WHY, N2_IS_DOWN CAPTURED N2_READY("Unknown"), RETIRED, NULL },
+        { WHY, N2_IS_DOWN CAPTURED N2_READY("True"), "See `kubectl get pods -n metallb-system -o wide`\n",
+                "delete node" },
         { WHY, ALL_PODS("True", "") CAPTURED EXCLUDED_N2_HAS("192.168.1.240"), "Remove the label",
                 "delete node" },
         { WHY, N2_IS_DOWN L2ADV("ad", "nodeSelectors: [{matchLabels: {a: b}}]"), "no running speaker on n2",
