@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "cli/commands/internal.h"
+#include "common/diagnose/layer2/l2adv.h"
+#include "common/diagnose/pool_namespaces.h"
 
 enum cli_color cli_level_color(enum diagnose_level l)
 {
@@ -215,4 +217,22 @@ void cli_warn_annotation(struct cli_pool_warnings *w, struct model *m, const str
 
         if (annotation_find_typo(text, ANNOTATION_OF_POOL, &p->meta))
                 add_warning(w, m, text);
+}
+
+void cli_warn_namespaces(struct cli_pool_warnings *w, struct model *m, const struct pool *p)
+{
+        const struct pool_namespaces_source source = pool_namespaces_source_of(m->snap);
+        CLEANUP(pool_namespaces_unmatched_fini) struct pool_namespaces_unmatched u = { .selectors = false };
+        struct diagnose_l2adv_result result = { .ok = true };
+
+        if (!snapshot_knows(m->snap, SNAP_NAMESPACE))
+                return;
+        u = pool_namespaces_find_unmatched(p, &source);
+        diagnose_l2adv_add_unmatched(&result,
+                &(struct diagnose_l2adv_unmatched){ .namespaces = u.names, .ns_selectors = u.selectors });
+        if (result.message[0] != '\0')
+                add_warning(w, m,
+                        bounded_printf(m->arena,
+                                "%s. Correct spec.serviceAllocation, or create or label the namespace",
+                                result.message));
 }

@@ -90,6 +90,8 @@ struct cli_pool_warnings {
 void cli_warn_off_subnet(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
 void cli_warn_entries(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
 void cli_warn_annotation(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
+/* Adds the pool's namespaces that do not exist, and its namespaceSelectors if they match none, as its condition does. */
+void cli_warn_namespaces(struct cli_pool_warnings *w, struct model *m, const struct pool *p);
 
 #define CLI_MOVES_MAX 8
 

@@ -434,6 +434,7 @@ static void warn_about_pools(struct cli_plan *c)
                 if (!plan_apply_files_contain(&c->files, SNAP_POOL, o->name))
                         continue;
                 cli_warn_annotation(&w, &c->old_model, pool_of(o));
+                cli_warn_namespaces(&w, &c->new_model, pool_of(o));
                 cli_warn_entries(&w, &c->old_model, pool_of(o));
                 cli_warn_off_subnet(&w, &c->new_model, pool_of(o));
                 for (size_t i = 0; i < w.n; i++)

@@ -87,6 +87,7 @@ static void add_pool_warnings(struct cli_status *s, const struct pool *p)
         struct cli_pool_warnings w = { .n = 0 };
 
         cli_warn_annotation(&w, s->model, p);
+        cli_warn_namespaces(&w, s->model, p);
         cli_warn_off_subnet(&w, s->model, p);
         cli_warn_entries(&w, s->model, p);
         for (size_t i = 0; i < w.n; i++)

@@ -9,6 +9,7 @@
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/tree.h"
+#include "common/diagnose/pool_namespaces.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "controller/status/cr_sync.h"
@@ -93,29 +94,28 @@ static const char *reason_of(const struct ipam_pool_info *info)
         return info->overlaps_with ? "Overlap" : "InvalidSpec";
 }
 
-static int find_namespace(void *ctx, const struct object *o)
+static const struct object *find_namespace(const void *informer, const char *name)
 {
-        const struct selector_list *const *l = ctx;
+        return informer_get(informer, "", name);
+}
 
-        return selector_list_matches(*l, &o->labels);
+static int each_namespace(const void *informer, int (*fn)(void *arg, const struct object *o), void *arg)
+{
+        return informer_each(informer, fn, arg);
 }
 
 /* Adds to @result the pool's namespaces that do not exist and its selectors that currently match nothing. */
 static void add_unmatched_selectors(
         struct diagnose_l2adv_result *result, const struct pool_status *p, const struct pool *pool)
 {
-        CLEANUP(freep) const char **missing = xcalloc(pool->namespaces.n + 1, sizeof(*missing));
-        const struct selector_list *by_label = &pool->ns_selectors;
-        struct diagnose_l2adv_unmatched unmatched = { .namespaces = { .v = missing } };
-
-        for (size_t i = 0; i < pool->namespaces.n; i++)
-                if (!informer_get(p->conf.namespaces, "", pool->namespaces.v[i]))
-                        missing[unmatched.namespaces.n++] = pool->namespaces.v[i];
-        unmatched.ns_selectors =
-                by_label->n > 0 && informer_each(p->conf.namespaces, find_namespace, &by_label) == 0;
-        unmatched.service_selectors = pool->service_selectors.n > 0 &&
+        const struct pool_namespaces_source source = { p->conf.namespaces, find_namespace, each_namespace };
+        CLEANUP(pool_namespaces_unmatched_fini)
+        struct pool_namespaces_unmatched u = pool_namespaces_find_unmatched(pool, &source);
+        const bool selects_no_service = pool->service_selectors.n > 0 &&
                 !l2adv_status_any_service_matches(p->conf.l2adv_status, &pool->service_selectors);
-        diagnose_l2adv_add_unmatched(result, &unmatched);
+
+        diagnose_l2adv_add_unmatched(
+                result, &(struct diagnose_l2adv_unmatched){ u.names, u.selectors, selects_no_service });
 }
 
 /* Implements cr_sync_conf.build_patch for an IPAddressPool. */
