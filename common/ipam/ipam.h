@@ -140,6 +140,9 @@ bool ipam_uses_namespace_selectors(const struct ipam *m);
  * pool. */
 bool ipam_pool_at(const struct ipam *m, size_t i, struct ipam_pool_info *ret);
 bool ipam_pool_get(const struct ipam *m, const char *name, struct ipam_pool_info *ret);
+/* True if the pool @name, which must exist, is valid and allows the namespace @ns. @labels is NULL if unknown. */
+bool ipam_pool_allows_namespace(
+        const struct ipam *m, const char *name, const char *ns, const struct kv_list *labels);
 
 /* True if any pool contains @ip, including invalid pools. */
 bool ipam_covers(const struct ipam *m, const struct ip *ip);

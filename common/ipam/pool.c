@@ -197,3 +197,13 @@ bool ipam_pool_get(const struct ipam *m, const char *name, struct ipam_pool_info
                 pool_info(p, ret);
         return p != NULL;
 }
+
+bool ipam_pool_allows_namespace(
+        const struct ipam *m, const char *name, const char *ns, const struct kv_list *labels)
+{
+        const struct ipam_pool *p = ipam_pool_find(m, name);
+        const struct request q = { .ns = ns, .ns_labels = labels };
+
+        assert(p);
+        return !p->error && evaluate_namespace(p->spec, &q) == SELECTOR_MATCHES;
+}
