@@ -27,7 +27,10 @@ static const struct {
                 "%p why web -n shop\n%p why svc/web -A\n%p why 192.168.1.240\n%p why shop/web --from cluster.yaml\n" },
         { CLI_CMD_WHO, "who", "IP", "Show which Service has an IP and which node announces it",
                 "%p who 192.168.1.240\n%p who fd00::240\n" },
-        { CLI_CMD_POOLS, "pools", NULL, "Show the usage and the advertisements of each pool", "%p pools\n" },
+        { CLI_CMD_POOLS, "pools", NULL,
+                "Show the usage and the advertisements of each pool, and who may use it",
+                "%p pools\n%p pools -o wide    # adds the priority and the namespaces\n"
+                "%p pools -n shop    # marks the pools that this namespace may use\n" },
         { CLI_CMD_SPEAKERS, "speakers", NULL,
                 "Show the version, interfaces and memberlist members of each speaker", "%p speakers\n" },
         { CLI_CMD_BGP, "bgp", NULL, "Show the state, uptime, prefixes and last error of each BGP session",
@@ -79,7 +82,7 @@ static const struct {
         const char *help;
 } flags[] = {
         { F_NAMESPACE, 'n', "namespace", "NS", FOR_ALL,
-                "why, status: namespace of the Services. Other commands: where to look for MetalLB first" },
+                "why, status, pools: namespace of the Services. Other commands: where to look for MetalLB first" },
         { F_ALL_NAMESPACES, 'A', "all-namespaces", NULL, FOR_ALL,
                 "Search all namespaces. This is the default, except for `why NAME`" },
         { F_FILE, 'f', "filename", "FILE", FOR_SNAPSHOT_COMMANDS,
@@ -87,7 +90,7 @@ static const struct {
         { F_PRUNE, 0, "prune", NULL, FOR(CLI_CMD_PLAN),
                 "plan: treat pools, advertisements and BGP objects that are not in the files as deleted" },
         { F_OUTPUT, 'o', "output", "FORMAT", FOR_CLUSTER_COMMANDS | FOR(CLI_CMD_VERSION),
-                "Output format: json, yaml, or wide for more rows and columns in status" },
+                "Output format: json, yaml, or wide for more rows and columns in status and pools" },
         { F_WATCH, 'w', "watch", NULL, FOR(CLI_CMD_STATUS),
                 "status: refresh every 2 seconds and print when the output changes" },
         { F_FROM, 0, "from", "FILE", FOR_SNAPSHOT_COMMANDS,

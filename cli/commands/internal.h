@@ -6,7 +6,7 @@
  *   1. main.c, cli.c: the entry point, which loads a snapshot and runs one command on it.
  *   2. options.c, fetch.c, bug_report.c, load.c, bug_report_read.c: the command line, the API server and files.
  *   3. status.c, why.c, who.c, plan.c, check.c, pools.c, speakers.c, bgp.c: one file per command (commands.h).
- *   4. plan_bgp.c, plan_apply.c, check_*.c, diagnosis.c, missing_data.c: parts of the commands.
+ *   4. plan_bgp.c, plan_apply.c, check_*.c, pool_users.c, diagnosis.c, missing_data.c: parts of the commands.
  *   5. table.c, encode.c, schema.c, yaml_errors.c, check_rbac.c, tar.c, redact.c: formats and static knowledge. */
 #include "cli/commands/encode.h"
 
@@ -37,7 +37,7 @@ void check_print(struct cli_output *out, const struct check_report *c);
 /* ---- pools.c, speakers.c ---- */
 
 /* These add the members "pools" and "speakers" to a document. model_simulate_allocation() must have run for the pools. */
-void cli_encode_pools(struct encode_doc *d, struct model *m);
+void cli_encode_pools(struct encode_doc *d, struct model *m, const char *service_ns);
 void cli_encode_speakers(struct encode_doc *d, struct model *m);
 
 /* ---- bgp.c ---- */

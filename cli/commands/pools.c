@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "cli/commands/internal.h"
+#include "cli/commands/pool_users.h"
 #include "common/diagnose/completeness.h"
 
 static bool is_dual_stack(const struct ipam_counts *c)
@@ -88,43 +89,105 @@ static void list_set_aside(
         }
 }
 
-void cli_encode_pools(struct encode_doc *d, struct model *m)
+/* Returns the object of a pool that the allocator has. */
+static const struct object *object_of(const struct model *m, const struct ipam_pool_info *info)
+{
+        return snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info->name);
+}
+
+static void encode_counts(struct encode_doc *d, const struct ipam_pool_info *info)
 {
         static const char *const families[] = { "ipv4", "ipv6" };
 
-        encode_open(d, "pools", '[');
-        for (size_t i = 0; m->ipam && i < ipam_n_pools(m->ipam); i++) {
-                struct ipam_pool_info info;
-                const struct object *o;
-
-                if (!ipam_pool_at(m->ipam, i, &info))
+        for (size_t f = 0; f < 2; f++) {
+                if (info->counts.capacity[f] == 0)
                         continue;
-                o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
+                encode_open(d, families[f], '{');
+                encode_int(d, "capacity", info->counts.capacity[f]);
+                encode_int(d, "assigned", info->counts.assigned[f]);
+                encode_int(d, "available", info->counts.available[f]);
+                encode_int(d, "withheld", info->counts.reserved[f]);
+                encode_close(d, '}');
+        }
+}
+
+void cli_encode_pools(struct encode_doc *d, struct model *m, const char *service_ns)
+{
+        struct ipam_pool_info info;
+
+        encode_open(d, "pools", '[');
+        for (size_t i = 0; m->ipam && ipam_pool_at(m->ipam, i, &info); i++) {
+                const struct object *o = object_of(m, &info);
+
                 encode_open(d, NULL, '{');
                 encode_string(d, "name", info.name);
                 encode_string(d, "error", info.error);
                 encode_bool(d, "autoAssign", info.auto_assign);
                 encode_int(d, "services", (int64_t)info.n_services);
-                if (o)
+                if (o) {
                         encode_pool_spec(d, m, o);
+                        pool_users_encode(d, m, pool_of(o), service_ns);
+                }
                 if (o && ipam_next_set_aside(m->ipam, info.name, &(struct ip){ .family = IP_NONE })) {
                         encode_open(d, "setAside", '[');
                         list_set_aside(NULL, d, m, o);
                         encode_close(d, ']');
                 }
-                for (size_t f = 0; f < 2; f++) {
-                        if (info.counts.capacity[f] == 0)
-                                continue;
-                        encode_open(d, families[f], '{');
-                        encode_int(d, "capacity", info.counts.capacity[f]);
-                        encode_int(d, "assigned", info.counts.assigned[f]);
-                        encode_int(d, "available", info.counts.available[f]);
-                        encode_int(d, "withheld", info.counts.reserved[f]);
-                        encode_close(d, '}');
-                }
+                encode_counts(d, &info);
                 encode_close(d, '}');
         }
         encode_close(d, ']');
+}
+
+static void add_header(struct cli_table *table)
+{
+        static const char *const names[] = { "NAME", "ADDRESSES", "IN USE", "FREE", "RESERVED", "AUTO ASSIGN",
+                "SERVICES", "ADVERTISED BY" };
+
+        cli_table_add_header(table, names, ARRAY_LEN(names));
+        if (table->out->format == CLI_FORMAT_WIDE) {
+                cli_table_add_cell(table, CLI_COLOR_DIM, "PRIORITY");
+                cli_table_add_cell(table, CLI_COLOR_DIM, "NAMESPACES");
+        }
+        if (table->out->service_ns)
+                cli_table_add_cell(table, CLI_COLOR_DIM, "USABLE IN %s", table->out->service_ns);
+}
+
+static void add_user_cells(struct cli_table *table, struct model *m, const struct pool *p)
+{
+        const struct cli_output *out = table->out;
+
+        if (out->format == CLI_FORMAT_WIDE) {
+                cli_table_add_cell(table, CLI_COLOR_NONE, p->priority > 0 ? "%" PRId64 : "-", p->priority);
+                cli_table_add_cell(table, CLI_COLOR_NONE, "%s", pool_users_describe_namespaces(m, p));
+        }
+        if (out->service_ns)
+                cli_table_add_cell(
+                        table, CLI_COLOR_NONE, "%s", pool_users_describe_access(m, p, out->service_ns));
+}
+
+static void add_row(struct cli_table *table, struct model *m, const struct ipam_pool_info *info)
+{
+        const struct ipam_counts *c = &info->counts;
+        const struct object *o = object_of(m, info);
+
+        cli_table_add_row(table);
+        cli_table_add_cell(table, info->error ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", info->name);
+        cli_table_add_cell(table, CLI_COLOR_NONE, "%s", o ? diagnose_format_ranges(m, pool_of(o)) : "");
+        cli_table_add_cell(table, CLI_COLOR_NONE, "%s", format_family_counts(m, c, c->assigned));
+        cli_table_add_cell(table, c->available[0] + c->available[1] == 0 ? CLI_COLOR_WARN : CLI_COLOR_NONE,
+                "%s", format_family_counts(m, c, c->available));
+        cli_table_add_cell(table, CLI_COLOR_NONE, "%s", format_family_counts(m, c, c->reserved));
+        cli_table_add_cell(table, CLI_COLOR_NONE, "%s", info->auto_assign ? "yes" : "no");
+        cli_table_add_cell(table, CLI_COLOR_NONE, "%zu", info->n_services);
+        cli_table_add_cell(table, CLI_COLOR_NONE, "%s", o ? format_advertisements(m, o) : "-");
+        if (o)
+                add_user_cells(table, m, pool_of(o));
+}
+
+static bool is_missing_namespace(const struct snapshot *s, const char *ns)
+{
+        return ns && snapshot_knows(s, SNAP_NAMESPACE) && !snapshot_find(s, SNAP_NAMESPACE, "", ns);
 }
 
 /* Prints the lines below the table. */
@@ -135,6 +198,9 @@ static void print_notes(struct cli_output *out, struct model *m)
 
         for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
                 needs_legend |= is_dual_stack(&info.counts);
+        if (is_missing_namespace(m->snap, out->service_ns))
+                cli_print_line(out, CLI_COLOR_WARN, "namespace %s does not exist. Check the value of -n",
+                        out->service_ns);
         if (needs_legend)
                 cli_print_line(out, CLI_COLOR_DIM, "a count such as 3+1 means 3 IPv4 and 1 IPv6 addresses");
         for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
@@ -146,9 +212,8 @@ static void print_notes(struct cli_output *out, struct model *m)
 
 int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
 {
-        static const char *const names[] = { "NAME", "ADDRESSES", "IN USE", "FREE", "RESERVED", "AUTO ASSIGN",
-                "SERVICES", "ADVERTISED BY" };
         struct cli_table table = CLI_TABLE_INIT(out);
+        struct ipam_pool_info info;
         int r = model_simulate_allocation(m);
 
         (void)e;
@@ -159,7 +224,7 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
 
                 encode_open(&d, NULL, '{');
                 encode_string(&d, "namespace", m->snap->ns);
-                cli_encode_pools(&d, m);
+                cli_encode_pools(&d, m, out->service_ns);
                 cli_finish_document(out, &d, m);
                 return 0;
         }
@@ -171,30 +236,9 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                                 diagnose_describe_misplaced(m, SNAP_POOL));
                 return 0;
         }
-        cli_table_add_header(&table, names, ARRAY_LEN(names));
-        for (size_t i = 0; i < ipam_n_pools(m->ipam); i++) {
-                struct ipam_pool_info info;
-                const struct object *o;
-
-                if (!ipam_pool_at(m->ipam, i, &info))
-                        continue;
-                o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
-                cli_table_add_row(&table);
-                cli_table_add_cell(&table, info.error ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", info.name);
-                cli_table_add_cell(
-                        &table, CLI_COLOR_NONE, "%s", o ? diagnose_format_ranges(m, pool_of(o)) : "");
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
-                        format_family_counts(m, &info.counts, info.counts.assigned));
-                cli_table_add_cell(&table,
-                        info.counts.available[0] + info.counts.available[1] == 0 ? CLI_COLOR_WARN
-                                                                                 : CLI_COLOR_NONE,
-                        "%s", format_family_counts(m, &info.counts, info.counts.available));
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s",
-                        format_family_counts(m, &info.counts, info.counts.reserved));
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.auto_assign ? "yes" : "no");
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%zu", info.n_services);
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_advertisements(m, o) : "-");
-        }
+        add_header(&table);
+        for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
+                add_row(&table, m, &info);
         cli_table_print(&table, 0);
         print_notes(out, m);
         return 0;

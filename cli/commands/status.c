@@ -454,7 +454,7 @@ static void print_document(struct cli_output *out, const struct cli_status *s, e
                 encode_close(&d, '}');
         }
         encode_close(&d, ']');
-        cli_encode_pools(&d, s->model);
+        cli_encode_pools(&d, s->model, s->service_ns);
         cli_encode_speakers(&d, s->model);
         if (s->model->bgp.is_used)
                 cli_encode_bgp_sessions(&d, s->model, "bgpSessions");

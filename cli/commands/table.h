@@ -25,7 +25,8 @@ struct cli_output {
         struct arena *arena; /* Holds formatted text and table cells. Borrowed. */
         bool use_color;
         enum cli_format format;
-        const char *service_ns; /* `status` shows only the Services in this namespace; NULL shows all. */
+        /* `status` shows only the Services in this namespace, and `pools` marks the pools that it may use. May be NULL. */
+        const char *service_ns;
 };
 
 static inline bool cli_is_document(const struct cli_output *out)
@@ -40,7 +41,7 @@ char *cli_sanitize(char *text);
 void cli_print(struct cli_output *out, enum cli_color color, const char *fmt, ...) PRINTF_LIKE(3, 4);
 void cli_print_line(struct cli_output *out, enum cli_color color, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
-#define CLI_TABLE_COLUMNS_MAX 10
+#define CLI_TABLE_COLUMNS_MAX 11
 
 struct cli_table {
         struct cli_output *out;
