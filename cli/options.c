@@ -35,7 +35,8 @@ static const struct {
                 "Show the version, interfaces and memberlist members of each speaker", "%p speakers\n" },
         { CLI_CMD_BGP, "bgp", NULL, "Show the state, uptime, prefixes and last error of each BGP session",
                 "%p bgp\n%p bgp -o json\n" },
-        { CLI_CMD_PLAN, "plan", NULL, "Show what applying pools, advertisements and BGP peers would change",
+        { CLI_CMD_PLAN, "plan", NULL,
+                "Show what applying pools, advertisements, BGP peers and Namespaces would change",
                 "%p plan -f pools.yaml\n%p plan -f pools.yaml -f ads.yaml -o json\n"
                 "%p plan -f all.yaml --prune              # as if all other objects were deleted\n" COMPLETENESS_SAVE_COMMAND
                 " > now.yaml\n"

@@ -6,7 +6,8 @@
  *   1. main.c, cli.c: the entry point, which loads a snapshot and runs one command on it.
  *   2. options.c, fetch.c, bug_report.c, load.c, bug_report_read.c: the command line, the API server and files.
  *   3. status.c, why.c, who.c, plan.c, check.c, pools.c, speakers.c, bgp.c: one file per command (commands.h).
- *   4. plan_bgp.c, plan_apply.c, check_*.c, pool_users.c, diagnosis.c, missing_data.c: parts of the commands.
+ *   4. plan_bgp.c, plan_ignored.c, plan_namespaces.c, plan_apply.c, check_*.c, pool_users.c, diagnosis.c, missing_data.c:
+ *      parts of the commands.
  *   5. table.c, encode.c, schema.c, yaml_errors.c, check_rbac.c, tar.c, redact.c: formats and static knowledge. */
 #include "cli/commands/encode.h"
 

@@ -3,7 +3,7 @@
  * applied. Pure: no I/O, clock or logging.
  *
  * To predict IPs, an IP allocator (struct ipam) is loaded with the current allocations and given the proposed
- * pools, and every Service is reconciled again, as in the controller. To predict announcements, the election
+ * pools and Namespaces, and every Service is reconciled again, as in the controller. To predict announcements, the election
  * for each IP is run on models (common/diagnose/model.h) of both the current and the proposed cluster. So is the
  * decision of each node about its BGP routes (plan_bgp.h). */
 #include <stdlib.h>
@@ -11,6 +11,8 @@
 
 #include "cli/commands/internal.h"
 #include "cli/commands/plan_bgp.h"
+#include "cli/commands/plan_ignored.h"
+#include "cli/commands/plan_namespaces.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/layer2/link_rank.h"
 
@@ -65,6 +67,7 @@ struct cli_plan {
         size_t n, cap, count[N_CHANGE_KINDS];
         const struct plan_bgp_session_change *sessions;
         struct plan_apply files;
+        const char *ignored; /* See plan_ignored_describe(). */
 };
 
 /* ---- Predicting IPs ---- */
@@ -85,16 +88,18 @@ static void read_allocation(
         }
 }
 
-static void set_new_pools(struct cli_plan *c)
+static void set_new_configuration(struct cli_plan *c)
 {
-        const struct snapshot_list *l = &c->proposed.lists[SNAP_POOL];
+        const struct snapshot_list *l = &c->proposed.lists[SNAP_POOL],
+                                   *namespaces = &c->proposed.lists[SNAP_NAMESPACE];
         const struct pool **pools = arena_calloc(c->arena, l->n + 1, sizeof(const struct pool *));
 
         for (size_t i = 0; i < l->n; i++)
                 pools[i] = pool_of(l->v[i]);
         ipam_set_pools(c->old_model.ipam, pools, l->n, 0);
+        ipam_set_namespaces(c->old_model.ipam, namespaces->v, namespaces->n);
         SNAPSHOT_FOREACH (o, c->current, SNAP_SERVICE) {
-                const struct object *ns = snapshot_find(c->current, SNAP_NAMESPACE, "", o->ns);
+                const struct object *ns = snapshot_find(&c->proposed, SNAP_NAMESPACE, "", o->ns);
 
                 plan_reserve_external_ips(
                         c->old_model.ipam, &(struct plan_input){ service_of(o), ns ? &ns->labels : NULL });
@@ -112,8 +117,8 @@ static int by_age(const void *a, const void *b)
 }
 
 /* Reconciles every Service, oldest first. Then reconciles the Services that were waiting for a released IP,
- * until none is left or a limit on the number of retries is reached. */
-static int replan_all(struct cli_plan *c)
+ * until none is left or a limit on the number of retries is reached. The Namespaces are those of @labels. */
+static int replan_all(struct cli_plan *c, const struct snapshot *labels)
 {
         size_t n = c->current->lists[SNAP_SERVICE].n, budget = 4 * n + 16;
         struct model_service **v = arena_calloc(c->arena, n + 1, sizeof(struct model_service *));
@@ -127,12 +132,12 @@ static int replan_all(struct cli_plan *c)
         }
         qsort(v, n, sizeof(struct model_service *), by_age);
         for (size_t i = 0; r == 0 && i < n; i++)
-                r = model_replan(&c->old_model, v[i]);
+                r = model_replan(&c->old_model, v[i], labels);
         while (r == 0 && budget-- > 0 && (key = ipam_next_runnable(c->old_model.ipam))) {
                 struct model_service *s;
 
                 HASH_FIND_STR(c->old_model.services, key, s);
-                r = s ? model_replan(&c->old_model, s) : 0;
+                r = s ? model_replan(&c->old_model, s, labels) : 0;
         }
         return r;
 }
@@ -177,20 +182,20 @@ static struct cli_plan_allocation *read_allocations(struct cli_plan *c)
 
 /* Computes the allocations before and after the change. A Service that is only waiting for the controller
  * would get an IP even without the change, so the Services are first reconciled with the current pools (the
- * baseline). The allocator is then reset and run with the proposed pools. */
+ * baseline). The allocator is then reset and run with the proposed pools and Namespaces. */
 static int simulate_allocation(struct cli_plan *c)
 {
         int r;
 
         model_load_ipam(&c->old_model);
         c->before = read_allocations(c);
-        r = replan_all(c);
+        r = replan_all(c, c->current);
         if (r < 0)
                 return r;
         c->baseline = read_allocations(c);
         model_load_ipam(&c->old_model);
-        set_new_pools(c);
-        r = replan_all(c);
+        set_new_configuration(c);
+        r = replan_all(c, &c->proposed);
         if (r < 0)
                 return r;
         c->after = read_allocations(c);
@@ -425,18 +430,36 @@ static void compare_routes(
                         bounded_printf(c->arena, "%s -> %s", before, after));
 }
 
-/* Adds the warnings about the pools in the files. */
+static struct cli_pool_warnings lint_pool(struct cli_plan *c, const struct pool *p)
+{
+        struct cli_pool_warnings w = { .n = 0 };
+
+        cli_warn_annotation(&w, &c->old_model, p);
+        cli_warn_namespaces(&w, &c->new_model, p);
+        cli_warn_entries(&w, &c->old_model, p);
+        cli_warn_off_subnet(&w, &c->new_model, p);
+        return w;
+}
+
+/* Returns the warning that the Namespaces in the files cause for a pool which is not in the files. */
+static struct cli_pool_warnings lint_unchanged_pool(struct cli_plan *c, const struct pool *p)
+{
+        struct cli_pool_warnings before = { .v = { "" } }, after = { .v = { "" } };
+
+        cli_warn_namespaces(&before, &c->old_model, p);
+        cli_warn_namespaces(&after, &c->new_model, p);
+        if (strcmp(before.v[0], after.v[0]) == 0)
+                after.n = 0;
+        return after;
+}
+
 static void warn_about_pools(struct cli_plan *c)
 {
         SNAPSHOT_FOREACH (o, &c->proposed, SNAP_POOL) {
-                struct cli_pool_warnings w = { .n = 0 };
+                const struct cli_pool_warnings w = plan_apply_files_contain(&c->files, SNAP_POOL, o->name)
+                        ? lint_pool(c, pool_of(o))
+                        : lint_unchanged_pool(c, pool_of(o));
 
-                if (!plan_apply_files_contain(&c->files, SNAP_POOL, o->name))
-                        continue;
-                cli_warn_annotation(&w, &c->old_model, pool_of(o));
-                cli_warn_namespaces(&w, &c->new_model, pool_of(o));
-                cli_warn_entries(&w, &c->old_model, pool_of(o));
-                cli_warn_off_subnet(&w, &c->new_model, pool_of(o));
                 for (size_t i = 0; i < w.n; i++)
                         plan_apply_add_warning(&c->files, "warning: IPAddressPool %s: %s", o->name, w.v[i]);
         }
@@ -608,14 +631,28 @@ static void print_document(const struct cli_plan *c, enum cli_format f)
         encode_close(&d, ']');
         if (uses_bgp)
                 encode_sessions(&d, c);
+        plan_ignored_encode(&d, &c->files);
         encode_open(&d, "notes", '[');
         for (const struct plan_apply_note *n = c->files.notes; n; n = n->next)
                 encode_string(&d, NULL, n->text);
         for (size_t i = 0; i < CLI_N_MISSING_DATA_NOTES; i++)
                 encode_string(&d, NULL, cli_missing_data_note(c->arena, c->current, ~0u, i));
+        encode_string(&d, NULL, c->ignored);
         encode_close(&d, ']');
         encode_close(&d, '}');
         encode_finish(&d, c->out->buf, f);
+}
+
+static void print_result(struct cli_plan *c, enum cli_format f)
+{
+        if (f > CLI_FORMAT_WIDE) {
+                print_document(c, f);
+                return;
+        }
+        print_text(c);
+        cli_print_missing_data(c->out, c->current, ~0u);
+        if (c->ignored)
+                cli_print_line(c->out, CLI_COLOR_WARN, "%s", c->ignored);
 }
 
 static int add_webhook_warnings(struct cli_plan *c)
@@ -651,6 +688,8 @@ static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
         int r = plan_apply_files(&c->files, &c->proposed, e);
 
         if (r == 0)
+                r = plan_namespaces_apply(&c->files, &c->proposed.lists[SNAP_NAMESPACE]);
+        if (r == 0)
                 r = model_init(&c->old_model, c->current);
         if (r == 0)
                 r = check_known(c, e);
@@ -668,12 +707,8 @@ static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
         warn_about_pools(c);
         warn_about_spread_groups(c);
         qsort(c->changes, c->n, sizeof(*c->changes), by_kind_and_key);
-        if (f == CLI_FORMAT_JSON || f == CLI_FORMAT_YAML)
-                print_document(c, f);
-        else {
-                print_text(c);
-                cli_print_missing_data(c->out, c->current, ~0u);
-        }
+        c->ignored = plan_ignored_describe(&c->new_model, &c->files);
+        print_result(c, f);
         if (bounded_is_full(c->arena) || bounded_is_full(c->old_model.arena) ||
                 bounded_is_full(c->new_model.arena))
                 return ERR_TOO_BIG;

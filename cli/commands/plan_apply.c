@@ -393,19 +393,11 @@ static size_t find_service(const struct snapshot_list *l, const struct object *o
 /* Returns a copy of @s that is in @group, or in no group if that is NULL. */
 static const struct object *with_spread_group(struct arena *a, const struct service *s, const char *group)
 {
-        static const char key[] = "metallb.io/" SPREAD_ANNOTATION;
         struct service *copy = arena_calloc(a, 1, sizeof(*copy));
-        struct kv *v = arena_calloc(a, s->meta.annotations.n + 1, sizeof(*v));
-        size_t n = 0, i = 0;
 
-        for (; i < s->meta.annotations.n && strcmp(s->meta.annotations.v[i].key, key) < 0; i++)
-                v[n++] = s->meta.annotations.v[i];
-        v[n++] = (struct kv){ key, group ? group : "" };
-        for (; i < s->meta.annotations.n; i++)
-                if (strcmp(s->meta.annotations.v[i].key, key) != 0)
-                        v[n++] = s->meta.annotations.v[i];
         *copy = *s;
-        copy->meta.annotations = (struct kv_list){ .v = v, .n = n };
+        copy->meta.annotations =
+                kv_list_with(a, &s->meta.annotations, "metallb.io/" SPREAD_ANNOTATION, group ? group : "");
         return &copy->meta;
 }
 
@@ -479,7 +471,7 @@ void plan_apply_warn(
 int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct err *e)
 {
         const struct snapshot_list *l = apply->files->lists;
-        size_t n_other = apply->files->n_other_kinds, n_applied = 0;
+        size_t n_other = apply->files->n_other_kinds, n_applied = l[SNAP_NAMESPACE].n;
         int r = 0, n_spread;
 
         apply->next_note = &apply->notes;
@@ -494,7 +486,8 @@ int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct
         n_spread = apply_spread_groups(apply, &proposed->lists[SNAP_SERVICE]);
         if (n_spread < 0)
                 return n_spread;
-        n_other -= n_applied + (size_t)n_spread;
+        apply->compares_spread_groups = n_spread > 0;
+        n_other -= n_applied + l[SNAP_SERVICE].n + l[SNAP_NODE].n; /* plan_ignored.h names these. */
         if (n_applied == 0 && n_spread == 0)
                 return err_set(e, -EINVAL,
                         "no IPAddressPool and no L2Advertisement in the files, and no BGP object");

@@ -34,6 +34,7 @@ struct plan_apply {
         /* Notes for the user, in order, and the tail of that list. */
         const struct plan_apply_note *notes, **next_note;
         struct plan_apply_index indexes[SNAP_KINDS]; /* Set by plan_apply_files(). */
+        bool compares_spread_groups; /* Likewise: a Service in the files matters for its spread group. */
 };
 
 /* Fills the configuration and Service lists of @proposed. Of a Service in the files, only the spread

@@ -181,6 +181,8 @@ static const struct schema_field bgppeer[] = { TOP_LEVEL_FIELDS(.children = bgpp
 static const struct schema_field bgpadv[] = { TOP_LEVEL_FIELDS(.children = bgpadv_spec) };
 static const struct schema_field bfdprofile[] = { TOP_LEVEL_FIELDS(.children = bfdprofile_spec) };
 static const struct schema_field community[] = { TOP_LEVEL_FIELDS(.children = community_spec) };
+static const struct schema_field namespace_spec[] = { { .name = "finalizers", .is_list = true }, END };
+static const struct schema_field namespace_fields[] = { TOP_LEVEL_FIELDS(.children = namespace_spec) };
 
 static const struct {
         const char *name, *versions; /* versions is space-separated, newest first. */
@@ -484,12 +486,18 @@ static bool is_of_other_project(const char *version)
         return has_group && !strcasestr(group, "metallb") && typo_distance(group, GROUP) > TYPO_DISTANCE_MAX;
 }
 
+static bool is_namespace(const char *version, const char *kind)
+{
+        return strcmp(version, "v1") == 0 && strcmp(kind, "Namespace") == 0;
+}
+
 /* SOPS adds the member "sops", and may encrypt any value. An encrypted object of another kind does no harm. */
 static bool is_needed_but_encrypted(const cJSON *json, const char *version, const char *kind)
 {
         bool hides_kind = kind[0] == '\0' || strncmp(kind, "ENC[", 4) == 0;
         bool is_service = strcmp(kind, "Service") == 0 && !is_of_other_project(version);
-        bool is_needed = strncmp(version, GROUP, strlen(GROUP)) == 0 || is_service;
+        bool is_needed =
+                strncmp(version, GROUP, strlen(GROUP)) == 0 || is_service || is_namespace(version, kind);
 
         return json_at(json, "sops.mac") && (hides_kind || is_needed);
 }
@@ -533,6 +541,8 @@ static int check_one(const cJSON *json, struct buf *message)
                 return reject_without_kind(json, message);
         if (is_of_other_project(version))
                 return 0;
+        if (is_namespace(version, kind))
+                return check_top_level(&c, json, namespace_fields);
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
                 consider_suggestion(&suggestion, kind, kinds[i].name);
                 if (strcmp(kinds[i].name, kind) != 0)

@@ -158,6 +158,20 @@ struct kv_list kv_list_from(struct arena *a, const cJSON *json)
         return kv_list_from_prefixed(a, json, NULL);
 }
 
+struct kv_list kv_list_with(struct arena *a, const struct kv_list *l, const char *key, const char *value)
+{
+        struct kv_list copy = { .v = arena_calloc(a, (size_t)l->n + 1, sizeof(struct kv)), .rest = l->rest };
+        size_t i = 0;
+
+        for (; i < l->n && strcmp(l->v[i].key, key) < 0; i++)
+                copy.v[copy.n++] = l->v[i];
+        copy.v[copy.n++] = (struct kv){ key, value };
+        for (; i < l->n; i++)
+                if (strcmp(l->v[i].key, key) != 0)
+                        copy.v[copy.n++] = l->v[i];
+        return copy;
+}
+
 const char *kv_get(const struct kv_list *l, const char *key)
 {
         const struct kv want = { key, NULL }, *found;

@@ -55,6 +55,9 @@ struct kv_filter {
 };
 struct kv_list kv_list_from_filtered(struct arena *a, const cJSON *json, struct kv_filter *filter);
 
+/* Returns a copy of @l in which @key has @value. The copy borrows all strings. */
+struct kv_list kv_list_with(struct arena *a, const struct kv_list *l, const char *key, const char *value);
+
 const char *kv_get(const struct kv_list *l, const char *key); /* Returns NULL if @key is absent. */
 /* True if @l has the label @key with @value, or with any value if that is NULL. */
 bool kv_has(const struct kv_list *l, const char *key, const char *value);

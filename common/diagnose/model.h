@@ -201,8 +201,9 @@ void model_load_ipam(struct model *m);
  * ERR_TOO_BIG. */
 int model_simulate_allocation(struct model *m) MUST_CHECK;
 
-/* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or ERR_TOO_BIG. */
-int model_replan(struct model *m, struct model_service *s) MUST_CHECK;
+/* Reconciles one Service against m->ipam and keeps the resulting allocation. The labels of its Namespace are
+ * taken from @labels. Returns 0 or ERR_TOO_BIG. */
+int model_replan(struct model *m, struct model_service *s, const struct snapshot *labels) MUST_CHECK;
 
 /* Returns a node that reports announcing the Service by @protocol, preferring @preferred if there are
  * several. A node whose speaker is restarting counts only if there is no other. Returns "" if there is

@@ -58,10 +58,10 @@ static const char *format_planned_ips(struct model *m, const struct plan *plan)
         return text;
 }
 
-int model_replan(struct model *m, struct model_service *s)
+int model_replan(struct model *m, struct model_service *s, const struct snapshot *labels)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
-        const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", s->object->meta.ns);
+        const struct object *ns = snapshot_find(labels, SNAP_NAMESPACE, "", s->object->meta.ns);
         const struct plan_input in = { .service = s->object, .ns_labels = ns ? &ns->labels : NULL };
         const struct plan_conf conf = { .lb_class = m->snap->lb_class };
         struct plan plan;
@@ -109,7 +109,7 @@ static int simulate_service(struct model *m, struct model_service *s)
 
         /* If the allocator does not know the Service, the allocation stays empty. */
         (void)ipam_get_assignment(m->ipam, s->key, &allocation);
-        r = model_replan(m, s);
+        r = model_replan(m, s, m->snap);
         restore_allocation(m, s, &allocation);
         return r;
 }

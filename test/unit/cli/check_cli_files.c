@@ -81,6 +81,7 @@ static const struct {
         { "apiVersion: ENC[AES256_GCM,data:x]\nkind: ENC[AES256_GCM,data:y]\n" SOPS, ENCRYPTED },
         { POOL_HEAD "spec:\n  addresses: ['ENC[AES256_GCM,data:x]']\n" SOPS, ENCRYPTED },
         { "apiVersion: v1\nkind: Service\nmetadata: {name: a}\n" SOPS, ENCRYPTED },
+        { "apiVersion: v1\nkind: Namespace\nmetadata: {name: a}\n" SOPS, ENCRYPTED },
         { "password: ENC[AES256_GCM,data:x]\n" SOPS, ENCRYPTED },
         /* The plan does not depend on a Secret. */
         { "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n" SOPS, "" },

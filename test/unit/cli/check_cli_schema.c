@@ -24,6 +24,7 @@
 #define OWNER            "apiVersion: v1, kind: K, name: b"
 #define PEER_OF(version) "apiVersion: " version "\nkind: BGPPeer\nmetadata: {name: a}\nspec: {asNumber: 1}\n"
 #define NEEDS_V1BETA2    "its apiVersion must be metallb.io/v1beta2"
+#define NAMESPACE(more)  "apiVersion: v1\nkind: Namespace\nmetadata: {name: a, " more "}\n"
 #define BGP(kind, spec)  OBJECT_HEADER(kind) "spec: {" spec "}\n"
 
 static const struct {
@@ -75,6 +76,11 @@ static const struct {
         { PEER_OF("metallb.universe.tf/v1beta2"), NEEDS_V1BETA2 },
         { "apiVersion: frrk8s.metallb.io/v1beta1\nkind: FRRConfiguration\nmetadata: {name: a}\n", NULL },
         { "apiVersion: serving.knative.dev/v1\nkind: Service\nmetadata: {name: a}\nsops: {mac: x}\n", NULL },
+        { NAMESPACE("labels: {team: a}") "spec: {finalizers: [kubernetes]}\nstatus: {phase: Active}\n",
+                NULL },
+        { NAMESPACE("labels: {team: 1}"), "metadata.labels.team must be a string: put it in quotes" },
+        { NAMESPACE("team: a"), "unknown field metadata.team" },
+        { "apiVersion: example.com/v1\nkind: Namespace\nmetadata: {name: a, team: a}\n", NULL },
         { OBJECT_HEADER("IPAdressPool"), "unknown kind (IPAddressPool?)" },
         { BGP("BGPPeer", "myASN: 1, vrf: red"),
                 "spec.vrf does not exist in v1beta1: set apiVersion to metallb.io/v1beta2" },
