@@ -217,10 +217,12 @@ const char *ipam_format_rejections(const struct ipam_rejection_list *list, char 
  * "other". */
 const char *ipam_rejection_label(const struct ipam_rejection_list *list);
 /* Returns a static sentence, without a final period, that says how to resolve the first rejection, which is
- * the one closest to success. Returns NULL if the list is empty or the rejection ends by itself. */
+ * the one closest to success. Returns NULL if the list is empty or the rejection ends within moments. */
 const char *ipam_rejection_fix(const struct ipam_rejection_list *list);
 const char *ipam_full_pool_fix(
         const struct ipam_rejection_list *list); /* Likewise, for a pool without a free address. */
+#define IPAM_REUSE_DELAY_FIX \
+        "Wait for the cool-down to end, or shorten it with the Helm value controller.reuseDelay"
 
 /* ---- Services ---- */
 

@@ -219,11 +219,20 @@ const char *ipam_format_rejections(const struct ipam_rejection_list *list, char 
         return out;
 }
 
-const char *ipam_full_pool_fix(const struct ipam_rejection_list *list)
+static bool has_reason(const struct ipam_rejection_list *list, enum ipam_reason reason)
 {
         for (size_t i = 0; i < list->n; i++)
-                if (list->v[i].reason == IPAM_NODE_IP)
-                        return "Add a range to spec.addresses of the pool, or request the node's IP with the annotation metallb.io/loadBalancerIPs. That IP cannot fail over";
+                if (list->v[i].reason == reason)
+                        return true;
+        return false;
+}
+
+const char *ipam_full_pool_fix(const struct ipam_rejection_list *list)
+{
+        if (has_reason(list, IPAM_IN_REUSE_DELAY))
+                return IPAM_REUSE_DELAY_FIX;
+        if (has_reason(list, IPAM_NODE_IP))
+                return "Add a range to spec.addresses of the pool, or request the node's IP with the annotation metallb.io/loadBalancerIPs. That IP cannot fail over";
         return "Add a range to spec.addresses of the pool, or delete an unused Service. Services with different ports can share an IP if they have the same annotation metallb.io/allow-shared-ip";
 }
 
@@ -233,6 +242,7 @@ const char *ipam_rejection_fix(const struct ipam_rejection_list *list)
                 return NULL;
         switch (list->v[0].reason) {
         case IPAM_FULL:
+        case IPAM_IN_REUSE_DELAY:
         case IPAM_REMAINDER_RESERVED: return ipam_full_pool_fix(list);
         case IPAM_NO_FAMILY:
                 return "Add a range of that family to a pool, or change spec.ipFamilies of the Service";

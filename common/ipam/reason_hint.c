@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds a hint for a Service that got no free address: the shared address that it came closest to sharing and
- * the conflict there, or a node address in the pool. Pure: no I/O, clock or logging. */
+ * the conflict there, a node address in the pool, or an address in its reuse delay.
+ * Pure: no I/O, clock or logging. */
 #include <string.h>
 
 #include "common/ipam/internal.h"
@@ -104,6 +105,41 @@ bool ipam_hint_node_ip(
                         continue;
                 *ret = (struct ipam_rejection){
                         .reason = IPAM_NODE_IP, .ip = *ip, .pool = r->pool->spec->name
+                };
+                return true;
+        }
+        return false;
+}
+
+/* True if @list says that the pool of @alloc has only reserved addresses of that family left. */
+static bool has_only_reserved_left(const struct ipam_rejection_list *list, const struct ipam_alloc *alloc)
+{
+        for (const struct ipam_rejection *r = list->v; r < list->v + list->n; r++) {
+                const bool is_of_family = r->family == IP_NONE || r->family == alloc->ip.family;
+                const bool matches = r->reason == IPAM_REMAINDER_RESERVED && is_of_family &&
+                        strcmp(r->pool, alloc->pool->spec->name) == 0;
+
+                if (matches)
+                        return true;
+        }
+        return false;
+}
+
+bool ipam_hint_reuse_delay(const struct ipam *m, const struct request *q,
+        const struct ipam_rejection_list *list, struct ipam_rejection *ret)
+{
+        size_t n_remaining = SCAN_MAX;
+
+        for (const struct ipam_alloc *alloc = m->reuse_queue; alloc && n_remaining > 0;
+                alloc = alloc->next, n_remaining--) {
+                const bool would_help = has_only_reserved_left(list, alloc) &&
+                        !ipam_pool_check_reserved(m, alloc->pool, &alloc->ip) &&
+                        !ipam_reserved_by_other(m, &alloc->ip, q->key);
+
+                if (!would_help)
+                        continue;
+                *ret = (struct ipam_rejection){
+                        .reason = IPAM_IN_REUSE_DELAY, .ip = alloc->ip, .pool = alloc->pool->spec->name
                 };
                 return true;
         }

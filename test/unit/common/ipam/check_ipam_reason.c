@@ -35,6 +35,8 @@ static const struct {
         { { .reason = IPAM_NOT_COVERED, WITH_IP }, "10.0.0.1 is in no pool, the nearest is pool \"a\"" },
         { { .reason = IPAM_BUGGY_IP, WITH_IP }, "10.0.0.1 is excluded by avoidBuggyIPs of pool \"a\"" },
         { { .reason = IPAM_NODE_IP, WITH_IP }, "10.0.0.1 belongs to a node" },
+        { { .reason = IPAM_IN_REUSE_DELAY, WITH_IP },
+                "10.0.0.1 was released recently and is in its cool-down (--reuse-delay)" },
         { { .reason = IPAM_IN_USE, WITH_IP },
                 "10.0.0.1 is used by Service d/x without a common sharing key" },
         { { .reason = IPAM_PORT_TAKEN, WITH_IP, .port = 1u << 16 | 80 },
@@ -49,10 +51,19 @@ TEST(formats_each_reason, .rows = ARRAY_LEN(cases))
         rejections.v[0].pool = "a";
         rejections.v[0].other = "d/x";
         ck_assert_str_eq(ipam_format_rejections(&rejections, text), cases[_i].want);
-        /* Only the rejections that end by themselves have no fix. */
+        /* Only the rejections that end within moments have no fix. */
         ck_assert_int_eq(ipam_rejection_fix(&rejections) == NULL,
-                cases[_i].r.reason == IPAM_IN_REUSE_DELAY || cases[_i].r.reason == IPAM_PENDING_RELEASE ||
-                        cases[_i].r.reason == IPAM_IN_OTHER_STATUS);
+                cases[_i].r.reason == IPAM_PENDING_RELEASE || cases[_i].r.reason == IPAM_IN_OTHER_STATUS);
+}
+
+TEST(cool_down_needs_no_new_range)
+{
+        const struct ipam_rejection_list rejections = {
+                .v = { { IPAM_REMAINDER_RESERVED }, { IPAM_NODE_IP }, { IPAM_IN_REUSE_DELAY } }, .n = 3
+        };
+
+        ck_assert_str_eq(ipam_rejection_fix(&rejections),
+                "Wait for the cool-down to end, or shorten it with the Helm value controller.reuseDelay");
 }
 
 static const struct {
