@@ -6,6 +6,7 @@
 #include "cli/commands/internal.h"
 #include "cli/commands/pool_users.h"
 #include "common/diagnose/completeness.h"
+#include "common/diagnose/cool_down.h"
 
 static bool is_dual_stack(const struct ipam_counts *c)
 {
@@ -95,9 +96,10 @@ static const struct object *object_of(const struct model *m, const struct ipam_p
         return snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info->name);
 }
 
-static void encode_counts(struct encode_doc *d, const struct ipam_pool_info *info)
+static void encode_counts(struct encode_doc *d, const struct model *m, struct ipam_pool_info *info)
 {
         static const char *const families[] = { "ipv4", "ipv6" };
+        const struct cool_down cooling = cool_down_subtract(m, info);
 
         for (size_t f = 0; f < 2; f++) {
                 if (info->counts.capacity[f] == 0)
@@ -107,6 +109,8 @@ static void encode_counts(struct encode_doc *d, const struct ipam_pool_info *inf
                 encode_int(d, "assigned", info->counts.assigned[f]);
                 encode_int(d, "available", info->counts.available[f]);
                 encode_int(d, "withheld", info->counts.reserved[f]);
+                if (cooling.n[f] > 0)
+                        encode_int(d, "coolingDown", cooling.n[f]);
                 encode_close(d, '}');
         }
 }
@@ -133,7 +137,7 @@ void cli_encode_pools(struct encode_doc *d, struct model *m, const char *service
                         list_set_aside(NULL, d, m, o);
                         encode_close(d, ']');
                 }
-                encode_counts(d, &info);
+                encode_counts(d, m, &info);
                 encode_close(d, '}');
         }
         encode_close(d, ']');
@@ -190,6 +194,15 @@ static bool is_missing_namespace(const struct snapshot *s, const char *ns)
         return ns && snapshot_knows(s, SNAP_NAMESPACE) && !snapshot_find(s, SNAP_NAMESPACE, "", ns);
 }
 
+static void print_cool_down(struct cli_output *out, struct model *m, struct ipam_pool_info *info)
+{
+        const struct cool_down cooling = cool_down_subtract(m, info);
+        const char *text = cool_down_describe(m, &cooling);
+
+        if (text)
+                cli_print_line(out, CLI_COLOR_NONE, "pool %s: %s", info->name, text);
+}
+
 /* Prints the lines below the table. */
 static void print_notes(struct cli_output *out, struct model *m)
 {
@@ -206,6 +219,8 @@ static void print_notes(struct cli_output *out, struct model *m)
         for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
                 if (info.error)
                         cli_print_line(out, CLI_COLOR_BAD, "pool %s is invalid: %s", info.name, info.error);
+        for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
+                print_cool_down(out, m, &info);
         SNAPSHOT_FOREACH (o, m->snap, SNAP_POOL)
                 list_set_aside(out, NULL, m, o);
 }
@@ -237,8 +252,10 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 return 0;
         }
         add_header(&table);
-        for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++)
+        for (size_t i = 0; ipam_pool_at(m->ipam, i, &info); i++) {
+                (void)cool_down_subtract(m, &info);
                 add_row(&table, m, &info);
+        }
         cli_table_print(&table, 0);
         print_notes(out, m);
         return 0;

@@ -7,6 +7,7 @@
 
 #include "cli/commands/internal.h"
 #include "common/api/event.h"
+#include "common/diagnose/cool_down.h"
 #include "common/diagnose/layer2/l2adv.h"
 
 #define SERVICES_MAX 25 /* Maximum number of Services shown without -o wide. */
@@ -94,6 +95,22 @@ static void add_pool_warnings(struct cli_status *s, const struct pool *p)
                 add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", p->meta.name, w.v[i]);
 }
 
+static void warn_if_full(struct cli_status *s, struct ipam_pool_info *info)
+{
+        struct model *m = s->model;
+        const struct cool_down cooling = cool_down_subtract(m, info);
+        const struct ipam_counts *c = &info->counts;
+        const char *cool_down = cool_down_describe(m, &cooling), *rest = ". Add addresses to the pool";
+
+        if (c->available[0] + c->available[1] > 0)
+                return;
+        if (cool_down)
+                rest = bounded_printf(m->arena, ", and %s. " IPAM_REUSE_DELAY_FIX, cool_down);
+        add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info->name,
+                bounded_printf(m->arena, "no IP is free (%" PRId64 " of %" PRId64 " in use)%s",
+                        c->assigned[0] + c->assigned[1], c->capacity[0] + c->capacity[1], rest));
+}
+
 static void diagnose_pools(struct cli_status *s)
 {
         struct model *m = s->model;
@@ -120,13 +137,7 @@ static void diagnose_pools(struct cli_status *s)
                 if (is_unadvertised)
                         add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name,
                                 bounded_dup(m->arena, result.message));
-                if (info.counts.available[0] + info.counts.available[1] == 0)
-                        add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name,
-                                bounded_printf(m->arena,
-                                        "no IP is free (%" PRId64 " of %" PRId64
-                                        " in use). Add addresses to the pool",
-                                        info.counts.assigned[0] + info.counts.assigned[1],
-                                        info.counts.capacity[0] + info.counts.capacity[1]));
+                warn_if_full(s, &info);
         }
         SNAPSHOT_FOREACH (o, m->snap, SNAP_L2ADV) {
                 struct diagnose_l2adv_result result;

@@ -9,6 +9,8 @@
 #include "common/api/event.h"
 #include "common/base/alloc.h"
 #include "common/diagnose/condition.h"
+#include "common/diagnose/controller_reason.h"
+#include "common/diagnose/cool_down.h"
 #include "common/ipam/plan.h"
 
 #define EVENTS_MAX        8
@@ -152,18 +154,37 @@ static bool is_full_by_status(const struct model *m, const struct request *q, co
                 (!q->want4 || pool->available4 == 0) && (!q->want6 || pool->available6 == 0);
 }
 
+/* Describes a pool from which a trial allocation got @ip. @is_refused says that the Service has no IP, and that
+ * the controller gives a reason which the trial does not know. */
+static const char *describe_free_ip(struct model *m, const struct request *q, struct ipam_pool_info info,
+        const struct ip *ip, bool is_refused)
+{
+        const char *shortage = cool_down_describe_shortage(m, info.name, q);
+        const struct cool_down cooling = cool_down_subtract(m, &info);
+        const bool contradicts_controller = is_refused && (q->n_ips == 0 || request_has_ip(q, ip));
+        char text[IP_TEXT_MAX];
+
+        if (shortage)
+                return bounded_printf(m->arena, "has no free IP: %s", shortage);
+        if (contradicts_controller)
+                return "see the controller's reason above";
+        if (m->snap->lists[SNAP_SERVICE].single_service)
+                return "could also assign an IP";
+        if (cooling.n[ip->family == IP_V6] > 0) /* It is unknown which IPs those are. */
+                return "could assign an IP";
+        return bounded_printf(m->arena, "could assign %s", ip_format(ip, text));
+}
+
 /* Describes whether the pool could assign this Service an IP, by running a trial allocation with a copy of its
  * request. */
 static const char *describe_trial_allocation(struct model *m, const struct request *original,
-        const struct ipam_pool_info *info, const struct pool *spec)
+        const struct ipam_pool_info *info, const struct pool *spec, bool is_refused)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
         struct request q = *original;
         struct ipam_rejection_list rejections = { 0 };
-        struct ipam_assignment allocation;
+        struct ipam_assignment allocation = { .n = 0 };
         char text[IPAM_MESSAGE_MAX];
-        const char *result;
-        int r;
 
         if (!info->auto_assign && original->pool[0] == '\0' && original->n_ips == 0)
                 return "used only on request (autoAssign is false)";
@@ -172,17 +193,15 @@ static const char *describe_trial_allocation(struct model *m, const struct reque
         q.pool = info->name;
         q.n_ips = 0;
         ipam_claim(m->ipam, &q, NULL, 0, 0, NULL);
-        r = ipam_allocate(m->ipam, &q, 0, &rejections);
-        if (r == 0 && is_full_by_status(m, original, spec))
-                result = "has no free IP";
-        else if (r == 0 && m->snap->lists[SNAP_SERVICE].single_service)
-                result = "could also assign an IP";
-        else if (r == 0 && ipam_get_assignment(m->ipam, q.key, &allocation) && allocation.n > 0)
-                result = bounded_printf(m->arena, "could assign %s", ip_format(&allocation.ips[0], text));
-        else
-                result = bounded_dup(m->arena, ipam_format_rejections(&rejections, text));
+        if (ipam_allocate(m->ipam, &q, 0, &rejections) == 0)
+                (void)ipam_get_assignment(m->ipam, q.key, &allocation);
+        ipam_format_rejections(&rejections, text);
         (void)ipam_release(m->ipam, q.key, 0);
-        return result;
+        if (allocation.n == 0)
+                return bounded_dup(m->arena, text);
+        if (is_full_by_status(m, original, spec))
+                return "has no free IP";
+        return describe_free_ip(m, original, *info, &allocation.ips[0], is_refused);
 }
 
 static bool has_ip_from_pool(const struct diagnose_result *result, const char *pool)
@@ -213,6 +232,7 @@ static const char *format_usage(struct model *m, const struct ipam_pool_info *i,
 static void print_pools(struct cli_output *out, struct model *m, const struct diagnose_result *result,
         const struct request *q)
 {
+        const bool is_refused = result->service->n_claims == 0 && controller_reason_find(m, result->service);
         struct cli_table table = CLI_TABLE_INIT(out);
 
         cli_table_add_row(&table);
@@ -234,7 +254,7 @@ static void print_pools(struct cli_output *out, struct model *m, const struct di
                 else if (info.error)
                         text = bounded_printf(m->arena, "invalid: %s", info.error);
                 else
-                        text = describe_trial_allocation(m, q, &info, pool);
+                        text = describe_trial_allocation(m, q, &info, pool, is_refused);
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.name);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", pool ? diagnose_format_ranges(m, pool) : "");

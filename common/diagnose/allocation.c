@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "common/diagnose/completeness.h"
+#include "common/diagnose/controller_reason.h"
+#include "common/diagnose/cool_down.h"
 #include "common/diagnose/describe.h"
 #include "common/diagnose/namespace.h"
 
@@ -91,17 +93,44 @@ static const char *fix_rejections(struct model *m, const struct ipam_rejection_l
         return ipam_rejection_fix(l);
 }
 
-const char *allocation_describe_pending(struct diagnose_context *ctx)
+static bool names_cool_down(const char *text)
 {
-        const struct condition *c = condition_get(&ctx->service->conditions, PLAN_CONDITION);
+        return text && strstr(text, "--reuse-delay");
+}
+
+/* Describes the cool-down that leaves the pool of the planned IP without a free one, or returns NULL. */
+static const char *describe_cool_down(struct diagnose_context *ctx)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(256);
+        const char *pool = ctx->result->service->planned_pool, *text;
+        struct request q;
+
+        request_init(&q, a, ctx->service, NULL);
+        text = cool_down_describe_shortage(ctx->model, pool, &q);
+        return text ? bounded_printf(ctx->model->arena, "pool \"%s\": %s", pool, text) : NULL;
+}
+
+/* Returns what the controller reports on the Service and its pool if that differs from the model's result, or NULL. */
+static const char *describe_controller_reason(struct diagnose_context *ctx)
+{
+        const char *reason = controller_reason_find(ctx->model, ctx->result->service);
+        const char *cool_down = names_cool_down(reason) ? NULL : describe_cool_down(ctx);
+        const bool has_both = reason && cool_down;
+        const char *text = reason ? reason : cool_down;
+
+        if (has_both)
+                text = bounded_printf(ctx->model->arena, "%s; %s", reason, cool_down);
+        if (names_cool_down(text))
+                ctx->fix = IPAM_REUSE_DELAY_FIX;
+        return text;
+}
+
+/* Describes why the model's allocator has no IP for the Service, or that it has one. */
+static const char *describe_simulation(struct diagnose_context *ctx)
+{
         const struct model_service *s = ctx->result->service;
         struct err e;
 
-        if (completeness_files_lack(ctx->model->snap, SNAP_POOL))
-                return "the files contain no IPAddressPool";
-        if (!ctx->model->ipam)
-                return c && strcmp(c->status, "False") == 0 ? bounded_dup(ctx->model->arena, c->message)
-                                                            : describe_controller_state(ctx);
         if (s->rejections && completeness_check_namespace_labels(ctx->model->snap, &e) < 0)
                 return bounded_dup(ctx->model->arena, e.text);
         if (s->rejections && !namespace_only_misplaced(ctx->model->snap, SNAP_POOL))
@@ -115,6 +144,20 @@ const char *allocation_describe_pending(struct diagnose_context *ctx)
                 ctx->model->arena, "an IP is available, but %s", describe_controller_state(ctx));
 }
 
+const char *allocation_describe_pending(struct diagnose_context *ctx)
+{
+        const struct condition *c = condition_get(&ctx->service->conditions, PLAN_CONDITION);
+        const char *reason;
+
+        if (completeness_files_lack(ctx->model->snap, SNAP_POOL))
+                return "the files contain no IPAddressPool";
+        if (!ctx->model->ipam)
+                return c && strcmp(c->status, "False") == 0 ? bounded_dup(ctx->model->arena, c->message)
+                                                            : describe_controller_state(ctx);
+        reason = describe_controller_reason(ctx);
+        return reason ? reason : describe_simulation(ctx);
+}
+
 /* Describes a Service whose IP differs from what the allocator would assign now, because its request or a
  * pool has changed and the controller has not assigned it yet. Returns NULL otherwise. */
 static const char *describe_pending_reassignment(struct diagnose_context *ctx)
@@ -122,9 +165,13 @@ static const char *describe_pending_reassignment(struct diagnose_context *ctx)
         const struct model_service *s = ctx->result->service;
         /* Other Services were not fetched, so the planned IP may already be in use. */
         bool single_service = ctx->model->snap->lists[SNAP_SERVICE].single_service;
+        const char *reason;
 
         if (!s->planned_ips || completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
                 return NULL;
+        reason = describe_controller_reason(ctx);
+        if (reason)
+                return reason;
         return bounded_printf(ctx->model->arena, "the Service should have %s, but %s",
                 single_service ? "another IP" : s->planned_ips, describe_controller_state(ctx));
 }

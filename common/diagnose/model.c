@@ -19,7 +19,7 @@ static struct model_service *add_service(struct model *m, const struct object *o
 
         s->key = arena_printf(m->arena, "%s/%s", o->ns, o->name);
         s->object = service_of(o);
-        s->message = "";
+        s->message = s->planned_pool = "";
         HASH_ADD_KEYPTR(hh, m->services, s->key, strlen(s->key), s);
         return s;
 }
@@ -150,6 +150,14 @@ static void parse_l2_announcers(struct model *m, struct model_service *s, const 
         }
 }
 
+static void keep_latest(const struct event **latest, const struct event *e)
+{
+        const bool is_later = !*latest || e->last_s > (*latest)->last_s;
+
+        if (is_later)
+                *latest = e;
+}
+
 static void find_assigned_events(struct model *m)
 {
         SNAPSHOT_FOREACH (o, m->snap, SNAP_EVENT) {
@@ -159,10 +167,8 @@ static void find_assigned_events(struct model *m)
                 struct model_service *s =
                         is_l2_assignment ? model_find_service(m, e->involved_ns, e->involved_name) : NULL;
 
-                if (!s)
-                        continue;
-                if (!s->assigned_event || e->last_s > s->assigned_event->last_s)
-                        s->assigned_event = e;
+                if (s)
+                        keep_latest(&s->assigned_event, e);
         }
 }
 
@@ -226,6 +232,20 @@ bool model_is_announced(const struct model *m, const struct model_service *s)
 
 /* ---- Building the model ---- */
 
+static void find_refused_events(struct model *m)
+{
+        SNAPSHOT_FOREACH (o, m->snap, SNAP_EVENT) {
+                const struct event *e = event_of(o);
+                const bool is_refusal =
+                        strcmp(e->reason, "StatusRefused") == 0 && strcmp(e->involved_kind, "Service") == 0;
+                struct model_service *s =
+                        is_refusal ? model_find_service(m, e->involved_ns, e->involved_name) : NULL;
+
+                if (s)
+                        keep_latest(&s->refused_event, e);
+        }
+}
+
 static int add_services(struct model *m)
 {
         struct model_service *s;
@@ -252,6 +272,7 @@ static int add_services(struct model *m)
                 read_announcers(m, p);
         }
         index_bgp_statuses(m);
+        find_refused_events(m);
         if (!snapshot_knows(m->snap, SNAP_L2STATUS))
                 infer_l2_announcers(m);
         return bounded_check(m->arena);

@@ -53,6 +53,7 @@ struct model_service {
         struct announcement_nodes announcers;
         struct model_bgp_status *bgp_statuses;
         const struct event *assigned_event; /* The latest nodeAssigned event, or NULL. */
+        const struct event *refused_event; /* The latest StatusRefused event, or NULL. */
         bool reported_unannounced; /* The Announced condition says that no node announces the Service. */
         /* The message of the Announced condition if it says that an IP is announced but has a problem on the
          * network; otherwise NULL. */
@@ -64,6 +65,7 @@ struct model_service {
         const struct ipam_rejection_list *rejections;
         /* The IPs that the controller would assign, as text; NULL if they are the current IPs. */
         const char *planned_ips;
+        const char *planned_pool; /* The pool of the first of these IPs; "" if there is none. */
 };
 
 struct model_address {

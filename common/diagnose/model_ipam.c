@@ -73,6 +73,7 @@ int model_replan(struct model *m, struct model_service *s, const struct snapshot
         s->message = "";
         s->rejections = NULL;
         s->planned_ips = format_planned_ips(m, &plan);
+        s->planned_pool = s->planned_ips && plan.pool ? bounded_dup(m->arena, plan.pool) : "";
         if (plan.state == PLAN_UNMANAGED)
                 return 0;
         if (plan.condition && plan.state != PLAN_ASSIGNED)

@@ -46,6 +46,17 @@ bool pods_is_controller(const struct pod *p)
         return strcmp(pods_component(&p->meta), "controller") == 0 && !is_other_application(p);
 }
 
+const struct pod *pods_find_ready_controller(const struct snapshot *s)
+{
+        SNAPSHOT_FOREACH (o, s, SNAP_POD) {
+                const bool is_ready_controller = pods_is_controller(pod_of(o)) && pod_of(o)->ready;
+
+                if (is_ready_controller)
+                        return pod_of(o);
+        }
+        return NULL;
+}
+
 /* A boolean flag never takes the next argument as its value; see flags.h. */
 static const char *flag_value(const struct pod *p, const char *name, bool is_bool)
 {

@@ -9,6 +9,8 @@
 const char *pods_component(const struct object *o);
 bool pods_is_speaker(const struct pod *p);
 bool pods_is_controller(const struct pod *p);
+/* Returns a controller Pod that is ready, or NULL. */
+const struct pod *pods_find_ready_controller(const struct snapshot *s);
 /* Returns the value of "--name=VALUE" or "--name VALUE" in the Pod's arguments. Returns "true" for a flag
  * without a value, and NULL if the flag is absent. */
 const char *pods_flag_value(const struct pod *p, const char *name);
