@@ -116,14 +116,28 @@ static int by_age(const void *a, const void *b)
         return strcmp(x->key, y->key);
 }
 
-/* Reconciles every Service, oldest first. Then reconciles the Services that were waiting for a released IP,
- * until none is left or a limit on the number of retries is reached. The Namespaces are those of @labels. */
-static int replan_all(struct cli_plan *c, const struct snapshot *labels)
+/* Reconciles the Services that the allocator returns, until none is left or *@budget is used up. */
+static int replan_runnable(struct cli_plan *c, const struct snapshot *labels, size_t *budget)
 {
-        size_t n = c->current->lists[SNAP_SERVICE].n, budget = 4 * n + 16;
-        struct model_service **v = arena_calloc(c->arena, n + 1, sizeof(struct model_service *));
         const char *key;
         int r = 0;
+
+        for (; r == 0 && *budget > 0 && (key = ipam_next_runnable(c->old_model.ipam)); --*budget) {
+                struct model_service *s;
+
+                HASH_FIND_STR(c->old_model.services, key, s);
+                r = s ? model_replan(&c->old_model, s, labels) : 0;
+        }
+        return r;
+}
+
+/* Reconciles every Service, oldest first. As in the controller, the Services that the allocator returns come before
+ * each of them, such as one whose former IP is free. The Namespaces are those of @labels. */
+static int replan_all(struct cli_plan *c, const struct snapshot *labels)
+{
+        size_t n = c->current->lists[SNAP_SERVICE].n, budget = 5 * n + 16;
+        struct model_service **v = arena_calloc(c->arena, n + 1, sizeof(struct model_service *));
+        int r = replan_runnable(c, labels, &budget);
 
         for (size_t i = 0; i < n; i++) {
                 const struct object *o = c->current->lists[SNAP_SERVICE].v[i];
@@ -131,13 +145,10 @@ static int replan_all(struct cli_plan *c, const struct snapshot *labels)
                 v[i] = model_find_service(&c->old_model, o->ns, o->name);
         }
         qsort(v, n, sizeof(struct model_service *), by_age);
-        for (size_t i = 0; r == 0 && i < n; i++)
+        for (size_t i = 0; r == 0 && i < n; i++) {
                 r = model_replan(&c->old_model, v[i], labels);
-        while (r == 0 && budget-- > 0 && (key = ipam_next_runnable(c->old_model.ipam))) {
-                struct model_service *s;
-
-                HASH_FIND_STR(c->old_model.services, key, s);
-                r = s ? model_replan(&c->old_model, s, labels) : 0;
+                if (r == 0)
+                        r = replan_runnable(c, labels, &budget);
         }
         return r;
 }
