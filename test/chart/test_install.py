@@ -255,8 +255,7 @@ def test_helm_upgrade_from_upstream_and_rollback(lab: Lab, tmp_path: Path) -> No
             assert ports(path) == sorted([metrics, *upstream.PORTS[component][1:]]), args
     args_now = lab.api.get(deployment)["spec"]["template"]["spec"]["containers"][0]["args"]
     assert "--metrics-plain-http" in args_now and "--port=7472" in args_now
-    helm(lab, "uninstall", "metallb", *where)
-    lab.wait_for("the CRDs are deleted", lambda: not lab.api.items(CRDS))
+    assert_uninstall_keeps_samples(lab)
 
 
 def test_reuse_values_keeps_the_objects_after_nulls(lab: Lab, tmp_path: Path) -> None:
@@ -377,7 +376,7 @@ def test_the_commands_of_install_md(lab: Lab, heading: str) -> None:
         helm(lab, "install", "metallb", str(CHART), "-n", "metallb-system", "--create-namespace")
     for command in (c.text for c in INSTALL_COMMANDS if c.heading == heading):
         assert "error" not in run(lab, command).lower(), command
-    if heading == "Uninstall":
+    if heading == "Uninstall":  # its last command deletes them
         lab.wait_for("the CRDs are deleted", lambda: not lab.api.items(CRDS))
     else:
         assert lab.api.items("/apis/apps/v1/namespaces/metallb-system/daemonsets")
@@ -402,9 +401,9 @@ def test_readme_output_matches(lab: Lab, command: str, documented: str) -> None:
     assert re.fullmatch(want, normalize(output)), output
 
 
-def test_crds_keep_preserves_crds_on_uninstall(lab: Lab) -> None:
+def test_uninstall_keeps_the_crds(lab: Lab) -> None:
     namespace(lab, "metallb-system")
-    output = helm(lab, "install", "metallb", str(CHART), "-n", "metallb-system", "--set", "crds.keep=true")
+    output = helm(lab, "install", "metallb", str(CHART), "-n", "metallb-system")
     assert "kind: IPAddressPool" in output and "kubectl get pods -n metallb-system" in output, "the notes"
     remove_webhooks(lab)
     create_samples(lab, "metallb-system")

@@ -54,6 +54,13 @@ WEBHOOKS = {  # in the chart's order: path, resource, version, operations
 both = pytest.mark.parametrize("mode", MODES)
 
 
+@both
+def test_flux_prunes_neither_the_crds_nor_the_namespace(mode: str) -> None:
+    """No test runs a Flux controller."""
+    kept = [*MODES[mode].of("CustomResourceDefinition"), *MODES[mode].of("Namespace")]
+    assert {o["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/prune"] for o in kept} == {"disabled"}
+
+
 def pod(mode: str, kind: str) -> dict[str, Any]:
     return MODES[mode].get(kind)["spec"]["template"]["spec"]
 

@@ -164,7 +164,7 @@ def test_null_is_rejected_for_the_keys_of_the_subchart() -> None:
 
 
 def test_keep_may_stay_null_without_the_crds(tmp_path: Path) -> None:
-    """While the subchart is enabled, its own default of `keep` makes Helm drop the null."""
+    """The chart ignores this key, which the values of a release can still have."""
     values = {"crds": {"enabled": False, "keep": None}}
     assert render(values, chart=chart_without_defaults(["crds.keep"], tmp_path)) == render(values)
 

@@ -788,7 +788,7 @@ def test_parts_can_be_left_out() -> None:
     assert "--log-level" not in str(render({"controller": {"logLevel": ""}}).get("Deployment"))
     found = render({"speaker": {"memberlist": {"enabled": False}, "excludeInterfaces": {"enabled": False}}})
     assert "METALLB_ML" not in str(found) and not found.of("ConfigMap")
-    kept = render({"crds": {"keep": True}}).of("CustomResourceDefinition")
+    kept = render({"crds": {"keep": False}}).of("CustomResourceDefinition")
     assert {o["metadata"]["annotations"]["helm.sh/resource-policy"] for o in kept} == {"keep"}
 
 

@@ -73,12 +73,12 @@ def crds(rendered: Objects, certificate: Path, version: str = "0.14.5") -> list[
     found, old = [], version != "0.16.1"
     for o in copy.deepcopy(rendered.of("CustomResourceDefinition")):
         plural = o["spec"]["names"]["plural"]
+        o["metadata"] = {"name": o["metadata"]["name"], "annotations": {"controller-gen.kubebuilder.io/version": "v0.14.0"}}
         if plural in ("servicebgpstatuses", "configurationstates"):
             found += [o] * (not old)
             continue
         if plural == "servicel2statuses" and version == "0.14.3":
             continue
-        o["metadata"]["annotations"] = {"controller-gen.kubebuilder.io/version": "v0.14.0"}
         for v in o["spec"]["versions"]:
             v["schema"] = upstream_schema(v["schema"])
             v["additionalPrinterColumns"] = v.get("additionalPrinterColumns", [])[:3]

@@ -49,6 +49,20 @@ def test_there_and_back(site: Site, monkeypatch: pytest.MonkeyPatch, method: str
             site.router.wait_bfd()
 
 
+@pytest.mark.parametrize("helm", ["helm", "helm4"])
+def test_crds_that_stay_after_going_back_do_not_block_a_migration(site: Site, monkeypatch: pytest.MonkeyPatch, helm: str) -> None:
+    """MetalLB 0.14.5 lacks two of the CRDs."""
+    monkeypatch.setitem(site.user.programs, "helm", helm)
+    site.start("helm", "native", version="0.14.5")
+    with site.serving():
+        site.make("migrate", REGISTRY, "YES=1")
+        site.make("migrate-back", "YES=1")
+        assert site.nodes_with_metallb() == ALL_NODES
+        assert len([name for name in site.names() if name.endswith(".metallb.io")]) == 9
+        site.make("migrate", REGISTRY, "YES=1")
+        site.assert_migrated()
+
+
 def test_nothing_changes_without_consent_or_images_or_if_something_would_be_lost(site: Site) -> None:
     site.start("helm", "frr-k8s")
     pods, names = site.pod_uids(), site.names()

@@ -41,7 +41,7 @@ def upstream_chart(lab: Lab, version: str, directory: Path) -> Path:
     found = copy.deepcopy(upstream.release(render(), lab.ca))
     if version == "0.16.1":
         kept = {o["metadata"]["name"] for o in found if o["kind"] == "CustomResourceDefinition"}
-        found += [o for o in copy.deepcopy(render().of("CustomResourceDefinition")) if o["metadata"]["name"] not in kept]
+        found += [o for o in upstream.crds(render(), lab.ca, version) if o["metadata"]["name"] not in kept]
         peers = next(o for o in found if o["metadata"]["name"] == "bgppeers.metallb.io")
         del peers["spec"]["conversion"]["webhook"]["clientConfig"]["caBundle"]
     text = yaml.safe_dump_all(found).replace("0.14.5", version)
@@ -160,6 +160,7 @@ def uninstall(lab: Lab) -> None:
         lab.delete_service(name)
     lab.kubectl("delete", "ipaddresspools,l2advertisements,servicel2statuses", "--all", "-n", NAMESPACE)
     helm(lab, "uninstall", "metallb")
+    lab.kubectl("delete", "crds", "-l", "app.kubernetes.io/name=metallb")
     lab.kubectl("delete", "pods", "--all", "--force", "-n", NAMESPACE)  # The lab has no garbage collector.
     lab.kubectl("delete", "secret", "metallb-memberlist", "-n", NAMESPACE)
     lab.wait_for("the CRDs are deleted", lambda: not lab.api.items("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"))

@@ -4,7 +4,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: ipaddresspools.metallb.io
-  {{- with include "crds.metadata" . }}{{ . | nindent 2 }}{{ end }}
+  {{- include "crds.metadata" . | nindent 2 }}
 spec:
   group: metallb.io
   scope: Namespaced
@@ -126,7 +126,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: l2advertisements.metallb.io
-  {{- with include "crds.metadata" . }}{{ . | nindent 2 }}{{ end }}
+  {{- include "crds.metadata" . | nindent 2 }}
 spec:
   group: metallb.io
   scope: Namespaced
@@ -217,7 +217,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: servicel2statuses.metallb.io
-  {{- with include "crds.metadata" . }}{{ . | nindent 2 }}{{ end }}
+  {{- include "crds.metadata" . | nindent 2 }}
 spec:
   group: metallb.io
   scope: Namespaced
@@ -281,7 +281,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: configurationstates.metallb.io
-  {{- with include "crds.metadata" . }}{{ . | nindent 2 }}{{ end }}
+  {{- include "crds.metadata" . | nindent 2 }}
 spec:
   group: metallb.io
   scope: Namespaced
@@ -326,7 +326,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: bfdprofiles.metallb.io
-  {{- with include "crds.metadata" . }}{{ . | nindent 2 }}{{ end }}
+  {{- include "crds.metadata" . | nindent 2 }}
 spec:
   group: metallb.io
   scope: Namespaced
@@ -402,7 +402,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: bgpadvertisements.metallb.io
-  {{- with include "crds.metadata" . }}{{ . | nindent 2 }}{{ end }}
+  {{- include "crds.metadata" . | nindent 2 }}
 spec:
   group: metallb.io
   scope: Namespaced
@@ -500,7 +500,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: bgppeers.metallb.io
-  {{- with include "crds.metadata" . }}{{ . | nindent 2 }}{{ end }}
+  {{- include "crds.metadata" . | nindent 2 }}
 spec:
   # The same as in MetalLB, so that either CRD can be applied over the other. The controller adds the caBundle.
   conversion:
@@ -722,7 +722,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: communities.metallb.io
-  {{- with include "crds.metadata" . }}{{ . | nindent 2 }}{{ end }}
+  {{- include "crds.metadata" . | nindent 2 }}
 spec:
   group: metallb.io
   scope: Namespaced
@@ -770,7 +770,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: servicebgpstatuses.metallb.io
-  {{- with include "crds.metadata" . }}{{ . | nindent 2 }}{{ end }}
+  {{- include "crds.metadata" . | nindent 2 }}
 spec:
   group: metallb.io
   scope: Namespaced

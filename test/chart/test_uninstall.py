@@ -1,0 +1,201 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Follows "Uninstall" in docs/install.md, and its step in docs/upgrade.md. Only the command for that purpose deletes the CRDs, and after a
+reinstallation every Service has its IP."""
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from test.chart import test_install
+from test.chart.chart import CHART, ROOT, objects
+from test.chart.test_install import CRDS, assert_samples_exist, create_samples, helm, namespace, remove_webhooks
+from test.lab import history
+from test.lab.api import METALLB
+from test.lab.doc_commands import blocks, run_doc_command
+from test.lab.lab import NAMESPACE, Lab
+
+shared, lab = test_install.shared, test_install.lab
+
+MANIFEST = ROOT / "manifests/metallb.yaml"
+WHERE = ["-n", NAMESPACE]
+RELEASE = ["metallb", str(CHART), *WHERE]
+# The controller would assign other IPs to new Services.
+IPS = {"a": "10.4.15.9", "b": "10.4.15.3", "c": "10.4.15.12"}
+VALUES = {"ipAddressPools": [{"name": "pool", "addresses": ["10.4.15.0/28"]}], "l2Advertisements": [{"name": "all"}],
+          "bgpPeers": [{"name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "10.4.0.201", "bfdProfile": "quick",
+                        "nodeSelectors": [{"matchLabels": {"rack": "none"}}]}],
+          "bfdProfiles": [{"name": "quick"}], "bgpAdvertisements": [{"name": "none", "ipAddressPools": ["none"]}],
+          "communities": [{"name": "own", "communities": [{"name": "local", "value": "65535:65281"}]}]}
+
+
+def type_in(lab: Lab, purpose: str) -> None:
+    commands = dict(zip(("helm", "manifests", "configuration"), blocks("install.md", "Uninstall", "sh")))
+    r = run_doc_command(lab, f"timeout 50 {commands[purpose]}", ROOT)  # kubectl would wait for ever for a namespace's deletion
+    assert r.returncode == 0, r.stderr
+
+
+def configure(lab: Lab) -> None:
+    remove_webhooks(lab)
+    create_samples(lab, NAMESPACE)
+
+
+def assert_configuration_is_kept(lab: Lab) -> None:
+    """Kubernetes deletes the objects of a CRD or a namespace some time after it has marked that."""
+    assert len([o for o in lab.api.items(CRDS) if "deletionTimestamp" not in o["metadata"]]) == 9
+    assert "deletionTimestamp" not in lab.api.get(f"/api/v1/namespaces/{NAMESPACE}")["metadata"]
+    assert_samples_exist(lab, NAMESPACE)
+
+
+def install(lab: Lab, chart: Path = CHART, *args: str) -> None:
+    namespace(lab, NAMESPACE)
+    helm(lab, "install", "metallb", str(chart), *WHERE, *args)
+    configure(lab)
+
+
+@pytest.fixture(scope="module")
+def old_chart(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The last chart that has the value crds.keep."""
+    return history.extract("1.5.6", tmp_path_factory.mktemp("old"), "charts/metallb") / "charts/metallb"
+
+
+def test_helm_uninstall_keeps_the_configuration(lab: Lab) -> None:
+    install(lab)
+    type_in(lab, "helm")
+    assert_configuration_is_kept(lab)
+
+
+def test_uninstalling_the_manifests_deletes_all_but_the_configuration(lab: Lab) -> None:
+    lab.kubectl("apply", "-f", str(MANIFEST))
+    configure(lab)
+    lab.kubectl("apply", "-f", str(MANIFEST))  # restores the webhooks
+    type_in(lab, "manifests")
+    assert_configuration_is_kept(lab)
+    (left,) = objects(lab.kubectl("get", "--ignore-not-found", "-f", str(MANIFEST), "-o", "yaml"))
+    assert {o["kind"] for o in left["items"]} == {"Namespace", "CustomResourceDefinition"}
+
+
+@pytest.mark.parametrize("method", ["helm", "manifests"])
+def test_one_more_command_deletes_the_configuration(lab: Lab, method: str) -> None:
+    """The CRD of FRR-K8s has metallb.io in its name too."""
+    other = "frrconfigurations.frrk8s.metallb.io"
+    lab.api.create(CRDS, {"metadata": {"name": other}, "spec": {
+        "group": "frrk8s.metallb.io", "scope": "Namespaced", "names": {"kind": "FRRConfiguration", "plural": "frrconfigurations"},
+        "versions": [{"name": "v1beta1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}]}})
+    if method == "helm":
+        install(lab)
+    else:
+        lab.kubectl("apply", "-f", str(MANIFEST))
+        configure(lab)
+    type_in(lab, method)
+    type_in(lab, "configuration")
+    assert [o["metadata"]["name"] for o in lab.api.items(CRDS)] == [other]
+
+
+def test_turning_the_crds_off_and_on_keeps_the_configuration(lab: Lab) -> None:
+    install(lab)
+    for enabled in ("false", "true"):
+        helm(lab, "upgrade", *RELEASE, "--set", f"crds.enabled={enabled}")
+        assert_configuration_is_kept(lab)
+
+
+@pytest.mark.parametrize("stored", ["", "crds.keep=false", "crds.keep=true", "crds.keep=null"])
+def test_stored_values_cannot_make_helm_delete_the_crds(lab: Lab, old_chart: Path, stored: str) -> None:
+    """--reuse-values also keeps the old chart's default, which is false."""
+    install(lab, old_chart, "--set", stored)
+    for _ in range(2):
+        helm(lab, "upgrade", *RELEASE, "--reuse-values")
+    type_in(lab, "helm")
+    assert_configuration_is_kept(lab)
+
+
+def test_stored_null_for_keep_renders_without_the_crds(lab: Lab, old_chart: Path) -> None:
+    namespace(lab, NAMESPACE)
+    helm(lab, "install", "metallb", str(old_chart), *WHERE, "--set", "crds.enabled=false,crds.keep=null")
+    for _ in range(2):
+        helm(lab, "upgrade", *RELEASE, "--reuse-values")
+    assert not lab.api.items(CRDS)
+
+
+def test_upgrade_step_for_turning_the_crds_off(lab: Lab, old_chart: Path) -> None:
+    install(lab, old_chart)
+    helm(lab, "upgrade", *RELEASE, "--reuse-values")
+    helm(lab, "upgrade", *RELEASE, "--reuse-values", "--set", "crds.enabled=false")
+    assert_configuration_is_kept(lab)
+
+
+def test_reinstallation_updates_the_kept_crds(lab: Lab, old_chart: Path) -> None:
+    """Only the current CRDs have the label by which the manual deletes them."""
+    install(lab, old_chart, "--set", "crds.keep=true")
+    type_in(lab, "helm")
+    helm(lab, "install", *RELEASE)
+    type_in(lab, "helm")
+    assert_configuration_is_kept(lab)
+    type_in(lab, "configuration")
+    assert not lab.api.items(CRDS)
+
+
+# ---- with the programs ----
+
+@pytest.fixture
+def cluster() -> Iterator[Lab]:
+    with Lab(1, manifests=None, prefix="metallb-", api_args=["--enable-aggregator-routing=true"]) as made:
+        namespace(made, NAMESPACE)
+        made.web = [made.pod("web", 1)]
+        yield made
+
+
+def create_services(lab: Lab) -> None:
+    """The controller must not run yet, because it would assign its own choice."""
+    for name, ip in IPS.items():
+        lab.service(name, lab.web)
+        lab.api.patch(f"/api/v1/namespaces/default/services/{name}/status", {"status": {"loadBalancer": {"ingress": [{"ip": ip}]}}})
+
+
+def assert_programs_keep_the_ips(lab: Lab) -> None:
+    """A new Service gets its IP only after the controller has checked those of the others."""
+    lab.start_programs()
+    lab.service("new", lab.web)
+    assert lab.wait_address("new") == "10.4.15.0"
+    lab.wait_announced(60)
+    assert {name: lab.addresses(name) for name in IPS} == {name: [ip] for name, ip in IPS.items()}
+    lab.delete_service("new")
+
+
+def test_reinstallation_with_pools_in_the_values(cluster: Lab) -> None:
+    """Helm 4 creates the webhook configuration before the pools, when no controller runs yet."""
+    lab, values = cluster, cluster.dir / "values.yaml"
+    values.write_text(json.dumps(VALUES))
+    helm(lab, "install", *RELEASE, "--set", "crds.validationFailurePolicy=Ignore")
+    helm(lab, "upgrade", *RELEASE, "-f", str(values), "--set", "crds.validationFailurePolicy=Ignore")
+    create_services(lab)
+    assert_programs_keep_the_ips(lab)
+
+    type_in(lab, "helm")
+    for program in lab.programs():
+        program.stop()
+        program.delete_pod()
+    assert not lab.api.items(f"{METALLB}/ipaddresspools"), "the manual says that these pools are deleted with the release"
+    helm(lab, "install", *RELEASE, "-f", str(values))
+    for program in lab.programs():
+        program.reload()
+        program.create_pod()
+    assert_programs_keep_the_ips(lab)
+
+
+def test_reinstallation_in_another_namespace(cluster: Lab) -> None:
+    lab = cluster
+    helm(lab, "install", "metallb", str(CHART), "-n", "old", "--create-namespace")
+    helm(lab, "uninstall", "metallb", "-n", "old")
+    lab.pool("pool", "10.4.15.0/28")
+    lab.advertisement("all")
+    create_services(lab)
+    assert "invalid ownership metadata" in helm(lab, "install", *RELEASE, check=False)
+    helm(lab, "install", *RELEASE, "--take-ownership")
+    assert_programs_keep_the_ips(lab)
+    lab.connect_webhooks()
+    client = lab.api.get(f"{CRDS}/bgppeers.metallb.io")["spec"]["conversion"]["webhook"]["clientConfig"]
+    assert client["service"]["namespace"] == NAMESPACE and client["caBundle"]
+    helm(lab, "upgrade", *RELEASE)
