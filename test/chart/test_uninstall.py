@@ -137,6 +137,24 @@ def test_reinstallation_updates_the_kept_crds(lab: Lab, old_chart: Path) -> None
     assert not lab.api.items(CRDS)
 
 
+def test_only_new_objects_of_the_release_pass_an_unreachable_webhook(lab: Lab) -> None:
+    def answer(verb: str, annotations: dict[str, str] | None, addresses: str = "192.0.2.0/28") -> str:
+        return lab.kubectl(verb, *WHERE, "-f", "-", check=False, input=json.dumps({
+            "apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "new", "annotations": annotations},
+            "spec": {"addresses": [addresses]}}))
+
+    namespace(lab, NAMESPACE)
+    helm(lab, "install", *RELEASE)
+    owner = "meta.helm.sh/release-name"
+    lab.wait_for("the API server calls the webhook", lambda: "failed calling webhook" in lab.kubectl(
+        "create", "--dry-run=server", *WHERE, "-f", "-", check=False,
+        input='{"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": {"name": "a"}}'))
+    for annotations in (None, {"note": "a"}, {owner: "another"}):
+        assert "failed calling webhook" in answer("create", annotations)
+    assert "created" in answer("create", {owner: "metallb"})
+    assert "failed calling webhook" in answer("apply", {owner: "metallb"}, "192.0.2.0/27")
+
+
 # ---- with the programs ----
 
 @pytest.fixture
