@@ -308,6 +308,30 @@ def test_upgrade_step_for_a_label_without_a_value(lab: Lab, tmp_path: Path) -> N
     assert stored() == {"zone": "a", "role": ""}
 
 
+def test_upgrade_step_for_an_unindented_label(lab: Lab, tmp_path: Path) -> None:
+    """Follows "From 1.5.6" in docs/upgrade.md."""
+    def values(**selector: Any) -> list[str]:
+        (tmp_path / "values.yaml").write_text(json.dumps({
+            "controller": {"webhookMode": "disabled"}, "l2Advertisements": [{"name": "a", "nodeSelectors": [selector]}]}))
+        return ["-f", str(tmp_path / "values.yaml")]
+
+    def stored() -> list[dict[str, Any]]:
+        return lab.api.get(f"{METALLB}/namespaces/metallb-system/l2advertisements/a")["spec"]["nodeSelectors"]
+
+    namespace(lab, "metallb-system")
+    old, new = (["metallb", str(chart), "-n", "metallb-system"]
+                for chart in (history.extract("1.5.6", tmp_path / "old", "charts/metallb") / "charts/metallb", CHART))
+    helm(lab, "install", *old, "--set", "controller.webhookMode=disabled")
+    refusal = 'l2Advertisements[0].nodeSelectors[0]: unknown key "role"'
+    if not IS_HELM_4:  # the API server refuses the key in Helm 4's server-side apply
+        helm(lab, "upgrade", *old, *values(matchLabels=None, role="edge"))
+        assert stored() == [{}]
+        assert refusal in helm(lab, "upgrade", *new, "--reuse-values", check=False)
+    assert refusal in helm(lab, "upgrade", *new, *values(matchLabels=None, role="edge"), check=False)
+    helm(lab, "upgrade", *new, "--reuse-values", *values(matchLabels={"role": "edge"}))
+    assert stored() == [{"matchLabels": {"role": "edge"}}]
+
+
 def take_over_from_manifests(lab: Lab) -> list[str]:
     """Installs the manifests and some objects, and prepares the takeover as the manual says. Returns the arguments for Helm."""
     lab.kubectl("apply", "-f", str(ROOT / "manifests/metallb.yaml"))

@@ -186,6 +186,39 @@ def test_selector_label_needs_a_value(selector: str) -> None:
     assert '"node-role.kubernetes.io/edge": ""' in json.dumps(render(values("")))
 
 
+@pytest.mark.parametrize("selector", SELECTORS)
+def test_unknown_key_in_a_selector_is_rejected(selector: str) -> None:
+    """The cluster would store the selector without that key, so it could match more."""
+    def values(**fields: Any) -> dict[str, Any]:
+        return nested({f"{selector.split('.')[0]}.name": "a", **{f"{selector}.{key}": value for key, value in fields.items()}})
+
+    path, expression = selector.replace("[]", "[0]"), {"key": "role", "operator": "NotIn", "values": ["edge"]}
+    error = render_error(values(matchLabels=None, role="edge"))
+    assert f'{path}: unknown key "role"' in error and "indent it below matchLabels" in error
+    error = render_error(values(matchExpressions=[expression, {**expression, "value": "edge"}]))
+    assert f'{path}.matchExpressions[1]: unknown key "value"' in error and "key, operator, values" in error
+    assert '"NotIn"' in json.dumps(render(values(matchLabels={"nodeSelectors": "a"}, matchExpressions=[expression])))
+
+
+@pytest.mark.parametrize("parent,key", [
+    ("ipAddressPools[].serviceAllocation", "matchLabels"), ("ipAddressPools[].spec.serviceAllocation", "namespaceSelector"),
+    ("l2Advertisements[].preferredNodeSelectors[]", "matchLabels")])
+def test_unknown_key_beside_a_selector_is_rejected(parent: str, key: str) -> None:
+    error = render_error(nested({f"{parent.split('.')[0]}.name": "a", f"{parent}.{key}": {"team": "a"}}))
+    assert f'{parent.replace("[]", "[0]")}: unknown key "{key}"' in error
+
+
+def test_every_field_of_the_crds_around_a_selector_is_accepted() -> None:
+    def fields(plural: str, name: str) -> dict[str, Any]:
+        (version,) = render().get("CustomResourceDefinition", f"{plural}.metallb.io")["spec"]["versions"]
+        schema = version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"][name]
+        return dict.fromkeys(schema.get("items", schema)["properties"])
+
+    assert render({"ipAddressPools": [{"name": "a", "serviceAllocation": fields("ipaddresspools", "serviceAllocation")}],
+                   "l2Advertisements": [{"name": "a", "nodeSelectors": [fields("l2advertisements", "nodeSelectors")],
+                                         "preferredNodeSelectors": [fields("l2advertisements", "preferredNodeSelectors")]}]})
+
+
 def test_null_in_a_list_is_kept() -> None:
     assert "ipAddressPools[0].typo: unknown field" in render_error({"ipAddressPools": [{"name": "a", "typo": None}]})
 
