@@ -25,10 +25,11 @@
 #define CHART_POD_QUERY \
         "labelSelector=app.kubernetes.io%2Fname%3Dmetallb%2Capp.kubernetes.io%2Fcomponent%3Dcontroller%2Capp%21%3Dmetallb"
 #define MANIFEST_POD_QUERY "labelSelector=app%3Dmetallb%2Ccomponent%3Dcontroller"
-/* The advice is deliberately not "uninstall". The other installation owns the CRDs, and deleting them would
- * delete every pool. */
+/* The advice is not to uninstall, because both installations share the webhook configuration. Upstream MetalLB would
+ * also delete the CRDs, and with them every pool. */
 #define REMEDY \
-        "delete only the Deployment and DaemonSet of one installation. Uninstalling it deletes the shared CRDs and all pools"
+        "delete only the Deployment and DaemonSet of one installation. Uninstalling upstream MetalLB deletes the " \
+        "shared CRDs and all pools"
 
 enum { CHART_PODS, MANIFEST_PODS, CONFIG_MAPS, N_LISTS };
 

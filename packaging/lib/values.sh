@@ -36,7 +36,7 @@ print_edit_rule() { # TOOL
         else
                 return 0
         fi
-        echo "Otherwise $1 can DELETE THE CRDs AND ALL POOLS. See docs/migrate.md, With GitOps and layer 2."
+        echo "Otherwise $1 can uninstall it, and DELETE YOUR POOLS. See docs/migrate.md, With GitOps and layer 2."
 }
 
 chart_of() { # DAEMONSET: prints the name or the alias of its chart, if it has one

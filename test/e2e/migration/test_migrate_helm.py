@@ -293,6 +293,7 @@ def test_leftover_upstream_controller_is_reported(lab: Lab, namespace: None) -> 
     for ns in ("old", NAMESPACE):
         lab.wait_for(f"an event in {ns}", lambda ns=ns: [e for e in lab.api.items(f"/api/v1/namespaces/{ns}/events")
                                                         if e["reason"] == "AnotherController"])
+    assert "Uninstalling upstream MetalLB deletes the shared CRDs" in lab.controller.log()
     assert lab.metrics(lab.controller)["metallb_controller_rivals"] == 1
     lab.wait_for("a pool can be made", lambda: "created" in lab.kubectl(
         "apply", "-n", NAMESPACE, "-f", "-", check=False, input=yaml.safe_dump({
