@@ -44,7 +44,8 @@ def configure(lab: Lab) -> None:
 
 def assert_configuration_is_kept(lab: Lab) -> None:
     """Kubernetes deletes the objects of a CRD or a namespace some time after it has marked that."""
-    assert len([o for o in lab.api.items(CRDS) if "deletionTimestamp" not in o["metadata"]]) == 9
+    crds = [o for o in lab.api.items(CRDS) if o["spec"]["group"] == "metallb.io"]
+    assert len([o for o in crds if "deletionTimestamp" not in o["metadata"]]) == 9
     assert "deletionTimestamp" not in lab.api.get(f"/api/v1/namespaces/{NAMESPACE}")["metadata"]
     assert_samples_exist(lab, NAMESPACE)
 

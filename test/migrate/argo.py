@@ -7,8 +7,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from test.cluster.cluster import Cluster
-from test.lab.lab import tool, tools_dir
+from test.lab.lab import Lab, tool, tools_dir
 from test.lab.process import NotYet, Process
 from test.migrate.sources import editing, git
 
@@ -43,7 +42,7 @@ def application(name: str, namespace: str, *paths: str) -> dict[str, Any]:
 
 
 class ArgoCD:
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Lab) -> None:
         self.cluster, self.home = cluster, Path(tempfile.mkdtemp(dir=cluster.dir))
         self.repository = self.home / "repository"
         self.processes: list[Process] = []
@@ -60,7 +59,7 @@ class ArgoCD:
         self.cluster.wait_for(f"{name} is ready", lambda: ready in process.log() or NotYet(process.tail()), 60)
 
     def start(self) -> None:
-        self.cluster.make_namespace("argocd")
+        self.cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "argocd"}})
         self.cluster.apply([crd("Application"), crd("AppProject"), crd("ApplicationSet", subresources={"status": {}})])
         self.cluster.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
         self.cluster.apply([resource("v1", "ConfigMap", "argocd-cm"),
