@@ -10,7 +10,7 @@ from test.chart.chart import CHART, CHART_TESTS
 from test.cluster.cluster import Cluster
 from test.cluster.test_bgp import FRRK8S_HEADING
 from test.cluster.test_install import POOL_YAML
-from test.lab.doc_commands import commands, run_doc_command
+from test.lab.doc_commands import blocks, commands, run_doc_command
 from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
 
@@ -21,7 +21,8 @@ SKIPPED = {
     "kubectl edit configmap kube-proxy -n kube-system": "kube-proxy is not a Pod here and has no ConfigMap",
     "kubectl rollout restart daemonset/kube-proxy -n kube-system": "as above",
 }
-REMAINING = list(dict.fromkeys(c.text for c in commands() if c.needs_cluster and c.heading != FRRK8S_HEADING))
+UNINSTALL_MANIFESTS = blocks("install.md", "Uninstall", "sh")[1].strip()
+REMAINING = [UNINSTALL_MANIFESTS, *dict.fromkeys(c.text for c in commands() if c.needs_cluster and c.heading != FRRK8S_HEADING)]
 FOR_MANIFESTS = re.compile(r"manifests|(deploy|deployment|daemonset)/(controller|speaker)\b")  # Helm's names start with the release name
 
 
