@@ -61,8 +61,8 @@ static const struct flag_def defs[] = {
         FLAG_BOOL("spread-groups", struct speaker_options, spread_groups, "true", NULL,
                 "Announce the Services of a metallb.io/spread-group from different nodes. If false on any speaker, all speakers ignore the annotation."),
         FLAG_STRING("conflict-policy", struct speaker_options, conflict_policy, "defend", NULL,
-                "What to do if another host claims an announced IP: defend (announce it again), yield "
-                "(stop announcing) or warn. If another host already has an IP at its first use, only warn "
+                "What to do if another host claims an IP that the cluster has used: defend (announce it again), "
+                "yield (stop announcing) or warn. If another host already has an IP at its first use, only warn "
                 "announces it, which takes traffic from that host."),
         FLAG_STRING("conflict-probe", struct speaker_options, conflict_probe, "quick", NULL,
                 "How to probe for an IP address conflict before an IP is first announced: quick, full "

@@ -60,7 +60,7 @@ def block_ports(s: Scenario, ports: list[str], seconds: float) -> None:
     s.shell(network.SWITCH, f"{batch(False)}\nsleep {seconds}\n{batch(True)}")
 
 
-def insert_relay(s: Scenario, node: Node, drop_probes: bool = False) -> Callable[[float], None]:
+def insert_relay(s: Scenario, node: Node | network.Host, drop_probes: bool = False) -> Callable[[float], None]:
     """Puts relay.py between the node and the switch. Returns a function that sets the delay of each direction, in seconds."""
     port = node.name
     s.shell(network.SWITCH, f"ip link add {port}-a type veth peer name {port}-b; ip link set {port}-a up; "

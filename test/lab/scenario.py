@@ -124,8 +124,8 @@ class Scenario:
         self.spec["externalTrafficPolicy"] = "Local"
 
     def set_endpoints(self, pods: list[Pod]) -> None:
-        for name in self.services:
-            for family in (4, 6):
+        for name, ips in self.services.items():
+            for family in (4,) if len(ips) == 1 else (4, 6):
                 self.lab.api.patch(f"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/{name}-v{family}",
                                    self.lab.endpoint_slice_object(name, pods, family=family))
 
@@ -142,7 +142,7 @@ class Scenario:
 
     def create(self, name: str) -> None:
         self.lab.service(name, self.pods, annotations={"metallb.io/loadBalancerIPs": ",".join(self.services[name])},
-                         ipFamilyPolicy="RequireDualStack", **self.spec)
+                         ipFamilyPolicy="SingleStack" if len(self.services[name]) == 1 else "RequireDualStack", **self.spec)
         self.undo.callback(lambda: self.reusable and self.lab.delete_service(name))
 
     def serve(self, *owners: Node, settle: float = SETTLE_S) -> None:

@@ -28,6 +28,17 @@ struct l2view_vip *l2view_find_vip(const struct l2view *v, const struct ip *ip)
         return at < v->n_sorted && ip_equal(&v->sorted[at]->ip, ip) ? v->sorted[at] : NULL;
 }
 
+struct l2view_claim *l2view_find_claim(
+        const struct l2view *v, const char *ns, const char *name, const struct ip *ip)
+{
+        const struct view_service *s = view_find_service(v->view, ns, name);
+
+        for (struct view_claim *claim = s ? s->claims : NULL; claim; claim = claim->next)
+                if (ip_equal(&claim->ip, ip))
+                        return l2view_claim_of(v, claim);
+        return NULL;
+}
+
 void *l2view_scratch_reserve(struct l2view_scratch *s, size_t n, size_t size)
 {
         /* Always allocate, so that pointer arithmetic on the buffer is valid. */

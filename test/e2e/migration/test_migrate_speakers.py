@@ -12,6 +12,7 @@ from collections.abc import Iterator
 import pytest
 
 from test.interop.memberlist import Member
+from test.lab import lan
 from test.lab.allocation_checker import AllocationChecker
 from test.lab.client_traffic import TcpProber
 from test.lab.failover import Observer, cut_gossip, members, responders
@@ -19,6 +20,7 @@ from test.lab.lab import NAMESPACE, Lab
 from test.lab.migration import Migration
 from test.lab.process import NotYet
 from test.lab.programs import Program
+from test.lab.scenario import Scenario
 from test.lab.scenario_checks import assert_stayed
 from test.lab.upstream_speakers import (
     SERVICE_NAMES,
@@ -91,6 +93,23 @@ def test_rolling_migration_and_rollback_keep_ips_reachable(lab_and_ips: tuple[La
     print(f"{failed} of {len(tcp_prober.failed) + len(tcp_prober.good)} connections failed")
     assert failed < len(tcp_prober.good) / 50
     assert [lab.wait_address(name) for name in SERVICE_NAMES] == ips
+
+
+def test_migration_defends_an_ip_that_a_device_also_has(lab_and_ips: tuple[Lab, list[str]], upstream: UpstreamSpeakers) -> None:
+    """MetalLB does not probe, so it has been announcing these IPs."""
+    lab, ips = lab_and_ips
+    go_speakers = {node.name: upstream.speaker(node, lab.nodes[:n]) for n, node in enumerate(lab.nodes)}
+    wait_elected_owners(lab, ips)
+    device = Scenario(lab, [])
+    with device.undo:
+        lan.add_addresses(device, lan.add_host(device), *ips)
+        for node in lab.nodes:
+            upstream.stop(go_speakers[node.name])
+            start_c_speaker(lab, node)
+            for ip in ips:
+                lab.wait_for(f"the elected node announces {ip}", lambda ip=ip: elected_node(lab, ip).mac in lab.client.who_has(ip, 0.2), 15)
+        lab.wait_for("the conflict is reported", lambda: any(
+            e["reason"] == "addressConflict" and "still announced" in e["message"] for name in SERVICE_NAMES for e in lab.events(name)))
 
 
 @pytest.mark.parametrize("start_spread", [0, 1])

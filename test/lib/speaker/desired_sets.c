@@ -8,8 +8,8 @@ static bool is_same(const struct desired_vip *a, const struct desired_vip *b)
 {
         bool same = a && a->candidates == b->candidates && a->probe_first == b->probe_first &&
                 a->probe_only == b->probe_only && a->comparable == b->comparable &&
-                a->endpoints_digest == b->endpoints_digest && a->tcp_port == b->tcp_port &&
-                desired_local_pods_cmp(&a->local_pods, &b->local_pods) == 0 &&
+                a->was_used == b->was_used && a->endpoints_digest == b->endpoints_digest &&
+                a->tcp_port == b->tcp_port && desired_local_pods_cmp(&a->local_pods, &b->local_pods) == 0 &&
                 a->n_interfaces == b->n_interfaces;
 
         for (size_t i = 0; same && i < b->n_interfaces; i++)

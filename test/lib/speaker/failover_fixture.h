@@ -134,7 +134,7 @@ struct failover_fixture {
         bool direct_return; /* A SYN is answered from the MAC address of the last node. */
         unsigned dead_pods_percent;
         /* The flags of each VIP in the desired sets. They take effect with failover_fixture_set_candidates(). */
-        bool not_comparable, probe_only;
+        bool not_comparable, probe_only, was_used;
         uint16_t endpoints_digest;
         uint64_t
                 foreign_node_ms; /* From this time, the foreign host is known to be a Node; 0 if it is none. */

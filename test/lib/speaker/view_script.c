@@ -245,7 +245,23 @@ static void exec_l2adv(struct view_script *w, const struct tokens *in)
         view_script_put(w, VIEW_SCRIPT_L2ADV, buf_str(&b));
 }
 
-/* Syntax: svc NAME IPS|- [local] [affinity] [share] [from=POOL] [class=X] [type=X] [port=N] [l:KEY=VALUE] */
+static void add_announced(struct buf *b, const struct tokens *in)
+{
+        static const struct {
+                const char *token, *status, *message;
+        } conditions[] = { { "by-node", "True", "announced by node \\\"n2\\\"" },
+                { "by-bgp", "True", "announced by BGP" },
+                { "by-nobody", "False", "no L2Advertisement selects the pool \\\"p\\\"" } };
+
+        for (size_t i = 0; i < ARRAY_LEN(conditions); i++)
+                if (has_token(in, conditions[i].token))
+                        buf_addf(b,
+                                ",\"conditions\":[{\"type\":\"metallb.io/Announced\",\"status\":\"%s\",\"message\":\"%s\"}]",
+                                conditions[i].status, conditions[i].message);
+}
+
+/* Syntax: svc NAME IPS|- [local] [affinity] [share] [from=POOL] [class=X] [type=X] [port=N] [l:KEY=VALUE]
+ * [by-node|by-bgp|by-nobody], of which the last give the condition Announced. */
 static void exec_service(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -285,7 +301,9 @@ static void exec_service(struct view_script *w, const struct tokens *in)
                         buf_addf(&b, "%s{\"ip\":\"%.*s\"}", p == in->v[2] ? "" : ",", (int)len, p);
                 p += len + (p[len] == ',');
         }
-        buf_adds(&b, "]}}}");
+        buf_adds(&b, "]}");
+        add_announced(&b, in);
+        buf_adds(&b, "}}");
         view_script_put(w, VIEW_SCRIPT_SERVICE, buf_str(&b));
 }
 

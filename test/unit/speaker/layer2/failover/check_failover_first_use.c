@@ -50,6 +50,38 @@ TEST(real_host_blocks, .rows = 2)
         ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
 }
 
+static const struct {
+        enum failover_policy policy;
+        bool was_used, announces;
+} policies[] = {
+        { FAILOVER_POLICY_DEFEND, true, true },
+        { FAILOVER_POLICY_DEFEND, false, false },
+        { FAILOVER_POLICY_YIELD, true, false },
+        { FAILOVER_POLICY_WARN, false, true },
+};
+
+TEST(used_vip_is_defended_against_a_real_host, .rows = ARRAY_LEN(policies))
+{
+        failover_fixture_init(&w, 3, A "=n0,n1,n2");
+        w.conf.policy = policies[_i].policy;
+        w.was_used = policies[_i].was_used;
+        w.foreign_ip = A;
+        failover_fixture_start_all(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), policies[_i].announces ? 0 : -1);
+        ck_assert_uint_eq(w.nodes[0].conflicts, 1);
+        ck_assert_uint_eq(w.nodes[0].conflicts_while_active, policies[_i].announces);
+}
+
+/* The state file is read only after the first elections. */
+TEST(blocked_vip_is_defended_once_it_is_known_as_used)
+{
+        start_with(FAILOVER_FIXTURE_REAL_HOST);
+        w.was_used = w.partial = true;
+        failover_fixture_set_all(&w, A "=n0,n1,n2");
+        failover_fixture_run(&w, 3000);
+        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
+}
+
 TEST(yielded_vip_stays_yielded_without_probes)
 {
         failover_fixture_init(&w, 3, A "=n0,n1,n2");

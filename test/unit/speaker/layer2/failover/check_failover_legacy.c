@@ -211,12 +211,13 @@ TEST(legacy_speaker_on_second_network_is_no_conflict, .rows = 6)
 TEST(foreign_host_is_reported_despite_legacy_speaker, .rows = 6)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
-        bool owning = _i % 3 == 0;
+        const bool owning = _i % 3 == 0, defends = _i % 3 != 1;
         struct failover_blocked_vip blocked;
 
         two_networks = _i >= 3;
-        /* In case 2, the legacy speaker could be the previous owner. */
+        /* In case 2, the legacy speaker could be the previous owner, so the VIP counts as used. */
         failover_fixture_init(&w, 3, _i % 3 == 2 ? A "=n0,n2,n1" : A "=n0,n1,n2");
+        w.conf.policy = defends ? FAILOVER_POLICY_DEFEND : FAILOVER_POLICY_YIELD;
         start_node(2, true);
         start_node(1, false);
         failover_fixture_run(&w, 4000);
@@ -233,8 +234,9 @@ TEST(foreign_host_is_reported_despite_legacy_speaker, .rows = 6)
         }
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
         ck_assert_uint_eq(w.nodes[0].blocked, 0);
-        expect_owner("then", A, owning ? 0 : -1);
-        ck_assert(owning || (failover_get_blocked(w.nodes[0].failover, &blocked, 1) == 1 && blocked.foreign));
+        expect_owner("then", A, defends ? 0 : -1);
+        ck_assert(
+                defends || (failover_get_blocked(w.nodes[0].failover, &blocked, 1) == 1 && blocked.foreign));
 }
 
 /* The legacy speaker has an outdated view of the cluster, or none, and keeps answering. The elected node

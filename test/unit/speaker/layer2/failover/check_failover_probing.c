@@ -356,6 +356,8 @@ TEST(mute_owner_that_still_answers_is_reported_after_a_while, .rows = 4)
 {
         const bool seems_down = _i == 1 || _i == 2;
 
+        if (_i == 3)
+                t.conf.policy = FAILOVER_POLICY_YIELD;
         start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
         t.hosts[_i >= 2 ? FOREIGN : 0].claims = true; /* Its MAC address need not be known. */
         if (_i == 0)
@@ -379,6 +381,16 @@ TEST(mute_owner_that_still_answers_is_reported_after_a_while, .rows = 4)
         run_until(FAILOVER_BLOCKED, 1000);
         run_until(FAILOVER_PROBING, 3000);
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 1000), USUAL_MS, 5);
+}
+
+TEST(vip_of_a_mute_owner_that_has_left_is_defended)
+{
+        start_behind_mute_owner(SPEAKER_LEGACY, SECOND);
+        t.hosts[FOREIGN].claims = true;
+        set_status(0, FAILOVER_PEER_LEFT);
+        run(FAILOVER_API_DELAY_MS + 400);
+        EXPECT_EQ(state(), FAILOVER_ACTIVE);
+        EXPECT_EQ(t.seen.events[FAILOVER_EVENT_CONFLICT], 1);
 }
 
 TEST(unknown_host_is_foreign_if_the_mute_owner_runs)

@@ -138,7 +138,7 @@ TEST(digest_changes_with_any_difference)
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "", n1, true), one);
 }
 
-TEST(digest_covers_flags_and_port, .rows = 2)
+TEST(digest_covers_flags_and_port, .rows = 3)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct desired_vip v = { .ip = literal_ip("192.0.2.1") };
@@ -149,6 +149,7 @@ TEST(digest_covers_flags_and_port, .rows = 2)
         before = desired_digest(d);
         d->incomplete = _i == 0;
         v.tcp_port = _i == 1 ? 256 : 0;
+        v.was_used = _i == 2;
         ck_assert_uint_eq(desired_put(d, &v), 0);
         ck_assert_uint_ne(desired_digest(d), before);
 }
