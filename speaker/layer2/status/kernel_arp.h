@@ -5,8 +5,8 @@
 #include "common/api/nodereport.h"
 #include "speaker/layer2/status/strictarp.h"
 
-/* Adds to @found each of the @n IPv4 addresses in @ips for which the kernel would reply on one of @links. At
- * most NODEREPORT_LINKS_MAX links and STRICTARP_MAX addresses may be passed. Uses blocking system calls.
+/* Adds to @found each of the @n IPv4 addresses in @ips for which the kernel would reply on one of @links, unless it
+ * may be a floating IP. At most NODEREPORT_LINKS_MAX links and STRICTARP_MAX addresses may be passed. Uses blocking system calls.
  * Returns 0 or a negative error code. */
 int kernel_arp_check(const struct nodereport_link *links, size_t n_links, const struct ip *ips, size_t n,
         struct strictarp *found) MUST_CHECK;

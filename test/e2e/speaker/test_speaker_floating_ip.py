@@ -26,7 +26,7 @@ REVIVE = False
 IP = "203.0.113.7"
 FLAG = "--self-test-interval=0"
 KERNEL_CHECK_S = 30
-EVENT_DELAY_S = 30  # between the condition and its event
+SELF_TEST_S = 10  # for a self-test to fail twice
 REPORT_S = 10  # for a speaker's report to reach the condition
 
 
@@ -93,31 +93,22 @@ def warnings(lab: Lab, name: str) -> list[str]:
     return [e["message"] for e in lab.events(name) if e["type"] == "Warning"]
 
 
-def test_ip_on_no_interface_gets_the_flag_as_advice(lab: Lab) -> None:
-    serve(lab, "bare", "--self-test-interval=1")
-    assert FLAG in wait_alarm(lab, "bare", "NobodyAnswers") and FLAG in plugin(lab, "why", "bare")
-    event = lab.wait_for("a speaker records an event", lambda: [m for m in warnings(lab, "bare") if "no host replied" in m])[0]
-    assert "VLAN" in event and event.endswith(f"If clients are served, set the speaker flag {FLAG}")
-
-
-def test_ip_on_eth0_gets_no_advice_about_strict_arp(lab: Lab, on_eth0: None) -> None:
-    owner = serve(lab, "loud")
-    texts = [wait_alarm(lab, "loud", "AnotherAnswers"), plugin(lab, "why", "loud"), plugin(lab, "status"), plugin(lab, "check", code=2)]
-    texts += lab.wait_for("the controller records an event", lambda: [m for m in warnings(lab, "loud") if "the kernel of" in m],
-                          2 * EVENT_DELAY_S, pause=0.5)
-    for speaker in (s for name, s in lab.speakers.items() if name != owner.name):
-        texts += [line["mend"] for line in lab.wait_for("a standby warns", lambda s=speaker: s.lines(event="strictARP"))]
-    for text in texts:
-        assert f"a provider routes the IP, set the speaker flag {FLAG}. Otherwise remove the IP from" in text, text
-        assert "strictARP: true" not in text, text
-
-
-def test_flag_ends_the_alarm_except_for_ipvs(lab: Lab, on_eth0: None) -> None:
-    first = serve(lab, "quiet", FLAG)
-    time.sleep(KERNEL_CHECK_S + REPORT_S)
-    assert condition(lab, "quiet")["status"] == "True" and not warnings(lab, "quiet")
+def assert_no_alarm(lab: Lab, name: str) -> None:
+    assert condition(lab, name)["status"] == "True" and not warnings(lab, name)
     assert not [line for s in lab.speakers.values() for line in s.lines(event="strictARP")]
     assert "ok        strictARP" in plugin(lab, "check", code=0)
+
+
+def test_ip_on_no_interface_raises_no_alarm(lab: Lab) -> None:
+    serve(lab, "bare", "--self-test-interval=1")
+    time.sleep(SELF_TEST_S + REPORT_S)
+    assert_no_alarm(lab, "bare")
+
+
+def test_ip_on_eth0_raises_no_alarm_except_for_ipvs(lab: Lab, on_eth0: None) -> None:
+    first = serve(lab, "quiet", "--self-test-interval=1")
+    time.sleep(KERNEL_CHECK_S + REPORT_S)
+    assert_no_alarm(lab, "quiet")
 
     lab.speakers[first.name].kill()
     second = follow_announcer(lab, other_than=first)

@@ -131,3 +131,16 @@ def test_self_test_reports_an_unreachable_owner(lab: Lab, pool: str) -> None:
     finally:
         lab.switch("nft", "delete table bridge hush")
     wait_self_test_ok(lab, ip)
+
+
+def test_ip_that_is_left_on_another_node_is_reported(lab: Lab, pool: str) -> None:
+    lab.service("web", lab.web)
+    ip = lab.wait_address("web")
+    announcer = owner(lab, ip)
+    other = next(n for n in lab.nodes if n is not announcer)
+    other.exec("ip", "addr", "add", f"{ip}/32", "dev", "eth0")
+    try:
+        lab.wait_for("the node reports its kernel", lambda: any(w["s"] == "kernel" for w in self_test_failures(lab, ip)), 60, pause=0.5)
+        expect_condition(lab, "AnotherAnswers", other.name)
+    finally:
+        other.exec("ip", "addr", "del", f"{ip}/32", "dev", "eth0")

@@ -435,24 +435,30 @@ TEST(detects_kernel_arp_replies)
         (void)close(log_fd);
 }
 
+#define ONLY_IPVS \
+        "\"wrong\":[{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]", \
+                "set strictARP: true", "--self-test-interval", 1
+
 static const struct {
         bool is_selftest_off;
-        const char *wrong, *advice, *other_advice;
+        const char *subnet, *wrong, *advice, *other_advice;
         double n_replies;
 } floating_cases[] = {
-        { false,
+        { false, "192.0.2.0/24",
                 "\"wrong\":[{\"ip\":\"192.0.2.100\",\"s\":\"kernel\",\"if\":\"a0\"},"
                 "{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]",
                 "if a provider routes the IP, set the speaker flag --self-test-interval=0. Otherwise remove the IP from that interface, unless it is the node's own address",
                 "strictARP: true", 2 },
-        { true, "\"wrong\":[{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]",
-                "set strictARP: true", "--self-test-interval", 1 },
+        { true, "192.0.2.0/24", ONLY_IPVS },
+        { false, "198.51.100.0/24", ONLY_IPVS },
+        { false, "192.0.2.100/32", ONLY_IPVS },
 };
 
 /* The first address is on the node's own interface, as a floating IP is. The log names only the first reply. */
-TEST(only_ipvs_is_reported_without_the_selftest, .rows = ARRAY_LEN(floating_cases))
+TEST(ip_that_may_be_floating_is_reported_only_for_ipvs, .rows = ARRAY_LEN(floating_cases))
 {
-        static const struct link_state_iface a0 = { .name = "a0", .up = true };
+        struct ip_prefix subnet;
+        const struct link_state_iface a0 = { .name = "a0", .up = true, .subnets = &subnet, .n_subnets = 1 };
         struct fixture r = { .n_reports = 0 };
         struct l2report_conf conf = { .loop = &r.loop,
                 .unannounced_ips = unannounced_ips,
@@ -462,6 +468,7 @@ TEST(only_ipvs_is_reported_without_the_selftest, .rows = ARRAY_LEN(floating_case
 
         if (!lan_new())
                 return;
+        ck_assert_int_eq(ip_prefix_parse(&subnet, floating_cases[_i].subnet, NULL), 0);
         log_fd = mkstemp(path);
         ck_assert(log_fd >= 0 && unlink(path) == 0);
         log_set_fd(log_fd);
