@@ -266,6 +266,8 @@ enum sim_syn_reply { SIM_NO_REPLY, SIM_SYN_ACK, SIM_RST };
 /* Returns the Service whose TCP port the speakers test for the VIP, or SIM_NOBODY. */
 unsigned sim_tested_service(const struct sim_failover *cluster, unsigned vip);
 bool sim_service_is_comparable(const struct sim_service *s);
+/* True if no test SYN passes through the node that runs the Pods, so that this node looks broken as a reference. */
+bool sim_policy_hides_only_pod(const struct sim_service *s);
 /* Returns the entry of desired_vip.local_pods for node @k, given these @endpoints. */
 uint8_t sim_local_percent(const struct sim_service *s, uint64_t endpoints, unsigned k);
 bool sim_has_pod(const struct sim_failover *cluster, unsigned service, unsigned k);

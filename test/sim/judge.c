@@ -54,7 +54,7 @@ static bool comparison_counts(
         if (lacks_reference(cluster, k, owner))
                 return false;
         if (sim_local_percent(s, cluster->api.endpoints[service], owner) != DESIRED_ALL_LOCAL)
-                return true;
+                return !sim_policy_hides_only_pod(s);
         return !never && !cluster->nodes[k].failed_check;
 }
 

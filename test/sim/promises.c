@@ -95,7 +95,7 @@ static uint64_t forwarding_ms(const struct schedule *r, bool provable, uint64_t 
 enum proof_speed { PROOF_NONE, PROOF_UNSURE, PROOF_SLOW, PROOF_AT_ONCE };
 
 /* SYNs through the other nodes must pass clearly more often than the Pods of @owner can explain. If a NetworkPolicy
- * drops some of them, that takes several bursts and a third node. If @owner runs half of the Pods, nearly all
+ * drops some of them, that takes several bursts, a third node, and Pods on more than one node. If @owner runs half of the Pods, nearly all
  * SYNs must pass, which packet loss can prevent. */
 static enum proof_speed proof_by(const struct schedule *r, unsigned vip, unsigned owner)
 {
@@ -107,7 +107,8 @@ static enum proof_speed proof_by(const struct schedule *r, unsigned vip, unsigne
         if (!is_comparable)
                 return PROOF_NONE;
         if (s->policy)
-                return percent < 50 && r->cluster.n > 2 ? PROOF_SLOW : PROOF_UNSURE;
+                return percent < 50 && r->cluster.n > 2 && !sim_policy_hides_only_pod(s) ? PROOF_SLOW
+                                                                                         : PROOF_UNSURE;
         return percent == 50 && r->s->loss ? PROOF_UNSURE : PROOF_AT_ONCE;
 }
 

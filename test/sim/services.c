@@ -12,6 +12,11 @@ unsigned sim_tested_service(const struct sim_failover *cluster, unsigned vip)
         return SIM_NOBODY;
 }
 
+bool sim_policy_hides_only_pod(const struct sim_service *s)
+{
+        return s->policy && __builtin_popcountll(s->nodes) == 1;
+}
+
 bool sim_service_is_comparable(const struct sim_service *s)
 {
         return !s->udp && !s->local && !s->affinity && !s->source_ranges;
