@@ -22,6 +22,7 @@
 #include "common/api/field_mask.h"
 #include "common/api/misc.h"
 #include "common/api/service.h"
+#include "common/base/alloc.h"
 #include "common/diagnose/announcement.h"
 #include "common/diagnose/foreign_lb.h"
 #include "common/diagnose/namespace.h"
@@ -39,6 +40,7 @@
 /* There is a ServiceBGPStatus for each Service and node. If there may be more than this, listing them would take
  * longer than everything else, and the diagnosis relies on the configuration and the sessions alone. */
 #define BGP_STATUSES_MAX 20000
+#define RESETS_MAX       5 /* A list is repeated this many times if its connection is reset. */
 
 struct fetch_state;
 
@@ -46,6 +48,8 @@ struct fetch_list { /* One list request. */
         struct fetch_state *fetch;
         enum snapshot_kind kind;
         struct stream *stream;
+        char *path; /* While the request is in flight, and until the first byte of a list has arrived. */
+        unsigned n_resets;
         bool narrowed; /* The cluster-wide list was forbidden, and this is the retry in one namespace. */
 };
 
@@ -113,7 +117,10 @@ static int on_data(void *ctx, const char *bytes, size_t len)
 {
         struct fetch_list *list = ctx;
 
-        return len > 0 ? stream_write(list->stream, bytes, len) : 0;
+        if (len == 0)
+                return 0;
+        free(TAKE(list->path)); /* A repeated request would add the objects again. */
+        return stream_write(list->stream, bytes, len);
 }
 
 static void set_list_error(struct snapshot_list *l, enum snapshot_list_state state, const char *message)
@@ -138,11 +145,23 @@ static bool retry_in_default_namespace(struct fetch_list *list)
         return request_list(f, list->kind, namespace_fallback(f->snap), true) == 0;
 }
 
+static int send_list_request(struct fetch_state *f, struct fetch_list *list, const char *path);
+
+/* The API server closes the connection when it rejects the credentials, and the reset can overtake that response. Returns
+ * true if the request for @path, which may be NULL, was sent again. */
+static bool retry_after_reset(struct fetch_list *list, const char *path, int code)
+{
+        const bool may_repeat = code == -ECONNRESET && path && list->n_resets++ < RESETS_MAX;
+
+        return may_repeat && send_list_request(list->fetch, list, path) == 0;
+}
+
 static void on_list(void *ctx, const struct kube_response *res)
 {
         struct fetch_list *list = ctx;
         struct fetch_state *f = list->fetch;
         struct snapshot_list *l = &f->snap->lists[list->kind];
+        CLEANUP(freep) char *path = TAKE(list->path);
         int r = kube_response_code(res);
 
         assert(f->n_in_flight > 0);
@@ -151,6 +170,8 @@ static void on_list(void *ctx, const struct kube_response *res)
                 r = stream_end(list->stream);
         list->stream = stream_free(list->stream);
         if (f->closing)
+                return;
+        if (retry_after_reset(list, path, r))
                 return;
         if (r == 0)
                 l->state = SNAP_KNOWN;
@@ -194,11 +215,13 @@ static int send_list_request(struct fetch_state *f, struct fetch_list *list, con
         list->stream = stream_new(STREAM_LIST, OBJECT_MAX, on_object, list);
         stream_set_mask(list->stream, field_mask_of(snapshot_types[list->kind].api));
         r = kube_send(f->kube, NULL, &call);
-        if (r < 0)
+        if (r < 0) {
                 list->stream = stream_free(list->stream);
-        else
-                f->n_in_flight++;
-        return r;
+                return r;
+        }
+        list->path = xstrdup(path);
+        f->n_in_flight++;
+        return 0;
 }
 
 static void add_query(struct buf *b, const char *text, const char *value)
@@ -706,8 +729,10 @@ int fetch_from_cluster(struct snapshot *ret, const struct fetch_conf *conf, stru
         r = uv_loop_init(&f.loop);
         if (r == 0)
                 r = run(&f);
-        for (size_t i = 0; i < ARRAY_LEN(f.lists); i++)
+        for (size_t i = 0; i < ARRAY_LEN(f.lists); i++) {
                 stream_free(f.lists[i].stream);
+                free(f.lists[i].path);
+        }
         ret->conditions_only = use_conditions_only(ret, conf);
         if (r == 0)
                 r = check_required_lists(ret, conf->kinds, conf->probes != NULL, e);

@@ -3,6 +3,7 @@
  * runs in a child process, because the fetch blocks. */
 #include "cli/input/fetch.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -78,6 +79,19 @@ static void handle_post(struct fake_conn *c, const struct fake_request *req)
                 fake_reply(c, 500, "", "");
 }
 
+/* With "reset", every connection is reset. With "reset once", a request that is repeated gets the status 401. */
+static void reset_or_reject(const struct fake_cluster *t, struct fake_conn *c, const struct fake_request *req)
+{
+        static struct buf seen = BUF_INIT;
+        const bool rejects = strcmp(t->denied, "reset once") == 0 && strstr(buf_str(&seen), req->target);
+
+        buf_adds(&seen, req->target);
+        if (rejects)
+                fake_reply(c, 401, "", "{\"kind\":\"Status\",\"message\":\"Unauthorized\"}");
+        else
+                fake_reset(c);
+}
+
 static void handle_request(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         const struct fake_cluster *t = ctx;
@@ -92,6 +106,10 @@ static void handle_request(void *ctx, struct fake_conn *c, const struct fake_req
         }
         if (strcmp(t->denied, "html") == 0) {
                 fake_reply(c, 200, "", "<html>log in</html>");
+                return;
+        }
+        if (strncmp(t->denied, "reset", 5) == 0) {
+                reset_or_reject(t, c, req);
                 return;
         }
         if (t->not_installed && strstr(req->target, "metallb.io")) {
@@ -191,6 +209,23 @@ TEST(login_page_is_not_an_api_server)
         (void)snprintf(want, sizeof(want),
                 "%s is not a Kubernetes API server. Check the server in the kubeconfig", url);
         ck_assert_str_eq(e.text, want);
+        ck_assert_int_eq(kill(pid, SIGKILL), 0);
+        ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
+        snapshot_fini(&s);
+}
+
+/* The API server closes an HTTP/2 connection after it has rejected the credentials of one request. */
+TEST(list_is_repeated_after_a_reset, .rows = 2)
+{
+        struct snapshot s = SNAPSHOT_INIT;
+        char url[URL_MAX];
+        pid_t pid = start_server("", _i ? "reset once" : "reset", url);
+        const struct kube_conf kube = { .server = url };
+        const struct fetch_conf conf = { .kube = &kube, .kinds = KINDS, .timeout_s = 20 };
+        struct err e = { "" };
+
+        ck_assert_int_eq(fetch_from_cluster(&s, &conf, &e), _i ? ERR_DENIED : -ECONNRESET);
+        ck_assert_msg(strstr(e.text, _i ? "rejected the credentials" : "cannot reach"), "%s", e.text);
         ck_assert_int_eq(kill(pid, SIGKILL), 0);
         ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
         snapshot_fini(&s);
