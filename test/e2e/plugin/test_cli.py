@@ -200,7 +200,10 @@ def test_every_command_accepts_the_kubectl_flags(web: Lab) -> None:
         for scope in (["-n", "default"], ["-A"]):
             assert key in json.loads(plugin_output(web, *command.split(), *scope, "-o", "json")), command
     assert "\nLAST EVENTS\n" in plugin_output(web, "why", "10.4.8.70")
-    assert plugin_output(web, "pools", "-n", "default") == plugin_output(web, "pools", "-n", NAMESPACE) == plugin_output(web, "pools")
+    assert plugin_output(web, "pools", "-n", NAMESPACE) == plugin_output(web, "pools")
+    header, *rows = plugin_output(web, "pools", "-n", "default").splitlines()
+    assert header.endswith("USABLE IN default")
+    assert [row.rsplit(maxsplit=1) for row in rows] == [[row, "yes"] for row in plugin_output(web, "pools").splitlines()[1:]]
     assert plugin_output(web, "--version") == plugin_output(web, "version")
 
 
