@@ -347,7 +347,7 @@ def test_type_change_removes_only_metallb_conditions(lab: Lab, pool: str) -> Non
         o = lab.api.get(service_path("web"))
         types = [c["type"] for c in o["status"].get("conditions", [])]
         left = "metallb.io/ip-allocated-from-pool" in o["metadata"].get("annotations", {})
-        return types == ["example.com/Mine"] and not left and not o["status"]["loadBalancer"] or NotYet(o)
+        return sorted(types) == ["example.com/Mine", "metallb.io/FormerIPs"] and not left and not o["status"]["loadBalancer"] or NotYet(o)
     lab.wait_for("only MetalLB's fields are removed", cleared)
     wait_counters(lab, pool, assignedIPv4=0)
 
