@@ -87,6 +87,7 @@ def test_exported_service_keeps_a_new_one_from_taking_its_ip(lab: Lab) -> None:
     lab.remove("ipaddresspools", "a")
     lab.service("new")
     lab.kubectl("create", "-f", "-", input=export)
+    lab.wait_for("the controller has seen the Service", lambda: lab.api.get(f"{SERVICES}/web")["status"].get("conditions"))
     create_pools(lab, ["a"])
     assert lab.wait_address("web") == ip != lab.wait_address("new")
 
