@@ -90,12 +90,11 @@ void ipam_former_note_loss(struct ipam *m, struct ipam_svc *s, const struct ip *
                 remember_unless_owned(m, s, ip);
 }
 
-void ipam_former_load(struct ipam *m, struct ipam_svc *s, const struct request *q)
+static void remember_status(struct ipam *m, struct ipam_svc *s, const struct request *q)
 {
         const struct former_ips stored = former_ips_parse(q->former_message);
         const struct condition_ips assigned = condition_ips_parse_assigned(q->allocated_message);
 
-        ipam_former_forget_all(m, s);
         for (size_t i = stored.n; i-- > 0;)
                 remember_unless_owned(m, s, &stored.v[i]);
         for (size_t i = 0; i < assigned.n; i++)
@@ -107,4 +106,13 @@ void ipam_former_load(struct ipam *m, struct ipam_svc *s, const struct request *
                 if (is_from_metallb)
                         remember_unless_owned(m, s, &q->current[i]);
         }
+}
+
+void ipam_former_load(struct ipam *m, struct ipam_svc *s, const struct request *q)
+{
+        const bool has_status = *q->former_message || *q->allocated_message || q->n_current > 0;
+
+        ipam_former_forget_all(m, s);
+        if (has_status)
+                remember_status(m, s, q);
 }
