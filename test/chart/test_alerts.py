@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Evaluates each alert of the chart with promtool, on series that must fire the alert and on similar series that must not."""
+"""Evaluates each alert of the chart with promtool, on series that must fire the alert and on similar series that must not. Every
+case runs in each set-up of Prometheus that changes the labels of the series."""
 from __future__ import annotations
 
+import functools
 import itertools
 import json
 import re
 import subprocess
+from collections.abc import Callable
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -20,14 +24,15 @@ RULE: dict[str, Any] = {"prometheus": {"prometheusRule": {"enabled": True}}}
 CTL = 'job="metallb-controller-monitor-service",instance="c",namespace="metallb-system",pod="c-1",container="controller"'
 SPK = 'job="metallb",namespace="metallb-system",pod="s-{0}",container="speaker",instance="{0}"'
 A, B, C = (SPK.format(n) for n in "abc")
+A_AGAIN = A.replace('job="metallb"', 'job="kubernetes-pods"')
 USED, TOTAL = "metallb_allocator_addresses_in_use_total", "metallb_allocator_addresses_total"
 DAY = 86400
 
 Series = dict[str, str]
 
 
-def announced(target: str, ip: str = "10.0.0.1", values: str = "1x60", protocol: str = "layer2") -> Series:
-    return {f'metallb_speaker_announced{{{target},ip="{ip}",node="n",protocol="{protocol}",service="default/web"}}': values}
+def announced(target: str, ip: str = "10.0.0.1", values: str = "1x60", protocol: str = "layer2", service: str = "web") -> Series:
+    return {f'metallb_speaker_announced{{{target},ip="{ip}",node="n",protocol="{protocol}",service="default/{service}"}}': values}
 
 
 def session(protocol: str = "bgp", **values: str) -> Series:
@@ -102,7 +107,7 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "full, as two controllers say": (
         {**used("16x5"), **total(16), **used("16x5", target=OTHER_CTL), **total(16, target=OTHER_CTL)}, 2, FULL),
     "full in one of two clusters": ({**used("16x5"), **total(16), **used("1x5", target=CTL + ',cluster="b"'),
-                                     **total(999, target=CTL + ',cluster="b"')}, 2, FULL),
+                                     **total(999, target=CTL + ',cluster="b"'), **announced(A + ',cluster="b"')}, 2, FULL),
     "full but for a reserved one": ({**used("3x5"), **total(3), **reserved_ips(1)}, 2, FULL),
     "IPv4 is full, and a Service waits": ({**IPV4_IS_FULL, **pending("full")}, 2, {"MetalLBAddressPoolExhausted"}),
     "IPv6 is full, and a Service waits": ({**pool((0, 100), (2, 2)), **pending("full")}, 2, {"MetalLBAddressPoolExhausted"}),
@@ -143,6 +148,10 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
                               **announced(B, values="_ _ 1x60")}, 4, set()),
     "two announce": ({**announced(A), **announced(B)}, 2, {"MetalLBAddressTwoMACs"}),
     "two installations announce": ({**announced(A), **announced(B.replace("metallb-system", "other"))}, 2, {"MetalLBAddressTwoMACs"}),
+    "a shared IP": ({**known(A, "announced", 2), **announced(A), **announced(A, service="mail")}, 3, set()),
+    "two jobs scrape one speaker": (
+        {**known(A, "announced", 1), **announced(A), **members(A, 1),
+         **known(A_AGAIN, "announced", 1), **announced(A_AGAIN), **members(A_AGAIN, 1)}, 3, set()),
     "two addresses": ({**announced(A), **announced(B, "10.0.0.2")}, 2, set()),
     "a wrong answer": ({f"metallb_layer2_selftest_wrong{{{A}}}": "0 1x10"}, 5, {"MetalLBAddressAnsweredWrong"}),
     "a wrong answer for a moment": ({f"metallb_layer2_selftest_wrong{{{A}}}": "0 1 0x10"}, 5, set()),
@@ -212,23 +221,87 @@ def assert_query(directory: Path, groups: list[dict[str, Any]], series: Series, 
     assert r.returncode == 0, r.stdout + r.stderr
 
 
-def case(name: str, groups: list[dict[str, Any]]) -> dict[str, Any]:
+def with_label(series: Series, name: str, value: str) -> Series:
+    """Adds a label to the series that lack it."""
+    return {s if re.search(f'[{{,]{name}="', s) else s.replace("}", f',{name}="{value}"}}'): v for s, v in series.items()}
+
+
+def without_honor_labels(series: Series) -> Series:
+    """The label `service` of the target displaces that of the metric."""
+    return with_label({s.replace(",service=", ",exported_service="): v for s, v in series.items()}, "service", "metallb-monitor-service")
+
+
+def with_other_jobs(series: Series) -> Series:
+    return {re.sub(r'job="metallb[^"]*"', 'job="network"', s): v for s, v in series.items()}
+
+
+HEALTHY = {s: f"{v.split('x')[0]}x600" for s, v in {
+    **controller(True), **pool((1, 9999)), **known(A, "announced", 1), **announced(A), **members(A, 1), A_SPEAKER: "1x"}.items()}
+
+
+def in_three_clusters(series: Series) -> Series:
+    """All clusters use the same names and addresses. Two of them have the series, and the third is healthy."""
+    return {**with_label(series, "cluster", "one"), **with_label(series, "cluster", "two"), **with_label(HEALTHY, "cluster", "healthy")}
+
+
+@dataclass
+class SetUp:
+    relabel: Callable[[Series], Series] = dict
+    monitor: dict[str, Any] = field(default_factory=dict)  # the values of the ServiceMonitor
+    clusters: tuple[str, ...] = ("",)  # those in which the alerts of a case fire
+
+
+SET_UPS = {"default": SetUp(),
+           "several clusters": SetUp(in_three_clusters, clusters=("one", "two")),
+           "no honorLabels": SetUp(without_honor_labels),
+           "jobLabel": SetUp(with_other_jobs, {"jobLabel": "team"})}
+
+
+def monitored(kind: str = "serviceMonitor", **monitor: Any) -> dict[str, Any]:
+    return {"prometheus": {**RULE["prometheus"], "rbacPrometheus": False, kind: {"enabled": True, **monitor}}}
+
+
+@functools.cache
+def groups_of(set_up: str) -> list[dict[str, Any]]:
+    return group(monitored(**SET_UPS[set_up].monitor))
+
+
+def case(name: str, groups: list[dict[str, Any]], set_up: str = "default") -> dict[str, Any]:
     series, minute, firing = CASES[name]
-    series = {A_SPEAKER: "0x600", **series}
+    series = SET_UPS[set_up].relabel({A_SPEAKER: "0x600", **series})
     severity = {r["alert"]: r["labels"]["severity"] for g in groups for r in g["rules"]}
+    expected = [f'{{alertname="{a}", severity="{severity[a]}", cluster="{c}"}}'.replace(', cluster=""', "")
+                for a in sorted(firing) for c in SET_UPS[set_up].clusters]
     return {"name": name, "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
             "promql_expr_test": [{
-                "expr": 'max by (alertname, severity) (ALERTS{alertstate="firing"})', "eval_time": f"{minute}m",
-                "exp_samples": [{"labels": f'{{alertname="{a}", severity="{severity[a]}"}}', "value": 1}
-                                for a in sorted(firing)]},
+                "expr": 'max by (alertname, severity, cluster) (ALERTS{alertstate="firing"})', "eval_time": f"{minute}m",
+                "exp_samples": [{"labels": labels, "value": 1} for labels in expected]},
                 # An AlertmanagerConfig routes only the alerts of its namespace.
                 {"expr": 'ALERTS{namespace=""}', "eval_time": f"{minute}m", "exp_samples": []}]}
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_alert_fires_only_in_its_cases(name: str, groups: list[dict[str, Any]], tmp_path: Path) -> None:
-    r = promtool(tmp_path, groups, [case(name, groups)])
+@pytest.mark.parametrize("set_up", SET_UPS)
+def test_alert_fires_only_in_its_cases(set_up: str, name: str, tmp_path: Path) -> None:
+    r = promtool(tmp_path, groups_of(set_up), [case(name, groups_of(set_up), set_up)])
     assert r.returncode == 0, r.stdout + r.stderr
+
+
+@pytest.mark.parametrize("monitor", [{"jobLabel": "team"}, {"jobLabel": ""},
+                                     {"relabelings": [{"targetLabel": "job", "replacement": "network"}]}], ids=str)
+@pytest.mark.parametrize("kind", ["serviceMonitor", "podMonitor"])
+def test_every_way_to_rename_the_job_gives_the_same_rules(kind: str, monitor: dict[str, Any]) -> None:
+    assert group(monitored(kind, **monitor)) == groups_of("jobLabel") != groups_of("default")
+
+
+def test_other_relabelings_do_not_change_the_rules() -> None:
+    assert group(monitored(relabelings=[{"targetLabel": "cluster", "replacement": "one"}, {"action": "keep"}])) == groups_of("default")
+
+
+@pytest.mark.parametrize("set_up", ["default", "no honorLabels"])
+def test_split_brain_alert_names_the_service(set_up: str, tmp_path: Path) -> None:
+    assert_query(tmp_path, groups_of(set_up), SET_UPS[set_up].relabel(CASES["two announce"][0]),
+                 'count by (service) (ALERTS{alertname="MetalLBAddressTwoMACs"})', {'{service="default/web"}': 1})
 
 
 BACKING_OFF = [2 ** n for n in range(9)]
