@@ -52,6 +52,10 @@ def members(target: str, n: int) -> Series:
     return {f'metallb_memberlist_members{{{target},state="alive"}}': f"{n}x60"}
 
 
+def failovers(values: str) -> Series:
+    return {f'metallb_layer2_taken_total{{{A},cause="died"}}': values}
+
+
 def writes(code: str, verb: str, values: str) -> Series:
     return {f'metallb_k8s_api_requests_total{{{CTL},code="{code}",verb="{verb}",resource="services"}}': values}
 
@@ -162,6 +166,8 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "another host blocks an IP": (known(A, "conflict", 1), 30, {"MetalLBAddressConflict", "MetalLBAddressNotAnnounced"}),
     "a flapping node": ({f'metallb_layer2_taken_total{{{A},cause="died"}}': "0 1 1 1 1 1 1 1 1 2 2 2 2 2 2 2 3 3 3 3 3 4x30"},
                         40, {"MetalLBTakeoversFrequent"}),
+    "the speaker restarts before each failover": (failovers("1 " + "1 0 1 1 1 " * 4), 21, {"MetalLBTakeoversFrequent"}),
+    "three failovers": (failovers("0x4 1x4 2x5 3x30"), 30, set()),
     "a node with many addresses ends": ({f'metallb_layer2_taken_total{{{A},cause="died"}}': "0 0 100x60"}, 30, set()),
     "rolling updates": ({f'metallb_layer2_taken_total{{{A},cause="left"}}': "0+1x60"}, 40, set()),
     "alone": ({**members(A, 1), **members(B, 2), **members(C, 2)}, 3, {"MetalLBSpeakerWithoutPeers"}),
@@ -320,6 +326,17 @@ def test_write_alert_keeps_firing_during_backoff(pauses: list[int], fires: bool,
         "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in writes("403", "patch", values).items()],
         "promql_expr_test": [{"expr": span.format('(count(ALERTS{alertstate="firing"}) or vector(0))'), "eval_time": "2h",
                               "exp_samples": [{"labels": "{}", "value": int(fires)}]}]}])
+    assert r.returncode == 0, r.stdout + r.stderr
+
+
+def test_failover_between_two_intervals_counts(groups: list[dict[str, Any]], tmp_path: Path) -> None:
+    """Scrapes are at half past each minute, and the counter grows between the last one of an interval and the first of the next."""
+    (series,) = failovers("")
+    values = " ".join(f"_ {min(minute // 5, 4)}" for minute in range(30))
+    r = promtool(tmp_path, groups, [{
+        "interval": "30s", "input_series": [{"series": series, "values": values}],
+        "promql_expr_test": [{"expr": 'count(ALERTS{alertname="MetalLBTakeoversFrequent"})', "eval_time": "28m",
+                              "exp_samples": [{"labels": "{}", "value": 1}]}]}])
     assert r.returncode == 0, r.stdout + r.stderr
 
 
