@@ -82,6 +82,10 @@ def pending(reason: str, n: int = 1, target: str = CTL) -> Series:
     return {f'metallb_controller_services_pending{{{target},reason="{reason}"}}': f"{n}x60"}
 
 
+def loaded(target: str, values: str = "1x90") -> Series:
+    return {f"metallb_k8s_client_config_loaded_bool{{{target}}}": values}
+
+
 def controller(is_leader: bool) -> Series:
     return {f"metallb_controller_leader{{{CTL}}}": f"{int(is_leader)}x60", f"metallb_k8s_client_config_loaded_bool{{{CTL}}}": "1x60"}
 
@@ -95,7 +99,9 @@ def expiry(values: str) -> Series:
     return {f'metallb_tls_certificate_expiry_seconds{{{A},listener="metrics"}}': values}
 
 
-A_SPEAKER = f"metallb_layer2_owned_addresses{{{A}}}"  # present unless a case overrides this series
+# These two series are present unless a case overrides them.
+A_SPEAKER = f"metallb_layer2_owned_addresses{{{A}}}"
+LEADER = f"metallb_controller_leader{{{CTL}}}"
 IPV4_IS_FULL = pool((2, 2), (0, 1000))
 OTHER_CTL = CTL.replace('"c"', '"d"').replace("c-1", "d-1")
 FULL = {"MetalLBAddressPoolExhausted", "MetalLBAddressPoolUsage75Percent", "MetalLBAddressPoolUsage85Percent",
@@ -107,6 +113,13 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "stale, somebody else's": ({'metallb_k8s_client_config_stale_bool{job="other"}': "1x5"}, 2, set()),
     "not loaded": ({f"metallb_k8s_client_config_loaded_bool{{{CTL}}}": "0x5"}, 2, {"MetalLBConfigNotLoaded"}),
     "loaded": ({f"metallb_k8s_client_config_loaded_bool{{{CTL}}}": "1x5"}, 2, set()),
+    "the controller is gone": ({**loaded(A), **loaded(CTL, "1 stale"), LEADER: "1 stale"}, 80, {"MetalLBControllerDown"}),
+    "the controller is gone, and there is no speaker": ({**loaded(CTL, "1 stale"), LEADER: "1 stale"}, 30, {"MetalLBControllerDown"}),
+    "only a standby": ({LEADER: "0x90"}, 80, {"MetalLBControllerDown"}),
+    "the controller restarts": ({**loaded(A), LEADER: "1 1 1 1 stale _ _ 1x9"}, 6, set()),
+    "a leader and a standby": ({**loaded(A), f"metallb_controller_leader{{{OTHER_CTL}}}": "0x90"}, 10, set()),
+    "MetalLB's controller runs": ({**loaded(CTL), **total(16), LEADER: "1 stale"}, 10, set()),
+    "another installation has only speakers": (loaded(B.replace("metallb-system", "other")), 10, set()),
     "full": ({**used("16x5"), **total(16)}, 2, FULL),
     "full, as two controllers say": (
         {**used("16x5"), **total(16), **used("16x5", target=OTHER_CTL), **total(16, target=OTHER_CTL)}, 2, FULL),
@@ -274,7 +287,7 @@ def groups_of(set_up: str) -> list[dict[str, Any]]:
 
 def case(name: str, groups: list[dict[str, Any]], set_up: str = "default") -> dict[str, Any]:
     series, minute, firing = CASES[name]
-    series = SET_UPS[set_up].relabel({A_SPEAKER: "0x600", **series})
+    series = SET_UPS[set_up].relabel({A_SPEAKER: "0x600", LEADER: "1x600", **series})
     severity = {r["alert"]: r["labels"]["severity"] for g in groups for r in g["rules"]}
     expected = [f'{{alertname="{a}", severity="{severity[a]}", cluster="{c}"}}'.replace(', cluster=""', "")
                 for a in sorted(firing) for c in SET_UPS[set_up].clusters]
@@ -327,6 +340,26 @@ def test_write_alert_keeps_firing_during_backoff(pauses: list[int], fires: bool,
         "promql_expr_test": [{"expr": span.format('(count(ALERTS{alertstate="firing"}) or vector(0))'), "eval_time": "2h",
                               "exp_samples": [{"labels": "{}", "value": int(fires)}]}]}])
     assert r.returncode == 0, r.stdout + r.stderr
+
+
+@pytest.mark.parametrize("values,fires", [(monitored(), True), (monitored("podMonitor"), True), (RULE, False)],
+                         ids=["serviceMonitor", "podMonitor", "no monitor"])
+def test_controller_without_any_series_is_down_only_if_the_chart_has_it_scraped(values: Any, fires: bool, tmp_path: Path) -> None:
+    assert_query(tmp_path, group(values), {}, 'count by (namespace) (ALERTS{alertname="MetalLBControllerDown",alertstate="firing"})',
+                 {'{namespace="metallb-system"}': 1} if fires else {}, 6)
+
+
+@pytest.mark.parametrize("values,alerts", [("_ _ 1x90", 0), ("_ _ 1 stale", 1)], ids=["healthy", "down"])
+def test_new_cluster_label_is_no_second_cluster(values: str, alerts: int, tmp_path: Path) -> None:
+    series = {**loaded(CTL, "1 stale"), LEADER: "1 stale", **with_label({**loaded(CTL, values), LEADER: values}, "cluster", "one")}
+    assert_query(tmp_path, groups_of("default"), series, "count(ALERTS) or vector(0)", {"{}": alerts}, 20)
+
+
+@pytest.mark.parametrize("values", [
+    {**RULE, "controller": {"enabled": False}}, {**RULE, "controller": {"webhookMode": "onlywebhook"}},
+    {"prometheus": {"prometheusRule": {"enabled": True, "controllerDown": {"enabled": False}}}}], ids=["disabled", "webhook", "alert"])
+def test_no_alert_about_a_controller_that_is_not_meant_to_assign(values: dict[str, Any]) -> None:
+    assert "MetalLBControllerDown" not in {r["alert"] for r in group(values)[0]["rules"]}
 
 
 def test_failover_between_two_intervals_counts(groups: list[dict[str, Any]], tmp_path: Path) -> None:
@@ -461,7 +494,8 @@ def test_no_alert_about_announcing_without_speakers() -> None:
     rules = group({**RULE, "speaker": {"enabled": False}})[0]["rules"]
     assert not [r["alert"] for r in rules if re.search("metallb_(speaker|layer2|memberlist)_", r["expr"])]
     assert {r["alert"] for r in rules} == {*FULL, "MetalLBAddressPoolExhaustionPredicted", "MetalLBStaleConfig", "MetalLBConfigNotLoaded",
-                                           "MetalLBAPIWritesFailing", "MetalLBCertificateExpires", "MetalLBObjectTooLarge"}
+                                           "MetalLBAPIWritesFailing", "MetalLBCertificateExpires", "MetalLBObjectTooLarge",
+                                           "MetalLBControllerDown"}
 
 
 @pytest.mark.parametrize("values", [

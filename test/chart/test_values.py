@@ -474,7 +474,7 @@ def test_alerts() -> None:
         "MetalLBBGPSessionDown": "critical", "MetalLBBGPSessionFlapping": "warning", "MetalLBBGPRoutesPending": "warning",
         "MetalLBBFDSessionDown": "warning",
         "MetalLBAPIWritesFailing": "warning", "MetalLBCertificateExpires": "warning",
-        "MetalLBObjectTooLarge": "warning", "Mine": None}
+        "MetalLBObjectTooLarge": "warning", "MetalLBControllerDown": "warning", "Mine": None}
     assert 'pool!~"lab-.*"' in rules["MetalLBAddressPoolExhausted"]["expr"]
     assert "{{ $labels.pool }}" in rules["MetalLBAddressPoolExhausted"]["annotations"]["summary"]
 

@@ -274,7 +274,9 @@ def test_controller_is_down(m: Monitor) -> None:
     m.lab.service("two", m.lab.web)
     m.wait_shown("Pending Services", NO_DATA)
     m.wait_shown("Not announced", 0)
-    m.assert_alerts()
+    m.assert_alerts("ControllerDown")
+    m.lab.controller.start()
+    m.wait_alerts()
 
 
 # ---- without the Prometheus Operator ----
