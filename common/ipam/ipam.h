@@ -144,6 +144,10 @@ bool ipam_pool_get(const struct ipam *m, const char *name, struct ipam_pool_info
 bool ipam_pool_allows_namespace(
         const struct ipam *m, const char *name, const char *ns, const struct kv_list *labels);
 
+/* Calls @fn for each pool that Services wait for: they accept any of its addresses of some family, and none of their
+ * pools has a free one. A pool may be passed more than once. */
+void ipam_each_awaited_pool(const struct ipam *m, void (*fn)(void *ctx, const char *pool), void *ctx);
+
 /* True if any pool contains @ip, including invalid pools. */
 bool ipam_covers(const struct ipam *m, const struct ip *ip);
 /* True if @ip was passed to ipam_set_nodes(). */

@@ -403,6 +403,51 @@ void ipam_wait_pools_changed(struct ipam *m)
         ipam_wait_mark_all_dirty(m);
 }
 
+/* Returns the first pool of @queue from the index *@i on, and advances *@i past it. Returns NULL at the end. */
+static const struct ipam_pool *next_pool(const struct ipam *m, const struct ipam_waitqueue *queue, size_t *i)
+{
+        for (; *i / 64 < queue->bitmap_len; *i += 64 - *i % 64) {
+                const uint64_t rest = queue->pools[*i / 64] >> *i % 64;
+
+                if (rest == 0)
+                        continue;
+                *i += (size_t)__builtin_ctzll(rest);
+                return m->by_order[(*i)++];
+        }
+        return NULL;
+}
+
+static bool lacks_family(const struct ipam *m, const struct ipam_waitqueue *queue, size_t f)
+{
+        const struct ipam_pool *p;
+
+        if (queue->epoch != m->epoch)
+                return false;
+        if (!queue->need.family[f])
+                return false;
+        for (size_t i = 0; (p = next_pool(m, queue, &i));)
+                if (p->free[f].root)
+                        return false;
+        return true;
+}
+
+/* One queue stands for all that accept the same pools and families, so the cost does not grow with their number. */
+void ipam_each_awaited_pool(const struct ipam *m, void (*fn)(void *ctx, const char *pool), void *ctx)
+{
+        for (struct tree_node *n = tree_first(&m->queues_by_age); n;
+                n = tree_at_least(&m->queues_by_age, queue_of(n), next_pool_set_cmp)) {
+                for (size_t f = 0; f < 2; f++) {
+                        const struct ipam_pool *p;
+
+                        if (!lacks_family(m, queue_of(n), f))
+                                continue;
+                        for (size_t i = 0; (p = next_pool(m, queue_of(n), &i));)
+                                if (p->spec->has_family[f])
+                                        fn(ctx, p->spec->name);
+                }
+        }
+}
+
 static bool family_available(const struct ipam *m, const struct ipam_waitqueue *queue, size_t f)
 {
         struct ip own;

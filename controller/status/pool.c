@@ -15,13 +15,14 @@
 #include "controller/status/cr_sync.h"
 #include "controller/status/patch.h"
 
-enum pool_gauge { TOTAL, TOTAL4, TOTAL6, USED, USED4, USED6, SERVICES, RESERVED, N_GAUGES };
+enum pool_gauge { TOTAL, TOTAL4, TOTAL6, USED, USED4, USED6, SERVICES, RESERVED, AWAITED, N_GAUGES };
 
 struct pool_status_entry {
         struct tree_node node;
         struct pool_status *p;
         uint64_t version; /* ipam_pool_info.version when the pool was last read; UINT64_MAX if never. */
         bool seen; /* Used by pool_status_update(): the pool still exists in the allocator. */
+        bool is_awaited; /* A Service waits for a free address of the pool. */
         bool invalid;
         bool has_selectors; /* The pool is restricted to certain namespaces or Services. */
         char *logged_error; /* The error last logged; NULL if the pool is valid. */
@@ -56,6 +57,8 @@ static const struct {
                 "Number of services allocated, per pool." },
         [RESERVED] = { "metallb_allocator_addresses_withheld",
                 "Number of IP addresses that cannot be assigned (node IPs, reserved IPs and IPs in cool-down), per pool." },
+        [AWAITED] = { "metallb_allocator_services_waiting_bool",
+                "1 while a Service waits because the pool has no free IP address of its family." },
 };
 
 static struct pool_status_entry *entry_of(struct tree_node *n)
@@ -177,10 +180,29 @@ static void set_gauges(struct pool_status_entry *entry, const struct ipam_pool_i
                 [USED4] = c->assigned[0],
                 [USED6] = c->assigned[1],
                 [SERVICES] = (int64_t)info->n_services,
-                [RESERVED] = c->reserved[0] + c->reserved[1] };
+                [RESERVED] = c->reserved[0] + c->reserved[1],
+                [AWAITED] = entry->is_awaited };
 
         for (size_t i = 0; i < N_GAUGES; i++)
                 series_set(entry->gauges[i], (double)v[i]);
+}
+
+static void mark_awaited(void *ctx, const char *name)
+{
+        struct pool_status_entry *entry = entry_find(ctx, name);
+
+        assert(entry);
+        entry->is_awaited = true;
+}
+
+/* A pool's version does not change when a Service starts or stops waiting, so this looks at all pools. */
+static void update_awaited(struct pool_status *p)
+{
+        TREE_FOREACH (n, &p->entries)
+                entry_of(n)->is_awaited = false;
+        ipam_each_awaited_pool(p->conf.ipam, mark_awaited, p);
+        TREE_FOREACH (n, &p->entries)
+                series_set(entry_of(n)->gauges[AWAITED], entry_of(n)->is_awaited);
 }
 
 /* Logs a pool's error once and records an event. The event is skipped if the pool's condition already shows
@@ -273,6 +295,7 @@ void pool_status_update(struct pool_status *p)
                 entry_free(entry_of(at));
         }
         assert(p->entries.n == n);
+        update_awaited(p);
         series_set(p->stale, any_invalid);
         p->notified_once = true;
         if (errors_changed)

@@ -82,6 +82,10 @@ def pending(reason: str, n: int = 1, target: str = CTL) -> Series:
     return {f'metallb_controller_services_pending{{{target},reason="{reason}"}}': f"{n}x60"}
 
 
+def waiting(n: int = 1, pool: str = "web") -> Series:
+    return {f'metallb_allocator_services_waiting_bool{{{CTL},pool="{pool}"}}': f"{n}x60"}
+
+
 def loaded(target: str, values: str = "1x90") -> Series:
     return {f"metallb_k8s_client_config_loaded_bool{{{target}}}": values}
 
@@ -126,11 +130,14 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "full in one of two clusters": ({**used("16x5"), **total(16), **used("1x5", target=CTL + ',cluster="b"'),
                                      **total(999, target=CTL + ',cluster="b"'), **announced(A + ',cluster="b"')}, 2, FULL),
     "full but for a reserved one": ({**used("3x5"), **total(3), **reserved_ips(1)}, 2, FULL),
-    "IPv4 is full, and a Service waits": ({**IPV4_IS_FULL, **pending("full")}, 2, {"MetalLBAddressPoolExhausted"}),
-    "IPv6 is full, and a Service waits": ({**pool((0, 100), (2, 2)), **pending("full")}, 2, {"MetalLBAddressPoolExhausted"}),
-    "the rest of IPv4 is reserved": ({**IPV4_IS_FULL, **pending("withheld")}, 2, {"MetalLBAddressPoolExhausted"}),
-    "IPv4 is full, and no Service waits": ({**IPV4_IS_FULL, **pending("full", 0)}, 2, set()),
-    "a Service waits for another reason": ({**IPV4_IS_FULL, **pending("noPool")}, 2, set()),
+    "IPv4 is full, and a Service waits": ({**IPV4_IS_FULL, **pending("full"), **waiting()}, 2, {"MetalLBAddressPoolExhausted"}),
+    "IPv6 is full, and a Service waits": (
+        {**pool((0, 100), (2, 2)), **pending("full"), **waiting()}, 2, {"MetalLBAddressPoolExhausted"}),
+    "the rest of IPv4 is reserved": ({**IPV4_IS_FULL, **pending("withheld"), **waiting()}, 2, {"MetalLBAddressPoolExhausted"}),
+    "all is reserved, and a Service waits": ({**pool((0, 0)), **pending("withheld"), **waiting()}, 2, {"MetalLBAddressPoolExhausted"}),
+    "IPv4 is full, and no Service waits": ({**IPV4_IS_FULL, **pending("full", 0), **waiting(0)}, 2, set()),
+    "a Service waits for another reason": ({**IPV4_IS_FULL, **pending("noPool"), **waiting(0)}, 2, set()),
+    "a Service waits for a reserved IP": ({**IPV4_IS_FULL, **pending("withheld"), **waiting(0)}, 2, set()),
     "a Service waits in another cluster": ({**IPV4_IS_FULL, **pending("full", target=CTL + ',cluster="b"')}, 2, set()),
     "a Service waits, and this pool lacks IPv6": ({**pool((1, 16)), **pending("full")}, 2, set()),
     "a Service waits, and this pool lacks IPv4": ({**pool((0, 0), (1, 16)), **pending("full")}, 2, set()),
@@ -380,7 +387,12 @@ def test_one_new_service_predicts_nothing(groups: list[dict[str, Any]], tmp_path
 @pytest.mark.parametrize("series", [pool((2, 2)), IPV4_IS_FULL, pool((0, 100), (2, 2))], ids=["pool", "ipv4", "ipv6"])
 def test_excluded_pool_is_never_exhausted(series: Series, tmp_path: Path) -> None:
     own = group({"prometheus": {"prometheusRule": {"enabled": True, "addressPoolExhausted": {"excludePools": "w.*"}}}})
-    assert_query(tmp_path, own, {**series, **pending("full")}, 'ALERTS{alertname="MetalLBAddressPoolExhausted"}', {})
+    assert_query(tmp_path, own, {**series, **pending("full"), **waiting()}, 'ALERTS{alertname="MetalLBAddressPoolExhausted"}', {})
+
+
+def test_only_the_pool_that_a_service_waits_for_is_exhausted(groups: list[dict[str, Any]], tmp_path: Path) -> None:
+    assert_query(tmp_path, groups, {**IPV4_IS_FULL, **pending("full"), **waiting(0), **waiting(1, "office")},
+                 'count by (pool) (ALERTS{alertname="MetalLBAddressPoolExhausted"})', {'{pool="office"}': 1})
 
 
 def test_each_alert_has_a_case(groups: list[dict[str, Any]]) -> None:

@@ -119,6 +119,20 @@ def test_family_with_a_reserved_address_is_full_too(m: Monitor) -> None:
     m.assert_alerts("AddressPoolExhausted")
 
 
+def test_only_the_pool_that_a_service_waits_for_is_exhausted(m: Monitor) -> None:
+    use_up_ipv4(m)
+    m.lab.pool("office", "10.4.12.0/31", autoAssign=False)
+    m.lab.kubectl("annotate", "ipaddresspools.metallb.io", "office", "-n", NAMESPACE, "metallb.io/reserved-addresses=10.4.12.0/31")
+    m.lab.wait_for("the addresses are reserved", lambda: m.lab.pool_status("office").get("withheldIPv4") == 2)
+    m.lab.service("fixed", m.lab.web, annotations={"metallb.io/loadBalancerIPs": "10.4.12.0"})
+    m.wait_shown("Pending Services", 1)
+    m.assert_alerts()
+    m.lab.service("any", m.lab.web, annotations={"metallb.io/address-pool": "office"})
+    m.assert_alerts("AddressPoolExhausted")
+    assert [labels["pool"] for labels, _ in m.prometheus.query("count_over_time(ALERTS{pool!=''}[1h])")
+            if labels["alertstate"] == "firing"] == ["office"]
+
+
 def test_dashboard_shows_each_family_of_a_pool(m: Monitor) -> None:
     use_up_ipv4(m)
     m.lab.pool("office", "10.4.12.0/29", autoAssign=False)

@@ -141,6 +141,17 @@ static void do_stats(struct ipam_fixture *w)
                 s.n_allocated, s.n_reuse_delayed);
 }
 
+static void show_pool_name(void *out, const char *name)
+{
+        buf_addf(out, " %s", name);
+}
+
+static void do_awaited(struct ipam_fixture *w)
+{
+        buf_adds(&w->out, "awaited");
+        ipam_each_awaited_pool(w->m, show_pool_name, &w->out);
+}
+
 static void do_delay(struct ipam_fixture *w, uint64_t ms)
 {
         w->m = ipam_free(w->m);
@@ -199,6 +210,8 @@ void script_run_step(struct ipam_fixture *w, const char *line)
                 ipam_fixture_show_pools(w);
         else if (strcmp(verb, "stats") == 0)
                 do_stats(w);
+        else if (strcmp(verb, "awaited") == 0)
+                do_awaited(w);
         else if (strcmp(verb, "forget") == 0)
                 ipam_reset(w->m);
         else if (strcmp(verb, "restart") == 0) {

@@ -16,6 +16,7 @@
  *   runnable            print the runnable Services
  *   drain, step         allocate for all runnable Services (oldest first), or for the next one
  *   pools, stats        print the pool counters, or the allocator's statistics
+ *   awaited             print the pools that Services wait for
  *   forget, restart     call ipam_reset(), or create a new allocator
  *   delay MS            set the reuse delay; must be the first command
  *   shown KEY [IP...]   set the addresses that are pending release in the Service's status

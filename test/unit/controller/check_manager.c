@@ -65,6 +65,29 @@ static void assert_metric(const struct controller_fixture *s, const char *line)
         ck_assert_msg(strstr(buf_str(&text), line) != NULL, "no %s", line);
 }
 
+static void settle(struct controller_fixture *s)
+{
+        fake_run_for(&s->loop, 1500);
+        controller_fixture_wait_idle(s);
+}
+
+TEST(gauge_shows_the_pool_that_a_service_waits_for)
+{
+        struct controller_fixture s;
+
+        controller_fixture_init_with_pool(&s, "10.1.0.0/32");
+        controller_fixture_put_pool(&s, "v6", "fd00::/64");
+        controller_fixture_put_services(&s, 2);
+        controller_fixture_start(&s);
+        settle(&s);
+        assert_metric(&s, "\nmetallb_allocator_services_waiting_bool{pool=\"p\"} 1\n");
+        assert_metric(&s, "\nmetallb_allocator_services_waiting_bool{pool=\"v6\"} 0\n");
+        controller_fixture_put_service(&s, "s1", "ClusterIP", "{}");
+        settle(&s);
+        assert_metric(&s, "\nmetallb_allocator_services_waiting_bool{pool=\"p\"} 0\n");
+        controller_fixture_fini(&s);
+}
+
 TEST(writes_each_service_once)
 {
         struct controller_fixture s;

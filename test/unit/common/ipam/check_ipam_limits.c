@@ -316,8 +316,14 @@ TEST(pool_with_many_ranges_updates_quickly)
         free(w);
 }
 
+static void add_name(void *names, const char *name)
+{
+        buf_adds(names, name);
+}
+
 TEST(pool_bitmap_supports_more_than_64_pools)
 {
+        CLEANUP(buf_fini) struct buf awaited = BUF_INIT;
         struct ipam_fixture *w = calloc(1, sizeof(*w));
         char line[64];
 
@@ -332,6 +338,8 @@ TEST(pool_bitmap_supports_more_than_64_pools)
         ipam_fixture_plan(w, "n67/x");
         ipam_fixture_plan(w, "n67/w");
         /* Pools p03 and p67 have the same bit position, in different words of the bitmap. */
+        ipam_each_awaited_pool(w->m, add_name, &awaited);
+        ck_assert_str_eq(buf_str(&awaited), "p67");
         ck_assert(ipam_release(w->m, "n3/x", 0));
         ck_assert_ptr_null(ipam_next_runnable(w->m));
         ck_assert(ipam_release(w->m, "n67/x", 0));
