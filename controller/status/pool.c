@@ -162,9 +162,13 @@ static void on_batch_done(void *ctx)
 
 /* Returns the pool size without reserved addresses. MetalLB's alerts consider a pool exhausted when the
  * number in use reaches this value. Very large counts are clamped, so the value is assigned plus available,
- * not capacity minus reserved. */
-static int64_t usable_total(const struct ipam_counts *c, int family)
+ * not capacity minus reserved. An invalid pool assigns nothing, so it has no usable address. */
+static int64_t usable_total(const struct ipam_pool_info *info, int family)
 {
+        const struct ipam_counts *c = &info->counts;
+
+        if (info->error)
+                return 0;
         return c->reserved[family] > 0 ? MIN(c->capacity[family], c->assigned[family] + c->available[family])
                                        : c->capacity[family];
 }
@@ -172,7 +176,7 @@ static int64_t usable_total(const struct ipam_counts *c, int family)
 static void set_gauges(struct pool_status_entry *entry, const struct ipam_pool_info *info)
 {
         const struct ipam_counts *c = &info->counts;
-        const int64_t total4 = usable_total(c, 0), total6 = usable_total(c, 1);
+        const int64_t total4 = usable_total(info, 0), total6 = usable_total(info, 1);
         const int64_t v[N_GAUGES] = { [TOTAL] = total4 + total6,
                 [TOTAL4] = total4,
                 [TOTAL6] = total6,

@@ -151,10 +151,13 @@ def test_invalid_pool_is_not_full(m: Monitor) -> None:
     m.lab.pool("reversed", "10.4.12.9-10.4.12.1")
     m.assert_alerts("StaleConfig")
     m.wait_shown("Used", {"home IPv4": 1 / 16})
+    m.wait_shown("Free IPs (IPv4)", 15)
     m.lab.kubectl("patch", "ipaddresspools.metallb.io", "home", "-n", NAMESPACE, "--type=merge", "-p",
                   '{"spec": {"addresses": ["10.4.11.15-10.4.11.0"]}}')
     m.assert_alerts("StaleConfig")
-    assert m.shown("Free IPs (IPv4)")[""] >= 0
+    m.wait_shown("Free IPs (IPv4)", 0)
+    m.wait_shown("Free", NO_DATA)
+    m.wait_shown("Used", NO_DATA)
 
 
 # ---- another host has an address of the pool ----

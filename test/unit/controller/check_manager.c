@@ -88,6 +88,25 @@ TEST(gauge_shows_the_pool_that_a_service_waits_for)
         controller_fixture_fini(&s);
 }
 
+TEST(invalid_pool_has_no_usable_addresses)
+{
+        struct controller_fixture s;
+
+        controller_fixture_init_with_pool(&s, "10.1.0.0/28");
+        controller_fixture_put_services(&s, 1);
+        controller_fixture_start(&s);
+        settle(&s);
+        controller_fixture_put_pool(&s, "p", "10.1.0.15-10.1.0.0");
+        settle(&s);
+        assert_metric(&s, "\nmetallb_allocator_addresses_total{pool=\"p\"} 0\n");
+        assert_metric(&s, "\nmetallb_allocator_ipv4_addresses_total{pool=\"p\"} 0\n");
+        assert_metric(&s, "\nmetallb_allocator_addresses_in_use_total{pool=\"p\"} 1\n");
+        controller_fixture_put_pool(&s, "p", "10.1.0.0/28");
+        settle(&s);
+        assert_metric(&s, "\nmetallb_allocator_addresses_total{pool=\"p\"} 16\n");
+        controller_fixture_fini(&s);
+}
+
 TEST(writes_each_service_once)
 {
         struct controller_fixture s;
