@@ -5,7 +5,10 @@ function label(name) {
         return match($0, "[{,]" name "=\"[^\"]*") ? substr($0, RSTART + length(name) + 3, RLENGTH - length(name) - 3) : ""
 }
 
-/^metallb_speaker_announced[{]/ && $NF == 1 && !seen[label("protocol") label("ip")]++ { print label("protocol"), label("ip") }
+# MetalLB counts an IP that awaits a session as announced, so it must count for metallb-c too. Otherwise it would look lost.
+/^metallb_speaker_(announced|awaiting_session)[{]/ && $NF == 1 && !seen[label("protocol") label("ip")]++ {
+        print label("protocol"), label("ip")
+}
 /^metallb_k8s_client_config_stale_bool/ && $NF == 1 { print "invalid" }
 /^metallb_build_info[{]version="[1-9]/ { print "metallb-c" }
 /^metallb_bgp_session_up[{]/ && $NF == 1 { is_up[label("peer")] }

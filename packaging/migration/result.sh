@@ -21,7 +21,7 @@ read_services() {
         }' >"$work/services"
 }
 
-# A speaker reports an IP as announced by BGP even if no session carries a route.
+# The facts list an IP under BGP even if no session carries a route.
 add_announced() { # FACTS
         awk 'NR == FNR { if ($1 == "session") routes += $3; next } $1 == "layer2" || $1 == "bgp" && routes { print $2 }' "$1" "$1" \
                 >>"$work/announced"

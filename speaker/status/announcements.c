@@ -4,24 +4,41 @@
 
 void announcements_init(struct announcements *a, const char *node, struct events *events, struct metrics *reg)
 {
-        const struct metric_def def = { METRIC_GAUGE, "metallb_speaker_announced",
-                "1 for each Service IP that this node announces.",
-                .labels = { "ip", "node", "protocol", "service" }, .family = &a->gauge };
+        const struct metric_def defs[] = {
+                { METRIC_GAUGE, "metallb_speaker_announced",
+                        "1 for each Service IP that this node announces.",
+                        .labels = { "ip", "node", "protocol", "service" }, .family = &a->gauge },
+                { METRIC_GAUGE, "metallb_speaker_awaiting_session",
+                        "1 for each Service IP for which this node has a route that no BGP session carries.",
+                        .labels = { "ip", "node", "protocol", "service" }, .family = &a->awaiting_session },
+        };
 
         *a = (struct announcements){ .node = node, .events = events };
-        metrics_register(reg, &def, 1);
+        metrics_register(reg, defs, ARRAY_LEN(defs));
+}
+
+static void set_series(struct metrics_family *gauge, const char *node, const char *protocol,
+        const char *service, const struct ip *ip, bool exists)
+{
+        char text[IP_TEXT_MAX];
+
+        (void)ip_format(ip, text);
+        if (exists)
+                series_set(metrics_with(gauge, text, node, protocol, service), 1);
+        else
+                metrics_drop(gauge, text, node, protocol, service);
 }
 
 void announcements_set_gauge(const struct announcements *a, const char *protocol, const char *service,
         const struct ip *ip, bool is_announced)
 {
-        char text[IP_TEXT_MAX];
+        set_series(a->gauge, a->node, protocol, service, ip, is_announced);
+}
 
-        (void)ip_format(ip, text);
-        if (is_announced)
-                series_set(metrics_with(a->gauge, text, a->node, protocol, service), 1);
-        else
-                metrics_drop(a->gauge, text, a->node, protocol, service);
+void announcements_set_awaiting_session(const struct announcements *a, const char *protocol,
+        const char *service, const struct ip *ip, bool is_awaiting)
+{
+        set_series(a->awaiting_session, a->node, protocol, service, ip, is_awaiting);
 }
 
 void announcements_record_assigned(

@@ -38,6 +38,7 @@ struct view_claim { /* One IP address in the status of one Service. */
         struct view_claim *next;
         struct ip ip;
         enum view_routing routing : 8; /* A routing protocol sets this while the claim is presented. */
+        bool is_carried; /* Likewise. The claim is routed here, and an established session has its route. */
 };
 
 /* A Service. An entry also exists for a Service that is absent but that EndpointSlices refer to. Only the view

@@ -226,6 +226,7 @@ def test_frr_sessions(awk: Awk, ipv4: dict, ipv6: dict, expected: list[str]) -> 
       'metallb_speaker_announced{ip="10.0.0.1",protocol="layer2",service="b"} 1',
       'metallb_speaker_announced{ip="10.0.0.1",protocol="bgp"} 1',
       'metallb_speaker_announced{ip="10.0.0.2",protocol="bgp"} 0'], ["layer2 10.0.0.1", "bgp 10.0.0.1"]),
+    (['metallb_speaker_awaiting_session{ip="fd00::1",protocol="bgp",service="a"} 1'], ["bgp fd00::1"]),
     (['metallb_build_info{version="1.3.0"} 1'], ["metallb-c"]),
     (["metallb_k8s_client_config_stale_bool 1"], ["invalid"]),
     (["metallb_k8s_client_config_stale_bool 0", 'metallb_bgp_session_up{peer="10.0.0.1:179"} 0'], []),

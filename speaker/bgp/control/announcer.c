@@ -231,13 +231,10 @@ static bool is_outdated(const struct bgp_announcer *b)
         return b->inventory_version != inventory_version(b->routes.inventory);
 }
 
-static void prepare(void *self)
+static void update_config(struct bgp_announcer *b)
 {
-        struct bgp_announcer *b = self;
         bool can_resolve;
 
-        if (b->is_leaving)
-                return;
         if (gateways_deadline(&b->gateways) <= uv_now(b->host->loop))
                 b->sources.has_changed |= gateways_poll(&b->gateways, b->conf, uv_now(b->host->loop));
         if (!is_outdated(b))
@@ -251,6 +248,29 @@ static void prepare(void *self)
         if (can_resolve)
                 configure(b);
         update_read_batching(b);
+}
+
+/* The gauges of every IP depend on which sessions are established. */
+static void update_carriers(struct bgp_announcer *b)
+{
+        const struct bgp_carriers now = { bgp_peers_carrying(&b->peers, BGP_AFI_IPV4),
+                bgp_peers_carrying(&b->peers, BGP_AFI_IPV6) };
+        const bool is_same = now.ipv4 == b->routes.carriers.ipv4 && now.ipv6 == b->routes.carriers.ipv6;
+
+        if (is_same)
+                return;
+        b->routes.carriers = now;
+        view_present_all(b->host->view);
+}
+
+static void prepare(void *self)
+{
+        struct bgp_announcer *b = self;
+
+        if (b->is_leaving)
+                return;
+        update_config(b);
+        update_carriers(b);
 }
 
 static void check_config(void *self, struct buf *errors)
@@ -290,6 +310,7 @@ static void update_service(void *self, const struct view_change *change)
 
                 has_new_ip |= bgp_services_report_claim(&b->services, change->service, claim, &outcome);
                 claim->routing = outcome.routing;
+                claim->is_carried = outcome.is_carried;
                 b->has_routed_service |= outcome.routing != VIEW_NOT_ROUTED;
                 peers |= outcome.peers;
         }

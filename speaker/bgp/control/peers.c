@@ -249,6 +249,16 @@ bool bgp_peers_has_sessions(const struct bgp_peers *ps)
         return !LIST_EMPTY(&ps->sessions);
 }
 
+uint64_t bgp_peers_carrying(const struct bgp_peers *ps, enum bgp_afi afi)
+{
+        uint64_t peers = 0;
+
+        for (size_t i = 0; i < ps->n_active; i++)
+                if (ps->active[i]->state.session.families & afi)
+                        peers |= UINT64_C(1) << i;
+        return peers;
+}
+
 bool bgp_peers_awaits_secret(const struct bgp_peers *ps)
 {
         TREE_FOREACH (node, &ps->all)

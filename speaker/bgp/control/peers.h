@@ -40,6 +40,8 @@ void bgp_peers_share_routes(const struct bgp_peers *ps, struct bgp_prefixes *tab
 bool bgp_peers_send(struct bgp_peers *ps, struct bgp_prefixes *table, bool is_complete) MUST_CHECK;
 
 bool bgp_peers_has_sessions(const struct bgp_peers *ps);
+/* Returns the set of the peers whose session is established and can send routes of @afi. See bgp_outcome.peers. */
+uint64_t bgp_peers_carrying(const struct bgp_peers *ps, enum bgp_afi afi);
 bool bgp_peers_awaits_secret(const struct bgp_peers *ps);
 bool bgp_peers_is_alive(const struct bgp_peers *ps);
 void bgp_peers_count(const struct bgp_peers *ps, struct bgp_readiness *readiness); /* Sets the two counts. */

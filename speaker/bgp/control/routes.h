@@ -5,12 +5,17 @@
 #include "speaker/bgp/control/prefixes.h"
 #include "speaker/bgp/status/outcome.h"
 
+struct bgp_carriers { /* The peers with an established session for each family, as in bgp_outcome.peers. */
+        uint64_t ipv4, ipv6;
+};
+
 struct bgp_routes { /* Must not be moved. */
         const struct inventory *inventory;
         const char *node_name;
         const struct bgpconf *conf;
         struct bgpconf_node node;
         struct bgpconf_gateways gateways; /* The owner sets them before bgp_routes_configure(). */
+        struct bgp_carriers carriers; /* The owner sets them before bgp_routes_update(). */
         struct bgp_prefixes table;
         struct bgpconf_route *scratch; /* Room for the routes of one claim. */
         struct err failure;

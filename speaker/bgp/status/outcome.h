@@ -8,6 +8,7 @@ struct bgp_outcome {
         enum view_routing routing;
         /* With VIEW_ROUTED_HERE: */
         uint64_t peers; /* Bit i stands for bgpconf_node.peers[i]. */
+        bool is_carried; /* One of @peers has an established session for the IP's family. */
         const char *pool;
         /* Otherwise: one word for the log, and a clause for users. */
         const char *reason, *message;

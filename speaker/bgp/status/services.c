@@ -184,13 +184,18 @@ bool bgp_services_report_claim(const struct bgp_services *s, const struct view_s
         CLEANUP(buf_fini) struct buf key = BUF_INIT, ips = BUF_INIT;
         const struct announcements *to = s->conf.announcements;
         const bool is_announced = outcome->routing == VIEW_ROUTED_HERE;
+        const bool is_same = outcome->routing == claim->routing && outcome->is_carried == claim->is_carried;
         char ip[IP_TEXT_MAX];
 
-        if (outcome->routing == claim->routing)
+        if (is_same)
                 return false;
         buf_addf(&key, "%s/%s", service->ns, view_service_name(service));
+        announcements_set_gauge(to, PROTOCOL, buf_str(&key), &claim->ip, outcome->is_carried);
+        announcements_set_awaiting_session(
+                to, PROTOCOL, buf_str(&key), &claim->ip, is_announced && !outcome->is_carried);
+        if (outcome->routing == claim->routing)
+                return false;
         buf_add_json_list(&ips, ip_format(&claim->ip, ip));
-        announcements_set_gauge(to, PROTOCOL, buf_str(&key), &claim->ip, is_announced);
         if (is_announced)
                 log_info("service has IP, announcing", F_STR("event", "serviceAnnounced"),
                         F_STR("service", buf_str(&key)), F_JSON("ips", buf_str(&ips)), F_STR("ip", ip),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* services - reports the Services that this node announces by BGP: in the log, the gauge, events and ServiceBGPStatus
- * objects. As in MetalLB, these show what the node intends, whatever the state of its sessions. */
+/* services - reports the Services that this node announces by BGP: in the log, events and ServiceBGPStatus
+ * objects. As in MetalLB, these show what the node intends. The gauges also depend on the state of its sessions. */
 #include "common/kube/list_once.h"
 #include "speaker/bgp/status/outcome.h"
 #include "speaker/status/announcements.h"
@@ -33,7 +33,7 @@ void bgp_services_set_pod_uid(
 /* Declares that every Service has been reported, which allows writes and deletions. Idempotent. */
 void bgp_services_set_complete(struct bgp_services *s);
 
-/* Reports how @outcome differs from claim->routing. Returns true if the node starts to announce the IP. */
+/* Reports how @outcome differs from the fields of @claim. Returns true if the node starts to announce the IP. */
 bool bgp_services_report_claim(const struct bgp_services *s, const struct view_service *service,
         const struct view_claim *claim, const struct bgp_outcome *outcome);
 /* Reports the union of the @peers of a Service's claims. */

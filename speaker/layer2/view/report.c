@@ -105,20 +105,19 @@ static bool is_different(const struct l2view_claim *c, const struct l2view_addre
 }
 
 /* An IP that is routed needs no L2Advertisement, so the lack of one is not counted as a failure. */
-static enum announce_reason reason_to_count(enum announce_reason reason, enum view_routing routing)
+static enum announce_reason reason_to_count(enum announce_reason reason, const struct view_claim *claim)
 {
         if (reason != REASON_NO_ADVERTISEMENT)
                 return reason;
-        if (routing == VIEW_NOT_ROUTED)
+        if (claim->routing == VIEW_NOT_ROUTED)
                 return reason;
-        return routing == VIEW_ROUTED_HERE ? REASON_ANNOUNCED : REASON_NOT_OWNER;
+        return claim->is_carried ? REASON_ANNOUNCED : REASON_NOT_OWNER;
 }
 
 static void record_reported(struct l2view *v, struct l2view_claim *c, const struct l2view_address *a)
 {
         struct ifset *interfaces = a->now != L2VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
-        const enum announce_reason counted =
-                reason_to_count(a->reason, view_claim_of_slot(v->slots, c)->routing);
+        const enum announce_reason counted = reason_to_count(a->reason, view_claim_of_slot(v->slots, c));
 
         ifset_ref(interfaces);
         ifset_unref(&v->interfaces, c->reported_interfaces);

@@ -386,10 +386,17 @@ def test_metrics_server_survives_idle_and_slow_clients(monitored: MonitoredLab, 
 
 @pytest.mark.usefixtures("router")
 def test_every_documented_metric_is_exported(monitored: MonitoredLab, web: str) -> None:
-    """Triggers the metrics that appear only after an event: a pending Service, a withdrawn IP, a self-test, and a start without the API
-    server."""
+    """Triggers the metrics that appear only after an event: a pending Service, a withdrawn IP, a route without a session, a self-test,
+    and a start without the API server."""
     lab = monitored.lab
     lab.service("waits", annotations={"metallb.io/address-pool": "none"})
+    lab.pool("v6", "fd00:10:33::/120")
+    bgp.advertisement(lab, ipAddressPools=["v6"])
+    lab.service("v6", lab.web, ipFamilies=["IPv6"])
+    monitored.prometheus.wait_value("count(metallb_speaker_awaiting_session)", 2)
+    lab.delete_service("v6")
+    bgp.delete(lab, "BGPAdvertisement", "all")
+    lab.remove("ipaddresspools", "v6")
     lab.client.wait_owner(web)
     lab.remove("l2advertisements", "ad")
     lab.client.wait_silence(web)

@@ -248,8 +248,7 @@ def test_shared_ip_counts_once(m: Monitor) -> None:
     m.assert_alerts()
 
 
-def test_bgp_offer_counts_as_announced(m: Monitor) -> None:
-    """docs/metrics.md says that only the Service's condition shows these two outages."""
+def test_ip_that_no_bgp_session_carries_is_not_announced(m: Monitor) -> None:
     router = new_router(m.lab, "bird")
     router.configure()
     bgp.peer(m.lab, router)
@@ -257,14 +256,22 @@ def test_bgp_offer_counts_as_announced(m: Monitor) -> None:
     bgp.advertisement(m.lab)
     m.lab.service("v4", m.lab.web)
     m.lab.wait_announced()
+    m.assert_alerts()
     m.lab.service("v6", m.lab.web, ipFamilies=["IPv6"])
     wait_condition(m.lab, "NoPeer", name="v6")
-    m.assert_alerts()
-    m.wait_shown("Not announced", 0)
+    m.assert_alerts("AddressNotAnnounced")
+    m.wait_shown("Announced", 1)
+    m.wait_shown("Not announced", 1)
     router.kill()
     wait_condition(m.lab, "NoSession", name="v4")
-    m.assert_alerts("BGPSessionDown")
-    m.wait_shown("Not announced", 0)
+    m.assert_alerts("AddressNotAnnounced", "BGPSessionDown")
+    m.wait_shown("Announced", 0)
+    m.wait_shown("Not announced", 2)
+    m.prometheus.wait_value('sum(metallb_speaker_addresses{reason="announced"}) or vector(0)', 0)
+    m.lab.delete_service("v6")
+    router.configure()
+    m.wait_alerts()
+    m.prometheus.wait_value('sum(metallb_speaker_addresses{reason="announced"})', 2)
 
 
 # ---- a component is down ----

@@ -196,6 +196,78 @@ TEST(weight_is_the_number_of_ready_local_endpoints, .rows = 2)
         EXPECT_ROUTES("1+192.0.2.1/32*1 ");
 }
 
+/* ---- gauges ---- */
+
+#define ANNOUNCED "metallb_speaker_announced{"
+#define AWAITING  "metallb_speaker_awaiting_session{"
+
+static void establish_with(unsigned peer, unsigned families)
+{
+        report_status(peer,
+                (struct bgp_session_status){
+                        .state = BGP_FSM_ESTABLISHED, .times_established = 1, .families = families });
+}
+
+static void expect_gauge(bool is_announced)
+{
+        run_for(500);
+        EXPECT_IN(scrape(), is_announced ? ANNOUNCED : AWAITING);
+        EXPECT_NOT_IN(scrape(), is_announced ? AWAITING : ANNOUNCED);
+}
+
+TEST(ip_counts_as_announced_while_a_session_has_its_family, .rows = 2)
+{
+        const unsigned own = _i ? BGP_AFI_IPV6 : BGP_AFI_IPV4, other = _i ? BGP_AFI_IPV4 : BGP_AFI_IPV6;
+
+        put_announcement();
+        put_service(_i ? "2001:db8::1" : "192.0.2.1", "Local");
+        start();
+        expect_gauge(false);
+        establish_with(1, other);
+        expect_gauge(false);
+        establish_with(1, own | other);
+        expect_gauge(true);
+        report_status(1, (struct bgp_session_status){ .times_established = 1, .failures = 1 });
+        expect_gauge(false);
+        ck_assert_uint_eq(fake_kube_count(f.api, STATUSES), 1);
+        ck_assert_uint_eq(fake_kube_count(f.api, SERVICE_EVENTS), 1);
+}
+
+TEST(only_a_session_that_gets_the_route_counts)
+{
+        put_announcement();
+        put_peer(2, "");
+        put_config(ADVS, "all", "'peers':['r2']");
+        start();
+        establish_with(1, BGP_AFI_IPV4);
+        expect_gauge(false);
+        establish_with(2, BGP_AFI_IPV4);
+        expect_gauge(true);
+        put_peer(10, ""); /* This shifts the positions of the peers. */
+        expect_gauge(true);
+}
+
+TEST(deleted_service_leaves_no_gauge, .rows = 2)
+{
+        put_announcement();
+        start();
+        establish_with(1, _i ? BGP_AFI_IPV4 : BGP_AFI_IPV6);
+        fake_kube_remove(f.api, SERVICES, "default", "web");
+        run_for(500);
+        EXPECT_NOT_IN(scrape(), ANNOUNCED);
+        EXPECT_NOT_IN(scrape(), AWAITING);
+}
+
+TEST(status_with_the_same_families_recomputes_nothing)
+{
+        put_announcement();
+        start();
+        establish_with(1, BGP_AFI_IPV4);
+        buf_reset(&f.routes);
+        establish_with(1, BGP_AFI_IPV4);
+        EXPECT_ROUTES("");
+}
+
 /* ---- settings ---- */
 
 TEST(fields_reach_the_session)

@@ -133,6 +133,10 @@ TEST(layer_2_does_not_count_a_routed_ip_as_unadvertised, .teardown = teardown_wi
         announcer = l2control_announcer(layer2);
         put_announcement();
         start_with(BGP_MODE_NATIVE, true, &announcer);
+        EXPECT_IN(scrape(), "addresses{reason=\"notOwner\"} 1");
+        report_status(1,
+                (struct bgp_session_status){
+                        .state = BGP_FSM_ESTABLISHED, .times_established = 1, .families = BGP_AFI_IPV4 });
         EXPECT_IN(scrape(), "addresses{reason=\"announced\"} 1");
         EXPECT_IN(scrape(), "{able_nodes=\"0\"} 0");
         put_endpoints("{'nodeName':'n2'}");
