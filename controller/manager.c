@@ -859,13 +859,18 @@ static int create_components(struct manager *mgr)
 
 static void register_metrics(struct manager *mgr, struct metrics *reg)
 {
+        struct series *speakers_enabled = NULL;
         const struct metric_def defs[] = {
                 { METRIC_GAUGE, "metallb_k8s_client_config_loaded_bool",
                         "1 if the MetalLB configuration was successfully loaded at least once.",
                         .series = &mgr->config_loaded },
+                { METRIC_GAUGE, "metallb_controller_speakers_enabled_bool",
+                        "0 if something other than the speakers announces the IPs (--speakers=false).",
+                        .series = &speakers_enabled },
         };
 
         metrics_register(reg, defs, ARRAY_LEN(defs));
+        series_set(speakers_enabled, !mgr->conf.speakers_disabled);
 }
 
 int manager_new(struct manager **ret, const struct manager_conf *conf)

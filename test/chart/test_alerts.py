@@ -18,7 +18,7 @@ import yaml
 
 from test.chart.chart import CHART, UPSTREAM_VERSIONS, chart_with_reused_values, render
 from test.lab.lab import tool
-from test.lab.monitoring import panel
+from test.lab.monitoring import dashboard, expression, panel
 
 RULE: dict[str, Any] = {"prometheus": {"prometheusRule": {"enabled": True}}}
 CTL = 'job="metallb-controller-monitor-service",instance="c",namespace="metallb-system",pod="c-1",container="controller"'
@@ -415,8 +415,8 @@ def test_pool_alert_labels_and_annotations(name: str, groups: list[dict[str, Any
     assert r.returncode == 0, r.stdout + r.stderr
 
 
-def query_of(title: str, target: int = 0) -> str:
-    return panel(title)["targets"][target]["expr"]
+def query_of(title: str, target: int = 0, cluster: str = ".*") -> str:
+    return expression(panel(title)["targets"][target], cluster)
 
 
 @pytest.mark.parametrize("reserved", [reserved_ips(1), {}], ids=["withheld", "none"])
@@ -434,15 +434,70 @@ def test_dashboard_shows_only_the_families_of_a_pool(title: str, value: float, t
         assert_query(tmp_path, [], series, query_of(title, 1 - target), {})
 
 
-@pytest.mark.parametrize("series,unannounced", [
-    ({**known(A, "noIPAllocated", 2), f"metallb_k8s_client_config_loaded_bool{{{A}}}": "1x60"}, 0),
-    ({**known(A, "noIPAllocated", 2), **known(A, "noCandidate", 1)}, 1),
-    ({**known(A, "announced", 1), **known(A, "noCandidate", 1), **announced(A)}, 1),
-    ({**controller(True), **pool((3, 16))}, 3), ({**controller(True), **pool((3, 16)), **announced(A)}, 2),
-    (controller(True), 0), (controller(False), None), ({f"metallb_k8s_client_config_loaded_bool{{{A}}}": "0x60"}, None)],
-    ids=["pending", "one of one", "one of two", "no speaker", "MetalLB's speakers", "no pool", "only a standby", "no configuration"])
-def test_dashboard_counts_unannounced_ips(series: Series, unannounced: int | None, tmp_path: Path) -> None:
-    assert_query(tmp_path, [], series, query_of("Not announced"), {} if unannounced is None else {"{}": unannounced})
+def speakers_enabled(is_enabled: bool) -> Series:
+    return {f"metallb_controller_speakers_enabled_bool{{{CTL}}}": f"{int(is_enabled)}x60"}
+
+
+UNANNOUNCED: dict[str, tuple[Series, int | None]] = {
+    "pending": ({**known(A, "noIPAllocated", 2), **loaded(A)}, 0),
+    "one of one": ({**known(A, "noIPAllocated", 2), **known(A, "noCandidate", 1)}, 1),
+    "one of two": ({**known(A, "announced", 1), **known(A, "noCandidate", 1), **announced(A)}, 1),
+    "a shared IP": ({**known(A, "announced", 2), **announced(A), **announced(A, service="mail")}, 0),
+    "two jobs": ({**known(A, "announced", 1), **known(A_AGAIN, "announced", 1), **announced(A), **announced(A_AGAIN)}, 0),
+    "no speaker": ({**controller(True), **speakers_enabled(True), **pool((3, 16))}, 3),
+    "speakers are disabled": ({**controller(True), **speakers_enabled(False), **pool((3, 16))}, 0),
+    "MetalLB's speakers": ({**controller(True), **pool((3, 16)), **announced(A)}, 2),
+    "no pool": (controller(True), 0),
+    "only a standby": (controller(False), None),
+    "no configuration": (loaded(A, "0x60"), None)}
+
+
+@pytest.mark.parametrize("name", UNANNOUNCED)
+@pytest.mark.parametrize("set_up", SET_UPS)
+def test_dashboard_counts_unannounced_ips(set_up: str, name: str, tmp_path: Path) -> None:
+    series, unannounced = UNANNOUNCED[name]
+    for cluster in SET_UPS[set_up].clusters:
+        assert_query(tmp_path, [], SET_UPS[set_up].relabel(series), query_of("Not announced", cluster=cluster or ".*"),
+                     {} if unannounced is None else {"{}": unannounced})
+
+
+@pytest.mark.parametrize("title,value", [("IPs in use", 7), ("Free IPs (IPv4)", 10000), ("Announced", 3), ("Not announced", 4),
+                                         ("Pending Services", 2)])
+def test_dashboard_adds_up_all_clusters(title: str, value: int, tmp_path: Path) -> None:
+    series = {**controller(True), **pool((3, 4)), **pending("full"), **known(A, "notOwner", 3), **announced(A)}
+    stat = next(p for p in dashboard()["panels"] if p["title"] == title)  # a graph further down may have the same title
+    assert_query(tmp_path, [], in_three_clusters(series), expression(stat["targets"][0]), {"{}": value})
+
+
+def test_leader_of_one_cluster_does_not_stand_in_for_another(tmp_path: Path) -> None:
+    series = {**with_label(HEALTHY, "cluster", "healthy"), **with_label(loaded(A), "cluster", "one")}
+    assert_query(tmp_path, [], series, query_of("Pending Services"), {})
+    assert_query(tmp_path, [], series, query_of("Pending Services", cluster="healthy"), {"{}": 0})
+
+
+def targets() -> list[dict[str, Any]]:
+    return [t for p in dashboard()["panels"] for t in p.get("targets", [])]
+
+
+def test_every_query_follows_the_cluster_variable() -> None:
+    """Only .* also matches the series that lack the label."""
+    (variable,) = (v for v in dashboard()["templating"]["list"] if v["name"] == "cluster")
+    assert (variable["includeAll"], variable["allValue"], variable["current"]["value"]) == (True, ".*", "$__all")
+    for target in targets():
+        assert not re.findall(r'\b(?:metallb|process)_\w+\b(?!\{cluster=~"\$cluster")', target["expr"]), target
+
+
+def test_no_query_merges_equal_names_of_two_clusters() -> None:
+    for target in targets():
+        for labels in re.findall(r"\b(?:by|on) \((.*?)\)", target["expr"]):
+            assert "cluster" in labels or not re.search(r"\b(pool|ip|node|instance)\b", labels), target
+        assert "{{cluster}}" in target["legendFormat"] or not re.search("{{(pool|ip|node|instance)}}", target["legendFormat"]), target
+
+
+@pytest.mark.parametrize("set_up", ["default", "no honorLabels"])
+def test_table_of_announcements_names_the_service(set_up: str, tmp_path: Path) -> None:
+    assert_query(tmp_path, [], SET_UPS[set_up].relabel(announced(A)), query_of("Announcements"),
+                 {'{ip="10.0.0.1",node="n",service="default/web"}': 1})
 
 
 @pytest.mark.parametrize("series,expected", [
@@ -458,6 +513,16 @@ def test_dashboard_plots_only_reasons_for_not_announcing(tmp_path: Path) -> None
                  {'{reason="notOwner"}': 3, '{reason="noEndpoints"}': 1})
 
 
+def test_rates_work_with_one_scrape_a_minute() -> None:
+    """Grafana makes $__rate_interval four times the min step. Without one it assumes 15 s, and the range holds only one sample."""
+    assert {t.get("interval") for t in targets() if "$__rate_interval" in t["expr"]} == {"1m"}
+
+
+def test_certificates_expire_in_days() -> None:
+    """Grafana converts its unit "d" to weeks and years."""
+    assert panel("Days until certificates expire")["fieldConfig"]["defaults"]["unit"] == "suffix: days"
+
+
 def test_gauge_of_the_pools_runs_from_empty_to_full() -> None:
     """Without limits, Grafana fills the bar of the fullest pool. Its default threshold is 80, which a ratio never reaches."""
     defaults = panel("Used")["fieldConfig"]["defaults"]
@@ -467,7 +532,7 @@ def test_gauge_of_the_pools_runs_from_empty_to_full() -> None:
 
 def test_no_data_is_not_green() -> None:
     """Grafana shows "No data" in the color of the first threshold."""
-    panels = json.loads((CHART / "dashboards/metallb.json").read_text())["panels"]
+    panels = dashboard()["panels"]
     colored = [p for p in panels if p["type"] == "stat" and p["options"]["colorMode"] != "none"]
     assert {p["fieldConfig"]["defaults"]["thresholds"]["steps"][0]["color"] for p in colored} == {"text"}
 

@@ -27,7 +27,7 @@ def amount(value: float, unit: str) -> str:
         return f"{value * 1000:.3g} ms" if abs(value) < 1 else f"{value:.3g} s"
     if unit == "bytes":
         return f"{value / 2**20:.3g} MiB"
-    return f"{value:.3g}" + {"reqps": "/s", "pps": "/s", "wps": "/s", "d": " d"}.get(unit, "")
+    return f"{value:.3g}" + {"reqps": "/s", "pps": "/s", "wps": "/s", "suffix: days": " days"}.get(unit, "")
 
 
 def text(x: float, y: float, content: str, size: int = 11, colour: str = INK, more: str = "") -> str:

@@ -20,13 +20,22 @@ def without_waiting(rule: dict[str, Any]) -> None:
         rule["for"] = "1s"
 
 
+def dashboard() -> dict[str, Any]:
+    return json.loads((CHART / "dashboards/metallb.json").read_text())
+
+
 def panel(title: str) -> dict[str, Any]:
-    (found,) = (p for p in json.loads((CHART / "dashboards/metallb.json").read_text())["panels"] if p["title"] == title)
+    (found,) = (p for p in dashboard()["panels"] if p["title"] == title)
     return found
 
 
+def expression(target: dict[str, Any], cluster: str = ".*", rate_interval: str = "1m") -> str:
+    """Returns a panel's query with the variables filled in, as Grafana sends it."""
+    return target["expr"].replace("$cluster", cluster).replace("$__rate_interval", rate_interval)
+
+
 def legend(target: dict[str, Any], labels: dict[str, str]) -> str:
-    return re.sub(r"{{(\w+)}}", lambda m: labels.get(m[1], ""), target.get("legendFormat") or "")
+    return re.sub(r"{{(\w+)}}", lambda m: labels.get(m[1], ""), target.get("legendFormat") or "").strip()
 
 
 class MonitoredLab:
@@ -70,7 +79,7 @@ class MonitoredLab:
     def shown(self, title: str) -> dict[str, float]:
         """Returns the current values of a dashboard panel, by legend. The legend of a single number is empty."""
         return {legend(target, labels): value for target in panel(title)["targets"]
-                for labels, value in self.prometheus.query(target["expr"])}
+                for labels, value in self.prometheus.query(expression(target))}
 
 
 def without_monitoring_objects(found: Objects) -> Objects:

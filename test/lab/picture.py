@@ -3,7 +3,6 @@
 used, and a node loses power and returns."""
 from __future__ import annotations
 
-import json
 import threading
 import time
 from typing import Any
@@ -14,7 +13,7 @@ from test.e2e.docs.test_metrics import monitored_lab
 from test.lab import root
 from test.lab.dashboard_svg import Labels, Series, draw
 from test.lab.lab import Lab
-from test.lab.monitoring import legend
+from test.lab.monitoring import dashboard, expression, legend
 from test.lab.prometheus import Prometheus
 
 OUTPUT = CHART.parents[1] / "docs/dashboard.svg"
@@ -52,17 +51,15 @@ def run_scenario(lab: Lab) -> None:
 
 
 def picture(p: Prometheus, started: float, ended: float) -> str:
-    def expression(target: dict[str, Any]) -> str:
-        return quote(target["expr"].replace("$__rate_interval", "20s"))
-
     def query_series(target: dict[str, Any]) -> Series:
-        found = p.get(f"/api/v1/query_range?query={expression(target)}&start={started}&end={ended}&step={STEP_S}")["result"]
+        query = quote(expression(target, rate_interval="20s"))
+        found = p.get(f"/api/v1/query_range?query={query}&start={started}&end={ended}&step={STEP_S}")["result"]
         return {legend(target, s["metric"]): [(float(t), float(v)) for t, v in s["values"] if v != "NaN"] for s in found}
 
     def query_table(target: dict[str, Any]) -> Labels:
-        return [labels for labels, _ in p.query(target["expr"])]
+        return [labels for labels, _ in p.query(expression(target))]
 
-    return draw(json.loads((CHART / "dashboards/metallb.json").read_text()), query_series, query_table, started, ended)
+    return draw(dashboard(), query_series, query_table, started, ended)
 
 
 def main() -> None:

@@ -21,7 +21,7 @@ from test.chart.test_users import cluster
 from test.lab import bgp, network
 from test.lab.frames import RawSocket, arp
 from test.lab.lab import NAMESPACE, Lab, tool
-from test.lab.monitoring import PROMETHEUS_ACCOUNT, MonitoredLab, without_monitoring_objects
+from test.lab.monitoring import PROMETHEUS_ACCOUNT, MonitoredLab, expression, without_monitoring_objects
 from test.lab.process import NotYet
 from test.lab.programs import Program
 from test.lab.prometheus import curl, token
@@ -239,11 +239,10 @@ def test_every_query_of_the_dashboard_finds_data(monitored: MonitoredLab, web: s
     assert found["metadata"]["labels"]["grafana_dashboard"] == "1"
     dashboard = json.loads(found["data"]["metallb.json"])
     assert json.loads((CHART / "dashboards/metallb.json").read_text()) == dashboard
-    queries = [t["expr"] for panel in dashboard["panels"] for t in panel.get("targets", [])]
+    queries = [expression(t) for panel in dashboard["panels"] for t in panel.get("targets", [])]
     assert len(queries) > 30
     monitored.lab.pool("v6", "fd00:10:4:11::/64", autoAssign=False)
     for query in queries:
-        query = query.replace("$__rate_interval", "1m")
         monitored.lab.wait_for(f"there is data for {query}", lambda q=query: bool(monitored.prometheus.query(q)), 15)
     monitored.lab.remove("ipaddresspools", "v6")
 

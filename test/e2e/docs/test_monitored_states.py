@@ -286,6 +286,9 @@ def test_all_speakers_are_down(m: Monitor) -> None:
         speaker.kill()
     m.wait_shown("Not announced", 2)
     m.assert_alerts("AddressNotAnnounced")
+    m.lab.controller.restart(args=["--speakers=false"])
+    m.prometheus.wait_value("metallb_controller_speakers_enabled_bool + on () sum(metallb_allocator_addresses_in_use_total)", 2)
+    m.wait_shown("Not announced", 0)
     m.lab.controller.kill()
     m.wait_shown("Not announced", NO_DATA)
 

@@ -107,6 +107,20 @@ TEST(invalid_pool_has_no_usable_addresses)
         controller_fixture_fini(&s);
 }
 
+TEST(gauge_shows_whether_speakers_are_enabled, .rows = 2)
+{
+        struct controller_fixture s;
+
+        controller_fixture_init(&s);
+        s.speakers_disabled = _i == 0;
+        controller_fixture_start(&s);
+        settle(&s);
+        assert_metric(&s,
+                _i == 0 ? "\nmetallb_controller_speakers_enabled_bool 0\n"
+                        : "\nmetallb_controller_speakers_enabled_bool 1\n");
+        controller_fixture_fini(&s);
+}
+
 TEST(writes_each_service_once)
 {
         struct controller_fixture s;
