@@ -349,8 +349,11 @@ def test_write_alert_keeps_firing_during_backoff(pauses: list[int], fires: bool,
     assert r.returncode == 0, r.stdout + r.stderr
 
 
-@pytest.mark.parametrize("values,fires", [(monitored(), True), (monitored("podMonitor"), True), (RULE, False)],
-                         ids=["serviceMonitor", "podMonitor", "no monitor"])
+@pytest.mark.parametrize("values,fires", [
+    (monitored(), True), (monitored("podMonitor"), True), (RULE, False),
+    (monitored(relabelings=[{"targetLabel": "namespace", "replacement": "network"}]), False),
+    (monitored(metricRelabelings=[{"action": "keep", "sourceLabels": ["__name__"], "regex": "metallb_bgp_.*"}]), False)],
+    ids=["serviceMonitor", "podMonitor", "no monitor", "another namespace label", "dropped metrics"])
 def test_controller_without_any_series_is_down_only_if_the_chart_has_it_scraped(values: Any, fires: bool, tmp_path: Path) -> None:
     assert_query(tmp_path, group(values), {}, 'count by (namespace) (ALERTS{alertname="MetalLBControllerDown",alertstate="firing"})',
                  {'{namespace="metallb-system"}': 1} if fires else {}, 6)
