@@ -46,6 +46,8 @@
  *   PreferDualStack takes the addresses that a pinned pool offers before it considers unpinned pools, and
  *   accepts a single family (the primary family first) rather than none. It then gains the other family only
  *   from the same pool, unless that replaces a lost address.
+ * - Two new addresses have the order of the request, or else of the cluster IPs. The first address in the status stays
+ *   the first for as long as the Service has it.
  * - Services can share an address if they have the same non-empty sharing key, the same backend key and no
  *   port in common. The sole owner of an address may change its keys and ports freely.
  * - A Service that lacks a family and requests no address gets its recorded address (request.recorded), if automatic
