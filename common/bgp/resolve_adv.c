@@ -128,6 +128,8 @@ static unsigned widest_prefix(const struct ip_range *range)
 static void check_aggregation(
         const struct bgpconf_resolver *r, const struct bgpadv *adv, const struct pool *pool)
 {
+        const bool selects_all_pools = adv->pools.n == 0 && adv->pool_selectors.n == 0;
+
         for (size_t i = 0; i < pool->n_ranges; i++) {
                 const struct ip_range *range = &pool->ranges[i];
                 const unsigned length = bgpadv_length(adv, range->first.family);
@@ -139,8 +141,9 @@ static void check_aggregation(
                 else
                         bgpconf_fail(r, BGPCONF_INVALID,
                                 "invalid aggregation length %u: prefix %u in this pool is more specific than the aggregation length "
-                                "for addresses %.80s (IPAddressPool %.40s); increase %s",
+                                "for addresses %.80s (IPAddressPool %.40s); %sincrease %s",
                                 length, widest_prefix(range), pool->addresses.v[i], pool->meta.name,
+                                selects_all_pools ? "set ipAddressPools, or " : "",
                                 range->first.family == IP_V4 ? "aggregationLength" : "aggregationLengthV6");
         }
 }
@@ -172,6 +175,16 @@ static struct bgpconf_selection select_relevant_nodes(
                 false };
 }
 
+/* Two advertisements that differ in the length of one family were meant to give different routes. */
+static const char *advise_on_conflict(const struct bgpadv *a, const struct bgpadv *b)
+{
+        if (a->length4 != b->length4)
+                return "give them a different aggregationLengthV6, or one localPref";
+        if (a->length6 != b->length6)
+                return "give them a different aggregationLength, or one localPref";
+        return "use one localPref, or different pools, nodes or peers";
+}
+
 /* With serviceSelectors, a conflict depends on the Service, so bgpconf_decide() finds it. The last good version of an
  * invalid advertisement makes no other invalid. */
 static void check_local_pref(
@@ -192,9 +205,9 @@ static void check_local_pref(
                 if (bgpconf_shares_node(&nodes, &other->node_selectors))
                         bgpconf_fail(r, BGPCONF_INVALID,
                                 "invalid local preference %u: BGPAdvertisement %.50s sets %u for the same routes of IPAddressPool "
-                                "%.50s; use one localPref, or different pools, nodes or peers",
+                                "%.50s; %s",
                                 (unsigned)adv->local_pref, other->meta.name, (unsigned)other->local_pref,
-                                pool->meta.name);
+                                pool->meta.name, advise_on_conflict(adv, other));
         }
 }
 

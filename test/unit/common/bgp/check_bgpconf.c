@@ -342,6 +342,23 @@ TEST(each_family_has_its_own_length)
         ck_assert_str_eq(decide("fc00::5", 0), "x=fc00::/64;y=fc00::5/128;");
 }
 
+static const struct {
+        const char *spec, *advice;
+} aggregation_advice[] = {
+        { "'aggregationLength':24", "; set ipAddressPools, or increase aggregationLength" },
+        { "'aggregationLength':24,'ipAddressPools':['main']", "; increase aggregationLength" },
+        { "'aggregationLength':24,'ipAddressPoolSelectors':[{'matchLabels':{'is':'main'}}]",
+                "; increase aggregationLength" },
+};
+
+/* An advertisement that names no pool also selects those that are created later. */
+TEST(advice_for_a_small_pool_names_the_selection, .rows = ARRAY_LEN(aggregation_advice))
+{
+        set_pool("'10.0.0.1/32'");
+        put(BGPCONF_ADVS, "x", aggregation_advice[_i].spec);
+        expect(BGPCONF_ADVS, "x", BGPCONF_INVALID, aggregation_advice[_i].advice);
+}
+
 TEST(last_good_version_keeps_its_aggregate_but_gets_no_oversized_one)
 {
         put(BGPCONF_ADVS, "x", "'aggregationLength':24");
@@ -386,6 +403,22 @@ static const struct {
         { PREF SELECT("service", "web"), "", false },
         { "", PREF SELECT("service", "web"), false },
 };
+
+static const struct {
+        const char *older, *advice;
+} conflict_advice[] = {
+        { PREF "'aggregationLength':24", "; give them a different aggregationLengthV6, or one localPref" },
+        { PREF "'aggregationLengthV6':64", "; give them a different aggregationLength, or one localPref" },
+        { "'localPref':5", "; use one localPref, or different pools, nodes or peers" },
+};
+
+TEST(advice_for_a_conflict_names_the_length_that_is_equal, .rows = ARRAY_LEN(conflict_advice))
+{
+        set_pool("'10.0.0.0/24','fc00::/64'");
+        put(BGPCONF_ADVS, "older", conflict_advice[_i].older);
+        put(BGPCONF_ADVS, "newer", "");
+        expect(BGPCONF_ADVS, "newer", BGPCONF_INVALID, conflict_advice[_i].advice);
+}
 
 TEST(newer_advertisement_loses_a_conflict, .rows = ARRAY_LEN(pairs))
 {
