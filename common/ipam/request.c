@@ -140,10 +140,14 @@ static void check_requested_families(struct request *q, struct arena *a)
                 has4 |= q->ips[i].family == IP_V4;
                 has6 |= q->ips[i].family == IP_V6;
         }
-        if (has4 != q->want4 || has6 != q->want6)
-                set_error(q, REQUEST_BAD_FAMILY,
-                        arena_printf(a, "the request is for %s, but the Service is %s",
-                                describe_requested(has4, has6), describe_families(q)));
+        const bool families_match = has4 == q->want4 && has6 == q->want6;
+        const bool needs_dual_stack = q->n_ips == 2 && q->policy == SERVICE_SINGLE_STACK;
+
+        if (!families_match)
+                set_error(q, needs_dual_stack ? REQUEST_NEEDS_DUAL_STACK : REQUEST_BAD_FAMILY,
+                        arena_printf(a, "the request is for %s, but the Service is %s%s",
+                                describe_requested(has4, has6), describe_families(q),
+                                needs_dual_stack ? ", because spec.ipFamilyPolicy is SingleStack" : ""));
 }
 
 static void read_ips(struct request *q, struct arena *a, const struct service *s)

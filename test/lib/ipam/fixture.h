@@ -62,7 +62,7 @@ struct ipam_fixture {
         uint64_t now_ms;
         struct buf out; /* The transcript. */
         bool stale; /* Discard writes, to simulate a stale cache. */
-        bool show_logs, show_records;
+        bool show_logs, show_records, show_fixes;
         size_t n_writes, n_events;
 };
 

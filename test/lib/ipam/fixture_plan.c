@@ -119,9 +119,12 @@ static void show_plan(struct ipam_fixture *w, const struct plan *p)
                         p->condition->message);
         else if (p->condition_differs)
                 buf_adds(&w->out, "\n  -condition");
-        for (size_t i = 0; i < p->n_events; i++)
+        for (size_t i = 0; i < p->n_events; i++) {
                 buf_addf(&w->out, "\n  %c:%s: %s.", p->events[i].is_warning ? 'W' : 'N', p->events[i].reason,
                         p->events[i].message);
+                if (w->show_fixes && p->events[i].fix)
+                        buf_addf(&w->out, " %s.", p->events[i].fix);
+        }
         for (size_t i = 0; w->show_logs && i < p->n_logs; i++) {
                 const struct plan_log *l = &p->logs[i];
 

@@ -15,6 +15,7 @@
  *   stale, fresh      stop or resume storing writes in the cache
  *   follow            set plan_conf.follows_status
  *   logs              also print log entries
+ *   fixes             also print the advice of each event
  *   class C           set --lb-class
  *   pools             print the pool counters */
 #include "common/ipam/plan.h"
@@ -188,6 +189,8 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 w->conf.follows_status = true;
         else if (strcmp(verb, "logs") == 0)
                 w->show_logs = true;
+        else if (strcmp(verb, "fixes") == 0)
+                w->show_fixes = true;
         else if (strcmp(verb, "class") == 0)
                 w->conf.lb_class = strcmp(args, "x") == 0 ? "x" : "";
         else if (strcmp(verb, "pools") == 0)

@@ -28,6 +28,7 @@ static void show(struct buf *b, const struct request *q)
                 [REQUEST_BAD_CLUSTER_IPS] = " BAD_CLUSTER_IPS",
                 [REQUEST_BAD_IPS] = " BAD_IPS",
                 [REQUEST_BAD_FAMILY] = " BAD_FAMILY",
+                [REQUEST_NEEDS_DUAL_STACK] = " NEEDS_DUAL_STACK",
         };
         static const char *const policies[] = { "single", "prefer", "require" };
         char ip[IP_TEXT_MAX];
@@ -114,7 +115,7 @@ static const struct {
         { IPS("10.0.0.9"), DUAL ",'ipFamilyPolicy':'PreferDualStack'", NULL,
                 "46 4first prefer BAD_FAMILY: the request is for an IPv4 address, but the Service is dual-stack" },
         { IPS("10.0.0.9,fd00::9"), V4, NULL,
-                "4 single BAD_FAMILY: the request is for one address of each family, but the Service is IPv4" },
+                "4 single NEEDS_DUAL_STACK: the request is for one address of each family, but the Service is IPv4, because spec.ipFamilyPolicy is SingleStack" },
         /* Annotations: the current prefix takes precedence whenever it is present, even with an empty
          * value. */
         { ANNOTATION("metallb.io/address-pool", "gold"), V4, NULL, "4 single pool=gold" },
