@@ -277,6 +277,11 @@ void ipam_explain_loss(
 int ipam_allocate(
         struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections);
 
+/* Finds why the Service of @q, which owns @ip, cannot share another address of that family with the Services that have
+ * its sharing key. Returns false if it shares @ip, or if there is no such address in a pool that could serve it. */
+bool ipam_explain_unshared(
+        const struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_rejection *ret);
+
 /* Returns why the Service of @q cannot have its recorded or former address @ip. The reason is 0 if it can. */
 struct ipam_rejection ipam_check_recorded(const struct ipam *m, const struct request *q, const struct ip *ip);
 /* True if the Service of @q may have @ip, which another client wrote into its status, instead of its own. */

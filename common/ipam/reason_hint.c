@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds a hint for a Service that got no free address: the shared address that it came closest to sharing and
- * the conflict there, a node address in the pool, or an address in its reuse delay.
+ * the conflict there, a node address in the pool, or an address in its reuse delay. Also explains why a Service did not
+ * get the address of its sharing key.
  * Pure: no I/O, clock or logging. */
 #include <string.h>
 
@@ -88,6 +89,64 @@ bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const st
         for (struct tree_node *n = tree_first(&m->groups); n && search.n_remaining > 0; n = tree_next(n))
                 scan_group(&search, container_of(n, struct ipam_share_group, by_key));
         return search.best_score > 0;
+}
+
+/* True if automatic selection could have given the Service of @q an address of @p instead of one of @own. */
+static bool is_alternative_pool(
+        const struct ipam_pool *p, const struct ipam_pool *own, const struct request *q)
+{
+        if (p == own)
+                return true;
+        if (*q->pool)
+                return false;
+        return p->spec->auto_assign && !ipam_pool_check_allowed(p, q);
+}
+
+static bool find_unshared_in_group(
+        struct hint_search *search, const struct ipam_share_group *g, const struct ipam_alloc *own)
+{
+        for (const struct ipam_alloc *alloc = g->allocs; alloc && search->n_remaining > 0;
+                alloc = alloc->next, search->n_remaining--) {
+                const bool is_alternative = alloc->ip.family == own->ip.family &&
+                        is_alternative_pool(alloc->pool, own->pool, search->q);
+                struct ipam_rejection r = { .ip = alloc->ip, .pool = alloc->pool->spec->name };
+                const struct ipam_svc *blocker;
+
+                if (!is_alternative)
+                        continue;
+                r.reason = ipam_share_check_request(
+                        search->m, alloc, search->self, search->q, &blocker, &r.port);
+                if (!r.reason)
+                        continue;
+                r.other = blocker->key;
+                *search->best = r;
+                return true;
+        }
+        return false;
+}
+
+bool ipam_explain_unshared(
+        const struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_rejection *ret)
+{
+        struct hint_search search = { .m = m, .q = q, .n_remaining = SCAN_MAX, .best = ret };
+        const struct ipam_alloc *own;
+
+        if (!*q->share_key)
+                return false;
+        own = ipam_alloc_find(m, ip);
+        if (own->owners->next)
+                return false;
+        search.self = own->owners->svc;
+        for (struct tree_node *n = ipam_group_first(m, q->share_key); n && search.n_remaining > 0;
+                n = tree_next(n)) {
+                const struct ipam_share_group *g = container_of(n, struct ipam_share_group, by_key);
+
+                if (strcmp(g->share_key, q->share_key) != 0)
+                        return false;
+                if (find_unshared_in_group(&search, g, own))
+                        return true;
+        }
+        return false;
 }
 
 bool ipam_hint_node_ip(
