@@ -15,6 +15,7 @@
 #include "common/api/misc.h"
 #include "common/api/node.h"
 #include "common/base/alloc.h"
+#include "common/base/array.h"
 #include "common/base/buf.h"
 #include "common/ipam/ipam.h"
 #include "common/kube/informer.h"
@@ -164,7 +165,23 @@ static int collect_ips(void *ctx, const struct object *o)
         return 0;
 }
 
-/* Passes the node addresses to the allocator. If Nodes are only listed periodically, the addresses from the
+static void apply_subnets(struct manager *mgr)
+{
+        const struct announced_speakers *speakers = announced_status_speakers(mgr->announced_status);
+        CLEANUP(freep) struct ip_prefix *v = NULL;
+        size_t n = 0, cap = 0;
+
+        for (size_t i = 0; speakers && i < speakers->n_nodes; i++) {
+                const struct announced_node *node = &speakers->nodes[i];
+
+                ARRAY_RESERVE(v, cap, n + node->n_subnets);
+                for (size_t k = 0; k < node->n_subnets; k++)
+                        v[n++] = node->subnets[k];
+        }
+        ipam_set_subnets(mgr->ipam, v, n);
+}
+
+/* Passes the node addresses and subnets to the allocator. If Nodes are only listed periodically, the addresses from the
  * last list stay in effect. */
 static void apply_nodes(struct manager *mgr)
 {
@@ -182,6 +199,7 @@ static void apply_nodes(struct manager *mgr)
                 ipam_set_several_nodes(mgr->ipam, g.n_nodes > 1);
         }
         ipam_set_nodes(mgr->ipam, mgr->node_ips, mgr->n_node_ips);
+        apply_subnets(mgr);
         mgr->nodes_dirty = false;
 }
 
@@ -603,9 +621,13 @@ static void on_announced_changed(void *ctx, const char *ns, const char *name)
 static void on_links_changed(void *ctx)
 {
         struct manager *mgr = ctx;
+        const bool is_running = !mgr->closer.closing && reconciler_is_started(mgr->reconciler);
 
-        if (!mgr->closer.closing && reconciler_is_started(mgr->reconciler) &&
-                l2adv_status_enqueue_with_ifaces(mgr->l2adv_status))
+        if (!is_running)
+                return;
+        mgr->nodes_dirty = true;
+        arm_timer(mgr, UINT64_MAX);
+        if (l2adv_status_enqueue_with_ifaces(mgr->l2adv_status))
                 pool_status_enqueue_all(mgr->pool_status);
 }
 

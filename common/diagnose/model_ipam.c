@@ -4,7 +4,25 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/array.h"
 #include "common/diagnose/model.h"
+
+static void fill_subnets(struct model *m)
+{
+        CLEANUP(freep) struct ip_prefix *v = NULL;
+        size_t n = 0, cap = 0;
+
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = m->speakers[i].report;
+
+                for (size_t k = 0; r && k < r->n_links; k++) {
+                        ARRAY_RESERVE(v, cap, n + r->links[k].n_subnets);
+                        for (size_t j = 0; j < r->links[k].n_subnets; j++)
+                                v[n++] = r->links[k].subnets[j];
+                }
+        }
+        ipam_set_subnets(m->ipam, v, n);
+}
 
 static void fill_ipam(struct model *m)
 {
@@ -25,6 +43,7 @@ static void fill_ipam(struct model *m)
         ipam_set_pools(m->ipam, pools, l->n, 0);
         ipam_set_namespaces(m->ipam, namespaces->v, namespaces->n);
         ipam_set_nodes(m->ipam, ips, n);
+        fill_subnets(m);
 }
 
 /* Records why the Service got no IP by repeating the allocation. The allocation fails again, so it does not

@@ -51,8 +51,12 @@ static void copy_ifaces(struct announced_speakers *to, struct announced_node *n,
 
                 n->ifaces.v[n->ifaces.n] = bounded_dup(to->arena, l->name);
                 to->ifaces_hash = fnv_text(to->ifaces_hash, l->name);
-                for (size_t i = 0; i < l->n_subnets; i++)
+                for (size_t i = 0; i < l->n_subnets; i++) {
                         n->subnets[n->n_subnets++] = l->subnets[i];
+                        to->ifaces_hash =
+                                fnv_bytes(to->ifaces_hash, l->subnets[i].ip.b, sizeof(l->subnets[i].ip.b));
+                        to->ifaces_hash = fnv_byte(to->ifaces_hash, l->subnets[i].len);
+                }
         }
 }
 

@@ -83,15 +83,15 @@ struct blocked_iter {
         size_t i_reserved, n_reserved;
 };
 
-/* Returns the index of the first entry of @nodes that is not below @ip. */
-static size_t search_nodes(const struct ip *nodes, size_t n, const struct ip *ip)
+/* Returns the index of the first entry of the ascending list @ips that is not below @ip. */
+static size_t search_ips(const struct ip *ips, size_t n, const struct ip *ip)
 {
         size_t lo = 0, hi = n;
 
         while (lo < hi) {
                 size_t mid = lo + (hi - lo) / 2;
 
-                if (ip_cmp(&nodes[mid], ip) < 0)
+                if (ip_cmp(&ips[mid], ip) < 0)
                         lo = mid + 1;
                 else
                         hi = mid;
@@ -110,7 +110,7 @@ static struct blocked_iter blocked_iter_start(
                 .alloc = tree_at_least(&m->allocs, &first, ip_key_cmp),
                 .reserved_ip = ipam_reserved_search(m, &first),
                 .nodes = m->nodes,
-                .i_node = search_nodes(m->nodes, m->n_nodes, &first),
+                .i_node = search_ips(m->nodes, m->n_nodes, &first),
                 .n_nodes = p->has_only_node_ips[f] ? 0 : m->n_nodes,
                 .reserved = spec->reserved[f],
                 .n_reserved = spec->n_reserved[f],
@@ -386,6 +386,17 @@ static void move_former_ips_to_end(const struct ipam *m, struct ipam_pool *p, co
         }
 }
 
+static void take_anycast_ips(const struct ipam *m, struct ipam_pool *p, const struct ipam_range *r)
+{
+        const struct ip first = ip_from_u128(r->family, r->first), last = ip_from_u128(r->family, r->last);
+
+        for (size_t i = search_ips(m->anycast_ips, m->n_anycast_ips, &first); i < m->n_anycast_ips; i++) {
+                if (ipam_ip_cmp(&m->anycast_ips[i], &last) > 0)
+                        return;
+                (void)take(p, r->order, &m->anycast_ips[i]); /* It may have an owner. */
+        }
+}
+
 void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p)
 {
         ipam_free_ranges_clear(p);
@@ -395,6 +406,7 @@ void ipam_free_ranges_rebuild(const struct ipam *m, struct ipam_pool *p)
                 return;
         for (size_t i = 0; i < p->spec->n_ranges; i++) {
                 build_range(m, p, &p->spec->ranges[i]);
+                take_anycast_ips(m, p, &p->spec->ranges[i]);
                 move_former_ips_to_end(m, p, &p->spec->ranges[i]);
         }
 }

@@ -25,6 +25,7 @@ struct ipam *ipam_free(struct ipam *m)
         ipam_reset(m);
         ipam_pools_clear(m);
         free(m->nodes);
+        free(m->anycast_ips);
         free(m->freed_pools);
         free(m->buckets);
         free(m);

@@ -22,6 +22,7 @@
  *
  * Order of calls in a program:
  *   ipam_set_pools(), ipam_set_nodes()   at startup and after every change of pools or nodes
+ *   ipam_set_subnets()                   after ipam_set_nodes(), and after every change of the nodes' subnets
  *   ipam_set_namespaces()                after ipam_set_pools(), and after every change of namespaces
  *   ipam_claim() for every Service       oldest first, with the IPs in its status (plan_claim_all())
  *   ipam_claim() + ipam_allocate()       for one Service at a time (plan_service())
@@ -62,6 +63,8 @@
  *   node addresses. A request gets it at once.
  * - A node address is allocated only to a Service that requests that address, unless its pool has nothing but
  *   node addresses of that family. Automatic selection takes a family from such a pool only if no other pool has it.
+ * - The first address of a node's IPv6 subnet is allocated only to a Service that requests it or has had it. It is the
+ *   Subnet-Router anycast address (RFC 4291, section 2.6.1).
  * - Addresses reserved by the pool, and addresses in their reuse delay, are never allocated, even on request.
  *   An existing owner keeps such an address, and the last owner of an address in its reuse delay may request
  *   it again.
@@ -106,6 +109,9 @@ bool ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, u
 void ipam_set_namespaces(struct ipam *m, const struct object *const *namespaces, size_t n);
 /* Replaces the set of node addresses. Returns true if this affected a pool. */
 bool ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n);
+/* Replaces the subnets of the nodes. The /64 of each IPv6 node address counts too, because a Node has no prefix length, so
+ * call this after ipam_set_nodes(). */
+void ipam_set_subnets(struct ipam *m, const struct ip_prefix *subnets, size_t n);
 /* A node can have several addresses, so those do not tell this. Only messages depend on it. */
 void ipam_set_several_nodes(struct ipam *m, bool has_several);
 bool ipam_has_several_nodes(const struct ipam *m);
@@ -169,6 +175,7 @@ enum ipam_reason {
         IPAM_NOT_COVERED, /* The address is in no pool. @pool is the nearest pool, or "" if there is none. */
         IPAM_BUGGY_IP, /* The address ends in .0 or .255, and its pool has avoidBuggyIPs. */
         IPAM_NODE_IP, /* The address belongs to a node. */
+        IPAM_ANYCAST, /* The address is the Subnet-Router anycast address of a node's subnet. */
         IPAM_RESERVED_BY_POOL, /* The pool lists the address as reserved. */
         IPAM_IN_REUSE_DELAY, /* The address was released recently and is in its reuse delay. */
         IPAM_SET_ASIDE, /* The host with the MAC address @other uses the address; see ipam_set_aside(). */
@@ -317,7 +324,7 @@ bool ipam_release(struct ipam *m, const char *key, uint64_t now_ms);
 void ipam_release_and_remember(struct ipam *m, const struct request *q, uint64_t now_ms);
 /* Removes the Service from its wait queue. Used when no released address could satisfy its request. */
 void ipam_stop_waiting(struct ipam *m, const char *key);
-/* Removes all Services, as after a restart of the process. Pools and node addresses stay. */
+/* Removes all Services, as after a restart of the process. Pools, node addresses and subnets stay. */
 void ipam_reset(struct ipam *m);
 
 /* ---- reservations: addresses that a Service uses although they are not allocated to it ---- */

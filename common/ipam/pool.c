@@ -103,6 +103,11 @@ bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip)
         return m->n_nodes > 0 && bsearch(ip, m->nodes, m->n_nodes, sizeof(*ip), ip_cmp_v);
 }
 
+static bool is_anycast_ip(const struct ipam *m, const struct ip *ip)
+{
+        return m->n_anycast_ips > 0 && bsearch(ip, m->anycast_ips, m->n_anycast_ips, sizeof(*ip), ip_cmp_v);
+}
+
 bool ipam_pool_reserves(const struct ipam_pool *p, const struct ip *ip)
 {
         const struct ipam_pool_spec *spec = p->spec;
@@ -119,7 +124,9 @@ enum ipam_reason ipam_pool_check_reserved(
 
         if (is_reserved_for_node)
                 return IPAM_NODE_IP;
-        return ipam_pool_reserves(p, ip) ? IPAM_RESERVED_BY_POOL : 0;
+        if (ipam_pool_reserves(p, ip))
+                return IPAM_RESERVED_BY_POOL;
+        return is_anycast_ip(m, ip) ? IPAM_ANYCAST : 0;
 }
 
 void ipam_pool_bump_version(struct ipam *m, struct ipam_pool *p)

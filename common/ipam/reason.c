@@ -145,6 +145,9 @@ static void add_address_reason(struct message_item *item, const struct ipam_reje
                 break;
         case IPAM_BUGGY_IP: append(item, "is excluded by avoidBuggyIPs of pool \"%.253s\"", r->pool); break;
         case IPAM_NODE_IP: append(item, "belongs to a node"); break;
+        case IPAM_ANYCAST:
+                append(item, "is the Subnet-Router anycast address, which is assigned only on request");
+                break;
         case IPAM_RESERVED_BY_POOL: append(item, "is reserved in pool \"%.253s\"", r->pool); break;
         case IPAM_IN_REUSE_DELAY:
                 append(item, "was released recently and is in its cool-down (--reuse-delay)");

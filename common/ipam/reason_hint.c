@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds a hint for a Service that got no free address: the shared address that it came closest to sharing and
- * the conflict there, a node address in the pool, or an address in its reuse delay. Also explains why a Service did not
+ * the conflict there, a node or anycast address in the pool, or an address in its reuse delay. Also explains why a Service did not
  * get the address of its sharing key.
  * Pure: no I/O, clock or logging. */
 #include <string.h>
@@ -164,6 +164,25 @@ bool ipam_hint_node_ip(
                         continue;
                 *ret = (struct ipam_rejection){
                         .reason = IPAM_NODE_IP, .ip = *ip, .pool = r->pool->spec->name
+                };
+                return true;
+        }
+        return false;
+}
+
+bool ipam_hint_anycast_ip(const struct ipam *m, const bool missing[2], struct ipam_rejection *ret)
+{
+        const size_t n = missing[1] ? MIN(m->n_anycast_ips, (size_t)SCAN_MAX) : 0;
+
+        for (size_t i = 0; i < n; i++) {
+                const struct ip *ip = &m->anycast_ips[i];
+                const struct ipam_range *r = ipam_range_at(m, ip);
+                const bool is_withheld = r && r->pool->marked && !ipam_alloc_find(m, ip);
+
+                if (!is_withheld)
+                        continue;
+                *ret = (struct ipam_rejection){
+                        .reason = IPAM_ANYCAST, .ip = *ip, .pool = r->pool->spec->name
                 };
                 return true;
         }

@@ -13,6 +13,8 @@ static struct ipam_rejection check_unrequested(
         const enum ipam_reason reason = ipam_check_address(m, ipam_svc_find(m, q->key), q, ip, &to, &r);
 
         r.reason = reason ? reason : ipam_pool_check_reserved(m, to.pool, ip);
+        if (r.reason == IPAM_ANYCAST) /* The Service has had the address, and its clients know no other. */
+                r.reason = 0;
         if (r.reason)
                 return r;
         if (!reservation)

@@ -44,7 +44,7 @@ struct announced_status_conf {
         const struct informer *(*l2advs)(void *ctx), *(*nodes)(void *ctx);
         /* Called when announced_status_desired() may return a different condition for this Service. */
         void (*on_service_changed)(void *ctx, const char *ns, const char *name);
-        /* Called when the names of the nodes' network interfaces, as the speakers report them, have changed,
+        /* Called when the names or subnets of the nodes' network interfaces, as the speakers report them, have changed,
          * and when announced_status_speakers_pending() becomes false. */
         void (*on_ifaces_changed)(void *ctx);
         void *ctx;

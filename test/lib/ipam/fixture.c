@@ -78,6 +78,8 @@ void ipam_fixture_restart(struct ipam_fixture *w)
         w->m = ipam_new(&w->ipam_conf);
         ipam_fixture_set_pools(w);
         ipam_set_nodes(w->m, w->nodes, w->n_nodes);
+        if (w->n_subnets > 0)
+                ipam_set_subnets(w->m, w->subnets, w->n_subnets);
 }
 
 /* ---- argument parsing, pools, nodes and namespaces ---- */
@@ -214,6 +216,18 @@ static void cmd_nodes(struct ipam_fixture *w, char *args)
                                         ip_parse(&w->nodes[w->n_nodes++], arg) == 0,
                                 "no address: %s", arg);
         ipam_set_nodes(w->m, w->nodes, w->n_nodes);
+}
+
+static void cmd_subnets(struct ipam_fixture *w, char *args)
+{
+        const char *arg;
+
+        w->n_subnets = 0;
+        while ((arg = strsep(&args, " "))) {
+                ck_assert_uint_lt(w->n_subnets, ARRAY_LEN(w->subnets));
+                ck_assert_int_eq(ip_prefix_parse(&w->subnets[w->n_subnets++], arg, NULL), 0);
+        }
+        ipam_set_subnets(w->m, w->subnets, w->n_subnets);
 }
 
 static void cmd_ns(struct ipam_fixture *w, const char *name, char *args)
@@ -440,6 +454,10 @@ bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
 
         if (strcmp(verb, "nodes") == 0) {
                 cmd_nodes(w, args);
+                return true;
+        }
+        if (strcmp(verb, "subnets") == 0) {
+                cmd_subnets(w, args);
                 return true;
         }
         name = strsep(&args, " ");

@@ -11,6 +11,7 @@
  *                                                     create or replace a Service; its status is kept
  *   nopool NAME, nosvc KEY    delete a pool or a Service
  *   nodes IP...               set the node addresses
+ *   subnets CIDR...           set the subnets of the nodes; repeat it after nodes
  *   ns NAME k:v...            set the labels of a namespace
  *   tick MS                   advance the clock
  *   record KEY TEXT           set the annotation that records the Service's IPs, as a backup has it
@@ -57,6 +58,8 @@ struct ipam_fixture {
         size_t n_namespaces;
         struct ip nodes[IPAM_FIXTURE_NODES_MAX];
         size_t n_nodes;
+        struct ip_prefix subnets[IPAM_FIXTURE_NODES_MAX];
+        size_t n_subnets;
         struct plan_conf conf;
         struct ipam_conf ipam_conf;
         uint64_t now_ms;

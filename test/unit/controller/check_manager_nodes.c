@@ -151,4 +151,51 @@ TEST(denied_node_watch_falls_back_to_listing, .rows = 3)
         controller_fixture_fini(&s);
 }
 
+static void put_ipv6_service(struct controller_fixture *s, const char *name)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+
+        buf_addf(&b,
+                "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"d\"},\"spec\":{\"type\":\"LoadBalancer\","
+                "\"clusterIPs\":[\"fd96::1\"],\"ports\":[{\"port\":80}]}}",
+                name);
+        fake_cluster_put(s->api, "services", buf_str(&b));
+        fake_run_for(&s->loop, 2000);
+}
+
+static void put_report_with_subnet(struct controller_fixture *s, const char *subnet)
+{
+        CLEANUP(buf_fini) struct buf b = BUF_INIT, report = BUF_INIT;
+
+        buf_addf(&report,
+                "{\"v\":1,\"links\":[{\"n\":\"e\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,\"nets\":[\"%s\"]}]}",
+                subnet);
+        buf_adds(&b,
+                "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"speaker-n1\",\"annotations\":{\"metallb.io/node-report\":");
+        buf_add_json(&b, buf_str(&report));
+        buf_adds(&b, "}}}");
+        fake_cluster_put(s->api, "configurationstates", buf_str(&b));
+        fake_run_for(&s->loop, 2000);
+}
+
+/* The subnet is known from the Node's address (case 0), or from its speaker's report. That report exists at the start
+ * (case 1), or gains the subnet later (case 2). */
+TEST(anycast_address_of_a_node_subnet_is_skipped, .rows = 3)
+{
+        struct controller_fixture s;
+
+        controller_fixture_init_with_pool(&s, "2001:db8::/64");
+        put_report_with_subnet(&s, _i == 1 ? "2001:db8::/64" : "10.0.0.0/24");
+        if (_i == 0)
+                fake_cluster_put(s.api, "nodes",
+                        "{\"metadata\":{\"name\":\"n1\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"2001:db8::9\"}]}}");
+        controller_fixture_start(&s);
+        fake_run_for(&s.loop, 2000);
+        if (_i == 2)
+                put_report_with_subnet(&s, "2001:db8::/64");
+        put_ipv6_service(&s, "a");
+        ck_assert_str_eq(service_ip(&s, "a"), "2001:db8::1");
+        controller_fixture_fini(&s);
+}
+
 UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);
