@@ -54,6 +54,7 @@ int announced_new(struct announced_context **ret, const struct announced_lists *
         r = model_init(&a->model, &a->snap);
         if (r < 0)
                 return r;
+        a->model.skips_delivery = true;
         if (l->spread_groups)
                 a->model.groups = l->spread_groups;
         *ret = TAKE(a);

@@ -5,8 +5,8 @@
  * The layers, from the top. A file calls only files that are listed after it.
  *   1. condition.c, layer2/l2adv.c, speaker_summary.c: the conditions of Services, pools and L2Advertisements.
  *   2. service.c: the diagnosis of one Service.
- *   3. layer2/, bgp/, allocation.c, foreign_lb.c: the parts of that diagnosis.
- *   4. result.c, describe.c: findings and shared parts of messages.
+ *   3. model_delivery.c, layer2/, bgp/, allocation.c, foreign_lb.c: the parts of that diagnosis.
+ *   4. result.c, describe.c, delivery.c: findings, shared parts of messages, and the rules for endpoints.
  *   5. layer2/model_elect.c, layer2/link_rank.c, model_ipam.c: the election and the allocator, run on the model.
  *   6. model.c, model_bgp.c, model_speakers.c, layer2/model_spread.c: the model, which indexes a snapshot.
  *   7. announcement.c, completeness.c, namespace.c, pods.c, pool_lint.c: queries, checks and filters on a snapshot.

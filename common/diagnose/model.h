@@ -72,6 +72,7 @@ struct model_address {
         UT_hash_handle hh;
         struct ip ip;
         struct model_claim *claims;
+        struct delivery_address *delivery; /* Set by model_diagnose_delivery() when it is first needed. */
 };
 
 struct model_speaker { /* What is known about the speaker on one node. */
@@ -131,6 +132,7 @@ struct model {
         const char *spread_off;
         struct model_bgp bgp;
         struct ipam *ipam; /* Set by model_load_ipam(). */
+        bool skips_delivery; /* The caller runs the check of delivery.h itself, with all Services. */
         bool is_simulated; /* model_simulate_allocation() has completed. */
         /* If not NULL, allocation is simulated for this Service only. */
         const struct model_service *only_service;

@@ -11,6 +11,7 @@
 #include "common/diagnose/describe.h"
 #include "common/diagnose/foreign_lb.h"
 #include "common/diagnose/layer2/layer2.h"
+#include "common/diagnose/model_delivery.h"
 #include "common/diagnose/namespace.h"
 
 /* Each function that is named explain_* returns a cause, and sets ctx->fix. */
@@ -109,6 +110,7 @@ static void diagnose_protocols(struct diagnose_context *ctx, struct diagnose_add
                 diagnose_bgp_address(ctx, a);
         ctx->protocol = NULL;
         ctx->is_announced = false;
+        model_diagnose_delivery(ctx, a);
 }
 
 /* Checks what every protocol requires of an IP, and then hands it to the protocols. */

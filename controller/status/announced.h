@@ -10,6 +10,8 @@
  * established session in the IP's family. One protocol for each IP makes the condition True. If the last such speaker
  * may only be restarting, the condition stays as it is for 30 s.
  *
+ * The condition of an announced Service is False if the traffic for one of its IPs reaches no Pod; see delivery_watch.h.
+ *
  * When no node has announced a Service for 1.5 s, this module lists EndpointSlices to diagnose the cause, so
  * that the condition has a reason within 2 s. If a node is elected and has no known problem, that node gets
  * 2 s to start announcing, and longer while new ServiceL2Status objects keep arriving.

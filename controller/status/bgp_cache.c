@@ -127,6 +127,17 @@ unsigned bgp_cache_families(const struct bgp_cache *c, const struct announced_sp
         return families;
 }
 
+void bgp_cache_each_node(const struct bgp_cache *c, const struct announced_speakers *speakers,
+        const struct object *service, unsigned wanted, void (*fn)(void *ctx, const char *node), void *ctx)
+{
+        const struct bgp_cache_service *s =
+                usable_informer(&c->resources[STATUSES]) ? find_service(c, service->ns, service->name) : NULL;
+
+        for (size_t i = 0; s && i < s->n; i++)
+                if (announced_bgp_families(speakers, s->v[i]) & wanted)
+                        fn(ctx, s->v[i]->node);
+}
+
 static const struct bgpstatus *const *find_statuses(
         const void *cache, const struct object *service, size_t *ret_n)
 {

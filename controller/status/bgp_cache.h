@@ -36,3 +36,6 @@ void bgp_cache_provide_statuses(const struct bgp_cache *c, struct announced_list
 /* Returns those of the families @wanted in which some node announces the Service. */
 unsigned bgp_cache_families(const struct bgp_cache *c, const struct announced_speakers *speakers,
         const char *ns, const char *name, unsigned wanted);
+/* Calls @fn for each node that announces the Service in one of the families @wanted. */
+void bgp_cache_each_node(const struct bgp_cache *c, const struct announced_speakers *speakers,
+        const struct object *service, unsigned wanted, void (*fn)(void *ctx, const char *node), void *ctx);

@@ -28,6 +28,10 @@ struct diagnose_bgp_route { /* A route that the configuration makes one node sen
 void diagnose_bgp_each_route(const struct model *m, const struct model_claim *c,
         void (*fn)(void *ctx, const struct diagnose_bgp_route *route), void *ctx);
 
+/* Sets @is_sender, which has one flag for each node, for the nodes that have a route of @c for an established session. It
+ * needs no ServiceBGPStatus, because the plugin may have read only those of one Service. */
+void diagnose_bgp_mark_senders(const struct model *m, const struct model_claim *c, bool *is_sender);
+
 /* ---- Sessions ---- */
 
 struct diagnose_bgp_session { /* One BGPPeer on one node. */

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* delivery - decides whether the traffic for an announced IP reaches a Pod of a Service. Pure: no I/O, clock or
+ * logging.
+ *
+ * The speakers count the endpoints of both families together, and announce a shared IP wherever one of its Services
+ * allows it, as MetalLB's do. A node can therefore get traffic for which it has no endpoint. A node that merely has not
+ * withdrawn an IP yet is no problem here. */
+#include "common/api/endpointslice.h"
+#include "common/api/service.h"
+#include "common/base/buf.h"
+
+struct delivery_service {
+        const struct service *object;
+        const struct endpointslice *const *slices;
+        size_t n_slices;
+};
+
+struct delivery_address { /* One IP, and all Services that have it. */
+        struct ip ip;
+        struct delivery_service *services; /* Sorted by namespace and name. */
+        size_t n_services;
+        struct str_list
+                bgp_nodes; /* The nodes that send a route for the IP, for any of the Services. Sorted. */
+};
+
+/* Returns false if delivery_check() finds nothing for @s, whatever the endpoints are. */
+bool delivery_may_fail(const struct service *s, bool shares_ip);
+/* Checks the Service @s, which is one of a->services. @l2_nodes announce it by layer 2, and are sorted. Returns NULL if there
+ * is no problem. Otherwise returns the reason for the condition, and appends the problem and the fix to @message. */
+const char *delivery_check(const struct delivery_address *a, const struct delivery_service *s,
+        const struct str_list *l2_nodes, struct buf *message);
+/* True if delivery_check() can return @reason. */
+bool delivery_has_reason(const char *reason);

@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the condition and the Warnings of Services that were or are announced, but that clients cannot reach. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/diagnose/condition.h"
+#include "test/lib/kube/controller_fixture.h"
+#include "test/lib/unit.h"
+
+#define BY_N1 "announced by node \"n1\""
+
+static struct controller_fixture f;
+static struct {
+        unsigned n;
+        char last[1024]; /* "namespace reason: message" */
+} warnings;
+
+static void note_warning(void *ctx UNUSED, const char *resource, cJSON *o)
+{
+        const bool is_warning =
+                strcmp(resource, "events") == 0 && strcmp(json_str_at(o, "type", ""), "Warning") == 0;
+
+        if (!is_warning)
+                return;
+        warnings.n++;
+        (void)snprintf(warnings.last, sizeof(warnings.last), "%s %s: %s",
+                json_str_at(o, "metadata.namespace", ""), json_str_at(o, "reason", ""),
+                json_str_at(o, "message", ""));
+}
+
+/* In the JSON text, ' stands for " and ` for \". */
+static void PRINTF_LIKE(2, 3) put(const char *resource, const char *fmt, ...)
+{
+        CLEANUP(buf_fini) struct buf json = BUF_INIT;
+        char text[2048];
+        va_list ap;
+
+        va_start(ap, fmt);
+        (void)vsnprintf(text, sizeof(text), fmt, ap);
+        va_end(ap);
+        for (const char *c = text; *c; c++) {
+                if (*c == '`')
+                        buf_adds(&json, "\\\"");
+                else
+                        buf_addf(&json, "%c", *c == '\'' ? '"' : *c);
+        }
+        fake_cluster_put(f.api, resource, buf_str(&json));
+}
+
+static void put_service(const char *ns, const char *policy, bool is_dual_stack)
+{
+        put("services",
+                "{'metadata':{'namespace':'%s','name':'s','annotations':{'metallb.io/allow-shared-ip':'k'}},'spec':{'type':"
+                "'LoadBalancer','ipFamilyPolicy':'PreferDualStack','clusterIPs':['10.96.0.1'%s],'externalTrafficPolicy':'%s',"
+                "'selector':{'app':'s'},'ports':[{'port':%d}]}}",
+                ns, is_dual_stack ? ",'fd96::1'" : "", policy, ns[0]);
+}
+
+#define N1 "{'nodeName':'n1'}"
+#define N2 "{'nodeName':'n2'}"
+
+static void put_slice(const char *ns, int family, const char *endpoints)
+{
+        put("endpointslices",
+                "{'metadata':{'namespace':'%s','name':'s-%d','labels':{'kubernetes.io/service-name':'s'}},"
+                "'addressType':'IPv%d','endpoints':[%s]}",
+                ns, family, family, endpoints);
+}
+
+static void put_status(const char *resource, const char *ns, const char *node)
+{
+        put(resource,
+                "{'metadata':{'namespace':'lb','name':'%s-%s'},'status':{'node':'%s','serviceName':'s','serviceNamespace':'%s',"
+                "'peers':['r']}}",
+                ns, node, node, ns);
+}
+
+static void put_speaker(const char *node, const char *session)
+{
+        put("nodes", "{'metadata':{'name':'%s'}}", node);
+        put("configurationstates",
+                "{'metadata':{'namespace':'lb','name':'speaker-%s','annotations':{'metallb.io/node-report':"
+                "'{`v`:4,`bgp`:{`mode`:`native`,`sessions`:[{`n`:`r`,`s`:`%s`,`v4`:true,`v6`:true}]}}'}}}",
+                node, session);
+}
+
+static void setup(const char *advertisements)
+{
+        warnings.n = 0;
+        controller_fixture_init_with_pool(&f, "10.9.0.1/32");
+        controller_fixture_put_pool(&f, "p6", "fd00::1/128");
+        put("namespaces", "{'metadata':{'name':'e'}}");
+        put(advertisements, "{'metadata':{'namespace':'lb','name':'all'},'spec':{}}");
+        put_speaker("n1", "Established");
+        put_speaker("n2", "Established");
+        fake_cluster_set_mutator(f.api, note_warning, NULL);
+}
+
+static const char *announced(const char *ns, const char *field)
+{
+        return condition_field(fake_cluster_get(f.api, "services", ns, "s"), ANNOUNCED_CONDITION, field);
+}
+
+static unsigned writes(void)
+{
+        return fake_cluster_requests(f.api, "PATCH", "services/status");
+}
+
+#define EXPECT_AFTER(seconds, ns, reason) \
+        do { \
+                fake_run_for(&f.loop, (seconds)*1000); \
+                ck_assert_msg(strcmp(announced(ns, "reason"), reason) == 0, "%s: %s", \
+                        announced(ns, "reason"), announced(ns, "message")); \
+        } while (0)
+
+/* ---- dual stack ---- */
+
+static void start_dual_stack(const char *policy)
+{
+        setup("l2advertisements");
+        put_service("d", policy, true);
+        put_slice("d", 4, N1);
+        put_slice("d", 6, N1);
+        put_status("servicel2statuses", "d", "n1");
+        controller_fixture_start(&f);
+        EXPECT_AFTER(20, "d", "Announced");
+}
+
+TEST(family_without_endpoints_is_named)
+{
+        unsigned n_writes;
+
+        start_dual_stack("Cluster");
+        put_slice("d", 6, "");
+        EXPECT_AFTER(13, "d", "NoEndpointsInFamily");
+        ck_assert_str_eq(announced("d", "status"), "False");
+        ck_assert_str_eq(announced("d", "message"),
+                BY_N1
+                ", but traffic for fd00::1 reaches no Pod: the Service has no ready IPv6 endpoint. Give its Pods "
+                "IPv6 addresses, or remove that family from the Service");
+        n_writes = writes();
+        controller_fixture_restart(&f);
+        EXPECT_AFTER(120, "d", "NoEndpointsInFamily");
+        ck_assert_uint_eq(writes(), n_writes);
+        ck_assert_uint_eq(warnings.n, 1);
+        ck_assert_ptr_nonnull(strstr(warnings.last, "d NotAnnounced: " BY_N1 ", but traffic for fd00::1"));
+        put_slice("d", 6, N2);
+        EXPECT_AFTER(2, "d", "Announced");
+        fake_cluster_delete(f.api, "endpointslices", "d", "s-4");
+        EXPECT_AFTER(13, "d", "NoEndpointsInFamily");
+        controller_fixture_fini(&f);
+}
+
+/* The endpoint appears while no controller runs (case 0), or the next one may not read EndpointSlices (case 1). */
+TEST(next_controller_clears_the_condition, .rows = 2)
+{
+        start_dual_stack("Cluster");
+        put_slice("d", 6, "");
+        EXPECT_AFTER(13, "d", "NoEndpointsInFamily");
+        if (_i == 0)
+                put_slice("d", 6, N1);
+        f.fault = 403;
+        f.resource = "endpointslices";
+        f.faults_left = _i * 100000;
+        controller_fixture_restart(&f);
+        EXPECT_AFTER(_i == 0 ? 5 : 120, "d", "Announced");
+        controller_fixture_fini(&f);
+}
+
+TEST(lag_between_the_slices_raises_nothing)
+{
+        unsigned n_writes;
+
+        start_dual_stack("Local");
+        n_writes = writes();
+        for (int i = 0; i < 10; i++) {
+                put_slice("d", 6, "");
+                fake_run_for(&f.loop, 8000);
+                put_slice("d", 6, N1);
+                fake_run_for(&f.loop, 2000);
+        }
+        ck_assert_uint_eq(writes(), n_writes);
+        ck_assert_uint_eq(warnings.n, 0);
+        controller_fixture_fini(&f);
+}
+
+TEST(local_policy_needs_the_family_on_the_announcing_node)
+{
+        start_dual_stack("Local");
+        put_slice("d", 4, N1 "," N2);
+        put_slice("d", 6, N2);
+        EXPECT_AFTER(13, "d", "NoLocalEndpoints");
+        ck_assert_ptr_nonnull(strstr(announced("d", "message"), "fd00::1 reaches no Pod on n1"));
+        put_status("servicel2statuses", "d", "n2"); /* It is unknown which node has which IP. */
+        EXPECT_AFTER(6, "d", "Announced");
+        fake_cluster_delete(f.api, "servicel2statuses", "lb", "d-n2");
+        EXPECT_AFTER(16, "d", "NoLocalEndpoints");
+        put_service("d", "Cluster", true);
+        EXPECT_AFTER(3, "d", "Announced");
+        controller_fixture_fini(&f);
+}
+
+/* Layer 2 announces only IPv4, from n1. BGP announces only IPv6, from n2. */
+TEST(each_family_is_checked_on_the_nodes_of_its_protocol)
+{
+        start_dual_stack("Local");
+        put("l2advertisements",
+                "{'metadata':{'namespace':'lb','name':'all'},'spec':{'ipAddressPools':['p']}}");
+        put("bgpadvertisements",
+                "{'metadata':{'namespace':'lb','name':'all'},'spec':{'ipAddressPools':['p6']}}");
+        put_status("servicebgpstatuses", "d", "n2");
+        put_slice("d", 6, N2);
+        EXPECT_AFTER(60, "d", "Announced");
+        controller_fixture_fini(&f);
+}
+
+/* ---- shared IPs ---- */
+
+static void put_sharers(const char *policy)
+{
+        put_service("d", policy, false);
+        put_service("e", policy, false);
+        put_slice("d", 4, N1);
+        put_slice("e", 4, N2);
+}
+
+TEST(layer2_serves_only_one_of_two_local_services)
+{
+        setup("l2advertisements");
+        put_sharers("Local");
+        put_status("servicel2statuses", "d", "n1");
+        put_status("servicel2statuses", "e", "n1");
+        controller_fixture_start(&f);
+        EXPECT_AFTER(60, "e", "NoLocalEndpoints");
+        EXPECT_AFTER(0, "d", "Announced");
+        ck_assert_uint_eq(warnings.n, 1);
+        ck_assert_ptr_nonnull(strstr(warnings.last,
+                "e NotAnnounced: " BY_N1
+                ", but traffic for 10.9.0.1 reaches no Pod on n1: that node announces the shared IP for Service d/s"));
+        fake_cluster_delete(f.api, "services", "d", "s");
+        EXPECT_AFTER(3, "e", "Announced");
+        controller_fixture_fini(&f);
+}
+
+TEST(bgp_loses_traffic_of_both_local_services)
+{
+        setup("bgpadvertisements");
+        put_sharers("Local");
+        put_status("servicebgpstatuses", "d", "n1");
+        put_status("servicebgpstatuses", "e", "n2");
+        controller_fixture_start(&f);
+        EXPECT_AFTER(60, "d", "NoLocalEndpoints");
+        EXPECT_AFTER(0, "e", "NoLocalEndpoints");
+        ck_assert_uint_eq(warnings.n, 2);
+        ck_assert_ptr_nonnull(strstr(announced("d", "message"),
+                "announced by BGP, but traffic for 10.9.0.1 reaches no Pod on n2: that node announces the shared IP for Service e/s"));
+        put_speaker("n2", "Connecting");
+        EXPECT_AFTER(3, "d", "Announced");
+        put_speaker("n2", "Established");
+        EXPECT_AFTER(13, "d", "NoLocalEndpoints");
+        fake_cluster_delete(f.api, "servicebgpstatuses", "lb", "e-n2");
+        EXPECT_AFTER(3, "d", "Announced");
+        controller_fixture_fini(&f);
+}
+
+/* The Services share an IP with the policy Cluster (case 0), or one Local Service has it alone (case 1). */
+TEST(endpointslices_are_not_watched_without_need, .rows = 2)
+{
+        setup("l2advertisements");
+        put_sharers(_i == 0 ? "Cluster" : "Local");
+        if (_i == 1)
+                fake_cluster_delete(f.api, "services", "e", "s");
+        put_status("servicel2statuses", "d", "n1");
+        put_status("servicel2statuses", "e", "n1");
+        controller_fixture_start(&f);
+        EXPECT_AFTER(60, "d", "Announced");
+        ck_assert_uint_eq(fake_cluster_requests(f.api, "GET", "endpointslices"), 0);
+        controller_fixture_fini(&f);
+}
+
+UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);
