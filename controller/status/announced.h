@@ -25,6 +25,8 @@
  * is logged and no Service gets the condition. With --speakers=false no Service gets it either, and nothing is
  * logged or listed.
  *
+ * The condition of a Service of another loadBalancerClass stays, unless this installation wrote it; see other_class.h.
+ *
  * A condition that stays False is also recorded as a Warning event; see announced_event.h. So is a spread
  * group annotation that has no effect; see announced_spread.h. */
 #include "common/kube/event.h"

@@ -28,7 +28,7 @@ void controller_fixture_start(struct controller_fixture *s)
         const struct manager_conf conf = { .kube = s->k,
                 .events = s->events,
                 .ns = "lb",
-                .lb_class = "",
+                .lb_class = s->lb_class ? s->lb_class : "",
                 .reuse_delay_ms = s->reuse_delay_ms,
                 .skip_conflicts = s->skip_conflicts,
                 .speakers_disabled = s->speakers_disabled,

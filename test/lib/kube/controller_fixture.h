@@ -18,6 +18,7 @@ struct controller_fixture {
         uint64_t reuse_delay_ms; /* Set this before controller_fixture_start(). */
         bool skip_conflicts; /* Likewise. */
         bool speakers_disabled, bgp_disabled; /* Likewise. */
+        const char *lb_class; /* Likewise; NULL for none. */
         bool closed;
         int fault, faults_left;
         /* Select the requests that fail; NULL matches any request. */

@@ -27,8 +27,8 @@
 
 #define ONLY_BGP \
         L2ADV("ad", "ipAddressPools: [none]") \
-        PEER("dualStackAddressFamily: true") BGPADV("all", "") BOTH(UP_WITH(",\"v6\":true")) \
-                BGPSTATUS("n1", "r") BGPSTATUS("n2", "r")
+        PEER("dualStackAddressFamily: true") \
+        BGPADV("all", "") BOTH(UP_WITH(",\"v6\":true")) BGPSTATUS("n1", "r") BGPSTATUS("n2", "r")
 
 #define NO_FAMILY(ip, family) \
         "traffic for " ip " reaches no Pod: the Service has no ready " family \

@@ -279,4 +279,109 @@ TEST(endpointslices_are_not_watched_without_need, .rows = 2)
         controller_fixture_fini(&f);
 }
 
+/* ---- another class ---- */
+
+/* The controller has announced the Service, and then gets a class. The speakers do not have it yet. */
+static void start_with_class(const char *advertisements, const char *statuses)
+{
+        setup(advertisements);
+        put_service("d", "Cluster", false);
+        put_status(statuses, "d", "n1");
+        controller_fixture_start(&f);
+        EXPECT_AFTER(5, "d", "Announced");
+        f.lb_class = "new";
+        controller_fixture_restart(&f);
+}
+
+TEST(condition_is_removed_once_the_speakers_have_withdrawn, .rows = 2)
+{
+        const char *statuses = _i == 0 ? "servicel2statuses" : "servicebgpstatuses";
+
+        start_with_class(_i == 0 ? "l2advertisements" : "bgpadvertisements", statuses);
+        EXPECT_AFTER(60, "d", "Announced");
+        fake_cluster_delete(f.api, statuses, "lb", "d-n1");
+        EXPECT_AFTER(6, "d", "");
+        EXPECT_AFTER(60, "d", "");
+        ck_assert_str_eq(warnings.last,
+                "d ClassNotHandled: 10.9.0.1 is no longer announced, because the Service's loadBalancerClass is not set, and "
+                "this installation now handles the class \"new\". Recreate the Service with a matching loadBalancerClass, or change "
+                "the Helm value loadBalancerClass back");
+        controller_fixture_restart(&f);
+        EXPECT_AFTER(60, "d", "");
+        ck_assert_uint_eq(warnings.n, 1);
+        ck_assert_str_eq(service_ip(&f, "s"), "10.9.0.1");
+        f.lb_class = NULL;
+        put_status(statuses, "d", "n1");
+        controller_fixture_restart(&f);
+        EXPECT_AFTER(5, "d", "Announced");
+        controller_fixture_fini(&f);
+}
+
+TEST(condition_stays_while_the_statuses_are_loading, .rows = 2)
+{
+        start_with_class("bgpadvertisements", "servicebgpstatuses");
+        f.resource = _i == 0 ? "servicel2statuses" : "servicebgpstatuses";
+        f.fault = 500;
+        f.faults_left = 100000;
+        EXPECT_AFTER(60, "d", "Announced");
+        controller_fixture_fini(&f);
+}
+
+static void put_other_class(const char *pool, const char *ip, int year)
+{
+        put("services",
+                "{'metadata':{'namespace':'d','name':'s','annotations':{'metallb.io/ip-allocated-from-pool':'%s'}},'spec':{'type':"
+                "'LoadBalancer','loadBalancerClass':'other','clusterIPs':['10.96.0.1']},'status':{'loadBalancer':{'ingress':[{'ip':"
+                "'%s'}]},'conditions':[{'type':'metallb.io/Announced','status':'True','reason':'Announced','message':'theirs',"
+                "'lastTransitionTime':'%d-01-01T00:00:00Z'}]}}",
+                pool, ip, year);
+}
+
+/* The pool's name is the same, but not its range (case 0), or the other way round (case 1). */
+TEST(condition_of_another_installation_stays, .rows = 2)
+{
+        setup("l2advertisements");
+        put_other_class(_i == 0 ? "p" : "theirs", _i == 0 ? "10.8.0.1" : "10.9.0.1", 2020);
+        controller_fixture_start(&f);
+        EXPECT_AFTER(120, "d", "Announced");
+        ck_assert_uint_eq(writes(), 0);
+        ck_assert_uint_eq(warnings.n, 0);
+        controller_fixture_fini(&f);
+}
+
+static bool has_written(void *ctx UNUSED)
+{
+        return writes() > 0;
+}
+
+/* Another installation has an identical pool. It restores its condition before the controller has seen the removal
+ * (case 0), or afterwards (case 1). */
+TEST(condition_that_comes_back_stays, .rows = 2)
+{
+        setup("l2advertisements");
+        put_other_class("p", "10.9.0.1", 2020);
+        controller_fixture_start(&f);
+        ck_assert(fake_run_until(&f.loop, has_written, NULL));
+        if (_i == 1)
+                EXPECT_AFTER(2, "d", "");
+        put_other_class("p", "10.9.0.1", 2021);
+        EXPECT_AFTER(120, "d", "Announced");
+        ck_assert_uint_eq(writes(), 1);
+        ck_assert_uint_eq(warnings.n, 0);
+        controller_fixture_fini(&f);
+}
+
+/* The Service is deleted before the condition is removed (case 0), or before the Warning is due (case 1). */
+TEST(deleted_service_gets_no_warning, .rows = 2)
+{
+        setup("l2advertisements");
+        put_other_class("p", "10.9.0.1", 2020);
+        controller_fixture_start(&f);
+        EXPECT_AFTER(_i == 0 ? 2 : 7, "d", _i == 0 ? "Announced" : "");
+        fake_cluster_delete(f.api, "services", "d", "s");
+        fake_run_for(&f.loop, 60000);
+        ck_assert_uint_eq(warnings.n, 0);
+        controller_fixture_fini(&f);
+}
+
 UNIT_MAIN(.virtual_clock = true, .timeout_s = 60);
