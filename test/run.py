@@ -61,7 +61,7 @@ LONG: dict[str, Part] = {
     "interop": lambda: stages.files_stage("test/interop/test_memberlist.py"),
     "controller": e2e("controller", "service_lifecycle", "controller_kill", "controller_leader_election", "controller_writes",
                       "invalid_config", "controller_status", "flags", "webhook", "pool_edits", "other_load_balancers", "tenants",
-                      "restore", "former_ips"),
+                      "restore", "former_ips", "unreachable"),
     "rbac": e2e("access", "rbac_upstream", "rbac_leader_lock", "rbac_audit", "network_policies"),
     "speaker": e2e("speaker", "link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
                    "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start", "speaker_floating_ip"),

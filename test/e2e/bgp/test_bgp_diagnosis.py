@@ -40,6 +40,16 @@ def test_healthy_cluster_gets_no_warning(lab: Lab, router: Router, ip: str) -> N
     assert {c["status"] for c in lab.pool_status("pool")["conditions"]} == {"True"}
 
 
+def test_shared_ip_with_pods_on_different_nodes_is_the_cause(lab: Lab, ip: str) -> None:
+    for name, port, pod in zip("ab", (80, 81), lab.web):
+        lab.service(name, [pod], port=port, externalTrafficPolicy="Local", selector={"app": "web"},
+                    annotations={"metallb.io/allow-shared-ip": "key"})
+    for name, other, pod in zip("ab", "ba", reversed(lab.web[:2])):
+        cause = f"on {pod.node.name}: that node announces the shared IP for Service default/{other}"
+        wait_condition(lab, "NoLocalEndpoints", cause, name, 40)
+        assert cause in plugin(lab, "why", name).splitlines()[0]
+
+
 def test_router_that_is_down_is_the_cause(lab: Lab, router: Router, ip: str) -> None:
     router.kill()
     message = wait_condition(lab, "NoSession", "refused")

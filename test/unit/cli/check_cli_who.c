@@ -4,6 +4,8 @@
 #include "test/unit/cli/fixture.h"
 
 #define DUAL_STACK \
+        "---\napiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\naddressType: IPv6\n" \
+        "metadata: {name: web-6, namespace: shop, labels: {kubernetes.io/service-name: web}}\nendpoints: [{nodeName: n1}]\n" \
         "---\napiVersion: v1\nkind: Service\n" SHOP_META( \
                 "web") "spec: {type: LoadBalancer, clusterIPs: [10.96.0.5, 'fd00:96::5'], ports: [{port: 80}]}\n" \
                        "status: {loadBalancer: {ingress: [{ip: 192.168.1.240}, {ip: 'fd00::1'}]}}\n" POOL( \

@@ -85,4 +85,24 @@ TEST(ip_is_replaced_only_in_its_first_seconds, .rows = ARRAY_LEN(cases))
         controller_fixture_fini(&s);
 }
 
+/* The condition shows that a node has announced the IP, although it is False. */
+TEST(ip_that_reached_no_pod_is_not_replaced)
+{
+        struct controller_fixture s;
+
+        controller_fixture_init_with_pool(&s, "10.0.0.10-10.0.0.12");
+        s.skip_conflicts = true;
+        fake_cluster_put(s.api, "l2advertisements",
+                "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"a\"},\"spec\":{}}");
+        put_report(&s, false);
+        controller_fixture_put_service(&s, "s0", "LoadBalancer",
+                "{\"conditions\":[{\"type\":\"metallb.io/Announced\",\"status\":\"False\",\"reason\":\"NoLocalEndpoints\"}]}");
+        controller_fixture_start(&s);
+        fake_run_for(&s.loop, 500);
+        put_report(&s, true);
+        fake_run_for(&s.loop, 1000);
+        ck_assert_str_eq(service_ip(&s, "s0"), "10.0.0.10");
+        controller_fixture_fini(&s);
+}
+
 UNIT_MAIN(.virtual_clock = true);
