@@ -42,7 +42,7 @@ void delivery_watch_mark_dirty(struct delivery_watch *w, const char *ns, const c
 
 struct delivery_watch_result {
         const char *reason, *message; /* From delivery_check(); NULL if no problem is known. */
-        bool is_pending; /* The stored condition reports a problem, which has not been checked yet. */
+        bool is_pending; /* The stored condition reports a problem, which is neither confirmed nor refuted yet. */
 };
 /* The strings are valid until the next update, or until the caller returns to the event loop. */
 struct delivery_watch_result delivery_watch_get(
