@@ -92,6 +92,12 @@ static const struct {
         const char *name, *objects, *summary;
 } causes[] = {
         { "no problem", "", "192.168.1.240 is announced by n1" },
+        { "only the anycast address of a reported subnet is free",
+                POOL("six", "addresses: ['fd00::/128'], autoAssign: false") SPEAKER("n1",
+                        "{\"v\":1,\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,\"nets\":[\"fd00::/64\"]}]}") "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, annotations: {metallb.io/address-pool: six}}\n"
+                                                                                                                                     "spec: {type: LoadBalancer, clusterIP: 'fd96::5'}\n",
+                "no external IP: pool \"six\" is full (0 of 1 IPv6 addresses in use, 1 reserved); fd00:: is the Subnet-Router anycast "
+                "address, which is assigned only on request. Add a range to spec.addresses of the pool, or delete an unused Service" CAN_SHARE },
         { "missing advertisement", L2ADV("ad", "ipAddressPools: [other]"),
                 "192.168.1.240 is not announced: no L2Advertisement covers pool \"lan\". Create an L2Advertisement for the pool in namespace metallb-system" },
         { "another pool is advertised", ONLY_OTHER_POOL,
@@ -268,8 +274,7 @@ static const struct {
                         ", clusterIPs: [10.96.0.5, 'fd00::5'], ipFamilyPolicy: PreferDualStack"),
                 "192.168.1.240 is announced by n1; no IP of the second family: pool \"lan\" has no IPv6 range" },
         { "autoAssign is false",
-                POOL("lan", "addresses: [192.168.1.0/24], autoAssign: false") SERVICE("web", "", ""),
-                "no external IP: pool \"lan\" assigns addresses only on request (autoAssign is false). Request the pool with the annotation metallb.io/address-pool" },
+                POOL("lan", "addresses: [192.168.1.0/24], autoAssign: false") SERVICE("web", "", ""), "no external IP: pool \"lan\" assigns addresses only on request (autoAssign is false). Request the pool with the annotation metallb.io/address-pool" },
         { "invalid pool", POOL("lan", "addresses: [192.168.1.9-192.168.1.1]") SERVICE("web", "", ""),
                 "no external IP: pool \"lan\" is invalid: invalid IP range \"192.168.1.9-192.168.1.1\": start IP is after the "
                 "end IP. Correct the error that kubectl describe ipaddresspools -A shows" },
@@ -418,8 +423,7 @@ static const struct {
                 N3_PARTITIONED(SELFTEST("other", "02:00:00:00:00:01")),
                 "192.168.1.240 is announced by n1; " BLOCKED("n3") },
         { "an isolated speaker still detects an IP conflict",
-                N3_PARTITIONED(SELFTEST("other", "02:00:00:00:00:99")),
-                "192.168.1.240 is announced by n1, but another host (MAC 02:00:00:00:00:99) uses the IP (IP address conflict, detected by n3). Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool annotation metallb.io/reserved-addresses" },
+                N3_PARTITIONED(SELFTEST("other", "02:00:00:00:00:99")), "192.168.1.240 is announced by n1, but another host (MAC 02:00:00:00:00:99) uses the IP (IP address conflict, detected by n3). Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool annotation metallb.io/reserved-addresses" },
         { "only incoming packets are blocked on n2", PODS("True", "True") N1_SEES("dead") N2_SEES("alive"),
                 "192.168.1.240 is announced by n1; no running speaker on n2; " BLOCKED("n2") },
         { "incoming packets are blocked on the node that announces",

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/api/misc.h"
 #include "common/diagnose/condition.h"
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
@@ -92,6 +93,8 @@ static void setup(const char *advertisements)
         controller_fixture_put_pool(&f, "p6", "fd00::1/128");
         put("namespaces", "{'metadata':{'name':'e'}}");
         put(advertisements, "{'metadata':{'namespace':'lb','name':'all'},'spec':{}}");
+        put("bgppeers",
+                "{'metadata':{'namespace':'lb','name':'r'},'spec':{'myASN':1,'peerASN':2,'peerAddress':'10.0.0.9','dualStackAddressFamily':true}}");
         put_speaker("n1", "Established");
         put_speaker("n2", "Established");
         fake_cluster_set_mutator(f.api, note_warning, NULL);
@@ -168,6 +171,16 @@ TEST(next_controller_clears_the_condition, .rows = 2)
         controller_fixture_fini(&f);
 }
 
+/* A speaker that is slow to withdraw the IPs does not make one family the cause. */
+TEST(service_without_any_endpoint_is_left_to_the_speakers)
+{
+        start_dual_stack("Cluster");
+        put_slice("d", 4, "");
+        put_slice("d", 6, "");
+        EXPECT_AFTER(30, "d", "Announced");
+        controller_fixture_fini(&f);
+}
+
 TEST(lag_between_the_slices_raises_nothing)
 {
         unsigned n_writes;
@@ -198,6 +211,33 @@ TEST(local_policy_needs_the_family_on_the_announcing_node)
         EXPECT_AFTER(16, "d", "NoLocalEndpoints");
         put_service("d", "Cluster", true);
         EXPECT_AFTER(3, "d", "Announced");
+        controller_fixture_fini(&f);
+}
+
+TEST(status_of_a_deleted_service_hides_nothing)
+{
+        start_dual_stack("Local");
+        put("servicel2statuses",
+                "{'metadata':{'namespace':'lb','name':'old','annotations':{'" STATUS_SERVICE_UID_HASH
+                "':'1234'}},'status':{'node':'n2','serviceName':'s','serviceNamespace':'d'}}");
+        put_slice("d", 6, N2);
+        EXPECT_AFTER(16, "d", "NoLocalEndpoints");
+        put_slice("d", 6, "");
+        EXPECT_AFTER(2, "d", "NoEndpointsInFamily");
+        controller_fixture_fini(&f);
+}
+
+/* IPv4 is announced and has no endpoint, but IPv6 is not announced at all. */
+TEST(ip_that_is_not_announced_is_reported_first)
+{
+        setup("bgpadvertisements");
+        put("bgpadvertisements",
+                "{'metadata':{'namespace':'lb','name':'all'},'spec':{'ipAddressPools':['p']}}");
+        put_service("d", "Cluster", true);
+        put_slice("d", 6, N1);
+        put_status("servicebgpstatuses", "d", "n1");
+        controller_fixture_start(&f);
+        EXPECT_AFTER(60, "d", "NoAdvertisement");
         controller_fixture_fini(&f);
 }
 
@@ -261,6 +301,38 @@ TEST(bgp_loses_traffic_of_both_local_services)
         EXPECT_AFTER(13, "d", "NoLocalEndpoints");
         fake_cluster_delete(f.api, "servicebgpstatuses", "lb", "e-n2");
         EXPECT_AFTER(3, "d", "Announced");
+        controller_fixture_fini(&f);
+}
+
+/* The next controller must wait for the speakers' reports (case 0), or for the ServiceBGPStatuses (case 1). */
+TEST(slow_start_keeps_the_condition, .rows = 2)
+{
+        unsigned n_writes;
+
+        setup("bgpadvertisements");
+        put_sharers("Local");
+        put_status("servicebgpstatuses", "d", "n1");
+        put_status("servicebgpstatuses", "e", "n2");
+        controller_fixture_start(&f);
+        EXPECT_AFTER(60, "d", "NoLocalEndpoints");
+        n_writes = writes();
+        f.resource = _i == 0 ? "configurationstates" : "servicebgpstatuses";
+        f.fault = 500;
+        f.faults_left = 5;
+        controller_fixture_restart(&f);
+        EXPECT_AFTER(120, "d", "NoLocalEndpoints");
+        ck_assert_uint_eq(writes(), n_writes);
+        controller_fixture_fini(&f);
+}
+
+/* The plugin does not check such a Service, and the result must not depend on the other Services of the IP. */
+TEST(address_type_of_a_single_stack_service_is_not_checked)
+{
+        start_dual_stack("Cluster");
+        put_service("e", "Cluster", false);
+        put_slice("e", 6, N1);
+        put_status("servicel2statuses", "e", "n1");
+        EXPECT_AFTER(60, "e", "Announced");
         controller_fixture_fini(&f);
 }
 
