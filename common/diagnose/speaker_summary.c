@@ -113,27 +113,44 @@ static void collect_nodes(struct announced_speakers *to, const struct model *m)
         }
 }
 
+static void add_failure(struct announced_speakers *to, struct model *m, const struct model_speaker *s,
+        const struct nodereport_address *x)
+{
+        const bool is_about_reporter = x->reason == NODEREPORT_KERNEL || x->reason == NODEREPORT_CONFLICT;
+
+        if (diagnose_is_unreliable(m, s, x))
+                return;
+        to->failures[to->n_failures++] = (struct announced_selftest_failure){ x->ip, x->reason,
+                bounded_dup(to->arena, is_about_reporter ? s->node : x->node),
+                bounded_dup(to->arena, diagnose_describe_selftest(m, s, x)) };
+}
+
+static void add_failures_of(struct announced_speakers *to, struct model *m, const struct model_speaker *s)
+{
+        const struct nodereport *r = s->alive ? s->report : NULL;
+
+        if (!r)
+                return;
+        for (size_t k = 0; k < r->n_anomalies; k++)
+                add_failure(to, m, s, &r->anomalies[k]);
+        /* A node may announce one IP of a Service, and be blocked from announcing the other. */
+        for (size_t k = 0; k < r->n_blocked; k++)
+                if (diagnose_is_ip_conflict(m, &r->blocked[k]))
+                        add_failure(to, m, s, &r->blocked[k]);
+}
+
 static void collect_selftest_failures(struct announced_speakers *to, struct model *m)
 {
         size_t capacity = 0;
 
-        for (size_t i = 0; i < m->tables->n_nodes; i++)
-                capacity += m->speakers[i].report ? m->speakers[i].report->n_anomalies : 0;
-        to->failures = arena_calloc(to->arena, capacity + 1, sizeof(*to->failures));
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                const struct model_speaker *s = &m->speakers[i];
+                const struct nodereport *r = m->speakers[i].report;
 
-                for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++) {
-                        const struct nodereport_address *x = &s->report->anomalies[k];
-
-                        if (diagnose_is_unreliable(m, s, x))
-                                continue;
-                        to->failures[to->n_failures++] = (struct announced_selftest_failure){ x->ip,
-                                x->reason,
-                                bounded_dup(to->arena, x->reason == NODEREPORT_KERNEL ? s->node : x->node),
-                                bounded_dup(to->arena, diagnose_describe_selftest(m, s, x)) };
-                }
+                capacity += r ? r->n_anomalies + r->n_blocked : 0;
         }
+        to->failures = arena_calloc(to->arena, capacity + 1, sizeof(*to->failures));
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                add_failures_of(to, m, &m->speakers[i]);
         if (to->n_failures > 1)
                 qsort(to->failures, to->n_failures, sizeof(*to->failures), by_address);
 }

@@ -241,8 +241,10 @@ bool announced_check_network(struct announced_result *ret, const struct service 
                         *ret = (struct announced_result){ .reason = failure->kind == NODEREPORT_NO_REPLY
                                         ? ANNOUNCED_REASON_NO_REPLY
                                         : ANNOUNCED_REASON_OTHER_REPLY };
-                        announced_append_message(ret, "%s is announced by %s, but %s", s->ingress[i].ip, node,
-                                failure->message);
+                        announced_append_message(ret,
+                                failure->kind == NODEREPORT_CONFLICT ? "%s is not announced by %s, because %s"
+                                                                     : "%s is announced by %s, but %s",
+                                s->ingress[i].ip, node, failure->message);
                         return true;
                 }
         }

@@ -337,6 +337,8 @@ TEST(estimates_speaker_liveness, .rows = ARRAY_LEN(liveness_cases))
         "state " node " {^v^:1,^wrong^:[{^ip^:^" ip "^,^s^:^" what \
         "^,^mac^:^02:00:00:00:00:09^,^if^:^e^,^node^:^" of "^}]}"
 #define KERNEL(node) "state " node " {^v^:1,^wrong^:[{^ip^:^10.0.0.1^,^s^:^kernel^,^if^:^kube-ipvs0^}]}"
+#define BLOCKED(node, ip, what) \
+        "state " node " {^v^:1,^held^:[{^ip^:^" ip "^,^s^:^" what "^,^mac^:^02:00:00:00:00:09^,^if^:^e^}]}"
 #define MAC_9(by) \
         "another host (MAC 02:00:00:00:00:09) uses the IP (IP address conflict, detected by " by \
         "). Give the Service another IP, or change that host's IP. Also exclude the pool from DHCP, or list the IP in the pool annotation metallb.io/reserved-addresses"
@@ -375,6 +377,13 @@ static const struct {
         { "the second address of two",
                 { NODES, SELFTEST_FAILURE("n2", "fd00::1", "silent", "n1"), DUAL_STACK_SVC }, "NobodyAnswers",
                 "fd00::1 is announced by n1, but ARP/NDP probes from n2 get no reply. Check that the nodes share a layer 2 network that does not filter ARP or NDP. If clients are served, set the speaker flag --self-test-interval=0" },
+        { "another host blocks one address of two",
+                { NODES, BLOCKED("n1", "fd00::1", "conflict"), DUAL_STACK_SVC }, "AnotherAnswers",
+                "fd00::1 is not announced by n1, because " MAC_9("n1 on e") },
+        { "the blocked node does not announce the Service",
+                { NODES, BLOCKED("n2", "fd00::1", "conflict"), DUAL_STACK_SVC }, NULL, NULL },
+        { "another node still answers for one address",
+                { NODES, BLOCKED("n1", "fd00::1", "hold"), DUAL_STACK_SVC }, NULL, NULL },
 };
 
 TEST(reports_selftest_failures, .rows = ARRAY_LEN(selftest_cases))
