@@ -156,6 +156,18 @@ static bool retry_after_reset(struct fetch_list *list, const char *path, int cod
         return may_repeat && send_list_request(list->fetch, list, path) == 0;
 }
 
+static void handle_denial(struct fetch_list *list, const char *error)
+{
+        struct snapshot_list *l = &list->fetch->snap->lists[list->kind];
+        /* The user may read the target Service but may not list all Services, so continue without the others. */
+        const bool has_target = list->kind == SNAP_SERVICE && l->n > 0;
+
+        if (has_target)
+                l->partial = true;
+        else if (!retry_in_default_namespace(list))
+                set_list_error(l, SNAP_DENIED, error);
+}
+
 static void on_list(void *ctx, const struct kube_response *res)
 {
         struct fetch_list *list = ctx;
@@ -179,14 +191,9 @@ static void on_list(void *ctx, const struct kube_response *res)
                 return finish(f,
                         err_set(f->e, ERR_DENIED, "the API server at %s rejected the credentials: %s",
                                 kube_server(f->kube), res->error));
-        /* The user may read the target Service but may not list all Services, so continue without the
-         * others. */
-        else if (r == ERR_DENIED && list->kind == SNAP_SERVICE && l->n > 0)
-                l->partial = true;
-        else if (r == ERR_DENIED) {
-                if (!retry_in_default_namespace(list))
-                        set_list_error(l, SNAP_DENIED, res->error);
-        } else if (r == ERR_MISSING)
+        else if (r == ERR_DENIED)
+                handle_denial(list, res->error);
+        else if (r == ERR_MISSING)
                 set_list_error(l, SNAP_NOT_SERVED, res->error);
         else if (r == ERR_MALFORMED) /* The response is probably a proxy's error page or a login page. */
                 return finish(f,
