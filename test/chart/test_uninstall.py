@@ -150,8 +150,8 @@ def test_only_new_objects_of_the_release_pass_an_unreachable_webhook(lab: Lab) -
     lab.wait_for("the API server calls the webhook", lambda: "failed calling webhook" in lab.kubectl(
         "create", "--dry-run=server", *WHERE, "-f", "-", check=False,
         input='{"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": {"name": "a"}}'))
-    for annotations in (None, {"note": "a"}, {owner: "another"}):
-        assert "failed calling webhook" in answer("create", annotations)
+    for foreign in (None, {"note": "a"}, {owner: "another"}):
+        assert "failed calling webhook" in answer("create", foreign)
     assert "created" in answer("create", {owner: "metallb"})
     assert "failed calling webhook" in answer("apply", {owner: "metallb"}, "192.0.2.0/27")
 

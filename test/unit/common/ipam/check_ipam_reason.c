@@ -58,9 +58,10 @@ TEST(formats_each_reason, .rows = ARRAY_LEN(cases))
 
 TEST(cool_down_needs_no_new_range)
 {
-        const struct ipam_rejection_list rejections = {
-                .v = { { IPAM_REMAINDER_RESERVED }, { IPAM_NODE_IP }, { IPAM_IN_REUSE_DELAY } }, .n = 3
-        };
+        const struct ipam_rejection_list rejections = { .v = { { .reason = IPAM_REMAINDER_RESERVED },
+                                                                { .reason = IPAM_NODE_IP },
+                                                                { .reason = IPAM_IN_REUSE_DELAY } },
+                .n = 3 };
 
         ck_assert_str_eq(ipam_rejection_fix(&rejections),
                 "Wait for the cool-down to end, or shorten it with the Helm value controller.reuseDelay");
