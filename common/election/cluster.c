@@ -139,8 +139,7 @@ void cluster_update_l2adv(
                         entry_delete(c, entry, now_ms);
                 return;
         }
-        c->changed |= !old || !inventory_is_same_spec(old, cur) ||
-                !kv_list_equal(&old->annotations, &cur->annotations);
+        c->changed |= !inventory_is_status_update(old, cur);
         if (entry)
                 entry_replace(entry, cur);
         else

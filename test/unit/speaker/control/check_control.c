@@ -23,7 +23,7 @@ static struct fixture {
         const struct control_host *host;
         struct view_slots slots;
         struct buf calls;
-        unsigned n_l2_leaves, n_left;
+        unsigned n_l2_leaves, n_left, n_config_checks;
 } f;
 
 static int stub_open(void *self UNUSED, const struct control_host *host)
@@ -77,6 +77,7 @@ static uint64_t deadline(const void *self UNUSED)
 
 static void check_config(void *self UNUSED, struct buf *errors)
 {
+        f.n_config_checks++;
         buf_adds(errors, "stub error");
 }
 
@@ -190,6 +191,42 @@ TEST(services_are_presented_without_memberlist)
         expect_calls("update 5/3 lost=0 here=2;");
         fake_kube_remove(f.api, SERVICES, "default", "web");
         expect_calls("withdraw serviceDeleted lost=1;");
+}
+
+static const char *const configured[] = { "/apis/metallb.io/v1beta1/namespaces/lb/ipaddresspools",
+        "/apis/metallb.io/v1beta1/namespaces/lb/l2advertisements" };
+
+/* Writes an object that both kinds accept, and returns how often the configuration is then checked. */
+static unsigned count_checks(const char *collection, const char *metadata, unsigned assigned)
+{
+        CLEANUP(buf_fini) struct buf json = BUF_INIT;
+
+        buf_addf(&json,
+                "{\"metadata\":{\"name\":\"x\",\"namespace\":\"lb\",\"uid\":\"u\",%s},"
+                "\"spec\":{\"addresses\":[\"192.0.2.0/24\"]},\"status\":{\"assignedIPv4\":%u}}",
+                metadata, assigned);
+        f.n_config_checks = 0;
+        fake_kube_put(f.api, collection, buf_str(&json));
+        fake_run_for(&f.loop, 500);
+        return f.n_config_checks;
+}
+
+TEST(status_write_rechecks_nothing, .rows = ARRAY_LEN(configured))
+{
+        const char *collection = configured[_i];
+
+        ck_assert_uint_eq(count_checks(collection, "\"generation\":1", 0), 1);
+        buf_reset(&f.calls);
+        ck_assert_uint_eq(count_checks(collection, "\"generation\":1", 1), 0);
+        expect_calls("");
+        ck_assert_uint_eq(count_checks(collection, "\"generation\":2", 1), 1);
+        ck_assert_uint_eq(count_checks(collection,
+                                  "\"generation\":2,\"annotations\":{\"metallb.io/avoid-taints\":\"b\"}", 1),
+                1);
+        f.n_config_checks = 0;
+        fake_kube_remove(f.api, collection, "lb", "x");
+        fake_run_for(&f.loop, 500);
+        ck_assert_uint_eq(f.n_config_checks, 1);
 }
 
 TEST(each_announcer_adds_to_readiness_and_errors)
