@@ -210,18 +210,69 @@ static void keep_deleted(struct bgpconf *conf, const struct bgpconf_input *in, c
         qsort(list->v, n, sizeof(*list->v), by_name);
 }
 
-/* ---- the whole configuration ---- */
+/* ---- the advertisements of each pool ---- */
 
-static bool is_advertised(const struct bgpconf_entries *advs, const struct object *pool)
+static bool selects_any(const struct bgpconf_entry *adv, const struct object *const *pools, size_t n)
 {
-        for (size_t i = 0; i < advs->n; i++) {
-                if (!advs->v[i].active)
-                        continue;
-                if (bgpadv_selects_pool(bgpadv_of(advs->v[i].active), pool))
+        for (size_t i = 0; adv->active && i < n; i++)
+                if (bgpadv_selects_pool(bgpadv_of(adv->active), pools[i]))
                         return true;
-        }
         return false;
 }
+
+/* Adds the entry for the @n @versions of one pool, which may differ in their labels. */
+static void index_pool(struct bgpconf *conf, const struct object *const *versions, size_t n)
+{
+        const struct bgpconf_entries *advs = &conf->lists[BGPCONF_ADVS];
+        CLEANUP(freep) const struct bgpconf_entry **found = xreallocarray(NULL, advs->n + 1, sizeof(*found));
+        size_t n_found = 0;
+
+        for (size_t i = 0; i < advs->n; i++)
+                if (selects_any(&advs->v[i], versions, n))
+                        found[n_found++] = &advs->v[i];
+        conf->pool_advs[conf->n_pool_advs++] = (struct bgpconf_pool_advs){ versions[0]->name,
+                copy_array(conf->arena, found, n_found, sizeof(*found)), n_found };
+}
+
+static void index_pools(struct bgpconf *conf)
+{
+        const size_t n = conf->n_pools;
+        const struct object **pools = copy_array(conf->arena, conf->pools, n, sizeof(*pools));
+
+        object_sort_by_name(pools, n);
+        conf->pool_advs = arena_calloc(conf->arena, n, sizeof(*conf->pool_advs));
+        for (size_t first = 0, end = 0; first < n; first = end) {
+                while (end < n && strcmp(pools[end]->name, pools[first]->name) == 0)
+                        end++;
+                index_pool(conf, &pools[first], end - first);
+        }
+}
+
+static int compare_pool_name(const void *name, const void *entry)
+{
+        return strcmp(name, ((const struct bgpconf_pool_advs *)entry)->pool);
+}
+
+const struct bgpconf_pool_advs *bgpconf_advs_of(const struct bgpconf *conf, const char *pool)
+{
+        const struct bgpconf_pool_advs *found =
+                bsearch(pool, conf->pool_advs, conf->n_pool_advs, sizeof(*found), compare_pool_name);
+
+        assert(found);
+        return found;
+}
+
+static bool is_advertised(const struct bgpconf *conf, const struct object *pool)
+{
+        const struct bgpconf_pool_advs *advs = bgpconf_advs_of(conf, pool->name);
+
+        for (size_t i = 0; i < advs->n; i++)
+                if (selects_any(advs->v[i], &pool, 1))
+                        return true;
+        return false;
+}
+
+/* ---- the whole configuration ---- */
 
 static void find_dependencies(struct bgpconf *conf)
 {
@@ -263,10 +314,11 @@ struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf
         conf->n_pools = n_pools;
         conf->n_refs = arena_calloc(a, 1, sizeof(*conf->n_refs));
         bgpconf_ref(conf);
-        for (size_t i = 0; i < n_pools; i++) {
+        for (size_t i = 0; i < n_pools; i++)
                 conf->pools[i] = object_ref(*in->inventory->pools[i].object);
-                conf->advertised[i] = is_advertised(&conf->lists[BGPCONF_ADVS], conf->pools[i]);
-        }
+        index_pools(conf);
+        for (size_t i = 0; i < n_pools; i++)
+                conf->advertised[i] = is_advertised(conf, conf->pools[i]);
         return conf;
 }
 

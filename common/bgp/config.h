@@ -89,6 +89,12 @@ struct bgpconf_entries {
         size_t n;
 };
 
+struct bgpconf_pool_advs { /* The BGPAdvertisements in effect that select some version of one pool. */
+        const char *pool;
+        const struct bgpconf_entry **v; /* Sorted by name. */
+        size_t n;
+};
+
 struct bgpconf {
         struct arena *arena;
         struct bgpconf_entries lists[BGPCONF_N_KINDS];
@@ -96,6 +102,8 @@ struct bgpconf {
         size_t n_pools;
         /* For eligibility_pool_of(): whether a BGPAdvertisement in effect selects each entry of inventory->pools. */
         bool *advertised;
+        struct bgpconf_pool_advs *pool_advs; /* Sorted by the name of the pool. */
+        size_t n_pool_advs;
         bool reads_node_state; /* An object in effect depends on what inventory_state_version() counts. */
         uint64_t deadline_ms; /* When the next deletion takes effect, or UINT64_MAX. */
         size_t *n_refs; /* Outside the struct, so that a reader can hold a reference. */
@@ -111,5 +119,7 @@ DEFINE_CLEANUP(struct bgpconf, bgpconf_unref);
 /* Returns NULL if there is no such object, or if @conf is NULL. */
 const struct bgpconf_entry *bgpconf_find(
         const struct bgpconf *conf, enum bgpconf_kind kind, const char *name);
+/* @pool must be the name of one of conf->pools. */
+const struct bgpconf_pool_advs *bgpconf_advs_of(const struct bgpconf *conf, const char *pool);
 /* True if the version in effect has the latest spec. An object that it names may still be missing. */
 bool bgpconf_is_in_effect(const struct bgpconf_entry *entry);

@@ -6,12 +6,13 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/array.h"
 #include "common/bgp/internal.h"
 #include "common/eligibility/eligibility.h"
 
 static void append(struct bgpconf_offer_list *list, const struct bgpconf_offer *offer)
 {
-        list->v = xreallocarray(list->v, list->n + 1, sizeof(*list->v));
+        ARRAY_RESERVE(list->v, list->cap, list->n + 1);
         list->v[list->n++] = *offer;
 }
 
@@ -105,26 +106,46 @@ static uint64_t withheld_peers(const struct bgpconf_offers *offers, const struct
         return peers;
 }
 
+/* Entries are sorted by name, so their addresses have the order of the offers. */
+static int compare_adv(const void *adv, const void *offer)
+{
+        const void *other = ((const struct bgpconf_offer *)offer)->adv;
+
+        return (adv > other) - (adv < other);
+}
+
+static void offer_to_open_peers(struct bgpconf_offer offer, uint64_t closed,
+        void (*fn)(void *ctx, const struct bgpconf_offer *offer), void *ctx)
+{
+        /* An offer without any peer is passed on, so that the lack of a peer can be named as the cause. */
+        const bool is_closed = offer.peers != 0 && (offer.peers & ~closed) == 0;
+
+        if (is_closed)
+                return;
+        offer.recipients = offer.peers &= ~closed;
+        fn(ctx, &offer);
+}
+
 void bgpconf_offers_each(const struct bgpconf_offers *offers, const struct object *pool,
         void (*fn)(void *ctx, const struct bgpconf_offer *offer), void *ctx)
 {
-        const struct bgpconf_offer_list kept = kept_for(offers, pool);
+        const struct bgpconf_offer_list kept = kept_for(offers, pool), *current = &offers->current;
+        const struct bgpconf_pool_advs *advs =
+                current->n > 0 ? bgpconf_advs_of(offers->conf, pool->name) : NULL;
         uint64_t closed = withheld_peers(offers, pool);
 
         for (size_t i = 0; i < kept.n; i++) {
                 closed |= kept.v[i].peers;
                 fn(ctx, &kept.v[i]);
         }
-        for (size_t i = 0; i < offers->current.n; i++) {
-                struct bgpconf_offer offer = offers->current.v[i];
-                /* An offer without any peer is passed on, so that the lack of a peer can be named as the cause. */
-                const bool is_closed = offer.peers != 0 && (offer.peers & ~closed) == 0;
+        for (size_t i = 0; advs && i < advs->n; i++) {
+                const struct bgpconf_offer *offer =
+                        bsearch(advs->v[i], current->v, current->n, sizeof(*offer), compare_adv);
 
-                if (is_closed)
+                if (!offer)
                         continue;
-                offer.recipients = offer.peers &= ~closed;
-                if (bgpadv_selects_pool(bgpadv_of(offer.adv->active), pool))
-                        fn(ctx, &offer);
+                if (bgpadv_selects_pool(bgpadv_of(offer->adv->active), pool))
+                        offer_to_open_peers(*offer, closed, fn, ctx);
         }
 }
 

@@ -25,7 +25,7 @@ struct bgpconf_offer { /* One advertisement on one node. */
 
 struct bgpconf_offer_list {
         struct bgpconf_offer *v;
-        size_t n;
+        size_t n, cap;
 };
 
 struct bgpconf_held_pool { /* A pool that keeps earlier offers. Each holds a reference to its origin. */
@@ -51,6 +51,7 @@ void bgpconf_offers_keep(struct bgpconf_offers *offers, const struct bgpconf_off
         const struct inventory_node *node);
 void bgpconf_offers_fini(struct bgpconf_offers *offers); /* Idempotent. */
 
+/* @pool is a version of one of the pools of the configuration. */
 void bgpconf_offers_each(const struct bgpconf_offers *offers, const struct object *pool,
         void (*fn)(void *ctx, const struct bgpconf_offer *offer), void *ctx);
 /* True if the invalid advertisement @adv keeps the valid ones from peers that had none. */
