@@ -42,7 +42,6 @@
 #include <time.h>
 
 #include "common/api/field_mask.h"
-#include "common/api/order.h"
 #include "common/base/alloc.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
@@ -962,12 +961,10 @@ const struct object **informer_list(const struct informer *inf, size_t *ret_n)
         return v;
 }
 
-const struct object **informer_list_by_name(const struct informer *inf, size_t *ret_n)
+const struct object **informer_by_name(const struct informer *inf, size_t *ret_n)
 {
-        const struct object **v = informer_list(inf, ret_n);
-
-        object_sort_by_name(v, *ret_n);
-        return v;
+        *ret_n = inf ? informer_count(inf) : 0;
+        return inf ? store_by_name(inf->store) : NULL;
 }
 
 void informer_get_stats(const struct informer *inf, struct informer_stats *ret)

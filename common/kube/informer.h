@@ -103,8 +103,8 @@ int informer_each(const struct informer *inf, int (*fn)(void *ctx, const struct 
 /* Returns an array of the cached objects in unspecified order. The caller frees the array but not the
  * objects. The array is empty if @inf is NULL. */
 const struct object **informer_list(const struct informer *inf, size_t *ret_n) MUST_CHECK;
-/* Like informer_list(), sorted by name. */
-const struct object **informer_list_by_name(const struct informer *inf, size_t *ret_n) MUST_CHECK;
+/* Like informer_list(), but sorted by name, and the array is borrowed like its objects. It is NULL if @inf is. */
+const struct object **informer_by_name(const struct informer *inf, size_t *ret_n) MUST_CHECK;
 
 struct informer_stats {
         uint64_t lists, watches, events, bad_objects, errors;

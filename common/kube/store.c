@@ -24,6 +24,7 @@ struct store {
         size_t n; /* Number of objects; at most three quarters of n_slots. */
         size_t sweep_index; /* Slot at which store_sweep() continues. */
         uint32_t generation;
+        const struct object **by_name; /* The result of store_by_name(); NULL if it must be sorted again. */
 };
 
 static uint32_t hash_of(const char *ns, const char *name)
@@ -43,6 +44,7 @@ struct store *store_free(struct store *s)
         for (size_t i = 0; i < s->n_slots; i++)
                 (void)object_free(s->slots[i].o);
         free(s->slots);
+        free(s->by_name);
         free(s);
         return NULL;
 }
@@ -96,13 +98,50 @@ static void make_room(struct store *s)
         s->n_slots = n_slots;
 }
 
+static int compare_keys(const void *a, const void *b)
+{
+        const struct object *x = *(const struct object *const *)a, *y = *(const struct object *const *)b;
+        const int c = strcmp(x->name, y->name);
+
+        return c != 0 ? c : strcmp(x->ns, y->ns);
+}
+
+const struct object **store_by_name(struct store *s)
+{
+        size_t n = 0;
+
+        if (s->by_name)
+                return s->by_name;
+        s->by_name = xcalloc(s->n + 1, sizeof(const struct object *));
+        for (size_t i = 0; i < s->n_slots; i++)
+                if (s->slots[i].o)
+                        s->by_name[n++] = s->slots[i].o;
+        qsort(s->by_name, n, sizeof(const struct object *), compare_keys);
+        return s->by_name;
+}
+
+/* Most changes are new versions of an object, which leave the order as it is. */
+static void replace_in_order(struct store *s, const struct object *o)
+{
+        const struct object **at;
+
+        if (!s->by_name)
+                return;
+        at = bsearch(&o, s->by_name, s->n, sizeof(const struct object *), compare_keys);
+        assert(at);
+        *at = o;
+}
+
 struct object *store_put(struct store *s, struct object *o)
 {
         uint32_t hash = hash_of(o->ns, o->name);
         struct store_slot *e = probe_slot(s, o->ns, o->name, hash);
         struct object *old = e ? e->o : NULL;
 
-        if (!old) {
+        if (old) {
+                replace_in_order(s, o);
+        } else {
+                free(TAKE(s->by_name));
                 make_room(s);
                 e = probe_slot(s, o->ns, o->name, hash);
                 s->n++;
@@ -133,6 +172,7 @@ static struct object *remove_slot(struct store *s, struct store_slot *e)
                 hole = at;
         }
         s->slots[hole].o = NULL;
+        free(TAKE(s->by_name));
         s->n--;
         return o;
 }

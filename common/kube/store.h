@@ -22,6 +22,8 @@ const struct object *store_get(const struct store *s, const char *ns, const char
 struct object *store_remove(struct store *s, const char *ns, const char *name);
 size_t store_count(const struct store *s);
 int store_each(const struct store *s, int (*fn)(void *ctx, const struct object *o), void *ctx);
+/* Returns all objects, sorted by name. The array belongs to the store, and is valid until that changes. */
+const struct object **store_by_name(struct store *s);
 
 /* Marks all objects as not seen. Call this when a list starts. */
 void store_begin_list(struct store *s);

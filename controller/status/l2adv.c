@@ -39,14 +39,10 @@ struct l2adv_status {
 
 void l2adv_status_end_batch(struct l2adv_status *s)
 {
-        free(s->snapshot.pools);
-        free(s->snapshot.l2advs);
-        free(s->snapshot.bgpadvs);
-        free(s->snapshot.nodes);
         s->snapshot = (struct diagnose_l2adv_input){ .pools = NULL };
 }
 
-/* Returns the snapshot of the current batch, which is built and sorted on first use. */
+/* Returns the snapshot of the current batch, which is built on first use. */
 static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
 {
         const struct informer *nodes = s->conf.nodes(s->conf.ctx);
@@ -59,12 +55,12 @@ static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
         snapshot->speakers_disabled = s->conf.speakers_disabled;
         snapshot->speakers = s->conf.speakers(s->conf.ctx);
         s->speakers_pending = !snapshot->speakers && s->conf.speakers_pending(s->conf.ctx);
-        snapshot->pools = informer_list_by_name(s->conf.pools, &snapshot->n_pools);
-        snapshot->l2advs = informer_list_by_name(s->conf.l2advs(s->conf.ctx), &snapshot->n_l2advs);
+        snapshot->pools = informer_by_name(s->conf.pools, &snapshot->n_pools);
+        snapshot->l2advs = informer_by_name(s->conf.l2advs(s->conf.ctx), &snapshot->n_l2advs);
         snapshot->bgpadvs =
-                informer_list_by_name(bgp_cache_informer(s->conf.bgp, BGPCONF_ADVS), &snapshot->n_bgpadvs);
+                informer_by_name(bgp_cache_informer(s->conf.bgp, BGPCONF_ADVS), &snapshot->n_bgpadvs);
         snapshot->has_bgp_peers = peers && informer_count(peers) > 0;
-        snapshot->nodes = informer_list_by_name(nodes, &snapshot->n_nodes);
+        snapshot->nodes = informer_by_name(nodes, &snapshot->n_nodes);
         return snapshot;
 }
 
@@ -249,7 +245,8 @@ static bool build_patch(void *ctx, const struct object *o, bool extended, struct
 
 void l2adv_status_enqueue(struct l2adv_status *s, const char *name, bool desired_changed)
 {
-        forget_deleted(s);
+        if (desired_changed)
+                forget_deleted(s);
         cr_sync_enqueue(s->sync, name, desired_changed);
 }
 

@@ -71,8 +71,8 @@ void l2adv_errors_check(
         struct l2adv_errors_logged **state, const struct informer *pools, const struct informer *l2advs)
 {
         size_t n_pools, n_l2advs;
-        CLEANUP(freep) const struct object **p = informer_list_by_name(pools, &n_pools);
-        CLEANUP(freep) const struct object **a = informer_list_by_name(l2advs, &n_l2advs);
+        const struct object **p = informer_by_name(pools, &n_pools);
+        const struct object **a = informer_by_name(l2advs, &n_l2advs);
         const struct diagnose_l2adv_input cluster = {
                 .pools = p, .n_pools = n_pools, .l2advs = a, .n_l2advs = n_l2advs, .nodes_known = false
         };

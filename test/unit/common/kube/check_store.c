@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/kube/store.h"
 #include "test/lib/unit.h"
 
@@ -28,6 +29,36 @@ static void put(struct store *s, const char *ns, const char *name, const char *r
 
         *ret_replaced = old != NULL;
         (void)object_free(old);
+}
+
+static void expect_order(struct store *s, const char *want)
+{
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        const struct object **v = store_by_name(s);
+
+        for (size_t i = 0; i < store_count(s); i++)
+                buf_addf(&text, "%s%s ", v[i]->name, v[i]->resource_version);
+        ck_assert_str_eq(buf_str(&text), want);
+}
+
+TEST(new_version_needs_no_sorting)
+{
+        CLEANUP(store_freep) struct store *s = store_new();
+        const struct object **sorted;
+        bool replaced;
+
+        expect_order(s, "");
+        put(s, "x", "c", "1", &replaced);
+        put(s, "y", "a", "2", &replaced);
+        put(s, "x", "a", "3", &replaced);
+        sorted = store_by_name(s);
+        put(s, "x", "a", "4", &replaced);
+        ck_assert_str_eq(sorted[0]->resource_version, "4");
+        expect_order(s, "a4 a2 c1 ");
+        put(s, "x", "b", "5", &replaced);
+        expect_order(s, "a4 a2 b5 c1 ");
+        (void)object_free(store_remove(s, "y", "a"));
+        expect_order(s, "a4 b5 c1 ");
 }
 
 TEST(finds_by_namespace_and_name)
