@@ -152,6 +152,9 @@ bool ipam_pool_get(const struct ipam *m, const char *name, struct ipam_pool_info
 bool ipam_pool_allows_namespace(
         const struct ipam *m, const char *name, const char *ns, const struct kv_list *labels);
 
+/* Calls @fn for each pool that is new or may have changed since an earlier call returned @since; 0 stands for all pools. */
+uint64_t ipam_each_changed_pool(const struct ipam *m, uint64_t since,
+        void (*fn)(void *ctx, const struct ipam_pool_info *info), void *ctx);
 /* Calls @fn for each pool that Services wait for: they accept any of its addresses of some family, and none of their
  * pools has a free one. A pool may be passed more than once. */
 void ipam_each_awaited_pool(const struct ipam *m, void (*fn)(void *ctx, const char *pool), void *ctx);

@@ -188,6 +188,20 @@ bool ipam_uses_namespace_selectors(const struct ipam *m)
         return false;
 }
 
+uint64_t ipam_each_changed_pool(const struct ipam *m, uint64_t since,
+        void (*fn)(void *ctx, const struct ipam_pool_info *info), void *ctx)
+{
+        struct ipam_pool_info info;
+
+        for (size_t i = 0; m->version > since && i < m->n_pools; i++) {
+                if (m->by_name[i]->version <= since)
+                        continue;
+                pool_info(m->by_name[i], &info);
+                fn(ctx, &info);
+        }
+        return m->version;
+}
+
 bool ipam_pool_at(const struct ipam *m, size_t i, struct ipam_pool_info *ret)
 {
         if (i >= m->n_pools)

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
@@ -20,8 +21,7 @@ enum pool_gauge { TOTAL, TOTAL4, TOTAL6, USED, USED4, USED6, SERVICES, RESERVED,
 struct pool_status_entry {
         struct tree_node node;
         struct pool_status *p;
-        uint64_t version; /* ipam_pool_info.version when the pool was last read; UINT64_MAX if never. */
-        bool seen; /* Used by pool_status_update(): the pool still exists in the allocator. */
+        LIST_ENTRY(pool_status_entry) awaited_link;
         bool is_awaited; /* A Service waits for a free address of the pool. */
         bool invalid;
         bool has_selectors; /* The pool is restricted to certain namespaces or Services. */
@@ -36,9 +36,10 @@ struct pool_status {
         struct tree entries; /* Ordered by pool name. */
         struct metrics_family *families[N_GAUGES];
         struct series *stale; /* The config_stale gauge: 1 while any pool is invalid. */
-        /* on_errors_changed() has been called. The first update always calls it, even if there are no
-         * pools. */
-        bool notified_once;
+        LIST_HEAD(, pool_status_entry) awaited;
+        size_t n_invalid;
+        uint64_t version; /* For ipam_each_changed_pool(). */
+        bool errors_changed; /* on_errors_changed() is due. The first update calls it even if there are no pools. */
         struct closer closer;
 };
 
@@ -193,20 +194,26 @@ static void set_gauges(struct pool_status_entry *entry, const struct ipam_pool_i
 
 static void mark_awaited(void *ctx, const char *name)
 {
-        struct pool_status_entry *entry = entry_find(ctx, name);
+        struct pool_status *p = ctx;
+        struct pool_status_entry *entry = entry_find(p, name);
 
         assert(entry);
+        if (entry->is_awaited)
+                return;
         entry->is_awaited = true;
+        LIST_INSERT_HEAD(&p->awaited, entry, awaited_link);
+        series_set(entry->gauges[AWAITED], 1);
 }
 
-/* A pool's version does not change when a Service starts or stops waiting, so this looks at all pools. */
-static void update_awaited(struct pool_status *p)
+static void clear_awaited(struct pool_status *p)
 {
-        TREE_FOREACH (n, &p->entries)
-                entry_of(n)->is_awaited = false;
-        ipam_each_awaited_pool(p->conf.ipam, mark_awaited, p);
-        TREE_FOREACH (n, &p->entries)
-                series_set(entry_of(n)->gauges[AWAITED], entry_of(n)->is_awaited);
+        struct pool_status_entry *entry;
+
+        LIST_FOREACH (entry, &p->awaited, awaited_link) {
+                entry->is_awaited = false;
+                series_set(entry->gauges[AWAITED], 0);
+        }
+        LIST_INIT(&p->awaited);
 }
 
 /* Logs a pool's error once and records an event. The event is skipped if the pool's condition already shows
@@ -248,7 +255,6 @@ static struct pool_status_entry *entry_new(struct pool_status *p, const char *na
 
         memcpy(entry->name, name, n);
         entry->p = p;
-        entry->version = UINT64_MAX;
         for (size_t i = 0; i < N_GAUGES; i++)
                 entry->gauges[i] = metrics_with(p->families[i], name);
         /* Cannot fail: the name is not in the tree. */
@@ -264,46 +270,48 @@ static void entry_free(struct pool_status_entry *entry)
         free(entry);
 }
 
-void pool_status_update(struct pool_status *p)
+static void update_entry(void *ctx, const struct ipam_pool_info *info)
 {
-        size_t n = ipam_n_pools(p->conf.ipam);
-        bool errors_changed = !p->notified_once, any_invalid = false;
+        struct pool_status *p = ctx;
+        struct pool_status_entry *known = entry_find(p, info->name),
+                                 *entry = known ? known : entry_new(p, info->name);
+
+        p->errors_changed |= !known || entry->invalid || info->error;
+        p->n_invalid -= entry->invalid;
+        entry->invalid = info->error != NULL;
+        p->n_invalid += entry->invalid;
+        set_gauges(entry, info);
+        report_error(entry, info);
+        cr_sync_enqueue(p->sync, entry->name, true);
+}
+
+static void remove_deleted(struct pool_status *p)
+{
         struct ipam_pool_info info;
-        struct tree_node *at, *next;
 
-        TREE_FOREACH (t, &p->entries)
-                entry_of(t)->seen = false;
-        for (size_t i = 0; i < n && ipam_pool_at(p->conf.ipam, i, &info); i++) {
-                struct pool_status_entry *entry = entry_find(p, info.name);
-
-                if (!entry)
-                        entry = entry_new(p, info.name);
-                entry->seen = true;
-                any_invalid = any_invalid || info.error;
-                if (entry->version == info.version)
-                        continue;
-                errors_changed =
-                        errors_changed || entry->version == UINT64_MAX || entry->logged_error || info.error;
-                entry->version = info.version;
-                entry->invalid = info.error != NULL;
-                set_gauges(entry, &info);
-                report_error(entry, &info);
-                cr_sync_enqueue(p->sync, entry->name, true);
-        }
-        for (at = tree_first(&p->entries); at; at = next) {
+        for (struct tree_node *at = tree_first(&p->entries), *next; p->entries.n > ipam_n_pools(p->conf.ipam);
+                at = next) {
                 next = tree_next(at);
-                if (entry_of(at)->seen)
+                if (ipam_pool_get(p->conf.ipam, entry_of(at)->name, &info))
                         continue;
-                errors_changed = errors_changed || entry_of(at)->invalid;
+                p->errors_changed |= entry_of(at)->invalid;
+                p->n_invalid -= entry_of(at)->invalid;
                 tree_remove(&p->entries, at);
                 entry_free(entry_of(at));
         }
-        assert(p->entries.n == n);
-        update_awaited(p);
-        series_set(p->stale, any_invalid);
-        p->notified_once = true;
-        if (errors_changed)
-                p->conf.on_errors_changed(p->conf.ctx);
+}
+
+void pool_status_update(struct pool_status *p)
+{
+        clear_awaited(p); /* A pool does not count as changed when a Service starts or stops waiting. */
+        p->version = ipam_each_changed_pool(p->conf.ipam, p->version, update_entry, p);
+        remove_deleted(p);
+        ipam_each_awaited_pool(p->conf.ipam, mark_awaited, p);
+        series_set(p->stale, p->n_invalid > 0);
+        if (!p->errors_changed)
+                return;
+        p->errors_changed = false;
+        p->conf.on_errors_changed(p->conf.ctx);
 }
 
 void pool_status_enqueue(struct pool_status *p, const char *name, bool desired_changed)
@@ -380,6 +388,7 @@ struct pool_status *pool_status_new(const struct pool_status_conf *conf)
 
         p->sync = cr_sync_new(&sync_conf);
         p->conf = *conf;
+        p->errors_changed = true;
         closer_init(&p->closer, destroy, p);
         register_metrics(p, kube_metrics(conf->kube));
         return p;

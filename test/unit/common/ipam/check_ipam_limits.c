@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+#include "common/base/buf.h"
 #include "test/lib/ipam/audit.h"
 #include "test/lib/ipam/fixture.h"
 #include "test/lib/kube/objects.h"
@@ -37,6 +39,29 @@ static int allocate_plain(struct ipam *m, size_t i)
 
         fill_request(&q, key, i);
         return ipam_allocate(m, &q, 0, NULL);
+}
+
+static void add_changed(void *names, const struct ipam_pool_info *info)
+{
+        buf_addf(names, "%s ", info->name);
+}
+
+TEST(only_a_changed_pool_is_read_again)
+{
+        CLEANUP(freep) struct ipam_fixture *w = calloc(1, sizeof(*w));
+        CLEANUP(buf_fini) struct buf names = BUF_INIT;
+        uint64_t version;
+
+        ipam_fixture_init(w, 0);
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/24"));
+        ck_assert(ipam_fixture_exec(w, "pool b 10.0.1.0/24"));
+        version = ipam_each_changed_pool(w->m, 0, add_changed, &names);
+        ck_assert_uint_eq(ipam_each_changed_pool(w->m, version, add_changed, &names), version);
+        ck_assert_str_eq(buf_str(&names), "a b ");
+        ck_assert_int_eq(allocate_plain(w->m, 0), 0);
+        ck_assert_uint_gt(ipam_each_changed_pool(w->m, version, add_changed, &names), version);
+        ck_assert_str_eq(buf_str(&names), "a b a ");
+        ipam_fixture_fini(w);
 }
 
 TEST(fills_a_slash_16_pool)
