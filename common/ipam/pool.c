@@ -174,6 +174,8 @@ size_t ipam_n_pools(const struct ipam *m)
 
 bool ipam_covers(const struct ipam *m, const struct ip *ip)
 {
+        if (ipam_range_at(m, ip)) /* Only the ranges of valid pools have an index. */
+                return true;
         for (size_t i = 0; i < m->n_pools; i++)
                 if (covers_now_or_when_valid(m->by_name[i], ip))
                         return true;
