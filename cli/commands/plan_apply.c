@@ -17,7 +17,8 @@
 #include "common/election/spread_group.h"
 #include "common/ipam/overlap.h"
 
-#define NOTE_MAX 1280
+#define NOTE_MAX           1280
+#define POOL_ADDRESSES_MAX 100000 /* The limit of the CRD. */
 
 static const enum snapshot_kind applied_kinds[] = { SNAP_POOL, SNAP_L2ADV, SNAP_COMMUNITY, SNAP_BFDPROFILE,
         SNAP_BGPADV, SNAP_BGPPEER };
@@ -274,11 +275,20 @@ static void set_server_metadata(
         writable->generation = old ? old->generation + 1 : 1;
 }
 
-static const char *error_of(const struct object *o, enum snapshot_kind kind)
+static const char *error_of_pool(struct arena *a, const struct pool *p)
+{
+        if (p->addresses.n <= POOL_ADDRESSES_MAX)
+                return pool_config_error(p);
+        return bounded_printf(a,
+                "spec.addresses has %zu entries, but the limit is %d. Join them into ranges, or use several pools",
+                p->addresses.n, POOL_ADDRESSES_MAX);
+}
+
+static const char *error_of(struct arena *a, const struct object *o, enum snapshot_kind kind)
 {
         if (snapshot_kind_is_bgp(kind)) /* plan_bgp_validate() checks these. */
                 return NULL;
-        return kind == SNAP_POOL ? pool_config_error(pool_of(o)) : l2adv_config_error(l2adv_of(o));
+        return kind == SNAP_POOL ? error_of_pool(a, pool_of(o)) : l2adv_config_error(l2adv_of(o));
 }
 
 static int apply_one(
@@ -288,6 +298,7 @@ static int apply_one(
         const struct object *o = files->v[i];
         const char *name = snapshot_types[kind].api->kind;
         struct plan_apply_name *entry = find_name(apply, kind, o->name);
+        const char *error = error_of(apply->arena, o, kind);
         size_t at = entry->at;
         int r = 0;
 
@@ -300,8 +311,8 @@ static int apply_one(
                 return err_set(e, -EINVAL,
                         "%s %s would be rejected: it must be in namespace %s, where MetalLB runs, not in %s",
                         name, o->name, apply->current->ns, o->ns);
-        if (error_of(o, kind))
-                return err_set(e, -EINVAL, "%s %s would be rejected: %s", name, o->name, error_of(o, kind));
+        if (error)
+                return err_set(e, -EINVAL, "%s %s would be rejected: %s", name, o->name, error);
         set_server_metadata(apply, o, at == SIZE_MAX ? NULL : l->v[at], files->n - i);
         if (kind == SNAP_POOL)
                 r = validate_overlap(apply, l, pool_of(o), at, e);

@@ -40,10 +40,33 @@ static void check_node_values(struct diagnose_bgp_problems *l, const struct bgpp
                         bounded_printf(m->arena, "on %s: %s", diagnose_names_text(&nodes), cause));
 }
 
+static bool is_excess(const struct bgpconf_node *node, const struct bgppeer *peer)
+{
+        for (size_t i = 0; i < node->n_excess; i++)
+                if (node->peers[node->n_peers + i]->latest == &peer->meta)
+                        return true;
+        return false;
+}
+
+static void check_limit(struct diagnose_bgp_problems *l, const struct bgppeer *peer)
+{
+        struct model *m = l->model;
+        struct diagnose_name_list nodes = { .model = m };
+
+        for (size_t node = 0; node < m->tables->n_nodes; node++)
+                if (is_excess(&m->bgp.nodes[node], peer))
+                        diagnose_add_name(&nodes, m->speakers[node].node);
+        if (nodes.n > 0)
+                warn(l, BGPCONF_PEERS, &peer->meta,
+                        bounded_printf(m->arena, "on %s: " BGPCONF_EXCESS_PEER_FORMAT,
+                                diagnose_names_text(&nodes), BGPCONF_NODE_PEERS_MAX));
+}
+
 static void check_peer(struct diagnose_bgp_problems *l, const struct bgppeer *peer)
 {
         check_node_selectors(l, BGPCONF_PEERS, &peer->meta, &peer->node_selectors);
         check_node_values(l, peer);
+        check_limit(l, peer);
         if (!l->model->bgp.advs_known)
                 return;
         SNAPSHOT_FOREACH (o, l->model->snap, SNAP_BGPADV) {

@@ -154,9 +154,8 @@ static void select_ignored_peers(
         for (size_t i = 0; i < node->n_excess; i++) {
                 struct bgp_peer *p = select_peer(ps, node->peers[node->n_peers + i]);
 
-                (void)err_set(&p->state.refusal, ERR_FULL,
-                        "the node has reached its limit of %d BGPPeers; narrow their nodeSelectors",
-                        BGPCONF_NODE_PEERS_MAX);
+                (void)err_set(
+                        &p->state.refusal, ERR_FULL, BGPCONF_EXCESS_PEER_FORMAT, BGPCONF_NODE_PEERS_MAX);
                 set_session(p, NULL);
         }
         for (size_t i = 0; i < node->n_lacking_peers; i++) {

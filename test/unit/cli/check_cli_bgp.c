@@ -241,6 +241,22 @@ TEST(commands_show_bgp, .rows = ARRAY_LEN(outputs))
         ck_assert_msg(!outputs[_i].lacks || !strstr(buf_str(&text), outputs[_i].lacks), "%s", buf_str(&text));
 }
 
+TEST(check_warns_about_a_peer_beyond_the_limit)
+{
+        CLEANUP(buf_fini) struct buf text = BUF_INIT, peers = BUF_INIT;
+        struct snapshot s;
+
+        for (unsigned i = 0; i < BGPCONF_NODE_PEERS_MAX; i++) /* The fixture has one more. */
+                buf_addf(&peers,
+                        "---\napiVersion: metallb.io/v1beta2\nkind: BGPPeer\n" INSTALL_META(
+                                "s%02u") "spec: {myASN: 1, peerASN: 2, peerAddress: 10.0.1.%u}\n",
+                        i, i + 1);
+        bgp_fixture_build(&s, buf_str(&peers));
+        (void)run(&text, &s, CHECK, CLI_FORMAT_TEXT);
+        ck_assert_msg(strstr(buf_str(&text), "BGPPeer s63: on n1, n2: the node has reached its limit of 64"),
+                "%s", buf_str(&text));
+}
+
 static const enum snapshot_kind denied[] = { SNAP_BGPADV, SNAP_BGPPEER, SNAP_BGPSTATUS, SNAP_COMMUNITY,
         SNAP_CONFSTATE };
 

@@ -279,4 +279,29 @@ TEST(plan_is_linear_up_to_its_limit, .timeout_s = 120)
         ck_assert_msg(strstr(e.text, "at most 10000"), "%s", e.text);
 }
 
+TEST(plan_has_the_crds_limit_of_addresses, .rows = 2, .timeout_s = 120)
+{
+        CLEANUP(buf_fini) struct buf out = BUF_INIT, text = BUF_INIT;
+        CLEANUP(json_deletep) cJSON *json = NULL;
+        struct snapshot s, files = SNAPSHOT_INIT;
+        struct err e = { "" };
+
+        buf_adds(&text,
+                "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"IPAddressPool\",\"metadata\":{\"name\":\"many\"},\"spec\":{\"addresses\":[");
+        for (unsigned i = 0; i < 100000 + (unsigned)_i; i++)
+                buf_addf(&text, "%s\"11.%u.%u.%u/32\"", i > 0 ? "," : "", i >> 16, i >> 8 & 255, i & 255);
+        buf_adds(&text, "]}}");
+        ck_assert_int_eq(json_parse(&json, text.p, text.len), 0);
+        ck_assert_int_eq(snapshot_add_json(&files, json, NULL), 0);
+        fixture_build(&s, "");
+        ck_assert_int_eq(
+                cli_cmd_plan(&(struct cli_output){ .buf = &out }, &s, &files, false, CLI_FORMAT_TEXT, &e),
+                _i ? -EINVAL : 0);
+        snapshot_fini(&files);
+        ck_assert_str_eq(e.text,
+                _i ? "IPAddressPool many would be rejected: spec.addresses has 100001 entries, but the limit is 100000. Join them into ranges, or use several pools"
+                   : "");
+        snapshot_fini(&s);
+}
+
 UNIT_MAIN();

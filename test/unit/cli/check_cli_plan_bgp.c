@@ -74,6 +74,26 @@ TEST(plan_reports_routes_and_sessions, .rows = ARRAY_LEN(plans))
                 r == plans[_i].code && strstr(buf_str(&text), plans[_i].text), "%d: %s", r, buf_str(&text));
 }
 
+TEST(plan_warns_about_a_peer_beyond_the_limit, .rows = 2)
+{
+        CLEANUP(buf_fini) struct buf text = BUF_INIT, peers = BUF_INIT;
+        struct snapshot s;
+
+        for (unsigned i = 0; i < BGPCONF_NODE_PEERS_MAX - 1 + (unsigned)_i;
+                i++) /* The fixture has one more. */
+                buf_addf(&peers,
+                        "---\napiVersion: metallb.io/v1beta2\nkind: BGPPeer\n" INSTALL_META(
+                                "s%02u") "spec: {myASN: 1, peerASN: 2, peerAddress: 10.0.1.%u}\n",
+                        i, i + 1);
+        bgp_fixture_build(&s, "");
+        ck_assert_int_eq(run_plan(&text, &s, buf_str(&peers), false, CLI_FORMAT_TEXT), CLI_EXIT_FINDINGS);
+        ck_assert_int_eq(strstr(buf_str(&text), "limit") != NULL, _i);
+        ck_assert_int_eq(
+                strstr(buf_str(&text),
+                        "warning: BGPPeer s63: on n1, n2: the node has reached its limit of 64") != NULL,
+                _i);
+}
+
 TEST(document_lists_sessions)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
