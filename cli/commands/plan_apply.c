@@ -11,6 +11,7 @@
 #include "common/api/l2adv.h"
 #include "common/api/order.h"
 #include "common/base/alloc.h"
+#include "common/base/array.h"
 #include "common/diagnose/bounded.h"
 #include "common/diagnose/layer2/l2adv.h"
 #include "common/diagnose/namespace.h"
@@ -68,9 +69,7 @@ struct plan_apply_name {
         const char *name;
         size_t at; /* Position in the proposed list; SIZE_MAX until the object has been applied. */
         bool in_files; /* The files contain this name for the install namespace. */
-        /* Pools only. Names whose old or new ranges overlap, directly or transitively, form a group. @parent
-         * is the union-find link, and @next_in_group makes each group a circular list. */
-        struct plan_apply_name *parent, *next_in_group;
+        const struct pool *collected_for; /* Pools only: the last one whose check has included this pool. */
 };
 
 static int compare_names(const void *a, const void *b)
@@ -103,7 +102,7 @@ static void build_index(struct plan_apply *apply, enum snapshot_kind kind)
         for (size_t i = 0; i < total; i++) {
                 if (n > 0 && strcmp(v[n - 1].name, v[i].name) == 0)
                         continue;
-                v[n] = (struct plan_apply_name){ v[i].name, SIZE_MAX, false, &v[n], &v[n] };
+                v[n] = (struct plan_apply_name){ .name = v[i].name, .at = SIZE_MAX };
                 n++;
         }
         *index = (struct plan_apply_index){ v, n };
@@ -121,86 +120,58 @@ bool plan_apply_files_contain(const struct plan_apply *apply, enum snapshot_kind
         return found && found->in_files;
 }
 
-/* ---- Groups of overlapping pools ---- */
+/* ---- Pools that overlap each other ---- */
 
-struct plan_apply_range {
-        const struct ip_range *range;
-        struct plan_apply_name *pool;
+static void index_ranges(struct ip_index *ranges, const struct snapshot *s)
+{
+        SNAPSHOT_FOREACH (o, s, SNAP_POOL)
+                for (size_t i = 0; i < pool_of(o)->n_ranges; i++)
+                        ip_index_add(ranges, &pool_of(o)->ranges[i], o);
+}
+
+struct plan_apply_related { /* The stored pools that overlap @checked or its stored version, directly or transitively. */
+        const struct plan_apply *apply;
+        const struct snapshot_list *stored;
+        const struct pool *checked;
+        const struct object **v;
+        size_t n, cap;
 };
 
-static int compare_ranges(const void *a, const void *b)
+static void add_if_stored(void *ctx, const void *owner)
 {
-        const struct plan_apply_range *x = a, *y = b;
+        struct plan_apply_related *related = ctx;
+        const struct object *o = owner;
+        struct plan_apply_name *name = find_name(related->apply, SNAP_POOL, o->name);
+        const bool is_stored = name->at != SIZE_MAX && related->stored->v[name->at] == o;
 
-        return ip_cmp(&x->range->first, &y->range->first);
-}
-
-static struct plan_apply_name *group_root(struct plan_apply_name *x)
-{
-        while (x->parent != x) {
-                x->parent = x->parent->parent;
-                x = x->parent;
-        }
-        return x;
-}
-
-static void merge_groups(struct plan_apply_name *a, struct plan_apply_name *b)
-{
-        struct plan_apply_name *x = group_root(a), *y = group_root(b), *next = x->next_in_group;
-
-        if (x == y)
+        if (!is_stored)
                 return;
-        y->parent = x;
-        x->next_in_group = y->next_in_group;
-        y->next_in_group = next;
+        if (name->collected_for == related->checked)
+                return;
+        name->collected_for = related->checked;
+        ARRAY_RESERVE(related->v, related->cap, related->n + 1);
+        related->v[related->n++] = o;
 }
 
-/* Stores the ranges of the pools in @s from v[n] onwards, unless @v is NULL. Returns the new length. */
-static size_t collect_ranges(
-        const struct plan_apply *apply, const struct snapshot *s, struct plan_apply_range *v, size_t n)
+static void add_overlapping(struct plan_apply_related *related, const struct pool *p)
 {
-        SNAPSHOT_FOREACH (o, s, SNAP_POOL) {
-                struct plan_apply_name *name = find_name(apply, SNAP_POOL, o->name);
-
-                for (size_t i = 0; v && i < pool_of(o)->n_ranges; i++)
-                        v[n + i] = (struct plan_apply_range){ &pool_of(o)->ranges[i], name };
-                n += pool_of(o)->n_ranges;
-        }
-        return n;
+        for (size_t i = 0; i < p->n_ranges; i++)
+                ip_index_each_overlap(related->apply->ranges, &p->ranges[i], add_if_stored, related);
 }
 
-/* Groups the pools, so that each pool is validated against its own group instead of against all pools. */
-static void group_pools(struct plan_apply *apply)
+/* Like overlap_check() for all pools in @l, in which @p has the position @at. */
+static void check_related(struct overlap *ret, const struct plan_apply *apply, const struct snapshot_list *l,
+        const struct pool *p, size_t at)
 {
-        size_t n = collect_ranges(apply, apply->files, NULL, collect_ranges(apply, apply->current, NULL, 0));
-        CLEANUP(freep) struct plan_apply_range *v = xcalloc(n + 1, sizeof(*v));
-        size_t farthest = 0; /* The range that ends last so far. */
+        struct plan_apply_related related = { .apply = apply, .stored = l, .checked = p };
 
-        (void)collect_ranges(apply, apply->files, v, collect_ranges(apply, apply->current, v, 0));
-        qsort(v, n, sizeof(*v), compare_ranges);
-        for (size_t i = 1; i < n; i++) {
-                if (ip_range_overlaps(v[farthest].range, v[i].range))
-                        merge_groups(v[farthest].pool, v[i].pool);
-                if (ip_cmp(&v[i].range->last, &v[farthest].range->last) > 0)
-                        farthest = i;
-        }
-}
-
-/* Like overlap_check() for the pools in @l that are in the group of @p. */
-static void check_group(struct overlap *ret, const struct plan_apply *apply, const struct snapshot_list *l,
-        const struct pool *p)
-{
-        const struct plan_apply_name *first = find_name(apply, SNAP_POOL, p->meta.name), *x;
-        CLEANUP(freep) const struct object **v = NULL;
-        size_t size = 1, n = 0;
-
-        for (x = first->next_in_group; x != first; x = x->next_in_group)
-                size++;
-        v = xcalloc(size, sizeof(const struct object *));
-        for (size_t i = 0; i < size; i++, x = x->next_in_group)
-                if (x->at != SIZE_MAX)
-                        v[n++] = l->v[x->at];
-        overlap_check(ret, v, n, p);
+        if (at != SIZE_MAX)
+                add_if_stored(&related, l->v[at]);
+        add_overlapping(&related, p);
+        for (size_t i = 0; i < related.n; i++)
+                add_overlapping(&related, pool_of(related.v[i]));
+        overlap_check(ret, related.v, related.n, p);
+        free(related.v);
 }
 
 /* ---- Overlap validation, as in the webhook ---- */
@@ -227,7 +198,7 @@ static int validate_overlap(struct plan_apply *apply, const struct snapshot_list
         /* Unchanged ranges cannot create a new overlap. */
         if (at != SIZE_MAX && pool_same_ranges(p, pool_of(l->v[at])))
                 return 0;
-        check_group(&o, apply, l, p);
+        check_related(&o, apply, l, p, at);
         if (!o.error || o.is_tolerable)
                 return 0;
         if (o.invalidated_pool)
@@ -366,8 +337,6 @@ static int apply_kind(
                         : err_set(e, -EINVAL, "cannot compare the files with the cluster's %s: %s",
                                   snapshot_types[kind].api->plural, current->error);
         build_index(apply, kind);
-        if (kind == SNAP_POOL)
-                group_pools(apply);
         *l = (struct snapshot_list){ .state = proposed_state(current, kind) };
         l->v = arena_calloc(apply->arena, current->n + files->n + 1, sizeof(const struct object *));
         for (size_t i = 0; i < current->n; i++)
@@ -479,11 +448,26 @@ void plan_apply_warn(
         }
 }
 
+static int apply_all_kinds(struct plan_apply *apply, struct snapshot *proposed, struct err *e)
+{
+        CLEANUP(ip_index_fini) struct ip_index ranges = { .n = 0 };
+        int r = 0;
+
+        index_ranges(&ranges, apply->current);
+        index_ranges(&ranges, apply->files);
+        ip_index_seal(&ranges);
+        apply->ranges = &ranges;
+        for (size_t i = 0; i < ARRAY_LEN(applied_kinds) && r == 0; i++)
+                r = apply_kind(apply, &proposed->lists[applied_kinds[i]], applied_kinds[i], e);
+        apply->ranges = NULL;
+        return r;
+}
+
 int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct err *e)
 {
         const struct snapshot_list *l = apply->files->lists;
         size_t n_other = apply->files->n_other_kinds, n_applied = l[SNAP_NAMESPACE].n;
-        int r = 0, n_spread;
+        int r, n_spread;
 
         apply->next_note = &apply->notes;
         for (size_t k = 0; k < SNAP_KINDS; k++)
@@ -502,8 +486,7 @@ int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct
         if (n_applied == 0 && n_spread == 0)
                 return err_set(e, -EINVAL,
                         "no IPAddressPool and no L2Advertisement in the files, and no BGP object");
-        for (size_t i = 0; i < ARRAY_LEN(applied_kinds) && r == 0; i++)
-                r = apply_kind(apply, &proposed->lists[applied_kinds[i]], applied_kinds[i], e);
+        r = apply_all_kinds(apply, proposed, e);
         if (r == 0 && n_other > 0)
                 plan_apply_add_note(apply, "%zu object%s of other kinds in the files: ignored", n_other,
                         n_other == 1 ? "" : "s");

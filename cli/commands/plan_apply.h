@@ -5,6 +5,7 @@
  *
  * Objects are applied one at a time, as kubectl sends them and the webhooks validate them. Pools must
  * therefore not overlap in any intermediate state either. */
+#include "common/base/ip_index.h"
 #include "common/diagnose/condition.h"
 #include "common/diagnose/snapshot.h"
 
@@ -35,6 +36,7 @@ struct plan_apply {
         const struct plan_apply_note *notes, **next_note;
         struct plan_apply_index indexes[SNAP_KINDS]; /* Set by plan_apply_files(). */
         bool compares_spread_groups; /* Likewise: a Service in the files matters for its spread group. */
+        const struct ip_index *ranges; /* During that call: the ranges of all versions of all pools. */
 };
 
 /* Fills the configuration and Service lists of @proposed. Of a Service in the files, only the spread
