@@ -308,9 +308,10 @@ static void compare_addresses(struct cli_plan *c, const struct model_service *s,
  * ignored, because the plan shows the lasting effect of a change. */
 static int first_usable_candidate(struct model *m, const struct model_claim *c, const char **ret)
 {
+        CLEANUP(arena_freep) struct arena *scratch = arena_new(1024);
         struct model_election e;
         uint32_t best = UINT32_MAX;
-        int r = model_elect(m, c->address, NULL, &e);
+        int r = model_elect(m, scratch, c->address, NULL, &e);
 
         *ret = NULL;
         if (r < 0 || model_claim_reason(&e, c) != REASON_ANNOUNCED)

@@ -188,9 +188,9 @@ struct model_election { /* The layer 2 election for one IP. */
 
 /* Runs the speaker's election for @address and orders the candidates by fitness (link_rank.h). The node that
  * announces @service counts as the IP's owner; if @service is NULL, the IP has no owner. The result is
- * allocated in the model's arena. Returns 0 or ERR_TOO_BIG. */
-int model_elect(struct model *m, const struct model_address *address, const struct model_service *service,
-        struct model_election *ret) MUST_CHECK;
+ * allocated in @arena. Returns 0 or ERR_TOO_BIG. */
+int model_elect(struct model *m, struct arena *arena, const struct model_address *address,
+        const struct model_service *service, struct model_election *ret) MUST_CHECK;
 /* Returns the result of the election for one claim: REASON_ANNOUNCED, or the reason why no node announces
  * it. */
 enum announce_reason model_claim_reason(const struct model_election *e, const struct model_claim *c);

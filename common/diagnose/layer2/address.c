@@ -8,7 +8,7 @@ int diagnose_l2_elect(struct model *m, struct diagnose_address_result *a)
 {
         const struct model_claim *c = a->claim;
         struct diagnose_l2_result *l2 = &a->l2;
-        int r = model_elect(m, c->address, c->service, &l2->election);
+        int r = model_elect(m, m->arena, c->address, c->service, &l2->election);
 
         if (r < 0)
                 return r;

@@ -5,8 +5,8 @@
 #include "common/diagnose/layer2/link_rank.h"
 #include "common/diagnose/model.h"
 
-static int fill_claims(struct model *m, const struct model_address *address, const struct cluster_pool *pool,
-        struct elect_input *in, struct elect_claim *claims, struct ip *key)
+static int fill_claims(struct model *m, struct arena *arena, const struct model_address *address,
+        const struct cluster_pool *pool, struct elect_input *in, struct elect_claim *claims, struct ip *key)
 {
         size_t n = 0;
 
@@ -14,10 +14,10 @@ static int fill_claims(struct model *m, const struct model_address *address, con
                 const struct elect_l2adv **l2advs;
                 uint64_t *local;
 
-                if (bounded_is_full(m->arena))
+                if (bounded_is_full(arena))
                         return ERR_TOO_BIG;
-                l2advs = arena_calloc(m->arena, pool->n_l2advs + 1, sizeof(const struct elect_l2adv *));
-                local = arena_calloc(m->arena, ELECT_BITMAP_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
+                l2advs = arena_calloc(arena, pool->n_l2advs + 1, sizeof(const struct elect_l2adv *));
+                local = arena_calloc(arena, ELECT_BITMAP_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
                 claim_fill(&claims[n], c->service->object, model_has_endpoints(m, c->service), pool, l2advs,
                         local);
                 /* If EndpointSlices are unknown, assume that every node has an endpoint. */
@@ -33,8 +33,8 @@ static int fill_claims(struct model *m, const struct model_address *address, con
         return 0;
 }
 
-int model_elect(struct model *m, const struct model_address *address, const struct model_service *service,
-        struct model_election *ret)
+int model_elect(struct model *m, struct arena *arena, const struct model_address *address,
+        const struct model_service *service, struct model_election *ret)
 {
         struct elect_input in = { .nodes = m->tables->nodes,
                 .n_nodes = m->tables->n_nodes,
@@ -54,13 +54,13 @@ int model_elect(struct model *m, const struct model_address *address, const stru
         };
         if (!ret->pool)
                 return 0;
-        if (bounded_is_full(m->arena))
+        if (bounded_is_full(arena))
                 return ERR_TOO_BIG;
         for (const struct model_claim *c = address->claims; c; c = c->next)
                 n++;
-        claims = arena_calloc(m->arena, n + 1, sizeof(*claims));
-        node_results = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*node_results));
-        r = fill_claims(m, address, ret->pool, &in, claims, &key);
+        claims = arena_calloc(arena, n + 1, sizeof(*claims));
+        node_results = arena_calloc(arena, m->tables->n_nodes + 1, sizeof(*node_results));
+        r = fill_claims(m, arena, address, ret->pool, &in, claims, &key);
         if (r < 0)
                 return r;
         in.key = ip_format(&key, text);
