@@ -268,14 +268,17 @@ static struct plan_bgp_session_change *compare_peer(const struct model *before, 
                 [OPENED] = "opened", [CLOSED] = "closed", [RECONFIGURED] = "reconfigured"
         };
         CLEANUP(freep) const char **nodes = xcalloc(after->tables->n_nodes + 1, sizeof(*nodes));
+        CLEANUP(freep) enum plan_bgp_effect *effects = xcalloc(after->tables->n_nodes + 1, sizeof(*effects));
 
+        for (size_t i = 0; i < after->tables->n_nodes; i++)
+                effects[i] = effect_on(before, after, i, peer);
         for (enum plan_bgp_effect effect = 0; effect < UNCHANGED && !bounded_is_full(after->arena);
                 effect++) {
                 struct plan_bgp_session_change *change;
                 size_t n = 0;
 
                 for (size_t i = 0; i < after->tables->n_nodes; i++)
-                        if (effect_on(before, after, i, peer) == effect)
+                        if (effects[i] == effect)
                                 nodes[n++] = after->speakers[i].node;
                 if (n == 0)
                         continue;

@@ -72,15 +72,20 @@ static const struct bgpconf_entry *find_twin(
         const struct bgpconf_resolver *r, const struct bgppeer *p, bool is_active)
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_PEERS];
-        const struct bgpconf_selection nodes = bgpconf_select_nodes(r, &p->node_selectors);
+        struct bgpconf_selection nodes = {
+                .v = NULL
+        }; /* Few peers have the same addresses, so this is rarely needed. */
 
         for (size_t i = 0; i < list->n; i++) {
                 const struct bgpconf_entry *entry = &list->v[i];
                 const struct bgppeer *other = bgppeer_of(entry->active ? entry->active : entry->latest);
-                const bool is_twin = is_active == (entry->active != NULL) && has_same_addresses(p, other) &&
-                        bgpconf_shares_node(&nodes, &other->node_selectors);
+                const bool may_be_twin = is_active == (entry->active != NULL) && has_same_addresses(p, other);
 
-                if (is_twin)
+                if (!may_be_twin)
+                        continue;
+                if (!nodes.v)
+                        nodes = bgpconf_select_nodes(r, &p->node_selectors);
+                if (bgpconf_shares_node(&nodes, &other->node_selectors))
                         return entry;
         }
         return NULL;
