@@ -4,6 +4,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -51,6 +52,9 @@ const char *annotation_suggest(enum annotation_kind kind, const char *name)
                 if (strcmp(name, known[i].name) == 0)
                         return NULL;
                 normalize(want, known[i].name);
+                /* The lengths rule out most names, and every Service is checked whenever it changes. */
+                if (labs((long)strlen(have) - (long)strlen(want)) > TYPO_DISTANCE_MAX)
+                        continue;
                 if (typo_distance(have, want) <= TYPO_DISTANCE_MAX)
                         return known[i].name;
         }
