@@ -27,11 +27,13 @@ from test.bench import (
     migrate,
     placement,
     platforms,
+    plugin_growth,
     scale,
     scrape,
     services,
     simulator,
     soak,
+    tenants,
     webhook,
 )
 from test.bench.row import Row
@@ -60,6 +62,8 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "load6": scale.solicitations,
     "scrape": scrape.bench,
     "cli": cli.bench,
+    "tenants": tenants.bench,
+    "plugin-growth": plugin_growth.bench,
     "images": images.bench,
     "platforms": platforms.bench,
     "cluster": cluster.bench,
@@ -73,7 +77,7 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "soak": soak.bench,
 }
 OLD_NAMES = {"boards": "platforms"}
-INCLUDED = ("scrape", "cli", "bgp-speed", "bgp-failover")  # parts of "scale" and "bgp"; run separately only when named
+INCLUDED = ("scrape", "cli", "plugin-growth", "bgp-speed", "bgp-failover")  # in "scale", "tenants" and "bgp"; run alone only when named
 
 
 def main() -> int:
