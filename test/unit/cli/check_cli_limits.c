@@ -45,7 +45,7 @@ TEST(a_full_model_is_an_error)
         ck_assert_int_eq(model_init(&m, &s), 0);
         own = m.arena;
         m.arena = full;
-        ck_assert_int_eq(model_elect(&m, m.addresses, NULL, &election), ERR_TOO_BIG);
+        ck_assert_int_eq(model_elect(&m, m.arena, m.addresses, NULL, &election), ERR_TOO_BIG);
         ck_assert_int_eq(cli_cmd_why(&out, &m, "shop", "web", NULL), ERR_TOO_BIG);
         ck_assert_int_eq(cli_cmd_who(&out, &m, "192.168.1.240", NULL), ERR_TOO_BIG);
         ck_assert_int_eq(announced_collect_speakers_from_model(&speakers, &m), ERR_TOO_BIG);

@@ -374,7 +374,7 @@ static void assert_model_agrees(void)
         for (const struct l2view_vip *vip = TAILQ_FIRST(&w.view->vips); vip; vip = TAILQ_NEXT(vip, link)) {
                 struct model_election e;
 
-                if (model_elect(&m, model_find_address(&m, &vip->ip), NULL, &e) < 0 ||
+                if (model_elect(&m, m.arena, model_find_address(&m, &vip->ip), NULL, &e) < 0 ||
                         e.result.chosen != vip->chosen)
                         ck_abort_msg("the model elects another node");
                 for (size_t i = 0; i < candidate_list_count(vip->candidates); i++)
