@@ -64,7 +64,7 @@ const cJSON *json_at(const cJSON *obj, const char *path);
 const char *json_str_at(const cJSON *obj, const char *path, const char *fallback);
 
 /* Converts an RFC 3339 timestamp such as "2026-11-22T01:02:03Z" to Unix time. Fractional seconds are dropped.
- * Returns 0 or ERR_MALFORMED. */
+ * Returns 0 or ERR_MALFORMED. As strptime() does, it accepts some invalid dates, which no API server writes. */
 int json_time(const char *text, int64_t *ret) MUST_CHECK;
 /* Formats Unix time as an RFC 3339 timestamp in UTC, which uses 21 bytes of @out. Times outside the years 0
  * to 9999 are clamped. Returns @out. */

@@ -412,17 +412,15 @@ const char *http_reason(int status)
         return "";
 }
 
-/* Appends the Date field as an IMF-fixdate (RFC 9110 section 5.6.7). strftime() is not used because its
- * output depends on the locale. */
+/* Appends the Date field as an IMF-fixdate (RFC 9110 section 5.6.7). The names are English, because no program sets a locale. */
 static void add_date(struct buf *out, int64_t date)
 {
-        static const char days[] = "SunMonTueWedThuFriSat", months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
-        time_t t = (time_t)date;
+        const time_t t = (time_t)date;
         struct tm tm = { .tm_mday = 1 };
+        char field[64];
 
         (void)gmtime_r(&t, &tm); /* Fails only for years beyond 2^31; the date is then in 1900. */
-        buf_addf(out, "Date: %.3s, %02d %.3s %04d %02d:%02d:%02d GMT\r\n", days + 3 * tm.tm_wday, tm.tm_mday,
-                months + 3 * tm.tm_mon, tm.tm_year + 1900, tm.tm_hour, tm.tm_min, tm.tm_sec);
+        buf_add(out, field, strftime(field, sizeof(field), "Date: %a, %d %b %Y %T GMT\r\n", &tm));
 }
 
 void http_response_head(
