@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* duration - parses the durations of Kubernetes objects. Pure: no I/O, clock or logging. */
+/* duration - parses the durations of Kubernetes objects and flags. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
 /* Parses the syntax of Go's time.ParseDuration(), such as "90s", "1m30s", "1.5h" or "0", into seconds. On failure,

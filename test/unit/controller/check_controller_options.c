@@ -205,7 +205,7 @@ static const struct {
         { "", -EINVAL, 0 },
         { "s", -EINVAL, 0 },
         { "-1s", -EINVAL, 0 },
-        { "1.5s", -EINVAL, 0 },
+        { "1.5s", 0, 1500 },
         { "1x", -EINVAL, 0 },
         { "1msx", -EINVAL, 0 },
         { "1m30", -EINVAL, 0 },
