@@ -73,7 +73,7 @@ static int parse(cJSON **ret, const struct buf *text, struct err *e)
         if (r < 0)
                 r = yaml_parse_large(ret, buf_str(text), text->len, FETCH_FILE_MAX / 10, e);
         if (r == ERR_TOO_BIG && text->len > FETCH_FILE_MAX / 10)
-                (void)err_set(e, r, "too large for YAML: save it with -o json");
+                (void)err_set(e, r, "not valid JSON, and too large for YAML: save it again with -o json");
         if (r == ERR_MALFORMED)
                 r = yaml_errors_explain(e, buf_str(text), text->len);
         if (r == 0 && !completeness_list_is_intact(*ret))
@@ -106,10 +106,6 @@ int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct 
                 return load_directory(s, path, to_apply, message);
         if (r < 0)
                 return fail(message, r, path, e.text);
-        if (text.len > 2 && memcmp(text.p, "\x1f\x8b", 2) == 0) {
-                buf_addf(message, "%s is compressed. Decompress it with gunzip first", path);
-                return ERR_MALFORMED;
-        }
         if (!to_apply && tar_is_archive(buf_str(&text), text.len)) {
                 r = bug_report_read(s, buf_str(&text), text.len, &e);
                 return r < 0 ? fail(message, r, path, e.text) : 0;

@@ -4,45 +4,10 @@
 #include "cli/input/yaml_errors.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "common/base/buf.h"
-
 #define SEPARATOR "put a line \"---\" between two objects"
-
-/* Returns the length in bytes of the character at @p, or 0 if YAML does not allow it. The only control
- * characters allowed are tabs and line breaks (YAML 1.1, section 4.1). */
-static size_t char_len(const unsigned char *p, size_t left)
-{
-        if (p[0] < 0x20 ? p[0] != '\t' && p[0] != '\n' && p[0] != '\r' : p[0] == 0x7f)
-                return 0;
-        return buf_utf8_len(p, left);
-}
-
-static bool is_utf16(const unsigned char *p, size_t len)
-{
-        return len > 1 && ((p[0] == 0xff && p[1] == 0xfe) || (p[0] == 0xfe && p[1] == 0xff));
-}
-
-static bool find_bad_byte(struct err *e, const char *text, size_t len)
-{
-        const unsigned char *p = (const unsigned char *)text;
-        size_t line = 1, n;
-
-        if (is_utf16(p, len))
-                return false;
-        for (size_t i = 0; i < len; i += n) {
-                n = char_len(p + i, len - i);
-                if (n == 0) {
-                        (void)err_set(e, 0, "line %zu: the byte 0x%02x is not UTF-8 text", line, p[i]);
-                        return true;
-                }
-                line += p[i] == '\n';
-        }
-        return false;
-}
 
 /* ---- Line-based checks ---- */
 
@@ -224,25 +189,8 @@ bool yaml_errors_explain_pasted(struct err *e, const char *text, size_t len)
 
 /* ---- The explanation ---- */
 
-static bool is_truncated_json(const char *text, size_t len)
-{
-        static const char spaces[] = " \t\r\n";
-
-        while (len > 0 && memchr(spaces, text[len - 1], sizeof(spaces) - 1))
-                len--;
-        while (len > 0 && memchr(spaces, *text, sizeof(spaces) - 1)) {
-                text++;
-                len--;
-        }
-        return len > 0 && (*text == '{' || *text == '[') && text[len - 1] != '}' && text[len - 1] != ']';
-}
-
 int yaml_errors_explain(struct err *e, const char *text, size_t len)
 {
-        if (find_bad_byte(e, text, len))
-                return ERR_MALFORMED;
-        if (is_truncated_json(text, len))
-                return err_set(e, -ENODATA, "the file is truncated");
         if (find_tab_or_template(e, text, len))
                 return ERR_MALFORMED;
         if (yaml_errors_explain_pasted(e, text, len))

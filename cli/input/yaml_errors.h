@@ -4,9 +4,8 @@
  * where it gave up, which is often far from the place that needs fixing. Pure: no I/O, clock or logging. */
 #include "common/base/json.h"
 
-/* Replaces the parser's message in @e with a more helpful one if the cause is recognised, such as an invalid
- * byte or a missing "---" between two objects. Line numbers start at 1. Returns ERR_MALFORMED, or -ENODATA if
- * the text is truncated. */
+/* Replaces the parser's message in @e with a more helpful one if the cause is recognised, such as a tab or a missing
+ * "---" between two objects. Line numbers start at 1. Returns ERR_MALFORMED. */
 int yaml_errors_explain(struct err *e, const char *text, size_t len);
 
 /* Replaces the message in @e, and returns true, if the text has a trace of being copied from a web page: a

@@ -49,6 +49,8 @@ static int next_event(struct yaml_reader *r, yaml_event_t *ret)
                 return 0;
         if (p->error == YAML_MEMORY_ERROR)
                 alloc_failed();
+        if (p->error == YAML_READER_ERROR) /* The encoding is checked before there are lines. */
+                return err_set(r->e, ERR_MALFORMED, "byte %zu: %s", p->problem_offset + 1, p->problem);
         return err_set(r->e, ERR_MALFORMED, "line %zu: %s%s%s", p->problem_mark.line + 1,
                 p->context ? p->context : "", p->context ? ", " : "", p->problem ? p->problem : "not YAML");
 }

@@ -42,8 +42,10 @@ static const struct {
         { "---\n" OBJECT("a") "---\n" OBJECT("b") "kind: Node\n",
                 "line 9: a second object begins here: put a line \"---\" between two objects" },
         { "a: 1\nb:\n  c: 1\n  c: 2\n", "line 3: key \"c\" appears twice in the mapping" },
-        { OBJECT("a") "# f\xfcr alle\n", "line 4: the byte 0xfc is not UTF-8 text" },
-        { "a: 1\nb: \x1b[0m\n", "line 2: the byte 0x1b is not UTF-8 text" },
+        { OBJECT("a") "# f\xfcr alle\n", "byte 50: invalid leading UTF-8 octet" },
+        { "a: 1\nb: \x1b[0m\n", "byte 9: control characters are not allowed" },
+        { " {\"items\": [\n{\"kind\":\n",
+                "line 3: while parsing a flow node, did not find expected node content" },
         { "{\"kind\": \"Node\"}\n{kind: Node}\n",
                 "line 2: did not find expected <document start>: put a line \"---\" between two objects" },
         { "a: b: c\n", "line 1: mapping values are not allowed in this context" },
@@ -149,7 +151,7 @@ TEST(nul_byte_is_rejected)
         struct err e = { "" };
 
         ck_assert_int_eq(read_text(&s, "a\0:\0 \0", 6, &e), ERR_MALFORMED);
-        ck_assert_str_eq(e.text, "line 1: the byte 0x00 is not UTF-8 text");
+        ck_assert_str_eq(e.text, "byte 2: control characters are not allowed");
         snapshot_fini(&s);
 }
 
@@ -163,14 +165,13 @@ TEST(oversized_yaml_suggests_json)
         ck_assert_ptr_nonnull(text);
         memset(text, '#', len);
         ck_assert_int_eq(read_text(&s, text, len, &e), ERR_TOO_BIG);
-        ck_assert_str_eq(e.text, "too large for YAML: save it with -o json");
+        ck_assert_str_eq(e.text, "not valid JSON, and too large for YAML: save it again with -o json");
         snapshot_fini(&s);
 }
 
 /* ---- Files that parse but are incomplete ---- */
 
 static const char *const truncated_files[] = {
-        " {\"items\": [\n{\"kind\":\n",
         "apiVersion: v1\nitems:\n- apiVersion: v1\n  kind: Node\n  metadata: {name: a}\n- apiVersion: v1\n",
 };
 
