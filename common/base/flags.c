@@ -40,37 +40,15 @@ bool flags_parse_bool(bool *ret, const char *text)
         return false;
 }
 
-static unsigned digit_value(char c)
-{
-        if (c >= '0' && c <= '9')
-                return (unsigned)(c - '0');
-        if ((c | 0x20) >= 'a' && (c | 0x20) <= 'f')
-                return (unsigned)((c | 0x20) - 'a') + 10;
-        return UINT_MAX;
-}
-
 /* Parses like Go's strconv.ParseInt with base 0, except that underscores are not accepted. */
 static bool parse_int(int *ret, const char *text)
 {
-        bool negative = *text == '-';
-        unsigned base;
-        int64_t n = 0;
+        double n;
+        const bool is_valid = radix_parse(&n, text) && n >= -INT_MAX && n <= INT_MAX;
 
-        text += *text == '-' || *text == '+';
-        base = radix_take_prefix(&text);
-        if (*text == '\0')
-                return false;
-        for (; *text; text++) {
-                unsigned d = digit_value(*text);
-
-                if (d >= base)
-                        return false;
-                n = n * (int)base + (int)d;
-                if (n > INT_MAX)
-                        return false;
-        }
-        *ret = (int)(negative ? -n : n);
-        return true;
+        if (is_valid)
+                *ret = (int)n;
+        return is_valid;
 }
 
 /* Parses @text and stores the value in the flag's field. @origin names the source of the value in error

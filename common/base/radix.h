@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* radix - the prefixes that give the base of an integer in Go and in YAML 1.1. Pure: no I/O, clock or
- * logging. */
+/* radix - parses an integer as Go and YAML 1.1 write it. Pure: no I/O, clock or logging. */
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+
 #include "common/base/base.h"
 
 /* Skips the prefix 0x, 0b, 0o or 0 (octal) in either case, and returns the base of the digits that follow. */
@@ -18,4 +21,18 @@ static inline unsigned radix_take_prefix(const char **text)
         case 'o': return 8;
         default: *text = p + 1; return 8;
         }
+}
+
+/* Parses an optional sign and prefix, and then digits. The result is rounded if it exceeds 2^53. */
+static inline bool radix_parse(double *ret, const char *text)
+{
+        const char *digits = text + (*text == '-' || *text == '+');
+        const unsigned base = radix_take_prefix(&digits);
+        char *end;
+
+        errno = 0;
+        *ret = (double)strtoull(digits, &end, (int)base);
+        if (*text == '-')
+                *ret = 0 - *ret; /* Unlike a negation, this gives no negative zero. */
+        return isxdigit((unsigned char)*digits) && *end == '\0' && errno == 0;
 }

@@ -74,69 +74,13 @@ static bool is_one_of(const char *text, const char *const *strings, size_t n)
         return false;
 }
 
-/* Returns the number of leading characters of @p that are digits in @base. */
-static size_t span_digits(const char *p, unsigned base)
-{
-        static const char hex[] = "0123456789abcdefABCDEF";
-        char allowed[sizeof(hex)];
-        size_t n = base == 16 ? sizeof(hex) - 1 : base;
-
-        memcpy(allowed, hex, n);
-        allowed[n] = '\0';
-        return strspn(p, allowed);
-}
-
-/* Parses an integer: an optional sign, followed by decimal digits or by 0x, 0o, 0b or 0 (octal) and
- * digits. */
-static bool parse_int(const char *p, double *ret)
-{
-        bool negative = *p == '-';
-        unsigned base;
-        double value = 0;
-
-        if (*p == '-' || *p == '+')
-                p++;
-        base = radix_take_prefix(&p);
-        if (*p == '\0' || p[span_digits(p, base)] != '\0')
-                return false;
-        for (; *p; p++) {
-                int digit = *p <= '9' ? *p - '0' : (*p | 0x20) - 'a' + 10;
-
-                /* Values beyond 2^53 are rounded here, and json_int() rejects them later. */
-                value = value * base + digit;
-        }
-        *ret = negative && value > 0 ? -value : value;
-        return true;
-}
-
-/* Parses a float of the form [-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)? */
+/* The set of characters keeps strtod() from reading "inf", "nan" and hexadecimal numbers. */
 static bool parse_float(const char *text, double *ret)
 {
-        const char *p = text;
-        size_t int_digits, fraction_digits = 0;
+        char *end;
 
-        if (*p == '-' || *p == '+')
-                p++;
-        int_digits = span_digits(p, 10);
-        p += int_digits;
-        if (*p == '.') {
-                fraction_digits = span_digits(p + 1, 10);
-                p += 1 + fraction_digits;
-        }
-        if (int_digits + fraction_digits == 0)
-                return false;
-        if (*p == 'e' || *p == 'E') {
-                p++;
-                if (*p == '-' || *p == '+')
-                        p++;
-                if (span_digits(p, 10) == 0)
-                        return false;
-                p += span_digits(p, 10);
-        }
-        if (*p != '\0')
-                return false;
-        *ret = strtod(text, NULL);
-        return true;
+        *ret = strtod(text, &end);
+        return end != text && *end == '\0' && text[strspn(text, "+-.0123456789eE")] == '\0';
 }
 
 enum yaml_scalar_kind { TYPE_STR, TYPE_NULL, TYPE_TRUE, TYPE_FALSE, TYPE_INT, TYPE_FLOAT, TYPE_NOT_FINITE };
@@ -156,7 +100,7 @@ static int resolve_number(const char *text, double *ret)
                 if (*p != '_' || text[0] == '.')
                         plain[n++] = *p;
         plain[n] = '\0';
-        if (parse_int(plain, ret))
+        if (radix_parse(ret, plain))
                 type = TYPE_INT;
         else if (parse_float(plain, ret))
                 type = TYPE_FLOAT;
