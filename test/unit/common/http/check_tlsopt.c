@@ -3,6 +3,7 @@
 #include "common/http/tlsopt.h"
 
 #include <errno.h>
+#include <openssl/crypto.h>
 #include <openssl/ssl.h>
 
 #include "test/lib/unit.h"
@@ -29,11 +30,15 @@ static const struct {
         { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," ECDSA_AES128 ",TLS_RSA_WITH_3DES_EDE_CBC_SHA", "",
                 TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", NULL,
                 "TLS_RSA_WITH_RC4_128_SHA,TLS_RSA_WITH_3DES_EDE_CBC_SHA" },
-        { "", "", "29,23", TLS1_3_VERSION, NULL, "X25519:P-256", NULL },
-        { "", "", "25, 24", TLS1_3_VERSION, NULL, "P-521:P-384", NULL },
-        { "", "", "4588,29", TLS1_3_VERSION, NULL, "X25519", "4588" },
-        { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," ECDSA_AES128, "4588,29", TLS1_2_VERSION,
-                "ECDHE-ECDSA-AES128-GCM-SHA256", "X25519", "TLS_RSA_WITH_RC4_128_SHA,4588" },
+        { "", "", "29,23", TLS1_3_VERSION, NULL, "x25519:secp256r1", NULL },
+        { "", "", "25, 24", TLS1_3_VERSION, NULL, "secp521r1:secp384r1", NULL },
+        { "", "", "30", TLS1_3_VERSION, NULL, "x448", NULL },
+        { "VersionTLS12",
+                "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", "",
+                TLS1_2_VERSION, "ECDHE-RSA-CHACHA20-POLY1305:ECDHE-ECDSA-CHACHA20-POLY1305", NULL, NULL },
+        { "", "", "65000,29", TLS1_3_VERSION, NULL, "x25519", "65000" },
+        { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," ECDSA_AES128, "65000,29", TLS1_2_VERSION,
+                "ECDHE-ECDSA-AES128-GCM-SHA256", "x25519", "TLS_RSA_WITH_RC4_128_SHA,65000" },
 };
 
 TEST(translates_go_names_to_openssl, .rows = ARRAY_LEN(good_cases))
@@ -85,10 +90,9 @@ static const struct {
         { "", "", "65536", "curve \"65536\" is not a number from 1 to 65535" },
         { "", "", "99999999999999999999", "curve \"99999999999999999999\" is not a number from 1 to 65535" },
         { "", "", "23,", "curve \"\" is not a number from 1 to 65535" },
-        { "", "", "65535", "curve 65535 is unknown" },
         { "", "", "29,23,29", "curve 29 is given twice" },
-        { "", "", "4588,4588", "curve 4588 is given twice" },
-        { "", "", "4588", "none of these curves is available: 4588" },
+        { "", "", "65000,65000", "curve 65000 is given twice" },
+        { "", "", "65000", "none of these curves is available: 65000" },
 };
 
 TEST(rejects_invalid_flags, .rows = ARRAY_LEN(bad_cases))
@@ -100,6 +104,16 @@ TEST(rejects_invalid_flags, .rows = ARRAY_LEN(bad_cases))
                 -EINVAL);
         ck_assert_str_eq(e.text, bad_cases[_i].message);
         ck_assert_int_eq(o.min_version, 42);
+}
+
+/* MetalLB's help gives this hybrid group as its example. */
+TEST(group_is_available_if_openssl_has_it)
+{
+        struct tlsopt o = { 0 };
+
+        ck_assert_int_eq(tlsopt_parse(&o, "", "", "4588,29", NULL), 0);
+        ck_assert_str_eq(o.groups, OpenSSL_version_num() >= 0x30500000 ? "X25519MLKEM768:x25519" : "x25519");
+        tlsopt_fini(&o);
 }
 
 UNIT_MAIN();
