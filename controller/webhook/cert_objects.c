@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/base64.h"
 
 #define PEM_MAX ((size_t)64 * 1024) /* Size limit of one key or certificate chain. */
 
@@ -15,26 +16,12 @@
 
 static const char *decode_base64_field(struct arena *a, const cJSON *data, const char *key)
 {
-        const char *text = NULL;
-        CLEANUP(freep) unsigned char *out = NULL;
-        size_t len;
-        int n;
+        CLEANUP(freep) char *text = NULL;
+        const char *encoded = "";
+        const bool is_valid = json_str(data, key, &encoded) == 0 && base64_decode_text(&text, encoded) == 0 &&
+                text[0] != '\0' && strlen(text) <= PEM_MAX;
 
-        if (json_str(data, key, &text) < 0)
-                return NULL;
-        len = strlen(text);
-        if (len == 0 || len > 2 * PEM_MAX)
-                return NULL;
-        out = xmalloc(len / 4 * 3 + 4);
-        n = EVP_DecodeBlock(out, (const unsigned char *)text, (int)len);
-        while (n > 0 && len > 0 && text[len - 1] == '=') {
-                /* EVP_DecodeBlock() counts one byte for each padding character. */
-                n--;
-                len--;
-        }
-        if (n <= 0 || (size_t)n > PEM_MAX || memchr(out, '\0', (size_t)n))
-                return NULL;
-        return arena_dup_n(a, (const char *)out, (size_t)n);
+        return is_valid ? arena_dup(a, text) : NULL;
 }
 
 static void add_base64(struct buf *b, const char *text)
