@@ -52,7 +52,7 @@ struct cli_state {
         struct kube_conf kube;
         int64_t credentials_expire_s; /* Expiry time of the credentials from a kubeconfig exec plugin. */
         struct snapshot current, to_apply;
-        struct buf file_error; /* Why a file could not be loaded. It does not always fit into a struct err. */
+        struct buf message; /* For err.whole. */
         /* Namespace and name or IP of the Service given to `why`. The namespace is "" to search all. */
         char ns[256], name[256];
         /* For an argument like "svc/web" without -n, the prefix "svc"; otherwise "". If a namespace of that
@@ -125,13 +125,12 @@ static const char *target_namespace(const struct cli_state *cli, const struct mo
 
 /* ---- Loading the snapshot ---- */
 
-static int read_files(
-        struct snapshot *s, const char *const *files, size_t n, bool to_apply, struct buf *message)
+static int read_files(struct snapshot *s, const char *const *files, size_t n, bool to_apply, struct err *e)
 {
         int r = 0;
 
         for (size_t i = 0; i < n && r == 0; i++)
-                r = fetch_from_file(s, files[i], to_apply, message);
+                r = fetch_from_file(s, files[i], to_apply, e);
         return r;
 }
 
@@ -148,10 +147,10 @@ static const char *only_file(const struct cli_state *cli)
 
 static int load_from_files(struct cli_state *cli, struct err *e)
 {
-        int r = read_files(&cli->current, cli->opts.from, cli->opts.n_from, false, &cli->file_error);
+        int r = read_files(&cli->current, cli->opts.from, cli->opts.n_from, false, e);
 
         if (r == 0 && cli->opts.command != CLI_CMD_PLAN)
-                r = read_files(&cli->current, cli->opts.files, cli->opts.n_files, false, &cli->file_error);
+                r = read_files(&cli->current, cli->opts.files, cli->opts.n_files, false, e);
         snapshot_seal(&cli->current);
         if (r == 0)
                 r = completeness_check_cluster(
@@ -195,8 +194,7 @@ static int refresh_credentials(struct cli_state *cli, struct err *e)
                 return r;
         r = execrun(&cli->kube, &cli->credentials_expire_s, cli->opts.timeout_s, e);
         if (r == -ETIMEDOUT)
-                return err_set_with_path(e, r, cli->kube.exec_kubeconfig,
-                        "%s. Log in with kubectl first, or raise --timeout", e->text);
+                return err_set(e, r, "%s. Log in with kubectl first, or raise --timeout", err_message(e));
         return r;
 }
 
@@ -312,23 +310,21 @@ static int run_once(struct cli_state *cli, struct buf *out, struct err *e)
         return r;
 }
 
-static const char *error_message(const struct cli_state *cli, int code, struct err *e)
+static const char *error_message(int code, struct err *e)
 {
-        if (cli->file_error.len > 0)
-                return cli_sanitize(cli->file_error.p);
-        return e->text[0] != '\0' ? cli_sanitize(e->text) : err_name(code);
+        return e->text[0] != '\0' ? cli_sanitize(err_message(e)) : err_name(code);
 }
 
 static int print_error(const struct cli_state *cli, int code, struct err *e)
 {
-        (void)fprintf(stderr, "%s: %s\n", cli->program, error_message(cli, code, e));
+        (void)fprintf(stderr, "%s: %s\n", cli->program, error_message(code, e));
         return CLI_EXIT_ERROR;
 }
 
 static int print_incomplete_cluster(const struct cli_state *cli, struct err *e)
 {
         (void)fprintf(stderr, "%s: %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`\n", cli->program,
-                error_message(cli, -ENODATA, e));
+                error_message(-ENODATA, e));
         return CLI_EXIT_ERROR;
 }
 
@@ -363,14 +359,14 @@ static int watch(struct cli_state *cli)
 
         for (;; is_repeat = true) {
                 struct buf out = BUF_INIT;
-                struct err e = { "" };
+                struct err e = { .whole = &cli->message };
                 int r = run_once(cli, &out, &e);
 
                 if (r < 0 && !is_repeat)
                         return print_error(cli, r, &e);
                 if (r < 0) {
                         buf_reset(&out);
-                        buf_addf(&out, "%s: %s\n", cli->program, error_message(cli, r, &e));
+                        buf_addf(&out, "%s: %s\n", cli->program, error_message(r, &e));
                 }
                 if (strcmp(buf_str(&out), buf_str(&last)) != 0 &&
                         (is_repeat ? write_watch_update(cli, &out, r < 0) : write_output(cli, &out)) != 0)
@@ -391,7 +387,7 @@ static int run_bug_report(struct cli_state *cli)
                 .now_s = (int64_t)time(NULL),
                 .timeout_s = cli->opts.timeout_s,
                 .format = cli->opts.format };
-        struct err e = { "" };
+        struct err e = { .whole = &cli->message };
         int r = refresh_credentials(cli, &e);
 
         if (r == 0)
@@ -422,14 +418,14 @@ static int prepare(struct cli_state *cli, struct err *e)
         if (cli->opts.command == CLI_CMD_WHY)
                 return parse_why_argument(cli, e);
         if (cli->opts.command == CLI_CMD_PLAN)
-                return read_files(&cli->to_apply, cli->opts.files, cli->opts.n_files, true, &cli->file_error);
+                return read_files(&cli->to_apply, cli->opts.files, cli->opts.n_files, true, e);
         return 0;
 }
 
 static int run_cluster_command(struct cli_state *cli)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { .whole = &cli->message };
         int r = prepare(cli, &e);
 
         if (r < 0)
@@ -455,7 +451,7 @@ static void complete(struct cli_state *cli, struct buf *out)
         struct fetch_conf conf = { .kube = &cli->kube,
                 .kinds = what == CLI_COMPLETE_NAMESPACES ? KIND(NAMESPACE) : KIND(SERVICE),
                 .timeout_s = COMPLETION_TIMEOUT_S };
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         if (what == CLI_COMPLETE_DONE)
@@ -469,7 +465,7 @@ static void complete(struct cli_state *cli, struct buf *out)
                 r = refresh_credentials(cli, &e);
         for (size_t i = 0; i < cli->opts.n_from && r == 0; i++)
                 if (strcmp(cli->opts.from[i], "-") != 0)
-                        r = fetch_from_file(&cli->current, cli->opts.from[i], false, &cli->file_error);
+                        r = fetch_from_file(&cli->current, cli->opts.from[i], false, &e);
         if (r == 0 && cli->opts.n_from == 0)
                 r = fetch_from_cluster(&cli->current, &conf, &e);
         if (r < 0)
@@ -496,7 +492,7 @@ static int run_local_command(struct cli_state *cli)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         enum cli_command c = cli->opts.version ? CLI_CMD_VERSION : cli->opts.command;
-        struct err e = { "" };
+        struct err e = { 0 };
         int r = 0;
 
         if (cli->opts.help || c == CLI_CMD_NONE) {
@@ -524,7 +520,7 @@ static int run_program(const char *program, bool in_controller, int argc, char *
                 .in_controller = in_controller,
                 .current = SNAPSHOT_INIT,
                 .to_apply = SNAPSHOT_INIT };
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         (void)signal(SIGPIPE, SIG_IGN);
@@ -544,7 +540,7 @@ static int run_program(const char *program, bool in_controller, int argc, char *
                 : run_cluster_command(&cli);
         snapshot_fini(&cli.to_apply);
         kube_conf_fini(&cli.kube);
-        buf_fini(&cli.file_error);
+        buf_fini(&cli.message);
         return r;
 }
 

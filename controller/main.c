@@ -502,7 +502,7 @@ static int open_components(struct controller *c, struct err *e)
 
 static int run(struct controller *c)
 {
-        struct err e = { "" };
+        struct err e = { 0 };
         int r = uv_loop_init(&c->loop), closed;
 
         c->metrics = metrics_new();
@@ -527,7 +527,8 @@ static int run(struct controller *c)
 
 static int configure(struct controller *c)
 {
-        struct err e = { "" };
+        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        struct err e = { .whole = &message };
         int r = log_set_level(c->opt.log_level);
 
         if (r < 0) {
@@ -548,7 +549,7 @@ static int configure(struct controller *c)
         if (r == 0 && c->opt.ns[0] == '\0')
                 r = err_set(&e, -EINVAL, "no namespace is configured: set --namespace or METALLB_NAMESPACE");
         if (r < 0) {
-                log_error("cannot start", F_STR("error", e.text));
+                log_error("cannot start", F_STR("error", err_message(&e)));
                 return r;
         }
         if (c->tls.skipped)
@@ -573,7 +574,7 @@ int main(int argc, char **argv)
 {
         static struct controller c;
         struct flags_result found;
-        struct err e = { "" };
+        struct err e = { 0 };
         int status;
 
         alloc_init(log_fatal);

@@ -228,7 +228,7 @@ static int open_all(struct speaker *s, struct err *e)
 
 static int run(struct speaker *s)
 {
-        struct err e = { "" };
+        struct err e = { 0 };
         int r = uv_loop_init(&s->loop), closed;
 
         if (r < 0) {
@@ -249,7 +249,8 @@ static int run(struct speaker *s)
 
 static int configure(struct speaker *s)
 {
-        struct err e = { "" };
+        CLEANUP(buf_fini) struct buf message = BUF_INIT;
+        struct err e = { .whole = &message };
         int r = log_set_level(s->opt.log_level);
 
         if (r < 0) {
@@ -273,7 +274,7 @@ static int configure(struct speaker *s)
         if (r == 0)
                 r = layer2_new(&s->layer2, &s->opt, &e);
         if (r < 0)
-                log_error("cannot start", F_STR("error", e.text));
+                log_error("cannot start", F_STR("error", err_message(&e)));
         return r;
 }
 
@@ -325,7 +326,7 @@ int main(int argc, char **argv)
 {
         static struct speaker s;
         struct flags_result found;
-        struct err e = { "" };
+        struct err e = { 0 };
         int status;
 
         alloc_init(log_fatal);

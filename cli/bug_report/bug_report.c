@@ -561,9 +561,8 @@ static int save(const struct buf *archive, const char *path, struct err *e)
         int fd = is_stdout ? STDOUT_FILENO : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600), r = 0;
 
         if (fd < 0)
-                return err_set_with_path(e, -errno, path,
-                        "cannot create %s: %s. Give another file name, or - for stdout", path,
-                        strerror(errno));
+                return err_set(e, -errno, "cannot create %s: %s. Give another file name, or - for stdout",
+                        path, strerror(errno));
         for (size_t done = 0; done < archive->len && r == 0;) {
                 ssize_t n = write(fd, archive->p + done, archive->len - done);
 
@@ -576,7 +575,7 @@ static int save(const struct buf *archive, const char *path, struct err *e)
                 r = -errno;
         if (!is_stdout && r < 0)
                 (void)unlink(path);
-        return r < 0 ? err_set_with_path(e, r, path, "cannot write %s: %s", path, strerror(-r)) : 0;
+        return r < 0 ? err_set(e, r, "cannot write %s: %s", path, strerror(-r)) : 0;
 }
 
 static int collect(struct bug_report *b, struct err *e)

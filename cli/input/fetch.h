@@ -10,9 +10,9 @@
 
 /* Adds the objects in a YAML or JSON file, a bug report, or in the files of a directory, to @s. The path "-" means stdin.
  * The caller must call snapshot_seal() on @s. If @to_apply is set, anything that the API server would reject
- * is an error. Returns 0, or a negative error code after appending the path and the problem to @message; -ENODATA
+ * is an error. Returns 0, or a negative error code with a message that starts with the path; -ENODATA
  * means that the file is truncated. */
-int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct buf *message) MUST_CHECK;
+int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct err *e) MUST_CHECK;
 
 struct fetch_conf {
         const struct kube_conf *kube;

@@ -16,13 +16,6 @@
 #include "common/diagnose/completeness.h"
 #include "common/runtime/read_file.h"
 
-/* Appends "PATH: PROBLEM". The path is kept out of struct err, because a long one would cut off the problem. */
-static int fail(struct buf *message, int code, const char *path, const char *problem)
-{
-        buf_addf(message, "%s%s%s", path, problem[0] ? ": " : "", problem);
-        return code;
-}
-
 static int read_all(struct buf *ret, const char *path, struct err *e)
 {
         int r = strcmp(path, "-") == 0 ? read_file_fd(ret, fileno(stdin), FETCH_FILE_MAX)
@@ -30,6 +23,8 @@ static int read_all(struct buf *ret, const char *path, struct err *e)
 
         if (r == ERR_TOO_BIG)
                 return err_set(e, ERR_TOO_BIG, "larger than %zu bytes", FETCH_FILE_MAX);
+        if (r == -EISDIR) /* This is no error, so it leaves no message. */
+                return r;
         return r < 0 ? err_set(e, r, "%s", strerror(-r)) : 0;
 }
 
@@ -43,23 +38,23 @@ static int is_manifest(const struct dirent *d)
                 (strcmp(dot, ".yaml") == 0 || strcmp(dot, ".yml") == 0 || strcmp(dot, ".json") == 0);
 }
 
-static int load_directory(struct snapshot *s, const char *path, bool to_apply, struct buf *message)
+static int load_directory(struct snapshot *s, const char *path, bool to_apply, struct err *e)
 {
         struct dirent **found;
         int n = scandir(path, &found, is_manifest, alphasort), r = 0;
 
         if (n < 0)
-                return fail(message, -errno, path, strerror(errno));
+                return err_set(e, -errno, "%s: %s", path, strerror(errno));
         for (int i = 0; i < n; i++) {
                 CLEANUP(buf_fini) struct buf file = BUF_INIT;
 
                 buf_addf(&file, "%s/%s", path, found[i]->d_name);
                 if (r == 0)
-                        r = fetch_from_file(s, buf_str(&file), to_apply, message);
+                        r = fetch_from_file(s, buf_str(&file), to_apply, e);
                 free(found[i]);
         }
         free(found);
-        return n == 0 ? fail(message, -ENOENT, path, "the directory contains no .yaml, .yml or .json file")
+        return n == 0 ? err_set(e, -ENOENT, "%s: the directory contains no .yaml, .yml or .json file", path)
                       : r;
 }
 
@@ -81,42 +76,44 @@ static int parse(cJSON **ret, const struct buf *text, struct err *e)
         return r;
 }
 
-static int check_to_apply(const cJSON *tree, const struct buf *text, const char *path, struct buf *message)
+static int check_to_apply(const cJSON *tree, const struct buf *text, struct err *e)
 {
         CLEANUP(buf_fini) struct buf problem = BUF_INIT;
-        struct err e = { "" };
         int r = schema_check(tree, &problem);
         bool is_suspect = r < 0 || yaml_errors_has_odd_key(tree);
 
         if (!is_suspect)
                 return 0;
-        if (yaml_errors_explain_pasted(&e, buf_str(text), text->len))
-                return fail(message, -EINVAL, path, e.text);
-        return r < 0 ? fail(message, r, path, buf_str(&problem)) : 0;
+        if (yaml_errors_explain_pasted(e, buf_str(text), text->len))
+                return -EINVAL;
+        return r < 0 ? err_set(e, r, "%s", buf_str(&problem)) : 0;
 }
 
-int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct buf *message)
+/* Frees @text as early as possible, because a file may be large. */
+static int load_text(struct snapshot *s, struct buf *text, bool to_apply, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
-        CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        struct err e = { "" };
-        int r = read_all(&text, path, &e);
+        const bool is_bug_report = !to_apply && tar_is_archive(buf_str(text), text->len);
+        int r;
 
-        if (r == -EISDIR)
-                return load_directory(s, path, to_apply, message);
-        if (r < 0)
-                return fail(message, r, path, e.text);
-        if (!to_apply && tar_is_archive(buf_str(&text), text.len)) {
-                r = bug_report_read(s, buf_str(&text), text.len, &e);
-                return r < 0 ? fail(message, r, path, e.text) : 0;
-        }
-        r = parse(&tree, &text, &e);
-        if (r < 0)
-                return fail(message, r, path, e.text);
-        r = to_apply ? check_to_apply(tree, &text, path, message) : 0;
+        if (is_bug_report)
+                return bug_report_read(s, buf_str(text), text->len, e);
+        r = parse(&tree, text, e);
         if (r < 0)
                 return r;
-        buf_fini(&text);
-        r = snapshot_add_json(s, tree, &e);
-        return r < 0 ? fail(message, r, path, e.text) : 0;
+        r = to_apply ? check_to_apply(tree, text, e) : 0;
+        buf_fini(text);
+        return r < 0 ? r : snapshot_add_json(s, tree, e);
+}
+
+int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct err *e)
+{
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        int r = read_all(&text, path, e);
+
+        if (r == -EISDIR)
+                return load_directory(s, path, to_apply, e);
+        if (r == 0)
+                r = load_text(s, &text, to_apply, e);
+        return r < 0 ? err_wrap(e, r, "%s", path) : 0;
 }

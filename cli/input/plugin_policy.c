@@ -104,10 +104,10 @@ int plugin_policy_check(const struct kube_conf *conf, struct err *e)
                 return err_wrap(e, r, "kuberc");
         r = kuberc_parse(&policy, a, text, strlen(text), e);
         if (r < 0)
-                return err_wrap_path(e, r, path);
+                return err_wrap(e, r, "%s", path);
         if (is_allowed(a, &policy, x.command))
                 return 0;
-        return err_set_with_path(e, -EPERM, path,
+        return err_set(e, -EPERM,
                 "%s: credentialPluginPolicy forbids the credential plugin %s. To permit it, use the policy Allowlist "
                 "and add it to credentialPluginAllowlist",
                 path, x.command);

@@ -41,7 +41,7 @@ const char *object_text(struct arena *a, const cJSON *obj, const char *key)
 
 void object_set_error(const char **error, struct arena *a, const char *fmt, ...)
 {
-        char text[sizeof(struct err)];
+        char text[ERR_TEXT_MAX];
         va_list ap;
 
         if (*error)

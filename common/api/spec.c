@@ -50,7 +50,7 @@ struct str_list spec_names(const struct spec_reader *r, const char *field)
 struct selector_list spec_selectors(const struct spec_reader *r, const char *field)
 {
         struct selector_list list;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         if (selector_list_parse(&list, r->arena, json_at(r->json, field), field, false, &e) == 0)
                 return list;

@@ -8,8 +8,6 @@
 
 #include "common/base/buf.h"
 
-#define SHORT_PATH_MAX 40 /* Leaves room for a caller that adds its own advice. */
-
 static const struct {
         int code;
         const char *name;
@@ -55,79 +53,56 @@ static void drop_truncated_utf8(char *text)
         }
 }
 
+char *err_message(struct err *e)
+{
+        return e->whole && e->text[0] != '\0' ? e->whole->p : e->text;
+}
+
+/* Formats into copies, because @cause and the arguments may point into @e. Allocates only for e->whole. */
+static void PRINTF_LIKE(3, 0) store(struct err *e, const char *cause, const char *fmt, va_list ap)
+{
+        const char *separator = cause[0] != '\0' ? ": " : "";
+        struct buf whole = BUF_INIT;
+        char text[ERR_TEXT_MAX];
+        size_t len;
+        va_list again;
+
+        va_copy(again, ap);
+        len = (size_t)vsnprintf(text, sizeof(text), fmt, again);
+        va_end(again);
+        if (len < sizeof(text))
+                len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%s", separator, cause);
+        if (len >= sizeof(text))
+                drop_truncated_utf8(text);
+        if (e->whole) {
+                buf_addv(&whole, fmt, ap);
+                buf_addf(&whole, "%s%s", separator, cause);
+                buf_fini(e->whole);
+                *e->whole = whole;
+        }
+        memcpy(e->text, text, sizeof(text));
+}
+
 int err_set(struct err *e, int code, const char *fmt, ...)
 {
-        struct err result; /* Format into a copy, because an argument may point into *e. */
         va_list ap;
-        int n;
 
-        if (!e)
-                return code;
         va_start(ap, fmt);
-        n = vsnprintf(result.text, sizeof(result.text), fmt, ap);
+        if (e)
+                store(e, "", fmt, ap);
         va_end(ap);
-        if (n >= (int)sizeof(result.text))
-                drop_truncated_utf8(result.text);
-        *e = result;
         return code;
 }
 
 int err_wrap(struct err *e, int code, const char *fmt, ...)
 {
-        struct err result;
         va_list ap;
-        size_t len;
-        int n;
 
-        if (!e)
-                return code;
         va_start(ap, fmt);
-        n = vsnprintf(result.text, sizeof(result.text), fmt, ap);
+        if (e)
+                store(e, err_message(e), fmt, ap);
         va_end(ap);
-        len = strlen(result.text);
-        if (e->text[0] != '\0' && n >= 0)
-                n = (int)len + snprintf(result.text + len, sizeof(result.text) - len, ": %s", e->text);
-        if (n >= (int)sizeof(result.text))
-                drop_truncated_utf8(result.text);
-        *e = result;
         return code;
-}
-
-/* Returns the last SHORT_PATH_MAX bytes or fewer, starting at a character. */
-static const char *end_of_path(const char *path)
-{
-        const size_t len = strlen(path);
-        const char *end = path + len - MIN(len, (size_t)SHORT_PATH_MAX);
-
-        while (((unsigned char)*end & 0xc0) == 0x80)
-                end++;
-        return end;
-}
-
-int err_set_with_path(struct err *e, int code, const char *path, const char *fmt, ...)
-{
-        CLEANUP(buf_fini) struct buf whole = BUF_INIT;
-        const size_t n_omitted = (size_t)(end_of_path(path) - path);
-        const char *text, *at;
-        bool must_shorten;
-        va_list ap;
-
-        va_start(ap, fmt);
-        buf_addv(&whole, fmt, ap);
-        va_end(ap);
-        text = buf_str(&whole);
-        at = strstr(text, path);
-        must_shorten = whole.len >= sizeof(e->text) && at && n_omitted > strlen("...");
-        if (!must_shorten)
-                return err_set(e, code, "%s", text);
-        return err_set(e, code, "%.*s...%s", (int)(at - text), text, at + n_omitted);
-}
-
-int err_wrap_path(struct err *e, int code, const char *path)
-{
-        if (!e)
-                return code;
-        return err_set_with_path(e, code, path, "%s%s%s", path, e->text[0] ? ": " : "", e->text);
 }
 
 const char *err_name(int code)

@@ -23,20 +23,23 @@ enum {
         ERR_UNAUTHENTICATED = -2009, /* HTTP 401: the server could not authenticate the client. */
 };
 
-struct err {
-        char text[256]; /* Always NUL-terminated; "" if no message was set. */
+#define ERR_TEXT_MAX 256
+
+struct buf;
+
+struct err { /* Must be initialized, usually with { 0 }. */
+        char text
+                [ERR_TEXT_MAX]; /* The start of the message. Always NUL-terminated; "" if no message was set. */
+        /* An optional buffer that grows to hold the whole message. A caller that shows the message to a user provides one
+         * if the message may contain a path, because the advice comes last. */
+        struct buf *whole;
 };
 
 /* err_set() replaces the message in @e. err_wrap() prefixes the existing message with "<formatted text>: ".
- * Both truncate a message that is too long and accept NULL for @e. Both return @code, so a function can fail
- * with: return err_set(e, -EINVAL, "...", ...); */
+ * Both accept NULL for @e, and return @code, so a function can fail with: return err_set(e, -EINVAL, "...", ...); */
 int err_set(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 int err_wrap(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
-/* Like err_set(), for a message that contains @path. If the message is too long, the start of the path is replaced with
- * "...", so that the advice at the end of the message survives. */
-int err_set_with_path(struct err *e, int code, const char *path, const char *fmt, ...) PRINTF_LIKE(4, 5);
-/* Like err_wrap(), with @path as the prefix. It shortens the path in the same way. */
-int err_wrap_path(struct err *e, int code, const char *path);
+char *err_message(struct err *e); /* Returns as much of the message as @e has. */
 
 /* Returns a short description of any error code; never NULL. The string is static, except for unknown codes:
  * their text is in a thread-local buffer that is valid until the next call. */

@@ -45,7 +45,7 @@ void bgpconf_resolve_community(const struct bgpconf_resolver *r)
 static bool resolve_value(const struct bgpconf_resolver *r, const char *text, struct community_value *ret)
 {
         const struct community *definition = find_definition(r->conf, text);
-        struct err e = { "" };
+        struct err e = { 0 };
 
         if (definition) {
                 *ret = community_find(definition, text)->value;

@@ -10,8 +10,6 @@
 #include "common/api/service.h"
 #include "common/diagnose/namespace.h"
 
-#define FILE_NAME_SHOWN_MAX 48 /* Longest file name that an error message shows. */
-
 bool completeness_list_is_intact(const cJSON *tree)
 {
         const cJSON *doc, *items = NULL;
@@ -45,7 +43,7 @@ int completeness_check_cluster(const struct snapshot *s, unsigned kinds, const c
                 return 0;
         if (services && nodes)
                 missing = "Service and no Node";
-        if (!file || strlen(file) > FILE_NAME_SHOWN_MAX)
+        if (!file)
                 return err_set(e, -ENODATA, "the files contain no %s", missing);
         return err_set(e, -ENODATA, "%s contains no %s", file, missing);
 }

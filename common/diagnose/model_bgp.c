@@ -53,7 +53,7 @@ static uint64_t bytes_per_node(const struct snapshot *s)
 
         SNAPSHOT_FOREACH (o, s, SNAP_BGPPEER)
                 if (bgppeer_depends_on_node(bgppeer_of(o)))
-                        bytes += sizeof(struct bgppeer) + sizeof(struct bgpconf_entry) + sizeof(struct err);
+                        bytes += sizeof(struct bgppeer) + sizeof(struct bgpconf_entry) + ERR_TEXT_MAX;
         return bytes;
 }
 

@@ -335,7 +335,7 @@ static void on_cert_timer(uv_timer_t *timer)
 {
         struct telemetry *t = container_of(timer, struct telemetry, cert_timer);
         CLEANUP(buf_fini) struct buf reason = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         if (http_server_cert_state(t->metrics, &reason) != HTTP_SERVER_CERT_EXPIRED)
                 return;

@@ -206,7 +206,7 @@ int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *review = NULL;
         const cJSON *request = NULL, *list = NULL;
-        struct err failure = { "" };
+        struct err failure = { 0 };
         const char *version, *uid;
         int r;
 

@@ -361,7 +361,7 @@ static void handle_conversion(struct webhook_server *w, struct http_server_reque
         size_t len, uint64_t started_ns)
 {
         CLEANUP(buf_fini) struct buf out = { .max = BODIES_MAX };
-        struct err e = { "" };
+        struct err e = { 0 };
         int code = convert_review(&out, body, len, &e);
 
         if (code < 0) {
@@ -377,7 +377,7 @@ static void on_request(void *ctx, struct http_server_request *r)
         struct webhook_server *w = ctx;
         uint64_t started_ns = uv_hrtime();
         struct webhook_request *req = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
         size_t len;
         const char *body = http_server_body(r, &len);
         int code;
@@ -455,7 +455,7 @@ static void start_listening(struct webhook_server *w)
                 .on_abort = on_request_aborted,
                 .ctx = w,
                 .reg = kube_metrics(w->conf.kube) };
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         w->listen_ms = UINT64_MAX;
@@ -485,7 +485,7 @@ static void on_cert(void *ctx, const char *crt, const char *key)
 {
         struct webhook_server *w = ctx;
         struct http_server_tls tls;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         wipe(&w->crt);
         wipe(&w->key);

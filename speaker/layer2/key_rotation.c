@@ -62,7 +62,7 @@ static void retry_read(struct key_rotation *kr, const char *error)
 static void apply_secret(struct key_rotation *kr)
 {
         struct keyring fresh = { .n = 0 };
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         r = config_files_load_key(&fresh, kr->conf.dir, &e);

@@ -14,7 +14,7 @@ static void read_archive(const char *bytes, size_t len)
         struct tar_reader reader = { .bytes = bytes, .len = len };
         struct snapshot s = SNAPSHOT_INIT;
         struct tar_entry entry;
-        struct err e = { "" };
+        struct err e = { 0 };
         int r = bug_report_read(&s, bytes, len, &e);
 
         if (r < 0 && e.text[0] == '\0')

@@ -74,7 +74,7 @@ static void check_tls_context(const char *pem)
         struct tlsctx_config *config = tlsctx_config_new(&tls);
         int64_t begin_s, end_s;
         SSL_CTX *ctx = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         if (tlsctx_new(&ctx, config, &e) == 0)
                 tlsctx_validity(ctx, &begin_s, &end_s);

@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 "br\xc3\xbc\xff", "" };
         char *exact = malloc(size ? size : 1);
         struct exclude *x = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
         unsigned first = 0, again = 0;
 
         if (!exact)

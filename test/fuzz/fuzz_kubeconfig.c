@@ -17,7 +17,7 @@ static void check_exec_plugin(struct kube_conf *conf, const char *bytes, size_t 
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
         struct execcred x;
         int64_t until;
 
@@ -37,7 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         struct kubeconfig_file file = { .path = "/etc/k/config" };
         struct kube_conf conf = { .server = NULL }, copy = { .server = NULL };
-        struct err e = { "" };
+        struct err e = { 0 };
         char *exact = malloc(size ? size : 1);
         int r;
 

@@ -83,7 +83,7 @@ static char *run_admission(
 {
         CLEANUP(webhook_review_freep) struct webhook_review *review = NULL;
         struct buf out = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
         int r = webhook_review_new(&review, path, body, len, &e);
 
         if (r < 0) {
@@ -132,7 +132,7 @@ static void check_review(const char *path, const char *body, size_t len)
 static void check_conversion(const char *body, size_t len)
 {
         struct buf out = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
         int r = convert_review(&out, body, len, &e);
         cJSON *tree = NULL;
 

@@ -63,7 +63,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         char *exact = malloc(size + 9), sum[10];
         struct state_file *s = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         if (!exact)
                 return 0;

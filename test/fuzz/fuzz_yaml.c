@@ -23,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         char *exact = malloc(size ? size : 1);
         cJSON *one = NULL, *all = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         if (!exact)

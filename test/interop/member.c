@@ -343,7 +343,7 @@ int main(int argc, char **argv)
 {
         static struct program p;
         const char *meta = "";
-        struct err e = { "" };
+        struct err e = { 0 };
 
         log_set_fd(2);
         p.conf.tuning = fast_tuning();

@@ -85,7 +85,7 @@ void http_handler_reply_all(struct http_handler *h)
 
 void http_handler_start(struct http_handler *h, struct http_server_conf conf)
 {
-        struct err e = { "" };
+        struct err e = { 0 };
 
         memset(h, 0, sizeof(*h));
         log_set_fd(2);

@@ -11,6 +11,7 @@ CHECKS = [
     markdown.check_wrapping,
     kubectl.check_resource_groups,
     c_rules.check_banned,
+    c_rules.check_errors,
     c_rules.check_timers,
     c_rules.check_pure,
     c_rules.check_function_length,

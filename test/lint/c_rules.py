@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Rules for C code that no compiler checks: banned functions, zero-delay timers, purity and function length."""
+"""Rules for C code that no compiler checks: banned functions, uninitialized errors, zero-delay timers, purity and function length."""
 
 import re
 import subprocess
@@ -20,6 +20,8 @@ IMPURE = re.compile(
     r"|(?<![A-Za-z0-9_])(getenv|time|clock_gettime|gettimeofday|random|getrandom|uv_now|uv_hrtime)\s*\("
 )
 ZERO_TIMER = re.compile(r"uv_timer_start\s*\([^;]*\b0,\s*0\s*\)")
+FUNCTION_BODY = re.compile(r"^\{$.*?^\}$", re.M | re.S)
+UNSET_ERROR = re.compile(r"\bstruct err \w+(\[\w*\])?[;,]")
 PURE_MARK = re.compile(r"\bPure[.:]")
 CALLS_WITH_EFFECT = re.compile(r"\bassert\s*\([^;]*(\+\+|--|[^=!<>]=[^=])")
 
@@ -35,6 +37,18 @@ def check_banned() -> list[str]:
                 bad += [f"{rel(p)}:{n}: only {ALLOC_FILE} may call {name}(); use x{name}()" for name in ALLOCATOR.findall(line)]
             if CALLS_WITH_EFFECT.search(line):
                 bad.append(f"{rel(p)}:{n}: assert with a side effect")
+    return bad
+
+
+def check_errors() -> list[str]:
+    """err_set() follows the pointer in a struct err, and no compiler warns if that is not initialized."""
+    bad = []
+    for p in sources(".c", ".h"):
+        code = code_of(p.read_text())
+        for body in FUNCTION_BODY.finditer(code):
+            for m in UNSET_ERROR.finditer(code, body.start(), body.end()):
+                n = code.count("\n", 0, m.start()) + 1
+                bad.append(f"{rel(p)}:{n}: a struct err is not initialized; add = {{ 0 }}")
     return bad
 
 

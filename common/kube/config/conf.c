@@ -69,7 +69,7 @@ static int load_file(cJSON **ret, const char *path, struct err *e)
                 return r;
         r = yaml_parse(ret, text, strlen(text), e);
         OPENSSL_cleanse(text, strlen(text));
-        return r < 0 ? err_wrap_path(e, r, path) : 0;
+        return r < 0 ? err_wrap(e, r, "%s", path) : 0;
 }
 
 static void files_fini(struct conf_files *f)
@@ -135,10 +135,10 @@ static int resolve_files(
         if (is_set(env))
                 return err_set(e, -ENOENT, "no kubeconfig at %s", env);
         if (context)
-                return err_set_with_path(e, -ENOENT, f->paths,
+                return err_set(e, -ENOENT,
                         "context \"%s\" needs a kubeconfig, but %s does not exist: use --kubeconfig or KUBECONFIG",
                         context, f->paths);
-        return err_set_with_path(e, -ENOENT, f->paths,
+        return err_set(e, -ENOENT,
                 "no Kubernetes API server is configured: this is not a Pod and %s does not exist; set --kubeconfig or KUBECONFIG",
                 f->paths);
 }

@@ -15,8 +15,7 @@
 
 static int set_invalid(const struct kube_conf *conf, struct err *e, const char *message, const char *detail)
 {
-        return err_set_with_path(
-                e, -EINVAL, conf->exec_kubeconfig, "%s: exec: %s%s", conf->exec_kubeconfig, message, detail);
+        return err_set(e, -EINVAL, "%s: exec: %s%s", conf->exec_kubeconfig, message, detail);
 }
 
 static int read_args(
@@ -105,7 +104,7 @@ int execcred_parse_config(struct execcred *ret, struct arena *a, const struct ku
                 if (strcmp(version, versions[i]) == 0)
                         x.version = versions[i];
         if (!x.version)
-                return err_set_with_path(e, -ENOTSUP, conf->exec_kubeconfig,
+                return err_set(e, -ENOTSUP,
                         "%s: exec: %s uses the unsupported apiVersion \"%s\": use %s or v1beta1",
                         conf->exec_kubeconfig, command, version, versions[0]);
         x.command = resolve_command(a, command, conf->exec_kubeconfig);
@@ -189,9 +188,8 @@ int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const
                 return set_invalid(conf, e, "invalid JSON in the output of ", x->command);
         if (strcmp(json_str_at(tree, "kind", ""), "ExecCredential") != 0 ||
                 strcmp(json_str_at(tree, "apiVersion", ""), x->version) != 0)
-                return err_set_with_path(e, -EINVAL, conf->exec_kubeconfig,
-                        "%s: exec: %s did not print an ExecCredential of %s", conf->exec_kubeconfig,
-                        x->command, x->version);
+                return err_set(e, -EINVAL, "%s: exec: %s did not print an ExecCredential of %s",
+                        conf->exec_kubeconfig, x->command, x->version);
         if (json_obj(tree, "status", &status) < 0)
                 return set_invalid(conf, e, "no status in the output of ", x->command);
         if (json_time(json_str_at(status, "expirationTimestamp", ""), &expiry_s) < 0)

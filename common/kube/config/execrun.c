@@ -152,9 +152,8 @@ static int run_and_capture(struct buf *ret, const struct kube_conf *conf, const 
         (void)close(pipes[1]);
         if (r < 0) {
                 (void)close(pipes[0]);
-                return err_set_with_path(e, r, conf->exec_kubeconfig, "%s: exec: %s cannot be run: %s%s%s",
-                        conf->exec_kubeconfig, x->command, err_name(r), x->install_hint[0] ? "; " : "",
-                        x->install_hint);
+                return err_set(e, r, "%s: exec: %s cannot be run: %s%s%s", conf->exec_kubeconfig, x->command,
+                        err_name(r), x->install_hint[0] ? "; " : "", x->install_hint);
         }
         r = read_output(ret, pipes[0], deadline_ms);
         (void)close(pipes[0]);
@@ -167,15 +166,14 @@ static int run_and_capture(struct buf *ret, const struct kube_conf *conf, const 
         while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
                 ;
         if (r == -ETIMEDOUT)
-                return err_set_with_path(e, r, conf->exec_kubeconfig, "%s: exec: %s did not exit within %u s",
-                        conf->exec_kubeconfig, x->command, timeout_s);
+                return err_set(e, r, "%s: exec: %s did not exit within %u s", conf->exec_kubeconfig,
+                        x->command, timeout_s);
         if (r < 0)
-                return err_set_with_path(e, r, conf->exec_kubeconfig, "%s: exec: %s: %s",
-                        conf->exec_kubeconfig, x->command, err_name(r));
+                return err_set(e, r, "%s: exec: %s: %s", conf->exec_kubeconfig, x->command, err_name(r));
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
                 return 0;
-        return err_set_with_path(e, -EINVAL, conf->exec_kubeconfig, "%s: exec: %s failed (%s %d)",
-                conf->exec_kubeconfig, x->command, WIFSIGNALED(status) ? "signal" : "exit code",
+        return err_set(e, -EINVAL, "%s: exec: %s failed (%s %d)", conf->exec_kubeconfig, x->command,
+                WIFSIGNALED(status) ? "signal" : "exit code",
                 WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 }
 
@@ -190,7 +188,7 @@ static int fetch_credentials(struct kube_conf *conf, int64_t *ret_expiry_s, cons
         int r = 0;
 
         if (x->interactive_mode == EXECCRED_ALWAYS && !is_interactive)
-                return err_set_with_path(e, -EINVAL, conf->exec_kubeconfig,
+                return err_set(e, -EINVAL,
                         "%s: exec: %s requires interactive input, but stdin is not a terminal",
                         conf->exec_kubeconfig, x->command);
         if (x->provide_cluster_info && !conf->ca_data && conf->ca_file)

@@ -42,7 +42,7 @@ int file_read(char **ret, const char *path, struct file_stamp *ret_stamp, struct
         if (r == 0 && memchr(text.p, '\0', text.len))
                 r = ERR_MALFORMED;
         if (r < 0)
-                return err_set_with_path(e, r, path, "cannot read %s: %s", path, err_name(r));
+                return err_set(e, r, "cannot read %s: %s", path, err_name(r));
         while (text.len > 0 && (text.p[text.len - 1] == '\n' || text.p[text.len - 1] == '\r'))
                 text.p[--text.len] = '\0';
         *ret_stamp = stamp;

@@ -109,9 +109,7 @@ static int copy_data(char **ret, const struct kubeconfig_entry *at, const char *
         const char *text = text_at(at->node, key);
         int r = text ? base64_decode_text(ret, text) : 0;
 
-        return r == ERR_MALFORMED
-                ? err_set_with_path(e, -EINVAL, at->path, "%s: %s is not base64", at->path, key)
-                : r;
+        return r == ERR_MALFORMED ? err_set(e, -EINVAL, "%s: %s is not base64", at->path, key) : r;
 }
 
 static int load_cluster(struct kube_conf *c, const struct kubeconfig_entry *at, struct err *e)
@@ -120,10 +118,10 @@ static int load_cluster(struct kube_conf *c, const struct kubeconfig_entry *at, 
         int r;
 
         if (!server)
-                return err_set_with_path(e, -EINVAL, at->path, "%s: the cluster has no server", at->path);
+                return err_set(e, -EINVAL, "%s: the cluster has no server", at->path);
         if (strncmp(server, "https://", 8) != 0 && strncmp(server, "http://", 7) != 0)
-                return err_set_with_path(e, -EINVAL, at->path,
-                        "%s: server \"%s\" is neither https:// nor http://", at->path, server);
+                return err_set(
+                        e, -EINVAL, "%s: server \"%s\" is neither https:// nor http://", at->path, server);
         c->server = xstrdup(server);
         for (size_t len = strlen(c->server); len > 0 && c->server[len - 1] == '/'; len--)
                 c->server[len - 1] = '\0';
@@ -198,7 +196,7 @@ static int copy_impersonation(
                         ok &= add_header(&b, buf_str(&header), v);
         }
         if (!ok)
-                return err_set_with_path(e, -EINVAL, at->path,
+                return err_set(e, -EINVAL,
                         "%s: user \"%s\": an impersonation field contains a line break; remove it", at->path,
                         name);
         c->impersonate_headers = buf_take(&b);
@@ -224,8 +222,8 @@ static int load_client_certificate(
         has_cert = c->cert_data || c->cert_file;
         has_key = c->key_data || c->key_file;
         if (has_cert != has_key)
-                return err_set_with_path(e, -EINVAL, at->path,
-                        "%s: user \"%s\" has a client certificate or a key, but not both", at->path, name);
+                return err_set(e, -EINVAL, "%s: user \"%s\" has a client certificate or a key, but not both",
+                        at->path, name);
         return 0;
 }
 
@@ -236,12 +234,12 @@ static int load_user(struct kube_conf *c, const struct kubeconfig_entry *at, con
         int r;
 
         if (json_obj(at->node, "auth-provider", &plugin) == 0)
-                return err_set_with_path(e, -ENOTSUP, at->path,
+                return err_set(e, -ENOTSUP,
                         "%s: user \"%s\" uses auth-provider %s, which is not supported: use a token, a token file "
                         "or a client certificate",
                         at->path, name, json_str_at(plugin, "name", "?"));
         if (text_at(at->node, "username"))
-                return err_set_with_path(e, -ENOTSUP, at->path,
+                return err_set(e, -ENOTSUP,
                         "%s: user \"%s\" has a password, which Kubernetes has not accepted since 1.19: use a token or a client certificate",
                         at->path, name);
         c->token = copy_text(at, "token");
@@ -275,24 +273,24 @@ int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *file
         int r;
 
         if (!current)
-                return err_set_with_path(e, -ENOENT, first_path,
+                return err_set(e, -ENOENT,
                         "%s has no current-context; set one with kubectl config use-context", first_path);
         at = find_entry(files, n, "contexts", current, "context");
         if (!at.node)
-                return err_set_with_path(e, -ENOENT, files[0].path,
+                return err_set(e, -ENOENT,
                         "%s: context \"%s\" does not exist; see kubectl config get-contexts", files[0].path,
                         current);
         cluster_name = json_str_at(at.node, "cluster", "");
         user_name = json_str_at(at.node, "user", "");
         cluster = find_entry(files, n, "clusters", cluster_name, "cluster");
         if (!cluster.node)
-                return err_set_with_path(e, -ENOENT, at.path,
+                return err_set(e, -ENOENT,
                         "%s: cluster \"%s\" does not exist; see kubectl config get-clusters", at.path,
                         cluster_name);
         user = find_entry(files, n, "users", user_name, "user");
         if (!user.node && user_name[0] != '\0')
-                return err_set_with_path(e, -ENOENT, at.path,
-                        "%s: user \"%s\" does not exist; see kubectl config get-users", at.path, user_name);
+                return err_set(e, -ENOENT, "%s: user \"%s\" does not exist; see kubectl config get-users",
+                        at.path, user_name);
 
         c.ns = copy_text(&at, "namespace");
         r = load_cluster(&c, &cluster, e);

@@ -135,7 +135,7 @@ static bool find_ipv4_router(struct bgp_neighbor *n)
 /* Sets @n->remote, or else ends the session's attempt and returns false. */
 static bool find_router(struct bgp_neighbor *n)
 {
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         if (!bgp_policy_is_unnumbered(n->settings))

@@ -103,7 +103,7 @@ static inline UNUSED void client_fixture_open_conf(struct client_fixture *w, fak
         const struct kube_limits *limits, const struct kube_conf *more)
 {
         struct kube_conf conf = *more;
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);

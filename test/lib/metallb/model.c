@@ -140,7 +140,7 @@ static bool selects_peer(const cJSON *adv, const char *name)
 static struct ip_prefix cidr_of(const cJSON *pool)
 {
         struct ip_prefix cidr = { .len = 0 };
-        struct err e;
+        struct err e = { 0 };
 
         if (ip_prefix_parse(&cidr, field(pool, "addresses")->child->valuestring, &e) < 0)
                 ck_abort_msg("%s", e.text);

@@ -56,7 +56,7 @@ static void on_event(void *ctx, const struct dataplane_event *ev)
 void dataplane_fixture_start(struct dataplane_fixture *b, const struct dataplane_conf *conf)
 {
         struct dataplane_conf c = { .node = "n1" };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         memset(b, 0, sizeof(*b));
         if (conf)

@@ -185,7 +185,7 @@ static void fetch_snapshot(
         char url[URL_MAX];
         pid_t pid = start_server(objects, denied, url);
         const struct kube_conf kube = { .server = url };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         *s = (struct snapshot)SNAPSHOT_INIT;
         conf->kube = &kube;
@@ -203,7 +203,7 @@ TEST(login_page_is_not_an_api_server)
         pid_t pid = start_server("", "html", url);
         const struct kube_conf kube = { .server = url };
         const struct fetch_conf conf = { .kube = &kube, .kinds = KINDS, .timeout_s = 20 };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(fetch_from_cluster(&s, &conf, &e), ERR_MALFORMED);
         (void)snprintf(want, sizeof(want),
@@ -222,7 +222,7 @@ TEST(list_is_repeated_after_a_reset, .rows = 2)
         pid_t pid = start_server("", _i ? "reset once" : "reset", url);
         const struct kube_conf kube = { .server = url };
         const struct fetch_conf conf = { .kube = &kube, .kinds = KINDS, .timeout_s = 20 };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(fetch_from_cluster(&s, &conf, &e), _i ? ERR_DENIED : -ECONNRESET);
         ck_assert_msg(strstr(e.text, _i ? "rejected the credentials" : "cannot reach"), "%s", e.text);
@@ -465,7 +465,7 @@ static void make_bug_report(struct buf *archive, struct buf *summary, const char
         const struct bug_report_conf conf = {
                 .kube = &kube, .path = path, .now_s = 1800000000, .timeout_s = 20
         };
-        struct err e = { "" };
+        struct err e = { 0 };
         pid_t pid;
         FILE *f;
 
@@ -544,7 +544,7 @@ TEST(bad_archives_are_rejected, .rows = ARRAY_LEN(bad_archives))
 {
         CLEANUP(buf_fini) struct buf archive = BUF_INIT;
         struct snapshot s = SNAPSHOT_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         for (size_t i = 0; i < bad_archives[_i].copies; i++)
                 tar_add(&archive, BUG_REPORT_DIR, bad_archives[_i].name, bad_archives[_i].content,

@@ -88,7 +88,7 @@ TEST(the_size_of_an_object_is_limited, .rows = ARRAY_LEN(object_sizes))
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         CLEANUP(json_deletep) cJSON *tree = NULL;
         struct snapshot s = SNAPSHOT_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         buf_addf(&text,
                 "[{\"apiVersion\":\"v1\",\"kind\":\"%s\",\"metadata\":{\"name\":\"big\"},\"x\":[\"%*s\"]}]",

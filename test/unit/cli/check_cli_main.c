@@ -182,7 +182,7 @@ static const struct {
         { "exit 3", "exec: sh failed (exit code 3)\n" },
 };
 
-/* With three of these in its path, the error of a plugin fits into a struct err, but not together with the advice. */
+/* With three of these in its path, the error of a plugin fits into err.text, but not together with the advice. */
 #define SAME_DIRECTORY "/./././././././././././././././././././././././././././././."
 
 TEST(only_a_slow_credential_plugin_gets_advice, .rows = ARRAY_LEN(credential_plugins), .timeout_s = 60)
@@ -216,25 +216,24 @@ static const struct {
         const char *command; /* The path follows it. */
         const char *text; /* The content of the file, or NULL if there is none. */
         const char *end; /* The end of the message. */
-        bool shows_whole_path;
 } long_path_cases[] = {
         { "plan --from none -f", ADVERTISEMENT("a", "spec: {nodeSelectors: [{matchLabels: {role: }}]}"),
-                "For an empty value, write \"\"\n", true },
+                "For an empty value, write \"\"\n" },
         { "plan --from none -f",
                 ADVERTISEMENT(NAME_60, "spec: {nodeSelectors: [{matchLabels: {" NAME_60 ": }}]}"),
-                "For an empty value, write \"\"\n", true },
+                "For an empty value, write \"\"\n" },
         { "plan --from none -f", ADVERTISEMENT(NAME_60 ", labels: {" NAME_60 ": a b}", ""),
-                "with a letter or digit at both ends\n", true },
-        { "plan --from none -f", NULL, ": No such file or directory\n", true },
-        { "plan --from none -f", "a:\n\tb: 1\n", ": line 2: indented with a tab: use spaces\n", true },
-        { "status --from", "apiVersion: v1\nitems:\n- apiVersion: v1\n", ": the file is truncated" SAVE,
-                true },
-        { "status --kubeconfig", NULL, ": No such file or directory\n", false },
-        { "status --kubeconfig", "a: b: c\n", "mapping values are not allowed in this context\n", false },
+                "with a letter or digit at both ends\n" },
+        { "plan --from none -f", NULL, ": No such file or directory\n" },
+        { "plan --from none -f", "a:\n\tb: 1\n", ": line 2: indented with a tab: use spaces\n" },
+        { "status --from", "apiVersion: v1\nitems:\n- apiVersion: v1\n", ": the file is truncated" SAVE },
+        { "status --from", "kind: List\n", " contains no Service and no Node" SAVE },
+        { "status --kubeconfig", NULL, ": No such file or directory\n" },
+        { "status --kubeconfig", "a: b: c\n", "mapping values are not allowed in this context\n" },
         { "status --kubeconfig", "kind: Config\n",
-                " has no current-context; set one with kubectl config use-context\n", false },
-        { "status --kubeconfig", "current-context: a\n", "does not exist; see kubectl config get-contexts\n",
-                false },
+                " has no current-context; set one with kubectl config use-context\n" },
+        { "status --kubeconfig", "current-context: a\n",
+                "does not exist; see kubectl config get-contexts\n" },
 };
 
 TEST(long_path_does_not_shorten_a_message, .rows = ARRAY_LEN(long_path_cases))
@@ -252,8 +251,7 @@ TEST(long_path_does_not_shorten_a_message, .rows = ARRAY_LEN(long_path_cases))
                 write_file(buf_str(&path), long_path_cases[_i].text);
         buf_addf(&line, "%s %s", long_path_cases[_i].command, buf_str(&path));
         ck_assert_int_eq(run("it", buf_str(&line), out), 1);
-        ck_assert_msg(strstr(out, long_path_cases[_i].shows_whole_path ? buf_str(&path) : "/./input.yaml"),
-                "%s", out);
+        ck_assert_msg(strstr(out, buf_str(&path)), "%s", out);
         ck_assert_uint_gt(strlen(out), strlen(end));
         ck_assert_str_eq(out + strlen(out) - strlen(end), end);
         (void)unlink(buf_str(&path));

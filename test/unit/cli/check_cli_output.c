@@ -72,7 +72,7 @@ static const struct {
 TEST(command_lines_are_validated, .rows = ARRAY_LEN(command_lines))
 {
         char line[128], *args[ARGS_MAX];
-        struct err e = { "" };
+        struct err e = { 0 };
         struct cli_options o;
         int r;
 
@@ -170,7 +170,7 @@ TEST(completion_scripts_are_generated, .rows = 3)
 {
         static const char *const shells[] = { "bash", "zsh", "fish" };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(cli_options_completion_script(&out, shells[_i], "prog", &e), 0);
         ck_assert(strstr(buf_str(&out), "kubectl-metallb __complete"));

@@ -130,7 +130,7 @@ TEST(plan_reports_changes)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
         for (size_t i = 0; i < ARRAY_LEN(plans); i++) {
-                struct err e = { "" };
+                struct err e = { 0 };
                 struct snapshot s;
                 int r;
 
@@ -151,7 +151,7 @@ TEST(plan_reports_changes)
 TEST(existing_misplaced_pool_is_accepted)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
         struct snapshot s;
 
         fixture_build(&s, MISPLACED_POOL("x"));
@@ -168,7 +168,7 @@ TEST(plan_fails_without_required_data, .rows = 3)
         static const char by_label[] = POOL("shop",
                 "addresses: [10.0.0.0/24], serviceAllocation: {namespaceSelectors: [{matchLabels: {a: b}}]}");
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
         struct snapshot s;
 
         fixture_build(&s, _i == 0 ? by_label : "");
@@ -268,7 +268,7 @@ static int plan_many_pools(unsigned n, clock_t *ret_cpu, struct err *e)
 /* Twenty times the pools take about 25 times the CPU time. A quadratic plan would take 400 times as long. */
 TEST(plan_is_linear_up_to_its_limit, .timeout_s = 120)
 {
-        struct err e = { "" };
+        struct err e = { 0 };
         clock_t few, many;
 
         ck_assert_int_eq(plan_many_pools(PLAN_APPLY_POOLS_MAX / 20, &few, &e), CLI_EXIT_FINDINGS);
@@ -284,7 +284,7 @@ TEST(plan_has_the_crds_limit_of_addresses, .rows = 2, .timeout_s = 120)
         CLEANUP(buf_fini) struct buf out = BUF_INIT, text = BUF_INIT;
         CLEANUP(json_deletep) cJSON *json = NULL;
         struct snapshot s, files = SNAPSHOT_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         buf_adds(&text,
                 "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"IPAddressPool\",\"metadata\":{\"name\":\"many\"},\"spec\":{\"addresses\":[");

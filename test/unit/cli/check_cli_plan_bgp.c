@@ -51,7 +51,7 @@ static int run_plan(
         struct buf *text, struct snapshot *current, const char *files, bool prune, enum cli_format f)
 {
         struct snapshot change = SNAPSHOT_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         fixture_add_yaml(&change, files);

@@ -134,7 +134,7 @@ static int check(const char *text, struct err *e)
 
 TEST(schema_violations_are_reported, .rows = ARRAY_LEN(cases))
 {
-        struct err e = { "" };
+        struct err e = { 0 };
         const char *message = cases[_i].message, *actual;
         int r = check(cases[_i].text, &e);
 
@@ -158,7 +158,7 @@ static const struct {
 
 TEST(label_without_a_value_is_an_error, .rows = ARRAY_LEN(without_value))
 {
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(check(without_value[_i].text, &e), -EINVAL);
         ck_assert_str_eq(e.text, without_value[_i].message);
@@ -166,7 +166,7 @@ TEST(label_without_a_value_is_an_error, .rows = ARRAY_LEN(without_value))
 
 TEST(kind_and_string_name_are_required)
 {
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(check("metadata: {name: a}\n", &e), -EINVAL);
         ck_assert_str_eq(e.text, "an object in the files would be rejected: it has no kind");
@@ -196,7 +196,7 @@ static const struct {
 TEST(name_must_be_rfc1123_subdomain, .rows = ARRAY_LEN(names))
 {
         char text[128];
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         (void)snprintf(text, sizeof(text),
@@ -245,7 +245,7 @@ TEST(every_crd_field_is_accepted)
                         continue;
                 cJSON_ArrayForEach (version, json_at(doc, "spec.versions")) {
                         CLEANUP(json_deletep) cJSON *o = sample(json_at(version, "schema.openAPIV3Schema"));
-                        struct err e = { "" };
+                        struct err e = { 0 };
                         char name[64];
 
                         (void)snprintf(name, sizeof(name), "metallb.io/%s", json_str_at(version, "name", ""));

@@ -115,7 +115,7 @@ TEST(plan_shows_the_moves, .rows = ARRAY_LEN(plans))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s, files = SNAPSHOT_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         fixture_build(&s, plans[_i].current);
         fixture_add_yaml(&files, plans[_i].files);

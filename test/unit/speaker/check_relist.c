@@ -154,7 +154,7 @@ static void fixture_open(void)
                 .reg = NULL, .node = "n1", .on_event = on_dataplane_event
         };
         struct control_announcer announcer;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert(log_set_level("error") == 0);
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);

@@ -67,7 +67,7 @@ TEST(valid_selector_compiles_and_matches, .rows = ARRAY_LEN(valid_cases))
         cJSON *json = literal_json(valid_cases[_i].json), *labels_json = literal_json(LABELS);
         const struct selector *s = NULL;
         struct kv_list labels = kv_list_from(a, labels_json), none = { 0 };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_msg(selector_parse(&s, a, json, &e) == 0, "%s: %s", valid_cases[_i].json, e.text);
         ck_assert_str_eq(selector_text(s), valid_cases[_i].text);
@@ -169,7 +169,7 @@ TEST(invalid_selector_is_rejected, .rows = ARRAY_LEN(invalid_cases))
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(json_deletep) cJSON *json = literal_json(invalid_cases[_i].json);
         const struct selector *s = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_msg(selector_parse(&s, a, json, &e) == -EINVAL, "%s was accepted", invalid_cases[_i].json);
         ck_assert_ptr_null(s);
@@ -244,7 +244,7 @@ TEST(parses_lists_and_rejects_duplicates, .rows = ARRAY_LEN(lists))
         CLEANUP(json_deletep) cJSON *json = literal_json(lists[_i].json), *labels_json = literal_json(LABELS);
         struct kv_list labels = kv_list_from(a, labels_json);
         struct selector_list l = { NULL, 77 };
-        struct err e = { "" };
+        struct err e = { 0 };
         int r = selector_list_parse(&l, a, json, "nodeSelectors", false, &e);
 
         if (lists[_i].message) {

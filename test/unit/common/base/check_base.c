@@ -46,7 +46,7 @@ TEST(take_moves_and_cleanup_frees)
 
 TEST(err_set_and_wrap_format_messages)
 {
-        struct err e = { "old" };
+        struct err e = { .text = "old" };
 
         ck_assert_int_eq(err_set(&e, -EINVAL, "pool %s: %d", "gold", 5), -EINVAL);
         ck_assert_str_eq(e.text, "pool gold: 5");
@@ -87,7 +87,7 @@ static const struct {
 TEST(err_truncates_at_character_boundary, .rows = ARRAY_LEN(truncation_cases))
 {
         char text[300];
-        struct err e;
+        struct err e = { 0 };
 
         (void)snprintf(text, sizeof(text), "%0*d%s%s", (int)truncation_cases[_i].pad, 0,
                 truncation_cases[_i].character, "tail");
@@ -100,42 +100,18 @@ TEST(err_truncates_at_character_boundary, .rows = ARRAY_LEN(truncation_cases))
         ck_assert_uint_eq(strlen(e.text), truncation_cases[_i].want);
 }
 
-#define TEN "0123456789"
-#define LONG_PATH \
-        "/" TEN TEN "\xc3\xa4" TEN TEN TEN "/the.file" /* The last 40 bytes start inside a character. */
-
-/* The message is "in PATH:", followed by @pad zeros. */
-static const struct {
-        const char *path, *given;
-        int pad;
-        const char *start;
-        size_t len;
-} path_cases[] = {
-        { LONG_PATH, LONG_PATH, 189, "in " LONG_PATH ":0", 255 },
-        { LONG_PATH, LONG_PATH, 190, "in ..." TEN TEN TEN "/the.file:0", 236 },
-        { LONG_PATH, "/another" LONG_PATH, 190, "in " LONG_PATH ":0", 255 },
-        { "/short", "/short", 300, "in /short:0", 255 },
-};
-
-TEST(long_message_loses_the_start_of_its_path, .rows = ARRAY_LEN(path_cases))
+TEST(whole_message_grows)
 {
-        struct err e = { "" };
+        CLEANUP(buf_fini) struct buf whole = BUF_INIT;
+        struct err e = { .whole = &whole };
 
-        ck_assert_int_eq(err_set_with_path(&e, -EIO, path_cases[_i].given, "in %s:%0*d", path_cases[_i].path,
-                                 path_cases[_i].pad, 0),
-                -EIO);
-        ck_assert_msg(strstr(e.text, path_cases[_i].start) == e.text, "%s", e.text);
-        ck_assert_uint_eq(strlen(e.text), path_cases[_i].len);
-}
-
-TEST(err_wrap_path_adds_a_prefix)
-{
-        struct err e = { "" };
-
-        ck_assert_int_eq(err_wrap_path(NULL, -EIO, "a"), -EIO);
-        ck_assert_int_eq(err_wrap_path(&e, -EIO, "a"), -EIO);
-        ck_assert_int_eq(err_wrap_path(&e, -EIO, "b"), -EIO);
-        ck_assert_str_eq(e.text, "b: a");
+        ck_assert_str_eq(err_message(&e), "");
+        ck_assert_int_eq(err_set(&e, -EIO, "%0*d", 1000, 1), -EIO);
+        ck_assert_int_eq(err_wrap(&e, -EIO, "a"), -EIO);
+        ck_assert_int_eq(err_set(&e, -EIO, "%s!", err_message(&e)), -EIO);
+        ck_assert_str_eq(err_message(&e) + 1000, "001!");
+        ck_assert_uint_eq(strlen(e.text), ERR_TEXT_MAX - 1);
+        ck_assert_mem_eq(e.text, err_message(&e), ERR_TEXT_MAX - 1);
 }
 
 TEST(err_name_describes_every_code)

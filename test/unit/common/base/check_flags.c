@@ -100,7 +100,7 @@ TEST(accepts_valid_command_lines, .rows = ARRAY_LEN(good_cases))
         const struct options *want = &good_cases[_i].want;
         struct flags_result result;
         struct options o = { 0 };
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         env_text = good_cases[_i].env;
@@ -151,7 +151,7 @@ TEST(rejects_invalid_command_lines, .rows = ARRAY_LEN(bad_cases))
 {
         struct flags_result result = { .ignored = "untouched" };
         struct options o = { 0 };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         env_text = bad_cases[_i].env;
         ck_assert_int_eq(parse(&result, &o, bad_cases[_i].args, &e), -EINVAL);
@@ -165,7 +165,7 @@ TEST(recognizes_help_flags, .rows = 6)
                 { "--help=1", "--nope" }, { "--port=1", "-h", "--port" } };
         struct flags_result result = { 0 };
         struct options o = { 0 };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(parse(&result, &o, help_args[_i], &e), 0);
         ck_assert(result.help);
@@ -180,7 +180,7 @@ TEST(long_list_of_ignored_flags_is_truncated)
         static const struct flag_set big = { many, ARRAY_LEN(names), NULL };
         char args[ARRAY_LEN(names)][32], *argv[ARRAY_LEN(names) + 1] = { args[0] };
         struct flags_result result;
-        struct err e;
+        struct err e = { 0 };
 
         for (unsigned i = 0; i < ARRAY_LEN(names); i++) {
                 (void)snprintf(names[i], sizeof(names[i]), "obsolete-%u", i);

@@ -233,7 +233,7 @@ static const struct {
 TEST(range_parses, .rows = ARRAY_LEN(ranges))
 {
         struct ip_range r, untouched;
-        struct err e = { "" };
+        struct err e = { 0 };
         char first[IP_TEXT_MAX], last[IP_TEXT_MAX];
 
         memset(&r, 0x5a, sizeof(r));
@@ -256,7 +256,7 @@ TEST(range_parses, .rows = ARRAY_LEN(ranges))
 
 TEST(error_suggests_cidr_for_single_address)
 {
-        struct err e = { "" };
+        struct err e = { 0 };
         struct ip_range r;
 
         ck_assert_int_eq(ip_range_parse(&r, "1.2.3.4", &e), ERR_MALFORMED);
@@ -285,7 +285,7 @@ static const struct {
 
 TEST(error_describes_the_typo, .rows = ARRAY_LEN(typo_cases))
 {
-        struct err e = { "" };
+        struct err e = { 0 };
         struct ip_range r;
 
         ck_assert_int_eq(ip_range_parse(&r, typo_cases[_i].text, &e), ERR_MALFORMED);
@@ -295,7 +295,7 @@ TEST(error_describes_the_typo, .rows = ARRAY_LEN(typo_cases))
 TEST(long_input_is_truncated_in_message)
 {
         char text[4096];
-        struct err e = { "" };
+        struct err e = { 0 };
         struct ip_range r;
 
         memset(text, 'x', sizeof(text));
@@ -346,7 +346,7 @@ TEST(prefix_contains_its_addresses, .rows = ARRAY_LEN(members))
 TEST(prefix_parse_rejects_ranges)
 {
         struct ip_prefix p;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(ip_prefix_parse(&p, "1.2.3.0-1.2.3.4", &e), ERR_MALFORMED);
         ck_assert_int_eq(ip_prefix_parse(&p, "1.2.3.0/24", &e), 0);

@@ -129,7 +129,7 @@ TEST(url_is_parsed, .rows = ARRAY_LEN(urls))
 {
         const struct proxy_query q = { "api", "443", true, urls[_i].text, NULL };
         CLEANUP(freep) char *userinfo = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
         struct proxy p;
 
         ck_assert_int_eq(proxy_select(&p, &q, &e), urls[_i].url ? 0 : -EINVAL);

@@ -77,7 +77,7 @@ TEST(parses_or_rejects_document, .rows = ARRAY_LEN(documents), .timeout_s = 30)
         CLEANUP(json_deletep) cJSON *tree = NULL;
         size_t len = strlen(documents[_i].yaml);
         char *exact = malloc(len > 0 ? len : 1), *text;
-        struct err e = { "" };
+        struct err e = { 0 };
         int r;
 
         ck_assert_ptr_nonnull(exact);
@@ -212,7 +212,7 @@ static int parse_nested(unsigned n, const char *prefix, const char *suffix)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(json_deletep) cJSON *tree = NULL;
-        struct err e;
+        struct err e = { 0 };
         int r;
 
         buf_adds(&b, prefix);
@@ -244,7 +244,7 @@ TEST(expansion_is_bounded)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         cJSON *tree = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         buf_adds(&b, "a0: &a0 lol\n");
         for (int i = 1; i < 12; i++)
@@ -268,7 +268,7 @@ TEST(expansion_of_a_small_file_is_bounded)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         CLEANUP(json_deletep) cJSON *tree = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         buf_adds(&b, "a0: &a0 lol\n");
         for (int i = 1; i <= 16; i++) /* Expands to 2^18 nodes, which take about 25 MiB. */
@@ -288,7 +288,7 @@ TEST(size_is_bounded)
         size_t len = YAML_BYTES_MAX + 1;
         char *text = malloc(len);
         cJSON *tree = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_ptr_nonnull(text);
         memset(text, 'x', len);

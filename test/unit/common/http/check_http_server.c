@@ -446,7 +446,7 @@ TEST(listens_on_addresses, .rows = ARRAY_LEN(addresses))
         struct http_server_conf conf = { .address = addresses[_i].address,
                 .on_request = http_handler_on_request };
         struct http_server *s = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
         struct http_handler h = { 0 };
 
         ck_assert_int_eq(uv_loop_init(&h.loop), 0);
@@ -462,7 +462,7 @@ TEST(listens_on_addresses, .rows = ARRAY_LEN(addresses))
 TEST(reports_port_in_use)
 {
         struct http_server_conf conf = { .address = "127.0.0.1", .on_request = http_handler_on_request };
-        struct err e = { "" };
+        struct err e = { 0 };
         struct http_server *s = NULL;
         struct http_handler h;
         char want[80];

@@ -93,7 +93,7 @@ TEST(rejects_invalid_tls_settings, .rows = ARRAY_LEN(bad_settings))
         struct http_server_conf conf = {
                 .address = "127.0.0.1", .tls = &tls, .on_request = http_handler_on_request
         };
-        struct err e = { "" };
+        struct err e = { 0 };
         struct http_server *s;
         uv_loop_t loop;
 
@@ -251,7 +251,7 @@ TEST(set_tls_replaces_certificate)
 {
         struct http_handler_keypair second = http_handler_keypair_new();
         struct http_server_tls tls = { .cert_pem = second.cert, .key_pem = "nonsense" };
-        struct err e = { "" };
+        struct err e = { 0 };
         struct http_handler h;
 
         http_handler_start_tls(&h, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });

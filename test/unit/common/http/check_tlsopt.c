@@ -43,7 +43,7 @@ static const struct {
 
 TEST(translates_go_names_to_openssl, .rows = ARRAY_LEN(good_cases))
 {
-        struct err e = { "" };
+        struct err e = { 0 };
         struct tlsopt o;
         SSL_CTX *ctx;
 
@@ -98,7 +98,7 @@ static const struct {
 TEST(rejects_invalid_flags, .rows = ARRAY_LEN(bad_cases))
 {
         struct tlsopt o = { .min_version = 42 };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(tlsopt_parse(&o, bad_cases[_i].min, bad_cases[_i].ciphers, bad_cases[_i].curves, &e),
                 -EINVAL);

@@ -54,7 +54,7 @@ TEST(exec_config_is_parsed, .rows = ARRAY_LEN(exec_configs))
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with(exec_configs[_i].exec);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
         struct execcred x;
         int r = execcred_parse_config(&x, a, &conf, &e);
 
@@ -120,7 +120,7 @@ TEST(response_is_applied, .rows = ARRAY_LEN(responses))
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         CLEANUP(kube_conf_fini) struct kube_conf conf = conf_with("{\"command\":\"x\"," API "}");
-        struct err e = { "" };
+        struct err e = { 0 };
         struct execcred x;
         int64_t until = 0;
         int r;
@@ -189,7 +189,7 @@ static const struct {
 TEST(plugin_is_run, .rows = ARRAY_LEN(plugins), .timeout_s = 60)
 {
         CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = strdup("https://h") };
-        struct err e = { "" };
+        struct err e = { 0 };
         char path[128];
         int64_t until;
         int r;
@@ -219,7 +219,7 @@ TEST(unrunnable_plugin_is_reported, .timeout_s = 60)
         CLEANUP(kube_conf_fini)
         struct kube_conf interactive =
                 conf_with("{\"command\":\"true\"," API ",\"interactiveMode\":\"Always\"}");
-        struct err e = { "" };
+        struct err e = { 0 };
         int64_t until;
 
         ck_assert_int_eq(execrun(&conf, &until, 60, &e), -ENOENT);

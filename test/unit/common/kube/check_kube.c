@@ -368,7 +368,7 @@ TEST(connection_refused_is_reported)
 {
         const struct kube_conf conf = { .server = (char[]){ "http://127.0.0.1:1/" } };
         struct client_fixture w = { .status = 0 };
-        struct err e;
+        struct err e = { 0 };
 
         ck_assert_int_eq(uv_loop_init(&w.loop), 0);
         w.f = fake_http_new(&w.loop, handler_defer, &w);

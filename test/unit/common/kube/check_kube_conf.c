@@ -178,7 +178,7 @@ static int resolve(struct kube_conf *ret, const char *text, struct err *e)
 TEST(context_is_resolved, .rows = ARRAY_LEN(configs))
 {
         struct kube_conf conf = { .server = NULL }, again = { .server = NULL };
-        struct err e = { "" };
+        struct err e = { 0 };
         int r = resolve(&conf, configs[_i].text, &e);
 
         ck_assert_msg(r == configs[_i].want, "%s: %d %s", configs[_i].name, r, e.text);
@@ -233,7 +233,7 @@ static const char *path_in_dir(const char *name)
 TEST(explicit_path_is_read)
 {
         struct kube_conf conf = { .server = NULL };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         files_write_in(dir, "config", OK);
         ck_assert_int_eq(kube_conf_load(&conf, path_in_dir("config"), NULL, &e), 0);
@@ -252,7 +252,7 @@ TEST(explicit_path_is_read)
 TEST(kubeconfig_env_files_are_merged)
 {
         struct kube_conf conf = { .server = NULL };
-        struct err e = { "" };
+        struct err e = { 0 };
         char list[512];
 
         files_write_in(dir, "one",
@@ -272,7 +272,7 @@ TEST(kubeconfig_env_files_are_merged)
 TEST(home_kubeconfig_is_last_fallback)
 {
         struct kube_conf conf = { .server = NULL };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "no Kubernetes API server is configured"));
@@ -291,7 +291,7 @@ TEST(kubeconfig_env_has_a_file_limit)
 {
         CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = NULL };
         CLEANUP(buf_fini) struct buf list = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         files_write_in(dir, "one", "");
         files_write_in(dir, "two", OK);
@@ -326,7 +326,7 @@ static const struct {
 TEST(kubectl_order_applies_in_a_pod, .rows = ARRAY_LEN(in_pod))
 {
         CLEANUP(kube_conf_fini) struct kube_conf conf = { .server = NULL };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         files_write_in(dir, "token", "secret");
         files_write_in(dir, "namespace", "tools");
@@ -347,7 +347,7 @@ TEST(kubectl_order_applies_in_a_pod, .rows = ARRAY_LEN(in_pod))
 TEST(in_cluster_config_is_loaded)
 {
         struct kube_conf conf = { .server = NULL };
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "10.96.0.1", "443", &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "service account token"));
@@ -378,7 +378,7 @@ TEST(file_read_accepts_only_bounded_text)
 {
         CLEANUP(freep) char *text = NULL;
         struct file_stamp one, two;
-        struct err e = { "" };
+        struct err e = { 0 };
         FILE *f;
 
         ck_assert_int_eq(file_read(&text, path_in_dir("one"), &one, &e), -ENOENT);

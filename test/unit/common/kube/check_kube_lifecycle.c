@@ -317,7 +317,7 @@ TEST(invalid_tls_server_name_is_reported)
         const struct kube_conf conf = { .server = (char[]){ "https://127.0.0.1:1" },
                 .tls_server_name = (char[]){ "not a host" } };
         struct kube *k = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
         uv_loop_t loop;
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);

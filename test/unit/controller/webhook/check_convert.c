@@ -30,7 +30,7 @@ static cJSON *convert(const char *version, const char *objects, const char *to)
         CLEANUP(buf_fini) struct buf out = BUF_INIT, in = BUF_INIT;
         CLEANUP(freep) char *list = to_json_quotes(objects);
         cJSON *tree = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         buf_addf(&in,
                 "{\"kind\":\"ConversionReview\",\"apiVersion\":\"apiextensions.k8s.io/%s\",\"request\":{\"uid\":\"u\","
@@ -191,7 +191,7 @@ TEST(rejects_malformed_review, .rows = ARRAY_LEN(malformed_reviews))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) char *text = to_json_quotes(malformed_reviews[_i]);
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_int_eq(convert_review(&out, text, strlen(text), &e), ERR_MALFORMED);
         ck_assert_str_ne(e.text, "");
@@ -202,7 +202,7 @@ TEST(rejects_too_many_json_values)
         size_t n = 2u << 20;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) char *text = malloc(n);
-        struct err e;
+        struct err e = { 0 };
 
         ck_assert_ptr_nonnull(text);
         memset(text, ',', n);

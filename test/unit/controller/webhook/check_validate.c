@@ -145,7 +145,7 @@ static void run_review(struct review_response *ret, const struct row *row, const
         CLEANUP(freep) char *text = build_review(row);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         const cJSON *list = NULL, *item;
-        struct err e = { "" };
+        struct err e = { 0 };
         int r = webhook_review_new(&a, row->path, text, strlen(text), &e);
 
         ck_assert_msg(r == 0, "%s: %s", row->name, e.text);
@@ -595,7 +595,7 @@ TEST(denies_deleting_used_bfd_profile)
         CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct fixture w;
-        struct err e;
+        struct err e = { 0 };
 
         bgp_fixture_init(&w);
         at = strstr(text, "\"name\":\"new\"");
@@ -851,7 +851,7 @@ TEST(reports_required_kinds)
                         rows[i].old, NULL, NULL, 0 };
                 CLEANUP(freep) char *text = build_review(&row);
                 CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
-                struct err e;
+                struct err e = { 0 };
 
                 ck_assert_int_eq(webhook_review_new(&a, POOLS, text, strlen(text), &e), 0);
                 ck_assert_msg(webhook_review_required_kinds(a) == (rows[i].want | 1u << WEBHOOK_CONFSTATES),
@@ -883,7 +883,7 @@ TEST(detects_admitted_pool_changes)
                 CLEANUP(buf_fini) struct buf all = BUF_INIT, out = BUF_INIT;
                 CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
                 char *at = strstr(text, "\"uid\"");
-                struct err e;
+                struct err e = { 0 };
 
                 buf_add(&all, text, (size_t)(at - text));
                 buf_adds(&all, rows[i].extra);
@@ -926,7 +926,7 @@ TEST(rejects_malformed_reviews, .rows = ARRAY_LEN(malformed_rows))
 {
         CLEANUP(freep) char *text = strdup(malformed_rows[_i].body);
         struct webhook_review *a = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         to_json_quotes(text);
         ck_assert_int_eq(webhook_review_new(&a, malformed_rows[_i].path, text, strlen(text), &e),
@@ -939,7 +939,7 @@ TEST(rejects_oversized_reviews)
 {
         CLEANUP(freep) char *text = malloc(WEBHOOK_BODY_MAX + 2);
         struct webhook_review *a = NULL;
-        struct err e;
+        struct err e = { 0 };
 
         ck_assert_ptr_nonnull(text);
         memset(text, ' ', WEBHOOK_BODY_MAX + 1);
@@ -957,7 +957,7 @@ TEST(rejects_oversized_reviews)
 TEST(rejects_truncated_reviews)
 {
         CLEANUP(freep) char *text = build_review(&pool_rows[0]);
-        struct err e;
+        struct err e = { 0 };
 
         for (size_t len = 0; len < strlen(text); len++) {
                 struct webhook_review *a = NULL;

@@ -66,7 +66,7 @@ TEST(large_pool_review_is_not_quadratic)
         struct webhook_snapshot w = { .ns = "lb", .lb_class = "" };
         struct webhook_review *a;
         double start;
-        struct err e;
+        struct err e = { 0 };
 
         for (int i = 0; i < 2; i++) {
                 add_pool(&b, 10 + i, ENTRIES);
@@ -123,7 +123,7 @@ static const struct {
 TEST(conversion_is_limited, .rows = ARRAY_LEN(conversions))
 {
         CLEANUP(buf_fini) struct buf in = BUF_INIT, out = BUF_INIT;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         buf_adds(&in,
                 "{\"apiVersion\":\"apiextensions.k8s.io/v1\",\"kind\":\"ConversionReview\",\"request\":"

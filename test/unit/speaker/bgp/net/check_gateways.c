@@ -100,7 +100,7 @@ TEST(further_next_hop_changes_no_gateway_but_needs_a_peer)
 {
         const struct bgppeer other = { .address = literal_ip("192.0.2.1"), .interface = "" };
         const struct bgpconf_entry *peers[] = { &entry, &(struct bgpconf_entry){ .active = &other.meta } };
-        struct err warning;
+        struct err warning = { 0 };
 
         lan_ip("route add default via 192.0.2.2");
         ck_assert(read_again());

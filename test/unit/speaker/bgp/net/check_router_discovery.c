@@ -76,7 +76,7 @@ static void expect_router(void)
 
 static void expect_problem(const char *part)
 {
-        struct err e;
+        struct err e = { 0 };
         struct ip ip;
 
         ck_assert_int_eq(router_discovery_get(discovery, &ip, &e), ERR_MISSING);

@@ -56,7 +56,7 @@ TEST(parses_written_file)
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct ip four = literal_ip("10.4.11.1"), six = literal_ip("fd00::1");
-        struct err e = { "" };
+        struct err e = { 0 };
 
         ck_assert_msg(state_file_parse(&s, sample, strlen(sample), &e) == 0, "%s", e.text);
         ck_assert_str_eq(s->node, "worker-1");
@@ -116,7 +116,7 @@ TEST(truncated_file_is_rejected)
 {
         for (size_t len = 0; len < strlen(sample); len++) {
                 struct state_file *s = NULL;
-                struct err e = { "" };
+                struct err e = { 0 };
                 char *exact = malloc(len + 1);
 
                 memcpy(exact, sample, len);
@@ -205,7 +205,7 @@ TEST(content_is_validated_despite_correct_checksum, .rows = ARRAY_LEN(checksumme
 {
         CLEANUP(state_file_freep) struct state_file *s = NULL;
         const char *text = checksummed_cases[_i].text;
-        struct err e = { "" };
+        struct err e = { 0 };
         char file[512];
         int r;
 

@@ -507,7 +507,7 @@ TEST(start_leaves_no_handle_behind, .rows = 3)
         const struct dataplane_conf confs[] = { { .exclude_file = "/nowhere/at/all" }, { .refresh_ms = 1 },
                 { .gossip = &gossip } };
         struct dataplane *dp = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
         unsigned closed = 0;
         uv_loop_t loop;
 
@@ -591,7 +591,7 @@ TEST(invalid_exclusion_file_aborts_startup)
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
         struct dataplane_conf conf = { .exclude_file = path };
         struct dataplane *w = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
         uv_loop_t loop;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));

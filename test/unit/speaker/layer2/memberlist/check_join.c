@@ -199,7 +199,7 @@ static void remove_dir(void)
 TEST(loads_secret_file)
 {
         struct keyring k = { .n = 0 };
-        struct err e = { "" };
+        struct err e = { 0 };
         static char large[70000];
 
         make_dir();
@@ -225,7 +225,7 @@ TEST(loads_secret_file)
 TEST(loads_tuning_file)
 {
         struct tuning t;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         make_dir();
         ck_assert_int_eq(config_files_load_tuning(&t, false, path_of("config.json"), &e), 0);

@@ -764,7 +764,7 @@ TEST(rejects_invalid_arguments)
 {
         struct loopback_members r;
         struct memberlist *g = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
         char label[300];
         struct memberlist_conf c = { .name = "", .bind = loopback_members_addr(0).ip, .tuning = tuning_lan };
 
@@ -843,7 +843,7 @@ TEST(binds_to_unassigned_address)
         char warning[256] = "";
         struct memberlist_conf c = { .name = "n", .bind = { IP_V4, { 192, 0, 2, 1 } }, .tuning = tuning_lan };
         struct memberlist *g = NULL;
-        struct err e = { "" };
+        struct err e = { 0 };
 
         c.port = port_of_this_process();
         c.ctx = warning;
