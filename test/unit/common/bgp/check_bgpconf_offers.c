@@ -248,4 +248,41 @@ TEST(kept_advertisement_refers_only_to_its_own_configuration)
         ck_assert_uint_eq(f.node.offers.max, 2);
 }
 
+static void run_all(const struct step *steps)
+{
+        for (; steps->action != END; steps++)
+                run(steps);
+}
+
+/* The number of advertisements for other pools must not add to the work for an IP. */
+TEST(pool_lists_only_its_own_advertisements)
+{
+        run_all((const struct step[STEPS_MAX]){
+                ADV("a", ONLY("ipAddressPools", "near")), ADV("b", ONLY("ipAddressPools", "far")) });
+        ck_assert_uint_eq(bgpconf_advs_of(f.conf, "far")->n, 1);
+        ck_assert_str_eq(bgpconf_advs_of(f.conf, "far")->v[0]->latest->name, "b");
+}
+
+TEST(advertisement_for_another_node_is_skipped)
+{
+        run_all((const struct step[STEPS_MAX]){
+                ADV("a", IS("node", "other")), ADV("b", ""), ROUTES("b>qr ") });
+}
+
+TEST(each_version_of_a_pool_has_its_own_advertisements)
+{
+        run_all((const struct step[STEPS_MAX]){ ADV("a", IS("ipAddressPool", "near")),
+                POOL("near", "moved", "10.7.0.0/24"), ROUTES("a>qr "), ROUTES_FOR("10.7.0.1", "notOwner ") });
+        ck_assert(!f.conf->advertised[inventory_pool_of(
+                f.inventory, f.conf->advertised, &(struct ip){ IP_V4, { 10, 7, 0, 1 } })]);
+}
+
+TEST(unknown_node_announces_nothing)
+{
+        run(&valid_adv);
+        bgpconf_node_fini(&f.node);
+        bgpconf_node_init(&f.node, f.conf, NULL, NULL);
+        expect("10.0.0.1", "notOwner ");
+}
+
 UNIT_MAIN(.setup = setup, .teardown = teardown);
