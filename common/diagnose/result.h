@@ -28,7 +28,7 @@ enum diagnose_bgp_state {
         DIAGNOSE_BGP_NO_PEER,
         DIAGNOSE_BGP_FAMILY_NOT_CONFIGURED,
         DIAGNOSE_BGP_NO_SPEAKER,
-        DIAGNOSE_BGP_OFF, /* The speaker is version 1.0.0, or runs with --bgp=false. */
+        DIAGNOSE_BGP_OFF, /* The speaker's report has no member "bgp", as with --bgp=false. */
         DIAGNOSE_BGP_RESTARTING, /* The speaker is expected back, and the router may keep its routes meanwhile. */
         DIAGNOSE_BGP_CONNECTING,
         DIAGNOSE_BGP_SESSION_DOWN,

@@ -94,7 +94,7 @@ const char *diagnose_bgp_describe_session(const struct model *m, size_t node, co
         case DIAGNOSE_BGP_NO_SPEAKER: return "the speaker is not running";
         case DIAGNOSE_BGP_RESTARTING: return "the speaker is restarting or not ready";
         case DIAGNOSE_BGP_OFF:
-                return "the speaker does not speak BGP. Run version 1.1.0 or later, with the chart value speaker.bgp.enabled=true";
+                return "the speaker does not speak BGP. Set the chart value speaker.bgp.enabled=true";
         case DIAGNOSE_BGP_UNREPORTED:
                 return m->all_nodes_unready ? "no Node is Ready, so the speaker's report may be out of date"
                                             : "the speaker does not report the state of the session";

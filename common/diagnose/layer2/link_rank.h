@@ -3,7 +3,7 @@
 /* link_rank - rates the election candidates of an IP from the speakers' reports, and orders them with the
  * code that the speakers use (common/election/fitness.h). Pure: no I/O, clock or logging.
  *
- * A report lists only a limited number of IPs for which its node is not fit, and older speakers list none. For
+ * A report lists only a limited number of IPs for which its node is not fit. For
  * all other IPs, the fitness is derived from the reported interfaces. */
 #include "common/diagnose/model.h"
 #include "common/election/fitness.h"

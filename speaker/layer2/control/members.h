@@ -26,7 +26,6 @@ void l2members_set(struct l2members *list, const struct dataplane_member *member
 /* True if @node is alive or awaited. Has the signature of the callback in struct members. */
 bool l2members_has(void *members, const char *node);
 /* Returns how well @node can announce @ip. Has the signature of l2view_conf.reachability. A node that is
- * unknown or advertises no links is assumed to reach @ip. A dampened link (a link that has just recovered)
- * counts as up. */
+ * unknown or advertises no links is assumed to reach @ip. */
 enum node_meta_reach l2members_reachability(
         void *members, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);

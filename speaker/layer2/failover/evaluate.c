@@ -109,8 +109,7 @@ static void settle_ownership(struct failover *fo, struct failover_vip *v, uint64
 /* A legacy speaker that has replaced the owner's speaker joins memberlist before it starts to answer. */
 static bool proxies_for_starting_legacy(struct failover *fo, struct failover_vip *v, uint64_t now_ms)
 {
-        return v->state == FAILOVER_PROXYING && failover_peer_is_legacy(v->owner) &&
-                failover_peer_is_reachable(fo, v->owner) &&
+        return v->state == FAILOVER_PROXYING && failover_peer_is_reachable(fo, v->owner) &&
                 !failover_wait_until(fo, v, v->owner->status_ms + FAILOVER_API_DELAY_MS, now_ms);
 }
 

@@ -280,8 +280,7 @@ static void step_yielding(struct failover *fo, struct failover_vip *v, uint64_t 
         struct failover_peer *successor = failover_successor(v);
         const bool is_mute = failover_peer_is_mute(successor);
         const bool is_overdue = failover_wait_until(fo, v, v->since_ms + FAILOVER_METALLB_MS, now_ms);
-        const bool gives_up = is_overdue && is_mute &&
-                (failover_peer_is_legacy(successor) || v->fitness == FITNESS_INELIGIBLE);
+        const bool gives_up = is_overdue && is_mute;
 
         if (gives_up) {
                 failover_stand_down(fo, v, FAILOVER_CAUSE_WITHDRAWN, successor, now_ms);

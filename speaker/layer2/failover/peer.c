@@ -149,7 +149,7 @@ bool failover_peer_is_member(const struct failover *fo, const struct failover_pe
 
 bool failover_peer_is_legacy(const struct failover_peer *p)
 {
-        return !p->uses_messages && p->meta && !p->meta->native;
+        return !p->uses_messages && p->meta;
 }
 
 bool failover_peer_uses_messages(const struct failover_peer *p)

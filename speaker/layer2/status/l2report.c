@@ -306,8 +306,7 @@ void l2report_set_watched(struct l2report *nr, const struct nodereport_watched *
                 node_reporter_hurry(nr->conf.reporter, 1);
 }
 
-void l2report_set_speaker_nodes(
-        struct l2report *nr, bool spreads_over_speakers, const char *const *absent, size_t n)
+void l2report_set_speaker_nodes(struct l2report *nr, const char *const *absent, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         const char **v;
@@ -315,7 +314,7 @@ void l2report_set_speaker_nodes(
         v = arena_calloc(a, n + 1, sizeof(*v));
         for (size_t i = 0; i < n; i++)
                 v[i] = arena_dup(a, absent[i]);
-        nr->report->spreads_over_speakers = spreads_over_speakers;
+        nr->report->spreads_over_speakers = true;
         nr->report->absent = v;
         nr->report->n_absent = n;
         section_changed(nr, SECTION_SPEAKER_NODES, TAKE(a));

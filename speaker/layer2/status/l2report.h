@@ -38,5 +38,4 @@ void l2report_on_dataplane_event(struct l2report *nr, const struct dataplane_eve
  * delay. */
 void l2report_set_watched(struct l2report *nr, const struct nodereport_watched *watched, size_t n);
 /* Sets nodereport.spreads_over_speakers and nodereport.absent. */
-void l2report_set_speaker_nodes(
-        struct l2report *nr, bool spreads_over_speakers, const char *const *absent, size_t n);
+void l2report_set_speaker_nodes(struct l2report *nr, const char *const *absent, size_t n);

@@ -8,10 +8,7 @@
  * A legacy node models MetalLB's Go speaker. Such a node advertises no metadata and ignores LAN traffic. The
  * node answers for every VIP for which it is the first alive candidate, and both starts and stops with a
  * delay. After leaving the cluster it keeps answering until its process exits. Double answers by two legacy
- * nodes are not measured.
- *
- * An earlier node models a release of metallb-c without ownership messages. It elects the owner from the
- * metadata, probes before first use, and answers until it hears its successor on the LAN. */
+ * nodes are not measured. */
 #include "speaker/layer2/failover/failover.h"
 
 #define FAILOVER_FIXTURE_NODES 12
@@ -21,11 +18,10 @@
 /* The hosts on the LAN that are not nodes. Their numbers follow the node indexes. */
 enum { FAILOVER_FIXTURE_FOREIGN = FAILOVER_FIXTURE_NODES, FAILOVER_FIXTURE_GATEWAY };
 
-struct failover_fixture_mute_vip { /* The state of one VIP on a legacy or earlier node. */
+struct failover_fixture_mute_vip { /* The state of one VIP on a legacy node. */
         bool answering;
         uint64_t elected_ms; /* When the node acts on a changed election result; 0 if there is no change. */
         uint64_t announced_ms;
-        int heard, successor; /* Earlier nodes: the last announcer and the elected node, each plus one. */
 };
 
 struct failover_fixture_node {
@@ -51,10 +47,8 @@ struct failover_fixture_node {
         /* The flags of the node's desired set. They take effect with failover_fixture_set_candidates(). */
         bool ineligible, draining, incomplete;
         bool other_subnet; /* The node's link is on a different subnet. */
-        bool legacy, earlier; /* The kind of mute speaker. Its failover state machine exists but is unused. */
+        bool legacy; /* MetalLB runs on the node. Its failover state machine exists but is unused. */
         struct failover_fixture_mute_vip mute[FAILOVER_FIXTURE_VIPS]; /* By index in `set`. */
-        uint64_t started_ms;
-        bool leaving;
         /* Time from which other nodes have received the node's leave message; 0 if none was sent. */
         uint64_t left_ms;
         /* Nodes with the same number can reach each other, on the LAN and by gossip respectively. */
@@ -65,7 +59,6 @@ struct failover_fixture_node {
         /* Time at which the other nodes learn the node's flags; 0 if they are up to date. */
         uint64_t flags_ms;
         /* What this node knows about each peer. */
-        struct failover_flags peer_flags[FAILOVER_FIXTURE_NODES];
         bool missed[FAILOVER_FIXTURE_NODES], dead[FAILOVER_FIXTURE_NODES];
         uint64_t lost_ms[FAILOVER_FIXTURE_NODES]; /* Since when the peer is unreachable; 0 if it is not. */
         /* Number of events of each kind. */

@@ -14,10 +14,6 @@
 #define API_TIMEOUT_MS 1000
 #define FOREIGN        FAILOVER_FIXTURE_FOREIGN
 #define GATEWAY        FAILOVER_FIXTURE_GATEWAY
-/* The timings of an earlier release. */
-#define EARLIER_FIRST_USE_MS 240
-#define EARLIER_TAKEOVER_MS  300
-#define EARLIER_PROBE_MS     80
 
 static const uint8_t *mac_of(const struct failover_fixture *w, int host)
 {
@@ -384,76 +380,19 @@ static void run_legacy(struct failover_fixture_node *n, size_t vip)
                 announce(n, vip);
 }
 
-/* Returns the first live candidate that is not leaving, or -1. If the VIP has had an owner, a node in its
- * failback delay comes last, unless it is that owner. */
-static int elect_earlier(const struct failover_fixture_node *n, size_t vip)
-{
-        const struct desired_vip *v = &n->set->vips[vip];
-        int i = index_of(n), held = -1, owner = n->mute[vip].answering ? i : n->mute[vip].heard - 1;
-
-        for (size_t at = 0; at < candidate_list_count(v->candidates); at++) {
-                int k = candidate_at(v, at);
-                const struct failover_flags *f = k == i ? &n->advertised_flags : &n->peer_flags[k];
-
-                if (n->dead[k] || f->leaving || f->ineligible ||
-                        (n->lost_ms[k] && n->w->now_ms - n->lost_ms[k] >= EARLIER_TAKEOVER_MS))
-                        continue;
-                if (!f->in_failback_delay || owner < 0)
-                        return k;
-                held = held < 0 || k == owner ? k : held;
-        }
-        return held;
-}
-
-static void run_earlier(struct failover_fixture_node *n, size_t vip)
-{
-        struct failover_fixture_mute_vip *m = &n->mute[vip];
-        int elected = elect_earlier(n, vip);
-        uint64_t now_ms = n->w->now_ms;
-        bool mine = elected == index_of(n);
-
-        m->successor = mine ? 0 : elected + 1;
-        m->heard = m->heard ? m->heard : m->successor; /* The elected node is presumed to be the owner. */
-        if (m->answering == mine) {
-                m->elected_ms = 0;
-                return;
-        }
-        if (m->elected_ms == 0)
-                m->elected_ms = now_ms + (mine && m->heard ? 0 : EARLIER_FIRST_USE_MS);
-        if (mine && now_ms >= m->elected_ms) {
-                m->answering = true;
-                announce(n, vip);
-        } else if (now_ms % EARLIER_PROBE_MS == 0) {
-                (void)on_probe(n, vip, NULL);
-        }
-}
-
 static void deliver_to_mute(
         struct failover_fixture_node *n, size_t vip, const struct failover_fixture_packet *p)
 {
-        struct failover_fixture_mute_vip *m = &n->mute[vip];
-
-        if (p->type == FAILOVER_FIXTURE_PROBE && m->answering && m->successor != p->from + 1)
+        if (p->type == FAILOVER_FIXTURE_PROBE && n->mute[vip].answering)
                 post(n->w, claim_of(p->to, p->from, &p->ip), n->mac, 1);
-        if (p->type != FAILOVER_FIXTURE_CLAIM || !n->earlier || p->from >= FOREIGN)
-                return;
-        m->heard = p->from + 1;
-        m->answering &= m->successor == 0;
-        if (m->answering && n->w->now_ms - m->announced_ms >= 1000) {
-                m->announced_ms = n->w->now_ms;
-                announce(n, vip);
-        }
 }
 
 void failover_network_run_mute(struct failover_fixture *w, size_t i)
 {
         struct failover_fixture_node *n = &w->nodes[i];
 
-        for (size_t v = 0; v < n->set->n && v < FAILOVER_FIXTURE_VIPS; v++)
-                if (n->earlier)
-                        run_earlier(n, v);
-                else if (n->left_ms == 0)
-                        run_legacy(n, v);
+        for (size_t v = 0; n->left_ms == 0 && v < n->set->n && v < FAILOVER_FIXTURE_VIPS; v++)
+                run_legacy(n, v);
 }
 
 /* ---- Delivery ---- */
@@ -467,7 +406,7 @@ static void deliver_arp(struct failover_fixture_node *n, const struct failover_f
 
         if (!v || memcmp(p->mac, n->mac, 6) == 0)
                 return;
-        if (failover_network_is_mute(n)) {
+        if (n->legacy) {
                 if (vip < FAILOVER_FIXTURE_VIPS)
                         deliver_to_mute(n, vip, p);
                 return;
@@ -499,7 +438,7 @@ static void deliver(struct failover_fixture *w, const struct failover_fixture_pa
                 return;
         if (p->type == FAILOVER_FIXTURE_CLAIM || p->type == FAILOVER_FIXTURE_PROBE) {
                 deliver_arp(n, p);
-        } else if (failover_network_is_mute(n)) {
+        } else if (n->legacy) {
                 return;
         } else if (p->type == FAILOVER_FIXTURE_API_RESULT) {
                 failover_on_api_result(n->failover, p->token, w->now_ms);

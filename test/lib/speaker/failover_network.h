@@ -3,11 +3,6 @@
 /* failover_network - the network and the mute speakers of failover_fixture.h. Only the fixture uses it. */
 #include "test/lib/speaker/failover_fixture.h"
 
-static inline bool failover_network_is_mute(const struct failover_fixture_node *n)
-{
-        return n->legacy || n->earlier;
-}
-
 struct failover_route failover_network_address(size_t i); /* Returns the memberlist address of node @i. */
 /* Sets the callbacks that use the network. Their context is a struct failover_fixture_node. */
 void failover_network_connect(struct failover_conf *conf);

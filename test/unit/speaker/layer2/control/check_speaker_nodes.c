@@ -16,25 +16,17 @@ static void stop(void)
         now_ms = 0;
 }
 
-/* @states has one letter for each node: n is a live speaker, o one of version 1.0.0, w is awaited, x is dead, and
- * - is unknown. */
+/* @states has one letter for each node: n is a live speaker, w is awaited, x is dead, and - is unknown. */
 static void set_members(const char *states)
 {
         struct dataplane_member members[ARRAY_LEN(names)];
-        uint8_t metas[ARRAY_LEN(names)][NODE_META_MAX];
         size_t n = 0;
 
-        for (size_t i = 0; states[i]; i++) {
-                const struct node_meta meta = { .spread = NODE_META_SPREAD_ON,
-                        .spreads_over_speakers = states[i] == 'n' };
-
+        for (size_t i = 0; states[i]; i++)
                 if (states[i] != '-')
-                        members[n++] = (struct dataplane_member){ .name = names[i],
-                                .alive = strchr("no", states[i]) != NULL,
-                                .awaited = states[i] == 'w',
-                                .meta = metas[i],
-                                .n_meta = node_meta_encode(metas[i], &meta) };
-        }
+                        members[n++] = (struct dataplane_member){
+                                .name = names[i], .alive = states[i] == 'n', .awaited = states[i] == 'w'
+                        };
         speaker_nodes_set_members(&s, members, n, now_ms);
 }
 
@@ -80,14 +72,6 @@ static const struct {
         { "a lost node keeps its Pod", { "+a", "mn", "mx", "half", "half" }, "a" },
         { "the delay starts when both are gone", { "+a", "mn", "-a", "half", "m-", "half" }, "A" },
         { "other changes do not extend the delay", { "mn", "m-", "half", "m-n", "half" }, "b" },
-        { "version 1.0.0 makes every Node count", { "mno", "half", "half" }, "abcd" },
-        { "also while it is awaited", { "mno", "mnw", "half", "half" }, "abcd" },
-        { "and while it is down", { "+b", "mno", "mnx", "half" }, "abcd" },
-        { "but not for ever", { "+b", "mno", "mnx", "half", "half" }, "ab" },
-        { "nor without its Pod", { "mno", "mnx", "half", "half" }, "a" },
-        { "it returns in time", { "mno", "mnx", "half", "mno", "half" }, "abcd" },
-        { "one of two is upgraded", { "moo", "mno" }, "abcd" },
-        { "both are upgraded", { "moo", "mno", "mnx", "mnn" }, "ab" },
 };
 
 /* The speaker runs only at the deadline, and elects again only if speaker_nodes_run() reports a change. */

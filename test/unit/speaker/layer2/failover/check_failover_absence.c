@@ -249,15 +249,15 @@ TEST(restarted_proxy_is_no_longer_waited_for)
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 3000), T_MS, 5);
 }
 
-TEST(proxy_covers_a_starting_legacy_speaker_for_a_moment, .rows = 3)
+TEST(proxy_covers_a_starting_legacy_speaker_for_a_moment, .rows = 2)
 {
         start_as_standby(FIRST);
         restart_speaker(0);
         set_status(0, FAILOVER_PEER_LEFT);
         run(500);
-        t.hosts[0].speaker = _i == 1 ? SPEAKER_EARLIER : SPEAKER_LEGACY;
+        t.hosts[0].speaker = SPEAKER_LEGACY;
         set_status(0, FAILOVER_PEER_ALIVE);
-        if (_i == 2)
+        if (_i == 1)
                 set_status(0, FAILOVER_PEER_DEAD);
         run(1);
         EXPECT_EQ(state() == FAILOVER_PROXYING, _i == 0);
@@ -290,7 +290,7 @@ TEST(responder_is_told_once_when_proxying_or_answering_starts_or_ends)
 
 TEST(mute_candidate_that_runs_ends_the_restart_grace, .rows = 3)
 {
-        t.hosts[2].speaker = _i == 0 ? SPEAKER_CURRENT : SPEAKER_EARLIER;
+        t.hosts[2].speaker = _i == 0 ? SPEAKER_CURRENT : SPEAKER_LEGACY;
         start_with_short_grace(FIRST);
         if (_i == 2)
                 set_status(2, FAILOVER_PEER_DEAD);

@@ -126,7 +126,7 @@ TEST(winner_announces_again_when_the_loser_has_stopped, .rows = 4)
 
 TEST(claiming_ends_when_the_mute_owner_turns_out_to_make_statements)
 {
-        t.hosts[0].speaker = SPEAKER_EARLIER;
+        t.hosts[0].speaker = SPEAKER_LEGACY;
         t.hosts[0].claims = true;
         start(OWNED);
         run(3000);
@@ -223,8 +223,8 @@ static const struct {
         { 0, SPEAKER_CURRENT, true, true, T_MS },
         { 2, SPEAKER_CURRENT, true, false, T_MS },
         { 0, SPEAKER_CURRENT, false, false, T_MS },
-        { 2, SPEAKER_EARLIER, true, true, FAILOVER_API_DELAY_MS },
-        { 2, SPEAKER_EARLIER, false, false, FAILOVER_API_DELAY_MS },
+        { 2, SPEAKER_LEGACY, true, true, FAILOVER_API_DELAY_MS },
+        { 2, SPEAKER_LEGACY, false, false, FAILOVER_API_DELAY_MS },
 };
 
 TEST(without_messages_a_persistent_claim_wins_if_the_peer_is_mute_or_has_the_lower_name,
@@ -255,7 +255,7 @@ TEST(without_messages_a_persistent_claim_wins_if_the_peer_is_mute_or_has_the_low
 
 TEST(mute_peer_that_is_no_longer_a_member_gets_the_same_time)
 {
-        t.hosts[2].speaker = SPEAKER_EARLIER;
+        t.hosts[2].speaker = SPEAKER_LEGACY;
         start_as_owner(OWNED);
         set_status(2, FAILOVER_PEER_DEAD);
         run(FAILOVER_API_DELAY_MS);
@@ -267,7 +267,7 @@ TEST(mute_peer_that_is_no_longer_a_member_gets_the_same_time)
 
 TEST(reply_of_another_host_does_not_confirm_a_claim)
 {
-        t.hosts[2].speaker = SPEAKER_EARLIER;
+        t.hosts[2].speaker = SPEAKER_LEGACY;
         start_as_owner(OWNED);
         claim(2);
         run(FAILOVER_API_DELAY_MS + 10);
@@ -364,7 +364,7 @@ TEST(claim_of_a_node_does_not_disturb_a_standby_that_answers_for_the_owner)
 
 TEST(impersonated_peer_that_is_lost_can_claim_only_by_message, .rows = 4)
 {
-        t.hosts[0].speaker = _i == 3 ? SPEAKER_EARLIER : SPEAKER_CURRENT;
+        t.hosts[0].speaker = _i == 3 ? SPEAKER_LEGACY : SPEAKER_CURRENT;
         start_as_owner(OWNED);
         if (_i == 3) {
                 failover_on_fast_ping(t.fo, "n0", false, t.now_ms);
@@ -413,7 +413,7 @@ TEST(rechecking_owner_gives_way_to_a_claim_that_no_message_will_settle, .rows = 
                 { 0, false, false, FAILOVER_CAUSE_PEER_CONFLICT },
         };
 
-        t.hosts[3].speaker = rows[_i].has_mute_peer ? SPEAKER_EARLIER : SPEAKER_CURRENT;
+        t.hosts[3].speaker = rows[_i].has_mute_peer ? SPEAKER_LEGACY : SPEAKER_CURRENT;
         start_as_owner(OWNED);
         lose(0);
         failover_on_stall(t.fo, t.now_ms);
@@ -486,7 +486,7 @@ TEST(one_reply_to_a_probe_wins_a_conflict_only_for_a_mute_peer, .rows = 2)
 {
         const bool mute = _i;
 
-        t.hosts[0].speaker = mute ? SPEAKER_EARLIER : SPEAKER_CURRENT;
+        t.hosts[0].speaker = mute ? SPEAKER_LEGACY : SPEAKER_CURRENT;
         start_as_owner(OWNED);
         lose(0);
         claim(0);
@@ -544,7 +544,7 @@ TEST(standby_asks_a_peer_that_claims_the_vip, .rows = 3)
 
 TEST(standby_follows_a_mute_claimer_only_while_the_owner_is_away, .rows = 3)
 {
-        t.hosts[3].speaker = SPEAKER_EARLIER;
+        t.hosts[3].speaker = SPEAKER_LEGACY;
         start_as_standby(FOLLOWED);
         if (_i)
                 restart_speaker(0);

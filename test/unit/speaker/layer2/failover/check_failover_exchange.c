@@ -264,7 +264,7 @@ TEST(lost_unlisted_peer_is_kept_for_an_hour_if_it_may_still_answer, .rows = 4)
         lose(3);
         if (_i == 2)
                 peer(3)->silent_ms -= FAILOVER_FORGET_MS;
-        t.hosts[3].speaker = _i == 3 ? SPEAKER_EARLIER : SPEAKER_CURRENT;
+        t.hosts[3].speaker = _i == 3 ? SPEAKER_LEGACY : SPEAKER_CURRENT;
         set_status(3, FAILOVER_PEER_ALIVE);
         run(1);
         EXPECT_EQ(slot(3) != NULL, _i == 0);
@@ -568,7 +568,7 @@ TEST(answer_tells_when_the_owner_was_last_heard_and_refreshes_that, .rows = 3)
 TEST(answer_about_an_unknown_unheard_or_mute_node_has_no_age, .rows = 4)
 {
         start_as_owner(OWNED);
-        t.hosts[0].speaker = _i == 2 ? SPEAKER_EARLIER : SPEAKER_CURRENT;
+        t.hosts[0].speaker = _i == 2 ? SPEAKER_LEGACY : SPEAKER_CURRENT;
         set_status(0, FAILOVER_PEER_ALIVE);
         t.now_ms = _i == 1 ? 1000 : t.now_ms; /* The clock starts at boot. */
         if (_i == 1) {

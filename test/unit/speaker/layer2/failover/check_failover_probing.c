@@ -166,7 +166,6 @@ static const struct {
         { BEST, SPEAKER_LEGACY, FAILOVER_PEER_ALIVE, false, 5, QUICK_MS },
         { BEST, SPEAKER_LEGACY, FAILOVER_PEER_ALIVE, true, 5, MUTE_MS },
         { BEST, SPEAKER_LEGACY, FAILOVER_PEER_DEAD, false, 5, 5 * 200 },
-        { BEST, SPEAKER_EARLIER, FAILOVER_PEER_ALIVE, false, 5, 5 * 200 },
         { "n1,n2,n0", SPEAKER_LEGACY, FAILOVER_PEER_ALIVE, false, 5, 5 * 200 },
 };
 
@@ -186,7 +185,7 @@ TEST(mute_owner_that_is_gone_is_replaced_with_the_right_cause, .rows = 3)
 {
         const bool left = _i > 0;
 
-        start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+        start_behind_mute_owner(SPEAKER_LEGACY, SECOND);
         set_status(0, left ? FAILOVER_PEER_LEFT : FAILOVER_PEER_DEAD);
         if (_i == 2)
                 peer(0)->status_ms -= FAILOVER_API_DELAY_MS;
@@ -246,7 +245,7 @@ TEST(probe_of_a_host_with_a_lower_mac_address_starts_the_probes_anew_once, .rows
         static const uint8_t lower[6] = { 0, 0, 0, 0, 0, 1 };
 
         if (_i >= 3) {
-                start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+                start_behind_mute_owner(SPEAKER_LEGACY, SECOND);
                 set_status(0, FAILOVER_PEER_DEAD);
                 run_until(FAILOVER_PROBING, 100);
         } else {
@@ -330,7 +329,7 @@ TEST(missed_fast_ping_counts_until_it_is_answered_or_expires, .rows = 3)
 
 TEST(better_mute_candidate_ends_the_probing_and_becomes_the_owner, .rows = 2)
 {
-        t.hosts[0].speaker = t.hosts[2].speaker = SPEAKER_EARLIER;
+        t.hosts[0].speaker = t.hosts[2].speaker = SPEAKER_LEGACY;
         if (_i)
                 start_blocked_by(0, BEST);
         else
@@ -358,7 +357,7 @@ TEST(mute_owner_that_still_answers_is_reported_after_a_while, .rows = 4)
 
         if (_i == 3)
                 t.conf.policy = FAILOVER_POLICY_YIELD;
-        start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+        start_behind_mute_owner(SPEAKER_LEGACY, SECOND);
         t.hosts[_i >= 2 ? FOREIGN : 0].claims = true; /* Its MAC address need not be known. */
         if (_i == 0)
                 set_lists(BEST);
@@ -395,7 +394,7 @@ TEST(vip_of_a_mute_owner_that_has_left_is_defended)
 
 TEST(unknown_host_is_foreign_if_the_mute_owner_runs)
 {
-        start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+        start_behind_mute_owner(SPEAKER_LEGACY, SECOND);
         t.hosts[FOREIGN].claims = true;
         set_lists(BEST);
         run(FAILOVER_API_DELAY_MS + 500);
@@ -404,7 +403,7 @@ TEST(unknown_host_is_foreign_if_the_mute_owner_runs)
 
 TEST(running_mute_owner_is_not_pinged)
 {
-        start_behind_mute_owner(SPEAKER_EARLIER, SECOND);
+        start_behind_mute_owner(SPEAKER_LEGACY, SECOND);
         run(M_MS);
         EXPECT_EQ(t.seen.pings[0] + t.seen.syns[0], 0);
         EXPECT_EQ(peer(0)->node.ping_ms, 0);
@@ -414,7 +413,7 @@ TEST(mute_owner_that_has_never_claimed_the_vip_is_replaced_after_t)
 {
         uint64_t start_ms;
 
-        t.hosts[0].speaker = SPEAKER_EARLIER;
+        t.hosts[0].speaker = SPEAKER_LEGACY;
         start("n0,n1");
         run(M_MS);
         start_ms = t.now_ms;
@@ -426,7 +425,7 @@ TEST(mute_owner_that_memberlist_has_declared_dead_is_replaced_without_a_witness)
 {
         t.hosts[GATEWAY].no_pings = t.hosts[NEIGHBOR].no_pings = t.hosts[0].no_pings =
                 t.hosts[0].no_forwarding = true;
-        start_behind_mute_owner(SPEAKER_EARLIER, "n0,n1");
+        start_behind_mute_owner(SPEAKER_LEGACY, "n0,n1");
         t.hosts[0].claims = true;
         set_status(0, FAILOVER_PEER_DEAD);
         miss_fast_pings(0, 1500);
@@ -441,7 +440,7 @@ TEST(change_in_the_api_takes_the_vip_from_a_mute_owner_without_a_witness, .rows 
 {
         t.hosts[GATEWAY].no_pings = t.hosts[NEIGHBOR].no_pings = t.hosts[0].no_pings =
                 t.hosts[0].no_forwarding = true;
-        start_behind_mute_owner(SPEAKER_EARLIER, "n0,n1");
+        start_behind_mute_owner(SPEAKER_LEGACY, "n0,n1");
         miss_fast_pings(0, 200); /* It is late, but not lost. */
         set_lists(_i ? "n1" : "n1,n0");
         EXPECT_NEAR(run_until(FAILOVER_ACTIVE, 1000), QUICK_MS, 3);
@@ -452,7 +451,7 @@ TEST(mute_owner_that_is_about_to_stop_gets_no_self_test)
 {
         const char *name;
 
-        start_behind_mute_owner(SPEAKER_EARLIER, "n0,n1");
+        start_behind_mute_owner(SPEAKER_LEGACY, "n0,n1");
         ck_assert(failover_should_selftest(t.fo, 0, &name));
         t.hosts[2].silent = true;
         set_lists(BEST);
@@ -505,7 +504,7 @@ TEST(host_is_verified_again_only_if_it_is_new_or_answers_pings, .rows = 5)
 {
         const int host = _i == 3 ? 0 : FOREIGN;
 
-        t.hosts[0].speaker = SPEAKER_EARLIER;
+        t.hosts[0].speaker = SPEAKER_LEGACY;
         t.hosts[host].no_pings = t.hosts[host].no_forwarding = _i != 0;
         t.vips[0].probe_first = true;
         start_blocked_by(host, BEST);
@@ -526,7 +525,7 @@ TEST(host_is_verified_again_only_if_it_is_new_or_answers_pings, .rows = 5)
 
 TEST(mute_peer_is_not_asked_whether_it_is_a_speaker)
 {
-        t.hosts[0].speaker = SPEAKER_EARLIER;
+        t.hosts[0].speaker = SPEAKER_LEGACY;
         t.hosts[0].claims = t.vips[0].probe_first = true;
         start(BEST);
         ck_assert(run_until(FAILOVER_VERIFYING, 100) < 100);
@@ -652,7 +651,7 @@ TEST(another_host_that_answers_during_a_block_is_verified_anew, .rows = 2)
         const int other = _i ? 3 : NEIGHBOR;
         struct failover_blocked_vip blocked;
 
-        t.hosts[3].speaker = SPEAKER_EARLIER;
+        t.hosts[3].speaker = SPEAKER_LEGACY;
         start_blocked_by(FOREIGN, BEST);
         set_status(3, FAILOVER_PEER_DEAD);
         t.hosts[FOREIGN].claims = false;
@@ -679,7 +678,7 @@ TEST(host_that_blocked_the_vip_earlier_is_judged_anew)
 TEST(speaker_is_no_conflict_for_a_vip_that_is_only_probed)
 {
         t.vips[0].probe_only = true;
-        t.hosts[3].speaker = SPEAKER_EARLIER;
+        t.hosts[3].speaker = SPEAKER_LEGACY;
         t.hosts[3].claims = true;
         start("n1");
         run(M_MS);

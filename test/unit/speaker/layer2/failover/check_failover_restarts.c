@@ -208,32 +208,4 @@ TEST(incomplete_set_releases_nothing)
         expect_no_move(49);
 }
 
-/* An upgrade from a release without ownership messages, and a rollback to it. */
-TEST(upgrade_and_rollback_keep_every_vip_answered, .rows = 12)
-{
-        static const uint64_t away_ms[] = { 100, 2000, 8000 };
-
-        failover_fixture_init(&w, 3, A "=n0,n1,n2 10.0.0.2=n1,n2,n0 10.0.0.3=n2,n0,n1 " V6 "=n0,n2,n1");
-        w.nodes[0].earlier = w.nodes[1].earlier = w.nodes[2].earlier = true;
-        w.conf.failback_ms = 10000;
-        start();
-        for (size_t step = 0; step < 6; step++) {
-                size_t i = _i % 2 ? 2 - step % 3 : step % 3;
-
-                failover_fixture_terminate(&w, i);
-                failover_fixture_run(&w, away_ms[_i / 4]);
-                w.nodes[i].earlier = step >= 3;
-                failover_fixture_start(&w, i);
-                failover_fixture_run(&w, _i & 2 || step % 3 == 2 ? 15000 : 2000);
-                for (size_t v = 0; v < 4; v++)
-                        ck_assert_msg(w.silent_ms[v] < 1000 && w.double_ms[v] < 1000,
-                                "step %zu, VIP %zu: silent for %d ms, two owners for %d ms", step, v,
-                                (int)w.silent_ms[v], (int)w.double_ms[v]);
-                if (step % 3 == 2)
-                        ck_assert_int_eq(failover_fixture_owner(&w, A, 1), 0);
-                ck_assert_int_eq(w.nodes[i].conflicts, 0);
-                failover_fixture_measure(&w);
-        }
-}
-
 UNIT_MAIN(.timeout_s = 60, .teardown = teardown);

@@ -400,27 +400,6 @@ TEST(small_cluster_gets_metadata_directly)
         }
 }
 
-TEST(alive_is_sent_to_named_members)
-{
-        static const char *const names[] = { "n1", "n9", "n0", "n3", "n2" };
-        CLEANUP(swim_fixture_freep) struct swim_fixture *b = swim_fixture_new(NULL, 0);
-
-        swim_fixture_add_members(b, 4);
-        swim_fixture_dead(b, 3, 1, 1);
-        swim_fixture_run(b, 3000);
-        ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
-        swim_fixture_clear(b);
-        swim_send_alive_to(b->s, names, ARRAY_LEN(names), b->now_ms);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 1), 1);
-        ck_assert_uint_eq(swim_fixture_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), 1);
-        ck_assert_uint_eq(b->n_datagrams, 2);
-        ck_assert_uint_eq(swim_fixture_find_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 2)->m.meta.n, 4);
-        swim_fixture_clear(b);
-        swim_leave(b->s, b->now_ms); /* After a leave, no alive message is sent. */
-        swim_send_alive_to(b->s, names, ARRAY_LEN(names), b->now_ms);
-        ck_assert_uint_eq(b->n_datagrams, 0);
-}
-
 /* ---- Leave ---- */
 
 TEST(leave_is_broadcast_and_final)
