@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Upgrades each BGP mode of MetalLB, and version 1.0.0, with Helm on a real API server. The mode stays, and the chart refuses
+"""Upgrades each BGP mode of MetalLB with Helm on a real API server. The mode stays, and the chart refuses
 an order that would drop every route. test/e2e/bgp/test_bgp_migration.py shows that the accepted order keeps a route."""
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 
 from test.chart import test_install, upstream_bgp
 from test.chart.chart import CHART, ROOT, helm_in
-from test.lab import bgp, history
+from test.lab import bgp
 from test.lab.doc_commands import run_doc_command
 from test.lab.lab import NAMESPACE, Lab
 
@@ -118,11 +118,10 @@ def test_check_finds_raw_frr_text(lab: Lab, tmp_path: Path) -> None:
     assert "raw FRR configuration" in check_failures(lab)
 
 
-def test_peer_left_behind_under_1_0_0_gets_a_note(lab: Lab, tmp_path: Path) -> None:
-    """That version has no routes to lose, so any update strategy is accepted. The chart comes from Git history."""
-    history.extract("1.0.0", tmp_path, "charts/metallb")
-    install(lab, tmp_path / "charts/metallb", f"--set=controller.webhookMode=disabled,{LIMIT}=100%")
+def test_peer_left_behind_while_bgp_was_off_gets_a_note(lab: Lab) -> None:
+    """Such speakers have no routes to lose, so any update strategy is accepted."""
+    install(lab, CHART, f"--set=controller.webhookMode=disabled,speaker.bgp.enabled=false,{LIMIT}=100%")
     add_peer(lab)
-    assert "left behind under version 1.0.0" in upgrade(lab, "--reuse-values")
+    assert "left behind while BGP was off" in upgrade(lab, "--reuse-values", "--set=speaker.bgp.enabled=true")
     assert "bgppeers" in lab.kubectl("get", "role/metallb-pod-lister", "-n", NAMESPACE, "-o", "yaml")
     assert "enableGracefulRestart" not in lab.api.get(bgp.path(lab, "BGPPeer", "router"))["spec"]

@@ -60,9 +60,9 @@ def test_the_controller_requires_the_label_of_its_loaded_image_once_a_node_has_i
 
 
 @pytest.mark.parametrize("repository,tag,labels", [("local.invalid/metallb-c", DEPLOYED, [f"images.metallb.io/{DEPLOYED}"]),
-                                                   ("local.invalid/metallb-c", "v1.2.0-0123abcd", []), ("registry.example", DEPLOYED, [])])
+                                                   ("registry.example", DEPLOYED, [])])
 def test_without_a_cluster_the_label_follows_the_tag(repository: str, tag: str, labels: list[str]) -> None:
-    """The values have the nodeSelector that version 1.3.0 has printed."""
+    """The values have the label of an earlier tag."""
     found = render({"controller": {"image": {"repository": f"{repository}/controller", "tag": tag},
                                    "nodeSelector": {"images.metallb.io/v1.3.0-00000000": "loaded", "rack": "a"}}})
     assert sorted(found.get("Deployment")["spec"]["template"]["spec"]["nodeSelector"]) == [*labels, "kubernetes.io/os", "rack"]

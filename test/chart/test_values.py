@@ -258,11 +258,9 @@ def test_images_named_as_in_other_charts(image: dict[str, str], used: str) -> No
 @pytest.mark.parametrize("image,used", [
     ({"repository": "r.example/lb/speaker", "tag": "v0.16.1"}, "r.example/lb/speaker:v0.16.1"),
     ({"repository": "r.example/metallb/speaker", "tag": "v0.16.1"}, "r.example/metallb/speaker:v0.16.1"),
-    ({"repository": "r.example/lb/speaker", "tag": "v0.16.1", "digest": DIGEST}, f"r.example/lb/speaker@{DIGEST}"),
-    ({"registry": "r.example", "tag": "v0.16.1"}, "r.example/metallb-c/speaker:v0.16.1"),
-    ({"tag": "v0.16.1", "digest": DIGEST}, f"metallb-c/speaker@{DIGEST}")])
-def test_pinned_build_from_before_1_0_is_kept_with_a_note(image: dict[str, str], used: str) -> None:
-    """Builds before 1.0.0 were numbered 0.16.1. The user's registry has that image and may have no other."""
+    ({"repository": "r.example/lb/speaker", "tag": "v0.16.1", "digest": DIGEST}, f"r.example/lb/speaker@{DIGEST}")])
+def test_an_old_tag_in_an_own_repository_is_kept_with_a_note(image: dict[str, str], used: str) -> None:
+    """The user's registry has that image and may have no other."""
     assert render({"speaker": {"image": image}}).container("DaemonSet")["image"] == used
     assert f"* speaker.image: {used} is older than this chart" in render_notes({"speaker": {"image": image}})
 

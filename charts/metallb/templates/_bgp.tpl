@@ -1,5 +1,5 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
-{{/* What the values and the cluster say about BGP. After `--reuse-values` of MetalLB or of version 1.0.0, speaker.bgp is missing. */}}
+{{/* What the values and the cluster say about BGP. After `--reuse-values`, speaker.bgp may be missing. */}}
 
 {{/* "yes" if the speakers run BGP. */}}
 {{- define "metallb.bgp" -}}
