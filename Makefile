@@ -114,7 +114,7 @@ PREFIX  ?= /usr/local
 MAN1    = $(DESTDIR)$(PREFIX)/share/man/man1
 
 .PHONY: all plugin install uninstall deploy migrate migrate-back cluster-images load-images unload-images \
-	demo images images-multiarch boards chart dist publish github-release test test-all unit e2e \
+	demo images images-multiarch chart dist publish github-release test test-all unit e2e \
 	replay fuzzers labtools sim fuzz bench lint format manifests docs site scan picture deps deps-all list-parts check-deps check-prefix \
 	check-tag help clean FORCE
 .SECONDARY:
@@ -147,7 +147,6 @@ images: ## build controller.tar, speaker.tar and their SBOMs in build/images, wi
 	$(Q)VERSION=$(VERSION) packaging/images $(BUILD)/images
 images-multiarch: ## build images for amd64, arm64 and ARMv7: controller.oci.tar and speaker.oci.tar in build/images
 	$(Q)VERSION=$(VERSION) packaging/images --platforms $(BUILD)/images
-boards: images-multiarch
 scan: ## check the images for fixed vulnerabilities with Trivy; REGISTRY=registry.example/me and TAG select pushed ones
 	$(Q)command -v trivy >/dev/null || test/deps --scanners
 	$(Q)PATH=$$PATH:$$(test/deps --dir) VERSION=$(VERSION) packaging/scan $(BUILD)/images

@@ -96,7 +96,6 @@ LONG: dict[str, Part] = {
     "platforms": stages.platforms_stage,
 }
 PARTS = {**GATE, **LONG}
-OLD_NAMES = {"rings": "sim-quick", "rights": "rbac", "coming": "migration", "released": "upgrade", "manual": "docs", "boards": "platforms"}
 # The order of the whole gate. The lab tests mostly wait, so all work that only computes runs beside them. The unit tests
 # that have an event loop or threads run afterwards, because load could delay their timers.
 LAB = "gate-lab"
@@ -194,7 +193,7 @@ def main() -> int:
     ap.add_argument("parts", nargs="*", metavar="PART", help=f"all, or any of: {' '.join(PARTS)}")
     ap.add_argument("--list", action="store_true", help="print the long parts as an output of a GitHub Actions step, and exit")
     args = ap.parse_args()
-    names = [OLD_NAMES.get(name, name) for name in args.parts] or list(GATE)
+    names = args.parts or list(GATE)
     if unknown := [name for name in names if name not in ("all", *PARTS)]:
         ap.error(f"there is no part {unknown[0]}. Choose all, or any of: {' '.join(PARTS)}")
     if args.list:

@@ -76,7 +76,6 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "bfd-load": bgp_failover.under_load,
     "soak": soak.bench,
 }
-OLD_NAMES = {"boards": "platforms"}
 INCLUDED = ("scrape", "cli", "plugin-growth", "bgp-speed", "bgp-failover")  # in "scale", "tenants" and "bgp"; run alone only when named
 
 
@@ -84,7 +83,6 @@ def main() -> int:
     ap = argparse.ArgumentParser(description=__doc__)
     ap.add_argument("names", nargs="*", help=f"of {', '.join(BENCHES)}")
     names = ap.parse_args().names or [name for name in BENCHES if name not in INCLUDED]
-    names = [OLD_NAMES.get(name, name) for name in names]
     root.ensure("test.bench")
     if unknown := set(names) - set(BENCHES):
         ap.error(f"unknown benchmark: {', '.join(sorted(unknown))}")

@@ -224,7 +224,7 @@ def test_install_rejects_a_relative_prefix(tmp_path: Path) -> None:
     assert r.returncode != 0 and "PREFIX must be an absolute path" in r.stderr and not list(tmp_path.iterdir())
 
 
-@pytest.mark.parametrize("target", ["deploy", "images", "images-multiarch", "boards", "dist", "publish", "chart"])
+@pytest.mark.parametrize("target", ["deploy", "images", "images-multiarch", "dist", "publish", "chart"])
 def test_container_targets_need_no_c_toolchain(target: str, tmp_path: Path) -> None:
     r = make("--dry-run", target, PATH=path_without_toolchain(tmp_path))
     assert r.returncode == 0 and r.stderr == ""
@@ -270,7 +270,6 @@ def test_the_demo_sets_up_only_what_it_uses(tmp_path: Path) -> None:
     assert missing() == missing("--demo") | {"helm", "memberlist-peer", "argodiff", "libcurl", "libpcap", "python"}
 
 
-def test_every_part_is_documented_and_old_names_resolve() -> None:
+def test_every_part_is_documented() -> None:
     documented = (ROOT / "docs/testing.md").read_text()
     assert [part for part in run.PARTS if f"`{part}`" not in documented] == []
-    assert set(run.OLD_NAMES.values()) <= set(run.PARTS)

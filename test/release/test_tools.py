@@ -23,7 +23,7 @@ SOURCE = "org.opencontainers.image.source"
 REPOSITORY = "https://git.example/me/metallb-c"
 IN_ACTIONS = ("GITHUB_SERVER_URL=https://git.example", "GITHUB_REPOSITORY=me/metallb-c")
 DEPLOY = ("deploy", f"REGISTRY={REGISTRY}/me")
-PUBLISH = ("publish", f"REGISTRY={REGISTRY}/me", "BOARDS=amd64", "COSIGN_TLOG=false")
+PUBLISH = ("publish", f"REGISTRY={REGISTRY}/me", "PLATFORMS=amd64", "COSIGN_TLOG=false")
 
 
 @pytest.fixture
