@@ -282,32 +282,6 @@ def test_reuse_values_after_a_null_for_keep_without_the_crds(lab: Lab) -> None:
     assert not lab.api.items(CRDS)
 
 
-def test_upgrade_step_for_a_label_without_a_value(lab: Lab, tmp_path: Path) -> None:
-    """Follows "From 1.5.5" in docs/upgrade.md."""
-    def values(**labels: str | None) -> list[str]:
-        (tmp_path / "values.yaml").write_text(json.dumps({
-            "controller": {"webhookMode": "disabled"}, "l2Advertisements": [{"name": "a", "nodeSelectors": [{"matchLabels": labels}]}]}))
-        return ["-f", str(tmp_path / "values.yaml")]
-
-    def stored() -> dict[str, str]:
-        return lab.api.get(f"{METALLB}/namespaces/metallb-system/l2advertisements/a")["spec"]["nodeSelectors"][0]["matchLabels"]
-
-    namespace(lab, "metallb-system")
-    old, new = (["metallb", str(chart), "-n", "metallb-system"]
-                for chart in (history.extract("1.5.5", tmp_path / "old", "charts/metallb") / "charts/metallb", CHART))
-    helm(lab, "install", *old, "--set", "controller.webhookMode=disabled")
-    installed = helm_in(lab, "upgrade", *old, *values(zone="a", role=None), check=False)
-    if not IS_HELM_4:  # the API server refuses the null in Helm 4's server-side apply
-        assert installed.returncode == 0 and stored() == {"zone": "a"}, installed.stderr
-        assert 'the label "role" has no value' in helm_in(lab, "upgrade", *new, "--reuse-values", check=False).stderr
-    else:
-        assert installed.returncode != 0 and "matchLabels.role" in installed.stderr, installed.stderr
-    helm(lab, "upgrade", *new, "--reuse-values", *values(zone="a"))
-    assert stored() == {"zone": "a"}
-    helm(lab, "upgrade", *new, *values(zone="a", role=""))
-    assert stored() == {"zone": "a", "role": ""}
-
-
 def test_upgrade_step_for_an_unindented_label(lab: Lab, tmp_path: Path) -> None:
     """Follows "From 1.5.6" in docs/upgrade.md."""
     def values(**selector: Any) -> list[str]:
@@ -320,7 +294,7 @@ def test_upgrade_step_for_an_unindented_label(lab: Lab, tmp_path: Path) -> None:
 
     namespace(lab, "metallb-system")
     old, new = (["metallb", str(chart), "-n", "metallb-system"]
-                for chart in (history.extract("1.5.6", tmp_path / "old", "charts/metallb") / "charts/metallb", CHART))
+                for chart in (history.extract(history.RELEASE, tmp_path / "old", "charts/metallb") / "charts/metallb", CHART))
     helm(lab, "install", *old, "--set", "controller.webhookMode=disabled")
     refusal = 'l2Advertisements[0].nodeSelectors[0]: unknown key "role"'
     if not IS_HELM_4:  # the API server refuses the key in Helm 4's server-side apply

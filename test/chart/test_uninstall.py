@@ -59,7 +59,7 @@ def install(lab: Lab, chart: Path = CHART, *args: str) -> None:
 @pytest.fixture(scope="module")
 def old_chart(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The last chart that has the value crds.keep."""
-    return history.extract("1.5.6", tmp_path_factory.mktemp("old"), "charts/metallb") / "charts/metallb"
+    return history.extract(history.RELEASE, tmp_path_factory.mktemp("old"), "charts/metallb") / "charts/metallb"
 
 
 def test_helm_uninstall_keeps_the_configuration(lab: Lab) -> None:

@@ -4,7 +4,6 @@ are built from Git history, so this test needs a full clone."""
 from __future__ import annotations
 
 import contextlib
-import functools
 import os
 import shutil
 import subprocess
@@ -26,25 +25,20 @@ from test.lab.lab import NAMESPACE, Node
 from test.lab.routers import Router
 from test.lab.sandbox import ROOT
 
-WITH_BGP = history.since("1.1.0")
-RELEASES = history.since("build-2")
 REPOSITORY = "previous"  # tells the Pods of the two releases apart
 FAILBACK_S = 5
 ARGS = ("--set", f"speaker.extraArgs={{--failback-delay={FAILBACK_S}}}")
 SILENT_MS = 1000
 
 
-@functools.cache
-def build_images_of(version: str, temporary: Path) -> Path:
-    """Returns the source tree of a previous release, with its images in build/images."""
-    tree = history.extract(version, temporary / f"release-{version}")
-    subprocess.run(["make", "-s", "images"], cwd=tree, env={**os.environ, "PREFIX": f"docker.io/{REPOSITORY}"}, check=True)
+@pytest.fixture(scope="session")
+def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Returns the source tree of the previous release, with its images in build/images."""
+    tree = tmp_path_factory.getbasetemp() / "release"
+    if not (tree / "build/images/speaker.tar").exists():  # Each file that imports this fixture has an instance of it.
+        history.extract(history.RELEASE, tree)
+        subprocess.run(["make", "-s", "images"], cwd=tree, env={**os.environ, "PREFIX": f"docker.io/{REPOSITORY}"}, check=True)
     return tree
-
-
-@pytest.fixture(params=RELEASES)
-def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_images_of(request.param, tmp_path_factory.getbasetemp())
 
 
 def install_release(cluster: Cluster, tree: Path, *args: str) -> None:
@@ -95,7 +89,6 @@ def speaker_images(cluster: Cluster) -> list[str]:
 
 
 def test_upgrade_restart_and_rollback(release: Path, cluster: Cluster) -> None:
-    """A release before 1.0.0 hands its IPs over when a speaker stops, so only the restart must keep all connections."""
     install_release(cluster, release)
     elected = create_services(cluster)
 
@@ -114,11 +107,10 @@ def test_upgrade_restart_and_rollback(release: Path, cluster: Cluster) -> None:
 
     for impacts in (upgrade, restart, rollback):
         assert all(i.silent_ms < SILENT_MS for i in impacts.values()), impacts
-    for ip, i in restart.items():
-        assert i.moves == i.broken == i.cut == i.refused == 0 and set(i.owners) == {elected[ip].mac}, restart
+        for ip, i in impacts.items():
+            assert i.moves == i.broken == i.cut == i.refused == 0 and set(i.owners) == {elected[ip].mac}, impacts
 
 
-@pytest.mark.parametrize("release", RELEASES[-1:], indirect=True)
 def test_the_images_change_before_the_chart(release: Path, cluster: Cluster) -> None:
     """Flux turns one commit into two upgrades, of which the first has only the new values. So it does with a revert."""
     install_release(cluster, release)
@@ -135,7 +127,6 @@ def test_the_images_change_before_the_chart(release: Path, cluster: Cluster) -> 
         cluster.kubectl("delete", "service/new")
 
 
-@pytest.mark.parametrize("release", WITH_BGP, indirect=True)
 def test_upgrade_and_rollback_break_no_bgp_connection(release: Path, cluster: Cluster, routers: list[Router]) -> None:
     install_release(cluster, release)
     for router in routers:

@@ -1,24 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads earlier releases from the Git history, which needs a full clone."""
+"""Reads the release, and the commits that wrote earlier formats of stored data, from the Git history. That needs a full clone."""
 from __future__ import annotations
 
-import re
 import subprocess
 from pathlib import Path
 
 from test.lab.sandbox import ROOT
 
-COMMITS = dict(re.findall(r"(?m)^\| (\S+) \| ([0-9a-f]{7,}) \|$", (ROOT / "docs/releasing.md").read_text()))  # oldest first
+RELEASE = "1a7b466b"  # version 1.5.6
+# These are from the table of formats in docs/releasing.md. The release writes all later formats.
+EARLIER_FORMATS = ("3e554c8", "d1bc387", "9b647acd", "139e170f", "58987dfe")
+FIRST_BUG_REPORT = "9b647acd"
+FIRST_MIGRATION = "7ac14e9d"
 
 
-def since(version: str) -> list[str]:
-    """Returns that version and all later ones."""
-    return list(COMMITS)[list(COMMITS).index(version):]
-
-
-def extract(version: str, directory: Path, *paths: str) -> Path:
-    """Writes the version's files below `paths`, or all of them, to the directory, and returns that."""
+def extract(commit: str, directory: Path, *paths: str) -> Path:
+    """Writes the commit's files below `paths`, or all of them, to the directory, and returns that."""
     directory.mkdir(exist_ok=True)
-    archive = subprocess.run(["git", "archive", COMMITS[version], *paths], cwd=ROOT, check=True, stdout=subprocess.PIPE).stdout
+    archive = subprocess.run(["git", "archive", commit, *paths], cwd=ROOT, check=True, stdout=subprocess.PIPE).stdout
     subprocess.run(["tar", "-xf", "-"], cwd=directory, check=True, input=archive)
     return directory

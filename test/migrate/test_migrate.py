@@ -162,11 +162,11 @@ def test_ctrl_c_at_every_step(site: Site) -> None:
         site.assert_settled()
 
 
-def test_a_migration_that_1_3_0_has_begun_is_undone_or_continued(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The scripts are those of 1.3.0, but they build the current sources."""
+def test_a_migration_in_the_first_format_is_undone_or_continued(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The scripts are those that first wrote the ConfigMaps, but they build the current sources."""
     released = Workstation(site.cluster, clone(site.cluster.dir / "released"))
     released.programs["awk"] = "mawk"
-    history.extract("1.3.0", released.checkout, "packaging/migrate", "packaging/migration", "packaging/*-lib", "manifests")
+    history.extract(history.FIRST_MIGRATION, released.checkout, "packaging/migrate", "packaging/migration", "packaging/*-lib", "manifests")
     site.start("manifests", "native")
     with site.serving():
         for command, nodes in ((("migrate-back",), ALL_NODES), (("migrate", REGISTRY), set())):
@@ -175,7 +175,7 @@ def test_a_migration_that_1_3_0_has_begun_is_undone_or_continued(site: Site, mon
                 interrupt(site, "Replacing the speaker on node node2", "migrate", REGISTRY)
             assert "is continued" in site.make(*command, "YES=1").stdout and site.nodes_with_metallb() == nodes
         site.assert_migrated()
-        site.make("migrate-back", "YES=1")  # from the manifest that 1.3.0 has saved
+        site.make("migrate-back", "YES=1")  # from the manifest that those scripts have saved
         assert site.nodes_with_metallb() == ALL_NODES
 
 

@@ -15,7 +15,6 @@ from test.cluster.churn import wait_rollout
 from test.cluster.cluster import DEFAULT_TOLERATIONS, Cluster
 from test.cluster.test_release_upgrade import create_services, install_release, release, rollout_under_traffic  # noqa: F401 - a fixture
 from test.cluster.traffic import traffic
-from test.lab import history
 from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands, unchained, without_bitnami
 from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
@@ -139,8 +138,7 @@ def test_helm_and_make_commands_work(user: Workstation, cluster: Cluster, hello:
         assert r.returncode == 0, r.stdout + r.stderr
 
 
-@pytest.mark.parametrize("release", ["1.2.0"], indirect=True)
-def test_upgrade_step_for_images_from_a_registry(release: Path, user: Workstation, cluster: Cluster) -> None:  # noqa: F811
+def test_deploy_does_not_replace_images_from_a_registry_unasked(release: Path, user: Workstation, cluster: Cluster) -> None:  # noqa: F811
     install_release(cluster, release)
     elected, before = create_services(cluster), pod_uids(cluster)
     assert "REGISTRY=none" in only_error(user.make("deploy", tools=TOOLS, check=False)) and pod_uids(cluster) == before
@@ -150,7 +148,6 @@ def test_upgrade_step_for_images_from_a_registry(release: Path, user: Workstatio
     assert all(image.startswith(REPOSITORY) for image in running_images(cluster)), cluster.kubectl("get", "pods", "-n", NAMESPACE)
 
 
-@pytest.mark.parametrize("release", history.since("1.3.0"), indirect=True)
 def test_upgrade_after_the_quick_start_of_a_release(release: Path, user: Workstation, cluster: Cluster) -> None:  # noqa: F811
     """The fixture has filled the layer cache for the release's own `make deploy`."""
     version = (release / "VERSION").read_text().strip()

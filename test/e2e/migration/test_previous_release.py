@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks compatibility with each previous release, including the state that it wrote to the cluster (format 1). The releases are built
-from Git history, so these tests need a full clone."""
+"""Checks the upgrade from the previous release and the rollback to it, and that the data of each earlier format still opens. The earlier
+programs are built from Git history, so these tests need a full clone."""
 from __future__ import annotations
 
 import functools
+import json
 import os
 import re
+import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,26 +15,20 @@ from typing import Any
 
 import pytest
 
-from test.lab import bgp, history, lan, situations
+from test.chart.chart import CHART, render
+from test.lab import history
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 from test.lab.programs import Program
-from test.lab.routers import new_router
 from test.lab.sandbox import ROOT
 from test.lab.scenario import Labs
 from test.lab.scenario_checks import assert_move_reported, assert_moved_once, assert_no_move_reported, assert_stayed
 
 pytest_plugins = ["test.lab.scenario_checks"]
-LAST_WITHOUT_BGP = "1.0.0"
-LAST_WITHOUT_RECORD = "1.2.0"
-LAST_TO_CHECK_SSH = "1.4.3"
-LAST_TO_IGNORE_ROUTES = "1.5.2"
-LAST_WITHOUT_FORMER_IPS = "1.5.6"
 RECORD = "metallb.io/assigned-ips"
-# The earlier releases hand their IPs over when a speaker stops.
-RESTARTS_GRACEFULLY = history.since("1.0.0")
-RELEASES = list(history.COMMITS)
+ALL_FORMATS = [*history.EARLIER_FORMATS, history.RELEASE]
+LEASES = list(history.COMMITS)
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]
 SHARED = {"metallb.io/allow-shared-ip": "key", "metallb.io/loadBalancerIPs": "10.4.15.7"}
@@ -49,15 +45,16 @@ def run(*argv: str | Path, cwd: Path = ROOT) -> str:
 
 
 @functools.cache
-def build_release(version: str, temporary: Path) -> Path:
-    tree = history.extract(version, temporary / version)
+def build_commit(commit: str, temporary: Path) -> Path:
+    tree = history.extract(commit, temporary / commit)
     run("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # newer compilers add warnings
     return tree
 
 
-@pytest.fixture(scope="module", params=RELEASES)
+@pytest.fixture
 def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_release(request.param, tmp_path_factory.getbasetemp())
+    """Returns the built tree of the previous release, unless the test names other commits."""
+    return build_commit(getattr(request, "param", history.RELEASE), tmp_path_factory.getbasetemp())
 
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
@@ -68,8 +65,9 @@ def test_no_flag_or_environment_variable_was_removed(release: Path, program: str
 
 
 def test_no_make_target_was_removed(release: Path) -> None:
+    """The release has `boards` only as an old name, which is not in its manual."""
     then, now = (set(re.findall(r"^([a-z-]+):(?!=)", (tree / "Makefile").read_text(), re.M)) for tree in (release, ROOT))
-    assert len(then) > 10 and then - now == set()
+    assert len(then) > 10 and then - now == {"boards"}
 
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
@@ -143,20 +141,50 @@ def replace_programs(lab: Lab, build: Path | None = None) -> None:
         wait_all_announced(lab)
 
 
-@pytest.mark.parametrize("release", [LAST_WITHOUT_BGP], indirect=True)
-def test_peer_left_behind_becomes_active_with_the_new_roles(running: Lab) -> None:
-    """Under the old roles, the new speakers keep to layer 2 and name the permission that they lack."""
-    lab, router = running, new_router(running, "bird")
-    router.configure()
-    bgp.peer(lab, router)
-    bgp.advertisement(lab)
-    replace_programs(lab)
-    for speaker in lab.speakers.values():
-        lab.wait_for(f"{speaker.name} names the permission", lambda s=speaker: "bgppeers" in str(s.lines(level="warn")), 90)
-    assert not router.established()
+@pytest.mark.parametrize("release", history.EARLIER_FORMATS, indirect=True)
+def test_stored_data_of_an_earlier_format_opens(running: Lab) -> None:
+    """The programs are replaced one at a time, so the new ones also read the others' node reports, metadata and messages."""
+    lab = running
+    before, conditions_before = persistent_state(lab), conditions(lab)
+    assert len(before["services"]) == len(SERVICES) and conditions_before and len(before["lease"]) == 1
     lab.kubectl("apply", "-f", str(ROOT / "manifests"))
     replace_programs(lab)
-    router.wait_paths(lab.wait_address("any"))
+    wait_all_recorded(lab)
+    assert persistent_state(lab) == before
+    assert conditions_before - conditions(lab) == set()
+
+
+@pytest.mark.parametrize("release", [history.FIRST_BUG_REPORT], indirect=True)
+def test_bug_report_of_the_first_format_has_the_same_findings(running: Lab, release: Path) -> None:
+    def plugin(tree: Path, *args: str) -> str:
+        shared = shutil.copy(tree / "build/kubectl-metallb", lab.dir)  # The lab cannot see the host's temporary directory.
+        return lab.sandbox.run([str(shared), *args], netns=lab.cp.name, env={"KUBECONFIG": str(lab.kubeconfig)}).stdout
+
+    def findings(tree: Path) -> dict[str, Any]:
+        status = json.loads(plugin(tree, "status", "-o", "json", "--from", report))
+        return {"problems": sorted((p["level"], p["kind"], p["name"]) for p in status["problems"]),
+                "services": {s["name"]: (s["level"], [(a["ip"], a["reason"], a.get("announcedBy")) for a in s.get("addresses", [])])
+                             for s in status["services"]},
+                "speakers": [(s["node"], s["alive"], s["links"]) for s in status["speakers"]]}
+
+    lab, report = running, str(running.dir / "report.tar")
+    lab.pool("invalid", "10.4.15.300/32")
+    lab.service("pending", lab.web, annotations={"metallb.io/loadBalancerIPs": "192.0.2.1"})
+    lab.service("no-pods", [])
+    lab.wait_address("no-pods")
+    plugin(release, "bug-report", report)
+    then = findings(release)
+    assert len(then["problems"]) >= 3 and len(then["speakers"]) == len(lab.nodes)
+    assert findings(ROOT) == then
+
+
+@pytest.mark.parametrize("commit", ALL_FORMATS)
+def test_stored_helm_values_render(commit: str, tmp_path: Path) -> None:
+    """With --reuse-values, Helm takes the defaults of the installed chart."""
+    chart = shutil.copytree(CHART, tmp_path / "metallb")
+    shutil.copy(history.extract(commit, tmp_path / "old", "charts/metallb") / "charts/metallb/values.yaml", chart)
+    for kind in "Deployment", "DaemonSet":
+        assert render(chart=chart).container(kind)["image"] == render().container(kind)["image"]
 
 
 @pytest.mark.parametrize("how", ["images", "manifests"])
@@ -188,9 +216,8 @@ def wait_all_recorded(lab: Lab) -> None:
             f"/api/v1/namespaces/default/services/{n}")["metadata"]["annotations"].get(RECORD))
 
 
-@pytest.mark.parametrize("release", [LAST_WITHOUT_RECORD], indirect=True)
 def test_upgrade_and_rollback_change_no_ip(running: Lab, release: Path) -> None:
-    """The record becomes stale under the previous release, and must not undo what happened there."""
+    """A Service moves under the previous release, and the second upgrade must not undo that."""
     lab, before = running, persistent_state(running)
     replace_programs(lab)
     wait_all_recorded(lab)
@@ -205,7 +232,6 @@ def test_upgrade_and_rollback_change_no_ip(running: Lab, release: Path) -> None:
     assert lab.addresses("any") == ["10.4.15.12"]
 
 
-@pytest.mark.parametrize("release", [LAST_WITHOUT_FORMER_IPS], indirect=True)
 def test_former_ips_survive_a_rollback(running: Lab, release: Path) -> None:
     """A range is edited after the upgrade. The previous release then runs for a while, and the edit is reverted after a second upgrade."""
     def set_ranges(*ranges: str) -> None:
@@ -224,10 +250,9 @@ def test_former_ips_survive_a_rollback(running: Lab, release: Path) -> None:
 
 
 @pytest.mark.parametrize("gap", [1, 8], ids=["image-present", "image-pulled"])
-@pytest.mark.parametrize("version", RESTARTS_GRACEFULLY)
-def test_rolling_update_and_rollback_move_no_ip(labs: Labs, tmp_path_factory: pytest.TempPathFactory, version: str, gap: float) -> None:
+def test_rolling_update_and_rollback_move_no_ip(labs: Labs, release: Path, gap: float) -> None:
     """Each node owns a Service, so both releases answer on behalf of each other."""
-    previous = build_release(version, tmp_path_factory.getbasetemp()) / "build/speaker"
+    previous = release / "build/speaker"
     s = labs.scenario(default_failback=True)
     for speaker in s.lab.speakers.values():
         speaker.binary = previous
@@ -245,34 +270,9 @@ def test_rolling_update_and_rollback_move_no_ip(labs: Labs, tmp_path_factory: py
         assert_no_move_reported(outcome)
 
 
-def test_rolling_update_tells_clients_the_routed_interface(labs: Labs, tmp_path_factory: pytest.TempPathFactory) -> None:
-    """Each node has two interfaces on the LAN. The previous release replies on the first, although the route uses the second."""
-    previous = build_release(LAST_TO_IGNORE_ROUTES, tmp_path_factory.getbasetemp()) / "build/speaker"
-    s = labs.scenario(default_failback=True)
-    for node in s.lab.nodes:
-        lan.add_second_interface(s, node)
-        lan.route_through(s, node, "eth2")
-        s.lab.speakers[node.name].binary = previous
-    s.serve(*s.lab.nodes, settle=situations.FORWARDING_SETTLE_S)
-
-    def roll_out() -> None:
-        for node in s.lab.nodes:
-            s.lab.speakers[node.name].binary = s.lab.build / "speaker"
-            s.lab.speakers[node.name].replace_pod(1)
-            s.wait_ready(node)
-    outcome = s.measure(roll_out, 7, interval=0.05, patience=3)
-    assert_no_move_reported(outcome)
-    for node, ips in zip(s.lab.nodes, s.services.values()):
-        for ip in ips:
-            m, mac = outcome.ips[ip], lan.second_mac(node)
-            assert set(m.responders) == {node.name, mac} and m.final == [mac] and s.lab.client.neighbour(ip) == mac, outcome
-            assert m.responders[mac].announcements and m.failed == 0 and m.resets == 0 and m.hung == 0, outcome
-
-
 @pytest.mark.parametrize("previous_on", ["owner", "standby"])
-def test_cluster_that_mixes_this_version_with_the_last_release_fails_over(labs: Labs, tmp_path_factory: pytest.TempPathFactory,
-                                                                          previous_on: str) -> None:
-    previous = build_release(RELEASES[-1], tmp_path_factory.getbasetemp()) / "build/speaker"
+def test_cluster_that_mixes_this_version_with_the_last_release_fails_over(labs: Labs, release: Path, previous_on: str) -> None:
+    previous = release / "build/speaker"
     s = labs.scenario()
     for node in s.lab.nodes:
         s.lab.speakers[node.name].binary = previous if node is getattr(s, previous_on) else s.lab.build / "speaker"
@@ -281,16 +281,3 @@ def test_cluster_that_mixes_this_version_with_the_last_release_fails_over(labs: 
     outcome = s.measure(lambda: s.power_off(s.owner), 3)
     assert_moved_once(outcome, 1.5)
     assert_move_reported(outcome, "nodeDown")
-
-
-def test_speakers_that_check_different_ports_move_no_ip_if_they_only_warn(labs: Labs, tmp_path_factory: pytest.TempPathFactory) -> None:
-    """The step of docs/upgrade.md. The old standby tests the closed SSH port. Its warning shows that `act` would have moved the IPs."""
-    previous = build_release(LAST_TO_CHECK_SSH, tmp_path_factory.getbasetemp()) / "build/speaker"
-    s = labs.scenario("--forwarding-check=warn")
-    for node in s.lab.nodes:
-        s.lab.speakers[node.name].binary = previous if node is s.standby else s.lab.build / "speaker"
-    s.spec["ports"] = [{"name": "ssh", "port": 22}, *s.lab.service_object("any")["spec"]["ports"]]
-    s.serve(settle=situations.FORWARDING_SETTLE_S)
-    s.lab.wait_for("the standby warns", lambda: s.events("forwardingFailed", s.ips[0]), 30)
-    assert_stayed(s.measure(lambda: None, 3, interval=0.05, patience=3))
-    assert not s.counted_moves()
