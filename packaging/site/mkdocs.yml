@@ -35,7 +35,6 @@ nav:
       - docs/figures.md
       - docs/details.md
       - docs/migrate-by-hand.md
-      - docs/upgrade-older.md
       - CHANGELOG.md
   - Development:
       - CONTRIBUTING.md
