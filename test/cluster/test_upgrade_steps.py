@@ -94,5 +94,6 @@ def test_from_1_5_6(release: Path, cluster: Cluster, routers: list[Router]) -> N
     reader.leave_to("chart/test_uninstall.py::test_reinstallation_in_another_namespace", "`--take-ownership`")
     reader.leave_to("chart/test_uninstall.py::test_upgrade_step_for_turning_the_crds_off", "`crds.enabled=false`")
     reader.leave_to("chart/test_install.py::test_upgrade_step_for_an_unindented_label", "an unknown key")
-    reader.leave_to("e2e/docs/test_monitored_states.py::test_ip_that_no_bgp_session_carries_is_not_announced", "`metallb_speaker_announced`")
+    reader.leave_to("e2e/docs/test_monitored_states.py::test_ip_that_no_bgp_session_carries_is_not_announced",
+                    "`metallb_speaker_announced`")
     assert not reader.steps_left
