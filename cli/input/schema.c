@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements schema.h with a hand-written copy of the CRD schemas. For a misspelled field or kind it suggests
+/* Implements schema.h with the tables of schema_fields.h. For a misspelled field or kind it suggests
  * the closest known name. */
 #include "cli/input/schema.h"
 
@@ -11,6 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/input/schema_fields.h"
 #include "common/api/selector.h"
 #include "common/base/typo.h"
 
@@ -18,186 +19,6 @@
 #define FIELD_PATH_MAX 160
 #define KEY_MAX        320 /* Above the longest valid key: a prefix of 253 bytes, a slash and 63 bytes. */
 #define LABEL_RULE     "at most 63 letters, digits, \"-\", \"_\" and \".\", with a letter or digit at both ends"
-
-/* ---- The schemas ---- */
-
-/* NAME is a Kubernetes object name. LABELS, ANNOTATIONS and MATCH_LABELS are objects whose values are
- * strings. */
-enum schema_type { STRING, NAME, BOOL, INT, LABELS, ANNOTATIONS, MATCH_LABELS, OBJECT, ANY };
-
-struct schema_field {
-        const char *name; /* NULL terminates a list of fields. */
-        enum schema_type type;
-        bool is_list, required;
-        const struct schema_field *children; /* For an OBJECT: its fields. */
-        int max; /* For an INT: the valid range is 1 to max; 0 allows any value. */
-        /* A valid value, for a field whose form matters. Quotes alone would then not correct a wrong type. */
-        const char *example;
-        bool needs_v1beta2;
-};
-
-#define END \
-        { \
-                .name = NULL \
-        }
-#define TOP_LEVEL_FIELDS(...) \
-        { .name = "apiVersion" }, { .name = "kind" }, { .name = "status", .type = ANY }, \
-                { .name = "metadata", .type = OBJECT, .required = true, .children = metadata }, \
-                { .name = "spec", .type = OBJECT, __VA_ARGS__ }, END
-
-static const struct schema_field owner_reference[] = {
-        { .name = "apiVersion", .required = true },
-        { .name = "kind", .required = true },
-        { .name = "name", .required = true },
-        { .name = "uid", .required = true },
-        { .name = "controller", .type = BOOL },
-        { .name = "blockOwnerDeletion", .type = BOOL },
-        END,
-};
-/* The fields of ObjectMeta. */
-static const struct schema_field metadata[] = {
-        { .name = "name", .type = NAME, .required = true },
-        { .name = "namespace" },
-        { .name = "labels", .type = LABELS },
-        { .name = "annotations", .type = ANNOTATIONS },
-        { .name = "finalizers", .is_list = true },
-        { .name = "ownerReferences", .type = OBJECT, .is_list = true, .children = owner_reference },
-        { .name = "generateName" },
-        { .name = "selfLink" },
-        { .name = "uid" },
-        { .name = "resourceVersion" },
-        { .name = "generation", .type = INT },
-        { .name = "creationTimestamp" },
-        { .name = "deletionTimestamp" },
-        { .name = "deletionGracePeriodSeconds", .type = INT },
-        { .name = "managedFields", .type = ANY, .is_list = true },
-        END,
-};
-static const struct schema_field expression[] = {
-        { .name = "key", .required = true },
-        { .name = "operator", .example = "In", .required = true },
-        { .name = "values", .is_list = true },
-        END,
-};
-static const struct schema_field selector[] = {
-        { .name = "matchLabels", .type = MATCH_LABELS },
-        { .name = "matchExpressions", .type = OBJECT, .is_list = true, .children = expression },
-        END,
-};
-static const struct schema_field preference[] = {
-        { .name = "weight", .type = INT, .required = true, .max = 100 },
-        { .name = "preference", .type = OBJECT, .required = true, .children = selector },
-        END,
-};
-static const struct schema_field allocation[] = {
-        { .name = "priority", .type = INT },
-        { .name = "namespaces", .is_list = true },
-        { .name = "namespaceSelectors", .type = OBJECT, .is_list = true, .children = selector },
-        { .name = "serviceSelectors", .type = OBJECT, .is_list = true, .children = selector },
-        END,
-};
-static const struct schema_field pool_spec[] = {
-        { .name = "addresses", .example = "192.0.2.0/28", .is_list = true, .required = true },
-        { .name = "autoAssign", .type = BOOL },
-        { .name = "avoidBuggyIPs", .type = BOOL },
-        { .name = "serviceAllocation", .type = OBJECT, .children = allocation },
-        END,
-};
-static const struct schema_field l2adv_spec[] = {
-        { .name = "ipAddressPools", .is_list = true },
-        { .name = "ipAddressPoolSelectors", .type = OBJECT, .is_list = true, .children = selector },
-        { .name = "nodeSelectors", .type = OBJECT, .is_list = true, .children = selector },
-        { .name = "interfaces", .is_list = true },
-        { .name = "serviceSelectors", .type = OBJECT, .is_list = true, .children = selector },
-        { .name = "preferredNodeSelectors", .type = OBJECT, .is_list = true, .children = preference },
-        END,
-};
-/* The decoders check the ranges of the numbers in the BGP kinds. */
-static const struct schema_field secret_reference[] = {
-        { .name = "name" },
-        { .name = "namespace" },
-        END,
-};
-/* The fields of v1beta2, which include those of v1beta1. */
-static const struct schema_field bgppeer_spec[] = {
-        { .name = "myASN", .type = INT, .required = true },
-        { .name = "peerASN", .type = INT },
-        { .name = "dynamicASN", .needs_v1beta2 = true, .example = "external" },
-        { .name = "localASN", .needs_v1beta2 = true, .type = INT },
-        { .name = "peerAddress", .example = "192.0.2.1" },
-        { .name = "interface", .needs_v1beta2 = true },
-        { .name = "sourceAddress", .example = "192.0.2.10" },
-        { .name = "peerPort", .type = INT },
-        { .name = "holdTime", .example = "90s" },
-        { .name = "keepaliveTime", .example = "30s" },
-        { .name = "connectTime", .needs_v1beta2 = true, .example = "10s" },
-        { .name = "routerID", .example = "192.0.2.10" },
-        { .name = "nodeSelectors", .type = OBJECT, .is_list = true, .children = selector },
-        { .name = "password" },
-        { .name = "passwordSecret", .needs_v1beta2 = true, .type = OBJECT, .children = secret_reference },
-        { .name = "bfdProfile" },
-        { .name = "enableGracefulRestart", .needs_v1beta2 = true, .type = BOOL },
-        { .name = "ebgpMultiHop", .type = BOOL },
-        { .name = "vrf", .needs_v1beta2 = true },
-        { .name = "dualStackAddressFamily", .needs_v1beta2 = true, .type = BOOL },
-        { .name = "disableMP", .needs_v1beta2 = true, .type = BOOL },
-        END,
-};
-static const struct schema_field bgpadv_spec[] = {
-        { .name = "ipAddressPools", .is_list = true },
-        { .name = "ipAddressPoolSelectors", .type = OBJECT, .is_list = true, .children = selector },
-        { .name = "nodeSelectors", .type = OBJECT, .is_list = true, .children = selector },
-        { .name = "serviceSelectors", .type = OBJECT, .is_list = true, .children = selector },
-        { .name = "peers", .is_list = true },
-        { .name = "aggregationLength", .type = INT },
-        { .name = "aggregationLengthV6", .type = INT },
-        { .name = "localPref", .type = INT },
-        { .name = "communities", .is_list = true, .example = "64512:10" },
-        { .name = "asPathPrepend", .type = INT },
-        END,
-};
-static const struct schema_field bfdprofile_spec[] = {
-        { .name = "receiveInterval", .example = "300 for 300 ms", .type = INT },
-        { .name = "transmitInterval", .example = "300 for 300 ms", .type = INT },
-        { .name = "detectMultiplier", .type = INT },
-        { .name = "echoMode", .type = BOOL },
-        { .name = "echoInterval", .example = "50 for 50 ms", .type = INT },
-        { .name = "passiveMode", .type = BOOL },
-        { .name = "minimumTtl", .type = INT },
-        END,
-};
-static const struct schema_field alias[] = {
-        { .name = "name" },
-        { .name = "value", .example = "64512:10" },
-        END,
-};
-static const struct schema_field community_spec[] = {
-        { .name = "communities", .type = OBJECT, .is_list = true, .children = alias },
-        END,
-};
-static const struct schema_field pool[] = { TOP_LEVEL_FIELDS(.required = true, .children = pool_spec) };
-static const struct schema_field l2adv[] = { TOP_LEVEL_FIELDS(.children = l2adv_spec) };
-static const struct schema_field bgppeer[] = { TOP_LEVEL_FIELDS(.children = bgppeer_spec) };
-static const struct schema_field bgpadv[] = { TOP_LEVEL_FIELDS(.children = bgpadv_spec) };
-static const struct schema_field bfdprofile[] = { TOP_LEVEL_FIELDS(.children = bfdprofile_spec) };
-static const struct schema_field community[] = { TOP_LEVEL_FIELDS(.children = community_spec) };
-static const struct schema_field namespace_spec[] = { { .name = "finalizers", .is_list = true }, END };
-static const struct schema_field namespace_fields[] = { TOP_LEVEL_FIELDS(.children = namespace_spec) };
-
-static const struct {
-        const char *name, *versions; /* versions is space-separated, newest first. */
-        const struct schema_field *fields; /* NULL if the fields of this kind are not validated. */
-} kinds[] = {
-        { "IPAddressPool", "v1beta1", pool },
-        { "L2Advertisement", "v1beta1", l2adv },
-        { "BFDProfile", "v1beta1", bfdprofile },
-        { "BGPAdvertisement", "v1beta1", bgpadv },
-        { "BGPPeer", "v1beta2 v1beta1", bgppeer },
-        { "Community", "v1beta1", community },
-        { "ConfigurationState", "v1beta1", NULL },
-        { "ServiceBGPStatus", "v1beta1", NULL },
-        { "ServiceL2Status", "v1beta1", NULL },
-};
 
 /* ---- Suggestions for typos ---- */
 
@@ -418,7 +239,7 @@ static int check_known(struct schema_validator *c, const char *name, const struc
 {
         struct schema_suggestion suggestion = { NULL, 0 };
         const bool is_of_spec = strcmp(name, "spec") == 0 || find_field(c->spec->children, name);
-        const bool is_indented_too_far = fields == metadata && is_of_spec;
+        const bool is_indented_too_far = fields == schema_metadata && is_of_spec;
 
         if (find_field(fields, name))
                 return 0;
@@ -542,15 +363,15 @@ static int check_one(const cJSON *json, struct buf *message)
         if (is_of_other_project(version))
                 return 0;
         if (is_namespace(version, kind))
-                return check_top_level(&c, json, namespace_fields);
-        for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-                consider_suggestion(&suggestion, kind, kinds[i].name);
-                if (strcmp(kinds[i].name, kind) != 0)
+                return check_top_level(&c, json, schema_namespace);
+        for (size_t i = 0; schema_kinds[i].name; i++) {
+                consider_suggestion(&suggestion, kind, schema_kinds[i].name);
+                if (strcmp(schema_kinds[i].name, kind) != 0)
                         continue;
-                if (!is_known_version(version, kinds[i].versions))
+                if (!is_known_version(version, schema_kinds[i].versions))
                         return reject(&c, "its apiVersion must be " GROUP "%.*s",
-                                (int)strcspn(kinds[i].versions, " "), kinds[i].versions);
-                return kinds[i].fields ? check_top_level(&c, json, kinds[i].fields) : 0;
+                                (int)strcspn(schema_kinds[i].versions, " "), schema_kinds[i].versions);
+                return schema_kinds[i].fields ? check_top_level(&c, json, schema_kinds[i].fields) : 0;
         }
         if (strncmp(version, GROUP, strlen(GROUP)) != 0)
                 return 0; /* Such as a Service or an FRRConfiguration. */
