@@ -9,9 +9,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DISCARD_PORT    9
-#define MEMBERLIST_PORT 7946
-#define KUBELET_PORT    10250
+#include "common/base/ports.h"
+
+#define DISCARD_PORT 9
+#define KUBELET_PORT 10250
 
 void node_probe_init(struct node_probe *p, const struct ip *ip, uint16_t memberlist_port)
 {

@@ -1,0 +1,5 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* ports - the default ports that several programs need to know. */
+
+#define MEMBERLIST_PORT 7946
