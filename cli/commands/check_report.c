@@ -75,3 +75,8 @@ void check_print(struct cli_output *out, const struct check_report *c)
                 }
         cli_table_print(&table, 0);
 }
+
+const char *check_append_name(struct check_report *c, const char *list, const char *name)
+{
+        return bounded_printf(c->model->arena, "%s%s%s", list, list[0] ? ", " : "", name);
+}

@@ -34,6 +34,7 @@ void check_add_row(struct check_report *c, enum check_level level, const char *t
 
 /* Writes the results. The table starts with the failures and then the warnings. */
 void check_print(struct cli_output *out, const struct check_report *c);
+const char *check_append_name(struct check_report *c, const char *list, const char *name);
 
 /* ---- pools.c, speakers.c ---- */
 
@@ -58,6 +59,15 @@ void check_bgp(struct check_report *c); /* Adds no row if BGP is not in use. */
 /* Adds the member "notes" with the lists that could not be read, closes the top-level object and writes the
  * document. */
 void cli_finish_document(struct cli_output *out, struct encode_doc *d, const struct model *m);
+
+/* ---- check_installation.c ---- */
+
+void check_installation(struct check_report *c, const struct cli_check_probes *probes);
+bool check_marks_dead_pods(const struct check_report *c); /* True if a controller has --mark-dead-pods. */
+
+/* ---- check_nodes.c ---- */
+
+void check_nodes(struct check_report *c);
 
 /* ---- check_ranges.c ---- */
 

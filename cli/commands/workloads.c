@@ -5,18 +5,19 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/ports.h"
 #include "common/diagnose/pods.h"
 
-#define DEFAULT_MEMBERLIST_PORT 7946
+bool workloads_is_speakers(const struct snapshot *s, const struct object *workload)
+{
+        return strcmp(workload->ns, s->ns) == 0 && strcmp(pods_component(workload), "speaker") == 0;
+}
 
 const struct snapshot_summary *workloads_find_speakers(const struct snapshot *s)
 {
-        SNAPSHOT_FOREACH (o, s, SNAP_WORKLOAD) {
-                bool is_installed_here = strcmp(o->ns, s->ns) == 0;
-
-                if (is_installed_here && strcmp(pods_component(o), "speaker") == 0)
+        SNAPSHOT_FOREACH (o, s, SNAP_WORKLOAD)
+                if (workloads_is_speakers(s, o))
                         return snapshot_summary_of(o);
-        }
         return NULL;
 }
 
@@ -27,14 +28,14 @@ uint16_t workloads_memberlist_port(const struct snapshot *s)
         long port;
 
         if (!speakers)
-                return DEFAULT_MEMBERLIST_PORT;
+                return MEMBERLIST_PORT;
         port = strtol(speakers->memberlist_port, NULL, 10);
         is_set = port > 0 && port <= UINT16_MAX;
         if (is_set)
                 return (uint16_t)port;
         /* The chart omits the variables of memberlist if it is off. */
         is_off = speakers->is_metallb_c && !speakers->has_memberlist_labels;
-        return is_off ? 0 : DEFAULT_MEMBERLIST_PORT;
+        return is_off ? 0 : MEMBERLIST_PORT;
 }
 
 bool workloads_uses_host_port(const struct object *workload, uint16_t port)

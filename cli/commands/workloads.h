@@ -4,7 +4,9 @@
  * I/O, clock or logging. */
 #include "common/diagnose/snapshot.h"
 
-/* Returns the DaemonSet of the speakers in the install namespace, or NULL. */
+/* True if @workload is the DaemonSet of the speakers in the install namespace. */
+bool workloads_is_speakers(const struct snapshot *s, const struct object *workload);
+/* Returns that DaemonSet, or NULL. */
 const struct snapshot_summary *workloads_find_speakers(const struct snapshot *s);
 /* Returns the memberlist port of that DaemonSet, or 0 if memberlist is off. Without a DaemonSet, it is the default. */
 uint16_t workloads_memberlist_port(const struct snapshot *s);
