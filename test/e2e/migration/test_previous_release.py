@@ -28,7 +28,6 @@ from test.lab.scenario_checks import assert_move_reported, assert_moved_once, as
 pytest_plugins = ["test.lab.scenario_checks"]
 RECORD = "metallb.io/assigned-ips"
 ALL_FORMATS = [*history.EARLIER_FORMATS, history.RELEASE]
-LEASES = list(history.COMMITS)
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]
 SHARED = {"metallb.io/allow-shared-ip": "key", "metallb.io/loadBalancerIPs": "10.4.15.7"}
