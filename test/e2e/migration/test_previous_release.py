@@ -27,7 +27,7 @@ from test.lab.scenario_checks import assert_move_reported, assert_moved_once, as
 
 pytest_plugins = ["test.lab.scenario_checks"]
 RECORD = "metallb.io/assigned-ips"
-ALL_FORMATS = [*history.EARLIER_FORMATS, history.RELEASE]
+WITH_CHART = [*history.EARLIER_FORMATS[1:], history.RELEASE]
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]
 SHARED = {"metallb.io/allow-shared-ip": "key", "metallb.io/loadBalancerIPs": "10.4.15.7"}
@@ -171,13 +171,13 @@ def test_bug_report_of_the_first_format_has_the_same_findings(running: Lab, rele
     lab.service("pending", lab.web, annotations={"metallb.io/loadBalancerIPs": "192.0.2.1"})
     lab.service("no-pods", [])
     lab.wait_address("no-pods")
-    plugin(release, "bug-report", report)
+    plugin(release, "bug-report", report, "--timeout", "3")  # No kubelet serves the logs.
     then = findings(release)
     assert len(then["problems"]) >= 3 and len(then["speakers"]) == len(lab.nodes)
     assert findings(ROOT) == then
 
 
-@pytest.mark.parametrize("commit", ALL_FORMATS)
+@pytest.mark.parametrize("commit", WITH_CHART)
 def test_stored_helm_values_render(commit: str, tmp_path: Path) -> None:
     """With --reuse-values, Helm takes the defaults of the installed chart."""
     chart = shutil.copytree(CHART, tmp_path / "metallb")
