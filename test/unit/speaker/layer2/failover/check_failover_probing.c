@@ -675,6 +675,39 @@ TEST(host_that_blocked_the_vip_earlier_is_judged_anew)
         EXPECT_EQ(t.seen.n_events, 0);
 }
 
+TEST(only_candidate_defends_a_vip_that_it_knows_as_used)
+{
+        t.conf.policy = FAILOVER_POLICY_DEFEND;
+        t.vips[0].was_used = t.hosts[FOREIGN].claims = true;
+        start("n1");
+        ck_assert(run_until(FAILOVER_ACTIVE, 5000) < 5000);
+}
+
+/* This speaker has just replaced MetalLB's, so only its peers remember the VIP. */
+TEST(vip_is_defended_if_a_peer_knows_it_as_used)
+{
+        t.conf.policy = FAILOVER_POLICY_DEFEND;
+        start_blocked_by(FOREIGN, BEST);
+        (void)say(2, OWNERSHIP_STANDBY, 0, OWNERSHIP_USED);
+        ck_assert(run_until(FAILOVER_ACTIVE, 5000) < 5000);
+}
+
+TEST(only_a_claiming_peer_is_told_that_the_vip_was_used, .rows = 3)
+{
+        t.vips[0].was_used = _i != 1;
+        start(SECOND);
+        EXPECT_EQ(say(0, _i == 2 ? OWNERSHIP_OWNER : OWNERSHIP_CLAIMING, _i == 2, 0).flags & OWNERSHIP_USED,
+                _i == 0 ? OWNERSHIP_USED : 0);
+}
+
+TEST(successor_of_a_legacy_speaker_is_told_that_the_vip_was_used)
+{
+        start_behind_mute_owner(SPEAKER_LEGACY, SECOND);
+        t.hosts[0].speaker = SPEAKER_CURRENT;
+        set_status(0, FAILOVER_PEER_ALIVE);
+        EXPECT_EQ(say(0, OWNERSHIP_CLAIMING, 0, 0).flags & OWNERSHIP_USED, OWNERSHIP_USED);
+}
+
 TEST(speaker_is_no_conflict_for_a_vip_that_is_only_probed)
 {
         t.vips[0].probe_only = true;
