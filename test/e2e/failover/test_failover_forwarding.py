@@ -114,9 +114,11 @@ def test_ip_does_not_return_to_a_node_that_boots_without_forwarding(labs: Labs) 
         s.power_off(s.owner)
         failover.restart_speakers(s.lab, s.args, [s.standby, s.backend])
         s.wait_owner(s.standby)
+        time.sleep(1)  # If the third speaker was ready first, it has handed the IPs over, and the event for that follows.
+        before = [s.events("ipMoved", ip) for ip in s.ips]
         outcome = s.measure(lambda: s.power_on(s.owner), situations.FORWARDING_WINDOW_S, connect=False, interval=0.05)
         assert_stayed(outcome)
-        assert_no_move_reported(outcome)
+        assert [s.events("ipMoved", ip) for ip in s.ips] == before
     s.shell(s.owner.name, "sysctl -w net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1")
     s.wait_owner(s.owner)
 
