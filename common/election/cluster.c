@@ -25,6 +25,7 @@ struct cluster {
         const struct members *members;
         uint32_t grace_ms;
         struct cluster_entry *l2advs;
+        bool has_deleted; /* If false, no entry has expires_ms set, which saves a walk in each iteration of the loop. */
         bool changed; /* The L2Advertisements or the members differ from the tables. */
         uint64_t version, state_version; /* Of the inventory from which the tables were built. */
         bool avoids_taints; /* An L2Advertisement in the tables does. */
@@ -72,7 +73,11 @@ void cluster_expire(struct cluster *c, uint64_t now_ms)
 {
         struct cluster_entry *entry, *after;
 
+        if (!c->has_deleted)
+                return;
+        c->has_deleted = false;
         HASH_ITER (hh, c->l2advs, entry, after) {
+                c->has_deleted |= entry->expires_ms > now_ms;
                 if (entry->expires_ms == 0 || entry->expires_ms > now_ms)
                         continue;
                 /* The caller no longer keeps a deleted L2Advertisement in memory, so the entry must hold its
@@ -125,6 +130,7 @@ static void entry_delete(struct cluster *c, struct cluster_entry *entry, uint64_
                 entry->last_valid = object_ref(entry->latest);
         entry->latest = entry->effective = entry->last_valid;
         entry->expires_ms = now_ms + c->grace_ms;
+        c->has_deleted = true;
 }
 
 void cluster_update_l2adv(
@@ -169,7 +175,7 @@ uint64_t cluster_deadline(const struct cluster *c)
 {
         uint64_t due = UINT64_MAX;
 
-        for (const struct cluster_entry *entry = c->l2advs; entry; entry = entry->hh.next)
+        for (const struct cluster_entry *entry = c->l2advs; c->has_deleted && entry; entry = entry->hh.next)
                 if (entry->expires_ms > 0)
                         due = MIN(due, entry->expires_ms);
         return due;
