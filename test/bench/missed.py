@@ -17,4 +17,16 @@ RESULTS: dict[str, float] = {
     "ndp answer against a bare libpcap loop, p50": 1.13,
     "arp answer while 1,000 services are created, p99": 2.3,  # ms
     "ndp answer while 1,000 services are created, p99": 2.5,  # ms
+    "cpu time of a speaker while all tenants get their ips, 1,000 tenants with layer 2": 1.1,  # s
+    "cpu time of a speaker while all tenants get their ips, 1,000 tenants with bgp": 1.5,  # s
+    "cpu time of the controller while all tenants get their ips, 1,000 tenants with layer 2": 2.5,  # s
+    "cpu time of the controller while all tenants get their ips, 1,000 tenants with bgp": 2.3,  # s
+    "speaker's cpu time for a new service, 1,000 tenants with layer 2": 3.5,  # ms
+    "speaker's cpu time for a new service, 1,000 tenants with bgp": 3.8,  # ms
+    "cpu time of plan, 1,000 tenants with bgp against 100": 13,
+    "cpu time of plan --prune, 1,000 tenants with bgp against 100": 12.4,
+    "controller's cpu time while the router is down for 20 s, 1,000 tenants with bgp": 0.58,  # s
+    "cpu time of plan, 1,000 tenants with label selectors against 100": 13,
+    "cpu time of plan, 1,000 nodes with a bgppeer each against 100": 13,
+    "cpu time of plan, 10,000 services in spread groups": 0.52,  # s
 }

@@ -25,7 +25,8 @@ from test.lab.routers import new_router
 
 MANY = int(os.environ.get("BENCH_TENANTS", "1000"))
 TENANTS_PER_NODE = 5
-NEW_SERVICES, PAUSE_S = 20, 0.3
+NEW_SERVICES = 50
+WINDOW_S = 30  # A speaker refreshes its announcements once in this time.
 OUTAGE_S = 20
 ADDRESSES = ipaddress.ip_network("10.32.0.0/12")
 STATES = f"{METALLB}/namespaces/{NAMESPACE}/configurationstates"
@@ -33,8 +34,8 @@ REPORT = "metallb.io/node-report"
 
 SPEAKER_START = Goal("CPU time of a speaker's start", 1, " s")
 CONTROLLER_START = Goal("CPU time of the controller's start", 1, " s")
-FIRST_SPEAKER = Goal("CPU time of a speaker while all tenants get their IPs", None, " s")
-FIRST_CONTROLLER = Goal("CPU time of the controller while all tenants get their IPs", None, " s")
+FIRST_SPEAKER = Goal("CPU time of a speaker while all tenants get their IPs", 1, " s")
+FIRST_CONTROLLER = Goal("CPU time of the controller while all tenants get their IPs", 1, " s")
 NEW_SERVICE = Goal("speaker's CPU time for a new Service", 2, " ms")
 OUTAGE = Goal(f"controller's CPU time while the router is down for {OUTAGE_S} s", 0.5, " s")
 COMMANDS = {Goal(f"CPU time of {' '.join(words)}", 0.5, " s"): words for words in (("status",), ("plan",), ("plan", "--prune"))}
@@ -93,13 +94,14 @@ class Tenants:
 
     def new_service_ms(self) -> float:
         """Leaves out what the speaker uses in the same time at rest."""
-        started, before = time.monotonic(), cpu_ms(self.speaker)
+        time.sleep(WINDOW_S / 3)  # A speaker that has just started repeats its announcements.
+        end, before = time.monotonic() + WINDOW_S, cpu_ms(self.speaker)
         for i in range(NEW_SERVICES):
             self.create_service("new", f"tenant-{i}")
-            time.sleep(PAUSE_S)
-        time.sleep(2)
-        elapsed, after = time.monotonic() - started, cpu_ms(self.speaker)
-        time.sleep(elapsed)
+            time.sleep(WINDOW_S / 2 / NEW_SERVICES)
+        time.sleep(max(0, end - time.monotonic()))
+        after = cpu_ms(self.speaker)
+        time.sleep(WINDOW_S)
         return (after - before - (cpu_ms(self.speaker) - after)) / NEW_SERVICES
 
     def commands(self) -> dict[Goal, float]:
