@@ -34,6 +34,7 @@ struct fixture {
         struct fake_conn *watches[8];
         unsigned n_watches, n_lists, version, n_closed;
         size_t n_desired;
+        bool is_desired[SERVICES];
 };
 
 static struct fixture w;
@@ -137,8 +138,17 @@ static void on_dataplane_event(void *ctx, const struct dataplane_event *ev)
 static void publish(void *ctx, struct desired *d)
 {
         (void)ctx;
-        /* In this test, partial sets only add VIPs. */
-        w.n_desired = d->n + (d->is_partial ? w.n_desired : 0);
+        if (!d->is_partial) {
+                memset(w.is_desired, 0, sizeof(w.is_desired));
+                w.n_desired = 0;
+        }
+        /* In this test, a partial set removes no VIP. It repeats one that has become used. */
+        for (size_t i = 0; i < d->n; i++) {
+                bool *is_desired = &w.is_desired[d->vips[i].ip.b[2] * 250 + d->vips[i].ip.b[3] - 1];
+
+                w.n_desired += !*is_desired;
+                *is_desired = true;
+        }
         dataplane_publish(w.dataplane, d);
 }
 
