@@ -20,7 +20,7 @@ comma   := ,
 MSGPACK := $(shell pkg-config --exists msgpack-c 2>/dev/null && echo msgpack-c || echo msgpack)
 PLUGIN_PKGS := libcurl libcjson yaml-0.1 libuv openssl
 PKGS    := $(PLUGIN_PKGS) libpcap libpcre2-8 $(MSGPACK)
-# The oldest versions that PART=compilers tests. docs/building.md lists them.
+# The oldest versions that PART=compilers tests. docs/development/building.md lists them.
 MINIMUMS := libcurl:7.81 libcjson:1.7.15 yaml-0.1:0.2.2 libuv:1.43 openssl:3.0 libpcap:1.10 libpcre2-8:10.37 $(MSGPACK):3.3
 FOUND   := $(shell for p in $(PKGS); do pkg-config --exists $$p 2>/dev/null && echo $$p; done)
 PKGCF   := $(shell pkg-config --cflags $(FOUND) 2>/dev/null)
@@ -163,7 +163,7 @@ demo: ## show IP assignment, failover and BGP on a local three-node cluster; KEE
 		exec $(PYTHON) -m test.lab.demo $(if $(KEEP),--keep)'
 test: ## run the tests that every change must pass: lint, unit tests under sanitizers, fuzz corpora, end-to-end tests
 	$(Q)$(WITH_PRIVILEGES) 'test/deps --packages; $(QUIET_MAKE) check-deps; test/deps; exec $(RUN_TESTS)'
-test-all: ## run all tests, which takes hours; PART=failover runs one part (docs/testing.md lists them)
+test-all: ## run all tests, which takes hours; PART=failover runs one part (docs/development/testing.md lists them)
 	$(Q)$(WITH_PRIVILEGES) 'test/deps --all; \
 		$(foreach part,versions compilers,$(if $(filter all $(part),$(or $(PART),all)),test/deps --$(part);)) \
 		exec $(RUN_TESTS) $(or $(PART),all)'

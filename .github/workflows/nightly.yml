@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Runs each long part of `make test-all` in a job of its own. It waits for the set-up in docs/releasing.md.
+# Runs each long part of `make test-all` in a job of its own. It waits for the set-up in docs/development/releasing.md.
 name: nightly
 on:
   schedule:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Publishes a tag such as v1.2.3 to ghcr.io/OWNER/REPOSITORY, and creates a GitHub release.
-# If the secrets COSIGN_KEY and COSIGN_PASSWORD exist, the release is signed. See docs/releasing.md.
+# If the secrets COSIGN_KEY and COSIGN_PASSWORD exist, the release is signed. See docs/development/releasing.md.
 name: release
 on:
   push:

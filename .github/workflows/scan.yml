@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Scans the published images of the version in the file VERSION. A failure means that they need a new release.
-# It waits for the set-up in docs/releasing.md.
+# It waits for the set-up in docs/development/releasing.md.
 name: scan
 on:
   schedule:

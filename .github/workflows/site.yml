@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds the manual for each pull request, and publishes that of the branch main on GitHub Pages.
-# Publishing waits for the set-up in docs/releasing.md.
+# Publishing waits for the set-up in docs/development/releasing.md.
 name: site
 on:
   push:

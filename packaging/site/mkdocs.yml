@@ -31,7 +31,6 @@ nav:
       - docs/flags.md
       - Helm values: charts/metallb/README.md
       - docs/differences.md
-      - docs/failover-protocol.md
       - docs/figures.md
       - docs/details.md
       - docs/migrate-by-hand.md
@@ -39,9 +38,10 @@ nav:
   - Development:
       - CONTRIBUTING.md
       - ARCHITECTURE.md
-      - docs/building.md
-      - docs/testing.md
-      - docs/releasing.md
+      - docs/development/failover-protocol.md
+      - docs/development/building.md
+      - docs/development/testing.md
+      - docs/development/releasing.md
       - SECURITY.md
 
 validation:

@@ -4,7 +4,7 @@
 Every command is assigned to a test automatically. test/chart/test_install.py and test/cluster/test_install.py run the install commands,
 test/e2e/docs/test_docs_live.py runs the quick start and the queries that need only the API server, and
 test/cluster/test_docs.py runs the rest.
-test/release runs the commands of docs/releasing.md, and test/e2e/bgp those of docs/bgp.md.
+test/release runs the commands of docs/development/releasing.md, and test/e2e/bgp those of docs/bgp.md.
 
 test/release/test_guides.py runs the helm and make commands again, in the state that the quick start leaves.
 test/e2e/docs/test_docs_failures.py pastes whole blocks, and lets their commands fail."""
@@ -19,7 +19,7 @@ from typing import NamedTuple
 from test.lab.lab import Lab, tools_dir
 from test.lab.sandbox import ROOT
 
-DOCS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+DOCS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 MARKDOWN_PART = re.compile(r"^#+ (?P<heading>[^\n]*)$|^```(?P<kind>\w*)\n(?P<body>.*?)^```$|`(?P<spoken>(?:kubectl|helm) [^`]+)`",
                            re.M | re.S)
 # A command continues on the next line in a here-document, and within single quotes.

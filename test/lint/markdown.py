@@ -17,7 +17,7 @@ WORD = re.compile(rf"(?:\[[^\]]*\]\([^)]*\)|`[^`]*`|\S| (?={LIST_MARKER}|{OTHER_
 
 
 def pages() -> list[Path]:
-    return sorted(p for pattern in ("*.md", "docs/*.md") for p in ROOT.glob(pattern) if p not in GENERATED)
+    return sorted(p for pattern in ("*.md", "docs/**/*.md") for p in ROOT.glob(pattern) if p not in GENERATED)
 
 
 def wrap_block(block: re.Match[str]) -> str:

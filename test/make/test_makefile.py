@@ -46,7 +46,7 @@ def test_missing_libraries_are_named_before_anything_is_compiled(tmp_path: Path)
     r = make("-j2", f"BUILD={tmp_path}/out", **only_libraries(tmp_path, *PLUGIN_LIBRARIES))
     assert r.returncode != 0 and r.stdout == ""
     assert r.stderr.startswith("Missing build dependencies: libpcap libpcre2-8 msgpack. "), r.stderr
-    documented = " ".join((ROOT / "docs/building.md").read_text().replace("\\\n", "").split())
+    documented = " ".join((ROOT / "docs/development/building.md").read_text().replace("\\\n", "").split())
     for manager in ("apt-get", "dnf", "pacman"):
         (line,) = re.findall(rf"sudo {manager} .*libpcap.*", r.stderr)
         assert line in documented
@@ -60,7 +60,7 @@ def test_old_libraries_are_named_with_their_documented_minimum(tmp_path: Path) -
         r = make("-s", target, f"BUILD={tmp_path}/out", **env)
         minimums = re.findall(r"(\S+) \(found 0\.1\)", r.stderr)
         assert r.returncode != 0 and r.stdout == "" and len(minimums) == count, r.stderr
-        assert all(f"| {version} |" in (ROOT / "docs/building.md").read_text() for version in minimums)
+        assert all(f"| {version} |" in (ROOT / "docs/development/building.md").read_text() for version in minimums)
 
 
 def test_a_missing_compiler_is_named(tmp_path: Path) -> None:
@@ -271,5 +271,5 @@ def test_the_demo_sets_up_only_what_it_uses(tmp_path: Path) -> None:
 
 
 def test_every_part_is_documented() -> None:
-    documented = (ROOT / "docs/testing.md").read_text()
+    documented = (ROOT / "docs/development/testing.md").read_text()
     assert [part for part in run.PARTS if f"`{part}`" not in documented] == []

@@ -50,7 +50,7 @@ def test_a_step_waits_for_its_documented_setup(workflow: str, text: str, variabl
     jobs = yaml.safe_load((ROOT / f".github/workflows/{workflow}.yml").read_text())["jobs"]
     ((job, step),) = ((job, step) for job in jobs.values() for step in job["steps"] if text in str(step))
     assert any(f"vars.{variable}" in part.get("if", "") for part in (step, job, jobs.get(job.get("needs"), {})))
-    assert f"`{variable}`" in (ROOT / "docs/releasing.md").read_text()
+    assert f"`{variable}`" in (ROOT / "docs/development/releasing.md").read_text()
 
 
 def test_the_nightly_matrix_has_every_long_part() -> None:

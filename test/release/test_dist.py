@@ -19,7 +19,7 @@ from test.release.workstation import VERSION, clone, make_dist, only_error
 
 
 def test_the_files_are_those_of_the_documentation(dist: Path) -> None:
-    documented = re.findall(r"^\| `(\S+)` \|", (ROOT / "docs/releasing.md").read_text(), re.M)
+    documented = re.findall(r"^\| `(\S+)` \|", (ROOT / "docs/development/releasing.md").read_text(), re.M)
     expected = {name.replace("VERSION", VERSION).replace("PROGRAM", program).replace("ARCH", platform.name)
                 for name in documented for program in ("controller", "speaker") for platform in PLATFORMS}
     assert {p.name for p in dist.iterdir()} == expected

@@ -21,8 +21,8 @@ from test.lab.sandbox import ROOT
 from test.release.test_bare_deploy import REPOSITORY, TOOLS, builder, deploy, pod_uids, running_tag, user  # noqa: F401 - fixtures
 from test.release.workstation import TRUSTED, VERSION, Workstation, only_error, running_images
 
-FOR_DEVELOPERS = ("building.md", "failover-protocol.md", "figures.md", "flags.md", "releasing.md", "testing.md")
-GUIDES = [*(path for path in DOCS if path.name not in FOR_DEVELOPERS), ROOT / "charts/metallb/README.md"]
+NO_GUIDES = {*(ROOT / "docs/development").iterdir(), ROOT / "docs/figures.md", ROOT / "docs/flags.md"}
+GUIDES = [*(path for path in DOCS if path not in NO_GUIDES), ROOT / "charts/metallb/README.md"]
 CODE = re.compile(r"^```(?P<kind>\w*)\n(?P<block>.*?)^```$|`(?P<span>(?:helm|make) [^`]+)`", re.M | re.S)
 EXAMPLE_REGISTRY = "registry.example"
 PLACEHOLDER = re.compile(rf"\b({'|'.join(PLACEHOLDERS)}|{EXAMPLE_REGISTRY})\b")

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks the invariants of docs/failover-protocol.md that hold in every episode, however its faults overlap:
+/* Checks the invariants of docs/development/failover-protocol.md that hold in every episode, however its faults overlap:
  *
  *   single owner  Two nodes that reach each other do not both answer with their own MAC address.
  *   answered      If a fit node knows the VIP and MetalLB would serve a new client, the client gets a reply.

@@ -14,7 +14,7 @@
  *   promises.c      says where the manual promises more than MetalLB does */
 #include "test/sim/metallb.h"
 
-/* The timings of docs/failover-protocol.md. They are repeated here, so that a change in the speaker is noticed. */
+/* The timings of docs/development/failover-protocol.md. They are repeated here, so that a change in the speaker is noticed. */
 #define SIM_T(r)         ((uint64_t)(r)->cluster.failover_ms)
 #define SIM_M(r)         MAX(SIM_T(r), 5000)
 #define SIM_HEARTBEAT(r) (SIM_T(r) / 7)
@@ -248,7 +248,7 @@ void judge_begin(struct schedule *r); /* Call after planning the event. */
 void judge_add_time(struct schedule *r); /* Call before the clients are updated. */
 void judge_observe(struct schedule *r); /* Call after the clients have been updated. */
 void judge_end(struct schedule *r);
-/* True if the client is not served because of a departure from MetalLB that docs/failover-protocol.md states. */
+/* True if the client is not served because of a departure from MetalLB that docs/development/failover-protocol.md states. */
 bool judge_is_departure(const struct schedule *r, unsigned vip);
 
 /* ---- promises.c ---- */

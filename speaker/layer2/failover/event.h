@@ -5,7 +5,7 @@
 #include "common/base/ip.h"
 #include "common/election/fitness.h"
 
-enum failover_state { /* docs/failover-protocol.md has the state diagram. */
+enum failover_state { /* docs/development/failover-protocol.md has the state diagram. */
         FAILOVER_STANDBY, /* Another node owns the VIP, or is about to. This node does not answer. */
         FAILOVER_CHECKING_OWNER, /* The owner's speaker is away, and this node checks the owner's node. */
         FAILOVER_PROXYING, /* This node answers with the owner's MAC address while its speaker is away. */

@@ -3,7 +3,7 @@
 /* internal - types and functions shared by the files of the failover state machine (failover.h). No other
  * code may include this header. Pure: no I/O, clock or logging.
  *
- * docs/failover-protocol.md defines most terms. The code has three more:
+ * docs/development/failover-protocol.md defines most terms. The code has three more:
  *
  *   statement  what one ownership message says about one VIP
  *   tenure     the time for which this node owns a VIP without a break

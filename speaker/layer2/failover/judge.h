@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* judge - the judgements of docs/failover-protocol.md, one function for each rule. Each takes evidence and returns what
+/* judge - the judgements of docs/development/failover-protocol.md, one function for each rule. Each takes evidence and returns what
  * that evidence proves. Pure: no I/O, clock or logging. A time of 0 stands for "never". */
 #include "speaker/layer2/failover/timing.h"
 

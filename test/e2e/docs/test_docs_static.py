@@ -14,7 +14,7 @@ from test.lint import kubectl, markdown
 
 pytestmark = pytest.mark.gate
 
-PAGES = sorted(p for pattern in ("*.md", "docs/*.md", "charts/*/*.md") for p in ROOT.glob(pattern))
+PAGES = sorted(p for pattern in ("*.md", "docs/**/*.md", "charts/*/*.md") for p in ROOT.glob(pattern))
 FENCE = re.compile(r"^```.*?^```$", re.M | re.S)
 API = (ROOT / "docs/api.md").read_text()
 C_TOKEN = re.compile(r"""("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])')|/\*.*?\*/""", re.S)
@@ -43,8 +43,8 @@ def test_links_resolve() -> None:
 
 
 def test_readme_lists_every_page() -> None:
-    linked = set(re.findall(r"\]\(docs/([\w-]+\.md)", (ROOT / "README.md").read_text()))
-    assert linked == {p.name for p in ROOT.glob("docs/*.md")}
+    linked = set(re.findall(r"\]\((docs/[\w/-]+\.md)", (ROOT / "README.md").read_text()))
+    assert {ROOT / name for name in linked} == set(ROOT.glob("docs/**/*.md"))
 
 
 def test_site_navigation_lists_every_page() -> None:
@@ -84,7 +84,7 @@ def test_lint_finds_resources_without_their_group(text: str, names: list[str]) -
 
 
 def protocol_section(heading: str) -> str:
-    return (ROOT / "docs/failover-protocol.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    return (ROOT / "docs/development/failover-protocol.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
 
 
 def test_failover_protocol_has_the_transition_table() -> None:

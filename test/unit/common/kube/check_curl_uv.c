@@ -10,7 +10,7 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-/* Older versions always wait for the resolver; see docs/building.md. */
+/* Older versions always wait for the resolver; see docs/development/building.md. */
 #define CAN_ABANDON_LOOKUPS CURL_AT_LEAST_VERSION(7, 87, 0)
 #define HANG_MS             20000
 
