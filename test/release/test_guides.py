@@ -30,8 +30,8 @@ PLACEHOLDER = re.compile(rf"\b({'|'.join(PLACEHOLDERS)}|{EXAMPLE_REGISTRY})\b")
 REFUSED = {"make migrate-back": "MetalLB",
            "helm install metallb charts/metallb -n metallb-system --create-namespace -f values.yaml": "still in use"}
 # These do not use the reader's cluster, or are only the start of a command.
-NOT_TYPED = re.compile(r"make (demo|dist|install|manifests|publish|site|test)\b|helm (\w+|install --wait"
-                       r"|upgrade --install --take-ownership)$")
+NOT_TYPED = re.compile(r"make (demo|dist|install|manifests|plugin|publish|site|test|uninstall)\b"
+                       r"|helm (\w+|install --wait|upgrade --install --take-ownership)$")
 WITH_VALUES = ("install.md", "migrate-by-hand.md")  # only a reader who changes a value or comes from MetalLB has a values.yaml
 UNINSTALL = ["helm uninstall metallb -n metallb-system", "make unload-images"]
 

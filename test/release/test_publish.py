@@ -75,7 +75,7 @@ def test_kubectl_apply_of_the_published_manifest(user: Workstation, published: P
 
 
 def test_the_documented_verification_succeeds(user: Workstation, published: Path) -> None:
-    text = (ROOT / "docs/development/releasing.md").read_text().partition("## Verifying a release")[2]
+    text = (ROOT / "docs/security.md").read_text().partition("## Verifying a release")[2]
     commands = re.findall(r"```sh\n(.*?)```", text, re.S)[0].replace("registry.example/me", REGISTRY).replace("VERSION", VERSION)
     commands = re.sub(r"^cosign \S+", r"\g<0> --insecure-ignore-tlog", commands, flags=re.M)
     user.run(user.path_with("cosign", "sha256sum"), "sh", "-e", input=f"cd {published}\n{commands}")

@@ -207,7 +207,7 @@ def test_a_signed_release_verifies_with_both_versions_of_cosign(publisher: Offli
     publisher.install("cosign", pinned_tool("cosign", age))
     publisher.run("cosign", "generate-key-pair")
     publisher.make(*PUBLISH, "COSIGN_KEY=cosign.key")
-    text = (ROOT / "docs/development/releasing.md").read_text().partition("## Verifying a release")[2]
+    text = (ROOT / "docs/security.md").read_text().partition("## Verifying a release")[2]
     commands = re.findall(r"```sh\n(.*?)```", text, re.S)[0].replace("registry.example", REGISTRY).replace("VERSION", VERSION)
     commands = re.sub(r"^cosign \S+", r"\g<0> --insecure-ignore-tlog", commands, flags=re.M)
     for verifier in ("", "newest"):
