@@ -7,7 +7,7 @@
  *   true events       There are no more ipMoved events than moves that the client saw, and no speaker reports a foreign host.
  *   promised time, promised stay   See promises.c.
  *
- * Only the departures that docs/development/failover-protocol.md states are exempt. */
+ * Only the departures that docs/differences.md states are exempt. */
 #include <inttypes.h>
 
 #include "test/sim/schedule.h"

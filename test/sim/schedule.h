@@ -248,7 +248,7 @@ void judge_begin(struct schedule *r); /* Call after planning the event. */
 void judge_add_time(struct schedule *r); /* Call before the clients are updated. */
 void judge_observe(struct schedule *r); /* Call after the clients have been updated. */
 void judge_end(struct schedule *r);
-/* True if the client is not served because of a departure from MetalLB that docs/development/failover-protocol.md states. */
+/* True if the client is not served because of a departure from MetalLB that docs/differences.md states. */
 bool judge_is_departure(const struct schedule *r, unsigned vip);
 
 /* ---- promises.c ---- */
