@@ -15,6 +15,7 @@ nav:
       - docs/migrate.md
   - Guides:
       - docs/configure.md
+      - docs/addresses.md
       - docs/bgp.md
       - docs/failover.md
       - docs/conflicts.md

@@ -10,6 +10,7 @@ import pytest
 
 from test.chart.chart import CHART
 from test.cluster.cluster import CORE, Cluster
+from test.cluster.reader import Reader
 from test.cluster.test_install import POOL_YAML
 from test.cluster.traffic import TrafficImpact, traffic
 from test.lab.election import winner
@@ -313,11 +314,9 @@ def test_memberlist_key_rotation_moves_no_ip(live: Cluster, ip: str) -> None:
         return [line.split()[-1] for line in lines] == ["3"] * 3 or NotYet(lines)
 
     before = running()
-    with traffic(live, ip) as impact:
-        live.kubectl("patch", "secret", "metallb-memberlist", "-n", NAMESPACE, "-p", '{"stringData": {"secretkey": "another one"}}')
-        for name in before:
-            live.wait_for(f"{name} sends under the new key", lambda name=name: "sending with the new key" in (
-                output := live.kubectl("logs", "-n", NAMESPACE, name, "--tail=-1")) or NotYet(output[-1000:]), 180, 1)
+    with traffic(live, ip) as impact, Reader(live, "operate.md", "Rotate the memberlist key") as reader:
+        reader.type("patch secret")
+        reader.type_until("kubectl logs", lambda output: all(name in output for name in before))
         live.wait_for("all speakers are members", all_are_members, 30, 0.5)
     assert_no_loss(impact)
     assert len(set(impact.owners)) == 1 and running() == before, impact

@@ -20,7 +20,7 @@ from test.lab.sandbox import ROOT
 WITH_HELM = "With Helm and published images"
 
 
-class Reader:
+class UpgradeSteps:
     """Types the commands of one section of the page."""
 
     def __init__(self, cluster: Cluster, heading: str) -> None:
@@ -79,7 +79,7 @@ def provide_images(cluster: Cluster) -> None:
 
 
 def test_from_1_5_6(release: Path, cluster: Cluster, routers: list[Router]) -> None:  # noqa: F811
-    reader, ip = Reader(cluster, "From 1.5.6"), install_with_bgp(cluster, release, routers)
+    reader, ip = UpgradeSteps(cluster, "From 1.5.6"), install_with_bgp(cluster, release, routers)
     provide_images(cluster)
 
     with clients_behind(routers, ip):

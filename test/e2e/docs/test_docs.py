@@ -16,9 +16,9 @@ from test.lab.sandbox import ROOT
 
 LAB = {"nodes": 1, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
 FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
-# Flags of cosign, etcdutl, helm, krew and kubectl.
+# Flags of cosign, etcdutl, helm, krew, kubectl and the kubelet.
 FOREIGN_FLAGS = {"archive", "bump-revision", "force-conflicts", "help", "insecure-ignore-tlog", "manifest", "mark-compacted",
-                 "reuse-values", "server-side", "set", "tail", "take-ownership"}
+                 "node-labels", "reuse-values", "server-side", "set", "tail", "take-ownership"}
 HERE_DOC = re.compile(r"^kubectl apply -f - <<EOF(?: &&)?\n(.*?)^EOF$", re.M | re.S)
 
 

@@ -36,7 +36,7 @@ FAILING = """{tool}() {{
 }}
 """
 POOL = {"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "mine"}, "spec": {"addresses": ["10.4.8.0/28"]}}
-KINDS = "crds,ipaddresspools,bgppeers,deployments,daemonsets,pods,secrets,clusterroles"
+KINDS = "crds,ipaddresspools,bgppeers,deployments,daemonsets,pods,services,secrets,clusterroles"
 
 lab = test_install.lab
 
@@ -126,6 +126,16 @@ def backed_up(lab: Lab, clone: Path) -> None:
         (clone / name).write_text("the previous backup\n")
 
 
+def values_saved(lab: Lab, clone: Path) -> None:
+    native(lab, clone)
+    (clone / "saved-values.yaml").write_text("the previous values\n")
+
+
+def second_service(lab: Lab, clone: Path) -> None:
+    native(lab, clone)
+    lab.apply([lab.service_object(name) for name in ("web", "web-new")])
+
+
 SAVE_BITNAMI, REPLACE_BITNAMI, *_ = blocks(*BITNAMI_STEPS, "sh")
 KEEP_FRRK8S, REPLACE_NODE, DELETE_FRRK8S = blocks("migrate-by-hand.md", "From FRR-K8s", "sh")
 IN_CLUSTER = {
@@ -133,6 +143,8 @@ IN_CLUSTER = {
     "keep-frr-k8s": (KEEP_FRRK8S, frrk8s), "replace-node": (REPLACE_NODE, frrk8s_kept), "delete-frr-k8s": (DELETE_FRRK8S, frrk8s_kept),
     "roll-back": (blocks("migrate-by-hand.md", "Rolling back", "sh")[0], migrated),
     "backup": (blocks("operate.md", "Backup and restore", "sh")[0], backed_up),
+    "save-values": (blocks("install.md", "Reinstall", "sh")[0], values_saved),
+    "renumber": (blocks("addresses.md", "Renumber a pool", "sh")[3], second_service),
     "bfd": (blocks("bgp.md", "BFD", "sh")[0], native),
     "strict-arp": (blocks("troubleshoot.md", "Every node replies: kube-proxy in IPVS mode", "sh")[0], kube_proxy)}
 IN_REPOSITORY = dict(zip(("forward", "back"), blocks(*PARENT_STEPS, "sh")))

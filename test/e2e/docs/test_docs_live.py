@@ -11,7 +11,7 @@ from contextlib import contextmanager
 import pytest
 
 from test.lab.api import MERGE, METALLB
-from test.lab.doc_commands import commands, run_doc_command, section
+from test.lab.doc_commands import commands, output_matches, run_doc_command, section
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.network import CLIENT
 from test.lab.process import NotYet
@@ -22,29 +22,12 @@ POOL, FIRST = "10.4.8.200-10.4.8.220", "10.4.8.200"
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
 QUERIES = [c for c in commands() if c.is_query]
 CONSOLE_COMMANDS = {name: [c for c in QUERIES if c.kind == "console" and c.file == name] for name in dict.fromkeys(c.file for c in QUERIES)}
-VARIABLE_PARTS = ((r"node\d+", "NODE"), (r"\b\d+[smh](\d+s)?\b", "AGE"), (r"(?<![\d.])\d+\.\d+\.\d+(?![\d.])", "VERSION"),
-                  (r"(?<=LoadBalancer ) *[\d.]+", "CLUSTER-IP"), (r":3\d{4}/", ":NODEPORT/"),
-                  (r"\bl2-\w{5}\b", "L2"), (r"speaker-x\d+", "POD"), (r"([0-9a-f]{2}:){5}[0-9a-f]{2}", "MAC"), (r"[ \t]+", " "))
 # Sends one ICMP echo request, and exits with 0 if an echo reply arrives within a second.
 PING = """import socket, sys
 s = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
 s.settimeout(1)
 s.sendto(bytes.fromhex("0800f7ff00000000"), (sys.argv[1], 0))
 while s.recv(1500)[20] != 0: pass"""
-
-
-def normalize(text: str) -> str:
-    for pattern, placeholder in VARIABLE_PARTS:
-        text = re.sub(pattern, placeholder, text)
-    return re.sub(r" *\n *", "\n", text.strip() + "\n")
-
-
-def output_matches(lab: Lab, command: str, output: str) -> bool | NotYet:
-    """Runs the command and returns whether it prints the documented output."""
-    r = run_doc_command(lab, command, lab.dir)
-    want = "".join(r"(?:.*\n)*?" if line == "..." else re.escape(line) + r"\n" for line in normalize(output).splitlines())
-    got = normalize(r.stdout + r.stderr)
-    return bool(re.fullmatch(want, got)) or NotYet(f"{command}\n{got}\nwant\n{normalize(output)}")
 
 
 @pytest.fixture
