@@ -78,7 +78,6 @@ def test_every_service_gets_its_ips_back(lab: Lab) -> None:
 
 
 def test_exported_service_keeps_a_new_one_from_taking_its_ip(lab: Lab) -> None:
-    """The manual of 1.5.0 wrote this export to services.json."""
     create_pools(lab, ["a"])
     lab.service("web")
     ip = lab.wait_address("web")
