@@ -114,7 +114,6 @@ def test_renumber_a_pool(cluster: Cluster) -> None:
             reader.type("delete service web-new")
             wait_ip(cluster, "web", new)
             time.sleep(3)
-        print(impact)
         assert impact.broken == impact.moves == 0 and impact.outage_ms < 2500, impact
         with undisturbed(cluster, new):
             reader.type("metallb pools")
