@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Starts the real programs with what the chart renders, after a real API server has accepted it. What the chart renders, they must accept,
-and the chart must not refuse a text that they accept."""
+and the chart must not refuse a text that they accept. The exception is TLS: the programs accept what their OpenSSL has, and the chart
+only what MetalLB accepts."""
 from __future__ import annotations
 
 import json
@@ -10,15 +11,15 @@ from typing import Any
 
 import pytest
 
-from test.chart.chart import CHART, ROOT, nested, render, render_error
+from test.chart.chart import CHART, nested, render, render_error
 from test.chart.test_value_forms import FORMS, NUMBERS, every_number
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 from test.lab.programs import Program
 
-TLS_SOURCE = (ROOT / "common/http/tlsopt.c").read_text()
-SUITES = re.findall(r'\{ "(TLS_\w+)", ', TLS_SOURCE)
-CURVES = re.findall(r'\{ (\d+), (?:"|NULL)', TLS_SOURCE)
+TEXTS = (CHART / "templates/_texts.tpl").read_text()
+SUITES = re.findall(r'"(TLS_\w+)"', TEXTS)
+CURVES = re.findall(r'"(\d+)"', TEXTS)
 SUITE = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
 PATTERNS, ADDRESS = "speaker.excludeInterfaces.patterns", "speaker.memberlist.mlBindAddrOverride"
 TLS_12 = {"tls.minVersion": "VersionTLS12"}
@@ -104,7 +105,7 @@ def test_texts_that_both_accept(lab: Lab, values: dict[str, Any]) -> None:
 
 @pytest.mark.parametrize("path,flag,text", [
     *(("tls.cipherSuites", "tls-cipher-suites", t) for t in ("ECDHE-RSA-AES128-GCM-SHA256", f"{SUITE},A", "TLS_RSA_WITH_RC4_128_SHA", ",")),
-    *(("tls.curvePreferences", "tls-curve-preferences", t) for t in ("X25519", "29,30", "4588")),
+    *(("tls.curvePreferences", "tls-curve-preferences", t) for t in ("X25519", "29,65536", "4590")),
     *((ADDRESS, "ml-bindaddr", t) for t in ("eth0", "10.0.0.256", "10.0.0.01", "10.0.0.1/24", "10.0.0.1:7946", "[::]", "1::2::3",
                                             "1:2:3:4:5:6:7", "1:2:3:4::5:6:7:8"))])
 def test_texts_that_both_refuse(lab: Lab, path: str, flag: str, text: str) -> None:
