@@ -8,7 +8,8 @@
  *   3. status.c, why.c, who.c, plan.c, check.c, pools.c, speakers.c, bgp.c: one file per command (commands.h).
  *   4. plan_bgp.c, plan_ignored.c, plan_namespaces.c, plan_apply.c, check_*.c, pool_users.c, diagnosis.c, missing_data.c:
  *      parts of the commands.
- *   5. table.c, encode.c, schema.c, yaml_errors.c, check_rbac.c, tar.c, redact.c: formats and static knowledge. */
+ *   5. table.c, encode.c, schema.c, schema_fields.c, yaml_errors.c, check_rbac.c, tar.c, redact.c: formats and static
+ *      knowledge. */
 #include "cli/commands/encode.h"
 
 /* ---- check_report.c ---- */
