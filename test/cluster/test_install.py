@@ -106,6 +106,13 @@ def test_kubectl_apply(cluster: Cluster) -> None:
     assert_ready_with_least_privilege(cluster)
 
 
+def test_a_post_quantum_group_alone_serves_the_webhook(cluster: Cluster) -> None:
+    """MetalLB accepts this value. The images' OpenSSL has the group, and the API server offers it."""
+    cluster.install("--set", "tls.curvePreferences=4588")
+    cluster.configure(text=POOL_YAML)
+    assert_ready_with_least_privilege(cluster)
+
+
 def install_with_seccomp_profiles(cluster: Cluster, *args: str) -> None:
     """Follows docs/security.md: copies the profiles to every node, then installs."""
     directory = "/var/lib/kubelet/seccomp/metallb"

@@ -37,8 +37,8 @@
 {{- end }}
 
 {{- define "metallb.curves" -}}
-{{- $fix := "Use one or more of 23 (P-256), 24 (P-384), 25 (P-521) and 29 (X25519)." }}
-{{- include "metallb.tlsList" (concat . (list (list "23" "24" "25" "29") (list "4587" "4588" "4589") $fix)) }}
+{{- $fix := "Use one or more of 23 (P-256), 24 (P-384), 25 (P-521), 29 (X25519) and 4587 to 4589 (hybrids with ML-KEM)." }}
+{{- include "metallb.tlsList" (concat . (list (list "23" "24" "25" "29" "4587" "4588" "4589") (list) $fix)) }}
 {{- end }}
 
 {{/* The kubelet replaces $(NAME) with an environment variable, so such a value cannot be checked. */}}
