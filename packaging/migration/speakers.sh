@@ -100,18 +100,21 @@ write_metrics_kubeconfig() {
 
 stop_port_forward() {
         [ -n "$port_forward" ] || return 0
-        kill "$port_forward" 2>/dev/null || true # it ends by itself after an error
+        kill -- "-$port_forward" 2>/dev/null || true # it ends by itself after an error
         wait "$port_forward" 2>/dev/null || true # its status is that of the signal
         port_forward=
 }
 
+# The command gets a process group of its own, so that it can be stopped even if kubectl is a wrapper that waits for the real one.
 fetch_through_port_forward() {
         local address='' status=0 deadline=$((SECONDS + 20))
         write_metrics_kubeconfig || return
         : >"$work/forwarding"
+        set -m
         kubectl --context "$context" --namespace "$NAMESPACE" port-forward --address 127.0.0.1 "pod/$pod" ":$port" \
                 </dev/null >"$work/forwarding" 2>"$log" &
         port_forward=$!
+        set +m
         while [ -z "$address" ] && [ $SECONDS -lt $deadline ] && kill -0 $port_forward 2>/dev/null; do
                 sleep 0.1
                 address=$(sed -n 's/^Forwarding from \([0-9.:]*\) .*/\1/p' "$work/forwarding")

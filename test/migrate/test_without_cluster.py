@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -140,3 +141,12 @@ def test_ctrl_c_in_a_redirected_function_warns_of_privileged_pods(tmp_path: Path
     r = run(tmp_path, "bash", "-c", LIBRARIES + 'has_loaders=yes; kube wait >"$log" 2>&1',
             answers=f'*" wait") {CTRL_C} ;; *"delete pods"*) exit 1 ;;')
     assert r.returncode == 130 and "privileged Pods may be left" in r.stderr
+
+
+def test_a_port_forward_ends_although_kubectl_is_a_wrapper(tmp_path: Path) -> None:
+    """This kubectl is a script that waits for a child. A child that stays would keep a pipe such as `make migrate | tee` open."""
+    answers = "*port-forward*) sh -c 'echo \"Forwarding from 127.0.0.1:1 -> 9120\"; exec sleep 20'; exit ;;"
+    started = time.monotonic()
+    r = run(tmp_path, "bash", "-c", LIBRARIES + "pod=speaker-a port=9120 scheme=https; speaker_account() { :; }; fetch_metrics",
+            answers=answers)
+    assert r.returncode == 0 and not r.stderr and time.monotonic() - started < 15, r.stderr
