@@ -4,9 +4,12 @@ MetalLB's. The baseline is the same number of PATCHes sent by curl, 16 at a time
 from __future__ import annotations
 
 import json
+import statistics
 import time
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
@@ -16,6 +19,7 @@ from test.lab.lab import API_PORT, Lab
 from test.lab.upstream_rbac import install_upstream_roles
 
 N = 1000
+ROUNDS = 3  # The API server shares the CPUs, so the ratio of a single round varies widely.
 
 
 def bare_patches(lab: Lab, names: list[str], directory: Path) -> float:
@@ -94,36 +98,42 @@ def waiting(upstream_roles: bool) -> Iterator[Lab]:
         yield lab
 
 
-def against_bare(lab: Lab) -> tuple[float, str, int]:
-    """Creates the pool and times the last status write. Returns the ratio to bare PATCHes, a detail text, and the audit mark before the
-    controller's writes."""
-    directory = lab.dir / "bare"
-    directory.mkdir()
-    mark = lab.audit.mark()
-    lab.pool("pool", "10.99.0.0/16")
-    controller_s = span(lab, mark, "services/status", N, pool_created(lab, mark))
-    lab.wait_for("all writes are done", lambda: quiet(lab), 60, pause=1)
-    assert lab.controller
-    lab.controller.stop()
-    bare = bare_patches(lab, [f"s{i:05d}" for i in range(N)], directory)
-    return controller_s / bare, f"{controller_s:.2f} to {bare:.2f} s", mark
+@dataclass(frozen=True)
+class Round:
+    controller_s: float
+    bare_s: float
+    writes: Counter[str]  # the controller's, by resource
+
+
+def measure(upstream_roles: bool) -> Round:
+    """Creates the pool and times the last status write, and then the bare PATCHes."""
+    with waiting(upstream_roles) as lab:
+        directory = lab.dir / "bare"
+        directory.mkdir()
+        mark = lab.audit.mark()
+        lab.pool("pool", "10.99.0.0/16")
+        controller_s = span(lab, mark, "services/status", N, pool_created(lab, mark))
+        lab.wait_for("all writes are done", lambda: quiet(lab), 60, pause=1)
+        assert lab.controller
+        lab.controller.stop()
+        return Round(controller_s, bare_patches(lab, [f"s{i:05d}" for i in range(N)], directory),
+                     Counter(e.resource for e in lab.audit.writes(mark, user="controller")))
+
+
+def against_bare(what: str, rounds: list[Round], goal: float) -> Row:
+    return Row(what, statistics.median(r.controller_s / r.bare_s for r in rounds), goal, "x",
+               "median of " + ", ".join(f"{r.controller_s:.2f} to {r.bare_s:.2f} s" for r in rounds))
 
 
 def bench() -> Iterator[Row]:
     what = "1,000 waiting Services to the last status, against bare PATCHes"
-    with waiting(upstream_roles=True) as lab:
-        ratio, detail, _ = against_bare(lab)
-        yield Row(f"{what}, with MetalLB's roles", ratio, 2, "x", detail)
-    with waiting(upstream_roles=False) as lab:
-        ratio, detail, mark = against_bare(lab)
-        yield Row(what, ratio, 1.2, "x", detail)
-        counts = lab.audit.counts(mark, user="controller")
-        writes = {key: sum(v for k, v in counts.items() if k[2] == key) for key in
-                  ("services/status", "services", "events", "ipaddresspools/status")}
-        yield Row("status writes for 1,000 Services", writes["services/status"], N)
-        yield Row("other writes of Services", writes["services"], 0)
-        yield Row("events for 1,000 Services", writes["events"], N)
-        yield Row("pool status writes meanwhile", writes["ipaddresspools/status"], 10)
+    yield against_bare(f"{what}, with MetalLB's roles", [measure(upstream_roles=True) for _ in range(ROUNDS)], 2)
+    rounds = [measure(upstream_roles=False) for _ in range(ROUNDS)]
+    yield against_bare(what, rounds, 1.2)
+    for label, resource, goal in (("status writes for 1,000 Services", "services/status", N), ("other writes of Services", "services", 0),
+                                  ("events for 1,000 Services", "events", N),
+                                  ("pool status writes meanwhile", "ipaddresspools/status", 10)):
+        yield Row(label, max(r.writes[resource] for r in rounds), goal)
 
 
 def announced(lab: Lab) -> int:
