@@ -36,9 +36,12 @@ class Reader:
         assert phrase in command
         return command, documented
 
-    def type(self, phrase: str) -> None:
-        """Types the next command, which must contain the phrase. A command with a documented output is repeated until it prints that."""
+    def type(self, phrase: str, arguments: str = "") -> None:
+        """Types the next command, which must contain the phrase, with these further arguments. A command with a documented output is
+        repeated until it prints that."""
         command, documented = self._next(phrase)
+        if arguments:
+            command = f"{command.rstrip()} {arguments}"
         if documented:
             self.cluster.wait_for(f"the output matches the docs: {command}",
                                   lambda: output_matches(self.cluster, command, documented, self.directory), 30, 0.5)

@@ -8,44 +8,33 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from test.chart.chart import CHART, VERSION
+from test.chart.chart import VERSION
 from test.cluster.churn import wait_rollout
 from test.cluster.cluster import Cluster
+from test.cluster.reader import Reader
 from test.cluster.test_bgp import configure, serve
 from test.cluster.test_release_upgrade import REPOSITORY, install_release, release  # noqa: F401 - a fixture
-from test.lab.doc_commands import commands, run_doc_command
+from test.lab.doc_commands import section
 from test.lab.routers import Router
 from test.lab.sandbox import ROOT
 
-WITH_HELM = "With Helm and published images"
-
 
 class UpgradeSteps:
-    """Types the commands of one section of the page."""
+    """The steps of one section of the page that no test has named yet."""
 
-    def __init__(self, cluster: Cluster, heading: str) -> None:
-        section = (ROOT / "docs/upgrade.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
-        self.cluster, self.steps_left = cluster, [" ".join(step.split()) for step in re.split(r"(?m)^- ", section)[1:]]
-        self.directory = cluster.dir / heading.replace(" ", "-")
-        self.directory.mkdir()
-        (self.directory / "charts").symlink_to(CHART.parent)
-        self.upgrade_command, self.rollback_command = (c.text for c in commands() if (c.heading, c.kind) == (WITH_HELM, "sh"))
+    def __init__(self, heading: str) -> None:
+        self.left = [" ".join(step.split()) for step in re.split(r"(?m)^- ", section("upgrade.md", heading))[1:]]
 
     def step(self, *phrases: str) -> None:
         """Ticks off the one step that has all these phrases."""
-        (step,) = (step for step in self.steps_left if all(phrase in step for phrase in phrases))
-        self.steps_left.remove(step)
+        (step,) = (step for step in self.left if all(phrase in step for phrase in phrases))
+        self.left.remove(step)
 
     def leave_to(self, test: str, phrase: str) -> None:
         """Ticks off a step whose new behavior the test FILE::NAME covers."""
         file, name = test.split("::")
         assert f"\ndef {name}(" in (ROOT / "test" / file).read_text()
         self.step(phrase)
-
-    def run(self, command: str) -> str:
-        r = run_doc_command(self.cluster, command, self.directory, 300)
-        assert r.returncode == 0, f"{command}: {r.stdout}{r.stderr}"
-        return r.stdout
 
 
 @contextlib.contextmanager
@@ -79,21 +68,21 @@ def provide_images(cluster: Cluster) -> None:
 
 
 def test_from_1_5_6(release: Path, cluster: Cluster, routers: list[Router]) -> None:  # noqa: F811
-    reader, ip = UpgradeSteps(cluster, "From 1.5.6"), install_with_bgp(cluster, release, routers)
+    steps, ip = UpgradeSteps("From 1.5.6"), install_with_bgp(cluster, release, routers)
     provide_images(cluster)
 
-    with clients_behind(routers, ip):
-        reader.step("`crds.keep` is ignored")
-        reader.run(f"{reader.upgrade_command} --reuse-values --set crds.keep=false")
+    with clients_behind(routers, ip), Reader(cluster, "upgrade.md", "With Helm and published images") as reader:
+        steps.step("`crds.keep` is ignored")
+        reader.type("helm upgrade", "--reuse-values --set crds.keep=false")
         wait_rollout(cluster)
         assert "keep" in cluster.kubectl("get", "crd/ipaddresspools.metallb.io", "-o", "jsonpath={.metadata.annotations}")
-        reader.run(reader.rollback_command)
+        reader.type("helm rollback")
         wait_rollout(cluster)
     assert cluster.addresses("web") == [ip]
-    reader.leave_to("chart/test_uninstall.py::test_one_more_command_deletes_the_configuration", "command that deletes the CRDs")
-    reader.leave_to("chart/test_uninstall.py::test_reinstallation_in_another_namespace", "`--take-ownership`")
-    reader.leave_to("chart/test_uninstall.py::test_upgrade_step_for_turning_the_crds_off", "`crds.enabled=false`")
-    reader.leave_to("chart/test_install.py::test_upgrade_step_for_an_unindented_label", "an unknown key")
-    reader.leave_to("e2e/docs/test_monitored_states.py::test_ip_that_no_bgp_session_carries_is_not_announced",
-                    "`metallb_speaker_announced`")
-    assert not reader.steps_left
+    steps.leave_to("chart/test_uninstall.py::test_one_more_command_deletes_the_configuration", "command that deletes the CRDs")
+    steps.leave_to("chart/test_uninstall.py::test_reinstallation_in_another_namespace", "`--take-ownership`")
+    steps.leave_to("chart/test_uninstall.py::test_upgrade_step_for_turning_the_crds_off", "`crds.enabled=false`")
+    steps.leave_to("chart/test_install.py::test_upgrade_step_for_an_unindented_label", "an unknown key")
+    steps.leave_to("e2e/docs/test_monitored_states.py::test_ip_that_no_bgp_session_carries_is_not_announced",
+                   "`metallb_speaker_announced`")
+    assert not steps.left
