@@ -75,7 +75,7 @@ def unchained(block: str) -> str:
     return re.sub(r" &&\n *", "\n", block)
 
 
-def without_own_tests(path: Path) -> str:
+def text_to_follow(path: Path) -> str:
     """Returns a page without the tasks, and without the steps that need a release of Bitnami's chart. test/migrate/test_bitnami.py follows
     those."""
     text = path.read_text()
@@ -95,7 +95,7 @@ def commands() -> list[Command]:
     found = []
     for path in (p for p in DOCS if p.name not in ("bgp.md", "releasing.md")):
         heading = ""
-        for part in MARKDOWN_PART.finditer(without_own_tests(path)):
+        for part in MARKDOWN_PART.finditer(text_to_follow(path)):
             heading = part["heading"] or heading
             inline = " ".join((part["spoken"] or "").split())
             if part["kind"] == "console":

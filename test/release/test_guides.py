@@ -15,7 +15,7 @@ from test.cluster.churn import wait_rollout
 from test.cluster.cluster import DEFAULT_TOLERATIONS, Cluster
 from test.cluster.test_release_upgrade import create_services, install_release, release, rollout_under_traffic  # noqa: F401 - a fixture
 from test.cluster.traffic import traffic
-from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands, unchained, without_own_tests
+from test.lab.doc_commands import DOCS, PLACEHOLDERS, commands, text_to_follow, unchained
 from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
 from test.release.test_bare_deploy import REPOSITORY, TOOLS, builder, deploy, pod_uids, running_tag, user  # noqa: F401 - fixtures
@@ -43,7 +43,7 @@ class Code(NamedTuple):
 
 def code_of_guides() -> Iterator[Code]:
     for path in GUIDES:
-        for found in CODE.finditer(without_own_tests(path)):
+        for found in CODE.finditer(text_to_follow(path)):
             if found["span"]:
                 yield Code(path.name, " ".join(found["span"].split()))
             elif found["kind"] == "console":
