@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
-#include "common/ipam/condition_ips.h"
+#include "common/ipam/conditions/condition_ips.h"
 #include "common/ipam/internal.h"
 
 /* Returns the pool of @ip, or NULL if @ip was not free. */

@@ -73,7 +73,7 @@
  * - Pools must not overlap. Of two overlapping pools, the newer one (by creation time, then name) is invalid.
  *   An invalid pool allocates nothing, but its existing allocations remain. */
 #include "common/api/pool.h"
-#include "common/ipam/former_ips.h"
+#include "common/ipam/conditions/former_ips.h"
 #include "common/ipam/request.h"
 
 struct ipam;

@@ -13,7 +13,7 @@
  * - When pools, namespaces or nodes change: pass them to the allocator, see ipam.h. For pools and
  *   namespaces, also call plan_reserve_external_ips() before the next plan.
  * - After each of these: call plan_service() for every key that ipam_next_runnable() returns. */
-#include "common/ipam/condition_ips.h"
+#include "common/ipam/conditions/condition_ips.h"
 #include "common/ipam/conflict.h"
 #include "common/ipam/ipam.h"
 

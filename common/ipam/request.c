@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/ipam/condition_ips.h"
-#include "common/ipam/former_ips.h"
+#include "common/ipam/conditions/condition_ips.h"
+#include "common/ipam/conditions/former_ips.h"
 
 #define QUOTED_MAX 64 /* Maximum bytes of user input that an error message quotes. */
 

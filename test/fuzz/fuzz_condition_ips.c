@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ipam/condition_ips.h"
+#include "common/ipam/conditions/condition_ips.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ipam/former_ips.h"
+#include "common/ipam/conditions/former_ips.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests for reading the IP lists in the message of the IPAllocated condition. */
-#include "common/ipam/condition_ips.h"
+#include "common/ipam/conditions/condition_ips.h"
 
 #include "common/base/buf.h"
 #include "test/lib/unit.h"

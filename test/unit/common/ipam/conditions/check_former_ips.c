@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the message of the FormerIPs condition. */
-#include "common/ipam/former_ips.h"
+#include "common/ipam/conditions/former_ips.h"
 
 #include "test/lib/unit.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements former_ips.h. Pure: no I/O, clock or logging. */
-#include "common/ipam/former_ips.h"
+#include "common/ipam/conditions/former_ips.h"
 
 #include <string.h>
 

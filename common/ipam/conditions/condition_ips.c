@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements condition_ips.h. Pure: no I/O, clock or logging. */
-#include "common/ipam/condition_ips.h"
+#include "common/ipam/conditions/condition_ips.h"
 
 #include <stdio.h>
 #include <string.h>
