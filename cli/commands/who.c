@@ -37,20 +37,56 @@ static bool is_in_external_ips(const struct model_service *s, const struct ip *i
         return false;
 }
 
-static bool is_former_ip(const struct model_service *s, const struct ip *ip)
+static bool find_former_ip(struct former_ip *ret, const struct model_service *s, const struct ip *ip)
 {
         const struct former_ips l = former_ips_parse(former_ips_message(s->object));
+        const struct former_ip *x = former_ips_find(&l, ip);
 
+        if (!x)
+                return false;
+        *ret = *x;
         /* The list is out of date if another controller has given the IP back. */
-        return former_ips_has(&l, ip) && !service_find_ingress(s->object->ingress, s->object->n_ingress, ip);
+        return !service_find_ingress(s->object->ingress, s->object->n_ingress, ip);
 }
 
 static void print_former_owners(
         struct cli_output *out, struct model *m, const struct ip *ip, const char *text)
 {
+        for (const struct model_service *s = m->services; s; s = s->hh.next) {
+                CLEANUP(buf_fini) struct buf note = BUF_INIT;
+                struct former_ip x;
+
+                if (!find_former_ip(&x, s, ip))
+                        continue;
+                former_ips_format_note(&note, &x);
+                cli_print_line(
+                        out, CLI_COLOR_WARN, "%s is a former IP of %s%s", text, s->key, buf_str(&note));
+        }
+}
+
+static void encode_former_owners(struct encode_doc *d, const struct model *m, const struct ip *ip)
+{
+        struct former_ip x;
+        char at[32];
+
+        encode_open(d, "formerIPOf", '[');
         for (const struct model_service *s = m->services; s; s = s->hh.next)
-                if (is_former_ip(s, ip))
-                        cli_print_line(out, CLI_COLOR_WARN, "%s is a former IP of %s", text, s->key);
+                if (find_former_ip(&x, s, ip))
+                        encode_string(d, NULL, s->key);
+        encode_close(d, ']');
+        encode_open(d, "losses", '[');
+        for (const struct model_service *s = m->services; s; s = s->hh.next) {
+                const bool is_dated = find_former_ip(&x, s, ip) && x.cause != FORMER_UNKNOWN;
+
+                if (!is_dated)
+                        continue;
+                encode_open(d, NULL, '{');
+                encode_string(d, "service", s->key);
+                encode_string(d, "cause", former_ips_cause_name(x.cause));
+                encode_string(d, "time", json_time_format(x.lost_s, at));
+                encode_close(d, '}');
+        }
+        encode_close(d, ']');
 }
 
 static void print_unclaimed_ip(
@@ -121,11 +157,7 @@ static int print_document(struct cli_output *out, struct model *m, const struct 
                 if (is_in_external_ips(s, ip))
                         encode_string(&d, NULL, s->key);
         encode_close(&d, ']');
-        encode_open(&d, "formerIPOf", '[');
-        for (const struct model_service *s = m->services; s; s = s->hh.next)
-                if (is_former_ip(s, ip))
-                        encode_string(&d, NULL, s->key);
-        encode_close(&d, ']');
+        encode_former_owners(&d, m, ip);
         encode_open(&d, "services", '[');
         for (struct model_service *s = m->services; s && r == 0; s = s->hh.next) {
                 struct diagnose_result result;

@@ -115,6 +115,7 @@ size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips,
         struct ipam_svc *s = ipam_svc_find(m, q->key);
         struct ipam_target to[2];
         struct ipam_rejection rejection;
+        struct request with_causes = *q;
         size_t n_kept = 0;
 
         for (size_t i = 0; i < MIN(n, ARRAY_LEN(to)); i++) {
@@ -124,12 +125,15 @@ size_t ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips,
                 rejection.reason = check_claim(m, s, q, &ips[i], &to[n_kept], &rejection);
                 is_orphan = !s && rejection.reason == IPAM_NOT_COVERED &&
                         claim_orphan(m, q, &ips[i], &to[n_kept], now_ms);
-                if (is_orphan || !rejection.reason)
+                if (is_orphan || !rejection.reason) {
                         n_kept++;
-                else
-                        ipam_rejections_add(rejections, &rejection);
+                        continue;
+                }
+                ipam_rejections_add(rejections, &rejection);
+                with_causes.loss_causes[ipam_family_index(ips[i].family)] =
+                        ipam_reason_is_conflict(rejection.reason) ? FORMER_SHARING : FORMER_CONFIGURATION;
         }
-        ipam_svc_assign(m, s, q, to, n_kept, now_ms);
+        ipam_svc_assign(m, s, &with_causes, to, n_kept, now_ms);
         return n_kept;
 }
 

@@ -21,7 +21,7 @@ static bool may_get_back(const struct ipam *m, struct ipam_svc *s, size_t f)
         if (ipam_svc_has_family(s, ipam_family_at(f)))
                 return false;
         IPAM_FOREACH_FORMER (x, s, f)
-                if (ipam_available_on_request(m, s, &x->ip))
+                if (ipam_available_on_request(m, s, &x->loss.ip))
                         return true;
         return ipam_svc_recorded_ip(s, f, &recorded) && ipam_available_on_request(m, s, &recorded);
 }

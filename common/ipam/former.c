@@ -4,12 +4,12 @@
 
 static int ip_key_cmp(const void *key, struct tree_node *node)
 {
-        return ipam_ip_cmp(key, &ipam_former_of(node)->ip);
+        return ipam_ip_cmp(key, &ipam_former_of(node)->loss.ip);
 }
 
 int ipam_former_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const int c = ip_key_cmp(&ipam_former_of(a)->ip, b);
+        const int c = ip_key_cmp(&ipam_former_of(a)->loss.ip, b);
 
         return c ? c : ((uintptr_t)a > (uintptr_t)b) - ((uintptr_t)a < (uintptr_t)b);
 }
@@ -26,7 +26,7 @@ bool ipam_is_former(const struct ipam *m, const struct ip *ip)
 
 const struct ipam_former *ipam_former_of_family(const struct ipam_former *from, size_t f)
 {
-        while (from && ipam_family_index(from->ip.family) != f)
+        while (from && ipam_family_index(from->loss.ip.family) != f)
                 from = from->next;
         return from;
 }
@@ -34,17 +34,7 @@ const struct ipam_former *ipam_former_of_family(const struct ipam_former *from, 
 bool ipam_svc_remembers(const struct ipam_svc *s, const struct ip *ip)
 {
         for (const struct ipam_former *x = s ? s->formers : NULL; x; x = x->next)
-                if (ip_equal(&x->ip, ip))
+                if (ip_equal(&x->loss.ip, ip))
                         return true;
         return false;
-}
-
-void ipam_get_former_ips(const struct ipam *m, const char *key, struct former_ips *ret)
-{
-        const struct ipam_svc *s = m->formers.n > 0 ? ipam_svc_find(m, key) : NULL;
-
-        ret->n = 0;
-        for (size_t f = 0; f < 2; f++)
-                IPAM_FOREACH_FORMER (x, s, f)
-                        ret->v[ret->n++] = x->ip;
 }

@@ -377,7 +377,7 @@ static void move_former_ips_to_end(const struct ipam *m, struct ipam_pool *p, co
         const struct ip first = ip_from_u128(r->family, r->first), last = ip_from_u128(r->family, r->last);
 
         for (struct tree_node *n = ipam_former_search(m, &first); n; n = tree_next(n)) {
-                const struct ip *ip = &ipam_former_of(n)->ip;
+                const struct ip *ip = &ipam_former_of(n)->loss.ip;
 
                 if (ipam_ip_cmp(ip, &last) > 0)
                         return;

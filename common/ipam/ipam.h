@@ -204,6 +204,12 @@ enum ipam_reason {
         IPAM_NOT_FIRST_POOL, /* The PreferDualStack Service has its first address from another pool. */
 };
 
+/* True if another Service owns the address, and the two cannot share it. */
+static inline bool ipam_reason_is_conflict(enum ipam_reason r)
+{
+        return r >= IPAM_IN_USE && r <= IPAM_PORT_TAKEN;
+}
+
 struct ipam_rejection {
         enum ipam_reason reason;
         enum ip_family family; /* The affected family; IP_NONE: both families, or not specific to a family. */
@@ -254,9 +260,12 @@ struct ipam_assignment {
  * Service. */
 bool ipam_get_assignment(const struct ipam *m, const char *key, struct ipam_assignment *ret);
 bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip);
-/* Stores the former addresses of the Service @key in @ret: IPv4 before IPv6, and the most recent first. The allocator
- * reads them from the request when it first sees a Service. */
-void ipam_get_former_ips(const struct ipam *m, const char *key, struct former_ips *ret);
+/* Sets the Unix time, which former addresses are dated with. Call it before each plan. */
+void ipam_set_wall_clock(struct ipam *m, int64_t wall_s);
+/* Gives the new losses of the Service @key that time, and stores all its former addresses in @ret: IPv4 before IPv6, and
+ * the most recent first. The allocator reads them from the request when it first sees a Service, and later forgets those
+ * that disappear from there. */
+void ipam_date_former_ips(struct ipam *m, const char *key, struct former_ips *ret);
 
 /* Registers the Service with its current request (pool, sharing keys, ports) and sets its addresses to
  * exactly those of @ips that it may keep. @ips has 0 to 2 addresses of different families. Special cases:

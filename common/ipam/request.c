@@ -7,7 +7,6 @@
 
 #include "common/base/buf.h"
 #include "common/ipam/conditions/condition_ips.h"
-#include "common/ipam/conditions/former_ips.h"
 
 #define QUOTED_MAX 64 /* Maximum bytes of user input that an error message quotes. */
 
@@ -275,6 +274,7 @@ void request_init(
                 .share_key = share ? share : "",
                 .backend_key = backend_key(a, s),
                 .current_pool = from ? from : "",
+                .loss_causes = { FORMER_REQUEST, FORMER_REQUEST },
                 .error_message = "",
         };
 

@@ -5,6 +5,7 @@
  * an error code, with a message for the owner of the Service. */
 #include "common/api/annotation.h"
 #include "common/api/service.h"
+#include "common/ipam/conditions/former_ips.h"
 
 enum request_error {
         REQUEST_OK,
@@ -58,9 +59,10 @@ struct request {
         struct ip recorded[2];
         size_t n_recorded;
         bool record_is_malformed;
-        /* The messages of the conditions FORMER_IPS_TYPE and CONDITION_IPS_TYPE, or "". They are parsed only when the
-         * allocator first sees the Service. */
+        /* The messages of the conditions FORMER_IPS_TYPE and CONDITION_IPS_TYPE, or "". */
         const char *former_message, *allocated_message;
+        /* By family: the enum former_cause to record if the Service loses an address through this request. */
+        uint8_t loss_causes[2];
         /* Other evidence shows that this controller assigned the addresses in the status. The annotation
          * alone is not enough, because it can be lost when the object is replaced. */
         bool current_is_confirmed;

@@ -16,7 +16,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const struct former_ips again = former_ips_parse(message ? message : "");
 
         assert(again.n == parsed.n);
-        for (size_t i = 0; i < parsed.n; i++)
-                assert(ip_equal(&again.v[i], &parsed.v[i]));
+        for (size_t i = 0; i < parsed.n; i++) {
+                assert(ip_equal(&again.v[i].ip, &parsed.v[i].ip));
+                assert(again.v[i].cause == parsed.v[i].cause);
+                assert(again.v[i].is_temporary == parsed.v[i].is_temporary);
+        }
         return 0;
 }

@@ -3,26 +3,51 @@
 /* former_ips - writes and reads the message of the metallb.io/FormerIPs condition, which lists the IPs that a
  * Service had and has no longer. Pure: no I/O, clock or logging.
  *
- *   Most recent first: 192.0.2.7, 192.0.2.1, 2001:db8::1
+ *   Most recent first: 192.0.2.7 (taken away by the configuration at 2027-01-02T03:04:05Z), 2001:db8::1
  *
- * This is a stored format. The order holds within each family. The list has a condition of its own, because
- * metallb.io/IPAllocated can quote the user's text, and is removed when the Service changes its type. */
+ * This is a stored format. The order holds within each family. Format 1 has no brackets. Its reader takes every
+ * word that is an IP, so an IP must stay a word of its own, and the brackets must contain none.
+ *
+ * The list has a condition of its own, because metallb.io/IPAllocated can quote the user's text, and is removed
+ * when the Service changes its type. */
 #include "common/api/service.h"
+#include "common/base/buf.h"
 #include "common/base/ip.h"
 
-#define FORMER_IPS_TYPE       "metallb.io/FormerIPs"
 #define FORMER_IPS_REASON     "Remembered"
 #define FORMER_IPS_PER_FAMILY 4 /* One fewer while the Service has an IP of the family. */
+#define FORMER_IPS_RECENT_S   (24 * 3600) /* A loss counts as recent for this long. */
+
+enum former_cause {
+        FORMER_UNKNOWN, /* Format 1. */
+        FORMER_CONFIGURATION, /* A pool has changed, or a label that a pool selects. */
+        FORMER_REQUEST, /* The Service requested another IP or pool, or gave up the family. */
+        FORMER_TYPE,
+        FORMER_SHARING,
+        FORMER_STATUS, /* Another client wrote another IP into the status. */
+        FORMER_RECLAIM,
+};
+
+struct former_ip {
+        struct ip ip;
+        uint8_t cause; /* An enum former_cause. */
+        bool is_temporary; /* The Service had this IP only until an earlier one came back. */
+        int64_t lost_s; /* Unix time; 0 for FORMER_UNKNOWN. */
+};
 
 struct former_ips {
-        struct ip v[2 * FORMER_IPS_PER_FAMILY];
+        struct former_ip v[2 * FORMER_IPS_PER_FAMILY];
         size_t n;
 };
 
 /* Returns the message for @l, allocated in @a, or NULL if @l is empty. */
 const char *former_ips_format(struct arena *a, const struct former_ips *l);
+/* Appends what the message says after the IP of @x, which may be nothing. */
+void former_ips_format_note(struct buf *out, const struct former_ip *x);
 /* Returns the IPs in @message, up to the limit for each family. All other words are ignored. */
 struct former_ips former_ips_parse(const char *message);
 /* Returns the stored message of @s, or "". */
 const char *former_ips_message(const struct service *s);
-bool former_ips_has(const struct former_ips *l, const struct ip *ip);
+const struct former_ip *former_ips_find(const struct former_ips *l, const struct ip *ip); /* Or NULL. */
+/* Returns one word for programs, such as "configuration", or NULL for FORMER_UNKNOWN. */
+const char *former_ips_cause_name(enum former_cause cause);

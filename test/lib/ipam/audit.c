@@ -44,7 +44,7 @@ static void audit_former_order(const struct ipam *m, const struct ipam_pool *p,
         uint64_t n = 0;
 
         for (struct tree_node *u = ipam_former_search(m, first); u; u = tree_next(u)) {
-                const struct ip *ip = &ipam_former_of(u)->ip;
+                const struct ip *ip = &ipam_former_of(u)->loss.ip;
 
                 if (ip_cmp(ip, end) > 0)
                         break;

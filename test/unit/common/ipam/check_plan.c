@@ -11,6 +11,9 @@
  *   replace KEY       another client replaces the object, which drops the pool annotation
  *   refused KEY TEXT  store a False condition with the message TEXT, as an earlier version did
  *   settle            like drain, but print only each Service's IPs, and its former ones in brackets
+ *   losses KEY        print the message of the condition with the former IPs
+ *   remembers KEY TEXT  another client replaces that message, or removes the condition if TEXT is missing
+ *   clock S           set the wall clock
  *   early KEY         allocate without a plan, as for a Service whose write is in flight
  *   stale, fresh      stop or resume storing writes in the cache
  *   follow            set plan_conf.follows_status
@@ -69,14 +72,33 @@ static void do_settle(struct ipam_fixture *w)
         buf_reset(&w->out);
         for (size_t i = 0; i < w->n_svcs; i++) {
                 const struct service *s = ipam_fixture_service(&w->svcs[i]);
-                const char *former = strchr(former_ips_message(s), ':');
+                const struct former_ips former = former_ips_parse(former_ips_message(s));
+                char ip[IP_TEXT_MAX];
 
                 buf_addf(&w->out, "%s%s", i ? "\n" : "", s->meta.name);
                 for (size_t k = 0; k < s->n_ingress; k++)
                         buf_addf(&w->out, " %s", s->ingress[k].ip);
-                if (former)
-                        buf_addf(&w->out, " (%s)", former + 2);
+                for (size_t k = 0; k < former.n; k++)
+                        buf_addf(&w->out, "%s%s%s", k ? ", " : " (", ip_format(&former.v[k].ip, ip),
+                                k + 1 == former.n ? ")" : "");
         }
+}
+
+static void do_losses(struct ipam_fixture *w, const char *key)
+{
+        const char *message = ipam_fixture_find_svc(w, key)->former_ips;
+
+        buf_adds(&w->out, message ? message : "none");
+}
+
+static void do_remembers(struct ipam_fixture *w, char *args)
+{
+        char key[128];
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, full_key(key, strsep(&args, " ")));
+
+        free(s->former_ips);
+        s->former_ips = args ? strdup(args) : NULL;
+        s->o = object_free(s->o);
 }
 
 static void do_quiet_plans(struct ipam_fixture *w, char *args)
@@ -169,6 +191,12 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 do_quiet_plans(w, args);
         else if (strcmp(verb, "settle") == 0)
                 do_settle(w);
+        else if (strcmp(verb, "losses") == 0)
+                do_losses(w, full_key(key, args));
+        else if (strcmp(verb, "remembers") == 0)
+                do_remembers(w, args);
+        else if (strcmp(verb, "clock") == 0)
+                w->conf.wall_s = strtoll(args, NULL, 10);
         else if (strcmp(verb, "early") == 0)
                 do_early(w, full_key(key, args));
         else if (strcmp(verb, "restart") == 0)
@@ -212,6 +240,7 @@ TRANSCRIPTS(plan, external_ips, run_command)
 TRANSCRIPTS(plan, node_pools, run_command)
 TRANSCRIPTS(plan, restores, run_command)
 TRANSCRIPTS(plan, former_ips, run_command)
+TRANSCRIPTS(plan, losses, run_command)
 
 /* Another client chooses the length of the ingress list, and an arena that grows too large ends the process. */
 TEST(describing_a_long_ingress_list_takes_linear_memory)
