@@ -13,6 +13,19 @@ static enum ipam_reason check_reserved_on_request(
         return ipam_pool_reserves(p, ip) ? IPAM_RESERVED_BY_POOL : 0;
 }
 
+/* The delay protects others from the clients of the last owners, so it does not apply to those. Services that shared the
+ * address have left it one by one. @alloc may be NULL. */
+static bool is_in_reuse_delay(
+        const struct ipam_alloc *alloc, const struct ipam_svc *s, const struct request *q)
+{
+        const bool is_delayed = alloc && alloc->reuse_at_ms > 0;
+        const bool has_shared_it = is_delayed &&
+                alloc->last_share_hash == fnv_text(FNV_BASIS, q->share_key) &&
+                ipam_svc_remembers(s, &alloc->ip);
+
+        return is_delayed && !has_shared_it && alloc->last_owner_hash != fnv_text(FNV_BASIS, q->key);
+}
+
 /* Checks whether a Service that does not own the address of @to may get it. @alloc is its allocation, or NULL. */
 static enum ipam_reason check_new_address(const struct ipam *m, const struct ipam_svc *s,
         const struct request *q, const struct ipam_target *to, const struct ipam_alloc *alloc,
@@ -20,8 +33,6 @@ static enum ipam_reason check_new_address(const struct ipam *m, const struct ipa
 {
         const struct ipam_reservation *reservation =
                 ipam_reserved_for_ports(m, &to->ip, q->key, q->ports, q->n_ports);
-        bool is_in_reuse_delay =
-                alloc && alloc->reuse_at_ms > 0 && alloc->last_owner_hash != fnv_text(FNV_BASIS, q->key);
         const struct ipam_svc *blocker = NULL;
         enum ipam_reason reason;
 
@@ -34,7 +45,7 @@ static enum ipam_reason check_new_address(const struct ipam *m, const struct ipa
                 reason = check_reserved_on_request(m, q, to->pool, &to->ip);
         if (reason)
                 return reason;
-        if (is_in_reuse_delay)
+        if (is_in_reuse_delay(alloc, s, q))
                 return IPAM_IN_REUSE_DELAY;
         if (alloc)
                 reason = ipam_share_check_request(m, alloc, s, q, &blocker, &rejection->port);

@@ -56,18 +56,19 @@
  *   Service that arrived without a status first waits until the restore has ended, see ipam_conf.orphan_grace_ms. It then
  *   takes the last free address of a pool instead of the first.
  * - While a Service exists, it remembers the last FORMER_IPS_PER_FAMILY addresses of each family that it has had, except
- *   those that it lost because they were set aside. When it lacks a family and requests no address, it gets the most recent one that
- *   automatic selection could give it, whatever the pool's priority. If that address is also its recorded one, the pool
- *   needs no autoAssign. It never gives up an address for a former one.
- * - Automatic selection takes the former address of another Service only if no pool has another address, apart from
- *   node addresses. A request gets it at once.
+ *   those that it lost because they were set aside. It never gives up an address for a former one.
+ * - Former addresses only break ties: they change neither the priority of the chosen pool nor whether the address is
+ *   shared. Among equal addresses, a Service gets its own most recent one, else one of the pool that it was in, else
+ *   any other, and last the former address of another Service. A request gets that at once.
+ * - A Service that has been pending since it lost an address gets the most recent former one that automatic selection
+ *   could give it, whatever the pool's priority. If that address is also its recorded one, the pool needs no autoAssign.
  * - A node address is allocated only to a Service that requests that address, unless its pool has nothing but
  *   node addresses of that family. Automatic selection takes a family from such a pool only if no other pool has it.
  * - The first address of a node's IPv6 subnet is allocated only to a Service that requests it or has had it. It is the
  *   Subnet-Router anycast address (RFC 4291, section 2.6.1).
  * - Addresses reserved by the pool, and addresses in their reuse delay, are never allocated, even on request.
- *   An existing owner keeps such an address, and the last owner of an address in its reuse delay may request
- *   it again.
+ *   An existing owner keeps such an address, and the Services that last owned an address in its reuse delay may
+ *   have it again.
  * - A Service that requests specific addresses keeps its current addresses until the requested ones are
  *   available. Services that request each other's addresses swap them.
  * - Pools must not overlap. Of two overlapping pools, the newer one (by creation time, then name) is invalid.
@@ -301,7 +302,10 @@ int ipam_allocate(
 bool ipam_explain_unshared(
         const struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_rejection *ret);
 
-/* Returns why the Service of @q cannot have its recorded or former address @ip. The reason is 0 if it can. */
+/* Returns why the Service of @q cannot have its former address @ip, whatever the pool's priority and autoAssign. The reason
+ * is 0 if it can. */
+struct ipam_rejection ipam_check_former(const struct ipam *m, const struct request *q, const struct ip *ip);
+/* Likewise for a recorded address, or the former address of a pending Service. The pool may need autoAssign for those. */
 struct ipam_rejection ipam_check_recorded(const struct ipam *m, const struct request *q, const struct ip *ip);
 /* True if the Service of @q may have @ip, which another client wrote into its status, instead of its own. */
 bool ipam_may_accept(const struct ipam *m, const struct request *q, const struct ip *ip);

@@ -4,8 +4,7 @@
 #include "common/ipam/internal.h"
 
 /* Like a request, except that no reservation gives way. */
-static struct ipam_rejection check_unrequested(
-        const struct ipam *m, const struct request *q, const struct ip *ip)
+struct ipam_rejection ipam_check_former(const struct ipam *m, const struct request *q, const struct ip *ip)
 {
         const struct ipam_reservation *reservation = ipam_reserved_by_other(m, ip, q->key);
         struct ipam_rejection r;
@@ -35,7 +34,7 @@ static bool was_taken_away(const struct ipam *m, const struct request *q, const 
 
 struct ipam_rejection ipam_check_recorded(const struct ipam *m, const struct request *q, const struct ip *ip)
 {
-        struct ipam_rejection r = check_unrequested(m, q, ip);
+        struct ipam_rejection r = ipam_check_former(m, q, ip);
         const struct ipam_range *range = ipam_range_at(m, ip);
         const bool is_automatic = range && range->pool->spec->auto_assign;
         const bool needs_request = !r.reason && !*q->pool && !is_automatic && !was_taken_away(m, q, ip);
@@ -51,7 +50,7 @@ bool ipam_may_accept(const struct ipam *m, const struct request *q, const struct
 {
         const bool accepts_any_ip = q->error == REQUEST_OK && q->n_ips == 0;
 
-        return accepts_any_ip && !ipam_is_node_ip(m, ip) && !check_unrequested(m, q, ip).reason;
+        return accepts_any_ip && !ipam_is_node_ip(m, ip) && !ipam_check_former(m, q, ip).reason;
 }
 
 void ipam_restore_note_arrival(struct ipam *m, uint64_t now_ms)

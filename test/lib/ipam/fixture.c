@@ -484,6 +484,9 @@ bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
                 w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
                 w->show_records = true;
                 ipam_fixture_restart(w);
+        } else if (strcmp(verb, "reuse-delay") == 0) {
+                w->ipam_conf.reuse_delay_ms = strtoull(name, NULL, 10);
+                ipam_fixture_restart(w);
         } else if (strcmp(verb, "orphans") == 0) {
                 w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
                 ipam_fixture_restart(w);

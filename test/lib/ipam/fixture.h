@@ -16,6 +16,7 @@
  *   tick MS                   advance the clock
  *   record KEY TEXT           set the annotation that records the Service's IPs, as a backup has it
  *   restores MS               like orphans, and also print changes of the record
+ *   reuse-delay MS            set ipam_conf.reuse_delay_ms; must be the first command
  *   orphans MS                set ipam_conf.orphan_grace_ms; must be the first command
  *
  * Arguments are separated by spaces; in pool ranges, "_" stands for a space. A KEY without "/" is in the

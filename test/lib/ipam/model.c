@@ -389,20 +389,12 @@ bool model_could_swap(struct model *m, struct model_svc *a, struct model_svc *b)
         return could;
 }
 
-/* Order of automatic selection: pinned pools by priority, then all others, and pools of node IPs last. Ties are broken by index, which is
- * also the name order. */
-static bool is_tried_before(const struct model *m, int a, int b, bool v6)
+int model_rank(const struct model *m, int pool, bool v6)
 {
-        const struct model_pool *p = &m->pools[a], *q = &m->pools[b];
-        int pa = p->prio > 0 ? p->prio : 1000000, pb = q->prio > 0 ? q->prio : 1000000;
+        const struct model_pool *p = &m->pools[pool];
+        const int priority = p->prio > 0 ? p->prio : 100;
 
-        if (model_has_only_nodes(m, p, v6) != model_has_only_nodes(m, q, v6))
-                return model_has_only_nodes(m, q, v6);
-        if (p->pinned != q->pinned)
-                return p->pinned;
-        if (p->pinned && pa != pb)
-                return pa < pb;
-        return a < b;
+        return 1000 * model_has_only_nodes(m, p, v6) + (p->pinned ? priority : 101);
 }
 
 int model_former_position(const struct model_former *l, int ip)
@@ -467,27 +459,22 @@ static int first_in_pool(const struct model *m, const struct model_svc *s, const
 
 int model_first_fit(const struct model *m, const struct model_svc *s, bool v6)
 {
-        int first_remembered = MODEL_NONE;
-        bool tried[MODEL_POOLS] = { false };
+        int best = MODEL_NONE, best_cost = 0;
 
-        for (int round = 0; round < MODEL_POOLS; round++) {
-                int best = MODEL_NONE, ip;
-
-                for (int i = 0; i < MODEL_POOLS; i++)
-                        if (!tried[i] && (best == MODEL_NONE || is_tried_before(m, i, best, v6)))
-                                best = i;
-                tried[best] = true;
-                if (!m->pools[best].exists || m->pools[best].is_invalid)
+        for (int i = 0; i < MODEL_POOLS; i++) { /* This is also the name order. */
+                if (!m->pools[i].exists || m->pools[i].is_invalid)
                         continue;
-                if (first_remembered != MODEL_NONE && model_has_only_nodes(m, &m->pools[best], v6))
-                        break;
-                ip = first_in_pool(m, s, &m->pools[best], v6, false);
-                if (ip != MODEL_NONE)
-                        return ip;
-                if (first_remembered == MODEL_NONE)
-                        first_remembered = first_in_pool(m, s, &m->pools[best], v6, true);
+                for (int remembered = 0; remembered < 2; remembered++) {
+                        const int ip = first_in_pool(m, s, &m->pools[i], v6, remembered);
+                        const int cost = 2 * model_rank(m, i, v6) + remembered;
+
+                        if (ip != MODEL_NONE && (best == MODEL_NONE || cost < best_cost)) {
+                                best = ip;
+                                best_cost = cost;
+                        }
+                }
         }
-        return first_remembered;
+        return best;
 }
 
 const char *model_ip_text(int ip, char out[static 32])

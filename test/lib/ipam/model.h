@@ -104,6 +104,8 @@ bool model_satisfied(const struct model *m, const struct model_svc *s);
 const char *model_missed_allocation(const struct model *m, const struct model_svc *s);
 /* True if both Services request addresses that they could get if both released their current ones. */
 bool model_could_swap(struct model *m, struct model_svc *a, struct model_svc *b);
+/* Automatic selection prefers a lower rank: pinned pools by priority, then all others, and pools of node IPs last. */
+int model_rank(const struct model *m, int pool, bool v6);
 /* Returns the address of one family that a Service without a sharing key or specific request should get, or
  * MODEL_NONE. */
 int model_first_fit(const struct model *m, const struct model_svc *s, bool v6);

@@ -10,8 +10,10 @@
  * - After a restore, every Service has its old addresses if it could have got them anyway.
  * - An address that another client writes is accepted if the Service could request it.
  * - The pool counters are exact.
- * - A new Service without special requests gets exactly the first free address. Former addresses of others come last.
- * - A Service remembers the last addresses that it has lost, and gets the most recent one that is free.
+ * - A new Service without special requests gets exactly the first free address. Within a rank, former addresses of
+ *   others come last.
+ * - A Service remembers the last addresses that it has lost, and gets the most recent one that is free and of the same rank.
+ * - An allocator without any memory makes each choice at the same rank and with the same sharing (forgetful.h).
  *
  * Set MODEL_SEED to replay a run and MODEL_OPS to lengthen it. A failure prints both values and the last
  * operations. `make test-all PART=model` runs 10^6 operations with a new seed each time. */
@@ -24,6 +26,7 @@
 #include "common/base/rng.h"
 #include "test/lib/ipam/audit.h"
 #include "test/lib/ipam/fixture.h"
+#include "test/lib/ipam/forgetful.h"
 #include "test/lib/ipam/model.h"
 #include "test/lib/unit.h"
 
@@ -50,7 +53,8 @@ struct run {
         struct model_pool before_edit;
         /* A new Service without special requests, and the address that it must get. */
         int expect_svc, expect_ip;
-        size_t n_assigned, n_moved, n_returned; /* Counters that show that the run exercised the allocator. */
+        /* Counters that show that the run exercised the allocator. */
+        size_t n_assigned, n_moved, n_returned, n_chosen_by_memory;
 };
 
 static void NORETURN PRINTF_LIKE(2, 3) fail_run(struct run *r, const char *fmt, ...)
@@ -240,6 +244,20 @@ static int index_of(const char *key)
         return (int)strtol(strchr(key, '/') + 2, NULL, 10);
 }
 
+static void plan_and_compare(struct run *r, const char *key)
+{
+        CLEANUP(forgetful_fini) struct forgetful twin;
+
+        forgetful_init(&twin, &r->w, key);
+        ipam_fixture_plan(&r->w, key);
+        switch (forgetful_compare(&twin, &r->m)) {
+        case FORGETFUL_OVERRULED:
+                fail_run(r, "the memory overrules the configuration: %s", buf_str(&r->w.out));
+        case FORGETFUL_TIE_BROKEN: r->n_chosen_by_memory++; break;
+        case FORGETFUL_NO_DIFFERENCE: break;
+        }
+}
+
 static void plan(struct run *r, int i)
 {
         size_t before = r->w.n_writes;
@@ -248,7 +266,7 @@ static void plan(struct run *r, int i)
 
         buf_reset(&r->w.out);
         r->w.stale |= r->lossy && chance(r, 30);
-        ipam_fixture_plan(&r->w, model_key_text(i, key));
+        plan_and_compare(r, model_key_text(i, key));
         if (r->w.n_writes > before) {
                 r->written[i]++;
                 r->m.svcs[i].was_edited |= r->w.stale;
@@ -977,6 +995,18 @@ static void check_remembered(struct run *r, int i, bool v6)
                 fail_run(r, "s%02d remembers the wrong addresses of family %d", i, v6);
 }
 
+/* True if only the memory decides between the new address @ip of @s and the free address @other. */
+static bool is_tie(const struct run *r, const struct model_svc *s, int ip, int other)
+{
+        const int pool = model_pool_of(&r->m, ip), other_pool = model_pool_of(&r->m, other);
+        const bool v6 = ip >= MODEL_V6, is_single_stack = s->families <= MODEL_6;
+
+        if (s->key != 0 || pool == MODEL_NONE)
+                return false;
+        return pool == other_pool ||
+                (is_single_stack && model_rank(&r->m, pool, v6) == model_rank(&r->m, other_pool, v6));
+}
+
 static void check_returned(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i];
@@ -993,7 +1023,7 @@ static void check_returned(struct run *r, int i)
                 if (model_had(s, s->now[a]) || r->injected_ip[i] == s->now[a])
                         continue;
                 r->n_returned += position < MODEL_REMEMBERS;
-                if (free_position < position)
+                if (free_position < position && is_tie(r, s, s->now[a], free_ip))
                         fail_run(r, "s%02d did not get %s back", i, model_ip_text(free_ip, ip));
         }
 }
@@ -1162,9 +1192,11 @@ static void run_model(uint64_t seed, unsigned n_ops, uint64_t orphan_ms)
                         ipam_audit(r->w.m);
         }
         if (n_ops >= 10000 &&
-                (r->n_assigned < n_ops / 20 || r->n_moved < n_ops / 100 || r->n_returned < n_ops / 200))
-                fail_run(r, "too few changes: %zu assigned, %zu moved, %zu returned", r->n_assigned,
-                        r->n_moved, r->n_returned);
+                (r->n_assigned < n_ops / 20 || r->n_moved < n_ops / 100 || r->n_returned < n_ops / 200 ||
+                        r->n_chosen_by_memory < n_ops / 200))
+                fail_run(r,
+                        "too few changes: %zu assigned, %zu moved, %zu returned, %zu chosen by the memory",
+                        r->n_assigned, r->n_moved, r->n_returned, r->n_chosen_by_memory);
         ipam_free(r->standby);
         ipam_fixture_fini(&r->w);
         free(r);

@@ -13,6 +13,8 @@
  *   settle            like drain, but print only each Service's IPs, and its former ones in brackets
  *   losses KEY        print the message of the condition with the former IPs
  *   remembers KEY TEXT  another client replaces that message, or removes the condition if TEXT is missing
+ *   skips             set plan_conf.skip_conflicts, with which the condition names the IPs that may be replaced
+ *   no-records        set plan_conf.omits_records
  *   clock S           set the wall clock
  *   early KEY         allocate without a plan, as for a Service whose write is in flight
  *   stale, fresh      stop or resume storing writes in the cache
@@ -195,6 +197,10 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 do_losses(w, full_key(key, args));
         else if (strcmp(verb, "remembers") == 0)
                 do_remembers(w, args);
+        else if (strcmp(verb, "skips") == 0)
+                w->conf.skip_conflicts = true;
+        else if (strcmp(verb, "no-records") == 0)
+                w->conf.omits_records = true;
         else if (strcmp(verb, "clock") == 0)
                 w->conf.wall_s = strtoll(args, NULL, 10);
         else if (strcmp(verb, "early") == 0)
@@ -241,6 +247,7 @@ TRANSCRIPTS(plan, node_pools, run_command)
 TRANSCRIPTS(plan, restores, run_command)
 TRANSCRIPTS(plan, former_ips, run_command)
 TRANSCRIPTS(plan, losses, run_command)
+TRANSCRIPTS(plan, former_ties, run_command)
 
 /* Another client chooses the length of the ingress list, and an arena that grows too large ends the process. */
 TEST(describing_a_long_ingress_list_takes_linear_memory)
