@@ -218,12 +218,19 @@ static void start(struct manager *mgr)
         l2adv_status_enqueue_all(mgr->l2adv_status);
 }
 
-static void apply_changes(struct manager *mgr)
+static void apply_pool_changes(struct manager *mgr)
 {
-        if (mgr->pools_dirty && apply_pools(mgr)) {
+        if (apply_pools(mgr)) {
                 log_info("pools changed", F_STR("event", "config reloaded"));
                 reconciler_notify_pools_changed(mgr->reconciler);
         }
+        reconciler_confirm_owners(mgr->reconciler);
+}
+
+static void apply_changes(struct manager *mgr)
+{
+        if (mgr->pools_dirty)
+                apply_pool_changes(mgr);
         if (mgr->nodes_dirty)
                 apply_nodes(mgr);
         reconciler_notify_runnable(mgr->reconciler);

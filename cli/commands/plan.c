@@ -88,6 +88,30 @@ static void read_allocation(
         }
 }
 
+static void claim_only(void *ctx, const char *key)
+{
+        const struct cli_plan *c = ctx;
+        const struct model_service *s;
+        const struct object *ns;
+
+        HASH_FIND_STR(c->old_model.services, key, s);
+        assert(s);
+        ns = snapshot_find(&c->proposed, SNAP_NAMESPACE, "", s->object->meta.ns);
+        plan_claim_only(c->old_model.ipam, &(struct plan_conf){ .lb_class = c->current->lb_class },
+                &(struct plan_input){ s->object, ns ? &ns->labels : NULL }, 0);
+}
+
+static void mark_changed_namespaces(struct cli_plan *c)
+{
+        SNAPSHOT_FOREACH (o, &c->proposed, SNAP_NAMESPACE) {
+                const struct object *old = snapshot_find(c->current, SNAP_NAMESPACE, "", o->name);
+                const bool has_other_labels = old && !kv_list_equal(&old->labels, &o->labels);
+
+                if (has_other_labels)
+                        ipam_mark_namespace(c->old_model.ipam, o->name);
+        }
+}
+
 static void set_new_configuration(struct cli_plan *c)
 {
         const struct snapshot_list *l = &c->proposed.lists[SNAP_POOL],
@@ -104,6 +128,8 @@ static void set_new_configuration(struct cli_plan *c)
                 plan_reserve_external_ips(
                         c->old_model.ipam, &(struct plan_input){ service_of(o), ns ? &ns->labels : NULL });
         }
+        mark_changed_namespaces(c);
+        ipam_confirm_owners(c->old_model.ipam, claim_only, c);
 }
 
 static int by_age(const void *a, const void *b)

@@ -24,6 +24,7 @@
  *   ipam_set_pools(), ipam_set_nodes()   at startup and after every change of pools or nodes
  *   ipam_set_subnets()                   after ipam_set_nodes(), and after every change of the nodes' subnets
  *   ipam_set_namespaces()                after ipam_set_pools(), and after every change of namespaces
+ *   ipam_confirm_owners()                after these, once the Services are known
  *   ipam_claim() for every Service       oldest first, with the IPs in its status (plan_claim_all())
  *   ipam_claim() + ipam_allocate()       for one Service at a time (plan_service())
  *   ipam_set_pending_release(), ipam_set_external_ips(), ipam_set_foreign_ips()
@@ -60,6 +61,7 @@
  * - Former addresses only break ties: they change neither the priority of the chosen pool nor whether the address is
  *   shared. Among equal addresses, a Service gets its own most recent one, else one of the pool that it was in, else
  *   any other, and last the former address of another Service. A request gets that at once.
+ * - A Service may be given its former address while that is about to leave another status. It then waits for the update.
  * - A Service that has been pending since it lost an address gets the most recent former one that automatic selection
  *   could give it, whatever the pool's priority. If that address is also its recorded one, the pool needs no autoAssign.
  * - A node address is allocated only to a Service that requests that address, unless its pool has nothing but
@@ -355,6 +357,8 @@ bool ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *
 /* Notes that the status update which removes the addresses of @key was rejected. Services that wait for these
  * addresses are planned again, so that they can report the reason. */
 void ipam_set_release_stuck(struct ipam *m, const char *key);
+/* True if @ip is in the status of a Service other than @self, and the update that removes it was rejected. */
+bool ipam_is_release_stuck(const struct ipam *m, const struct ip *ip, const char *self);
 /* Returns the key of a Service other than @self whose status still contains @ip, or NULL. */
 const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip, const char *self);
 
@@ -381,6 +385,12 @@ const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const ch
 /* Makes ipam_next_runnable() return the Services that lack a specific address: one that they request, or a former or
  * recorded one that is available. Call it before many Services are planned in some other order. */
 void ipam_serve_specific_first(struct ipam *m);
+/* Makes ipam_next_runnable() return the Services of @ns. Call it when the labels of @ns have changed. */
+void ipam_mark_namespace(struct ipam *m, const char *ns);
+/* Calls @claim for each dirty Service that owns an address. @claim should call plan_claim_only(). Every Service then gives
+ * up what a change of the configuration takes from it before any Service chooses, so each finds its former address free if
+ * the holder loses that in the same change. */
+void ipam_confirm_owners(struct ipam *m, void (*claim)(void *ctx, const char *key), void *ctx);
 /* Returns the key of the next Service that must be planned again, or NULL if there is none. Services that lack a
  * requested address come first, then those that can have a former or recorded address again, then those whose
  * addresses were affected by a pool change. They are followed by other waiting Services whose request

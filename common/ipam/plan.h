@@ -11,7 +11,7 @@
  * - When a Service or the labels of its namespace change: call plan_service(). When a Service is deleted:
  *   call plan_deleted().
  * - When pools, namespaces or nodes change: pass them to the allocator, see ipam.h. For pools and
- *   namespaces, also call plan_reserve_external_ips() before the next plan.
+ *   namespaces, also call plan_reserve_external_ips() and ipam_confirm_owners() before the next plan.
  * - After each of these: call plan_service() for every key that ipam_next_runnable() returns. */
 #include "common/ipam/conditions/condition_ips.h"
 #include "common/ipam/conflict.h"
@@ -148,6 +148,10 @@ void plan_reserve_external_ips(struct ipam *m, const struct plan_input *in);
  * exist. */
 void plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct plan_conf *conf,
         const struct plan_input *in, uint64_t now_ms);
+
+/* Performs only the claim of plan_service(), for ipam_confirm_owners(). A later plan_service() reports the result. */
+void plan_claim_only(
+        struct ipam *m, const struct plan_conf *conf, const struct plan_input *in, uint64_t now_ms);
 
 /* Performs only the allocation step of plan_service(). Use it when ipam_next_runnable() returns a Service
  * whose status update is still in flight: the Service then secures the released address, even if a newer

@@ -123,6 +123,32 @@ enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *reservat
                 : IPAM_IN_OTHER_STATUS;
 }
 
+bool ipam_is_being_released(const struct ipam *m, const struct ip *ip, const char *self)
+{
+        struct tree_node *at = ipam_reserved_search(m, ip);
+        const struct ipam_reservation *reservation = next_blocking_reservation(m, &at, ip, self);
+
+        if (!reservation)
+                return false;
+        for (; reservation; reservation = next_blocking_reservation(m, &at, ip, self))
+                if (ipam_reservation_reason(reservation) != IPAM_PENDING_RELEASE)
+                        return false;
+        return true;
+}
+
+bool ipam_is_release_stuck(const struct ipam *m, const struct ip *ip, const char *self)
+{
+        for (struct tree_node *n = ipam_reserved_search(m, ip); n && ip_equal(&reserved_ip_of(n)->ip, ip);
+                n = tree_next(n)) {
+                const struct ipam_reservation *reservation = reserved_ip_of(n)->reservation;
+                const bool is_stuck = reservation->is_stuck && strcmp(reservation->key, self) != 0;
+
+                if (is_stuck)
+                        return true;
+        }
+        return false;
+}
+
 bool ipam_hint_reserved_ip(
         const struct ipam *m, const char *self, const bool missing[2], struct ipam_rejection *ret)
 {

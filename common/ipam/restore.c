@@ -3,15 +3,18 @@
  * a restore lasts. Pure: no I/O, clock or logging. */
 #include "common/ipam/internal.h"
 
-/* Like a request, except that no reservation gives way. */
+/* Like a request, except that no reservation gives way. A Service that has had the address waits for its release, though. */
 struct ipam_rejection ipam_check_former(const struct ipam *m, const struct request *q, const struct ip *ip)
 {
-        const struct ipam_reservation *reservation = ipam_reserved_by_other(m, ip, q->key);
+        struct ipam_svc *s = ipam_svc_find(m, q->key);
+        const bool waits = ipam_svc_remembers(s, ip) && ipam_is_being_released(m, ip, q->key);
+        const struct ipam_reservation *reservation = waits ? NULL : ipam_reserved_by_other(m, ip, q->key);
         struct ipam_rejection r;
         struct ipam_target to;
-        const enum ipam_reason reason = ipam_check_address(m, ipam_svc_find(m, q->key), q, ip, &to, &r);
+        const enum ipam_reason reason = ipam_check_address(m, s, q, ip, &to, &r);
+        const bool is_usable = !reason || (waits && reason == IPAM_PENDING_RELEASE);
 
-        r.reason = reason ? reason : ipam_pool_check_reserved(m, to.pool, ip);
+        r.reason = is_usable ? ipam_pool_check_reserved(m, to.pool, ip) : reason;
         if (r.reason == IPAM_ANYCAST) /* The Service has had the address, and its clients know no other. */
                 r.reason = 0;
         if (r.reason)

@@ -62,6 +62,8 @@ void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name);
 void reconciler_enqueue_namespace(struct reconciler *s, const char *ns);
 /* Call after the allocator has got other pools, before the next plan. */
 void reconciler_notify_pools_changed(struct reconciler *s);
+/* Call after that, and after the allocator has got other namespaces. See ipam_confirm_owners(). */
+void reconciler_confirm_owners(struct reconciler *s);
 /* Call when ipam_next_runnable() may have Services to return. */
 void reconciler_notify_runnable(struct reconciler *s);
 

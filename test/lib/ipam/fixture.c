@@ -446,6 +446,17 @@ static void cmd_record(struct ipam_fixture_svc *s, const char *text)
         s->o = object_free(s->o);
 }
 
+static void cmd_shown(struct ipam_fixture *w, const char *key, char *args)
+{
+        const char *word;
+        struct ip ips[4];
+        size_t n = 0;
+
+        while ((word = strsep(&args, " ")))
+                ck_assert_int_eq(ip_parse(&ips[n++], word), 0);
+        (void)ipam_set_pending_release(w->m, key, ips, n);
+}
+
 bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
@@ -484,6 +495,14 @@ bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
                 w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
                 w->show_records = true;
                 ipam_fixture_restart(w);
+        } else if (strcmp(verb, "shown") == 0) {
+                cmd_shown(w, key, args);
+        } else if (strcmp(verb, "stuck") == 0) {
+                ipam_set_release_stuck(w->m, key);
+        } else if (strcmp(verb, "confirm") == 0) {
+                if (name)
+                        ipam_mark_namespace(w->m, name);
+                ipam_fixture_confirm_owners(w);
         } else if (strcmp(verb, "reuse-delay") == 0) {
                 w->ipam_conf.reuse_delay_ms = strtoull(name, NULL, 10);
                 ipam_fixture_restart(w);

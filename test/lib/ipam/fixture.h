@@ -16,6 +16,9 @@
  *   tick MS                   advance the clock
  *   record KEY TEXT           set the annotation that records the Service's IPs, as a backup has it
  *   restores MS               like orphans, and also print changes of the record
+ *   shown KEY [IP...]         set the addresses that are pending release in the Service's status
+ *   stuck KEY                 note that this status cannot be updated
+ *   confirm [NAMESPACE]       call ipam_confirm_owners(), as after a change of pools, or of that namespace's labels
  *   reuse-delay MS            set ipam_conf.reuse_delay_ms; must be the first command
  *   orphans MS                set ipam_conf.orphan_grace_ms; must be the first command
  *
@@ -95,6 +98,7 @@ void ipam_fixture_show_pools(struct ipam_fixture *w);
  * Appends "KEY STATE [ADDRESSES] pool=P" to the transcript, and one line each for the condition and the events.
  * Only the parts that change are shown, or "quiet" if there is no write and no event. */
 void ipam_fixture_plan(struct ipam_fixture *w, const char *key);
+void ipam_fixture_confirm_owners(struct ipam_fixture *w);
 /* Calls plan_claim_all() with all Services, shuffled by @seed. */
 void ipam_fixture_claim_all(struct ipam_fixture *w, uint64_t seed);
 /* Simulates another client writing the status. @ingress is the JSON of the ingress list with ' in place of ",

@@ -174,6 +174,20 @@ void ipam_fixture_plan(struct ipam_fixture *w, const char *key)
                 store(s, &p);
 }
 
+static void claim_only(void *ctx, const char *key)
+{
+        struct ipam_fixture *w = ctx;
+        const struct service *o = ipam_fixture_service(ipam_fixture_find_svc(w, key));
+
+        plan_claim_only(
+                w->m, &w->conf, &(struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) }, w->now_ms);
+}
+
+void ipam_fixture_confirm_owners(struct ipam_fixture *w)
+{
+        ipam_confirm_owners(w->m, claim_only, w);
+}
+
 void ipam_fixture_claim_all(struct ipam_fixture *w, uint64_t seed)
 {
         CLEANUP(freep) struct plan_input *v = calloc(w->n_svcs + 1, sizeof(*v));

@@ -96,17 +96,6 @@ static void do_claim(struct ipam_fixture *w, const char *key, char *args)
         show_rejections(w, "lost:", &rejections);
 }
 
-static void do_pending_release(struct ipam_fixture *w, const char *key, char *args)
-{
-        const char *word;
-        struct ip ips[4];
-        size_t n = 0;
-
-        while ((word = strsep(&args, " ")))
-                ck_assert_int_eq(ip_parse(&ips[n++], word), 0);
-        (void)ipam_set_pending_release(w->m, key, ips, n);
-}
-
 static void do_drain(struct ipam_fixture *w, int max)
 {
         const char *sep = "", *key;
@@ -225,10 +214,6 @@ void script_run_step(struct ipam_fixture *w, const char *line)
                 buf_addf(&w->out, "set %d", ipam_fixture_set_pools(w));
         else if (strcmp(verb, "rename") == 0)
                 ipam_fixture_rename_pool(w, name, args);
-        else if (strcmp(verb, "shown") == 0)
-                do_pending_release(w, key, args);
-        else if (strcmp(verb, "stuck") == 0)
-                ipam_set_release_stuck(w->m, key);
         else if (strcmp(verb, "delay") == 0)
                 do_delay(w, strtoull(name, NULL, 10));
         else

@@ -18,9 +18,7 @@
  *   pools, stats        print the pool counters, or the allocator's statistics
  *   awaited             print the pools that Services wait for
  *   forget, restart     call ipam_reset(), or create a new allocator
- *   delay MS            set the reuse delay; must be the first command
- *   shown KEY [IP...]   set the addresses that are pending release in the Service's status
- *   stuck KEY           note that this status cannot be updated */
+ *   delay MS            set the reuse delay; must be the first command */
 #include "test/lib/ipam/transcript.h"
 
 void script_begin(void); /* Call before each script. */

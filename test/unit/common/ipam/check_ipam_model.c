@@ -129,6 +129,7 @@ static void send_pool(struct run *r, int i)
                 add_range(&b, &p->reserved);
         }
         run_command(r, "pool p%d%s", i, buf_str(&b));
+        ipam_fixture_confirm_owners(&r->w);
 }
 
 static void send_svc(struct run *r, int i)
@@ -573,6 +574,7 @@ static void op_delete_pool(struct run *r)
         model_validate_pools(&r->m);
         r->pools_changed = true;
         run_command(r, "nopool p%d", i);
+        ipam_fixture_confirm_owners(&r->w);
 }
 
 static void op_ns(struct run *r)
@@ -581,6 +583,8 @@ static void op_ns(struct run *r)
 
         r->m.ns_label[ns] = below(r, 3);
         run_command(r, "ns n%d e:%d", ns, r->m.ns_label[ns]);
+        run_command(r, "confirm n%d", ns);
+        drain(r);
         for (int i = 0; i < MODEL_SVCS; i++) {
                 if (!r->m.svcs[i].exists || r->m.svcs[i].ns != ns)
                         continue;

@@ -4,6 +4,7 @@
  *   plan KEY...       plan the Services in order and store their writes
  *   do KEY...         the same without output
  *   drain             plan all Services that the allocator reports as runnable
+ *   step              plan only the first of them
  *   restart [N]       create a new allocator, claim, and plan all Services in an order that depends
  *                     on N; Services without a write or an event are not printed
  *   status KEY JSON   another client writes the ingress list
@@ -66,6 +67,13 @@ static void do_drain(struct ipam_fixture *w)
         }
         if (w->out.len == 0)
                 buf_adds(&w->out, "nobody");
+}
+
+static void do_step(struct ipam_fixture *w)
+{
+        CLEANUP(freep) char *key = strdup(ipam_next_runnable(w->m));
+
+        ipam_fixture_plan(w, key);
 }
 
 static void do_settle(struct ipam_fixture *w)
@@ -189,6 +197,8 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 do_plans(w, args);
         else if (strcmp(verb, "drain") == 0)
                 do_drain(w);
+        else if (strcmp(verb, "step") == 0)
+                do_step(w);
         else if (strcmp(verb, "do") == 0)
                 do_quiet_plans(w, args);
         else if (strcmp(verb, "settle") == 0)
