@@ -16,13 +16,6 @@
 #define CHECK_MS        1400 /* Interval between forwarding checks. */
 #define RETRY_MS        1000 /* Longest interval between requests to a silent peer. */
 
-/* A speaker that asks at intervals cannot tell exactly when a silence began and ended. */
-static uint64_t resolution_ms(const struct schedule *r)
-{
-        return SIM_HEARTBEAT(r) + SIM_ROUND(r) + schedule_round_trips_ms(r) +
-                (r->s->loss || r->s->late ? SIM_T(r) / 4 : 0);
-}
-
 /* ---- Departures ---- */
 
 /* True if a SYN for the VIP gets through node @k to a Pod. */
@@ -202,7 +195,7 @@ static void count_failures(struct schedule *r, unsigned vip)
         const unsigned at = r->cluster.clients[vip].at;
         const uint64_t now_ms = r->s->now_ms;
         const bool lasted = v->failing != SIM_NOBODY && v->failing_ms <= now_ms &&
-                now_ms - v->failing_ms + resolution_ms(r) >= SIM_T(r);
+                now_ms - v->failing_ms + schedule_resolution_ms(r) >= SIM_T(r);
         const bool fails = at < r->cluster.n &&
                 (node_fails(&r->cluster, at) || has_lost_pods(&r->cluster, at, vip) ||
                         is_unaware(&r->cluster, at, vip));
@@ -222,14 +215,15 @@ static void count_failures(struct schedule *r, unsigned vip)
 
 static bool has_just_healed(const struct schedule *r, unsigned k)
 {
-        return k < r->cluster.n && r->s->now_ms - r->cluster.nodes[k].connected_ms <= resolution_ms(r);
+        return k < r->cluster.n &&
+                r->s->now_ms - r->cluster.nodes[k].connected_ms <= schedule_resolution_ms(r);
 }
 
 /* A node without a default route cannot ask the gateway, so it notices a heal only with its next request to a peer. */
 static bool may_have_missed_heal(const struct schedule *r, unsigned k)
 {
         return faults_include(r, FAULT_NO_DEFAULT_ROUTE) &&
-                r->s->now_ms - r->cluster.nodes[k].connected_ms <= RETRY_MS + resolution_ms(r);
+                r->s->now_ms - r->cluster.nodes[k].connected_ms <= RETRY_MS + schedule_resolution_ms(r);
 }
 
 /* Exempts the moments on a node that count_crossings() misses: on the first owner, between two observations, and on a
@@ -241,7 +235,7 @@ static void count_visits(struct schedule *r, unsigned vip)
 
         for (unsigned k = 0; k < r->cluster.n; k++) {
                 const bool is_missed = sim_bit(c->visited, k) && (k == r->metallb.first[vip] || k != v->at);
-                const bool was_moment = sim_bit(c->visited, k) && c->visit_ms <= resolution_ms(r);
+                const bool was_moment = sim_bit(c->visited, k) && c->visit_ms <= schedule_resolution_ms(r);
                 const bool is_exempt =
                         (is_missed && has_just_healed(r, k)) || (was_moment && may_have_missed_heal(r, k));
 
@@ -359,7 +353,7 @@ static uint64_t eager_detection_ms(const struct schedule *r)
         const uint64_t grace_ms = MAX(r->cluster.restart_grace_ms, SIM_T(r));
         const uint64_t ms = faults_include(r, FAULT_SIGKILL) ? MIN(grace_ms, SIM_M(r)) : SIM_M(r);
 
-        return ms - MIN(ms, resolution_ms(r));
+        return ms - MIN(ms, schedule_resolution_ms(r));
 }
 
 /* "A speaker that answers only memberlist's TCP pings, and nothing on the LAN, counts as silent." */
@@ -395,8 +389,8 @@ static void check_outage(
         struct schedule *r, unsigned vip, const char *whom, uint64_t ours_ms, uint64_t metallb_ms)
 {
         /* "A node that has got its link back checks the owner for T before it takes an IP." */
-        const uint64_t slack_ms = MAX(
-                OUTAGE_SLACK_MS, r->events[0].kind == EVENT_SWITCH_REBOOT ? SIM_T(r) + resolution_ms(r) : 0);
+        const uint64_t slack_ms = MAX(OUTAGE_SLACK_MS,
+                r->events[0].kind == EVENT_SWITCH_REBOOT ? SIM_T(r) + schedule_resolution_ms(r) : 0);
 
         if (ours_ms > metallb_ms + slack_ms)
                 schedule_fail(r, NO_LONGER_OUTAGE, vip,

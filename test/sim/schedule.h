@@ -209,6 +209,13 @@ static inline uint64_t schedule_network_ms(const struct schedule *r)
         return schedule_round_trips_ms(r) + (r->s->loss || r->s->late ? 2000 + SIM_T(r) : 0);
 }
 
+/* A speaker that asks at intervals cannot tell exactly when a silence began and ended. */
+static inline uint64_t schedule_resolution_ms(const struct schedule *r)
+{
+        return SIM_HEARTBEAT(r) + SIM_ROUND(r) + schedule_round_trips_ms(r) +
+                (r->s->loss || r->s->late ? SIM_T(r) / 4 : 0);
+}
+
 /* ---- surroundings.c ---- */
 
 /* Creates a cluster of @n members. */
