@@ -117,6 +117,20 @@ static void plan_hang(struct schedule *r, struct event *e)
                 (void)add(r, &deletion, FAULT_POD_DELETED, 0);
 }
 
+/* A hypervisor stops a virtual machine for between T and M. Its speaker notices no stall if the clock stops too. */
+static void plan_freeze(struct schedule *r, struct event *e)
+{
+        const uint64_t margin_ms = 2 * schedule_resolution_ms(r);
+
+        e->duration_ms =
+                SIM_T(r) + margin_ms + below(r, MAX(SIM_M(r) - SIM_T(r), 2 * margin_ms + 1) - 2 * margin_ms);
+        (void)add(r, e, FAULT_NO_TX, 0);
+        (void)add(r, e, FAULT_NO_RX, 0);
+        (void)add(r, e, FAULT_NO_MANAGEMENT, 0);
+        if (one_in(r, 2))
+                (void)add(r, e, FAULT_SIGSTOP, 0);
+}
+
 static void plan_crash(struct schedule *r, struct event *e)
 {
         add(r, e, FAULT_SIGKILL, 0)->repeats = e->duration_ms < 6000 && one_in(r, 3) ? 2 : 0;
@@ -385,6 +399,7 @@ static const struct {
         [EVENT_LOST_ROUTE] = { "lost route", .plan = plan_lost_route },
         [EVENT_LONG_OUTAGE] = { "long outage", .plan = plan_long_outage },
         [EVENT_BRIEF_REFUSAL] = { "brief refusal", .plan = plan_brief_refusal },
+        [EVENT_FREEZE] = { "freeze", .plan = plan_freeze },
 };
 
 const char *event_name(enum event_kind kind)

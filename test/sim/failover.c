@@ -387,6 +387,7 @@ static void on_stop(void *layer)
 
         m->cluster->s->interrupted = true;
         m->cluster->members[m->k] = NULL;
+        m->cluster->nodes[m->k].has_paused = false;
         m->cluster->n_changes++;
         sim_control_stop(m);
         (void)failover_free(m->failover);
@@ -507,6 +508,13 @@ int sim_failover_index(const struct sim_failover *cluster, unsigned k, unsigned 
 bool sim_failover_answers(const struct sim_failover *cluster, unsigned k, unsigned vip)
 {
         return cluster->members[k] && cluster->members[k]->vips[vip].due_ms && sim_is_running(cluster->s, k);
+}
+
+bool sim_failover_pauses(const struct sim_failover *cluster, unsigned k)
+{
+        const struct sim_failover_member *m = cluster->members[k];
+
+        return m && failover_get_pause(m->failover).until_ms > sim_member_ms(m);
 }
 
 void sim_failover_init(struct sim_failover *cluster, unsigned n, unsigned vips, uint64_t seed)

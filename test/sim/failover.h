@@ -80,6 +80,9 @@ struct sim_node_state { /* What outlasts a speaker process. */
         uint64_t start_ms; /* Since when a new speaker waits for its first desired set; 0 if none does. */
         uint64_t connected_ms; /* When the node last began to reach the client on the LAN. */
         bool disconnected;
+        /* When the node last stopped, and last began, to exchange IP packets with the client; 0 if it never has. */
+        uint64_t lost_ms, returned_ms;
+        bool has_paused; /* Since its speaker started, the node has been away for between T and M while another was not. */
         unsigned n_recreated; /* How often the interface on the LAN was created anew, with another index. */
         bool has_card; /* The interface SIM_CARD exists. */
         bool failed_check; /* A peer has reported that the node does not forward. */
@@ -199,6 +202,9 @@ void sim_failover_revert(struct sim_failover *cluster, struct sim_failover *snap
 int sim_failover_index(const struct sim_failover *cluster, unsigned k, unsigned vip);
 /* True if the speaker of node @k is running and answers for the VIP with its own MAC address. */
 bool sim_failover_answers(const struct sim_failover *cluster, unsigned k, unsigned vip);
+
+/* True if the speaker of node @k runs, and believes that its node pauses. */
+bool sim_failover_pauses(const struct sim_failover *cluster, unsigned k);
 
 /* Returns the time by the clock of the member's state machine. */
 static inline uint64_t sim_member_ms(const struct sim_failover_member *m)
@@ -326,6 +332,8 @@ int sim_failover_run_long_outage(uint64_t seed, unsigned members, bool trace); /
 int sim_failover_run_brief_refusal(uint64_t seed, unsigned members, bool trace); /* EVENT_BRIEF_REFUSAL */
 /* The switch drops all frames of the first standby, four times. 3,000 successive seeds have every length up to 3 s. */
 int sim_failover_run_standby_outage(uint64_t seed, unsigned members, bool trace);
+/* An owner freezes for between T and M. Later it freezes again, or any other event follows. */
+int sim_failover_run_freeze(uint64_t seed, unsigned members, bool trace);
 int sim_failover_run_schedule(uint64_t seed, unsigned members, bool trace);
 /* A node is a virtual machine, and is reverted to a snapshot with memory. */
 int sim_failover_run_revert(uint64_t seed, unsigned members, bool trace);

@@ -74,15 +74,26 @@ static struct schedule *schedule_for_event(
                 seed, members ? members : draw_members(seed, false), replay_flag, 0x6576656e74, trace);
 }
 
-/* Frees @r, and returns as schedule_free() does. */
-static int run_single_event(struct schedule *r, enum event_kind kind)
+static void plan_single_event(struct schedule *r, enum event_kind kind)
 {
         begin_episode(r);
         (void)event_plan(r, kind, draw_begin_ms(r));
+}
+
+static void run_and_judge(struct schedule *r)
+{
         judge_begin(r);
         faults_run(r);
         schedule_settle(r, QUIET_MS);
         judge_end(r);
+        pauses_check(r);
+}
+
+/* Frees @r, and returns as schedule_free() does. */
+static int run_single_event(struct schedule *r, enum event_kind kind)
+{
+        plan_single_event(r, kind);
+        run_and_judge(r);
         return schedule_free(r);
 }
 
@@ -176,7 +187,45 @@ int sim_failover_run_standby_outage(uint64_t seed, unsigned members, bool trace)
         schedule_settle(r, QUIET_MS);
         if (r->cluster.clients[0].moves > 0)
                 schedule_fail(r, PROMISED_STAY, 0, "moved %u times", r->cluster.clients[0].moves);
+        pauses_check(r);
         return schedule_free(r);
+}
+
+/* The nodes must be able to ping each other, and another host. And the model of MetalLB judges the second event only if the first has left
+ * each VIP on its elected node, and no node with a failed forwarding check. */
+static bool suits_freeze(const struct schedule *r)
+{
+        const bool can_ping = !r->base_isolated && (!r->cluster.no_gateway || r->cluster.has_neighbor);
+
+        return can_ping && r->cluster.failback_ms != FAILOVER_NO_FAILBACK && has_no_broken_node(r);
+}
+
+static bool has_paused_node(const struct sim_failover *cluster)
+{
+        for (unsigned k = 0; k < cluster->n; k++)
+                if (sim_failover_pauses(cluster, k))
+                        return true;
+        return false;
+}
+
+int sim_failover_run_freeze(uint64_t seed, unsigned members, bool trace)
+{
+        const char *flag = "--freeze-seed";
+        const uint64_t found = find_seed(seed, members, flag, suits_freeze);
+        struct schedule *r = schedule_for_event(found, members, flag, trace);
+        const unsigned owner = r->cluster.clients[0].at;
+        bool must_notice;
+
+        plan_single_event(r, EVENT_FREEZE);
+        must_notice = promise_notices_freeze(r, 0);
+        run_and_judge(r);
+        if (must_notice && !sim_failover_pauses(&r->cluster, owner))
+                schedule_fail(r, TRUE_PAUSES, 0, "was on n%u, whose freeze no standby has noticed", owner);
+        if (!has_paused_node(&r->cluster))
+                return schedule_free(r);
+        /* The next event is judged as a single one, so the forwarding checks must be at rest again. */
+        schedule_run(r, r->s->now_ms + 2 * SIM_M(r));
+        return run_single_event(r, seed % 2 ? EVENT_FREEZE : event_pick(r));
 }
 
 /* ---- A revert to a snapshot ---- */

@@ -137,6 +137,7 @@ void faults_apply(struct schedule *r)
                 apply_to_host(r, k);
         for (unsigned k = 0; k < cluster->n; k++)
                 note_connection(cluster, k);
+        pauses_observe(r);
         if (memcmp(&was, &cluster->api, sizeof(was)) != 0)
                 sim_api_changed(cluster);
         r->changed_ms = r->s->now_ms;

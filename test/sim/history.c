@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks that what a speaker remembers ends with its cause. Nodes, routes and interfaces come and go, and a quiet period
- * follows. The speakers must then hold no more peers than new ones in the same cluster, and fail over as fast. The settings
- * are the defaults, and the network loses nothing, so that one failover is a fair sample. */
+ * follows. The speakers must then hold no more peers than new ones in the same cluster, and fail over as fast. Only a node
+ * that has paused gets MetalLB's time. The settings are the defaults, and the network loses nothing, so that one failover
+ * is a fair sample. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -16,6 +17,7 @@
 #define START_MS    45000 /* New speakers have settled by then, after their failback delay. */
 #define GIVE_UP_MS  20000
 #define PROMISED_MS 1000 /* The longest outage after a power loss. */
+#define PAUSED_MS   5200 /* The same for a node that has paused. */
 
 enum change { NODE_GOES, REBOOT, ROUTE, CARD, INTERFACE, N_CHANGES };
 
@@ -30,6 +32,7 @@ struct history {
 struct sample {
         unsigned n_peers; /* Of all speakers together. */
         uint64_t outage_ms;
+        bool has_paused; /* The owner has. */
 };
 
 static void PRINTF_LIKE(2, 3) fail(struct history *h, const char *fmt, ...)
@@ -56,8 +59,13 @@ static void set_host(struct history *h, unsigned k, struct sim_host host)
 
 static void interrupt(struct history *h, unsigned k, struct sim_host host, uint64_t max_ms)
 {
+        const uint64_t ms = 1 + rng_below(&h->rng, max_ms);
+        /* With a management network, the speaker goes on answering. */
+        const bool is_silent = h->cluster.members[k] && !host.off && !h->cluster.management;
+
         set_host(h, k, host);
-        run_for(h, 1 + rng_below(&h->rng, max_ms));
+        run_for(h, ms);
+        h->cluster.nodes[k].has_paused |= is_silent && ms + FAILOVER_TIME_MS / 6 >= FAILOVER_TIME_MS;
 }
 
 /* ---- The history ---- */
@@ -146,8 +154,10 @@ static struct sample take_sample(struct history *h, struct sim_host fault)
         for (unsigned k = 0; k < h->cluster.n; k++)
                 if (h->cluster.members[k])
                         s.n_peers += HASH_COUNT(h->cluster.members[k]->failover->peers);
-        if (!h->bgp_only)
-                s.outage_ms = measure_outage(h, fault);
+        if (h->bgp_only)
+                return s;
+        s.has_paused = is_served(&h->cluster) && h->cluster.nodes[h->cluster.clients[0].at].has_paused;
+        s.outage_ms = measure_outage(h, fault);
         return s;
 }
 
@@ -172,12 +182,14 @@ static void compare(struct history *h)
         const uint64_t tolerance_ms = loses_power ? FAILOVER_TIME_MS / 6 : FAILOVER_CHECK_PERIOD_MS + 50;
         const struct sample old = take_sample(h, fault);
         struct sample new;
+        uint64_t limit_ms;
 
         replace_speakers(h);
         new = take_sample(h, fault);
+        limit_ms = loses_power && old.has_paused ? PAUSED_MS : new.outage_ms + tolerance_ms;
         if (old.n_peers > new.n_peers)
                 fail(h, "the old speakers hold %u peers, and new ones %u", old.n_peers, new.n_peers);
-        if (old.outage_ms > new.outage_ms + tolerance_ms)
+        if (old.outage_ms > limit_ms)
                 fail(h, "the outage is %" PRIu64 " ms, and with new speakers %" PRIu64 " ms", old.outage_ms,
                         new.outage_ms);
         if (loses_power && new.outage_ms > PROMISED_MS)

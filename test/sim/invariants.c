@@ -23,8 +23,8 @@
 #define JUDGE_STEP_MS 50
 
 static const char *const names[N_INVARIANTS] = { "single owner", "answered", "no idle wait", "right owner",
-        "no longer outage", "no needless move", "true events", "promised time", "promised stay",
-        "in contact" };
+        "no longer outage", "no needless move", "true events", "promised time", "promised stay", "in contact",
+        "true pauses" };
 
 /* With an injected bug, only the invariant that must catch it counts. */
 void schedule_fail(struct schedule *r, enum invariant which, unsigned vip, const char *fmt, ...)

@@ -74,9 +74,14 @@ static bool ends_within_grace(const struct schedule *r)
         return away_ms < MIN(r->cluster.restart_grace_ms, 35000u);
 }
 
-static uint64_t takeover_ms(const struct schedule *r)
+/* A node that has paused gets MetalLB's time. If it returns sooner, it keeps its IPs, and only the model says what follows. */
+static uint64_t takeover_ms(const struct schedule *r, unsigned vip)
 {
-        return has_witness(r) ? SIM_T(r) + SIM_HEARTBEAT(r) + SIM_ROUND(r) : NO_PROMISE;
+        const bool has_paused = r->cluster.nodes[r->cluster.clients[vip].at].has_paused;
+        const uint64_t ms = (has_paused ? SIM_M(r) : SIM_T(r)) + SIM_HEARTBEAT(r) + SIM_ROUND(r);
+        const bool returns_sooner = has_paused && r->events[0].duration_ms < ms + schedule_network_ms(r);
+
+        return has_witness(r) && !returns_sooner ? ms : NO_PROMISE;
 }
 
 static uint64_t proxy_ms(const struct schedule *r, unsigned vip)
@@ -127,13 +132,13 @@ static uint64_t comparison_ms(const struct schedule *r, unsigned vip)
         return forwarding_ms(r, provable, FORWARDING_MS);
 }
 
-static uint64_t link_drop_ms(const struct schedule *r)
+static uint64_t link_drop_ms(const struct schedule *r, unsigned vip)
 {
         const bool both_ways = faults_include(r, FAULT_NO_TX) && faults_include(r, FAULT_NO_RX);
 
         if (r->cluster.management)
                 return forwarding_ms(r, has_witness(r) && !r->cluster.drops_echo, OFF_LAN_MS);
-        return both_ways ? takeover_ms(r) : NO_PROMISE;
+        return both_ways ? takeover_ms(r, vip) : NO_PROMISE;
 }
 
 static bool only_owner_is_late(const struct schedule *r)
@@ -147,8 +152,9 @@ static uint64_t time_ms(const struct schedule *r, unsigned vip)
 {
         switch (r->events[0].kind) {
         case EVENT_POWER_LOSS:
-        case EVENT_CARRIER_LOSS: return takeover_ms(r);
-        case EVENT_LINK_DROP: return link_drop_ms(r);
+        case EVENT_FREEZE:
+        case EVENT_CARRIER_LOSS: return takeover_ms(r, vip);
+        case EVENT_LINK_DROP: return link_drop_ms(r, vip);
         case EVENT_NO_FORWARDING: return comparison_ms(r, vip);
         case EVENT_CRASH:
         case EVENT_PAUSE: return proxy_ms(r, vip);
@@ -171,6 +177,16 @@ uint64_t promise_time_ms(const struct schedule *r, unsigned vip)
         return ms == NO_PROMISE ? ms : ms + schedule_network_ms(r);
 }
 
+bool promise_notices_freeze(const struct schedule *r, unsigned vip)
+{
+        const bool is_lossless = r->s->loss == 0 && r->s->late == 0;
+        /* After a takeover, a standby asks the old owner again when its silence has grown by an eighth. */
+        const bool is_heard_in_time = r->events[0].duration_ms * 9 / 8 + schedule_resolution_ms(r) < SIM_M(r);
+
+        return is_lossless && is_heard_in_time && hits_only_owner(r, vip) && has_witness(r) &&
+                has_proxy(r, vip);
+}
+
 bool promise_stay(const struct schedule *r, unsigned vip)
 {
         switch (r->events[0].kind) {
@@ -180,6 +196,9 @@ bool promise_stay(const struct schedule *r, unsigned vip)
         case EVENT_GOSSIP_CUT:
                 return can_test(r) && !r->cluster.drops_messages && r->broken_node == SIM_NOBODY;
         case EVENT_BRIEF_REFUSAL: return true;
+        case EVENT_FREEZE:
+                return hits_only_owner(r, vip) &&
+                        sim_failover_pauses(&r->cluster, r->cluster.clients[vip].at);
         default: return false;
         }
 }

@@ -11,6 +11,7 @@
  *   faults.c        applies the faults
  *   invariants.c    checks every episode
  *   judge.c         compares a single event with the model of MetalLB (metallb.h)
+ *   pauses.c        knows which nodes have paused, and checks what their speakers believe
  *   promises.c      says where the manual promises more than MetalLB does */
 #include "test/sim/metallb.h"
 
@@ -102,6 +103,7 @@ enum event_kind {
         EVENT_LOST_ROUTE = N_RANDOM_EVENT_KINDS,
         EVENT_LONG_OUTAGE,
         EVENT_BRIEF_REFUSAL,
+        EVENT_FREEZE,
         N_EVENT_KINDS
 };
 
@@ -122,6 +124,7 @@ enum invariant {
         PROMISED_TIME,
         PROMISED_STAY,
         IN_CONTACT,
+        TRUE_PAUSES,
         N_INVARIANTS
 };
 
@@ -258,8 +261,16 @@ void judge_end(struct schedule *r);
 /* True if the client is not served because of a departure from MetalLB that docs/differences.md states. */
 bool judge_is_departure(const struct schedule *r, unsigned vip);
 
+/* ---- pauses.c ---- */
+
+void pauses_observe(struct schedule *r); /* Call after changing the faults. */
+/* Fails if a speaker believes that its node pauses, although that node has not. */
+void pauses_check(struct schedule *r);
+
 /* ---- promises.c ---- */
 
+/* True if the standbys can prove the owner of the VIP down, and so notice a freeze. */
+bool promise_notices_freeze(const struct schedule *r, unsigned vip);
 /* Returns how soon the clients of the VIP are served again after the event begins, or NO_PROMISE. */
 uint64_t promise_time_ms(const struct schedule *r, unsigned vip);
 bool promise_stay(const struct schedule *r, unsigned vip); /* True if the event must not move the VIP. */

@@ -10,6 +10,7 @@
  *                If the node answers, the first standby that reaches it replies on its behalf (should_proxy()).
  *   due_ms       due_move() finds a cause. That is the first of:
  *                  the node has been silent for T                    nodeDown
+ *                  or, if it pauses, its speaker for M too
  *                  noticed_ms + T, after a failed forwarding check   notForwarding
  *                  since_ms + the stay, but T after noticed_ms       speakerDown, shutdown or ineligible
  *                The stay is the restart grace with proof of a restart, 0 after a stop, and otherwise M. A proxy that
@@ -134,6 +135,15 @@ static struct failover_situation assess(struct failover *fo, struct failover_vip
         return s;
 }
 
+/* The speaker's whole silence counts here, because this node may have had no link when it began. */
+static void note_node_down(struct failover *fo, const struct failover_vip *v, uint64_t now_ms)
+{
+        struct failover_peer *p = v->owner;
+
+        p->was_down |= failover_witnessed_throughout(failover_lan_evidence(fo, v->link.lan),
+                failover_down_ms(&p->node, p->silent_ms, &fo->ms), &fo->ms, now_ms);
+}
+
 /* Better candidates are waited for only while they answer. The others can tell whether they hear the owner. */
 static void watch_candidates(struct failover *fo, const struct failover_situation *s)
 {
@@ -193,6 +203,18 @@ static bool acts_on_failed_check(
         return s->has_failed && failover_wait_until(fo, v, v->in.absence.noticed_ms + fo->ms.t, now_ms);
 }
 
+/* Rule "Paused node": a node that has paused may do so again, as for a nightly snapshot. So it gets the time that MetalLB
+ * gives it. That is none if its speaker has stopped, or if the API has made the node ineligible. */
+static bool may_be_paused(
+        struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
+{
+        const struct failover_peer *p = v->owner;
+        const bool waits = p->flags & OWNERSHIP_PAUSES && s->restart == RESTART_UNPROVEN;
+
+        return waits &&
+                !failover_wait_until(fo, v, MAX(p->silent_ms, p->node.peer_heard_ms) + fo->ms.m, now_ms);
+}
+
 /* Returns why the VIP must move now, or FAILOVER_MOVE_NONE. */
 static enum failover_move due_move(
         struct failover *fo, struct failover_vip *v, const struct failover_situation *s, uint64_t now_ms)
@@ -215,7 +237,7 @@ static enum failover_move due_move(
         if (has_just_returned)
                 return FAILOVER_MOVE_NONE;
         if (s->liveness == LIVENESS_DOWN)
-                return FAILOVER_MOVE_NODE_DOWN;
+                return may_be_paused(fo, v, s, now_ms) ? FAILOVER_MOVE_NONE : FAILOVER_MOVE_NODE_DOWN;
         if (may_be_down) {
                 (void)failover_wait_until(
                         fo, v, failover_down_ms(&v->owner->node, s->silent_ms, &fo->ms), now_ms);
@@ -352,6 +374,8 @@ void failover_step_absence(struct failover *fo, struct failover_vip *v, const st
         if (v->state == FAILOVER_STANDBY)
                 begin(fo, v, o, now_ms);
         s = assess(fo, v, o, has_failed, now_ms);
+        if (s.liveness == LIVENESS_DOWN)
+                note_node_down(fo, v, now_ms);
         v->owner->awaited = true;
         watch_candidates(fo, &s);
         is_calm = s.liveness == LIVENESS_ALIVE && s.reached;

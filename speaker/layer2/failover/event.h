@@ -126,6 +126,11 @@ struct failover_blocked_vip { /* A VIP that this node would own, but for which a
         bool first_use; /* A foreign host answers, and this node knows of no node that has owned the VIP. */
 };
 
+struct failover_pause { /* The time in which this node gets M before a takeover, because it has paused. All 0 if it never has. */
+        uint64_t since_ms; /* When it returned from the first pause of that time. */
+        uint64_t until_ms; /* Each further pause postpones this. It may have passed. */
+};
+
 struct failover_fitness_entry { /* A VIP for which this node is a candidate but is not fit. */
         struct ip ip;
         enum fitness fitness;

@@ -13,6 +13,7 @@
  * that. Each file calls only files that are listed above it:
  *
  *   peer.c        the table of peers, the failback delay, and the checks of the API server
+ *   pause.c       which nodes have paused
  *   candidates.c  what each candidate has stated about a VIP
  *   order.c       the failover order
  *   transition.c  the table of states, and the effects of a transition
@@ -159,6 +160,8 @@ struct failover_peer {
         uint64_t stale_request_ms;
         uint64_t returned_ms; /* When the peer last answered after it had been lost, or had restarted. */
         uint64_t silent_ms; /* When the first request that is still unanswered was sent; 0 if none. */
+        bool was_down; /* Its node has counted as down during that silence, and this node had a witness throughout. */
+        uint64_t paused_ms; /* When the speaker last ended such a silence within M; 0 if it never has. */
         uint64_t sent_ms; /* When the last request was sent. */
         uint64_t missed_ms; /* When memberlist last reported a missed fast ping to the mute peer. */
         bool urgent; /* Send a request now. */
@@ -350,6 +353,7 @@ struct failover {
         uint64_t failback_until_ms; /* 0 if no failback delay is running. */
         uint64_t recovered_ms; /* When this node last recovered from a fault; 0 if never. */
         uint32_t failback_delay_ms;
+        struct failover_pause pause;
 
         /* This node's connectivity. */
         struct failover_lan lans[LANS_MAX];
@@ -519,6 +523,13 @@ void failover_on_connected(struct failover *fo, uint64_t now_ms); /* Another hos
 /* Starts a check of the API server if the last one is older than @max_age_ms. Returns true if a recent check had the
  * result @reachable. */
 bool failover_poll_api(struct failover *fo, bool reachable, uint64_t max_age_ms, uint64_t now_ms);
+
+/* ---- pause.c ---- */
+/* The speaker of @p answers. Call this before its silence is forgotten. */
+void failover_pause_on_return(struct failover *fo, struct failover_peer *p, uint64_t now_ms);
+void failover_pause_on_notice(struct failover *fo, uint64_t now_ms); /* A peer states OWNERSHIP_YOU_PAUSED. */
+bool failover_pauses(
+        const struct failover *fo, uint64_t now_ms); /* True if this node states OWNERSHIP_PAUSES. */
 
 /* ---- candidates.c ---- */
 struct failover_slot *failover_slot_find(const struct failover_vip *v, const struct failover_peer *p);

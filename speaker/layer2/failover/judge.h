@@ -67,6 +67,13 @@ enum failover_liveness failover_owner_liveness(const struct failover_node_eviden
 uint64_t failover_down_ms(
         const struct failover_node_evidence *e, uint64_t silent_ms, const struct failover_timing *ms);
 
+/* ---- Rule "Paused node" ---- */
+
+/* True if this node's best witness has answered since about when the other node fell silent. @down_ms is the result of
+ * failover_down_ms() for that node. */
+bool failover_witnessed_throughout(const struct failover_lan_evidence *lan, uint64_t down_ms,
+        const struct failover_timing *ms, uint64_t now_ms);
+
 /* ---- Rule "Speaker away" ---- */
 
 struct failover_absence_evidence { /* Why the owner's speaker does not serve a VIP. */
