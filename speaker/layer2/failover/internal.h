@@ -496,6 +496,10 @@ void failover_forget_peers(struct failover *fo, uint64_t now_ms);
 void failover_peer_forget_macs(struct failover *fo, struct failover_peer *p);
 void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const uint8_t mac[static 6]);
 struct failover_peer *failover_peer_by_mac(const struct failover *fo, const uint8_t mac[static 6]);
+/* Returns the MAC address of the node's interface in the subnet of @ip, or NULL. Of several, it prefers @stated, because
+ * the node replies on that one. */
+const uint8_t *failover_mac_in_subnet(
+        const struct node_meta *m, const struct ip *ip, const uint8_t stated[static 6]);
 bool failover_peer_is_member(const struct failover *fo, const struct failover_peer *p);
 bool failover_peer_is_legacy(const struct failover_peer *p);
 /* True if @p is not NULL and uses ownership messages. */

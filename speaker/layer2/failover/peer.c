@@ -142,6 +142,22 @@ void failover_peer_add_mac(struct failover *fo, struct failover_peer *p, const u
         failover_wake_all(fo);
 }
 
+const uint8_t *failover_mac_in_subnet(
+        const struct node_meta *m, const struct ip *ip, const uint8_t stated[static 6])
+{
+        const uint8_t *found = NULL;
+
+        for (size_t i = 0; i < m->n_links; i++) {
+                const struct node_meta_link *link = &m->links[i];
+                const bool serves_subnet = link->up && node_meta_link_has(link, ip);
+                const bool is_better = serves_subnet && (!found || mac_equal(link->mac, stated));
+
+                if (is_better)
+                        found = link->mac;
+        }
+        return found;
+}
+
 bool failover_peer_is_member(const struct failover *fo, const struct failover_peer *p)
 {
         return p == fo->self || !fo->conf.use_memberlist || p->status == FAILOVER_PEER_ALIVE;
