@@ -320,6 +320,10 @@ struct failover_lan { /* The witnesses on one of this node's interfaces. */
         uint32_t token; /* Of the last request. */
         uint64_t asked_ms;
         uint64_t peer_id, peer_ms; /* failover_peer.id of the last peer that answered a request, and when. */
+        /* The pings of failover_seek_other_node(). */
+        uint64_t node_cursor; /* The next one goes to the first failover_peer.id from this value on. */
+        uint32_t node_token;
+        bool has_node; /* One has been answered. */
         struct failover_lan_evidence evidence;
 };
 #define LANS_MAX 64
@@ -596,6 +600,9 @@ const struct failover_lan_evidence *failover_lan_evidence(const struct failover 
 /* Asks the hosts on the VIP's LAN for a reply, unless they were asked within @interval_ms. */
 void failover_ask_witnesses(
         struct failover *fo, const struct failover_vip *v, uint64_t interval_ms, uint64_t now_ms);
+/* Pings one node other than the owner on the VIP's LAN, each in turn, until one has answered. */
+void failover_seek_other_node(struct failover *fo, const struct failover_vip *v);
+bool failover_lan_has_node(const struct failover *fo, unsigned lan); /* True once one has. */
 void failover_lan_on_host(
         struct failover *fo, unsigned lan, uint64_t now_ms); /* Any host has answered there. */
 void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uint32_t token, uint64_t now_ms);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sends SYNs and pings on a LAN, and records which other hosts answer there (the evidence for the rule "Witness").
- * Pure: no I/O, clock or logging. */
+/* Sends SYNs and pings on a LAN, and records which other hosts answer there: the evidence for the rule "Witness",
+ * and for the self-test. Pure: no I/O, clock or logging. */
 #include "speaker/layer2/failover/internal.h"
 
 #define WITNESS_TOKENS 16 /* Number of recent requests to witnesses whose replies count. */
@@ -69,6 +69,7 @@ static struct failover_lan *get_lan(struct failover *fo, unsigned index)
                 if (lan->asked_ms < oldest->asked_ms)
                         oldest = lan;
         *oldest = (struct failover_lan){ .index = index, .token = (uint32_t)rng_next(&fo->rng) };
+        oldest->node_token = ~oldest->token;
         return oldest;
 }
 
@@ -135,6 +136,49 @@ void failover_ask_witnesses(
         ping_candidate(fo, v, choose_candidate(fo, v, lan, now_ms), c.token);
 }
 
+/* Returns the MAC address that @p has on the VIP's LAN, or NULL if that is unknown or if @p is not to be pinged. */
+static const uint8_t *other_node_mac(
+        const struct failover *fo, const struct failover_vip *v, const struct failover_peer *p)
+{
+        const struct failover_slot *s = failover_slot_find(v, p);
+        const bool is_other_node = p != v->owner && p->status == FAILOVER_PEER_ALIVE && p->meta;
+
+        if (!is_other_node)
+                return NULL;
+        return s ? s->mac : failover_mac_in_subnet(p->meta, &failover_desired(fo, v)->ip, NOBODY_MAC);
+}
+
+void failover_seek_other_node(struct failover *fo, const struct failover_vip *v)
+{
+        struct failover_lan *lan = get_lan(fo, v->link.lan);
+        const struct failover_peer *next = NULL;
+        struct failover_route to;
+
+        if (lan->has_node)
+                return;
+        for (const struct failover_peer *p = fo->peers; p; p = p->hh.next) {
+                /* The subtraction wraps, so the search goes round. */
+                const bool comes_sooner = !next || p->id - lan->node_cursor < next->id - lan->node_cursor;
+                const bool is_next = comes_sooner && other_node_mac(fo, v, p);
+
+                if (is_next)
+                        next = p;
+        }
+        if (!next)
+                return;
+        lan->node_cursor = next->id + 1;
+        to = failover_route_to(v, other_node_mac(fo, v, next));
+        for (unsigned kind = 0; kind < PING_VIP; kind++)
+                (void)failover_send_ping(fo, next, &to, v, kind, lan->node_token);
+}
+
+bool failover_lan_has_node(const struct failover *fo, unsigned lan)
+{
+        const size_t at = find_lan(fo, lan);
+
+        return at < LANS_MAX && fo->lans[at].has_node;
+}
+
 void failover_lan_on_host(struct failover *fo, unsigned lan, uint64_t now_ms)
 {
         const size_t at = find_lan(fo, lan);
@@ -171,6 +215,7 @@ void failover_lan_on_reply(struct failover *fo, const uint8_t mac[static 6], uin
                 const bool was_witnessed =
                         is_within(failover_best_witness_ms(&lan->evidence), fo->ms.witness, now_ms);
 
+                lan->has_node |= by && token == lan->node_token;
                 if (!is_recent)
                         continue;
                 failover_lan_on_host(fo, lan->index, now_ms);

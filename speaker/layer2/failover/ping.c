@@ -215,9 +215,12 @@ static bool explore_path(struct failover *fo, struct failover_peer *p, struct fa
 {
         const bool needs_ping = p->uses_messages && path->replies.last_ms == 0;
         const bool needs_gateway = failover_lan_evidence(fo, path->to.lan)->gateway.last_ms == 0;
+        const bool has_missed_ping = needs_ping && path->sent != path->acked;
 
         if (needs_gateway)
                 failover_ask_witnesses(fo, v, fo->ms.m, now_ms);
+        if (has_missed_ping)
+                failover_seek_other_node(fo, v);
         if (needs_ping)
                 ping_with_each_kind(fo, p, path, v);
         return needs_ping || needs_gateway;
