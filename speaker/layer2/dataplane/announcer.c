@@ -217,6 +217,8 @@ int announcer_init(struct dataplane_announcer *a, const struct dataplane_conf *c
         };
 
         a->own_cache = OWN_CACHE_INIT;
+        if (conf->gossip)
+                a->own_address = conf->gossip->bind;
         a->has_rate_limit = conf->announce_rate > 0;
         (void)uv_timer_init(a->loop, &a->timer); /* Never fails. */
         return announce_new(&a->schedule, &schedule);

@@ -47,7 +47,7 @@ static uint16_t checksum(uint32_t sum, const uint8_t *p, size_t n)
 const struct ip *reach_source(const struct linktab_link *l, const struct ip *to)
 {
         const bool link_scope = ip_is_link_local(to) || ip_is_multicast(to);
-        const struct ip *first = NULL;
+        const struct ip *first = NULL, *with_subnet = NULL;
 
         for (size_t i = 0; i < l->n_addrs; i++) {
                 const struct linktab_addr *a = &l->addrs[i];
@@ -59,8 +59,10 @@ const struct ip *reach_source(const struct linktab_link *l, const struct ip *to)
                         return &a->ip;
                 if (!first)
                         first = &a->ip;
+                if (!with_subnet)
+                        with_subnet = a->subnet.len < ip_bits(to) ? &a->ip : NULL;
         }
-        return first;
+        return with_subnet ? with_subnet : first;
 }
 
 struct endpoints {

@@ -40,7 +40,8 @@ struct reach_input { /* A received frame. Fields that do not apply to its kind a
 };
 
 /* Returns the address of @l to use as the source for @to, or NULL. An address whose subnet contains @to is
- * preferred. An IPv6 source is link-local exactly if @to is link-local or multicast. */
+ * preferred, and then one with any subnet, because a /32 or /128 may be a floating IP that other nodes have too. An
+ * IPv6 source is link-local exactly if @to is link-local or multicast. */
 const struct ip *reach_source(const struct linktab_link *l, const struct ip *to);
 
 /* These build a frame from @l to @mac. They return false if reach_source() finds no address. */
