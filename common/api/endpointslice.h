@@ -44,6 +44,12 @@ static inline const struct endpointslice *endpointslice_of(const struct object *
         return (const struct endpointslice *)o;
 }
 
+/* True if an endpoint, ready or not, is on no node. A hand-written EndpointSlice names other machines in that way. */
+static inline bool endpointslice_leaves_cluster(const struct endpointslice *s)
+{
+        return s->n_nodes > 0 && s->nodes[0].node[0] == '\0'; /* The empty name sorts first. */
+}
+
 struct endpointslice_pod { /* A ready endpoint. */
         const char *node; /* "" if absent. */
         /* From targetRef. Both are "" unless it names a Pod in the namespace of the EndpointSlice, because a

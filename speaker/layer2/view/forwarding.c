@@ -50,9 +50,18 @@ static bool is_spread(const struct l2view_check_target *t)
         return !memchr(t->local_pods.percent, DESIRED_ALL_LOCAL, sizeof(t->local_pods.percent));
 }
 
+/* A machine outside the cluster gets no SYNs, because it may limit connections, as `ufw limit` does. */
+static uint16_t usable_port(const struct view_service *s)
+{
+        for (const struct view_endpointslice_ref *ref = s->endpointslices; ref; ref = ref->next)
+                if (endpointslice_leaves_cluster(ref->o))
+                        return 0;
+        return s->o->tcp_port;
+}
+
 static struct l2view_check_target target_of(const struct view_service *s, const struct candidate_list *list)
 {
-        const uint16_t port = s->o->tcp_port;
+        const uint16_t port = usable_port(s);
         bool has_hints = false;
         uint16_t digest = 0;
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from test.lab import failover, network, situations
+from test.lab import failover, lan, network, situations
 from test.lab.capture import Capture
 from test.lab.doc_commands import blocks, run_doc_command
 from test.lab.scenario import NEVER, SETTLE_S, Labs, Outcome, Scenario
@@ -144,6 +144,31 @@ class Backend:
     def wait_syns(self, s: Scenario, more: int = 1) -> None:
         wanted = self.syns() + more
         s.lab.wait_for(f"the Pod of {self.name} has received {wanted} SYNs", lambda: self.syns() >= wanted, 30)
+
+
+def test_machine_outside_the_cluster_gets_no_syn(labs: Labs) -> None:
+    """A hand-written EndpointSlice names the machine. No client connects until the end, so each SYN is a speaker's."""
+    s = labs.scenario()
+    s.start_speakers()
+    machine = lan.add_host(s)
+    capture = Capture(s.lab, machine, "eth0", f"ether dst {machine.mac} and tcp[tcpflags] == tcp-syn")
+    s.undo.callback(capture.stop)
+    s.pods = []
+    name = s.reserve()
+    s.services[name] = s.services[name][:1]
+    s.create(name)
+    s.lab.api.patch(f"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/{name}-v4", {"endpoints": [{"addresses": [machine.ip]}]})
+    s.wait_owner(s.owner)
+    for node in s.lab.nodes:
+        s.wait_rules(node)
+    time.sleep(situations.FORWARDING_SETTLE_S)
+    assert "an endpoint outside the cluster" in s.plugin("check")
+    s.power_off(s.owner)
+    s.wait_owner(s.standby)
+    time.sleep(2 * SETTLE_S)
+    assert not capture.frames()
+    s.lab.client.tcp(s.ips[0])
+    s.lab.wait_for("the capture has the client's SYN", capture.frames)
 
 
 @pytest.mark.parametrize("has_control", [True, False], ids=["beside-a-checked-service", "alone"])

@@ -197,6 +197,30 @@ TEST(tcp_port_comes_from_a_service_in_the_election, .rows = 2)
         view_script_fini(&w);
 }
 
+/* The rows have the policies Cluster and Local. */
+TEST(service_with_an_endpoint_on_no_node_has_no_tcp_port, .rows = 2)
+{
+        const char *const local = _i ? "local " : "";
+        struct desired *d;
+        static struct view_script w;
+        char line[64];
+
+        start_view(&w, true);
+        view_script_exec(&w, "slice a a n1=ready", "");
+        (void)snprintf(line, sizeof(line), "svc a 192.168.1.200 %sport=80", local);
+        (void)desired_free(published_after(&w, line));
+        view_script_put(&w, VIEW_SCRIPT_ENDPOINTSLICE,
+                "{\"metadata\":{\"name\":\"h\",\"namespace\":\"default\",\"labels\":{\"kubernetes.io/service-name\":\"a\"}},"
+                "\"endpoints\":[{\"nodeName\":\"n1\"},{\"addresses\":[\"192.168.1.9\"]}]}");
+        d = published_after(&w, "node n1");
+        ck_assert(d && d->vips[0].tcp_port == 0 && !d->vips[0].comparable);
+        (void)desired_free(d);
+        d = published_after(&w, "slice- h");
+        ck_assert(d && d->vips[0].tcp_port == 80);
+        (void)desired_free(d);
+        view_script_fini(&w);
+}
+
 TEST(candidates_carry_their_scores)
 {
         static struct view_script w;
@@ -374,7 +398,7 @@ TEST(comparable_service_is_preferred)
         }
         view_script_put(&w, VIEW_SCRIPT_ENDPOINTSLICE,
                 "{\"metadata\":{\"name\":\"h\",\"namespace\":\"default\",\"labels\":{\"kubernetes.io/service-name\":\"a\"}},"
-                "\"endpoints\":[{\"hints\":{\"forZones\":[]}}]}");
+                "\"endpoints\":[{\"nodeName\":\"n1\",\"hints\":{\"forZones\":[]}}]}");
         d = published_after(&w, "node n1");
         ck_assert(!d->vips[0].comparable);
         ck_assert_uint_eq(d->vips[0].tcp_port, 80);
