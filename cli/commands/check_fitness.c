@@ -99,6 +99,25 @@ static bool has_usable_port(const struct model_address *address)
         return false;
 }
 
+static bool leaves_cluster(const struct model_service *s)
+{
+        for (const struct model_endpoints *e = s->endpointslices; e; e = e->next)
+                if (endpointslice_leaves_cluster(e->eps))
+                        return true;
+        return false;
+}
+
+static bool gets_syns(const struct model_address *address)
+{
+        for (const struct model_claim *c = address->claims; c; c = c->next) {
+                const bool is_tested = c->service->object->tcp_port != 0 && !leaves_cluster(c->service);
+
+                if (is_tested)
+                        return true;
+        }
+        return false;
+}
+
 static bool has_never_answered(const struct model *m, const struct ip *ip)
 {
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
@@ -113,13 +132,15 @@ static bool has_never_answered(const struct model *m, const struct ip *ip)
 
 static void note_unchecked_ips(struct check_report *c)
 {
-        struct check_name_list no_tcp = { "", 0 }, unanswered = { "", 0 };
+        struct check_name_list no_tcp = { "", 0 }, outside = { "", 0 }, unanswered = { "", 0 };
         struct model *m = c->model;
         char ip[IP_TEXT_MAX];
 
         for (const struct model_address *a = m->addresses; a; a = a->hh.next) {
                 if (!has_usable_port(a))
                         add_name(m, &no_tcp, ip_format(&a->ip, ip));
+                else if (!gets_syns(a))
+                        add_name(m, &outside, ip_format(&a->ip, ip));
                 else if (has_never_answered(m, &a->ip))
                         add_name(m, &unanswered, ip_format(&a->ip, ip));
         }
@@ -131,6 +152,10 @@ static void note_unchecked_ips(struct check_report *c)
                 check_add_row(c, CHECK_NOTE, "forwarding",
                         "not checked for %s: the check needs a TCP port that is not for SSH (22, or named ssh), in a Service that the annotation metallb.io/forwarding-check does not exempt",
                         format_names(m, &no_tcp));
+        if (outside.n > 0)
+                check_add_row(c, CHECK_NOTE, "forwarding",
+                        "not checked for %s: a Service with an endpoint outside the cluster (without nodeName) gets no test connections",
+                        format_names(m, &outside));
 }
 
 static bool is_comparable(const struct model_service *s)
@@ -139,7 +164,7 @@ static bool is_comparable(const struct model_service *s)
 
         for (const struct model_endpoints *e = s->endpointslices; e; e = e->next)
                 has_hints |= e->eps->has_hints;
-        return s->any_endpoint && comparable_service(s->object, has_hints);
+        return s->any_endpoint && !leaves_cluster(s) && comparable_service(s->object, has_hints);
 }
 
 static void note_if_nothing_is_comparable(struct check_report *c)
@@ -151,7 +176,7 @@ static void note_if_nothing_is_comparable(struct check_report *c)
                         if (is_comparable(claim->service))
                                 return;
         check_add_row(c, CHECK_NOTE, "forwarding",
-                "no Service can show that a node does not forward. That needs a Service with a TCP port that is not for SSH, ready endpoints, the traffic policy Cluster, and no session affinity, source ranges, topology hints or exemption by metallb.io/forwarding-check");
+                "no Service can show that a node does not forward. That needs a Service with a TCP port that is not for SSH, ready endpoints that are all on nodes, the traffic policy Cluster, and no session affinity, source ranges, topology hints or exemption by metallb.io/forwarding-check");
 }
 
 void check_fitness(struct check_report *c)
