@@ -253,6 +253,10 @@ static void put_memberlist(struct buf *b, struct nodereport *r)
                 buf_adds(b, ",\"unbound\":");
                 put_ip(b, &r->lost_address);
         }
+        if (r->slow_since_s > 0)
+                buf_addf(b, ",\"slowsince\":%lld", (long long)r->slow_since_s);
+        if (r->slow_until_s > 0)
+                buf_addf(b, ",\"slowuntil\":%lld", (long long)r->slow_until_s);
         memset(r->state_counts, 0, sizeof(r->state_counts));
         for (size_t i = 0; i < r->n_members; i++)
                 r->state_counts[r->members[i].state]++;
@@ -379,6 +383,8 @@ static void get_memberlist(struct nodereport *r, struct arena *a, const cJSON *m
         r->joined = get_flag(memberlist, "joined");
         r->leaving = get_flag(memberlist, "leaving");
         r->failback_until_s = get_nonnegative(memberlist, "withhold");
+        r->slow_since_s = get_nonnegative(memberlist, "slowsince");
+        r->slow_until_s = get_nonnegative(memberlist, "slowuntil");
         r->no_failback = get_flag(memberlist, "nofailback");
         if (ip_parse(&r->lost_address, json_str_at(memberlist, "unbound", "")) < 0)
                 r->lost_address = (struct ip){ .family = IP_NONE };

@@ -4,9 +4,9 @@
  * object "speaker-<node>". The report is JSON with short keys in a fixed order. Pure: no I/O, clock or
  * logging.
  *
- *   {"v":6,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off","spread":"waiting|on",
+ *   {"v":7,"ver":VERSION,"cut":true,"allnodes":true,"anysubnet":true,"fwdcheck":"warn|off","spread":"waiting|on",
  *    "speakernodes":true,"bgp":{...},
- *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"unbound":IP,
+ *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"nofailback":B,"unbound":IP,"slowsince":TIME,"slowuntil":TIME,
  *            "alive":N,"suspect":N,"dead":N,"left":N,
  *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B,"awaited":B}]},
  *    "watched":[{"n":NODE,"silent":B}],
@@ -26,7 +26,8 @@
  * Version 2 adds "anysubnet" (--require-subnet=off), "fwdcheck" (--forwarding-check, unless it is "act"),
  * "nofailback", "awaited", "first", "unfit", "unchecked", "moves" and "spread"; struct nodereport describes them.
  * Version 3 adds "speakernodes" and "absent". Version 4 adds "bgp" (nodereport_bgp.h), and version 5 its keys
- * "expects", "paused", "detect" and "nodetect". Version 6 adds "unbound" and "unproven".
+ * "expects", "paused", "detect" and "nodetect". Version 6 adds "unbound" and "unproven". Version 7 adds
+ * "slowsince" and "slowuntil".
  * Every reader accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
  *
  * Only a speaker with --report-dead-nodes writes "watched". */
@@ -36,7 +37,7 @@
 #include "common/base/ip.h"
 
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
-#define NODEREPORT_FORMAT     6 /* The "v" that the encoder writes. */
+#define NODEREPORT_FORMAT     7 /* The "v" that the encoder writes. */
 #define NODEREPORT_MAX        32768 /* Maximum size of the encoded report in bytes. */
 /* With more members than this, only members that are not alive are listed. */
 #define NODEREPORT_MEMBERS_MAX 64
@@ -152,6 +153,9 @@ struct nodereport {
         bool no_failback;
         /* The address to which memberlist is bound, if the node no longer has it. Otherwise the family is IP_NONE. */
         struct ip lost_address;
+        /* Between these Unix times, the standbys wait for 5 s before they take this node's VIPs over, because it has
+         * paused. Both are 0 if it never has. */
+        int64_t slow_since_s, slow_until_s;
         size_t state_counts[NODEREPORT_N_MEMBER_STATES]; /* Number of members in each state. */
         struct nodereport_member *members;
         size_t n_members;

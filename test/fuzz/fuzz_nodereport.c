@@ -21,6 +21,7 @@ static void check_round_trip(struct nodereport *r)
         assert(first.len <= NODEREPORT_MAX);
         assert(nodereport_decode(&copy, a, buf_str(&first)) == 0);
         assert(copy.has_memberlist == r->has_memberlist && copy.failback_until_s == r->failback_until_s);
+        assert(copy.slow_since_s == r->slow_since_s && copy.slow_until_s == r->slow_until_s);
         assert(r->truncated || (copy.n_blocked == r->n_blocked && copy.n_anomalies == r->n_anomalies));
         assert(r->truncated || (copy.n_links == r->n_links && copy.n_watched == r->n_watched));
         assert(r->truncated ||

@@ -57,6 +57,7 @@ struct dataplane_node_status *node_status_snapshot(const struct node_status *ns)
         s->joined = ns->joined;
         s->leaving = ns->leaving;
         s->failback_until_ms = ns->failback_until_ms;
+        s->pause = failover_get_pause(ns->failover);
         s->blocked = copy;
         s->n_blocked = n;
         return s;

@@ -88,6 +88,7 @@ struct dataplane_node_status {
         /* End of the failback delay, during which this node takes no VIP from other nodes. In milliseconds of
          * uv_hrtime(); 0 if no delay is running, UINT64_MAX with --failback-delay=never. */
         uint64_t failback_until_ms;
+        struct failover_pause pause; /* In milliseconds of uv_hrtime(). */
         /* At most 256 VIPs that this node would own, but for which another host answers. An entry's node is
          * "" if that host is not a known speaker. */
         const struct failover_blocked_vip *blocked;

@@ -381,6 +381,28 @@ void failover_events_fini(struct failover_events *fe)
         fe->n_failed = 0;
 }
 
+/* ---- a pause of this node ---- */
+
+void failover_events_report_pause(struct failover_events *fe, const struct failover_pause *pause)
+{
+        /* The kubelet's events also have the name as the UID, so `kubectl describe node` finds them. */
+        const struct event_object node = { "v1", "Node", "", fe->node, fe->node };
+        char message[EVENT_MESSAGE_MAX];
+
+        if (pause->since_ms == fe->pause_since_ms)
+                return;
+        fe->pause_since_ms = pause->since_ms;
+        (void)snprintf(message, sizeof(message),
+                "node \"%s\" was unreachable for a moment, as during a snapshot of a virtual machine. So that the next such "
+                "pause resets no connection, its IPs now fail over only after 5 s. That ends eight days after the last "
+                "pause, or when you restart the speaker on that node",
+                fe->node);
+        log_warn("this node has paused, so its failover is slower", F_STR("reason", message),
+                F_STR("event", "nodePaused"));
+        if (fe->events)
+                events_record(fe->events, &node, EVENT_WARNING, "nodePaused", "%s", message);
+}
+
 /* ---- self-test results ---- */
 
 static bool has_ip(const struct ip *ips, size_t n, const struct ip *ip)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* failover_events - reports the decisions that the failover state machine (speaker/layer2/failover/failover.h) makes
- * on the dataplane thread. The output consists of log lines, events on the Services that use the VIP, and
- * takeover metrics. */
+ * on the dataplane thread. The output consists of log lines, events on the Services that use the VIP or
+ * on the Node, and takeover metrics. */
 #include <sys/queue.h>
 
 #include "common/eligibility/inventory.h"
@@ -35,6 +35,7 @@ struct failover_events {
         /* The VIPs that failed the self-test (speaker/layer2/failover/selftest.h) at the last report; owned. */
         struct ip *failed_ips;
         size_t n_failed;
+        uint64_t pause_since_ms; /* The failover_pause.since_ms that was last reported. */
 };
 
 void failover_events_init(
@@ -44,6 +45,8 @@ void failover_events_fini(struct failover_events *fe);
  * those that have recovered. */
 void failover_events_report_selftest(
         struct failover_events *fe, struct l2view *view, const struct selftest_failure *failures, size_t n);
+/* Reports that this node's failover has become slower, once for each value of pause->since_ms. */
+void failover_events_report_pause(struct failover_events *fe, const struct failover_pause *pause);
 /* Creates the series for these nodes with the value 0, so that Prometheus sees their first increment as an
  * increase. Does nothing in a large cluster, where that would take too many series. */
 void failover_events_add_nodes(struct failover_events *fe, char *const *nodes, size_t n);

@@ -238,6 +238,8 @@ static void update_self(struct l2report *nr, const struct dataplane_node_status 
         nr->report->no_failback = self->failback_until_ms == UINT64_MAX;
         nr->report->failback_until_s =
                 nr->report->no_failback ? 0 : wall_clock_unix_s(self->failback_until_ms);
+        nr->report->slow_since_s = wall_clock_unix_s(self->pause.since_ms);
+        nr->report->slow_until_s = wall_clock_unix_s(self->pause.until_ms);
         section_changed(nr, SECTION_SELF, TAKE(a));
         if (is_urgent)
                 node_reporter_hurry(nr->conf.reporter, FIRST_USE_DEBOUNCE_MS);

@@ -83,7 +83,7 @@ TEST(encodes_all_fields)
                 .n_links = 2 };
 
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report(a, 6));
+        ck_assert_str_eq(buf_str(&b), full_report(a, 7));
 }
 
 /* A report in format 1 decodes without loss. */
@@ -109,7 +109,7 @@ TEST(decode_and_encode_round_trip)
         ck_assert_str_eq(r.anomalies[0].node, "n2");
         ck_assert(r.links[0].up && r.links[0].n_subnets == 2 && !r.links[1].up);
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), full_report(a, 6));
+        ck_assert_str_eq(buf_str(&b), full_report(a, 7));
 }
 
 TEST(format2_keys_round_trip)
@@ -145,7 +145,7 @@ TEST(format3_keys_round_trip)
         ck_assert_int_eq(
                 nodereport_decode(&r, a, "{\"v\":3,\"speakernodes\":true,\"absent\":[\"n2\",7,\"n1\"]}"), 0);
         nodereport_encode(&b, &r);
-        ck_assert_str_eq(buf_str(&b), "{\"v\":6,\"speakernodes\":true,\"absent\":[\"n1\",\"n2\"]}");
+        ck_assert_str_eq(buf_str(&b), "{\"v\":7,\"speakernodes\":true,\"absent\":[\"n1\",\"n2\"]}");
 }
 
 TEST(format6_keys_round_trip)
@@ -160,7 +160,20 @@ TEST(format6_keys_round_trip)
                 0);
         nodereport_encode(&b, &r);
         ck_assert_str_eq(buf_str(&b),
-                "{\"v\":6,\"ring\":{\"joined\":false,\"unbound\":\"fd00::1\"},\"unproven\":[\"10.0.0.1\",\"10.0.0.2\"]}");
+                "{\"v\":7,\"ring\":{\"joined\":false,\"unbound\":\"fd00::1\"},\"unproven\":[\"10.0.0.1\",\"10.0.0.2\"]}");
+}
+
+TEST(format7_keys_round_trip)
+{
+        static const char text[] = "{\"v\":7,\"ring\":{\"joined\":true,\"slowsince\":10,\"slowuntil\":20}}";
+        CLEANUP(arena_freep) struct arena *a = arena_new(16);
+        CLEANUP(buf_fini) struct buf b = BUF_INIT;
+        struct nodereport r;
+
+        ck_assert_int_eq(nodereport_decode(&r, a, text), 0);
+        ck_assert(r.slow_since_s == 10 && r.slow_until_s == 20);
+        nodereport_encode(&b, &r);
+        ck_assert_str_eq(buf_str(&b), text);
 }
 
 static const struct {

@@ -19,7 +19,7 @@ static struct nodereport round_trip(struct arena *a, struct nodereport *r)
 TEST(all_keys_round_trip)
 {
         static const char text[] =
-                "{\"v\":6,\"bgp\":{\"mode\":\"frr\",\"starting\":true,\"nostatus\":true,\"expects\":true,\"paused\":true,\"problems\":[\"a\",\"b\"],\"sessions\":["
+                "{\"v\":7,\"bgp\":{\"mode\":\"frr\",\"starting\":true,\"nostatus\":true,\"expects\":true,\"paused\":true,\"problems\":[\"a\",\"b\"],\"sessions\":["
                 "{\"n\":\"z\",\"s\":\"Established\",\"addr\":\"eth0\",\"since\":1,\"v4\":true,\"v6\":true,\"sent\":2,\"restart\":30,\"detect\":900,\"nodetect\":true,\"bfd\":\"Up\"},"
                 "{\"n\":\"a\",\"s\":\"Down\",\"bfd\":\"Down\",\"err\":\"e\",\"warn\":\"w\"},{\"n\":\"b\",\"s\":\"Ignored\"}]}}";
         CLEANUP(arena_freep) struct arena *a = arena_new(16);

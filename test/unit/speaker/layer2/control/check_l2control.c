@@ -461,6 +461,38 @@ TEST(no_op_updates_and_restarts_report_nothing)
         fixture_fini(&r);
 }
 
+static void report_pause(struct fixture *r, uint64_t since_ms, uint64_t until_ms)
+{
+        const struct dataplane_node_status status = { .pause = { since_ms, until_ms } };
+
+        l2control_on_dataplane_event(
+                r->l2, &(struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &status });
+        fake_run_for(&r->loop, 300);
+}
+
+TEST(node_gets_one_event_when_its_failover_becomes_slower)
+{
+        const cJSON *event;
+        struct fixture r;
+
+        fixture_init(&r);
+        put_basics(&r);
+        fixture_start(&r);
+        ck_assert(fake_run_until(&r.loop, is_ready, &r));
+        report_pause(&r, 0, 0);
+        ck_assert_uint_eq(logged(&r, "nodePaused", "5 s"), 0);
+        report_pause(&r, 1000, 5000);
+        report_pause(&r, 1000, 6000);
+        ck_assert_uint_eq(logged(&r, "nodePaused", "5 s"), 1);
+        ck_assert_uint_eq(events(&r, "nodePaused"), 1);
+        event = fake_kube_at(r.api, EVENT_C, 0);
+        ck_assert_str_eq(json_str_at(event, "involvedObject.kind", ""), "Node");
+        ck_assert_str_eq(json_str_at(event, "involvedObject.name", ""), "n1");
+        report_pause(&r, 7000, 9000);
+        ck_assert_uint_eq(logged(&r, "nodePaused", "5 s"), 2);
+        fixture_fini(&r);
+}
+
 TEST(nothing_is_published_before_all_informers_sync)
 {
         CLEANUP(buf_fini) struct buf message = BUF_INIT;

@@ -186,6 +186,23 @@ TEST(conflict_has_the_time_of_a_stepped_clock, .rows = 2)
         fixture_fini(&r);
 }
 
+TEST(reports_since_and_until_when_the_failover_is_slower)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(4096);
+        const uint64_t now_ms = uv_hrtime() / 1000000;
+        const struct dataplane_node_status self = { .pause = { now_ms, now_ms + 100000 } };
+        struct nodereport got;
+        struct fixture r;
+
+        fixture_init(&r, true);
+        send_event(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
+        run_until_idle(&r);
+        ck_assert_int_eq(nodereport_decode(&got, a, r.text), 0);
+        ck_assert_int_le(llabs(got.slow_since_s - time(NULL)), 5);
+        ck_assert_int_eq(got.slow_until_s - got.slow_since_s, 100);
+        fixture_fini(&r);
+}
+
 TEST(reports_fitness_and_settings, .rows = 2)
 {
         const struct dataplane_member awaited = {
@@ -503,7 +520,7 @@ TEST(reports_without_memberlist)
         send_event(&r, (struct dataplane_event){ .type = DATAPLANE_LEFT });
         run_until_idle(&r);
         ck_assert_uint_eq(r.n_reports, 1);
-        ck_assert_str_eq(r.text, "{\"v\":6,\"ver\":\"" VERSION "\",\"allnodes\":true}");
+        ck_assert_str_eq(r.text, "{\"v\":7,\"ver\":\"" VERSION "\",\"allnodes\":true}");
         fixture_fini(&r);
 }
 
