@@ -3,6 +3,7 @@
  * Pure: no I/O, clock or logging. */
 
 #include "cli/commands/internal.h"
+#include "common/base/json.h"
 
 static const char *format_ifaces(struct model *m, const struct nodereport *r)
 {
@@ -110,6 +111,16 @@ static void print_speaker_problems(struct cli_output *out, struct model *m)
         }
 }
 
+static void print_slow_failovers(struct cli_output *out, struct model *m)
+{
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const char *text = diagnose_describe_slow_failover(m, &m->speakers[i]);
+
+                if (text)
+                        cli_print_line(out, CLI_COLOR_NONE, "%s", text);
+        }
+}
+
 static void print_alive_members(struct cli_output *out, struct model *m)
 {
         struct cli_table table = CLI_TABLE_INIT(out);
@@ -144,6 +155,18 @@ static void encode_members(struct encode_doc *d, const struct nodereport *r)
         encode_close(d, '}');
 }
 
+static void encode_slow_failover(struct encode_doc *d, const struct model *m, const struct model_speaker *s)
+{
+        char text[32];
+
+        if (!diagnose_fails_over_slowly(m, s))
+                return;
+        encode_open(d, "slowFailover", '{');
+        encode_string(d, "since", json_time_format(s->report->slow_since_s, text));
+        encode_string(d, "until", json_time_format(s->report->slow_until_s, text));
+        encode_close(d, '}');
+}
+
 void cli_encode_speakers(struct encode_doc *d, struct model *m)
 {
         encode_open(d, "speakers", '[');
@@ -158,6 +181,7 @@ void cli_encode_speakers(struct encode_doc *d, struct model *m)
                 encode_string(d, "version", version_of(x));
                 encode_string(d, "bgpMode", x->report ? x->report->bgp.mode : NULL);
                 encode_members(d, x->report);
+                encode_slow_failover(d, m, x);
                 encode_open(d, "links", '[');
                 for (size_t k = 0; x->report && k < x->report->n_links; k++) {
                         const struct nodereport_link *l = &x->report->links[k];
@@ -215,5 +239,6 @@ int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
         cli_table_print(&table, 0);
         print_alive_members(out, m);
         print_speaker_problems(out, m);
+        print_slow_failovers(out, m);
         return 0;
 }

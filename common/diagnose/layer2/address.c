@@ -116,6 +116,7 @@ static void add_notes(struct diagnose_context *ctx, const struct diagnose_addres
         /* The notes about nodes are about the whole Service, so only its first IP adds them. */
         ctx->claim = NULL;
         l2_note_unusable_nodes(ctx, a);
+        l2_note_slow_failover(ctx, a);
         ctx->claim = a->claim;
 }
 

@@ -42,6 +42,11 @@ const char *l2_describe_fault(struct model *m, const struct diagnose_address_res
 /* Returns the advice for a fault from l2_describe_fault(). */
 const char *l2_fix_fault(struct model *m, const struct diagnose_address_result *a, size_t node);
 
+/* ---- slow_failover.c ---- */
+
+/* Adds a note if the owner of the IP, or its elected node, has paused. */
+void l2_note_slow_failover(struct diagnose_context *ctx, const struct diagnose_address_result *a);
+
 /* ---- members.c ---- */
 
 /* Names the speakers that run but are cut off from the memberlist cluster, or returns NULL. */

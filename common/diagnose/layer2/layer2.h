@@ -38,6 +38,11 @@ const char *diagnose_fitness_name(
 const char *diagnose_describe_selftest(
         struct model *m, const struct model_speaker *s, const struct nodereport_address *failure);
 
+/* Returns true if the standbys wait for 5 s before they take over from the node of @s, because it has paused. */
+bool diagnose_fails_over_slowly(const struct model *m, const struct model_speaker *s);
+/* Says since when they do and what ends it, or returns NULL if they do not. The string is allocated in m->arena. */
+const char *diagnose_describe_slow_failover(struct model *m, const struct model_speaker *s);
+
 /* Returns true if the report entry @x shows that a host that is not a node uses the IP. */
 bool diagnose_is_ip_conflict(const struct model *m, const struct nodereport_address *x);
 /* Returns true if the self-test failure @x must be ignored, because @s is isolated and therefore does not
