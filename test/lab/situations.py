@@ -24,6 +24,7 @@ NOT_FORWARDING_S = 9  # an owner that does not forward loses its IPs within this
 OFF_LAN_S = 3  # the same for an owner that has left the IPs' LAN
 FORWARDING_WINDOW_S = NOT_FORWARDING_S + 2.5
 GOSSIP_PORT = 7946
+FREEZE_S = 2
 
 # ---- the owner keeps serving ----
 
@@ -75,6 +76,40 @@ def short_link_loss(labs: Labs) -> Outcome:
     s = labs.scenario()
     s.serve()
     return s.measure(lambda: lan.interrupt(s, s.owner, (0.5, 0)), 2, patience=3)
+
+
+def freeze(s: Scenario, node: Node, seconds: float = FREEZE_S) -> None:
+    """Stops the node as a hypervisor does for a snapshot: neither its speaker nor its kernel answers, and the carrier stays up."""
+    speaker = s.lab.speakers[node.name]
+    speaker.pause()
+    try:
+        lan.interrupt(s, node, (seconds, 0))
+    finally:
+        speaker.resume()
+
+
+def first_pause(s: Scenario) -> Outcome:
+    """The owner freezes, loses its IPs, and gets them back."""
+    def pause() -> None:
+        freeze(s, s.owner)
+        s.wait_owner(s.owner)
+    outcome = s.measure(pause, SETTLE_S)
+    s.standby.exec("conntrack", "-F")  # the entries of moved connections would block their source ports
+    return outcome
+
+
+def second_pause(labs: Labs, seconds: float = FREEZE_S) -> Outcome:
+    s = labs.scenario()
+    s.serve()
+    first_pause(s)
+    return s.measure(lambda: freeze(s, s.owner, seconds), 3, patience=5)
+
+
+def power_loss_after_pause(labs: Labs) -> Outcome:
+    s = labs.scenario()
+    s.serve()
+    first_pause(s)
+    return s.measure(lambda: s.power_off(s.owner), METALLB_DETECTION_S + 1.5)
 
 
 def standby_cut_off(labs: Labs) -> Outcome:
