@@ -94,6 +94,8 @@ SITUATIONS = [
     *(Situation(f"speaker crashes and is down for {s} s", partial(situations.speaker_restart, down=s)) for s in (2, 10)),
     *(Situation(f"speaker paused for {s:g} s", partial(situations.speaker_pause, seconds=s)) for s in (0.6, 4)),
     Situation("owner's link drops everything for 0.5 s", situations.short_link_loss, None),
+    Situation("owner freezes for 2 s a second time", situations.second_pause, None),
+    Move("power loss of a node that has paused", situations.power_loss_after_pause, 6000),
     Situation("standby cut off repeatedly", situations.standby_cut_off),
     *(SlowLink(f"owner's link delayed by {ms} ms", partial(situations.slow_link, delay=ms / 1000), None) for ms in (150, 300)),
     Situation("node rebooted without kube-proxy", situations.reboot_without_kube_proxy),
