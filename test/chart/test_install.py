@@ -18,7 +18,6 @@ import yaml
 
 from test.chart import nulls, upstream
 from test.chart.chart import CHART, CHART_TESTS, FORCE_CONFLICTS, IS_HELM_4, ROOT, Objects, helm_in, nested, objects, render, umbrella
-from test.lab import history
 from test.lab.api import METALLB
 from test.lab.doc_commands import commands
 from test.lab.lab import Lab
@@ -280,30 +279,6 @@ def test_reuse_values_after_a_null_for_keep_without_the_crds(lab: Lab) -> None:
     for _ in range(2):
         helm(lab, "upgrade", *release, "--reuse-values")
     assert not lab.api.items(CRDS)
-
-
-def test_upgrade_step_for_an_unindented_label(lab: Lab, tmp_path: Path) -> None:
-    """Follows "From 1.5.6" in docs/upgrade.md."""
-    def values(**selector: Any) -> list[str]:
-        (tmp_path / "values.yaml").write_text(json.dumps({
-            "controller": {"webhookMode": "disabled"}, "l2Advertisements": [{"name": "a", "nodeSelectors": [selector]}]}))
-        return ["-f", str(tmp_path / "values.yaml")]
-
-    def stored() -> list[dict[str, Any]]:
-        return lab.api.get(f"{METALLB}/namespaces/metallb-system/l2advertisements/a")["spec"]["nodeSelectors"]
-
-    namespace(lab, "metallb-system")
-    old, new = (["metallb", str(chart), "-n", "metallb-system"]
-                for chart in (history.extract(history.RELEASE, tmp_path / "old", "charts/metallb") / "charts/metallb", CHART))
-    helm(lab, "install", *old, "--set", "controller.webhookMode=disabled")
-    refusal = 'l2Advertisements[0].nodeSelectors[0]: unknown key "role"'
-    if not IS_HELM_4:  # the API server refuses the key in Helm 4's server-side apply
-        helm(lab, "upgrade", *old, *values(matchLabels=None, role="edge"))
-        assert stored() == [{}]
-        assert refusal in helm(lab, "upgrade", *new, "--reuse-values", check=False)
-    assert refusal in helm(lab, "upgrade", *new, *values(matchLabels=None, role="edge"), check=False)
-    helm(lab, "upgrade", *new, "--reuse-values", *values(matchLabels={"role": "edge"}))
-    assert stored() == [{"matchLabels": {"role": "edge"}}]
 
 
 def take_over_from_manifests(lab: Lab) -> list[str]:

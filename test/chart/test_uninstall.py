@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows "Uninstall" in docs/install.md, and its step in docs/upgrade.md. Only the command for that purpose deletes the CRDs, and after a
-reinstallation every Service has its IP."""
+"""Follows "Uninstall" in docs/install.md. Only the command for that purpose deletes the CRDs, and after a reinstallation every Service has
+its IP."""
 from __future__ import annotations
 
 import json
@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from test.chart import test_install
-from test.chart.chart import CHART, ROOT, objects
+from test.chart import test_install, upstream
+from test.chart.chart import CHART, ROOT, objects, render
 from test.chart.test_install import CRDS, assert_samples_exist, create_samples, helm, namespace, remove_webhooks
 from test.lab import history
 from test.lab.api import METALLB
-from test.lab.doc_commands import blocks, run_doc_command
+from test.lab.doc_commands import blocks, run_doc_command, section
 from test.lab.lab import NAMESPACE, Lab
 
 shared, lab = test_install.shared, test_install.lab
@@ -59,7 +59,7 @@ def install(lab: Lab, chart: Path = CHART, *args: str) -> None:
 @pytest.fixture(scope="module")
 def old_chart(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The last chart that has the value crds.keep."""
-    return history.extract(history.RELEASE, tmp_path_factory.mktemp("old"), "charts/metallb") / "charts/metallb"
+    return history.extract(history.WITH_CRDS_KEEP, tmp_path_factory.mktemp("old"), "charts/metallb") / "charts/metallb"
 
 
 def test_helm_uninstall_keeps_the_configuration(lab: Lab) -> None:
@@ -120,8 +120,11 @@ def test_stored_null_for_keep_renders_without_the_crds(lab: Lab, old_chart: Path
     assert not lab.api.items(CRDS)
 
 
-def test_upgrade_step_for_turning_the_crds_off(lab: Lab, old_chart: Path) -> None:
-    install(lab, old_chart)
+def test_turning_the_crds_off_after_a_migration(lab: Lab, tmp_path: Path) -> None:
+    assert "first upgrade without it" in " ".join(section("migrate-by-hand.md", "Migrating by hand").split())
+    namespace(lab, NAMESPACE)
+    helm(lab, "install", "metallb", str(upstream.chart(render(), lab.ca, tmp_path / "old")), *WHERE)
+    create_samples(lab, NAMESPACE)
     helm(lab, "upgrade", *RELEASE, "--reuse-values")
     helm(lab, "upgrade", *RELEASE, "--reuse-values", "--set", "crds.enabled=false")
     assert_configuration_is_kept(lab)

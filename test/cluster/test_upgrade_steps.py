@@ -67,22 +67,14 @@ def provide_images(cluster: Cluster) -> None:
                         *(f"docker.io/{repository}/{program}:v{VERSION}" for repository in ("metallb-c", REPOSITORY)))
 
 
-def test_from_1_5_6(release: Path, cluster: Cluster, routers: list[Router]) -> None:  # noqa: F811
-    steps, ip = UpgradeSteps("From 1.5.6"), install_with_bgp(cluster, release, routers)
+def test_from_1_6_0(release: Path, cluster: Cluster, routers: list[Router]) -> None:  # noqa: F811
+    steps, ip = UpgradeSteps("From 1.6.0"), install_with_bgp(cluster, release, routers)
     provide_images(cluster)
 
     with clients_behind(routers, ip), Reader(cluster, "upgrade.md", "With Helm and published images") as reader:
-        steps.step("`crds.keep` is ignored")
-        reader.type("helm upgrade", "--reuse-values --set crds.keep=false")
+        reader.type("helm upgrade", "--reuse-values")
         wait_rollout(cluster)
-        assert "keep" in cluster.kubectl("get", "crd/ipaddresspools.metallb.io", "-o", "jsonpath={.metadata.annotations}")
         reader.type("helm rollback")
         wait_rollout(cluster)
     assert cluster.addresses("web") == [ip]
-    steps.leave_to("chart/test_uninstall.py::test_one_more_command_deletes_the_configuration", "command that deletes the CRDs")
-    steps.leave_to("chart/test_uninstall.py::test_reinstallation_in_another_namespace", "`--take-ownership`")
-    steps.leave_to("chart/test_uninstall.py::test_upgrade_step_for_turning_the_crds_off", "`crds.enabled=false`")
-    steps.leave_to("chart/test_install.py::test_upgrade_step_for_an_unindented_label", "an unknown key")
-    steps.leave_to("e2e/docs/test_monitored_states.py::test_ip_that_no_bgp_session_carries_is_not_announced",
-                   "`metallb_speaker_announced`")
     assert not steps.left

@@ -20,7 +20,7 @@ BACKUP = ("operate.md", "Backup and restore")
 RESTORE = ("operate.md", "Restore in a new cluster")
 LACKING = ("operate.md", "A Service lacks its old IP")
 OTHER_TOOLS = ("operate.md", "Restore with other tools")
-# The backup in the manual of 1.5.6.
+# The backup of earlier manuals, which takes the IPs from the annotation.
 RELEASED_SAVE = """\
 kubectl get ipaddresspools.metallb.io,l2advertisements.metallb.io,bgppeers.metallb.io,bgpadvertisements.metallb.io,\
 bfdprofiles.metallb.io,communities.metallb.io -n metallb-system -o yaml > backup.yaml &&
@@ -183,7 +183,7 @@ def configuration(lab: Lab) -> dict:
 
 @pytest.fixture(scope="module")
 def backups() -> dict[str, Backup]:
-    """The backup that each reader makes of the old cluster, and the one of 1.5.6."""
+    """The backup that each reader makes of the old cluster, and the one of an earlier manual."""
     assert (tools_dir() / "oldest/kubectl").exists(), "run `test/deps --all`"
     made = {}
     with cluster() as old:
@@ -197,7 +197,7 @@ def backups() -> dict[str, Backup]:
         found = services(old)
         assert found["default", "dns"][0] == found["default", "mail"][0] and len(found["shop", "web"][0]) == 2
         assert found["legacy", "ftp"][0] == found["legacy", "ssh"][0] and len(found["legacy", "both"][0]) == 2
-        for name, block, reader in [*((name, SAVE, reader) for name, reader in READERS.items()), ("1.5.6", RELEASED_SAVE, {})]:
+        for name, block, reader in [*((name, SAVE, reader) for name, reader in READERS.items()), ("released", RELEASED_SAVE, {})]:
             paste(old, block, **reader)
             made[name] = Backup({file: (old.dir / file).read_text() for file in FILES}, found, configuration(old))
             for file in FILES:
@@ -291,7 +291,7 @@ def test_step_2_does_no_harm_if_the_pools_arrive_first(backups: dict[str, Backup
 
 def test_the_last_step_restores_late_services_from_a_released_backup(backups: dict[str, Backup]) -> None:
     """Two of the late Services are dual-stack. The manifests of the other two lack the sharing key, which only the backup has."""
-    backup = backups["1.5.6"]
+    backup = backups["released"]
     late = [app for app in EVERY_APPLICATION if app.key in (("shop", "web"), ("default", "mail"), ("legacy", "both"), ("legacy", "ssh"))]
     late = [app._replace(fields={**app.fields, "annotations": {}}) for app in reversed(late)]
     with new_cluster(backup) as new:

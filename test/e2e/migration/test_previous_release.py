@@ -27,7 +27,7 @@ from test.lab.scenario_checks import assert_move_reported, assert_moved_once, as
 
 pytest_plugins = ["test.lab.scenario_checks"]
 RECORD = "metallb.io/assigned-ips"
-WITH_CHART = [*history.EARLIER_FORMATS[1:], history.RELEASE]
+WITH_CHART = [*history.EARLIER_FORMATS[1:], history.WITH_CRDS_KEEP, history.RELEASE]
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
 PLAIN = ["--metrics-plain-http"]
 SHARED = {"metallb.io/allow-shared-ip": "key", "metallb.io/loadBalancerIPs": "10.4.15.7"}
@@ -64,9 +64,8 @@ def test_no_flag_or_environment_variable_was_removed(release: Path, program: str
 
 
 def test_no_make_target_was_removed(release: Path) -> None:
-    """The release has `boards` only as an old name, which is not in its manual."""
     then, now = (set(re.findall(r"^([a-z-]+):(?!=)", (tree / "Makefile").read_text(), re.M)) for tree in (release, ROOT))
-    assert len(then) > 10 and then - now == {"boards"}
+    assert len(then) > 10 and then - now == set()
 
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
