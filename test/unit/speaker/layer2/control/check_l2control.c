@@ -1015,7 +1015,7 @@ TEST(deleted_speaker_pod_counts_until_the_delay_ends)
                 .alive = true,
                 .self = true,
                 .meta = meta,
-                .n_meta = node_meta_encode(meta, &(struct node_meta){ .spreads_over_speakers = true }) };
+                .n_meta = node_meta_encode(meta, &(struct node_meta){ .spread = NODE_META_SPREAD_OFF }) };
         struct fixture r;
 
         fixture_init(&r);
