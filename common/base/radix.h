@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* radix - parses an integer as Go and YAML 1.1 write it. Pure: no I/O, clock or logging. */
-#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/base.h"
 
@@ -28,11 +28,14 @@ static inline bool radix_parse(double *ret, const char *text)
 {
         const char *digits = text + (*text == '-' || *text == '+');
         const unsigned base = radix_take_prefix(&digits);
+        /* strtoull() alone would also accept spaces, a second sign and a second prefix. */
+        const size_t n = strspn(digits, base == 16 ? "0123456789abcdefABCDEF" : "0123456789");
+        const bool has_only_digits = n > 0 && digits[n] == '\0';
         char *end;
 
         errno = 0;
         *ret = (double)strtoull(digits, &end, (int)base);
         if (*text == '-')
                 *ret = 0 - *ret; /* Unlike a negation, this gives no negative zero. */
-        return isxdigit((unsigned char)*digits) && *end == '\0' && errno == 0;
+        return has_only_digits && *end == '\0' && errno == 0;
 }

@@ -135,6 +135,7 @@ static const struct {
         { { "--port=x" }, NULL, "invalid value \"x\" for flag -port: not an integer" },
         { { "--port=1 " }, NULL, "invalid value \"1 \" for flag -port: not an integer" },
         { { "--port=0x" }, NULL, "invalid value \"0x\" for flag -port: not an integer" },
+        { { "--port=0x0x10" }, NULL, "invalid value \"0x0x10\" for flag -port: not an integer" },
         { { "--port=08" }, NULL, "invalid value \"08\" for flag -port: not an integer" },
         { { "--port=-" }, NULL, "invalid value \"-\" for flag -port: not an integer" },
         { { "--port=-1" }, NULL, "invalid value \"-1\" for flag -port: must be 0 to 65535" },

@@ -135,6 +135,10 @@ static const struct {
         { "00", "0" },
         { "0x", NULL },
         { "0xg", NULL },
+        { "0x0x10", NULL }, /* strtoull() would skip the second prefix. */
+        { "-0X0X10", NULL },
+        { "0b0b1", NULL },
+        { "0b12", NULL },
         { "0b2", NULL },
         { "0o8", NULL },
         { "1.5", "1.5" },
