@@ -10,6 +10,10 @@
 
 #define ECDSA_AES128 "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
 #define RSA_AES256   "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
+#define NO_CIPHER    "TLS_ECDHE_ECDSA_WITH_NULL_SHA"
+/* A server would need a pre-shared key, or Diffie-Hellman parameters. The last one has no authentication. */
+#define UNUSABLE \
+        "TLS_PSK_WITH_AES_128_GCM_SHA256,TLS_DHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDH_anon_WITH_AES_128_CBC_SHA"
 
 static const struct {
         const char *min, *ciphers, *curves;
@@ -30,6 +34,11 @@ static const struct {
         { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," ECDSA_AES128 ",TLS_RSA_WITH_3DES_EDE_CBC_SHA", "",
                 TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256", NULL,
                 "TLS_RSA_WITH_RC4_128_SHA,TLS_RSA_WITH_3DES_EDE_CBC_SHA" },
+        { "VersionTLS12", NO_CIPHER "," ECDSA_AES128, "", TLS1_2_VERSION, "ECDHE-ECDSA-AES128-GCM-SHA256",
+                NULL, NO_CIPHER },
+        { "VersionTLS12", NO_CIPHER ",TLS_AES_128_GCM_SHA256", "", TLS1_3_VERSION, NULL, NULL, NO_CIPHER },
+        { "VersionTLS12", "TLS_RSA_WITH_AES_128_GCM_SHA256", "", TLS1_2_VERSION, "AES128-GCM-SHA256", NULL,
+                NULL },
         { "", "", "29,23", TLS1_3_VERSION, NULL, "x25519:secp256r1", NULL },
         { "", "", "25, 24", TLS1_3_VERSION, NULL, "secp521r1:secp384r1", NULL },
         { "", "", "30", TLS1_3_VERSION, NULL, "x448", NULL },
@@ -84,6 +93,8 @@ static const struct {
                 "cipher suite \"\" is unknown; use IANA names in --tls-cipher-suites" },
         { "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA", "",
                 "none of these cipher suites is available: TLS_RSA_WITH_RC4_128_SHA" },
+        { "VersionTLS12", NO_CIPHER, "", "none of these cipher suites is available: " NO_CIPHER },
+        { "VersionTLS12", UNUSABLE, "", "none of these cipher suites is available: " UNUSABLE },
         { "", "", "X25519", "curve \"X25519\" is not a number from 1 to 65535" },
         { "", "", "0", "curve \"0\" is not a number from 1 to 65535" },
         { "", "", "-1", "curve \"-1\" is not a number from 1 to 65535" },
