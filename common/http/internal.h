@@ -96,7 +96,7 @@ struct http_server {
         struct tlsctx_stamp stamp; /* Identifies the version of the certificate files in use. */
         SSL_CTX *tls; /* NULL until a usable certificate has been loaded. */
         int64_t not_before, not_after; /* Validity period of the certificate in use, as Unix times. */
-        struct err tls_error; /* Why the certificate files cannot be used; "" if the files are in use. */
+        struct buf tls_error; /* Why the certificate files cannot be used; empty if the files are in use. */
         const char *name;
         bool logged_expired;
         bool checking; /* A worker thread is checking the certificate files. */

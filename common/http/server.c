@@ -33,7 +33,7 @@ struct http_server_cert_check { /* One check of the certificate files, run on a 
         bool changed;
         SSL_CTX *tls;
         int r;
-        struct err err;
+        struct buf error; /* The message if r is negative. */
 };
 
 /* ---- Listening socket ---- */
@@ -203,7 +203,7 @@ static void check_cert_files(uv_work_t *w)
                 return;
         check->stamp = stamp;
         check->changed = true;
-        check->r = tlsctx_new(&check->tls, check->config, &check->err);
+        check->r = tlsctx_new(&check->tls, check->config, &(struct err){ .whole = &check->error });
 }
 
 /* Installs the certificate that @check has loaded, or reports why the files cannot be used. */
@@ -212,7 +212,7 @@ static void apply_cert_check(struct http_server *s, struct http_server_cert_chec
         const char *listener = s->name ? s->name : "";
 
         if (!check->changed) {
-                s->tls_error.text[0] = '\0'; /* The files match the certificate in use again. */
+                buf_reset(&s->tls_error); /* The files match the certificate in use again. */
                 return;
         }
         if (check->r == 0) {
@@ -220,13 +220,14 @@ static void apply_cert_check(struct http_server *s, struct http_server_cert_chec
                 log_info("certificate loaded", F_STR("listener", listener));
                 return;
         }
-        s->tls_error = check->err;
+        buf_reset(&s->tls_error);
+        buf_adds(&s->tls_error, buf_str(&check->error));
         if (!s->tls && check->r == -ENOENT)
                 return; /* Files that do not exist yet were already logged at startup. */
         series_add(s->m_read_errors, 1);
         if (log_limit_ok(&s->read_errors, uv_now(s->loop), 60000, NULL))
                 log_warn("cannot load the certificate, retrying", F_STR("listener", listener),
-                        F_STR("error", check->err.text));
+                        F_STR("error", buf_str(&check->error)));
 }
 
 static void on_cert_checked(uv_work_t *w, int status)
@@ -245,6 +246,7 @@ static void on_cert_checked(uv_work_t *w, int status)
         if (!s->closer.closing)
                 arm_timer(s);
         SSL_CTX_free(check->tls);
+        buf_fini(&check->error);
         tlsctx_config_unref(check->config);
         free(check);
         closer_unref(&s->closer);
@@ -302,6 +304,7 @@ static struct http_server *http_server_free(struct http_server *s)
                 (void)close(s->fd);
         SSL_CTX_free(s->tls);
         tlsctx_config_unref(s->tls_config);
+        buf_fini(&s->tls_error);
         free(s);
         return NULL;
 }

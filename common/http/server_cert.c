@@ -15,7 +15,7 @@ enum http_server_cert_state http_server_cert_state(const struct http_server *s, 
         if (!s->tls_config)
                 return HTTP_SERVER_CERT_GOOD;
         if (!s->tls) {
-                buf_addf(reason, "%s certificate: %s", name, s->tls_error.text);
+                buf_addf(reason, "%s certificate: %s", name, s->tls_error.p);
                 return HTTP_SERVER_CERT_NONE;
         }
         if (now > s->not_after || now < s->not_before) {
@@ -24,10 +24,10 @@ enum http_server_cert_state http_server_cert_state(const struct http_server *s, 
                                            : "it is not valid yet; check the system clock");
                 return HTTP_SERVER_CERT_EXPIRED;
         }
-        if (s->tls_error.text[0]) {
+        if (s->tls_error.len > 0) {
                 buf_addf(reason,
                         "%s certificate: the files contain a new certificate that cannot be used: %s", name,
-                        s->tls_error.text);
+                        s->tls_error.p);
                 return HTTP_SERVER_CERT_STALE;
         }
         return HTTP_SERVER_CERT_GOOD;
@@ -50,7 +50,7 @@ void http_server_install_tls(struct http_server *s, SSL_CTX *tls, const struct t
         SSL_CTX_free(s->tls);
         s->tls = tls;
         s->stamp = *stamp;
-        s->tls_error.text[0] = '\0';
+        buf_reset(&s->tls_error);
         s->logged_expired = false;
         tlsctx_validity(tls, &s->not_before, &s->not_after);
         series_add(s->m_reads, 1);
@@ -59,27 +59,27 @@ void http_server_install_tls(struct http_server *s, SSL_CTX *tls, const struct t
 
 int http_server_load_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e)
 {
-        struct err *reason = &s->tls_error;
+        struct err reason = { .whole = &s->tls_error };
         SSL_CTX *ctx;
         int r;
 
         s->tls_config = tlsctx_config_new(tls);
         tlsctx_config_stamp(s->tls_config, &s->stamp);
-        r = tlsctx_new(&ctx, s->tls_config, reason);
+        r = tlsctx_new(&ctx, s->tls_config, &reason);
         if (r == 0) {
                 http_server_install_tls(s, ctx, &s->stamp);
                 return 0;
         }
         if (!tlsctx_config_has_files(s->tls_config) || r == -EINVAL)
-                return err_set(e, r, "%s", reason->text);
+                return err_set(e, r, "%s", err_message(&reason));
         /* Missing or invalid files are not fatal. The files may appear or be fixed later, and a speaker must
          * be able to announce in the meantime. */
         if (r == -ENOENT)
                 log_warn("the certificate files do not exist yet; rejecting connections until they do",
-                        F_STR("listener", s->name ? s->name : ""), F_STR("error", reason->text));
+                        F_STR("listener", s->name ? s->name : ""), F_STR("error", err_message(&reason)));
         else
                 log_warn("the certificate is invalid; rejecting connections until it is replaced",
-                        F_STR("listener", s->name ? s->name : ""), F_STR("error", reason->text));
+                        F_STR("listener", s->name ? s->name : ""), F_STR("error", err_message(&reason)));
         if (r != -ENOENT)
                 series_add(s->m_read_errors, 1);
         /* Set the stamp (the files' inode, size and modification time) to a value that matches neither

@@ -222,16 +222,19 @@ static bool cert_error_matches(void *ctx)
 
 /* The error message must describe the current state of the files, after any number of checks and any earlier
  * error. */
-TEST(reports_why_certificate_is_missing)
+TEST(reports_why_certificate_is_missing, .rows = 2)
 {
-        char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
+        char dir[] = "/tmp/check-serve-XXXXXX", cert[2 * ERR_TEXT_MAX], key[2 * ERR_TEXT_MAX],
+             slashes[ERR_TEXT_MAX] = "/";
         struct http_server_tls tls = { .cert_file = cert, .key_file = key };
         struct expected_cert_error expected = { .want = "No such file" };
         struct http_handler h;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
-        (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
-        (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
+        memset(slashes, '/',
+                (size_t)_i * (sizeof(slashes) - 1)); /* The reason follows the path, however long that is. */
+        (void)snprintf(cert, sizeof(cert), "%s%stls.crt", dir, slashes);
+        (void)snprintf(key, sizeof(key), "%s%stls.key", dir, slashes);
         http_handler_start(&h, (struct http_server_conf){ .tls = &tls });
         expected.s = h.s;
         ck_assert(cert_error_matches(&expected));
