@@ -23,9 +23,9 @@ static int parse_entry(cJSON **ret, const struct tar_entry *entry, struct err *e
         int r = entry->len > BUG_REPORT_LIST_MAX ? ERR_TOO_BIG : json_parse(ret, entry->data, entry->len);
 
         if (r == ERR_TOO_BIG)
-                return err_set(e, r, "%.100s is larger than %zu MiB or is nested too deeply", entry->path,
+                return err_set(e, r, "%s is larger than %zu MiB or is nested too deeply", entry->path,
                         BUG_REPORT_LIST_MAX >> 20);
-        return r == ERR_MALFORMED ? err_set(e, r, "%.100s is not valid JSON", entry->path) : r;
+        return r == ERR_MALFORMED ? err_set(e, r, "%s is not valid JSON", entry->path) : r;
 }
 
 static void mark_missing(struct snapshot *s, const cJSON *missing)

@@ -557,4 +557,23 @@ TEST(bad_archives_are_rejected, .rows = ARRAY_LEN(bad_archives))
         snapshot_fini(&s);
 }
 
+TEST(bad_entry_is_named_in_full, .rows = 2)
+{
+        CLEANUP(buf_fini)
+        struct buf archive = BUF_INIT, dir = BUF_INIT, content = BUF_INIT, message = BUF_INIT,
+                   want = BUF_INIT;
+        struct snapshot s = SNAPSHOT_INIT;
+        struct err e = { .whole = &message };
+
+        buf_addf(&dir, "%0120d/" BUG_REPORT_DIR, 0);
+        for (int depth = 0; depth <= 5000 * _i; depth++)
+                buf_addc(&content, '[');
+        tar_add(&archive, dir.p, "objects/nodes.json", content.p, content.len, 0);
+        tar_end(&archive);
+        ck_assert_int_lt(bug_report_read(&s, archive.p, archive.len, &e), 0);
+        buf_addf(&want, "%s/objects/nodes.json is %s", dir.p, _i ? "larger than" : "not valid JSON");
+        ck_assert_msg(strstr(err_message(&e), want.p), "%s", err_message(&e));
+        snapshot_fini(&s);
+}
+
 UNIT_MAIN();
