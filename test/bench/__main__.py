@@ -2,7 +2,7 @@
 """`make bench`: runs the benchmarks named as arguments (default: all) and prints one table.
 
 Each row is a ratio or a size, with its goal. Absolute times depend on the machine, so ratios are taken within one run. Exits with 1 if a
-goal is missed, unless missed.py lists that row and the result is within the margin."""
+goal is missed, unless the result is within that row's limit in missed.py."""
 from __future__ import annotations
 
 import argparse

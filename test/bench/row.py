@@ -7,8 +7,6 @@ from dataclasses import dataclass
 from test.bench import missed
 
 MEMORY_TRIM_S = 40  # three checks of an idle process by common/runtime/memtrim.h, plus a margin
-# The factors by which a row that misses its goal may exceed its known result. Times vary far more than memory and ratios.
-STEADY_MARGIN, TIME_MARGIN = 1.1, 1.5
 
 
 @dataclass(frozen=True)
@@ -25,8 +23,7 @@ class Row:
 
     @property
     def fails(self) -> bool:
-        margin = STEADY_MARGIN if self.unit in (" MiB", "x") else TIME_MARGIN
-        return not self.met and self.value > margin * missed.RESULTS.get(self.what.lower(), 0)
+        return not self.met and self.value > missed.LIMITS.get(self.unit, {}).get(self.what.lower(), 0)
 
     @property
     def verdict(self) -> str:

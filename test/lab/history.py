@@ -15,6 +15,10 @@ FIRST_MIGRATION = "7ac14e9d"
 WITH_CRDS_KEEP = "1a7b466b"  # `helm upgrade --reuse-values` carries the value crds.keep of this chart into every later release
 
 
+def has(commit: str) -> bool:
+    return subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=ROOT, capture_output=True).returncode == 0
+
+
 def extract(commit: str, directory: Path, *paths: str) -> Path:
     """Writes the commit's files below `paths`, or all of them, to the directory, and returns that."""
     directory.mkdir(exist_ok=True)

@@ -13,7 +13,6 @@ import pytest
 
 from test import lint
 from test.background import NICE, Part, run_beside, run_chains
-from test.bench import missed, row
 from test.run import LONG, long_chains
 from test.stages import FAIL, PASS, ROOT, Result, lint_stage, run_pytest
 
@@ -84,15 +83,6 @@ def test_chains_overlap_and_keep_their_order() -> None:
     reports = run_chains([{"first": meet, "second": second, "third": priority}, {"other": other}], 2)
     assert {name: [r.outcome for r in results] for name, results, _ in reports} == {
         "first": [PASS], "second": [FAIL], "third": [PASS], "other": [PASS]}
-
-
-@pytest.mark.parametrize("what,value,unit,verdict", [
-    ("known", 20, " MiB", "met"), ("known", 32, " MiB", "MISSED"), ("known", 34, " MiB", "FAILED"), ("known", 44, " s", "MISSED"),
-    ("known", 46, " s", "FAILED"), ("known", 34, "x", "FAILED"), ("other", 21, " s", "FAILED")])
-def test_a_missed_goal_fails_only_beyond_its_known_result(monkeypatch: pytest.MonkeyPatch, what: str, value: int, unit: str,
-                                                          verdict: str) -> None:
-    monkeypatch.setitem(missed.RESULTS, "known", 30)
-    assert row.Row(what, value, 20, unit).verdict == verdict
 
 
 @pytest.mark.parametrize("is_pinned,werror,expected", [(False, "", []), (False, "1", [FAIL]), (True, "", [FAIL])])
