@@ -40,7 +40,7 @@ struct kube_transport {
         struct proxy proxy;
         char *proxy_userinfo; /* NUL-terminated copy of proxy.userinfo, or NULL. */
         char proxy_note[128]; /* See kube_proxy_note(). */
-        /* Trusted CAs if the configuration has none. The file is NULL for libcurl's default. */
+        /* Trusted CAs if the configuration has none. Each is NULL for libcurl's default. */
         const char *system_ca_file, *system_ca_dirs;
         bool is_tls;
         const struct kube_conf *conf;

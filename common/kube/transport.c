@@ -86,15 +86,14 @@ static int set_server(struct kube_transport *t, CURLU *u, struct err *e)
         return 0;
 }
 
-/* As in Go, an unreadable $SSL_CERT_FILE is ignored, and only $SSL_CERT_DIR replaces the system's directory of
- * certificates. That directory is always named, because not every libcurl has it as a default. */
+/* As in Go, an unreadable $SSL_CERT_FILE is ignored, and only $SSL_CERT_DIR replaces the system's directory of certificates. */
 static void set_system_cas(struct kube_transport *t)
 {
         const char *file = getenv("SSL_CERT_FILE"), *dirs = getenv("SSL_CERT_DIR");
         const bool has_file = file && access(file, R_OK) == 0, has_dirs = dirs && dirs[0] != '\0';
 
         t->system_ca_file = has_file ? file : NULL;
-        t->system_ca_dirs = has_dirs ? dirs : "/etc/ssl/certs";
+        t->system_ca_dirs = has_dirs ? dirs : NULL;
 }
 
 int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
@@ -179,7 +178,10 @@ static bool set_ca_dirs(CURL *easy, const char *dirs)
  *
  * If the configuration names a CA, only that CA is trusted. A blob replaces libcurl's default file of CAs, but
  * not its default directory. That becomes a path without certificates, because NULL restores the default in
- * newer versions of libcurl. */
+ * newer versions of libcurl.
+ *
+ * Otherwise only what the environment names is set. Some builds of libcurl, such as that of Nix, use OpenSSL's CAs, but only
+ * if neither a file nor a directory is set. */
 static bool build_trust(CURL *easy, const struct kube_transport *t)
 {
         const char *ca = creds_text(t->creds, CREDS_CA);
@@ -191,7 +193,7 @@ static bool build_trust(CURL *easy, const struct kube_transport *t)
                 (curl_easy_setopt(easy, CURLOPT_CAINFO, t->system_ca_file) != CURLE_OK ||
                         curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, t->system_ca_file) != CURLE_OK))
                 return false;
-        return set_ca_dirs(easy, t->system_ca_dirs);
+        return !t->system_ca_dirs || set_ca_dirs(easy, t->system_ca_dirs);
 }
 
 static bool build_tls(CURL *easy, const struct kube_transport *t)
