@@ -4,14 +4,16 @@ its IP."""
 from __future__ import annotations
 
 import json
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from test.chart import test_install, upstream
 from test.chart.chart import CHART, ROOT, objects, render
-from test.chart.test_install import CRDS, assert_samples_exist, create_samples, helm, namespace, remove_webhooks
+from test.chart.test_install import CRDS, SAMPLES, assert_samples_exist, create_samples, helm, namespace, remove_webhooks
 from test.lab import history
 from test.lab.api import METALLB
 from test.lab.doc_commands import blocks, run_doc_command, section
@@ -24,7 +26,9 @@ WHERE = ["-n", NAMESPACE]
 RELEASE = ["metallb", str(CHART), *WHERE]
 # The controller would assign other IPs to new Services.
 IPS = {"a": "10.4.15.9", "b": "10.4.15.3", "c": "10.4.15.12"}
-VALUES = {"ipAddressPools": [{"name": "pool", "addresses": ["10.4.15.0/28"]}], "l2Advertisements": [{"name": "all"}],
+OWNER = "meta.helm.sh/release-name"
+POOLS = [{"name": "pool", "addresses": ["10.4.15.0/28"]}]
+VALUES = {"ipAddressPools": POOLS, "l2Advertisements": [{"name": "all"}],
           "bgpPeers": [{"name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "10.4.0.201", "bfdProfile": "quick",
                         "nodeSelectors": [{"matchLabels": {"rack": "none"}}]}],
           "bfdProfiles": [{"name": "quick"}], "bgpAdvertisements": [{"name": "none", "ipAddressPools": ["none"]}],
@@ -125,8 +129,8 @@ def test_turning_the_crds_off_after_a_migration(lab: Lab, tmp_path: Path) -> Non
     namespace(lab, NAMESPACE)
     helm(lab, "install", "metallb", str(upstream.chart(render(), lab.ca, tmp_path / "old")), *WHERE)
     create_samples(lab, NAMESPACE)
-    helm(lab, "upgrade", *RELEASE, "--reuse-values")
-    helm(lab, "upgrade", *RELEASE, "--reuse-values", "--set", "crds.enabled=false")
+    helm(lab, "upgrade", *RELEASE)
+    helm(lab, "upgrade", *RELEASE, "--set", "crds.enabled=false")
     assert_configuration_is_kept(lab)
 
 
@@ -141,7 +145,13 @@ def test_reinstallation_updates_the_kept_crds(lab: Lab, old_chart: Path) -> None
     assert not lab.api.items(CRDS)
 
 
-def test_only_new_objects_of_the_release_pass_an_unreachable_webhook(lab: Lab) -> None:
+def wait_for_webhooks(lab: Lab) -> None:
+    lab.wait_for("the API server calls the webhook", lambda: "failed calling webhook" in lab.kubectl(
+        "create", "--dry-run=server", *WHERE, "-f", "-", check=False,
+        input='{"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": {"name": "a"}}'))
+
+
+def test_only_new_and_unchanged_objects_of_the_release_pass_an_unreachable_webhook(lab: Lab) -> None:
     def answer(verb: str, annotations: dict[str, str] | None, addresses: str = "192.0.2.0/28") -> str:
         return lab.kubectl(verb, *WHERE, "-f", "-", check=False, input=json.dumps({
             "apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "new", "annotations": annotations},
@@ -149,14 +159,78 @@ def test_only_new_objects_of_the_release_pass_an_unreachable_webhook(lab: Lab) -
 
     namespace(lab, NAMESPACE)
     helm(lab, "install", *RELEASE)
-    owner = "meta.helm.sh/release-name"
-    lab.wait_for("the API server calls the webhook", lambda: "failed calling webhook" in lab.kubectl(
-        "create", "--dry-run=server", *WHERE, "-f", "-", check=False,
-        input='{"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": {"name": "a"}}'))
-    for foreign in (None, {"note": "a"}, {owner: "another"}):
+    wait_for_webhooks(lab)
+    for foreign in (None, {"note": "a"}, {OWNER: "another"}):
         assert "failed calling webhook" in answer("create", foreign)
-    assert "created" in answer("create", {owner: "metallb"})
-    assert "failed calling webhook" in answer("apply", {owner: "metallb"}, "192.0.2.0/27")
+    assert "created" in answer("create", {OWNER: "metallb"})
+    assert "failed calling webhook" in answer("apply", {OWNER: "metallb"}, "192.0.2.0/27")
+    assert "failed calling webhook" in answer("apply", {OWNER: "another"})
+    assert "configured" in answer("apply", {OWNER: "metallb"})
+
+
+def test_only_a_profile_of_the_release_is_deleted_past_an_unreachable_webhook(lab: Lab) -> None:
+    namespace(lab, NAMESPACE)
+    helm(lab, "install", *RELEASE, "--set", "controller.webhookMode=disabled")
+    lab.kubectl("wait", "--for=condition=Established", "crd", "--all")
+    lab.apply([{"apiVersion": "metallb.io/v1beta1", "kind": "BFDProfile",
+                "metadata": {"name": owner, "namespace": NAMESPACE, "annotations": {OWNER: owner}}} for owner in ("metallb", "another")])
+    helm(lab, "upgrade", *RELEASE, "--reset-values")
+    wait_for_webhooks(lab)
+    assert "failed calling webhook" in lab.kubectl("delete", "bfdprofiles.metallb.io/another", *WHERE, check=False)
+    assert "deleted" in lab.kubectl("delete", "bfdprofiles.metallb.io/metallb", *WHERE)
+
+
+def install_with_values(lab: Lab, values: dict[str, Any], *args: str) -> list[str]:
+    """Leaves the objects of the values, and webhooks that no controller serves. Returns the arguments for these values."""
+    path = lab.dir / "values.yaml"
+    path.write_text(json.dumps(values))
+    namespace(lab, NAMESPACE)
+    helm(lab, "install", *RELEASE, "--set", "controller.webhookMode=disabled")
+    helm(lab, "upgrade", *RELEASE, "-f", str(path), *args)
+    wait_for_webhooks(lab)
+    return ["-f", str(path)]
+
+
+def test_an_upgrade_corrects_a_mistyped_image(lab: Lab) -> None:
+    """Helm 4 applies the unchanged objects again."""
+    values = install_with_values(lab, VALUES, "--set", "controller.image.tag=mistyped")
+    helm(lab, "upgrade", *RELEASE, *values, "--set", "controller.image.tag=correct")
+    deployment = lab.api.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/metallb-controller")
+    assert deployment["spec"]["template"]["spec"]["containers"][0]["image"].endswith(":correct")
+
+
+def test_reinstallation_with_a_kept_pool(lab: Lab) -> None:
+    """As "Pools in Helm values" in docs/configure.md describes it."""
+    (pool,) = POOLS
+    values = install_with_values(lab, {"ipAddressPools": [{**pool, "annotations": {"helm.sh/resource-policy": "keep"}}]})
+    (kept,) = lab.api.items(f"{METALLB}/ipaddresspools")
+    type_in(lab, "helm")
+    helm(lab, "install", *RELEASE, *values)
+    wait_for_webhooks(lab)
+    helm(lab, "upgrade", *RELEASE, *values)  # The installation may have been faster than the API server's cache of webhooks.
+    assert [o["metadata"]["uid"] for o in lab.api.items(f"{METALLB}/ipaddresspools")] == [kept["metadata"]["uid"]]
+
+
+@pytest.mark.parametrize("plural,group,body", SAMPLES, ids=[plural for plural, *_ in SAMPLES])
+def test_a_parent_chart_holds_an_object(lab: Lab, tmp_path: Path, plural: str, group: str, body: dict[str, Any]) -> None:
+    """Helm needs the CRDs first, which an earlier installation has left. No controller runs."""
+    namespace(lab, NAMESPACE)
+    helm(lab, "install", *RELEASE)
+    type_in(lab, "helm")
+    kind = lab.api.get(f"{CRDS}/{plural}.metallb.io")["spec"]["names"]["kind"]
+    parent = lab.dir / tmp_path.name  # The lab cannot see the host's temporary directory.
+    shutil.copytree(CHART, parent / "charts/metallb")
+    (parent / "Chart.yaml").write_text("apiVersion: v2\nname: parent\nversion: 1.0.0\n")
+    (parent / "templates").mkdir()
+    (parent / "templates/own.yaml").write_text(json.dumps(
+        {"apiVersion": group.removeprefix("/apis/"), "kind": kind, "metadata": {"name": "own"}, **body}))
+    helm(lab, "install", "metallb", str(parent), *WHERE)
+    wait_for_webhooks(lab)
+    lab.kubectl("delete", f"{plural}.metallb.io/own", *WHERE)
+    helm(lab, "upgrade", "metallb", str(parent), *WHERE)  # The installation may have been faster than the API server's cache of webhooks.
+    assert len(lab.api.items(f"{group}/{plural}")) == 1
+    type_in(lab, "helm")
+    assert not lab.api.items(f"{group}/{plural}")
 
 
 # ---- with the programs ----

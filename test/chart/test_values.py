@@ -871,7 +871,8 @@ def test_no_note_about_announcing_without_speakers(pools: list[dict[str, str]]) 
 
 @pytest.mark.parametrize("policy,apis,names", [
     ("Fail", [], []), ("Ignore", ["admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy"], []),
-    ("Fail", ["admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy"], ["ipaddresspools", "l2advertisements"])])
+    ("Fail", ["admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy"],
+     ["bgppeers", "ipaddresspools", "bgpadvertisements", "communities", "bfdprofiles", "l2advertisements"])])
 def test_webhooks_for_argo_cd_only_where_they_are_needed_and_work(policy: str, apis: list[str], names: list[str]) -> None:
     hooks = render({"crds": {"validationFailurePolicy": policy}}, apis=apis).get("ValidatingWebhookConfiguration")["webhooks"]
     assert [w["rules"][0]["resources"][0] for w in hooks if w["failurePolicy"] != policy] == names

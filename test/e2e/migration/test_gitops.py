@@ -151,7 +151,7 @@ def test_first_sync_retries_a_rejected_pool(empty: Lab, flags: list[str]) -> Non
     assert [s for s in states if "IPAddressPool/production" in s["failed"]] and states[-1]["attempt"] > 0
 
 
-def test_only_new_objects_of_argo_cd_pass_an_unreachable_webhook(empty: Lab) -> None:
+def test_only_new_and_unchanged_objects_of_argo_cd_pass_an_unreachable_webhook(empty: Lab) -> None:
     """A reachable webhook validates them like all others. Going back to a chart without the additional webhooks removes them."""
     lab = empty
     first_sync(lab, application("production", False, cluster_kinds(lab)), "-server-side")
@@ -169,6 +169,8 @@ def test_only_new_objects_of_argo_cd_pass_an_unreachable_webhook(empty: Lab) -> 
     assert "failed calling webhook" in str(without_options)
     assert "serverside-applied" in apply("new", "198.51.100.0/28")
     assert "failed calling webhook" in apply("new", "198.51.100.0/27")
+    assert "serverside-applied" in apply("new", "198.51.100.0/28")
+    assert "failed calling webhook" in apply("new", "198.51.100.0/28", "kubectl")
     plain = tracked(render(namespace=NS), 3)
     wait_synced(lab, start_sync(lab, plain, "-server-side"))
     assert [(w["name"], w.get("matchConditions")) for w in lab.api.get(HOOKS)["webhooks"]] == [
