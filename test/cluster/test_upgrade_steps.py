@@ -77,4 +77,5 @@ def test_from_1_6_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
         reader.type("helm rollback")
         wait_rollout(cluster)
     assert cluster.addresses("web") == [ip]
+    steps.leave_to("e2e/docs/test_docs_gitops.py::test_flux_never_prunes_the_namespace", "With Flux")
     assert not steps.left

@@ -81,5 +81,10 @@ def test_the_wait_says_where_to_look(tool: str, place: str) -> None:
     assert place in output_of("wait_for_commit", tool)
 
 
+def test_flux_never_prunes_the_namespace() -> None:
+    """Deleting the Namespace would delete every pool."""
+    assert flux_example().get("Namespace")["metadata"].get("annotations") == {"kustomize.toolkit.fluxcd.io/prune": "disabled"}
+
+
 def test_flux_retries_the_pools_soon() -> None:
     assert flux_example().get("Kustomization")["spec"].get("retryInterval") == "30s"
