@@ -78,4 +78,5 @@ def test_from_1_6_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
         wait_rollout(cluster)
     assert cluster.addresses("web") == [ip]
     steps.leave_to("e2e/docs/test_docs_gitops.py::test_flux_never_prunes_the_namespace", "With Flux")
+    steps.leave_to("e2e/docs/test_docs_restore.py::test_services_without_a_record_get_their_ips_back", "copy them again")
     assert not steps.left

@@ -15,6 +15,7 @@ import yaml
 from test.lab import doc_commands
 from test.lab.doc_commands import run_doc_command
 from test.lab.lab import NAMESPACE, Lab, tool, tools_dir
+from test.lab.process import NotYet
 
 BACKUP = ("operate.md", "Backup and restore")
 RESTORE = ("operate.md", "Restore in a new cluster")
@@ -57,6 +58,9 @@ NEW_SERVICE_RANGE = "10.112.0.0/16,fd12::/108"
 SHARING_KEY = "metallb.io/allow-shared-ip"
 ODD_KEY = 'two lines,\n"quotes", \'more\', {$HOME} \\ `id` & <\u00fc>'
 READERS = {"dash": {"shell": "dash"}, "zsh": {"shell": "zsh"}, "oldest-kubectl": {"shell": "bash", "kubernetes": "oldest"}}
+RECORD, NO_RECORDS = "metallb.io/assigned-ips", "--record-ips=false"
+UNRECORDED: dict[str, dict[str, Any]] = {
+    "removed": {}, "outdated": {}, "both": {"ipFamilyPolicy": "RequireDualStack"}, "foreign": {"loadBalancerClass": "example.org/other"}}
 
 
 class Application(NamedTuple):
@@ -304,6 +308,48 @@ def test_the_last_step_restores_late_services_from_a_released_backup(backups: di
         for app in late:
             install(new, app, 3)
         assert services(new) == backup.services
+
+
+def backup_without_records() -> Backup:
+    """The annotation is missing or outdated on each Service. One has a host name before its IP, and one belongs to another load balancer."""
+    path = "/api/v1/namespaces/default/services"
+    with cluster() as old:
+        old.apply(MANIFESTS)
+        for name in ("gone", "removed", "outdated"):
+            old.service(name)
+            old.wait_address(name)
+        assert old.controller
+        old.controller.restart(args=[NO_RECORDS])
+        for name in ("both", "foreign"):
+            old.service(name, **UNRECORDED[name])
+        old.wait_address("both")
+        old.kubectl("annotate", "service/removed", f"{RECORD}-")  # as Terraform does
+        old.delete_service("gone")
+        old.api.patch(f"{path}/outdated/status", {"status": {"loadBalancer": {"ingress": [{"ip": "10.99.0.9"}]}}})
+        old.wait_for("the controller accepts the IP", lambda: "10.99.0.9" in str(old.api.get(f"{path}/outdated")["status"]["conditions"]))
+        found = {name: old.addresses(name) for name in UNRECORDED}
+        assert [old.api.get(f"{path}/{name}")["metadata"].get("annotations", {}).get(RECORD) for name in UNRECORDED] == [
+            None, "10.99.0.2", None, None]
+        old.controller.stop()
+        old.api.patch(f"{path}/removed/status", {"status": {"loadBalancer": {"ingress": [{"hostname": "a.example"}, {"ip": "10.99.0.1"}]}}})
+        old.api.patch(f"{path}/foreign/status", {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}})
+        paste(old, SAVE)
+        return Backup({file: (old.dir / file).read_text() for file in FILES}, found, {})
+
+
+def test_services_without_a_record_get_their_ips_back() -> None:
+    backup = backup_without_records()
+    with new_cluster(backup) as new:
+        assert new.controller
+        new.controller.restart(args=[NO_RECORDS])
+        for name, fields in UNRECORDED.items():
+            new.service(name, **fields)
+        paste(new, ANNOTATE)
+        paste(new, CREATE)
+        new.wait_for("the Services have their old IPs",
+                     lambda: (found := {name: new.addresses(name) for name in UNRECORDED}) == backup.services or NotYet(found), 30)
+        assert last_step(new) == ["default/foreign " + quoted("has no IP in the backup", LACKING)]
+        assert {name: new.addresses(name) for name in UNRECORDED} == backup.services
 
 
 def test_the_last_step_takes_no_ip_from_another_service(backups: dict[str, Backup]) -> None:
