@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
+import select
+import signal
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
@@ -143,10 +144,23 @@ def test_ctrl_c_in_a_redirected_function_warns_of_privileged_pods(tmp_path: Path
     assert r.returncode == 130 and "privileged Pods may be left" in r.stderr
 
 
+def ends(pid: int) -> bool:
+    """Returns whether a process has ended, or is about to. Otherwise kills it."""
+    try:
+        process = os.pidfd_open(pid)
+    except ProcessLookupError:
+        return True
+    with os.fdopen(process) as ended:
+        if select.select([ended], [], [], 30)[0]:
+            return True
+        signal.pidfd_send_signal(process, signal.SIGKILL)
+        return False
+
+
 def test_a_port_forward_ends_although_kubectl_is_a_wrapper(tmp_path: Path) -> None:
     """This kubectl is a script that waits for a child. A child that stays would keep a pipe such as `make migrate | tee` open."""
-    answers = "*port-forward*) sh -c 'echo \"Forwarding from 127.0.0.1:1 -> 9120\"; exec sleep 20'; exit ;;"
-    started = time.monotonic()
-    r = run(tmp_path, "bash", "-c", LIBRARIES + "pod=speaker-a port=9120 scheme=https; speaker_account() { :; }; fetch_metrics",
-            answers=answers)
-    assert r.returncode == 0 and not r.stderr and time.monotonic() - started < 15, r.stderr
+    answers = "*port-forward*) sh -c 'echo $$ >~/child; echo \"Forwarding from 127.0.0.1:1 -> 9120\"; exec sleep 600'; exit ;;"
+    script = LIBRARIES + "pod=speaker-a port=9120 scheme=https; speaker_account() { :; }; fetch_metrics"
+    r = run(tmp_path, "bash", "-c", f"exec >/dev/null 2>~/errors\n{script}", answers=answers)  # so that no child can block run()
+    assert ends(int((tmp_path / "child").read_text())), "the child was left running"
+    assert (r.returncode, (tmp_path / "errors").read_text()) == (0, "")
