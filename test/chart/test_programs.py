@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
 from collections.abc import Iterator
 from typing import Any
 
@@ -17,9 +18,22 @@ from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 from test.lab.programs import Program
 
-TEXTS = (CHART / "templates/_texts.tpl").read_text()
-SUITES = re.findall(r'"(TLS_\w+)"', TEXTS)
-CURVES = re.findall(r'"(\d+)"', TEXTS)
+# The cipher suites and groups of Go's crypto/tls, which MetalLB accepts.
+SUITES = """
+    TLS_AES_128_GCM_SHA256 TLS_AES_256_GCM_SHA384 TLS_CHACHA20_POLY1305_SHA256
+    TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384 TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256
+    TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA
+    TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305 TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256
+    TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256
+    TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA
+    TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305 TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256
+    TLS_RSA_WITH_AES_128_GCM_SHA256 TLS_RSA_WITH_AES_256_GCM_SHA384 TLS_RSA_WITH_AES_128_CBC_SHA256
+    TLS_RSA_WITH_AES_128_CBC_SHA TLS_RSA_WITH_AES_256_CBC_SHA""".split()
+OBSOLETE_SUITES = """
+    TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA TLS_RSA_WITH_3DES_EDE_CBC_SHA
+    TLS_ECDHE_ECDSA_WITH_RC4_128_SHA TLS_ECDHE_RSA_WITH_RC4_128_SHA TLS_RSA_WITH_RC4_128_SHA""".split()
+CURVES = ["23", "24", "25", "29"]
+HYBRID_GROUPS = {"4587": "SecP256r1MLKEM768", "4588": "X25519MLKEM768", "4589": "SecP384r1MLKEM1024"}
 SUITE = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
 PATTERNS, ADDRESS = "speaker.excludeInterfaces.patterns", "speaker.memberlist.mlBindAddrOverride"
 TLS_12 = {"tls.minVersion": "VersionTLS12"}
@@ -93,18 +107,26 @@ def test_controller_without_speakers(lab: Lab) -> None:
 
 @pytest.mark.parametrize("values", [
     {"controller.reuseDelay": "5 minutes", "loadBalancerClass": "a: b #c"}, {"controller.reuseDelay": "1.5s", ADDRESS: "0.0.0.0"},
-    {**TLS_12, "tls.cipherSuites": ",".join(SUITES), "tls.curvePreferences": ",".join(CURVES)},
     {"controller.tlsCipherSuites": f"{SUITE},\n {SUITES[0]},\n", "tls.curvePreferences": "29, 23 29", ADDRESS: "::"},
     {**TLS_12, "tls.cipherSuites": SUITES[0], "tls.curvePreferences": 29, ADDRESS: "::ffff:127.0.0.1"},
     {ADDRESS: "0:0:0:0:0:0:0:1", PATTERNS: ["^(?!eth)", "(?<=a)b", "(?>a)b++", "a{1001}", r"\h", r"[\w-.]", "^*", "x" * 512]}],
     ids=lambda values: " ".join(values))
 def test_texts_that_both_accept(lab: Lab, values: dict[str, Any]) -> None:
-    assert len(SUITES) > 20 and len(CURVES) > 5
     assert_programs_accept(lab, nested(values))
 
 
+def test_programs_skip_only_what_openssl_lacks(lab: Lab) -> None:
+    kems = subprocess.run(["openssl", "list", "-kem-algorithms"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    lacking = [number for number, name in HYBRID_GROUPS.items() if name not in kems]
+    values = {**TLS_12, "tls.cipherSuites": ",".join(SUITES + OBSOLETE_SUITES), "tls.curvePreferences": ",".join([*CURVES, *HYBRID_GROUPS])}
+    for program in install(lab, nested(values)):
+        assert starts(lab, program), program.tail(60)
+        assert re.findall(r'"skipped":"([^"]*)"', program.log())[-1].split(",") == OBSOLETE_SUITES + lacking
+
+
 @pytest.mark.parametrize("path,flag,text", [
-    *(("tls.cipherSuites", "tls-cipher-suites", t) for t in ("ECDHE-RSA-AES128-GCM-SHA256", f"{SUITE},A", "TLS_RSA_WITH_RC4_128_SHA", ",")),
+    *(("tls.cipherSuites", "tls-cipher-suites", t) for t in ("ECDHE-RSA-AES128-GCM-SHA256", f"{SUITE},A", "TLS_RSA_WITH_RC4_128_SHA",
+                                                           "TLS_ECDHE_ECDSA_WITH_NULL_SHA", ",")),
     *(("tls.curvePreferences", "tls-curve-preferences", t) for t in ("X25519", "29,65536", "4590")),
     *((ADDRESS, "ml-bindaddr", t) for t in ("eth0", "10.0.0.256", "10.0.0.01", "10.0.0.1/24", "10.0.0.1:7946", "[::]", "1::2::3",
                                             "1:2:3:4:5:6:7", "1:2:3:4::5:6:7:8"))])
