@@ -136,9 +136,11 @@ def remove_pool_annotation(service: dict[str, Any], _: int) -> Any:
 
 
 def request_other_ip(service: dict[str, Any], n: int) -> Any:
-    """Alternates between two requested IPs, like two owners who disagree. Each single change is a legitimate request."""
-    return {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": f"10.99.0.{200 + n % 2}"}}} if has_ip(
-        service) else None
+    """Alternates between two requested IPs, like two owners who disagree. Each single change is a legitimate request. It waits until the
+    last one is granted, because the controller's write would otherwise race with the next edit, and lose on a busy machine."""
+    requested = service["metadata"].get("annotations", {}).get("metallb.io/loadBalancerIPs")
+    is_granted = has_ip(service) and requested in (None, service["status"]["loadBalancer"]["ingress"][0]["ip"])
+    return {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": f"10.99.0.{200 + n % 2}"}}} if is_granted else None
 
 
 COMPETING_WRITERS = {"wiped": clear_status, "noted": clear_status_and_annotate, "replaced": set_other_ip,
@@ -147,31 +149,33 @@ COMPETING_WRITERS = {"wiped": clear_status, "noted": clear_status_and_annotate, 
 
 
 def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
-    """Five writers compete for 12 s, each reacting within 20 ms. Without backoff the controller would write 500 times per Service."""
+    """Five writers compete for 12 s or more, each reacting within 20 ms. Without backoff the controller would write 500 times per Service."""
     lab.pool("pool", "10.99.0.0/24")
     for name in COMPETING_WRITERS:
         lab.api.create(SERVICES_PATH, lab.service_object(name, allocateLoadBalancerNodePorts=False))
         lab.wait_address(name)
-    since = lab.audit.mark()
+    since, started = lab.audit.mark(), time.monotonic()
     writers = {name: CompetingWriter(lab.api, name, make_patch) for name, make_patch in COMPETING_WRITERS.items()}
     try:
         time.sleep(4)
-        early, middle = writes_by_service(lab, since), lab.audit.mark()
+        early = writes_by_service(lab, since)
+        lab.wait_for("the changes without delay are used up", lambda: conflict_events(lab, "torn"), 40, pause=0.5)
+        middle = lab.audit.mark()
         time.sleep(8)
-        late, accepted = writes_by_service(lab, middle), writes_by_service(lab, since, code=200)
+        late, total, took = writes_by_service(lab, middle), writes_by_service(lab, since), time.monotonic() - started
     finally:
         for r in writers.values():
             r.stop()
-    print(f"in the first 4 s {dict(early)}, in the next 8 s {dict(late)}, accepted {dict(accepted)}")
+    print(f"in the first 4 s {dict(early)}, in the last 8 s {dict(late)}, in all {took:.0f} s {dict(total)}")
     for name in COMPETING_WRITERS:
         assert early[name] >= 3, "the first rewrites must not be delayed"
     for name in COMPETING_WRITERS.keys() - {"torn"}:
-        assert early[name] + late[name] <= 10
-    # The controller makes 30 changes at once, and then one every 2 s. Chance decides how many more fail because an edit came first.
-    assert accepted["torn"] <= 37 and late["torn"] <= 10
+        assert total[name] <= 10
+    # The controller makes 30 changes at once, and then one every 2 s.
+    assert total["torn"] <= 31 + took / 2 and late["torn"] <= 6
     for name in COMPETING_WRITERS:
         lab.wait_for(f"{name} is reconciled", lambda name=name: is_reconciled(lab, name), 60, pause=0.5)
-        events = [e for e in lab.events(name) if e["reason"] == "StatusConflict"]
+        events = conflict_events(lab, name)
         assert len(events) == 1, "expected exactly one StatusConflict event"
         assert (POOL_ANNOTATION in events[0]["message"]) == (name == "stripped"), events[0]["message"]
     # The pool's status follows the last change by up to 2 s, and may still count the IP that "torn" has left.
@@ -181,8 +185,12 @@ def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
     assert not writes(lab, since), "quiet afterwards"
 
 
-def writes_by_service(lab: Lab, since: int, **fields: Any) -> Counter[str]:
-    return Counter(e.name for e in lab.audit.writes(since, user="controller", resource="services/status", **fields))
+def conflict_events(lab: Lab, name: str) -> list[dict[str, Any]]:
+    return [e for e in lab.events(name) if e["reason"] == "StatusConflict"]
+
+
+def writes_by_service(lab: Lab, since: int) -> Counter[str]:
+    return Counter(e.name for e in lab.audit.writes(since, user="controller", resource="services/status"))
 
 
 def is_reconciled(lab: Lab, name: str) -> bool:
