@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from test.bench import missed
+from test.bench import against_release, missed
 from test.bench.row import Row
 from test.lab import history
 
@@ -54,3 +54,19 @@ def test_a_missed_goal_fails_only_above_its_limit(monkeypatch: pytest.MonkeyPatc
                                                   verdict: str) -> None:
     monkeypatch.setattr(missed, "LIMITS", {" s": {"known": 30}})
     assert Row(what, value, 20, unit).verdict == verdict
+
+
+def test_a_comparison_has_the_rows_of_both() -> None:
+    release = """   filling: 4 ms, goal <= 50 ms
+| what     | measured | goal | |
+|----------|---|---|---|
+| filling  | 4 ms (peak 9) | <= 50 ms | met |
+| growth   | 1.5e+04x | - | met |
+| failures | 0 (3 s) | <= 0 | met |
+| start    | 2 s | - | met |
+| old      | 1 | - | met |
+"""
+    checkout = release.replace("4 ms", "5 ms").replace("2 s", "900 ms").replace("old", "new")
+    assert against_release.table(against_release.parse(release), against_release.parse(checkout))[2:] == [
+        "| filling | 4 ms | 5 ms | 1.25 |", "| growth | 15000x | 15000x | 1.00 |", "| failures | 0 | 0 | - |",
+        "| start | 2 s | 900 ms | - |"]

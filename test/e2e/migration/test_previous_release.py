@@ -18,6 +18,7 @@ import pytest
 from test.chart.chart import CHART, render
 from test.lab import history
 from test.lab.api import METALLB
+from test.lab.doc_commands import blocks
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 from test.lab.programs import Program
@@ -78,6 +79,14 @@ def test_no_metric_was_removed(release: Path, program: str) -> None:
     sources = b"".join(p.read_bytes() for top in ("common", program) for p in (ROOT / top).rglob("*.c"))
     now |= {name for name in then if name + b"\0" in binary and b'"%s"' % name in sources}
     assert len(then) > 20 and then - now == set()
+
+
+def test_a_benchmark_is_compared_with_the_release() -> None:
+    (command,) = blocks("development/testing.md", "Benchmarks", "sh")
+    output = run("env", "MODEL_OPS=1000", *command.split())
+    measured = [float(ms) for ms in re.findall(r"^   filling a /16, the allocator alone: (\S+) ms", output, re.M)]
+    assert len(measured) == 2 and f"| {measured[0]:g} ms | {measured[1]:g} ms | {measured[1] / measured[0]:.2f} |" in output, output
+    assert (ROOT / f"build/release-{history.RELEASE}/build/unit/check_ipam_limits").exists()
 
 
 @pytest.fixture
