@@ -14,11 +14,11 @@ static enum ipam_reason check_reserved_on_request(
 }
 
 /* The delay protects others from the clients of the last owners, so it does not apply to those. Services that shared the
- * address have left it one by one. @alloc may be NULL. */
+ * address have left it one by one. With a reclaim, the user prefers the clients of an earlier owner. @alloc may be NULL. */
 static bool is_in_reuse_delay(
         const struct ipam_alloc *alloc, const struct ipam_svc *s, const struct request *q)
 {
-        const bool is_delayed = alloc && alloc->reuse_at_ms > 0;
+        const bool is_delayed = alloc && alloc->reuse_at_ms > 0 && !q->is_reclaim;
         const bool has_shared_it = is_delayed &&
                 alloc->last_share_hash == fnv_text(FNV_BASIS, q->share_key) &&
                 ipam_svc_remembers(s, &alloc->ip);

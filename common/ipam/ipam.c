@@ -28,6 +28,7 @@ struct ipam *ipam_free(struct ipam *m)
         free(m->anycast_ips);
         free(m->freed_pools);
         free(m->buckets);
+        free(m->swapped);
         free(m);
         return NULL;
 }

@@ -57,7 +57,8 @@
  *   Service that arrived without a status first waits until the restore has ended, see ipam_conf.orphan_grace_ms. It then
  *   takes the last free address of a pool instead of the first.
  * - While a Service exists, it remembers the last FORMER_IPS_PER_FAMILY addresses of each family that it has had, except
- *   those that it lost because they were set aside. It never gives up an address for a former one.
+ *   those that it lost because they were set aside. It gives up an address for a former one only in a reclaim,
+ *   which acts as a request for addresses and ignores the reuse delay (see conditions/reclaim_request.h).
  * - Former addresses only break ties: they change neither the priority of the chosen pool nor whether the address is
  *   shared. Among equal addresses, a Service gets its own most recent one, else one of the pool that it was in, else
  *   any other, and last the former address of another Service. A request gets that at once.
@@ -304,6 +305,9 @@ int ipam_allocate(
 bool ipam_explain_unshared(
         const struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_rejection *ret);
 
+/* True if the two registered Services could own one address together. */
+bool ipam_may_share(const struct ipam *m, const char *key, const char *other_key);
+
 /* Returns why the Service of @q cannot have its former address @ip, whatever the pool's priority and autoAssign. The reason
  * is 0 if it can. */
 struct ipam_rejection ipam_check_former(const struct ipam *m, const struct request *q, const struct ip *ip);
@@ -317,7 +321,9 @@ bool ipam_may_accept(const struct ipam *m, const struct request *q, const struct
 bool ipam_replace(struct ipam *m, const struct request *q, const struct ip *ip, const char *mac,
         uint64_t now_ms, uint64_t until_ms);
 
-#define IPAM_SWAP_MAX 32 /* Maximum number of Services in one swap. */
+/* Maximum number of Services in one swap. Each request searches that far, so the limit bounds the work that a tenant can
+ * cause. A reclaim has none, because it takes the permission to write the status. */
+#define IPAM_SWAP_MAX 32
 
 /* If ipam_allocate() finds that Services request each other's addresses, it swaps the addresses in one step.
  * Call this function until NULL directly afterwards to get the keys of these Services: the addresses in their

@@ -14,6 +14,7 @@
  *   namespaces, also call plan_reserve_external_ips() and ipam_confirm_owners() before the next plan.
  * - After each of these: call plan_service() for every key that ipam_next_runnable() returns. */
 #include "common/ipam/conditions/condition_ips.h"
+#include "common/ipam/conditions/reclaim_request.h"
 #include "common/ipam/conflict.h"
 #include "common/ipam/ipam.h"
 
@@ -23,6 +24,9 @@
 #define PLAN_CONDITION           CONDITION_IPS_TYPE
 /* Ends the message of that condition while the record stays away. This is a stored format. */
 #define PLAN_RECORD_REMOVED "; another client has removed " REQUEST_RECORD_ANNOTATION
+
+/* A reclaim waits this long for the holders of its addresses, whose own requests may arrive later. */
+#define PLAN_RECLAIM_WAIT_MS 300000
 
 /* Returns a message about a misspelled annotation, allocated in @a, or NULL. Example: "annotation
  * loadBalancerIP is ignored: did you mean metallb.io/loadBalancerIPs?". Such a typo would otherwise go
@@ -46,6 +50,7 @@ struct plan_conf {
         bool follows_status;
         bool has_had_record; /* For plan_service(): this process has seen the Service with its record. */
         bool omits_records; /* --record-ips is false. */
+        bool is_reclaim_overdue; /* For plan_service(): plan.keeps_reclaim has been set for PLAN_RECLAIM_WAIT_MS. */
 };
 
 struct plan_input {
@@ -116,6 +121,9 @@ struct plan {
         const char *former_ips; /* Desired message of the condition FORMER_IPS_TYPE; NULL: no condition. */
         /* This causes no write of its own. A Service that loses an IP is written anyway. */
         bool former_ips_differ;
+        /* If the Service has the condition of reclaim_request.h, one of these is set. The second removes it, and sets
+         * @condition_differs. */
+        bool keeps_reclaim, ends_reclaim;
         /* Key of a Service whose status is about to lose an address that this Service needs, or NULL. The
          * request may succeed after that update, so the plan reports no failure yet. If the update takes too
          * long, call ipam_set_release_stuck() and plan again. */
@@ -173,6 +181,13 @@ const char *plan_format_record(
  * its status has the address that is being replaced. The string is allocated in @a. */
 const char *plan_explain_unrestored(struct arena *a, const struct ipam *m, const struct request *q,
         const struct ipam_assignment *assigned);
+
+/* Makes @q request the addresses in the condition of reclaim_request.h, if @s has that. Does nothing if the Service has a
+ * request of its own, if the list does not fit its families, or if it has an address that the Service has never had. */
+void plan_reclaim_apply(struct request *q, const struct service *s);
+void plan_reclaim_drop(struct request *q); /* Undoes that. */
+/* True if only other Services that could move are in the way. */
+bool plan_reclaim_may_succeed(const struct ipam_rejection_list *rejections);
 
 /* Stores in @ret the addresses that the Service of @q had, in @before or in its status, and has no longer. A pool is ""
  * if it is unknown. */

@@ -3,14 +3,6 @@
  * clock or logging. */
 #include "common/ipam/plan.h"
 
-static const struct ip *find_family(const struct ip *v, size_t n, uint8_t family)
-{
-        for (size_t i = 0; i < n; i++)
-                if (v[i].family == family)
-                        return &v[i];
-        return NULL;
-}
-
 static void add_ip(struct buf *out, const struct ip *ip)
 {
         char text[IP_TEXT_MAX];
@@ -27,7 +19,7 @@ const char *plan_format_record(
         for (size_t i = 0; i < assigned->n; i++)
                 add_ip(&text, &assigned->ips[i]);
         for (size_t i = 0; i < q->n_recorded; i++)
-                if (!find_family(assigned->ips, assigned->n, q->recorded[i].family))
+                if (!request_find_family(assigned->ips, assigned->n, q->recorded[i].family))
                         add_ip(&text, &q->recorded[i]);
         return arena_dup(a, buf_str(&text));
 }
@@ -35,9 +27,10 @@ const char *plan_format_record(
 static bool is_replaced(
         const struct request *q, const struct ipam_assignment *assigned, const struct ip *recorded)
 {
-        const struct ip *now = find_family(assigned->ips, assigned->n, recorded->family);
+        const struct ip *now = request_find_family(assigned->ips, assigned->n, recorded->family);
 
-        return now && !ip_equal(now, recorded) && !find_family(q->current, q->n_current, recorded->family);
+        return now && !ip_equal(now, recorded) &&
+                !request_find_family(q->current, q->n_current, recorded->family);
 }
 
 const char *plan_explain_unrestored(struct arena *a, const struct ipam *m, const struct request *q,

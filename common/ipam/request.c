@@ -29,12 +29,17 @@ bool request_has_ip(const struct request *q, const struct ip *ip)
         return false;
 }
 
+const struct ip *request_find_family(const struct ip *v, size_t n, uint8_t family)
+{
+        for (size_t i = 0; i < n; i++)
+                if (v[i].family == family)
+                        return &v[i];
+        return NULL;
+}
+
 const struct ip *request_recorded_ip(const struct request *q, uint8_t family)
 {
-        for (size_t i = 0; i < q->n_recorded; i++)
-                if (q->recorded[i].family == family)
-                        return &q->recorded[i];
-        return NULL;
+        return request_find_family(q->recorded, q->n_recorded, family);
 }
 
 /* Records an error, unless an earlier error is already recorded. */

@@ -41,6 +41,7 @@ struct request {
         enum service_ip_policy policy;
         struct ip ips[2]; /* Requested addresses, in the requested order. */
         size_t n_ips;
+        bool is_reclaim; /* @ips are from plan_reclaim_apply(). */
         const char *pool; /* Requested pool, or "". */
         const char *share_key; /* Sharing key, or "" if the Service does not share its address. */
         /* Identifies the backends for address sharing: the selector with externalTrafficPolicy Local,
@@ -78,6 +79,8 @@ uint32_t request_port(const char *protocol, uint16_t port);
 
 bool request_has_ip(const struct request *q, const struct ip *ip); /* True if @ip is requested. */
 
+/* Returns the address of @family among the @n in @v, or NULL. */
+const struct ip *request_find_family(const struct ip *v, size_t n, uint8_t family);
 /* Returns the recorded address of @family, or NULL. */
 const struct ip *request_recorded_ip(const struct request *q, uint8_t family);
 

@@ -165,3 +165,8 @@ enum ipam_reason ipam_share_check_request(const struct ipam *m, const struct ipa
                 return r;
         return strcmp(q->share_key, alloc->group->share_key) == 0 ? IPAM_BACKEND_DIFFERS : IPAM_KEY_DIFFERS;
 }
+
+bool ipam_may_share(const struct ipam *m, const char *key, const char *other_key)
+{
+        return ipam_can_share(ipam_svc_find(m, key), ipam_svc_find(m, other_key));
+}

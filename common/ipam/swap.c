@@ -5,15 +5,37 @@
  * other's addresses would deadlock. A swap cycle consists of the rejected Service, the Services that block
  * it, the Services that block those, and so on. If all members wait for specific addresses and would release
  * their current ones, they all move in one step, so that no other Service can take an address in between. */
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+#include "common/base/array.h"
 #include "common/ipam/internal.h"
 
 struct swap_cycle {
         struct ipam *m;
-        struct ipam_swap_member v[IPAM_SWAP_MAX];
-        size_t n;
+        struct ipam_swap_member *v;
+        size_t n, cap, n_max;
 };
+
+static void swap_cycle_fini(struct swap_cycle *cycle)
+{
+        for (size_t i = 0; i < cycle->n; i++)
+                cycle->v[i].svc->is_in_swap = false;
+        free(cycle->v);
+}
+
+static void add_member(struct swap_cycle *cycle, struct ipam_svc *s, const struct ipam_need *need)
+{
+        ARRAY_RESERVE(cycle->v, cycle->cap, cycle->n + 1);
+        cycle->v[cycle->n++] = (struct ipam_swap_member){ s, need };
+        s->is_in_swap = true;
+}
+
+static bool is_reclaim(const struct ipam_need *need)
+{
+        return need->loss_cause == FORMER_RECLAIM;
+}
 
 static bool requests_ip(const struct ipam_need *need, const struct ip *ip)
 {
@@ -31,46 +53,54 @@ static bool would_release(const struct ipam_svc *s, const struct ip *ip)
                 !s->is_dirty && !requests_ip(&s->waiter->queue->need, ip);
 }
 
-static bool is_member(const struct swap_cycle *cycle, const struct ipam_svc *s)
-{
-        for (size_t i = 0; i < cycle->n; i++)
-                if (cycle->v[i].svc == s)
-                        return true;
-        return false;
-}
-
 /* Adds all Services that block @s at @ip to the cycle. Returns false if one of them would keep the address,
  * or if the address cannot be allocated at all. */
-static bool add_blockers(struct swap_cycle *cycle, struct ipam_svc *s, const struct ip *ip)
+static bool add_blockers(struct swap_cycle *cycle, struct ipam_swap_member member, const struct ip *ip)
 {
+        struct ipam_svc *s = member.svc;
         const struct ipam_alloc *alloc = ipam_alloc_find(cycle->m, ip);
         const struct ipam_range *range = ipam_range_at(cycle->m, ip);
+        const bool is_delayed = alloc && !alloc->owners && !is_reclaim(member.need);
 
         if (ipam_svc_slot_for(s, alloc))
                 return true;
-        if (!range || ipam_pool_reserves(range->pool, ip) || (alloc && !alloc->owners) ||
+        if (!range || ipam_pool_reserves(range->pool, ip) || is_delayed ||
                 ipam_reserved_hash(cycle->m, ip, s->key) > 0)
                 return false;
         for (const struct ipam_slot *slot = alloc ? alloc->owners : NULL; slot; slot = slot->next) {
-                if (ipam_can_share(s, slot->svc) || is_member(cycle, slot->svc))
+                if (ipam_can_share(s, slot->svc) || slot->svc->is_in_swap)
                         continue;
-                if (!would_release(slot->svc, ip) || cycle->n == IPAM_SWAP_MAX)
+                if (!would_release(slot->svc, ip) || cycle->n == cycle->n_max)
                         return false;
-                cycle->v[cycle->n++] =
-                        (struct ipam_swap_member){ slot->svc, &slot->svc->waiter->queue->need };
+                add_member(cycle, slot->svc, &slot->svc->waiter->queue->need);
         }
         return true;
+}
+
+struct swap_request {
+        const struct ip *ip;
+        const struct ipam_svc *svc;
+};
+
+static int request_cmp(const void *a, const void *b)
+{
+        return ip_cmp(((const struct swap_request *)a)->ip, ((const struct swap_request *)b)->ip);
 }
 
 /* Checks that any two members that request the same address can share it. */
 static bool requests_are_compatible(const struct swap_cycle *cycle)
 {
+        CLEANUP(freep) struct swap_request *v = xcalloc(2 * cycle->n, sizeof(*v));
+        size_t n = 0;
+
         for (size_t i = 0; i < cycle->n; i++)
-                for (size_t j = 0; j < i; j++)
-                        for (size_t k = 0; k < cycle->v[i].need->n_ips; k++)
-                                if (requests_ip(cycle->v[j].need, &cycle->v[i].need->ips[k]) &&
-                                        !ipam_can_share(cycle->v[i].svc, cycle->v[j].svc))
-                                        return false;
+                for (size_t k = 0; k < cycle->v[i].need->n_ips; k++)
+                        v[n++] = (struct swap_request){ &cycle->v[i].need->ips[k], cycle->v[i].svc };
+        qsort(v, n, sizeof(*v), request_cmp);
+        for (size_t i = 0; i < n; i++)
+                for (size_t j = i + 1; j < n && ip_equal(v[i].ip, v[j].ip); j++)
+                        if (!ipam_can_share(v[i].svc, v[j].svc))
+                                return false;
         return true;
 }
 
@@ -92,20 +122,25 @@ static bool find_cycle(struct swap_cycle *cycle)
 {
         for (size_t i = 0; i < cycle->n; i++) /* cycle->n grows as blockers are added. */
                 for (size_t k = 0; k < cycle->v[i].need->n_ips; k++)
-                        if (!add_blockers(cycle, cycle->v[i].svc, &cycle->v[i].need->ips[k]))
+                        if (!add_blockers(cycle, cycle->v[i], &cycle->v[i].need->ips[k]))
                                 return false;
         return cycle->n > 1 && requests_are_compatible(cycle);
 }
 
 bool ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms)
 {
-        struct swap_cycle cycle = { .m = m, .v = { { s, need } }, .n = 1 };
+        CLEANUP(swap_cycle_fini)
+        struct swap_cycle cycle = { .m = m, .n_max = is_reclaim(need) ? SIZE_MAX : IPAM_SWAP_MAX };
 
-        if (need->n_ips == 0 || !find_cycle(&cycle))
+        if (need->n_ips == 0)
+                return false;
+        add_member(&cycle, s, need);
+        if (!find_cycle(&cycle))
                 return false;
         ipam_svc_swap(m, cycle.v, cycle.n, now_ms);
         choose_status_clears(&cycle);
         m->n_swapped = 0;
+        ARRAY_RESERVE(m->swapped, m->swapped_cap, cycle.n);
         for (size_t i = 0; i < cycle.n; i++) {
                 m->swapped[m->n_swapped++] = cycle.v[i].svc;
                 ipam_wait_remove(m, cycle.v[i].svc);

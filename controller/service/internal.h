@@ -30,7 +30,8 @@ enum reconciler_wait_reason {
         RECONCILER_WAIT_NAMESPACE, /* The Service's namespace, which was missing, appears in the cache. */
         /* An address is removed from another Service's status, or this Service changes. */
         RECONCILER_WAIT_RELEASE,
-        /* Anything that can change the plan. The new plan waits again if it needs only the postponed write. */
+        /* Anything that can change the plan. The new plan waits again if it needs only the postponed write, or if its
+         * reclaim still waits. */
         RECONCILER_WAIT_THROTTLE,
         /* The API server has rejected the write. A change in the allocator acts as above. After a change of
          * the Service, the API server may accept the write, so the wait is shortened to CHANGED_RETRY_MS. */
@@ -68,6 +69,7 @@ struct reconciler_item { /* The work item for one Service that the controller ma
         uint64_t rejection_event_ms;
         uint64_t retry_ms; /* If n_rejections > 0: when the rejected write may be repeated. */
         uint64_t record_due_ms; /* The turn that reconciler_pace_record() has given the item; 0 if none. */
+        uint64_t reclaim_due_ms; /* The end of PLAN_RECLAIM_WAIT_MS; 0 while the Service has no reclaim. */
         struct writer_failures failures;
         struct drift_tracker drift;
         struct drift_write write; /* The last write that was sent. */

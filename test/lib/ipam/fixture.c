@@ -31,6 +31,7 @@ static void svc_fini(struct ipam_fixture_svc *s)
         free(s->record);
         free(s->condition);
         free(s->former_ips);
+        free(s->reclaim);
         object_free(s->o);
         memset(s, 0, sizeof(*s));
 }
@@ -422,6 +423,13 @@ const struct service *ipam_fixture_service(struct ipam_fixture_svc *s)
         if (s->former_ips)
                 buf_addf(&status, "{'type':'%s','status':'True','message':'%s'}", FORMER_IPS_TYPE,
                         s->former_ips);
+        if (s->reclaim) {
+                buf_addf(&status,
+                        "%s{'type':'%s','status':'True','message':", s->condition || s->former_ips ? "," : "",
+                        RECLAIM_REQUEST_TYPE);
+                buf_add_json(&status, s->reclaim);
+                buf_addc(&status, '}');
+        }
         buf_addc(&status, ']');
         s->o = object_make_listed_service(&(struct object_text){
                 ns, slash + 1, s->created_s, buf_str(&meta), s->spec, buf_str(&status) });

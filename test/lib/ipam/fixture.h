@@ -49,6 +49,7 @@ struct ipam_fixture_svc {
         char *record; /* Value of REQUEST_RECORD_ANNOTATION, or NULL. */
         char *condition; /* JSON list with PLAN_CONDITION, or NULL. */
         char *former_ips; /* Message of the condition FORMER_IPS_TYPE, or NULL. */
+        char *reclaim; /* Message of the condition RECLAIM_REQUEST_TYPE, or NULL. */
         struct object *o; /* The decoded object; NULL if it must be decoded again. */
 };
 

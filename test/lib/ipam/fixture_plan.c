@@ -62,6 +62,8 @@ static void store(struct ipam_fixture_svc *s, const struct plan *p)
                 free(s->former_ips);
                 s->former_ips = p->former_ips ? strdup(p->former_ips) : NULL;
         }
+        if (p->ends_reclaim)
+                free(TAKE(s->reclaim));
         if (p->condition_differs) {
                 free(s->condition);
                 s->condition = NULL;
@@ -112,6 +114,8 @@ static void show_plan(struct ipam_fixture *w, const struct plan *p)
                 show_ingress(w, p);
         if (p->pool_differs)
                 buf_addf(&w->out, " pool=%s", p->pool ? p->pool : "-");
+        if (p->keeps_reclaim || p->ends_reclaim)
+                buf_adds(&w->out, p->keeps_reclaim ? " reclaim=waits" : " reclaim=ends");
         if (p->record_differs && w->show_records)
                 buf_addf(&w->out, " record=%s", p->record ? p->record : "-");
         if (p->condition_differs && p->condition)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/ipam/plan.h"
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
@@ -125,6 +126,38 @@ TEST(swap_never_duplicates_an_ip, .rows = 2 * ARRAY_LEN(cases))
                 ip_at(&r.s, 1, 0));
         ck_assert_int_eq(r.s.faults_left, 0);
         ck_assert_uint_lt(uv_now(&r.s.loop) - start_ms, cases[c].fault ? 8000 : 1000);
+        controller_fixture_fini(&r.s);
+}
+
+static bool has_no_reclaim(void *ctx)
+{
+        CLEANUP(freep)
+        char *text = cJSON_PrintUnformatted(
+                fake_cluster_get(((struct controller_fixture *)ctx)->api, "services", "d", "s0"));
+
+        return !strstr(text, RECLAIM_REQUEST_TYPE);
+}
+
+TEST(a_reclaim_ends_by_itself_if_the_holder_stays)
+{
+        struct swap_test r = { .n = 2 };
+
+        controller_fixture_init(&r.s);
+        fake_cluster_put(r.s.api, "ipaddresspools",
+                "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\"},\"spec\":{\"addresses\":[\"10.0.0.10/31\"]}}");
+        fake_cluster_put(r.s.api, "services",
+                "{\"metadata\":{\"name\":\"s0\",\"namespace\":\"d\"},\"spec\":{\"type\":\"LoadBalancer\","
+                "\"clusterIPs\":[\"10.96.0.1\"]},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.10\"}]},"
+                "\"conditions\":[{\"type\":\"" FORMER_IPS_TYPE "\",\"message\":\"10.0.0.11\"},"
+                "{\"type\":\"" PLAN_CONDITION "\",\"status\":\"True\",\"reason\":\"IPAllocated\"},"
+                "{\"type\":\"" RECLAIM_REQUEST_TYPE "\",\"message\":\"[\\\"10.0.0.11\\\"]\"}]}}");
+        put(&r, 1, 1, 1);
+        controller_fixture_start(&r.s);
+        fake_run_for(&r.s.loop, PLAN_RECLAIM_WAIT_MS - 2000);
+        ck_assert(!has_no_reclaim(&r.s));
+        fake_run_for(&r.s.loop, 10000);
+        ck_assert(has_no_reclaim(&r.s));
+        ck_assert(has_ip(&r, 0, 0));
         controller_fixture_fini(&r.s);
 }
 

@@ -14,6 +14,8 @@
  *   settle            like drain, but print only each Service's IPs, and its former ones in brackets
  *   losses KEY        print the message of the condition with the former IPs
  *   remembers KEY TEXT  another client replaces that message, or removes the condition if TEXT is missing
+ *   reclaim KEY IP...  the plugin requests these IPs for the Service
+ *   overdue           set plan_conf.is_reclaim_overdue
  *   skips             set plan_conf.skip_conflicts, with which the condition names the IPs that may be replaced
  *   no-records        set plan_conf.omits_records
  *   clock S           set the wall clock
@@ -108,6 +110,21 @@ static void do_remembers(struct ipam_fixture *w, char *args)
 
         free(s->former_ips);
         s->former_ips = args ? strdup(args) : NULL;
+        s->o = object_free(s->o);
+}
+
+static void do_reclaim(struct ipam_fixture *w, char *args)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(256);
+        char key[128];
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, full_key(key, strsep(&args, " ")));
+        struct ip ips[2];
+        size_t n = 0;
+
+        while (args)
+                ck_assert_int_eq(ip_parse(&ips[n++], strsep(&args, " ")), 0);
+        free(s->reclaim);
+        s->reclaim = strdup(reclaim_request_format(a, ips, n));
         s->o = object_free(s->o);
 }
 
@@ -207,6 +224,10 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 do_losses(w, full_key(key, args));
         else if (strcmp(verb, "remembers") == 0)
                 do_remembers(w, args);
+        else if (strcmp(verb, "reclaim") == 0)
+                do_reclaim(w, args);
+        else if (strcmp(verb, "overdue") == 0)
+                w->conf.is_reclaim_overdue = true;
         else if (strcmp(verb, "skips") == 0)
                 w->conf.skip_conflicts = true;
         else if (strcmp(verb, "no-records") == 0)
@@ -258,6 +279,37 @@ TRANSCRIPTS(plan, restores, run_command)
 TRANSCRIPTS(plan, former_ips, run_command)
 TRANSCRIPTS(plan, losses, run_command)
 TRANSCRIPTS(plan, former_ties, run_command)
+TRANSCRIPTS(plan, reclaim, run_command)
+
+TEST(a_reclaim_swaps_any_number_of_services)
+{
+        enum { N = 3 * IPAM_SWAP_MAX };
+        static struct ipam_fixture w;
+        char line[128];
+
+        ipam_fixture_init(&w, 0);
+        run_command(&w, "pool a 10.0.0.0/24");
+        for (int i = 0; i < 3 * N; i++) {
+                const int k = i % N, next = (k + 1) % N;
+
+                if (i < N)
+                        (void)snprintf(line, sizeof(line), "svc s%d age=%d", k, k + 1);
+                else if (i < 2 * N)
+                        (void)snprintf(line, sizeof(line), "remembers s%d 10.0.0.%d", k, next);
+                else
+                        (void)snprintf(line, sizeof(line), "reclaim s%d 10.0.0.%d", k, next);
+                run_command(&w, line);
+                (void)snprintf(line, sizeof(line), "do s%d", k);
+                run_command(&w, line);
+        }
+        for (int k = 0; k < N; k++) {
+                (void)snprintf(line, sizeof(line), "d/s%d", k);
+                ipam_fixture_show_assigned(&w, line);
+                (void)snprintf(line, sizeof(line), "s%d 10.0.0.%d@a", k, (k + 1) % N);
+                ck_assert_msg(strstr(buf_str(&w.out), line), "%s", buf_str(&w.out));
+        }
+        ipam_fixture_fini(&w);
+}
 
 /* Another client chooses the length of the ingress list, and an arena that grows too large ends the process. */
 TEST(describing_a_long_ingress_list_takes_linear_memory)

@@ -62,6 +62,9 @@ static const struct {
         { "no former IPs any more", { .condition_differs = true, .former_ips_differ = true }, "True",
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"$patch\":\"delete\","
                 "\"type\":\"metallb.io/IPAllocated\"},{\"$patch\":\"delete\",\"type\":\"metallb.io/FormerIPs\"}]}}" },
+        { "the end of a reclaim", { .condition_differs = true, .ends_reclaim = true }, "True",
+                "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"$patch\":\"delete\","
+                "\"type\":\"metallb.io/IPAllocated\"},{\"$patch\":\"delete\",\"type\":\"metallb.io/Reclaim\"}]}}" },
         { "condition alone, same status: the time stays",
                 { .condition_differs = true, .condition = &pool_full_condition }, "False",
                 "{\"metadata\":{\"resourceVersion\":\"77\"},\"status\":{\"conditions\":[{\"type\":"

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#pragma once
+/* reclaim_request - writes and reads the condition metallb.io/Reclaim, with which `kubectl metallb reclaim` asks the
+ * controller to give a Service former IPs. Pure: no I/O, clock or logging.
+ *
+ *   kubectl metallb reclaim has requested ["192.0.2.7" "2001:db8::1"]
+ *
+ * The list is a stored format. It has all IPs that the Service is to have. The controller removes the condition in the
+ * write that assigns them. A GitOps tool compares no status, so it neither sees nor reverts the request. */
+#include "common/api/service.h"
+#include "common/ipam/conditions/condition_ips.h"
+
+#define RECLAIM_REQUEST_TYPE   "metallb.io/Reclaim"
+#define RECLAIM_REQUEST_REASON "Requested"
+
+/* Returns the message for the @n (at most two) @ips, allocated in @a. */
+const char *reclaim_request_format(struct arena *a, const struct ip *ips, size_t n);
+bool reclaim_request_exists(const struct service *s);
+/* Returns the IPs that the condition of @s lists. */
+struct condition_ips reclaim_request_parse(const struct service *s);
