@@ -1,15 +1,34 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes mistakes that cost Services their IPs, and undoes them. Every Service must get its own IP back."""
+"""Makes mistakes that cost Services their IPs, and undoes them. Former IPs only break ties."""
 from __future__ import annotations
 
-import ipaddress
 import json
+import re
 from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from test.lab.api import METALLB
+from test.e2e.controller.pool_edits import (
+    DUAL,
+    FORMER_IPS,
+    POOLS,
+    SERVICES,
+    SHARED,
+    IPs,
+    conditions,
+    create_namespace,
+    create_pool,
+    create_service,
+    edit,
+    ips_of,
+    plugin,
+    restart,
+    services,
+    set_labels,
+    wait_in,
+)
+from test.lab.api import STRATEGIC
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 
@@ -18,52 +37,10 @@ LAB = {"nodes": 1}
 PROGRAMS = False
 pytestmark = pytest.mark.usefixtures("controller_only")
 
-SERVICES = "/api/v1/namespaces/default/services"
-POOLS = f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools"
 RIGHT = ["10.4.11.0/28", "fd00:4::1100/124"]
 WRONG = ["10.4.12.0/28", "fd00:4::1200/124"]
 ALSO_WRONG = ["10.4.13.0/28", "fd00:4::1300/124"]
-DUAL = {"ipFamilyPolicy": "RequireDualStack"}
-SHARED = {"metallb.io/allow-shared-ip": "dns"}
-IPs = dict[str, list[str]]
-
-
-def services(lab: Lab, namespace: str = "default") -> list[dict[str, Any]]:
-    return [s for s in lab.api.items(f"/api/v1/namespaces/{namespace}/services") if s["spec"]["type"] == "LoadBalancer"]
-
-
-def wait_in(lab: Lab, ranges: list[str], namespace: str = "default") -> IPs:
-    """Waits until every Service has all its IPs from these ranges, and returns them."""
-    def is_inside(ip: str) -> bool:
-        return any(ipaddress.ip_address(ip) in ipaddress.ip_network(r) for r in ranges)
-
-    def assigned() -> IPs | NotYet:
-        found = services(lab, namespace)
-        ips = {s["metadata"]["name"]: [i["ip"] for i in s["status"]["loadBalancer"].get("ingress", [])] for s in found}
-        n_inside = sum(is_inside(ip) for v in ips.values() for ip in v)
-        return ips if n_inside == sum(len(s["spec"]["ipFamilies"]) for s in found) else NotYet(str(ips))
-    return lab.wait_for(f"all IPs are in {ranges}", assigned, 30)
-
-
-def edit(lab: Lab, ranges: list[str]) -> IPs:
-    lab.api.patch(f"{POOLS}/lan", {"spec": {"addresses": ranges}})
-    return wait_in(lab, ranges)
-
-
-def create_pool(lab: Lab, name: str, ranges: list[str], **spec: Any) -> None:
-    lab.pool(name, *ranges, **spec)
-    lab.wait_for("the controller counts the pool", lambda: lab.pool_status(name).get("availableIPv4"))
-
-
-def conditions(lab: Lab, name: str) -> dict[str, str]:
-    return {c["type"]: c["message"] for c in lab.api.get(f"{SERVICES}/{name}")["status"].get("conditions", [])}
-
-
-def plugin(lab: Lab, *args: str, input: str | None = None) -> str:
-    r = lab.sandbox.run([str(lab.build / "kubectl-metallb"), *args], netns=lab.cp.name, check=False, input=input,
-                        env={"KUBECONFIG": str(lab.kubeconfig)})
-    assert r.returncode in (0, 2), r.stderr
-    return r.stdout
+TAKEN_AWAY = r" \(taken away by the configuration at \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ\)"
 
 
 @pytest.fixture
@@ -80,11 +57,6 @@ def before(lab: Lab) -> IPs:
     ips = wait_in(lab, RIGHT)
     assert ips["dns-a"] == ips["dns-b"]
     return ips
-
-
-def restart(lab: Lab) -> None:
-    lab.controller.restart()
-    lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
 
 
 def change_leader(lab: Lab) -> None:
@@ -116,7 +88,7 @@ def test_reverting_a_range_gives_every_service_its_own_ips(lab: Lab, before: IPs
 
 
 def test_remembering_costs_no_write_and_nothing_before_an_ip_is_lost(lab: Lab, before: IPs) -> None:
-    assert not [name for name in before if "metallb.io/FormerIPs" in conditions(lab, name)]
+    assert not [name for name in before if FORMER_IPS in conditions(lab, name)]
     since = lab.audit.mark()
     edit(lab, WRONG)
     restart(lab)
@@ -124,14 +96,14 @@ def test_remembering_costs_no_write_and_nothing_before_an_ip_is_lost(lab: Lab, b
     lab.wait_address("last")
     written = [e.name for e in lab.audit.writes(since, user="controller", resource="services/status") if e.code == 200]
     assert sorted(name for name in written if name != "last") == sorted(before)
-    assert conditions(lab, "shop")["metallb.io/FormerIPs"] == "Most recent first: " + ", ".join(before["shop"])
+    assert re.fullmatch("Most recent first: " + ", ".join(ip + TAKEN_AWAY for ip in before["shop"]), conditions(lab, "shop")[FORMER_IPS])
 
 
 def test_the_warning_and_the_log_name_the_lost_ip(lab: Lab, before: IPs) -> None:
     edit(lab, WRONG)
     (event,) = lab.wait_for("the event arrives", lambda: [e for e in lab.events("web") if e["reason"] == "ClearAssignment"])
     assert event["type"] == "Warning"
-    for part in (f"{before['web'][0]} is in no pool", "undo", "metallb.io/loadBalancerIPs"):
+    for part in (f"{before['web'][0]} is in no pool", "undo", "kubectl metallb reclaim", "metallb.io/loadBalancerIPs"):
         assert part in event["message"]
     entries = [json.loads(line) for line in lab.controller.log().splitlines() if '"clearAssignment"' in line and "default/web" in line]
     assert (entries[-1]["ip"], entries[-1]["pool"]) == (before["web"], "lan")
@@ -144,7 +116,7 @@ def test_plan_predicts_the_revert_and_who_names_the_former_owner(lab: Lab, befor
             "spec": {"addresses": RIGHT}}
     changes = json.loads(plugin(lab, "plan", "-f", "-", "-o", "json", input=json.dumps(pool)))["services"]
     predicted = {c["name"]: c["after"].replace(" (lan)", "").split(",") for c in changes if c["change"] == "renumbered"}
-    assert f"{before['web'][0]} is a former IP of default/web" in plugin(lab, "who", before["web"][0])
+    assert re.search(f"{before['web'][0]} is a former IP of default/web{TAKEN_AWAY}", plugin(lab, "who", before["web"][0]))
     assert predicted == edit(lab, RIGHT)
     assert predicted["web"] == before["web"]
 
@@ -178,14 +150,14 @@ def test_reverting_the_type_gives_the_ips_back(lab: Lab, before: IPs, is_running
     lab.api.patch(f"{SERVICES}/shop", {"spec": {"type": "ClusterIP"}})
     if not is_running:
         lab.controller.start()
-    lab.wait_for("only the former IPs are left", lambda: list(conditions(lab, "shop")) == ["metallb.io/FormerIPs"], 30)
+    lab.wait_for("only the former IPs are left", lambda: list(conditions(lab, "shop")) == [FORMER_IPS], 30)
     restart(lab)
     for name in ("a-new", "b-new", "c-new"):
         lab.service(name, **DUAL)
     wait_in(lab, RIGHT)
     lab.api.patch(f"{SERVICES}/shop", {"spec": {"type": "LoadBalancer"}})
     assert wait_in(lab, RIGHT)["shop"] == before["shop"]
-    assert "metallb.io/FormerIPs" not in conditions(lab, "shop")
+    assert FORMER_IPS not in conditions(lab, "shop")
 
 
 def test_a_deleted_service_remembers_nothing(lab: Lab) -> None:
@@ -200,3 +172,125 @@ def test_a_deleted_service_remembers_nothing(lab: Lab) -> None:
     lab.wait_for("the controller has seen the deletion", lambda: lab.pool_status("lan")["assignedIPv4"] == 1)
     lab.service("third")
     assert lab.wait_address("third") == first
+
+
+def test_a_condition_that_is_removed_by_hand_is_forgotten(lab: Lab) -> None:
+    create_pool(lab, "lan", RIGHT)
+    create_service(lab, "gone")
+    own = create_service(lab, "web")
+    lab.delete_service("gone")
+    edit(lab, WRONG)
+    create_service(lab, "later")  # the controller has then seen its own write to web
+    lab.api.patch(f"{SERVICES}/web/status", {"status": {"conditions": [{"$patch": "delete", "type": FORMER_IPS}]}}, STRATEGIC)
+    lab.delete_service("later")
+    assert edit(lab, RIGHT)["web"] == ["10.4.11.0"] != [own]
+    assert own not in conditions(lab, "web")[FORMER_IPS]
+
+
+# ---- former IPs only break ties ----
+
+def set_type(lab: Lab, name: str, kind: str, **annotations: str) -> None:
+    lab.api.patch(f"{SERVICES}/{name}", {"metadata": {"annotations": annotations}, "spec": {"type": kind}})
+    lab.wait_for(f"the controller has seen the type {kind}", lambda: ("metallb.io/IPAllocated" in conditions(lab, name)) == (
+        kind == "LoadBalancer"))
+
+
+def test_a_typo_in_the_range_of_a_team_does_not_bring_back_a_public_ip(lab: Lab) -> None:
+    create_pool(lab, "public", ALSO_WRONG)
+    create_service(lab, "web")
+    create_pool(lab, "team", RIGHT, serviceAllocation={"namespaces": ["default"]})
+    for pool in ("team", None):
+        lab.api.patch(f"{SERVICES}/web", {"metadata": {"annotations": {"metallb.io/address-pool": pool}}})
+        own = wait_in(lab, RIGHT)
+    edit(lab, WRONG, "team")
+    assert edit(lab, RIGHT, "team") == own
+
+
+def test_the_successor_of_a_service_gets_the_dedicated_ip(lab: Lab) -> None:
+    create_pool(lab, "general", RIGHT)
+    create_pool(lab, "ingress", ["10.4.12.1/32"], serviceAllocation={"serviceSelectors": [{"matchLabels": {"app": "ingress"}}]})
+    assert create_service(lab, "old", labels={"app": "ingress"}) == "10.4.12.1"
+    set_type(lab, "old", "ClusterIP")
+    assert create_service(lab, "new", labels={"app": "ingress"}) == "10.4.12.1"
+
+
+@pytest.mark.parametrize("change, expected", [("a better pool", "10.4.12.0"), ("a sharing key", "10.4.11.0"), ("none", "10.4.11.2")])
+def test_a_service_that_returns_follows_its_priority_and_its_sharing_key(lab: Lab, change: str, expected: str) -> None:
+    create_pool(lab, "lan", RIGHT)
+    create_service(lab, "dns", annotations=SHARED, port=53)
+    create_service(lab, "gone")
+    assert create_service(lab, "web") == "10.4.11.2"
+    lab.delete_service("gone")
+    set_type(lab, "web", "ClusterIP")
+    if change == "a better pool":
+        create_pool(lab, "team", WRONG, serviceAllocation={"namespaces": ["default"]})
+    set_type(lab, "web", "LoadBalancer", **(SHARED if change == "a sharing key" else {}))
+    assert lab.addresses("web") == [expected]
+
+
+def test_services_stay_in_the_open_pool_that_is_mistyped(lab: Lab) -> None:
+    create_pool(lab, "lan", RIGHT)
+    for name in ("gone", "web", "shop"):
+        create_service(lab, name, **DUAL)
+    lab.delete_service("gone")
+    own = wait_in(lab, RIGHT)
+    create_pool(lab, "first-by-name", ALSO_WRONG)
+    edit(lab, WRONG)
+    assert edit(lab, RIGHT) == own
+
+
+@pytest.mark.parametrize("n_services", [8, 6], ids=["no free IP", "two free IPs"])
+def test_reverting_a_swap_of_selectors_gives_every_service_its_own_ip(lab: Lab, n_services: int) -> None:
+    def assign(*teams: str) -> list[IPs]:
+        lab.controller.pause()  # it then reads both changes at once
+        for pool, team in zip(ranges, teams):
+            lab.api.patch(f"{POOLS}/{pool}", {"spec": {"serviceAllocation": {"namespaces": [team]}}})
+        lab.controller.resume()
+        return [wait_in(lab, [r], team) for r, team in zip(ranges.values(), teams)]
+
+    ranges = {"red": "10.4.11.0/29", "blue": "10.4.12.0/29"}
+    for team, addresses in ranges.items():
+        create_namespace(lab, team)
+        create_pool(lab, team, [addresses], serviceAllocation={"namespaces": [team]})
+    for name in "hdbfcgae"[:n_services]:
+        for team in ranges:
+            create_service(lab, name if team == "red" else f"x{ord(name) * 5 % 8}", team)
+    own = [wait_in(lab, [addresses], team) for team, addresses in ranges.items()]
+    assign("blue", "red")
+    assert assign("red", "blue") == own
+
+
+@pytest.mark.parametrize("delay", ["0", "10m"])
+def test_two_sharers_that_move_and_return_have_their_one_ip(lab: Lab, delay: str) -> None:
+    def move(pool: str, ranges: list[str]) -> IPs:
+        for name in ("dns-a", "dns-b"):
+            lab.api.patch(f"{SERVICES}/{name}", {"metadata": {"annotations": {"metallb.io/address-pool": pool}}})
+        return wait_in(lab, ranges)
+
+    lab.after_test.append(lambda: restart(lab))
+    restart(lab, f"--reuse-delay={delay}")
+    create_pool(lab, "lan", RIGHT)
+    create_pool(lab, "other", WRONG)
+    for name, port in (("dns-a", 80), ("dns-b", 53)):
+        create_service(lab, name, annotations=SHARED, port=port)
+    own = wait_in(lab, RIGHT)
+    move("other", WRONG)
+    assert move("lan", RIGHT) == own
+
+
+def test_plan_names_the_services_that_a_small_pool_serves_after_a_change_of_labels(lab: Lab) -> None:
+    def selector(tier: str) -> dict[str, Any]:
+        return {"namespaceSelectors": [{"matchLabels": {"tier": tier}}]}
+
+    for name, tier in (("moves", "big"), ("keeps-big", "big"), ("keeps-small", "small")):
+        create_namespace(lab, name, tier=tier)
+    create_pool(lab, "big", ["10.4.11.0/28"], serviceAllocation=selector("big"))
+    create_pool(lab, "small", ["10.4.12.0/30"], serviceAllocation=selector("small"))
+    for name in "lkjihgfedcba":
+        create_service(lab, name, "moves")
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "moves", "labels": {"tier": "small"}}}
+    changes = json.loads(plugin(lab, "plan", "-f", "-", "-o", "json", input=json.dumps(namespace)))["services"]
+    predicted = {c["name"]: c["after"].split()[:1] if c["change"] == "renumbered" else [] for c in changes}
+    set_labels(lab, "moves", tier="small")
+    assert sum(map(len, predicted.values())) == 4
+    lab.wait_for("the controller does as predicted", lambda: (found := ips_of(services(lab, "moves"))) == predicted or NotYet(found), 10)
