@@ -183,7 +183,7 @@ const char *plan_explain_unrestored(struct arena *a, const struct ipam *m, const
         const struct ipam_assignment *assigned);
 
 /* Makes @q request the addresses in the condition of reclaim_request.h, if @s has that. Does nothing if the Service has a
- * request of its own, if the list does not fit its families, or if it has an address that the Service has never had. */
+ * request of its own, or if the list does not fit its families. */
 void plan_reclaim_apply(struct request *q, const struct service *s);
 void plan_reclaim_drop(struct request *q); /* Undoes that. */
 /* True if only other Services that could move are in the way. */

@@ -2,13 +2,6 @@
 /* Turns the condition of reclaim_request.h into a request for addresses. Pure: no I/O, clock or logging. */
 #include "common/ipam/plan.h"
 
-static bool is_or_was_own(const struct request *q, const struct former_ips *former, const struct ip *ip)
-{
-        const struct ip *current = request_find_family(q->current, q->n_current, ip->family);
-
-        return (current && ip_equal(current, ip)) || former_ips_find(former, ip);
-}
-
 /* A reclaim never costs the Service a family. */
 static bool fits_family(const struct request *q, const struct condition_ips *l, uint8_t family)
 {
@@ -22,21 +15,12 @@ static bool fits_family(const struct request *q, const struct condition_ips *l, 
         return n == is_wanted || (n == 0 && is_optional);
 }
 
-static bool is_valid(const struct request *q, const struct condition_ips *l)
-{
-        const struct former_ips former = former_ips_parse(q->former_message);
-
-        for (size_t i = 0; i < l->n; i++)
-                if (!is_or_was_own(q, &former, &l->v[i]))
-                        return false;
-        return fits_family(q, l, IP_V4) && fits_family(q, l, IP_V6);
-}
-
 void plan_reclaim_apply(struct request *q, const struct service *s)
 {
         const bool accepts_any_ip = q->error == REQUEST_OK && q->n_ips == 0;
         const struct condition_ips l = reclaim_request_parse(s);
-        const bool applies = l.n > 0 && accepts_any_ip && is_valid(q, &l);
+        const bool applies =
+                l.n > 0 && accepts_any_ip && fits_family(q, &l, IP_V4) && fits_family(q, &l, IP_V6);
 
         if (!applies)
                 return;

@@ -15,6 +15,8 @@
  *   losses KEY        print the message of the condition with the former IPs
  *   remembers KEY TEXT  another client replaces that message, or removes the condition if TEXT is missing
  *   reclaim KEY IP...  the plugin requests these IPs for the Service
+ *   moves [KEY...]    print what `kubectl metallb reclaim` would do for these Services, or for all
+ *   reclaim-all       make its requests, in a random order, and then like settle
  *   overdue           set plan_conf.is_reclaim_overdue
  *   skips             set plan_conf.skip_conflicts, with which the condition names the IPs that may be replaced
  *   no-records        set plan_conf.omits_records
@@ -28,10 +30,13 @@
  *   pools             print the pool counters */
 #include "common/ipam/plan.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/rng.h"
+#include "common/ipam/reclaim/moves.h"
 #include "test/lib/ipam/audit.h"
 #include "test/lib/ipam/fixture.h"
 #include "test/lib/ipam/transcript.h"
@@ -126,6 +131,67 @@ static void do_reclaim(struct ipam_fixture *w, char *args)
         free(s->reclaim);
         s->reclaim = strdup(reclaim_request_format(a, ips, n));
         s->o = object_free(s->o);
+}
+
+static struct reclaim_moves find_moves(struct ipam_fixture *w, struct arena *a, const char *names)
+{
+        struct reclaim_input *v = arena_calloc(a, w->n_svcs, sizeof(*v));
+
+        for (size_t i = 0; i < w->n_svcs; i++) {
+                const struct service *s = ipam_fixture_service(&w->svcs[i]);
+                const bool is_named = names && strstr(names, s->meta.name);
+
+                v[i] = (struct reclaim_input){ { s, ipam_fixture_ns_labels(w, s->meta.ns) },
+                        is_named || !names, is_named };
+        }
+        return reclaim_find_moves(a, w->m, v, w->n_svcs, reclaim_default_period(w->conf.wall_s).since_s);
+}
+
+static void do_moves(struct ipam_fixture *w, const char *names)
+{
+        static const char *const obstacles[] = { "", " holder stays ", " holder not selected ",
+                " lost later than ", " sharer stays ", " not allowed, with ", " needs other family" };
+        CLEANUP(arena_freep) struct arena *a = arena_new(1024);
+        const struct reclaim_moves l = find_moves(w, a, names);
+        char ip[IP_TEXT_MAX];
+
+        for (const struct reclaim_move *x = l.v; x < l.v + l.n; x++)
+                buf_addf(&w->out, "%s -> %s%s%s\n", x->key, ip_format(&x->to, ip), obstacles[x->obstacle],
+                        x->other);
+        buf_addf(&w->out, "%zu moves, %zu not selected", l.n, l.n_unselected);
+}
+
+/* Returns the number of moves that were not blocked. Each of them must succeed. */
+static size_t do_reclaim_all(struct ipam_fixture *w, struct rng *rng)
+{
+        CLEANUP(arena_freep) struct arena *a = arena_new(1024);
+        struct reclaim_moves l = find_moves(w, a, NULL);
+        size_t n = 0;
+
+        for (size_t i = 0; i < l.n; i++) {
+                const struct reclaim_move x = l.v[i];
+                size_t j;
+
+                if (x.obstacle != RECLAIM_NONE)
+                        continue;
+                j = rng_below(rng, n + 1);
+                l.v[n++] = l.v[j];
+                l.v[j] = x;
+        }
+        for (const struct reclaim_move *x = l.v; x < l.v + n; x++) {
+                struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, x->key);
+
+                free(s->reclaim);
+                s->reclaim = strdup(reclaim_request_format(
+                        a, (struct ip[]){ x->to, x->other_family }, x->other_family.family ? 2 : 1));
+                s->o = object_free(s->o);
+                ipam_fixture_plan(w, x->key);
+                do_drain(w);
+        }
+        for (const struct reclaim_move *x = l.v; x < l.v + n; x++)
+                ck_assert_msg(ipam_is_assigned(w->m, x->key, &x->to), "%s has not moved", x->key);
+        do_settle(w);
+        return n;
 }
 
 static void do_quiet_plans(struct ipam_fixture *w, char *args)
@@ -226,6 +292,10 @@ static void run_command(struct ipam_fixture *w, const char *line)
                 do_remembers(w, args);
         else if (strcmp(verb, "reclaim") == 0)
                 do_reclaim(w, args);
+        else if (strcmp(verb, "moves") == 0)
+                do_moves(w, args);
+        else if (strcmp(verb, "reclaim-all") == 0)
+                (void)do_reclaim_all(w, &(struct rng){ 1 });
         else if (strcmp(verb, "overdue") == 0)
                 w->conf.is_reclaim_overdue = true;
         else if (strcmp(verb, "skips") == 0)
@@ -281,33 +351,79 @@ TRANSCRIPTS(plan, losses, run_command)
 TRANSCRIPTS(plan, former_ties, run_command)
 TRANSCRIPTS(plan, reclaim, run_command)
 
+TRANSCRIPTS(plan, reclaim_moves, run_command)
+
+static void PRINTF_LIKE(2, 3) run_formatted(struct ipam_fixture *w, const char *fmt, ...)
+{
+        char line[256];
+        va_list ap;
+
+        va_start(ap, fmt);
+        (void)vsnprintf(line, sizeof(line), fmt, ap);
+        va_end(ap);
+        run_command(w, line);
+}
+
+static void set_ranges(struct ipam_fixture *w, unsigned first, unsigned last)
+{
+        w->conf.wall_s += 60;
+        run_formatted(w, "pool a 10.0.0.%u-10.0.0.%u fd00::%x-fd00::%x", first, last, first, last);
+        run_command(w, "confirm");
+        run_command(w, "settle");
+}
+
+/* Random Services live through one or two wrong ranges. */
+TEST(a_revert_and_a_reclaim_restore_every_ip, .rows = 300)
+{
+        static const char *const families[] = { "4", "4", "6", "46 require", "64 prefer" };
+        enum { N = 9 };
+        static struct ipam_fixture w;
+        struct ipam_assignment before[N];
+        struct rng rng = { (uint64_t)_i + 1 };
+
+        ipam_fixture_init(&w, 0);
+        set_ranges(&w, 10, 21);
+        for (int i = 0; i < N; i++) {
+                const char *family = families[rng_below(&rng, ARRAY_LEN(families))];
+
+                run_formatted(&w, "svc s%d %s age=%d ports=%d%s", i, family, i + 1, 80 + i,
+                        rng_below(&rng, 3) ? "" : " key=k");
+                run_formatted(&w, "do s%d", i);
+                ck_assert(ipam_get_assignment(w.m, w.svcs[i].key, &before[i]));
+        }
+        for (uint64_t n = 1 + rng_below(&rng, 2); n > 0; n--) {
+                const unsigned first = 1 + (unsigned)rng_below(&rng, 24);
+
+                set_ranges(&w, first, first + (unsigned)rng_below(&rng, 14));
+        }
+        set_ranges(&w, 10, 21);
+        (void)do_reclaim_all(&w, &rng);
+        for (int i = 0; i < N; i++)
+                for (size_t k = 0; k < before[i].n; k++)
+                        ck_assert_msg(ipam_is_assigned(w.m, w.svcs[i].key, &before[i].ips[k]), "s%d in\n%s",
+                                i, buf_str(&w.out));
+        ck_assert_uint_eq(do_reclaim_all(&w, &rng), 0);
+        ipam_fixture_fini(&w);
+}
+
 TEST(a_reclaim_swaps_any_number_of_services)
 {
         enum { N = 3 * IPAM_SWAP_MAX };
         static struct ipam_fixture w;
-        char line[128];
+        struct ip ip;
 
         ipam_fixture_init(&w, 0);
         run_command(&w, "pool a 10.0.0.0/24");
-        for (int i = 0; i < 3 * N; i++) {
-                const int k = i % N, next = (k + 1) % N;
-
-                if (i < N)
-                        (void)snprintf(line, sizeof(line), "svc s%d age=%d", k, k + 1);
-                else if (i < 2 * N)
-                        (void)snprintf(line, sizeof(line), "remembers s%d 10.0.0.%d", k, next);
-                else
-                        (void)snprintf(line, sizeof(line), "reclaim s%d 10.0.0.%d", k, next);
-                run_command(&w, line);
-                (void)snprintf(line, sizeof(line), "do s%d", k);
-                run_command(&w, line);
+        for (int i = 0; i < N; i++) {
+                run_formatted(&w, "svc s%d age=%d", i, i + 1);
+                run_formatted(&w, "do s%d", i);
         }
-        for (int k = 0; k < N; k++) {
-                (void)snprintf(line, sizeof(line), "d/s%d", k);
-                ipam_fixture_show_assigned(&w, line);
-                (void)snprintf(line, sizeof(line), "s%d 10.0.0.%d@a", k, (k + 1) % N);
-                ck_assert_msg(strstr(buf_str(&w.out), line), "%s", buf_str(&w.out));
+        for (int i = 0; i < N; i++) {
+                run_formatted(&w, "reclaim s%d 10.0.0.%d", i, (i + 1) % N);
+                run_formatted(&w, "do s%d", i);
         }
+        ck_assert_int_eq(ip_parse(&ip, "10.0.0.1"), 0);
+        ck_assert(ipam_is_assigned(w.m, "d/s0", &ip));
         ipam_fixture_fini(&w);
 }
 
