@@ -7,7 +7,7 @@
  * - validate.c: parses a review, selects the validator and writes the response.
  * - validate_l2.c: the validators of pools and L2Advertisements.
  * - validate_bgp.c: the validators of the BGP kinds.
- * - pool_impact.c: finds the Services that a pool change would take an address from.
+ * - pool_impact.c: finds the Services that a pool change would take an address from, or give one back to.
  * - review.c: records denials and warnings, and sorts the objects of a webhook_snapshot (validate.h).
  *
  * The other files in this folder do not use this header. server.c calls validate.h, convert.h and
@@ -68,8 +68,8 @@ void webhook_warn(struct webhook_review *review, const char *fmt, ...) PRINTF_LI
 const struct object **webhook_sort_by_name(const struct webhook_object_list *list);
 
 /* ---- pool_impact.c ---- */
-/* Adds a warning that names the Services that would lose an address if the pool
- * @old were replaced by @updated. @updated is NULL for a deletion. */
+/* Adds warnings that name the Services that would lose an address, or could reclaim one, if the pool @old were replaced by
+ * @updated. @old is NULL for a new pool, and @updated for a deletion. */
 void webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
         const struct pool *old, const struct pool *updated);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pool_impact - finds the Services that would lose an address through a change to a pool. Pure: no I/O, clock
- * or logging.
+/* pool_impact - finds the Services that would lose an address through a change to a pool, or could then reclaim a
+ * former one. Pure: no I/O, clock or logging.
  *
  * The current addresses of each Service are claimed in two allocators. The first has the old pool. The second
  * has the updated pool, and the other pools that could then own a part of the old range. A Service that keeps
@@ -11,23 +11,32 @@
 #include "common/api/order.h"
 #include "common/base/alloc.h"
 #include "common/ipam/overlap.h"
+#include "common/ipam/reclaim/target.h"
 #include "controller/webhook/internal.h"
 
 #define NAMES_MAX 4 /* Maximum number of Services named in the warning, which is limited to 256 bytes. */
 
+#define RECLAIM "run `kubectl metallb reclaim -A`"
+
+enum pool_effect { POOL_TAKES_IP, POOL_TAKES_REPLACEMENT, POOL_ALLOWS_FORMER_IP, POOL_N_EFFECTS };
+
 struct pool_impact {
+        struct buf names[POOL_N_EFFECTS]; /* The first Services with each effect. */
+        size_t n_affected[POOL_N_EFFECTS];
+        struct reclaim_period period;
         struct ipam *before, *after;
         struct ip_range *ranges; /* The ranges of the old pool, sorted and disjoint. */
         size_t n_ranges;
         const struct object **namespaces; /* Sorted by name. */
         const struct webhook_snapshot *snapshot;
-        const struct service *
-                *services; /* The Services that have an address from the old pool, oldest first. */
+        const struct service **services; /* Those that may be affected, oldest first. */
         size_t n_services;
 };
 
 static void pool_impact_fini(struct pool_impact *impact)
 {
+        for (size_t i = 0; i < POOL_N_EFFECTS; i++)
+                buf_fini(&impact->names[i]);
         ipam_free(impact->before);
         ipam_free(impact->after);
         free(impact->services);
@@ -73,7 +82,7 @@ static bool old_pool_contains(const struct pool_impact *impact, const struct ip 
                 bsearch(ip, impact->ranges, impact->n_ranges, sizeof(*impact->ranges), compare_ip_to_range);
 }
 
-static bool uses_old_pool(const struct pool_impact *impact, const struct service *s)
+static bool may_be_affected(const struct pool_impact *impact, const struct service *s)
 {
         struct ip ip;
 
@@ -82,7 +91,7 @@ static bool uses_old_pool(const struct pool_impact *impact, const struct service
         for (size_t i = 0; i < s->n_ingress; i++)
                 if (ip_parse(&ip, s->ingress[i].ip) == 0 && old_pool_contains(impact, &ip))
                         return true;
-        return false;
+        return reclaim_has_loss(s, impact->period);
 }
 
 static int compare_by_age(const void *a, const void *b)
@@ -96,13 +105,13 @@ static void collect_services(struct pool_impact *impact)
         const struct webhook_object_list *all = &impact->snapshot->lists[WEBHOOK_SERVICES];
 
         for (size_t i = 0; i < all->n; i++)
-                impact->n_services += uses_old_pool(impact, service_of(all->v[i]));
+                impact->n_services += may_be_affected(impact, service_of(all->v[i]));
         if (impact->n_services == 0)
                 return;
         impact->services = xcalloc(impact->n_services, sizeof(*impact->services));
         impact->n_services = 0;
         for (size_t i = 0; i < all->n; i++)
-                if (uses_old_pool(impact, service_of(all->v[i])))
+                if (may_be_affected(impact, service_of(all->v[i])))
                         impact->services[impact->n_services++] = service_of(all->v[i]);
         qsort(impact->services, impact->n_services, sizeof(*impact->services), compare_by_age);
 }
@@ -121,36 +130,85 @@ static const struct kv_list *namespace_labels(const struct pool_impact *impact, 
         return o ? &(*o)->labels : NULL;
 }
 
-static bool would_lose_address(const struct pool_impact *impact, const struct service *s)
+static bool would_lose_address(const struct pool_impact *impact, const struct request *q)
+{
+        struct ip ips[2];
+        size_t n = 0;
+
+        assert(q->n_current <= ARRAY_LEN(ips));
+        for (size_t i = 0; i < q->n_current; i++)
+                if (old_pool_contains(impact, &q->current[i]))
+                        ips[n++] = q->current[i];
+        return ipam_claim(impact->after, q, ips, n, 0, NULL) < ipam_claim(impact->before, q, ips, n, 0, NULL);
+}
+
+/* A Service that lacks the family gets its former IP by itself. */
+static bool needs_reclaim(const struct pool_impact *impact, const struct request *q)
+{
+        struct former_ip target;
+
+        for (size_t i = 0; i < q->n_current; i++) {
+                const bool becomes_allowed = reclaim_find_target(&target, impact->after, q,
+                                                     q->current[i].family, impact->period) &&
+                        !reclaim_is_allowed(impact->before, q, &target.ip);
+
+                if (becomes_allowed)
+                        return true;
+        }
+        return false;
+}
+
+static void add_affected(struct pool_impact *impact, enum pool_effect effect, const struct service *s)
+{
+        const size_t i = impact->n_affected[effect]++;
+
+        if (i < NAMES_MAX)
+                buf_addf(&impact->names[effect], "%s%s/%s", i > 0 ? ", " : "", s->meta.ns, s->meta.name);
+}
+
+static void find_effect(struct pool_impact *impact, const struct service *s)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(1024);
         struct request q;
-        struct ip ips[2];
-        size_t n = 0;
-        size_t before, after;
 
         request_init(&q, a, s, namespace_labels(impact, s->meta.ns));
-        assert(q.n_current <= ARRAY_LEN(ips));
-        for (size_t i = 0; i < q.n_current; i++)
-                if (old_pool_contains(impact, &q.current[i]))
-                        ips[n++] = q.current[i];
-        before = ipam_claim(impact->before, &q, ips, n, 0, NULL);
-        after = ipam_claim(impact->after, &q, ips, n, 0, NULL);
-        return after < before;
+        if (would_lose_address(impact, &q))
+                add_affected(impact,
+                        reclaim_has_loss(s, impact->period) ? POOL_TAKES_REPLACEMENT : POOL_TAKES_IP, s);
+        else if (needs_reclaim(impact, &q))
+                add_affected(impact, POOL_ALLOWS_FORMER_IP, s);
 }
 
-static void add_warning(struct webhook_review *review, const struct buf *names, size_t n)
+static void add_warning(
+        struct webhook_review *review, const struct pool_impact *impact, enum pool_effect effect)
 {
-        size_t more = n > NAMES_MAX ? n - NAMES_MAX : 0;
+        /* For one Service, for several, and for more than are named. */
+        static const struct {
+                const char *before, *after;
+        } texts[POOL_N_EFFECTS][3] = {
+                [POOL_TAKES_IP] = { { "releases the IP of Service", "it gets a new IP if one is free" },
+                        { "releases the IPs of Services", "each gets a new IP if one is free" },
+                        { "releases the IPs of Services", "they get new IPs if any are free" } },
+                [POOL_TAKES_REPLACEMENT] = { { "releases the IP of Service",
+                                                     "if it does not get its former IP back, " RECLAIM },
+                        { "releases the IPs of Services",
+                                "if one does not get its former IP back, " RECLAIM },
+                        { "releases the IPs of Services",
+                                "if one does not get its former IP back, " RECLAIM } },
+                [POOL_ALLOWS_FORMER_IP] = { { "allows the former IP of Service",
+                                                    "to give it back, " RECLAIM },
+                        { "allows the former IPs of Services", "to give them back, " RECLAIM },
+                        { "allows the former IPs of Services", "to give them back, " RECLAIM } },
+        };
+        CLEANUP(buf_fini) struct buf more = BUF_INIT;
+        const size_t n = impact->n_affected[effect], form = (size_t)(n > 1) + (n > NAMES_MAX);
 
-        if (more > 0)
-                webhook_warn(review,
-                        "this change releases the IPs of Services %.160s and %zu more; they get new IPs if any are free",
-                        buf_str(names), more);
-        else
-                webhook_warn(review, "this change releases the %s %.160s; %s a new IP if one is free",
-                        n > 1 ? "IPs of Services" : "IP of Service", buf_str(names),
-                        n > 1 ? "each gets" : "it gets");
+        if (n == 0)
+                return;
+        if (n > NAMES_MAX)
+                buf_addf(&more, " and %zu more", n - NAMES_MAX);
+        webhook_warn(review, "this change %s %.160s%s; %s", texts[effect][form].before,
+                buf_str(&impact->names[effect]), buf_str(&more), texts[effect][form].after);
 }
 
 /* Like overlap_build_ipam(), with the pools and namespaces of @snapshot. */
@@ -168,31 +226,25 @@ static struct ipam *build_allocator(
 void webhook_warn_pool_impact(struct webhook_review *review, const struct webhook_snapshot *snapshot,
         const struct pool *old, const struct pool *updated)
 {
-        CLEANUP(pool_impact_fini) struct pool_impact impact = { .snapshot = snapshot };
-        CLEANUP(buf_fini) struct buf names = BUF_INIT;
-        bool by_namespace = old->ns_selectors.n > 0 || (updated && updated->ns_selectors.n > 0);
-        size_t n = 0;
+        CLEANUP(pool_impact_fini)
+        struct pool_impact impact = { .snapshot = snapshot,
+                .period = reclaim_default_period(snapshot->now_s) };
+        bool by_namespace = (old && old->ns_selectors.n > 0) || (updated && updated->ns_selectors.n > 0);
 
         if (!snapshot->lists[WEBHOOK_SERVICES].known)
                 return;
         if (by_namespace && !snapshot->lists[WEBHOOK_NAMESPACES].known)
                 return;
-        impact.namespaces = webhook_sort_by_name(&snapshot->lists[WEBHOOK_NAMESPACES]);
-        copy_ranges(&impact, old);
+        if (old)
+                copy_ranges(&impact, old);
         collect_services(&impact);
         if (impact.n_services == 0)
                 return;
-        impact.before = build_allocator(snapshot, NULL, old);
+        impact.namespaces = webhook_sort_by_name(&snapshot->lists[WEBHOOK_NAMESPACES]);
+        impact.before = old ? build_allocator(snapshot, NULL, old) : build_allocator(snapshot, updated, NULL);
         impact.after = build_allocator(snapshot, old, updated);
-        for (size_t i = 0; i < impact.n_services; i++) {
-                const struct service *s = impact.services[i];
-
-                if (!would_lose_address(&impact, s))
-                        continue;
-                if (n < NAMES_MAX)
-                        buf_addf(&names, "%s%s/%s", n > 0 ? ", " : "", s->meta.ns, s->meta.name);
-                n++;
-        }
-        if (n > 0)
-                add_warning(review, &names, n);
+        for (size_t i = 0; i < impact.n_services; i++)
+                find_effect(&impact, impact.services[i]);
+        for (enum pool_effect effect = 0; effect < POOL_N_EFFECTS; effect++)
+                add_warning(review, &impact, effect);
 }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/api/bgpadv.h"
@@ -209,9 +210,11 @@ static void respond(struct webhook_request *req)
         struct webhook_snapshot snapshot = { .ns = w->conf.ns,
                 .lb_class = w->conf.lb_class,
                 .speakers_disabled = w->conf.speakers_disabled,
-                .bgp_disabled = w->conf.bgp_disabled };
+                .bgp_disabled = w->conf.bgp_disabled,
+                .now_s = (int64_t)time(NULL) };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        unsigned wanted = webhook_review_required_kinds(req->review) | WEBHOOK_OPTIONAL_KINDS;
+        unsigned wanted =
+                webhook_review_required_kinds(req->review) | WEBHOOK_OPTIONAL_KINDS | WEBHOOK_CACHED_KINDS;
 
         for (unsigned k = 0; k < WEBHOOK_N_KINDS; k++) {
                 const struct informer *inf =

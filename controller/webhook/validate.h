@@ -56,6 +56,8 @@ enum webhook_kind {
 #define WEBHOOK_BIT(kind) (1u << (kind))
 /* The kinds that improve the warnings of any review. Put them into the snapshot if they are at hand. */
 #define WEBHOOK_OPTIONAL_KINDS (WEBHOOK_BIT(WEBHOOK_BGP_PEERS) | WEBHOOK_BIT(WEBHOOK_BGP_ADVS))
+/* Likewise, but a cache of these is as good as a list. */
+#define WEBHOOK_CACHED_KINDS (WEBHOOK_BIT(WEBHOOK_SERVICES) | WEBHOOK_BIT(WEBHOOK_NAMESPACES))
 
 struct webhook_object_list { /* The objects of one kind, borrowed and in any order. */
         const struct object *const *v;
@@ -69,6 +71,7 @@ struct webhook_snapshot {
         const char *lb_class;
         bool speakers_disabled; /* --speakers=false */
         bool bgp_disabled; /* --bgp=false */
+        int64_t now_s; /* Unix time. */
         struct webhook_object_list lists[WEBHOOK_N_KINDS];
 };
 

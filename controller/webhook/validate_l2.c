@@ -166,7 +166,7 @@ static void validate_pool_spec(struct webhook_review *review, const struct webho
         const struct pool *old, struct pool *p)
 {
         validate_overlap(review, p, &snapshot->lists[WEBHOOK_POOLS]);
-        if (old && !review->code)
+        if (!review->code)
                 webhook_warn_pool_impact(review, snapshot, old, p);
 }
 

@@ -160,6 +160,26 @@ def test_shrinking_a_pool_warns_about_affected_services(lab: Lab) -> None:
     lab.wait_for("the other address", lambda: lab.addresses(first) not in ([], ["10.7.1.0"]))
 
 
+def test_the_warning_for_a_revert_names_reclaim(lab: Lab) -> None:
+    def change(addresses: str, name: str = "pool", moves_to: str = "") -> str:
+        output = apply(lab, obj("IPAddressPool", name, {"addresses": [addresses]}))
+        lab.wait_for("the Service has moved", lambda: not moves_to or lab.addresses("a") == [moves_to], 30)
+        return output
+    lab.advertisement("all")
+    change("10.7.1.0/28")
+    lab.service("a")
+    lab.wait_address("a")
+    assert "reclaim" not in change("10.7.3.0/28", moves_to="10.7.3.0")
+    output = change("10.7.1.0/28", moves_to="10.7.1.0")
+    assert "if it does not get its former IP back, run `kubectl metallb reclaim -A`" in output and "new IP" not in output
+    assert "it gets a new IP" in change("10.7.1.8/29", moves_to="10.7.1.8")
+    allows = "this change allows the former IP of Service default/a; to give it back, run `kubectl metallb reclaim -A`"
+    assert allows in change("10.7.1.0/29", "second")
+    lab.remove("ipaddresspools", "second")
+    assert allows in change("10.7.1.0/28")
+    assert "reclaim" not in change("10.7.1.0/27"), "the former IP was allowed before"
+
+
 def test_renaming_a_pool_keeps_its_ips(lab: Lab) -> None:
     """Creates the new pool before deleting the old one, as `helm upgrade` does. A dry run of the new pool must also pass."""
     lab.pool("old", "10.7.2.0/28")

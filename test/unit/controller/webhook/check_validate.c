@@ -15,6 +15,7 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
+#include "common/ipam/conditions/former_ips.h"
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
@@ -750,6 +751,48 @@ TEST(warns_about_lost_addresses, .rows = ARRAY_LEN(impact_rows))
                 ck_assert_msg(strstr(a.warnings, impact_rows[_i].warning), "%s: %s", row.name, a.warnings);
         else
                 ck_assert_msg(!strstr(a.warnings, "Service "), "%s: %s", row.name, a.warnings);
+        cJSON_Delete(a.tree);
+        fixture_fini(&w);
+}
+
+#define HAD(ip, at) \
+        "'conditions':[{'type':'other'},{'type':'metallb.io/FormerIPs','message':'" ip \
+        " (taken away by the configuration at " at "T00:00:00Z)'}]"
+#define TODAY "1970-01-03"
+
+static const struct {
+        const char *status, *old, *updated, *warning;
+} revert_rows[] = {
+        { INGRESS("10.0.0.9") "," HAD("10.0.0.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/29"),
+                "releases the IP of Service default/a; if it does not get its former IP back, run `kubectl metallb reclaim -A`" },
+        { INGRESS("10.0.0.9") "," HAD("10.0.0.1", "1970-01-01"), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/29"),
+                "it gets a new IP" },
+        { INGRESS("10.0.0.9") "," HAD("10.0.0.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/28"),
+                "allows the former IP of Service default/a; to give it back, run `kubectl metallb reclaim -A`" },
+        { INGRESS("10.0.1.1") "," HAD("10.0.0.1", TODAY), NULL, ADDR("10.0.0.0/28"),
+                "allows the former IP of Service default/a" },
+        { INGRESS("10.0.0.9") "," HAD("10.0.0.1", TODAY), ADDR("10.0.0.0/28"), ADDR("10.0.0.0/27"), NULL },
+        { INGRESS("10.0.0.9") "," HAD("10.0.2.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/28"), NULL },
+        { HAD("10.0.0.1", TODAY), ADDR("10.0.0.8/29"), ADDR("10.0.0.0/28"), NULL },
+};
+
+TEST(the_warning_for_a_revert_names_reclaim, .rows = ARRAY_LEN(revert_rows))
+{
+        CLEANUP(freep)
+        char *old = pool_text(revert_rows[_i].old), *updated = pool_text(revert_rows[_i].updated);
+        const struct row row = { "", POOLS, "IPAddressPool", old ? "UPDATE" : "CREATE", NULL, updated, old,
+                NULL, NULL, 0 };
+        const char *warning = revert_rows[_i].warning;
+        struct review_response a = { .tree = NULL };
+        struct fixture w = { .n = { 0 } };
+
+        add(&w, WEBHOOK_SERVICES,
+                &(struct object_text){ "default", "a", 10, NULL, LB, revert_rows[_i].status });
+        fill_snapshot(&w);
+        w.snapshot.now_s = 2 * FORMER_IPS_RECENT_S + 60;
+        run_review(&a, &row, &w.snapshot);
+        ck_assert_msg(warning ? strstr(a.warnings, warning) != NULL : !strstr(a.warnings, "Service "), "%s",
+                a.warnings);
         cJSON_Delete(a.tree);
         fixture_fini(&w);
 }
