@@ -18,6 +18,7 @@
 #include "cli/input/plugin_policy.h"
 #include "cli/memory_guard.h"
 #include "cli/options.h"
+#include "cli/reclaim/command.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
@@ -41,6 +42,7 @@ static const unsigned command_kinds[CLI_N_COMMANDS] = {
         [CLI_CMD_SPEAKERS] = CONFIG_KINDS,
         [CLI_CMD_BGP] = CONFIG_KINDS | BGP_KINDS,
         [CLI_CMD_PLAN] = CLUSTER_KINDS,
+        [CLI_CMD_RECLAIM] = KIND(POOL) | KIND(NODE) | KIND(POD) | KIND(SERVICE) | KIND(NAMESPACE),
         [CLI_CMD_CHECK] = CLUSTER_KINDS | KIND(WEBHOOK) | KIND(CONFIGMAP) | KIND(WORKLOAD) | KIND(CIDR) |
                 KIND(FRRCONFIG) | KIND(BGP_EXTRAS),
 };
@@ -75,6 +77,11 @@ static int set_explicit_namespace(struct cli_state *cli, const char *arg, size_t
         return 0;
 }
 
+static const char *context_namespace(const struct cli_state *cli)
+{
+        return cli->kube.ns ? cli->kube.ns : "default";
+}
+
 /* Parses "name", "namespace/name", "svc/name" or an IP into cli->ns and cli->name. */
 static int parse_service_name(struct cli_state *cli, const char *arg, struct err *e)
 {
@@ -93,7 +100,7 @@ static int parse_service_name(struct cli_state *cli, const char *arg, struct err
                 return 0;
         if (slash && !memchr(arg, '.', n)) /* A prefix that contains a dot cannot be a namespace. */
                 (void)snprintf(cli->preferred_ns, sizeof(cli->preferred_ns), "%.*s", (int)n, arg);
-        (void)snprintf(cli->ns, sizeof(cli->ns), "%s", cli->kube.ns ? cli->kube.ns : "default");
+        (void)snprintf(cli->ns, sizeof(cli->ns), "%s", context_namespace(cli));
         return 0;
 }
 
@@ -241,6 +248,39 @@ static int load_kubeconfig(struct cli_state *cli, struct err *e)
 
 /* ---- Running commands ---- */
 
+static int parse_reclaim_name(
+        struct reclaim_name *ret, struct cli_state *cli, struct model *m, const char *arg, struct err *e)
+{
+        const char *ns;
+        int r;
+
+        cli->ns[0] = cli->preferred_ns[0] = '\0';
+        r = parse_service_name(cli, arg, e);
+        ns = target_namespace(cli, m);
+        *ret = (struct reclaim_name){ ns ? bounded_dup(m->arena, ns) : NULL,
+                bounded_dup(m->arena, cli->name) };
+        return r;
+}
+
+static int run_reclaim(struct cli_state *cli, struct cli_output *out, struct model *m, struct err *e)
+{
+        const struct cli_options *o = &cli->opts;
+        struct reclaim_name *names = arena_calloc(m->arena, o->n_services + 1, sizeof(*names));
+        const char *ns = o->ns ? o->ns : context_namespace(cli);
+        const struct reclaim_command c = {
+                .selection = { o->all_namespaces ? NULL : ns, names, o->n_services,
+                        m->snap->now_s - o->since_s },
+                .cluster = { &cli->kube, o->timeout_s },
+                .is_dry_run = o->dry_run,
+                .is_confirmed = o->yes,
+        };
+        int r = 0;
+
+        for (size_t i = 0; i < o->n_services && r == 0; i++)
+                r = parse_reclaim_name(&names[i], cli, m, o->services[i], e);
+        return r < 0 ? r : reclaim_run(out, m, &c, e);
+}
+
 static int dispatch_command(
         struct cli_state *cli, struct cli_output *out, const struct cli_check_probes *probes, struct err *e)
 {
@@ -263,6 +303,7 @@ static int dispatch_command(
         case CLI_CMD_POOLS: r = cli_cmd_pools(out, &m, e); break;
         case CLI_CMD_SPEAKERS: r = cli_cmd_speakers(out, &m, e); break;
         case CLI_CMD_BGP: r = cli_cmd_bgp(out, &m); break;
+        case CLI_CMD_RECLAIM: r = run_reclaim(cli, out, &m, e); break;
         default: r = cli_cmd_check(out, &m, probes, e); break;
         }
         if (r >= 0 && cli->opts.format <= CLI_FORMAT_WIDE)
@@ -402,7 +443,7 @@ static int run_bug_report(struct cli_state *cli)
 /* Returns true if -n names the namespace of Services, and so says nothing about the installation. */
 static bool is_about_services(enum cli_command c)
 {
-        return c == CLI_CMD_WHY || c == CLI_CMD_STATUS || c == CLI_CMD_WHO;
+        return c == CLI_CMD_WHY || c == CLI_CMD_STATUS || c == CLI_CMD_WHO || c == CLI_CMD_RECLAIM;
 }
 
 /* Reads the input that stays the same in --watch mode: the kubeconfig, the argument and the files to

@@ -6,13 +6,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/duration.h"
 #include "common/diagnose/completeness.h"
 
-#define FOR(c)  (1u << (c))
-#define FOR_ALL 0xffffffffu
+#define SINCE_MAX_S (10 * 365 * 24 * 3600)
+#define FOR(c)      (1u << (c))
+#define FOR_ALL     0xffffffffu
 #define FOR_SNAPSHOT_COMMANDS \
         (FOR(CLI_CMD_STATUS) | FOR(CLI_CMD_WHY) | FOR(CLI_CMD_WHO) | FOR(CLI_CMD_POOLS) | \
-                FOR(CLI_CMD_SPEAKERS) | FOR(CLI_CMD_BGP) | FOR(CLI_CMD_PLAN) | FOR(CLI_CMD_CHECK))
+                FOR(CLI_CMD_SPEAKERS) | FOR(CLI_CMD_BGP) | FOR(CLI_CMD_PLAN) | FOR(CLI_CMD_RECLAIM) | \
+                FOR(CLI_CMD_CHECK))
 #define FOR_CLUSTER_COMMANDS (FOR_SNAPSHOT_COMMANDS | FOR(CLI_CMD_BUG_REPORT))
 
 static const struct {
@@ -41,6 +44,9 @@ static const struct {
                 "%p plan -f all.yaml --prune              # as if all other objects were deleted\n" COMPLETENESS_SAVE_COMMAND
                 " > now.yaml\n"
                 "%p plan -f pools.yaml --from now.yaml    # without a cluster\n" },
+        { CLI_CMD_RECLAIM, "reclaim", "[NAME...]",
+                "Give Services back the IPs that a wrong change of the configuration took from them",
+                "%p reclaim -A --dry-run\n%p reclaim -A\n%p reclaim web api -n shop\n%p reclaim -n shop --since 72h --yes\n" },
         { CLI_CMD_CHECK, "check", NULL,
                 "Check the prerequisites and the configuration, before or after installing", "%p check\n" },
         { CLI_CMD_BUG_REPORT, "bug-report", "[FILE]",
@@ -68,6 +74,9 @@ enum cli_flag_id {
         F_FROM,
         F_WATCH,
         F_PRUNE,
+        F_SINCE,
+        F_DRY_RUN,
+        F_YES,
         F_NO_COLOR,
         F_TIMEOUT,
         F_VERSION,
@@ -83,13 +92,18 @@ static const struct {
         const char *help;
 } flags[] = {
         { F_NAMESPACE, 'n', "namespace", "NS", FOR_ALL,
-                "why, status, pools: namespace of the Services. Other commands: where to look for MetalLB first" },
+                "why, status, pools, reclaim: namespace of the Services. Other commands: where to look for MetalLB first" },
         { F_ALL_NAMESPACES, 'A', "all-namespaces", NULL, FOR_ALL,
-                "Search all namespaces. This is the default, except for `why NAME`" },
+                "Search all namespaces. This is the default, except for `why NAME` and `reclaim`" },
         { F_FILE, 'f', "filename", "FILE", FOR_SNAPSHOT_COMMANDS,
                 "plan: YAML or JSON file or directory to apply; \"-\" is stdin. Other commands: same as --from" },
         { F_PRUNE, 0, "prune", NULL, FOR(CLI_CMD_PLAN),
                 "plan: treat pools, advertisements and BGP objects that are not in the files as deleted" },
+        { F_SINCE, 0, "since", "DURATION", FOR(CLI_CMD_RECLAIM),
+                "reclaim: only IPs that were lost within this time count. Default: 24h" },
+        { F_DRY_RUN, 0, "dry-run", NULL, FOR(CLI_CMD_RECLAIM),
+                "reclaim: show what would move, and change nothing" },
+        { F_YES, 'y', "yes", NULL, FOR(CLI_CMD_RECLAIM), "reclaim: do not ask before the Services move" },
         { F_OUTPUT, 'o', "output", "FORMAT", FOR_CLUSTER_COMMANDS | FOR(CLI_CMD_VERSION),
                 "Output format: json, yaml, or wide for more rows and columns in status and pools" },
         { F_WATCH, 'w', "watch", NULL, FOR(CLI_CMD_STATUS),
@@ -142,6 +156,18 @@ static int set_timeout(struct cli_options *o, const char *text, struct err *e)
                 return err_set(
                         e, -EINVAL, "--timeout must be a number of seconds from 1 to 3600, not \"%s\"", text);
         o->timeout_s = (unsigned)s;
+        return 0;
+}
+
+static int set_since(struct cli_options *o, const char *text, struct err *e)
+{
+        double s;
+        const bool is_valid = duration_parse(&s, text) && s >= 1 && s <= SINCE_MAX_S;
+
+        if (!is_valid)
+                return err_set(e, -EINVAL,
+                        "--since must be a duration from 1s to 87600h, such as 90m or 72h, not \"%s\"", text);
+        o->since_s = (int64_t)s;
         return 0;
 }
 
@@ -207,6 +233,9 @@ static int set_flag(struct cli_options *o, enum cli_flag_id id, const char *valu
         case F_FROM: return add_file(o->from, &o->n_from, value, e);
         case F_WATCH: o->watch = true; break;
         case F_PRUNE: o->prune = true; break;
+        case F_SINCE: return set_since(o, value, e);
+        case F_DRY_RUN: o->dry_run = true; break;
+        case F_YES: o->yes = true; break;
         case F_NO_COLOR: o->no_color = true; break;
         case F_TIMEOUT: return set_timeout(o, value, e);
         case F_HELP: o->help = true; break;
@@ -273,6 +302,19 @@ bool cli_options_is_service_type(const char *arg, size_t n)
         return false;
 }
 
+static int add_service(struct cli_options *o, const char *arg, struct err *e)
+{
+        const bool follows_type =
+                o->n_services == 1 && cli_options_is_service_type(o->services[0], strlen(o->services[0]));
+
+        if (o->n_services == CLI_OPTIONS_SERVICES_MAX)
+                return err_set(e, -EINVAL, "more than %d Services are named. Use -n NAMESPACE or -A instead",
+                        CLI_OPTIONS_SERVICES_MAX);
+        o->n_services -= follows_type;
+        o->services[o->n_services++] = arg;
+        return 0;
+}
+
 static int parse_positional(struct cli_options *o, const char *arg, struct err *e)
 {
         if (o->command == CLI_CMD_NONE) {
@@ -281,6 +323,8 @@ static int parse_positional(struct cli_options *o, const char *arg, struct err *
                         ? err_set(e, -EINVAL, "unknown command \"%s\": see --help", arg)
                         : 0;
         }
+        if (o->command == CLI_CMD_RECLAIM)
+                return add_service(o, arg, e);
         if (o->command == CLI_CMD_WHY && o->arg && cli_options_is_service_type(o->arg, strlen(o->arg))) {
                 o->arg = arg; /* In "why svc web", "web" replaces "svc" as the argument. */
                 return 0;
@@ -306,9 +350,24 @@ static int misplaced_flag_error(const struct cli_options *o, size_t flag, struct
                 command_name(o->command), buf_str(&b));
 }
 
+static int check_reclaim_input(const struct cli_options *o, struct err *e)
+{
+        const bool writes_to_files = o->n_from + o->n_files > 0 && !o->dry_run;
+        const bool asks_blindly = o->format > CLI_FORMAT_WIDE && !o->dry_run && !o->yes;
+
+        if (writes_to_files)
+                return err_set(e, -EINVAL,
+                        "reclaim cannot change saved objects. Add --dry-run, or leave out --from");
+        if (asks_blindly)
+                return err_set(e, -EINVAL, "reclaim cannot ask with this --output. Add --dry-run or --yes");
+        return 0;
+}
+
 /* Checks what individual commands require. */
 static int check_command_input(const struct cli_options *o, struct err *e)
 {
+        if (o->command == CLI_CMD_RECLAIM)
+                return check_reclaim_input(o, e);
         if (o->command == CLI_CMD_WHY && !o->arg)
                 return err_set(e, -EINVAL, "why requires a Service or an IP: `why NAME -n NAMESPACE`");
         if (o->command == CLI_CMD_WHO && !o->arg)
@@ -357,7 +416,7 @@ static int parse_flag(struct cli_options *o, unsigned *seen, const char *arg, co
 static int parse_arguments(
         struct cli_options *ret, unsigned *ret_seen, int argc, char *const *argv, struct err *e)
 {
-        struct cli_options o = { .timeout_s = 15 };
+        struct cli_options o = { .timeout_s = 15, .since_s = FORMER_IPS_RECENT_S };
         bool flags_ended = false;
         unsigned seen = 0;
 
@@ -450,6 +509,9 @@ void cli_options_help(struct buf *out, enum cli_command c, const char *program)
                 if (c == CLI_CMD_PLAN)
                         buf_adds(out,
                                 "\nExit code: 0 if no Service or BGP session would change, 2 if one would, 1 on error.\n");
+                else if (c == CLI_CMD_RECLAIM)
+                        buf_adds(out,
+                                "\nExit code: 0 on success, 2 if a Service cannot get its IP, 1 on error.\n");
                 else if (c == CLI_CMD_CHECK)
                         buf_adds(out, "\nExit code: 0 if no check fails, 2 if one fails, 1 on error.\n");
                 else if (c < CLI_CMD_COMPLETION)
@@ -468,7 +530,7 @@ void cli_options_help(struct buf *out, enum cli_command c, const char *program)
                 program, program);
         add_flags(out, FOR_CLUSTER_COMMANDS);
         buf_adds(out,
-                "\nExit code: 0 on success, 1 on error, 2 if something would change (plan) or a check fails (check).\n");
+                "\nExit code: 0 on success, 1 on error, 2 if something would change (plan), a Service cannot move (reclaim) or a check fails (check).\n");
 }
 
 /* ---- Shell completion ---- */
@@ -527,6 +589,8 @@ static enum cli_completion find_cluster_completion(
                 return CLI_COMPLETE_DONE;
         if (is_namespace)
                 return CLI_COMPLETE_NAMESPACES;
+        if (o->command == CLI_CMD_RECLAIM)
+                return CLI_COMPLETE_SERVICES;
         if (o->command == CLI_CMD_WHY && (!o->arg || cli_options_is_service_type(o->arg, strlen(o->arg))))
                 return CLI_COMPLETE_SERVICES;
         return o->command == CLI_CMD_WHO && !o->arg ? CLI_COMPLETE_IPS : CLI_COMPLETE_DONE;

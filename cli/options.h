@@ -16,6 +16,7 @@ enum cli_command {
         CLI_CMD_SPEAKERS,
         CLI_CMD_BGP,
         CLI_CMD_PLAN,
+        CLI_CMD_RECLAIM,
         CLI_CMD_CHECK,
         CLI_CMD_BUG_REPORT,
         CLI_CMD_COMPLETION,
@@ -25,12 +26,17 @@ enum cli_command {
         CLI_N_COMMANDS
 };
 
-#define CLI_OPTIONS_FILES_MAX  64
-#define CLI_OPTIONS_GROUPS_MAX 64
+#define CLI_OPTIONS_FILES_MAX    64
+#define CLI_OPTIONS_GROUPS_MAX   64
+#define CLI_OPTIONS_SERVICES_MAX 1024
 
 struct cli_options { /* The parsed command line. Strings are borrowed from argv. */
         enum cli_command command;
         const char *arg; /* The command's positional argument, or NULL. */
+        const char *services[CLI_OPTIONS_SERVICES_MAX]; /* Instead of @arg for CLI_CMD_RECLAIM. */
+        size_t n_services;
+        int64_t since_s; /* --since, as a duration. */
+        bool dry_run, yes;
         bool help, version;
         bool all_namespaces; /* -A, which overrides -n as in kubectl. */
         const char *ns; /* -n, --namespace */

@@ -17,7 +17,7 @@
 enum cli_exit_code { /* Process exit codes. */
         CLI_EXIT_OK = 0,
         CLI_EXIT_ERROR = 1, /* The command failed. */
-        CLI_EXIT_FINDINGS = 2, /* `plan` found changes, or `check` found a failure. */
+        CLI_EXIT_FINDINGS = 2, /* `plan` found changes, `reclaim` an obstacle, or `check` a failure. */
 };
 
 /* Limit on the listed pairs of speakers in which one cannot reach the other. There may be thousands of such

@@ -629,11 +629,10 @@ static void print_text(struct cli_plan *c)
  * wrongly report "no Service would change". */
 static int check_known(const struct cli_plan *c, struct err *e)
 {
-        int r;
+        int r = completeness_check_class(c->current, e);
 
-        if (c->current->class_unknown)
-                return err_set(e, ERR_MISSING,
-                        "the loadBalancerClass of this installation is unknown. Pass it with --lb-class, or --lb-class \"\" if it has none");
+        if (r < 0)
+                return r;
         if (model_lacks_bgp_advertisements(&c->old_model))
                 return err_set(e, ERR_MISSING,
                         "BGP is in use, but the BGPAdvertisements were not read. Save them with the cluster, or ask for permission to list them");

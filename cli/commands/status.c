@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/commands/internal.h"
+#include "cli/reclaim/find.h"
 #include "common/api/event.h"
 #include "common/diagnose/cool_down.h"
 #include "common/diagnose/layer2/l2adv.h"
@@ -81,6 +82,19 @@ static int diagnose_services(struct cli_status *s)
                         add_problem(s, result->level, "Service", x->key, diagnose_summary(s->model, result));
         }
         return r;
+}
+
+static void diagnose_lost_ips(struct cli_status *s)
+{
+        const struct reclaim_moves l = reclaim_find_default(s->model);
+
+        for (const struct reclaim_move *x = l.v; x && x < l.v + l.n; x++) {
+                const bool is_shown = !s->service_ns || strcmp(x->service->meta.ns, s->service_ns) == 0;
+                const char *advice = is_shown ? reclaim_format_advice(s->model, x) : NULL;
+
+                if (advice)
+                        add_problem(s, DIAGNOSE_WARNING, "Service", x->key, advice);
+        }
 }
 
 static void add_pool_warnings(struct cli_status *s, const struct pool *p)
@@ -231,7 +245,7 @@ static int diagnose_all(struct cli_status *s)
         diagnose_bgp_config_problems(&bgp);
         diagnose_bgp_session_problems(&bgp);
         diagnose_bgp_speaker_problems(&bgp);
-        s->problems_cap = n + bgp.n + (2 + CLI_POOL_WARNINGS_MAX) * l[SNAP_POOL].n + l[SNAP_L2ADV].n +
+        s->problems_cap = 3 * n + bgp.n + (2 + CLI_POOL_WARNINGS_MAX) * l[SNAP_POOL].n + l[SNAP_L2ADV].n +
                 l[SNAP_CONFSTATE].n + s->model->tables->n_nodes + 2;
         s->results = arena_calloc(s->model->arena, n + 1, sizeof(*s->results));
         s->problems = arena_calloc(s->model->arena, s->problems_cap, sizeof(*s->problems));
@@ -251,6 +265,7 @@ static int diagnose_all(struct cli_status *s)
         if (r < 0)
                 return r;
         diagnose_pools(s);
+        diagnose_lost_ips(s);
         qsort(s->problems, s->n_problems, sizeof(*s->problems), by_level);
         return 0;
 }

@@ -3,7 +3,7 @@
  * concurrently over one connection. The target Service is the one given to `why`. The rounds fetch:
  * - the target Service in fetch_conf.service_preferred_ns, if that is set;
  * - the lists of all requested kinds except LATE_KINDS;
- * - all other Services, if the target allows sharing or lacks an IP that it requested;
+ * - all other Services, if the target allows sharing, lacks an IP that it requested, or has lately lost one;
  * - Pods, once the install namespace is known, and all EndpointSlices if the target shares an IP;
  * - ServiceBGPStatuses and the ConfigMap bgpextras;
  * - the field manager (metadata.managedFields) that wrote the status of the target, or of the Services with
@@ -29,6 +29,7 @@
 #include "common/diagnose/pods.h"
 #include "common/election/spread_group.h"
 #include "common/ipam/plan.h"
+#include "common/ipam/reclaim/target.h"
 #include "common/kube/kube.h"
 #include "common/kube/stream.h"
 
@@ -565,9 +566,12 @@ static int round_lists(struct fetch_state *f)
 static int round_other_services(struct fetch_state *f)
 {
         const struct service *target = target_service(f);
+        const bool needs_others = target &&
+                (!is_fully_allocated(target) ||
+                        reclaim_has_loss(target, reclaim_default_period(f->snap->now_s)));
 
-        f->snap->lists[SNAP_SERVICE].single_service = target && is_fully_allocated(target);
-        return target && !is_fully_allocated(target) ? request_list(f, SNAP_SERVICE, NULL, false) : 0;
+        f->snap->lists[SNAP_SERVICE].single_service = target && !needs_others;
+        return needs_others ? request_list(f, SNAP_SERVICE, NULL, false) : 0;
 }
 
 static int round_pods_and_endpoints(struct fetch_state *f)

@@ -61,6 +61,14 @@ int completeness_check_pools(const struct snapshot *s, struct err *e)
         return 0;
 }
 
+int completeness_check_class(const struct snapshot *s, struct err *e)
+{
+        if (!s->class_unknown)
+                return 0;
+        return err_set(e, ERR_MISSING,
+                "the loadBalancerClass of this installation is unknown. Pass it with --lb-class, or --lb-class \"\" if it has none");
+}
+
 int completeness_check_namespace_labels(const struct snapshot *s, struct err *e)
 {
         if (snapshot_knows(s, SNAP_NAMESPACE))

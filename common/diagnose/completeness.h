@@ -27,6 +27,8 @@ bool completeness_files_lack(const struct snapshot *s, enum snapshot_kind kind);
 /* Checks that the files contain a pool if any Service has an IP that was allocated from a pool. Otherwise a
  * cluster without pools is valid. Returns 0, or -ENODATA with a message. */
 int completeness_check_pools(const struct snapshot *s, struct err *e) MUST_CHECK;
+/* Checks that the loadBalancerClass of the installation is known. Returns 0, or ERR_MISSING with a message. */
+int completeness_check_class(const struct snapshot *s, struct err *e) MUST_CHECK;
 /* Checks that the Namespace labels are known if any pool has namespaceSelectors. Returns 0, or ERR_MISSING
  * with a message. */
 int completeness_check_namespace_labels(const struct snapshot *s, struct err *e) MUST_CHECK;

@@ -94,6 +94,26 @@ TEST(who_names_the_services_that_had_the_ip, .rows = 2)
         snapshot_fini(&s);
 }
 
+TEST(who_gives_the_time_and_the_cause_of_a_loss, .rows = 2)
+{
+        CLEANUP(buf_fini) struct buf out = BUF_INIT;
+        struct cli_output p = { .buf = &out, .format = _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT };
+        const char *want = _i ? "cause: \"configuration\"\n  time: \"2027-01-02T03:04:05Z\""
+                              : "a/had (taken away by the configuration at 2027-01-02T03:04:05Z)\n";
+        struct snapshot s;
+        struct model m;
+
+        fixture_build(&s,
+                FORMER_OWNER("had", "ClusterIP",
+                        "10.0.0.1 (taken away by the configuration at 2027-01-02T03:04:05Z)", ""));
+        ck_assert_int_eq(model_init(&m, &s), 0);
+        p.arena = m.arena;
+        ck_assert_int_eq(cli_cmd_who(&p, &m, "10.0.0.1", NULL), 0);
+        ck_assert_msg(strstr(buf_str(&out), want), "%s", buf_str(&out));
+        model_fini(&m);
+        snapshot_fini(&s);
+}
+
 TEST(who_describes_the_given_ip, .rows = ARRAY_LEN(cases))
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
