@@ -256,6 +256,22 @@ def test_former_ips_survive_a_rollback(running: Lab, release: Path) -> None:
     lab.wait_for("every Service has its IPs back", lambda: (now := persistent_state(lab)) == before or NotYet(now))
 
 
+def test_the_previous_release_reads_the_former_ips_of_this_one(running: Lab, release: Path) -> None:
+    """The edit is reverted after the rollback. The pool then begins with other free IPs."""
+    def set_ranges(*ranges: str) -> None:
+        lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools/pool", {"spec": {"addresses": ranges}})
+
+    lab = running
+    replace_programs(lab)
+    before = {name: lab.addresses(name) for name in ("any", "both")}
+    set_ranges("10.4.14.0-10.4.14.15", "10.4.15.7/32", "10.4.15.9/32", "fd00:10:4:0:fb00::/124")
+    lab.wait_for("the Services have moved", lambda: all("10.4.14." in "".join(lab.addresses(name)) for name in before))
+    assert "taken away by the configuration at" in json.dumps(lab.api.get("/api/v1/namespaces/default/services/any"))
+    replace_programs(lab, release / "build")
+    set_ranges("10.4.13.0-10.4.13.15", "10.4.15.0-10.4.15.15", "fd00:10:4:0:f900::/124", "fd00:10:4:0:fa00::/124")
+    lab.wait_for("they have their IPs back", lambda: (now := {name: lab.addresses(name) for name in before}) == before or NotYet(now))
+
+
 @pytest.mark.parametrize("gap", [1, 8], ids=["image-present", "image-pulled"])
 def test_rolling_update_and_rollback_move_no_ip(labs: Labs, release: Path, gap: float) -> None:
     """Each node owns a Service, so both releases answer on behalf of each other."""
