@@ -122,16 +122,46 @@ def test_renumber_a_pool(cluster: Cluster) -> None:
     assert cluster.addresses("web") == [new]
 
 
-def test_undo_a_wrong_change(cluster: Cluster) -> None:
+SPARE = f"""
+---
+{{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {{name: spare, namespace: {NAMESPACE}}},
+  spec: {{addresses: [{HOME_LAN}.140-{HOME_LAN}.150]}}}}
+"""
+LABELLED = f"""
+---
+{{apiVersion: v1, kind: Namespace, metadata: {{name: default, labels: {{site: home}}}}}}
+---
+{{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {{name: home, namespace: {NAMESPACE}}},
+  spec: {{addresses: [{HOME_LAN}.240-{HOME_LAN}.250], serviceAllocation: {{namespaceSelectors: [{{matchLabels: {{site: home}}}}]}}}}}}
+"""
+
+
+@pytest.mark.usefixtures("teams")
+@pytest.mark.parametrize("mistake", ["a shrunk range", "another range", "a deleted pool", "a lost label"])
+def test_undo_a_wrong_change(cluster: Cluster, mistake: str) -> None:
     """Clients keep trying the old IP, which is not the first of the pool."""
     ip = serve_web(cluster, ip=f"{HOME_LAN}.243")
     with traffic(cluster, ip) as impact, Reader(cluster, "addresses.md", "Undo a wrong change") as reader:
-        (reader.directory / "pools.yaml").write_text(MINIMAL)
-        cluster.configure(text=MINIMAL.replace(".240-", ".140-").replace(".250", ".150"))
-        wait_ip(cluster, "web", f"{HOME_LAN}.140")
+        (reader.directory / "pools.yaml").write_text(LABELLED if mistake == "a lost label" else MINIMAL)
+        if mistake == "a shrunk range":
+            cluster.configure(text=MINIMAL.replace(".240-", ".245-"))
+        elif mistake == "another range":
+            cluster.configure(text=MINIMAL.replace(".240-", ".140-").replace(".250", ".150"))
+        elif mistake == "a deleted pool":
+            cluster.configure(text=SPARE)
+            cluster.kubectl("delete", "ipaddresspools.metallb.io", "home", "-n", NAMESPACE)
+        else:
+            cluster.kubectl("label", "namespace", "shop", "site=home")
+            cluster.configure(text=LABELLED + SPARE)
+            cluster.kubectl("label", "namespace", "default", "site-")
+        wait_ip(cluster, "web", f"{HOME_LAN}.245" if mistake == "a shrunk range" else f"{HOME_LAN}.140")
         reader.type_until("get events", lambda output: ip in output)
-        reader.type("metallb plan")
         reader.type("apply -f pools.yaml")
+        if mistake == "a shrunk range":
+            reader.type("--dry-run")
+        else:
+            reader.type_until("--dry-run", lambda output: ("Nothing to do" if mistake == "another range" else ip) in output)
+        reader.type("reclaim -A", "--yes")
         wait_ip(cluster, "web", ip)
     assert 0 < impact.outage_ms < float("inf"), impact
 

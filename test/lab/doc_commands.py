@@ -30,7 +30,8 @@ QUERY = re.compile(r"kubectl (get|describe|explain|label node|metallb)\b")
 PLACEHOLDERS = {"SERVICE": "web", "NODE": "node1", "REVISION": "1", "NAMESPACE": "metallb-system"}  # values that a reader would substitute
 VARIABLE_PARTS = ((r"node\d+", "NODE"), (r"\b\d+[smh](\d+s)?\b", "AGE"), (r"(?<![\d.])\d+\.\d+\.\d+(?![\d.])", "VERSION"),
                   (r"(?<=LoadBalancer ) *[\d.]+", "CLUSTER-IP"), (r":3\d{4}/", ":NODEPORT/"),
-                  (r"\bl2-\w{5}\b", "L2"), (r"speaker-x\d+", "POD"), (r"([0-9a-f]{2}:){5}[0-9a-f]{2}", "MAC"), (r"[ \t]+", " "))
+                  (r"\bl2-\w{5}\b", "L2"), (r"speaker-x\d+", "POD"), (r"([0-9a-f]{2}:){5}[0-9a-f]{2}", "MAC"),
+                  (r"\d{4}-\d\d-\d\dT[\d:]{8}Z", "TIME"), (r"[ \t]+", " "))
 # The sections that a test of test/cluster follows from top to bottom, with reader.py. No other test types their blocks.
 TASKS = {("addresses.md", "Give each team its pool"), ("addresses.md", "Renumber a pool"), ("addresses.md", "Undo a wrong change"),
          ("addresses.md", "Find who had an IP"), ("operate.md", "Replace a node"), ("operate.md", "Choose when a new node takes its IPs"),
