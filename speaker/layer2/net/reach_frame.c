@@ -65,6 +65,13 @@ const struct ip *reach_source(const struct linktab_link *l, const struct ip *to)
         return with_subnet ? with_subnet : first;
 }
 
+const struct ip *reach_own_source(const struct linktab_link *l, const struct ip *own, const struct ip *to)
+{
+        const bool fits = own->family == to->family && !ip_equal(own, to) && linktab_link_has_ip(l, own);
+
+        return fits ? own : reach_source(l, to);
+}
+
 struct endpoints {
         const uint8_t *src_mac, *dst_mac;
         const struct ip *src, *dst;

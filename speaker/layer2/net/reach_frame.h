@@ -43,6 +43,9 @@ struct reach_input { /* A received frame. Fields that do not apply to its kind a
  * preferred, and then one with any subnet, because a /32 or /128 may be a floating IP that other nodes have too. An
  * IPv6 source is link-local exactly if @to is link-local or multicast. */
 const struct ip *reach_source(const struct linktab_link *l, const struct ip *to);
+/* The same, but prefers @own if @l has it. That is an address that is certainly no floating IP, because hosts cache the
+ * sender of an ARP request. */
+const struct ip *reach_own_source(const struct linktab_link *l, const struct ip *own, const struct ip *to);
 
 /* These build a frame from @l to @mac. They return false if reach_source() finds no address. */
 bool reach_build_syn(struct reach_frame *ret, const struct linktab_link *l, const uint8_t mac[static 6],

@@ -198,4 +198,31 @@ TEST(source_fits_the_destination, .rows = ARRAY_LEN(sources))
                 reach_source(&l, &to), sources[_i].source < 0 ? NULL : &addrs[sources[_i].source].ip);
 }
 
+/* The interface lists a floating IP first. */
+TEST(own_address_is_the_source_if_it_fits, .rows = 4)
+{
+        static const char *const addresses[] = { "192.0.2.200", "192.0.2.1", "2001:db8::1" };
+        static const struct {
+                const char *own, *to, *source;
+        } rows[] = {
+                { "192.0.2.1", "192.0.2.9", "192.0.2.1" },
+                { "198.51.100.1", "192.0.2.9", "192.0.2.200" },
+                { "2001:db8::1", "192.0.2.9", "192.0.2.200" },
+                { "192.0.2.1", "192.0.2.1", "192.0.2.200" },
+        };
+        struct linktab_addr addrs[ARRAY_LEN(addresses)] = { 0 };
+        const struct linktab_link l = { .addrs = addrs, .n_addrs = ARRAY_LEN(addrs) };
+        char text[IP_TEXT_MAX];
+        struct ip own, to;
+
+        for (size_t i = 0; i < ARRAY_LEN(addrs); i++) {
+                ck_assert_int_eq(ip_parse(&addrs[i].ip, addresses[i]), 0);
+                ck_assert_int_eq(
+                        ip_prefix_parse(&addrs[i].subnet, i < 2 ? "192.0.2.0/24" : "2001:db8::/64", NULL), 0);
+        }
+        ck_assert_int_eq(ip_parse(&own, rows[_i].own), 0);
+        ck_assert_int_eq(ip_parse(&to, rows[_i].to), 0);
+        ck_assert_str_eq(ip_format(reach_own_source(&l, &own, &to), text), rows[_i].source);
+}
+
 UNIT_MAIN();
