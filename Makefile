@@ -85,7 +85,7 @@ FUZZERS := $(patsubst test/fuzz/%.c,$(BIN)/fuzz/%,$(sort $(wildcard test/fuzz/fu
 SIM     := $(BIN)/sim
 SIMOBJ  := $(patsubst %.c,$(O)/%.o,$(wildcard test/sim/*.c))
 SIMWRAP := swim_self_alive_msg swim_handle_ack swim_queue_retransmit_limit swim_fast_ping_missed swim_fast_ping_due swim_handle_alive swim_handle_dead swim_handle_suspect \
-	   failover_new failover_on_check_reply
+	   failover_new failover_on_check_reply failover_witnessed_throughout
 LABTOOLS := $(patsubst test/lab/%.c,$(BIN)/lab/%,$(wildcard test/lab/*.c))
 CLUSTER := $(patsubst test/cluster/%.c,$(BIN)/cluster/%,$(wildcard test/cluster/*.c))
 INTEROP := $(patsubst test/interop/%.c,$(BIN)/interop/%,$(wildcard test/interop/*.c))

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "speaker/layer2/failover/failover.h"
+#include "speaker/layer2/failover/judge.h"
 #include "speaker/layer2/memberlist/swim/swim_internal.h"
 #include "test/sim/sim.h"
 
@@ -26,6 +27,7 @@ enum {
         DOUBLE_EVENTS,
         NO_FORWARDING_CHECK,
         NO_GRACE,
+        UNWITNESSED_PAUSE,
         N_BUGS
 };
 
@@ -50,6 +52,7 @@ static const struct {
         [DOUBLE_EVENTS] = { "event-double-events", "true events" },
         [NO_FORWARDING_CHECK] = { "event-no-forwarding-check", "promised time" },
         [NO_GRACE] = { "event-no-grace", "promised stay" },
+        [UNWITNESSED_PAUSE] = { "event-unwitnessed-pause", "true pauses" },
 };
 static unsigned injected;
 
@@ -188,4 +191,12 @@ WRAP(void, failover_on_check_reply, struct failover *fo, const uint8_t mac[stati
 
         if (!ignored)
                 __real_failover_on_check_reply(fo, mac, token, reset, now_ms);
+}
+
+/* A standby that was cut off itself takes the owner for paused. */
+WRAP(bool, failover_witnessed_throughout, const struct failover_lan_evidence *lan, uint64_t down_ms,
+        const struct failover_timing *ms, uint64_t now_ms)
+{
+        return injected == UNWITNESSED_PAUSE ||
+                __real_failover_witnessed_throughout(lan, down_ms, ms, now_ms);
 }
