@@ -46,39 +46,61 @@ enum announce_reason elect_claim_reason(const struct elect_claim *c)
         return c->n_l2advs > 0 ? REASON_ANNOUNCED : REASON_NO_ADVERTISEMENT;
 }
 
-/* Returns the status that prevents node @i from serving the claim (one Service that has the IP), or
- * NODE_ELIGIBLE, and computes the node's score. The score wraps around on overflow, as it does in
- * MetalLB. */
-static enum eligibility_status evaluate_claim_on_node(
-        const struct elect_claim *c, size_t i, int64_t *ret_score)
-{
-        bool covered = false;
-        uint64_t score = 0;
+/* What the L2Advertisements of one claim say about the 64 nodes of one word of the bitmaps. They are read a word at a time, because
+ * each node may have an L2Advertisement of its own. */
+struct elect_coverage {
+        uint64_t selected, tainted;
+        uint64_t scores[64]; /* A score wraps around on overflow, as it does in MetalLB. */
+};
 
+static void read_coverage(struct elect_coverage *ret, const struct elect_claim *c, size_t word)
+{
+        *ret = (struct elect_coverage){ .selected = 0 };
         for (size_t a = 0; a < c->n_l2advs; a++) {
-                if (!elect_bit(c->l2advs[a]->selected_nodes, i))
-                        continue;
-                covered = true;
-                if (c->l2advs[a]->scores)
-                        score += (uint64_t)c->l2advs[a]->scores[i];
+                const struct elect_l2adv *l2adv = c->l2advs[a];
+
+                ret->selected |= l2adv->selected_nodes[word];
+                if (l2adv->tainted_nodes)
+                        ret->tainted |= l2adv->tainted_nodes[word];
+                for (uint64_t left = l2adv->scores ? l2adv->selected_nodes[word] : 0; left != 0;) {
+                        const size_t bit = elect_take_bit(&left);
+
+                        ret->scores[bit] += (uint64_t)l2adv->scores[word * 64 + bit];
+                }
         }
-        *ret_score = (int64_t)score;
-        if (!covered)
+}
+
+/* Returns the status that prevents node @i from serving the claim (one Service that has the IP), or NODE_ELIGIBLE. */
+static enum eligibility_status status_for_claim(
+        const struct elect_claim *c, const struct elect_coverage *coverage, size_t i)
+{
+        if (!elect_bit(&coverage->selected, i % 64))
                 return NODE_NOT_COVERED;
         if (c->local_policy && !elect_bit(c->local_endpoints, i))
                 return NODE_NO_LOCAL_ENDPOINT;
         return NODE_ELIGIBLE;
 }
 
-static bool is_tainted_for(const struct elect_claim *c, size_t i)
+/* Adds a claim that takes part in the election to the results of the nodes of one @word. */
+static void add_claim(
+        struct elect_node_result *node_results, size_t n_nodes, const struct elect_claim *c, size_t word)
 {
-        for (size_t a = 0; a < c->n_l2advs; a++) {
-                const uint64_t *tainted = c->l2advs[a]->tainted_nodes;
+        struct elect_coverage coverage;
 
-                if (tainted && elect_bit(tainted, i))
-                        return true;
+        read_coverage(&coverage, c, word);
+        for (size_t i = word * 64; i < MIN(n_nodes, (word + 1) * 64); i++) {
+                struct elect_node_result *p = &node_results[i];
+                const enum eligibility_status status = status_for_claim(c, &coverage, i);
+
+                if (status == NODE_ELIGIBLE) {
+                        p->n_served++;
+                        p->is_tainted |= elect_bit(&coverage.tainted, i % 64);
+                        p->score = MAX(p->score, (int64_t)coverage.scores[i % 64]);
+                } else {
+                        /* If claims fail for different reasons, report the one with the highest enum value. */
+                        p->status = MAX(p->status, status);
+                }
         }
-        return false;
 }
 
 enum eligibility_status elect_node_eligibility(const struct elect_node *node)
@@ -86,47 +108,46 @@ enum eligibility_status elect_node_eligibility(const struct elect_node *node)
         return eligibility_of_node(node->network_unavailable, node->excluded);
 }
 
-/* Evaluates node @i, first on its own properties and then against each claim that takes part in the election.
- * @n_active_claims is the number of such claims. */
-static struct elect_node_result evaluate_node(const struct elect_input *in, size_t i, size_t n_active_claims)
+/* Completes the result @p of @node, to which the @n_active_claims claims that take part in the election have been added. The node's own
+ * properties come first. */
+static void finish_node(struct elect_node_result *p, const struct elect_input *in,
+        const struct elect_node *node, size_t n_active_claims)
 {
-        const struct elect_node *node = &in->nodes[i];
         const bool is_other_nodes_ip = in->ip_owner && in->ip_owner != node;
-        struct elect_node_result p = { .score = INT64_MIN };
-        enum eligibility_status claim_status = NODE_NOT_COVERED, node_status = elect_node_eligibility(node);
+        const enum eligibility_status node_status = elect_node_eligibility(node);
 
+        if (p->n_served == 0)
+                p->score = 0;
+        if (is_other_nodes_ip)
+                p->status = NODE_OTHER_NODES_IP;
+        else if (!node->has_speaker)
+                p->status = NODE_NO_SPEAKER;
+        else if (node_status != NODE_ELIGIBLE)
+                p->status = node_status;
+        else if (n_active_claims == 0)
+                p->status = NODE_IP_NOT_ANNOUNCED;
+        else if (p->n_served > 0)
+                p->status = NODE_ELIGIBLE;
+}
+
+/* Returns the number of claims that take part in the election. */
+static size_t evaluate_nodes(const struct elect_input *in, struct elect_node_result *node_results)
+{
+        size_t n_active_claims = 0;
+
+        for (size_t i = 0; i < in->n_nodes; i++)
+                node_results[i] =
+                        (struct elect_node_result){ .status = NODE_NOT_COVERED, .score = INT64_MIN };
         for (size_t c = 0; c < in->n_claims; c++) {
-                enum eligibility_status status;
-                int64_t score;
-
                 if (elect_claim_reason(&in->claims[c]) != REASON_ANNOUNCED)
                         continue;
-                status = evaluate_claim_on_node(&in->claims[c], i, &score);
-                if (status == NODE_ELIGIBLE) {
-                        p.n_served++;
-                        p.is_tainted |= is_tainted_for(&in->claims[c], i);
-                        p.score = MAX(p.score, score);
-                } else {
-                        /* If claims fail for different reasons, report the one with the highest enum
-                         * value. */
-                        claim_status = MAX(claim_status, status);
-                }
+                for (size_t word = 0; word < ELECT_BITMAP_WORDS(in->n_nodes); word++)
+                        add_claim(node_results, in->n_nodes, &in->claims[c], word);
+                n_active_claims++;
         }
-        if (p.n_served == 0)
-                p.score = 0;
-        if (is_other_nodes_ip)
-                p.status = NODE_OTHER_NODES_IP;
-        else if (!node->has_speaker)
-                p.status = NODE_NO_SPEAKER;
-        else if (node_status != NODE_ELIGIBLE)
-                p.status = node_status;
-        else if (n_active_claims == 0)
-                p.status = NODE_IP_NOT_ANNOUNCED;
-        else if (p.n_served == 0)
-                p.status = claim_status;
-        else
-                p.status = NODE_ELIGIBLE;
-        return p;
+        for (size_t i = 0; i < in->n_nodes; i++)
+                finish_node(&node_results[i], in, &in->nodes[i], n_active_claims);
+        return n_active_claims;
 }
 
 static void hash_node(struct elect *e, const struct elect_input *in, size_t i, struct elect_node_result *p)
@@ -214,12 +235,8 @@ void elect_run(struct elect_result *ret, struct elect *e, const struct elect_inp
         struct elect_node_result *node_results)
 {
         struct elect_result res = { .reason = REASON_NO_CANDIDATE, .chosen = SIZE_MAX };
-        size_t n_active_claims = 0;
+        const size_t n_active_claims = evaluate_nodes(in, node_results);
 
-        for (size_t c = 0; c < in->n_claims; c++)
-                n_active_claims += elect_claim_reason(&in->claims[c]) == REASON_ANNOUNCED;
-        for (size_t i = 0; i < in->n_nodes; i++)
-                node_results[i] = evaluate_node(in, i, n_active_claims);
         for (size_t i = 0; i < in->spread.n; i++)
                 node_results[in->spread.nodes[i]].spread_priority = (uint8_t)(in->spread.n - i);
         exclude_last_resort_nodes(in, node_results);

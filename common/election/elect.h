@@ -49,11 +49,20 @@ static inline void elect_set_bit(uint64_t *map, size_t i)
         map[i / 64] |= (uint64_t)1 << (i % 64);
 }
 
+/* Clears the lowest bit of a word of a bitmap, which must not be 0, and returns its position. */
+static inline size_t elect_take_bit(uint64_t *word)
+{
+        const size_t bit = (size_t)__builtin_ctzll(*word);
+
+        *word &= *word - 1;
+        return bit;
+}
+
 struct elect_l2adv { /* An L2Advertisement that selects the pool of the IP. */
         const uint64_t *selected_nodes; /* Bitmap of the nodes that match its nodeSelectors. */
         const uint64_t *tainted_nodes; /* Bitmap of the nodes with a taint that it avoids. May be NULL. */
         /* Score of each node from preferredNodeSelectors, or NULL if there are no preferences. Scores of
-         * nodes that are not in selected_nodes are ignored. */
+         * nodes that are not in selected_nodes are ignored, and each node in it must have one. */
         const int64_t *scores;
 };
 

@@ -434,6 +434,42 @@ TEST(candidate_list_agrees_with_rank)
         }
 }
 
+/* The bitmaps have three words. Every third node has no L2Advertisement, and every fifth has a taint. */
+TEST(each_node_has_its_own_advertisement)
+{
+        enum { N = 140 };
+        CLEANUP(elect_freep) struct elect *e = elect_new();
+        uint64_t selected[N][ELECT_BITMAP_WORDS(N)] = { 0 };
+        int64_t scores[N];
+        struct elect_node nodes[N];
+        struct elect_l2adv own[N];
+        const struct elect_l2adv *l2advs[N];
+        struct elect_claim claim = { .any_endpoint = true, .l2advs = l2advs };
+        struct elect_node_result results[N];
+        struct elect_result res;
+
+        for (size_t i = 0; i < N; i++) {
+                nodes[i] = (struct elect_node){ .name = "node", .has_speaker = true };
+                scores[i] = (int64_t)i + 1;
+                elect_set_bit(selected[i], i);
+                own[i] = (struct elect_l2adv){ selected[i], i % 5 == 0 ? selected[i] : NULL, scores };
+                if (i % 3 != 0)
+                        l2advs[claim.n_l2advs++] = &own[i];
+        }
+        elect_run(&res, e,
+                &(struct elect_input){
+                        .key = "10.0.0.1", .nodes = nodes, .n_nodes = N, .claims = &claim, .n_claims = 1 },
+                results);
+        ck_assert_uint_eq(res.chosen, N - 1);
+        for (size_t i = 0; i < N - 1; i++) {
+                const bool is_selected = i % 3 != 0;
+
+                ck_assert_int_eq(results[i].status, is_selected ? NODE_ELIGIBLE : NODE_NOT_COVERED);
+                ck_assert_int_eq(results[i].score, is_selected ? scores[i] : 0);
+                ck_assert(results[i].is_tainted == (is_selected && i % 5 == 0));
+        }
+}
+
 TEST(empty_input_elects_no_node)
 {
         CLEANUP(elect_freep) struct elect *e = elect_new();
