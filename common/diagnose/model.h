@@ -183,6 +183,7 @@ struct model_election { /* The layer 2 election for one IP. */
         size_t owner;
         const struct elect_claim *claims; /* In the same order as model_address.claims. */
         size_t n_claims;
+        bool **allowed_links; /* See link_rank_find_allowed(). NULL if pool is NULL. */
         struct ip key; /* See elect_input.key. Set only if pool is set. */
 };
 

@@ -15,25 +15,48 @@ static const struct l2adv *l2adv_object(const struct elect_l2adv *l2adv)
         return l2adv_of(*((const struct cluster_l2adv *)(const void *)l2adv)->object);
 }
 
-static bool iface_is_allowed(const struct model_election *e, size_t node, const char *name)
+static void allow_links(
+        bool **allowed, struct arena *arena, const struct nodereport *r, const struct str_list *names)
 {
-        bool any = false;
+        if (!r)
+                return;
+        if (!*allowed)
+                *allowed = arena_calloc(arena, r->n_links + 1, sizeof(**allowed));
+        for (size_t i = 0; i < r->n_links; i++)
+                (*allowed)[i] |= names->n == 0 ? !fitness_is_pod_device(r->links[i].name)
+                                               : str_list_has(names, r->links[i].name);
+}
 
+static void add_l2adv(
+        const struct model *m, struct arena *arena, struct model_election *e, const struct elect_l2adv *l2adv)
+{
+        for (size_t word = 0; word < ELECT_BITMAP_WORDS(m->tables->n_nodes); word++)
+                for (uint64_t left = l2adv->selected_nodes[word]; left != 0;) {
+                        const size_t node = word * 64 + elect_take_bit(&left);
+
+                        allow_links(&e->allowed_links[node], arena, m->speakers[node].report,
+                                &l2adv_object(l2adv)->interfaces);
+                }
+}
+
+void link_rank_find_allowed(const struct model *m, struct arena *arena, struct model_election *e)
+{
+        e->allowed_links = arena_calloc(arena, m->tables->n_nodes + 1, sizeof(*e->allowed_links));
         for (size_t c = 0; c < e->n_claims; c++) {
                 if (elect_claim_reason(&e->claims[c]) != REASON_ANNOUNCED)
                         continue;
-                for (size_t i = 0; i < e->claims[c].n_l2advs; i++) {
-                        const struct elect_l2adv *l2adv = e->claims[c].l2advs[i];
-                        const struct str_list *l = &l2adv_object(l2adv)->interfaces;
-
-                        if (!elect_bit(l2adv->selected_nodes, node))
-                                continue;
-                        if (l->n == 0 ? !fitness_is_pod_device(name) : str_list_has(l, name))
-                                return true;
-                        any = true;
-                }
+                for (size_t i = 0; i < e->claims[c].n_l2advs; i++)
+                        add_l2adv(m, arena, e, e->claims[c].l2advs[i]);
         }
-        return !any && !fitness_is_pod_device(name);
+}
+
+/* @link is an index into the links of @r, which is the report of @node. */
+static bool link_is_allowed(
+        const struct model_election *e, size_t node, const struct nodereport *r, size_t link)
+{
+        const bool *allowed = e->allowed_links[node];
+
+        return allowed ? allowed[link] : !fitness_is_pod_device(r->links[link].name);
 }
 
 const char *link_rank_allowed_ifaces(struct model *m, const struct model_election *e)
@@ -80,7 +103,7 @@ static struct link_rank_counts count_ifaces(
                 const struct nodereport_link *l = &r->links[i];
                 bool on = is_on_subnet(l, ip);
 
-                if (!iface_is_allowed(e, node, l->name))
+                if (!link_is_allowed(e, node, r, i))
                         continue;
                 s.n[on]++;
                 s.up[on] += l->up;
@@ -115,8 +138,7 @@ const char *link_rank_down_ifaces(
                 return "";
         s = count_ifaces(r, e, node, ip);
         for (size_t i = 0; i < r->n_links; i++)
-                if (iface_is_allowed(e, node, r->links[i].name) &&
-                        (s.n[1] == 0 || is_on_subnet(&r->links[i], ip)))
+                if (link_is_allowed(e, node, r, i) && (s.n[1] == 0 || is_on_subnet(&r->links[i], ip)))
                         text = bounded_printf(
                                 m->arena, "%s%s%s", text, text[0] ? ", " : "", r->links[i].name);
         return text;

@@ -72,6 +72,7 @@ int model_elect(struct model *m, struct arena *arena, const struct model_address
         elect_rank(m->elect, &in, node_results);
         ret->claims = claims;
         ret->n_claims = n;
+        link_rank_find_allowed(m, arena, ret);
         if (m->speakers_disabled)
                 return 0;
         ret->node_results = node_results;

@@ -464,6 +464,23 @@ TEST(why_names_the_cause, .rows = ARRAY_LEN(causes))
         snapshot_fini(&s);
 }
 
+/* The other nodes come first by name, so n1 and n2 are in the second word of the bitmaps. */
+TEST(interfaces_apply_beyond_the_first_64_nodes)
+{
+        CLEANUP(buf_fini) struct buf out = BUF_INIT, objects = BUF_INIT;
+        struct snapshot s;
+
+        for (int i = 0; i < 64; i++)
+                buf_addf(&objects, NODE("metadata: {name: a%d, labels: {other: ''}}\n"), i);
+        buf_adds(&objects,
+                L2ADV("ad",
+                        "interfaces: [eth7], nodeSelectors: [{matchExpressions: [{key: other, operator: DoesNotExist}]}]"));
+        fixture_build(&s, buf_str(&objects));
+        ck_assert_int_eq(run_why(&out, &s), 0);
+        ck_assert_msg(strstr(buf_str(&out), "n1, n2 have no interface eth7"), "%s", buf_str(&out));
+        snapshot_fini(&s);
+}
+
 /* Cases without ServiceL2Statuses: the user may not read them, or the cluster runs a version that predates
  * them. */
 #define N1_DOWN                         SPEAKER("n1", "{\"v\":1," LINK("false", "02:00:00:00:00:01") "}")
