@@ -7,6 +7,7 @@
 
 #include "common/api/order.h"
 #include "common/base/alloc.h"
+#include "common/base/array.h"
 #include "common/bgp/internal.h"
 
 static const struct {
@@ -212,39 +213,62 @@ static void keep_deleted(struct bgpconf *conf, const struct bgpconf_input *in, c
 
 /* ---- the advertisements of each pool ---- */
 
-static bool selects_any(const struct bgpconf_entry *adv, const struct object *const *pools, size_t n)
+struct bgpconf_adv_list {
+        const struct bgpconf_entry **v;
+        size_t n, cap;
+};
+
+/* Gives each name of a pool an entry in conf->pool_advs. Stores the entry's index for each element of conf->pools in @slots. */
+static void list_pool_names(struct bgpconf *conf, size_t *slots)
 {
-        for (size_t i = 0; adv->active && i < n; i++)
-                if (bgpadv_selects_pool(bgpadv_of(adv->active), pools[i]))
-                        return true;
-        return false;
+        conf->pool_advs = arena_calloc(conf->arena, conf->n_pools, sizeof(*conf->pool_advs));
+        for (size_t i = 0; i < conf->n_pools; i++) {
+                const struct object *const *pool = conf->pool_index.by_name[i];
+                const bool is_new_name =
+                        i == 0 || strcmp((*pool)->name, conf->pool_advs[conf->n_pool_advs - 1].pool) != 0;
+
+                if (is_new_name)
+                        conf->pool_advs[conf->n_pool_advs++].pool = (*pool)->name;
+                slots[pool - conf->pools] = conf->n_pool_advs - 1;
+        }
 }
 
-/* Adds the entry for the @n @versions of one pool, which may differ in their labels. */
-static void index_pool(struct bgpconf *conf, const struct object *const *versions, size_t n)
+/* Adds @entry to the list of each pool of which it selects a version. The versions may differ in their labels. */
+static void index_adv(struct bgpconf *conf, const struct bgpconf_entry *entry, const size_t *slots,
+        struct bgpconf_adv_list *lists)
 {
-        const struct bgpconf_entries *advs = &conf->lists[BGPCONF_ADVS];
-        CLEANUP(freep) const struct bgpconf_entry **found = xreallocarray(NULL, advs->n + 1, sizeof(*found));
-        size_t n_found = 0;
+        const struct bgpadv *adv = bgpadv_of(entry->active);
+        CLEANUP(pool_selection_fini)
+        struct pool_selection selected =
+                pool_index_select(&conf->pool_index, &adv->pools, &adv->pool_selectors);
 
-        for (size_t i = 0; i < advs->n; i++)
-                if (selects_any(&advs->v[i], versions, n))
-                        found[n_found++] = &advs->v[i];
-        conf->pool_advs[conf->n_pool_advs++] = (struct bgpconf_pool_advs){ versions[0]->name,
-                copy_array(conf->arena, found, n_found, sizeof(*found)), n_found };
+        for (size_t i = 0; i < selected.n; i++) {
+                struct bgpconf_adv_list *list = &lists[slots[selected.v[i]]];
+                const bool is_listed = list->n > 0 && list->v[list->n - 1] == entry;
+
+                conf->advertised[selected.v[i]] = true;
+                if (is_listed)
+                        continue;
+                ARRAY_RESERVE(list->v, list->cap, list->n + 1);
+                list->v[list->n++] = entry;
+        }
 }
 
 static void index_pools(struct bgpconf *conf)
 {
-        const size_t n = conf->n_pools;
-        const struct object **pools = copy_array(conf->arena, conf->pools, n, sizeof(*pools));
+        const struct bgpconf_entries *advs = &conf->lists[BGPCONF_ADVS];
+        CLEANUP(freep) size_t *slots = xcalloc(conf->n_pools + 1, sizeof(*slots));
+        CLEANUP(freep) struct bgpconf_adv_list *lists = xcalloc(conf->n_pools + 1, sizeof(*lists));
 
-        object_sort_by_name(pools, n);
-        conf->pool_advs = arena_calloc(conf->arena, n, sizeof(*conf->pool_advs));
-        for (size_t first = 0, end = 0; first < n; first = end) {
-                while (end < n && strcmp(pools[end]->name, pools[first]->name) == 0)
-                        end++;
-                index_pool(conf, &pools[first], end - first);
+        conf->advertised = arena_calloc(conf->arena, conf->n_pools + 1, sizeof(*conf->advertised));
+        list_pool_names(conf, slots);
+        for (size_t i = 0; i < advs->n; i++)
+                if (advs->v[i].active)
+                        index_adv(conf, &advs->v[i], slots, lists);
+        for (size_t i = 0; i < conf->n_pool_advs; i++) {
+                conf->pool_advs[i].v = copy_array(conf->arena, lists[i].v, lists[i].n, sizeof(*lists[i].v));
+                conf->pool_advs[i].n = lists[i].n;
+                free(lists[i].v);
         }
 }
 
@@ -260,16 +284,6 @@ const struct bgpconf_pool_advs *bgpconf_advs_of(const struct bgpconf *conf, cons
 
         assert(found);
         return found;
-}
-
-static bool is_advertised(const struct bgpconf *conf, const struct object *pool)
-{
-        const struct bgpconf_pool_advs *advs = bgpconf_advs_of(conf, pool->name);
-
-        for (size_t i = 0; i < advs->n; i++)
-                if (selects_any(advs->v[i], &pool, 1))
-                        return true;
-        return false;
 }
 
 /* ---- the whole configuration ---- */
@@ -302,6 +316,13 @@ struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf
 
         conf->arena = a;
         conf->deadline_ms = UINT64_MAX;
+        conf->n_refs = arena_calloc(a, 1, sizeof(*conf->n_refs));
+        bgpconf_ref(conf);
+        conf->pools = arena_calloc(a, n_pools, sizeof(*conf->pools));
+        conf->n_pools = n_pools;
+        for (size_t i = 0; i < n_pools; i++)
+                conf->pools[i] = object_ref(*in->inventory->pools[i].object);
+        conf->pool_index = pool_index_new(a, conf->pools, n_pools);
         for (enum bgpconf_kind kind = 0; kind < BGPCONF_N_KINDS; kind++)
                 resolve_kind(conf, in, previous, kind);
         if (previous && in->delays_deletions) {
@@ -309,16 +330,7 @@ struct bgpconf *bgpconf_new(const struct bgpconf_input *in, const struct bgpconf
                 keep_deleted(conf, in, previous, BGPCONF_PEERS);
         }
         find_dependencies(conf);
-        conf->advertised = arena_calloc(a, n_pools + 1, sizeof(*conf->advertised));
-        conf->pools = arena_calloc(a, n_pools, sizeof(*conf->pools));
-        conf->n_pools = n_pools;
-        conf->n_refs = arena_calloc(a, 1, sizeof(*conf->n_refs));
-        bgpconf_ref(conf);
-        for (size_t i = 0; i < n_pools; i++)
-                conf->pools[i] = object_ref(*in->inventory->pools[i].object);
         index_pools(conf);
-        for (size_t i = 0; i < n_pools; i++)
-                conf->advertised[i] = is_advertised(conf, conf->pools[i]);
         return conf;
 }
 

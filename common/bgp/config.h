@@ -19,6 +19,7 @@
 #include "common/api/community.h"
 #include "common/api/resource.h"
 #include "common/eligibility/inventory.h"
+#include "common/eligibility/pool_index.h"
 
 #define BGPCONF_COMMUNITIES_MAX 63 /* In one BGPAdvertisement, as in MetalLB. */
 /* A deleted BGPPeer or BGPAdvertisement may be about to be created again, as tools that replace objects do it. */
@@ -100,6 +101,7 @@ struct bgpconf {
         struct bgpconf_entries lists[BGPCONF_N_KINDS];
         const struct object **pools; /* Parallel to inventory->pools. */
         size_t n_pools;
+        struct pool_index pool_index; /* Of pools. */
         /* For eligibility_pool_of(): whether a BGPAdvertisement in effect selects each entry of inventory->pools. */
         bool *advertised;
         struct bgpconf_pool_advs *pool_advs; /* Sorted by the name of the pool. */

@@ -99,15 +99,18 @@ struct bgpconf_pools {
 /* An invalid pool is left out, so that it cannot make an advertisement invalid too. */
 static struct bgpconf_pools select_pools(const struct bgpconf_resolver *r, const struct bgpadv *adv)
 {
-        const struct inventory_tables *t = r->in->inventory;
-        struct bgpconf_pools pools = { .v = arena_calloc(r->scratch, t->n_pools, sizeof(*pools.v)) };
+        CLEANUP(pool_selection_fini)
+        struct pool_selection selected =
+                pool_index_select(&r->conf->pool_index, &adv->pools, &adv->pool_selectors);
+        struct bgpconf_pools pools = { .v = arena_calloc(r->scratch, selected.n, sizeof(*pools.v)) };
 
-        for (size_t i = 0; i < t->n_pools; i++) {
-                const struct pool *pool = pool_of(*t->pools[i].object);
+        for (size_t i = 0; i < selected.n; i++) {
+                const struct pool *pool = pool_of(r->conf->pools[selected.v[i]]);
+                const bool is_old_version = selected.v[i] >= r->in->inventory->n_pools;
 
-                if (pool->error)
+                if (is_old_version)
                         continue;
-                if (!bgpadv_selects_pool(adv, &pool->meta))
+                if (pool->error)
                         continue;
                 pools.v[pools.n++] = pool;
                 pools.n_ranges += pool->n_ranges;
@@ -191,7 +194,7 @@ static void check_local_pref(
         const struct bgpconf_resolver *r, const struct bgpadv *adv, const struct bgpconf_pools *pools)
 {
         const struct bgpconf_entries *list = &r->conf->lists[BGPCONF_ADVS];
-        const struct bgpconf_selection nodes = select_relevant_nodes(r, adv);
+        struct bgpconf_selection nodes = { .v = NULL }; /* Selected on first use, which is rare. */
 
         for (size_t i = 0; i < list->n; i++) {
                 const struct bgpadv *other = list->v[i].error ? NULL : bgpadv_of(list->v[i].active);
@@ -202,6 +205,8 @@ static void check_local_pref(
 
                 if (!pool)
                         continue;
+                if (!nodes.v)
+                        nodes = select_relevant_nodes(r, adv);
                 if (bgpconf_shares_node(&nodes, &other->node_selectors))
                         bgpconf_fail(r, BGPCONF_INVALID,
                                 "invalid local preference %u: BGPAdvertisement %.50s sets %u for the same routes of IPAddressPool "

@@ -94,23 +94,31 @@ static bool check_names(struct diagnose_bgp_problems *l, const struct bgpadv *ad
         return missing.n > 0;
 }
 
-static bool selects_range_of(const struct snapshot *s, const struct bgpadv *adv, enum ip_family family)
+struct diagnose_bgp_families {
+        bool v4, v6;
+};
+
+/* Returns the families of the ranges of the pools that @adv selects. */
+static struct diagnose_bgp_families find_families(const struct model *m, const struct bgpadv *adv)
 {
-        SNAPSHOT_FOREACH (o, s, SNAP_POOL) {
-                if (!bgpadv_selects_pool(adv, o))
-                        continue;
-                for (size_t i = 0; i < pool_of(o)->n_ranges; i++)
-                        if (pool_of(o)->ranges[i].first.family == family)
-                                return true;
+        CLEANUP(pool_selection_fini)
+        struct pool_selection selected =
+                pool_index_select(&m->bgp.conf->pool_index, &adv->pools, &adv->pool_selectors);
+        struct diagnose_bgp_families has = { false, false };
+
+        for (size_t i = 0; i < selected.n; i++) {
+                const struct pool *pool = pool_of(m->bgp.conf->pools[selected.v[i]]);
+
+                for (size_t k = 0; k < pool->n_ranges; k++) {
+                        has.v4 |= pool->ranges[k].first.family == IP_V4;
+                        has.v6 |= pool->ranges[k].first.family == IP_V6;
+                }
         }
-        return false;
+        return has;
 }
 
-static void check_pools(struct diagnose_bgp_problems *l, const struct bgpadv *adv)
+static void check_pools(struct diagnose_bgp_problems *l, const struct bgpadv *adv, bool has_pool)
 {
-        const struct snapshot *s = l->model->snap;
-        bool has_pool = selects_range_of(s, adv, IP_V4) || selects_range_of(s, adv, IP_V6);
-
         if (check_names(l, adv, SNAP_POOL, &adv->pools, "ipAddressPools"))
                 return;
         if (!has_pool)
@@ -120,8 +128,6 @@ static void check_pools(struct diagnose_bgp_problems *l, const struct bgpadv *ad
 
 static void check_family(struct diagnose_bgp_problems *l, const struct bgpadv *adv, enum ip_family family)
 {
-        if (!selects_range_of(l->model->snap, adv, family))
-                return;
         SNAPSHOT_FOREACH (o, l->model->snap, SNAP_BGPPEER) {
                 bool may_carry = bgppeer_of(o)->error || bgppeer_has_family(bgppeer_of(o), family);
                 bool gets_routes = may_carry && bgpadv_selects_peer(adv, o->name);
@@ -137,7 +143,9 @@ static void check_family(struct diagnose_bgp_problems *l, const struct bgpadv *a
 
 static void check_advertisement(struct diagnose_bgp_problems *l, const struct bgpadv *adv)
 {
-        check_pools(l, adv);
+        const struct diagnose_bgp_families has = find_families(l->model, adv);
+
+        check_pools(l, adv, has.v4 || has.v6);
         check_node_selectors(l, BGPCONF_ADVS, &adv->meta, &adv->node_selectors);
         if (!l->model->bgp.peers_known)
                 return;
@@ -148,8 +156,10 @@ static void check_advertisement(struct diagnose_bgp_problems *l, const struct bg
                         "there is no BGPPeer, so no router gets its routes. Create one for each router");
                 return;
         }
-        check_family(l, adv, IP_V4);
-        check_family(l, adv, IP_V6);
+        if (has.v4)
+                check_family(l, adv, IP_V4);
+        if (has.v6)
+                check_family(l, adv, IP_V6);
 }
 
 static void check_entry(

@@ -277,6 +277,14 @@ TEST(each_version_of_a_pool_has_its_own_advertisements)
                 f.inventory, f.conf->advertised, &(struct ip){ IP_V4, { 10, 7, 0, 1 } })]);
 }
 
+/* The old range is smaller than the aggregate. */
+TEST(old_version_of_a_pool_makes_no_advertisement_invalid)
+{
+        run_all((const struct step[STEPS_MAX]){ POOL("near", "near", "10.0.0.0/23"),
+                ADV("a", "'aggregationLength':23," ONLY("ipAddressPools", "near")) });
+        ck_assert_ptr_null(bgpconf_find(f.conf, BGPCONF_ADVS, "a")->error);
+}
+
 TEST(unknown_node_announces_nothing)
 {
         run(&valid_adv);
