@@ -207,7 +207,7 @@ void model_load_ipam(struct model *m);
 int model_simulate_allocation(struct model *m) MUST_CHECK;
 
 /* Reconciles one Service against m->ipam and keeps the resulting allocation. The labels of its Namespace are
- * taken from @labels. Returns 0 or ERR_TOO_BIG. */
+ * taken from @labels. Sets s->rejections only if s->message is empty, because finding them tries every pool again. Returns 0 or ERR_TOO_BIG. */
 int model_replan(struct model *m, struct model_service *s, const struct snapshot *labels) MUST_CHECK;
 
 /* Returns a node that reports announcing the Service by @protocol, preferring @preferred if there are

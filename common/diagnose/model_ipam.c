@@ -77,7 +77,8 @@ static const char *format_planned_ips(struct model *m, const struct plan *plan)
         return text;
 }
 
-int model_replan(struct model *m, struct model_service *s, const struct snapshot *labels)
+static int replan(
+        struct model *m, struct model_service *s, const struct snapshot *labels, bool needs_rejections)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         const struct object *ns = snapshot_find(labels, SNAP_NAMESPACE, "", s->object->meta.ns);
@@ -100,8 +101,14 @@ int model_replan(struct model *m, struct model_service *s, const struct snapshot
         /* There are no rejections to record if the Service has an IP for each of its families. */
         if (plan.state == PLAN_ASSIGNED && (s->object->cluster_ips.n < 2 || plan.n_ingress > 1))
                 return 0;
-        record_rejections(m, s, &in);
+        if (needs_rejections || s->message[0] == '\0')
+                record_rejections(m, s, &in);
         return 0;
+}
+
+int model_replan(struct model *m, struct model_service *s, const struct snapshot *labels)
+{
+        return replan(m, s, labels, false);
 }
 
 /* Undoes a trial allocation by restoring the Service's real IPs from @allocation. */
@@ -129,7 +136,7 @@ static int simulate_service(struct model *m, struct model_service *s)
 
         /* If the allocator does not know the Service, the allocation stays empty. */
         (void)ipam_get_assignment(m->ipam, s->key, &allocation);
-        r = model_replan(m, s, m->snap);
+        r = replan(m, s, m->snap, true);
         restore_allocation(m, s, &allocation);
         return r;
 }
