@@ -128,6 +128,41 @@ def spread_groups(n: int) -> Shape:
     return Shape([WHOLE, L2, *nodes(20), *services], ["plan"], [pool("whole", "10.48.0.0/12")])
 
 
+def speaker(i: int) -> Object:
+    """Returns the report of a speaker whose node has two interfaces."""
+    links = [{"n": f"eth{n}", "mac": f"02:00:00:0{n}:{i // 256:02x}:{i % 256:02x}", "up": True, "nets": [subnet]}
+             for n, subnet in enumerate(("10.1.0.0/16", "10.32.0.0/11"))]
+    state = metallb("ConfigurationState", f"speaker-node{i}")
+    state["metadata"]["annotations"] = {"metallb.io/node-report": json.dumps({"v": 1, "links": links})}
+    return state
+
+
+def node_advertisements(command: str, n: int) -> Shape:
+    """Each node has an L2Advertisement of its own, which names an interface. There are 500 Services."""
+    own = [metallb("L2Advertisement", f"a{i}", nodeSelectors=[{"matchLabels": {"rack": f"rack{i}"}}], interfaces=["eth1"])
+           for i in range(n)]
+    return Shape([WHOLE, *own, *nodes(n), *map(speaker, range(n)), *map(service, range(500))], [command],
+                 [pool("whole", "10.48.0.0/12")] if command == "plan" else None)
+
+
+def full_pools(n: int) -> Shape:
+    """As many Services wait as there are pools, and the change gives one of them an IP."""
+    pools = [pool(f"p{i}", f"{ADDRESSES[2 * i]}/32") for i in range(n)]
+    waiting = [{**service(i), "status": {}} for i in range(n, 2 * n)]
+    return Shape([*pools, L2, *nodes(3), *map(service, range(n)), *waiting], ["plan"], [small_pool(0)])
+
+
+def bgp_advertisements(n: int) -> Shape:
+    """Each node announces five pools. Each pool has a Service and a BGPAdvertisement of its own."""
+    def advertisement(i: int, **spec: Any) -> Object:
+        return metallb("BGPAdvertisement", f"a{i}", ipAddressPools=[f"p{i}"], nodeSelectors=[{"matchLabels": {"rack": f"rack{i // 5}"}}],
+                       **spec)
+
+    router = metallb("BGPPeer", "router", myASN=64512, peerASN=64513, peerAddress="10.2.0.1")
+    return Shape([router, *nodes(n), *(make(i) for i in range(5 * n) for make in (small_pool, advertisement, service))], ["plan"],
+                 [advertisement(0, communities=["65535:65281"])])
+
+
 def write_list(path: Path, objects: list[Object]) -> str:
     path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
     return str(path)
@@ -149,7 +184,10 @@ def measure_shape(make: Callable[[int], Shape], n: int) -> dict[Goal, float]:
 
 SHAPES = (("{:,} single addresses", single_addresses, 10000), ("one pool split into {:,}", split_pool, 10000),
           ("{:,} Services, and a node for 20 of them", many_nodes, 10000), ("{:,} tenants with label selectors", selectors, 1000),
-          ("{:,} nodes with a BGPPeer each", peers, 1000), ("{:,} Services in spread groups", spread_groups, 10000))
+          ("{:,} nodes with a BGPPeer each", peers, 1000), ("{:,} Services in spread groups", spread_groups, 10000),
+          *(("{:,} nodes with an L2Advertisement each", partial(node_advertisements, command), 500) for command in ("status", "plan")),
+          ("{:,} full pools and as many waiting Services", full_pools, 1000),
+          ("{:,} nodes with five pools and BGPAdvertisements each", bgp_advertisements, 200))
 
 
 def bench() -> Iterator[Row]:
