@@ -14,7 +14,8 @@
  * The MAC of a reply is its ARP sender hardware address or its NDP target link-layer address, because a
  * standby may reply on the owner's behalf from its own Ethernet address. An address moves when a request is
  * answered, but not by the MAC that the address resolved to before. A handover during which both nodes reply
- * is therefore one move.
+ * is therefore one move. The old owner may be slow to read that it has lost the address, so its replies are no move back for
+ * LATE_REPLY_NS, unless it has announced the address again.
  *
  *   probe load IF MS RATE ADDR...
  * Sends RATE requests per second, cycling through the addresses, and reports how many were answered.
@@ -39,9 +40,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ADDRS_MAX  2048
-#define EVENTS_MAX 256
-#define MACS_MAX   16
+#define ADDRS_MAX     2048
+#define EVENTS_MAX    256
+#define MACS_MAX      16
+#define LATE_REPLY_NS 500000000u
 
 struct addr {
         bool v6;
@@ -84,6 +86,8 @@ struct target {
         size_t n_responders;
         /* The MAC that the address resolves to, and the first other MAC that answered the current request. */
         const struct responder *owner, *challenger;
+        const struct responder
+                *old_owner; /* The owner before the last move, until it announces the address; or NULL. */
         bool owner_replied; /* The owner has answered the current request. */
         uint64_t moves, last_move_at;
 };
@@ -220,6 +224,7 @@ static void finish_request(struct target *t)
                         t->moves++;
                         t->last_move_at = t->challenger->last_at;
                 }
+                t->old_owner = t->owner;
                 t->owner = t->challenger;
         }
         t->challenger = NULL;
@@ -267,9 +272,15 @@ static void record_responder(struct target *t, const uint8_t *mac, bool unsolici
         r->last_at = at;
         if (unsolicited) {
                 r->announcements++;
+                if (r == t->old_owner)
+                        t->old_owner = NULL;
                 return;
         }
         r->replies++;
+        const bool is_late = r == t->old_owner && at < t->last_move_at + LATE_REPLY_NS;
+
+        if (is_late)
+                return;
         if (r == t->owner)
                 t->owner_replied = true;
         else if (!t->challenger)
