@@ -77,6 +77,8 @@ static enum selector_result evaluate_namespace(const struct ipam_pool_spec *spec
 
 enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct request *q)
 {
+        if (!p->spec->pinned)
+                return 0;
         if (evaluate_namespace(p->spec, q) != SELECTOR_MATCHES)
                 return IPAM_NAMESPACE_NOT_ALLOWED;
         return selector_list_evaluate(&p->spec->service_selectors, q->labels) != SELECTOR_MATCHES
