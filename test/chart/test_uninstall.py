@@ -199,6 +199,23 @@ def test_an_upgrade_corrects_a_mistyped_image(lab: Lab) -> None:
     assert deployment["spec"]["template"]["spec"]["containers"][0]["image"].endswith(":correct")
 
 
+def test_rollback_restores_the_webhooks_of_the_previous_release(lab: Lab, tmp_path: Path) -> None:
+    """The controller owns the caBundle of each webhook, also of one that the rollback must remove."""
+    def webhooks() -> dict[str, Any]:
+        return {hook["name"]: hook.get("matchConditions") for hook in lab.api.get(path)["webhooks"]}
+
+    path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/metallb-webhook-configuration"
+    namespace(lab, NAMESPACE)
+    previous = history.extract(history.RELEASE, lab.dir / tmp_path.name, "charts/metallb") / "charts/metallb"
+    helm(lab, "install", "metallb", str(previous), *WHERE)
+    before = webhooks()
+    helm(lab, "upgrade", *RELEASE)
+    lab.kubectl("patch", "validatingwebhookconfiguration/metallb-webhook-configuration", "--field-manager=controller", "-p",
+                json.dumps({"webhooks": [{"name": name, "clientConfig": {"caBundle": "Y2E="}} for name in webhooks()]}))
+    helm(lab, "rollback", "metallb", *WHERE)
+    assert webhooks() == before
+
+
 def test_reinstallation_with_a_kept_pool(lab: Lab) -> None:
     """As "Pools in Helm values" in docs/configure.md describes it."""
     (pool,) = POOLS
