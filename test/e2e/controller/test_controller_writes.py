@@ -149,7 +149,7 @@ COMPETING_WRITERS = {"wiped": clear_status, "noted": clear_status_and_annotate, 
 
 
 def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
-    """Five writers compete for 12 s or more, each reacting within 20 ms. Without backoff the controller would write 500 times per Service."""
+    """Five writers compete for 12 s or more, and react within 20 ms. Without backoff the controller would write 500 times per Service."""
     lab.pool("pool", "10.99.0.0/24")
     for name in COMPETING_WRITERS:
         lab.api.create(SERVICES_PATH, lab.service_object(name, allocateLoadBalancerNodePorts=False))

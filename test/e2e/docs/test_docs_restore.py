@@ -311,7 +311,7 @@ def test_the_last_step_restores_late_services_from_a_released_backup(backups: di
 
 
 def backup_without_records() -> Backup:
-    """The annotation is missing or outdated on each Service. One has a host name before its IP, and one belongs to another load balancer."""
+    """The annotation is missing or outdated on each Service. One has a host name before its IP, and one is another load balancer's."""
     path = "/api/v1/namespaces/default/services"
     with cluster() as old:
         old.apply(MANIFESTS)
