@@ -35,7 +35,9 @@ VARIABLE_PARTS = ((r"node\d+", "NODE"), (r"\b\d+[smh](\d+s)?\b", "AGE"), (r"(?<!
 # The sections that a test of test/cluster follows from top to bottom, with reader.py. No other test types their blocks.
 TASKS = {("addresses.md", "Give each team its pool"), ("addresses.md", "Renumber a pool"), ("addresses.md", "Undo a wrong change"),
          ("addresses.md", "Find who had an IP"), ("operate.md", "Replace a node"), ("operate.md", "Choose when a new node takes its IPs"),
-         ("operate.md", "Rotate the memberlist key"), ("install.md", "Reinstall")}
+         ("operate.md", "Rotate the memberlist key"), ("install.md", "Reinstall"),
+         ("addresses.md", "Renumber a dual-stack Service"), ("addresses.md", "Renumber a shared IP"),
+         ("addresses.md", "Renumber a team's pool")}
 
 
 class Command(NamedTuple):

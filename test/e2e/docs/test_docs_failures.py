@@ -133,7 +133,7 @@ def values_saved(lab: Lab, clone: Path) -> None:
 
 def second_service(lab: Lab, clone: Path) -> None:
     native(lab, clone)
-    lab.apply([lab.service_object(name) for name in ("web", "web-new")])
+    lab.apply([lab.service_object(name) for name in ("web", "web-new", "mail", "mail-new")])
 
 
 SAVE_BITNAMI, REPLACE_BITNAMI, *_ = blocks(*BITNAMI_STEPS, "sh")
@@ -145,6 +145,8 @@ IN_CLUSTER = {
     "backup": (blocks("operate.md", "Backup and restore", "sh")[0], backed_up),
     "save-values": (blocks("install.md", "Reinstall", "sh")[0], values_saved),
     "renumber": (blocks("addresses.md", "Renumber a pool", "sh")[3], second_service),
+    "renumber-dual-stack": (blocks("addresses.md", "Renumber a dual-stack Service", "sh")[1], second_service),
+    "renumber-shared": (blocks("addresses.md", "Renumber a shared IP", "sh")[0], second_service),
     "bfd": (blocks("bgp.md", "BFD", "sh")[0], native),
     "strict-arp": (blocks("troubleshoot.md", "Every node replies: kube-proxy in IPVS mode", "sh")[0], kube_proxy)}
 IN_REPOSITORY = dict(zip(("forward", "back"), blocks(*PARENT_STEPS, "sh")))
