@@ -52,10 +52,32 @@ TEST(other_nodes_are_not_pinged_if_the_owner_answers)
 {
         t.conf.forwarding = FAILOVER_FORWARDING_OFF;
         t.hosts[GATEWAY].no_pings = true; /* The standby then goes on exploring the LAN. */
-        start_as_standby(FIRST);
+        t.hosts[0].says.role = OWNERSHIP_OWNER;
+        t.hosts[0].says.epoch = 3;
+        start("n0,n1");
         run(4 * FAILOVER_IDLE_PING_MS);
         ck_assert(runs_selftest());
-        EXPECT_EQ(t.seen.pings[3], 0);
+        /* A ping that the owner misses later changes nothing. */
+        power_off(0);
+        run(T_MS / 2);
+        t.hosts[0].silent = false;
+        (void)tell(0);
+        run(4 * FAILOVER_IDLE_PING_MS);
+        ck_assert(runs_selftest());
+        EXPECT_EQ(t.seen.pings[2] + t.seen.pings[3], 0);
+}
+
+/* n3 runs a legacy speaker, and n4 has no metadata. */
+TEST(nodes_with_unknown_interfaces_are_not_pinged)
+{
+        const struct failover_route address = address_of(4);
+
+        t.hosts[3].speaker = SPEAKER_LEGACY;
+        start_on_isolated_ports(FIRST);
+        EXPECT_EQ(failover_update_peer(t.fo, "n4", FAILOVER_PEER_ALIVE, &address, NULL, t.now_ms), 0);
+        run(4 * FAILOVER_IDLE_PING_MS);
+        EXPECT_EQ(t.seen.pings[2], 4 * PING_VIP);
+        EXPECT_EQ(t.seen.pings[3] + t.seen.pings[4], 0);
 }
 
 TEST(dead_nodes_are_not_pinged)
@@ -79,6 +101,7 @@ TEST(only_the_reply_of_a_node_to_such_a_ping_counts)
         ck_assert(!runs_selftest());
         reply(2, token);
         ck_assert(runs_selftest());
+        ck_assert(!failover_lan_has_node(t.fo, LAN + 1));
 }
 
 /* The owner may be behind a bridge that translates MAC addresses. */
