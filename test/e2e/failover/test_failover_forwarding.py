@@ -162,11 +162,12 @@ def test_machine_outside_the_cluster_gets_no_syn(labs: Labs) -> None:
     for node in s.lab.nodes:
         s.wait_rules(node)
     time.sleep(situations.FORWARDING_SETTLE_S)
-    assert "an endpoint outside the cluster" in s.plugin("check")
+    checks = s.plugin("check")
     s.power_off(s.owner)
     s.wait_owner(s.standby)
     time.sleep(2 * SETTLE_S)
     assert not capture.frames()
+    assert "an endpoint outside the cluster" in checks
     s.lab.client.tcp(s.ips[0])
     s.lab.wait_for("the capture has the client's SYN", capture.frames)
 
