@@ -55,7 +55,8 @@ def test_request_has_the_nodes_own_address_as_its_sender(labs: Labs, floating: s
         routes = [c.removeprefix(f"ip -n {node.name} ").replace(" add ", " replace ")
                   for c in network.lan_link(node.host, s.lab.hosts) if " route add " in c and " -6 " not in c and ":" not in c]
         s.shell(node.name, "\n".join(["ip -4 addr flush dev eth0", f"ip addr add {floating} dev eth0 noprefixroute",
-                                      f"ip addr add {node.host.ip}/20 dev eth0", f"ip route replace {network.LAN4} dev eth0 src {node.host.ip}",
+                                      f"ip addr add {node.host.ip}/20 dev eth0",
+                                      f"ip route replace {network.LAN4} dev eth0 src {node.host.ip}",
                                       *(f"ip {route} src {node.host.ip}" for route in routes)]))
     filter_on_switch(s, "arp saddr ip 0.0.0.0 drop")
     s.start_speakers()
