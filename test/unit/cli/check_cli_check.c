@@ -114,6 +114,11 @@ static const struct {
                 REPORT_WITH("1", JOINED) ENDPOINTSLICE("{nodeName: n1}, {addresses: [192.168.1.9]}"),
                 "note      forwarding          not checked for 192.168.1.240: a Service with an endpoint outside the cluster (without nodeName) gets no test connections\n" NOT_COMPARABLE_ROW,
                 CLI_EXIT_OK },
+        { "such a Service shares its IP with a UDP Service",
+                REPORT_WITH("1", JOINED) ENDPOINTSLICE("{addresses: [192.168.1.9]}")
+                        UDP_SERVICE("dns", "192.168.1.240"),
+                "not checked for 192.168.1.240: a Service with an endpoint outside the cluster",
+                CLI_EXIT_OK },
         { "the only other Service has no endpoints",
                 REPORT_WITH("1", JOINED) SERVICE("web", INGRESS_IP("192.168.1.240"),
                         ", sessionAffinity: ClientIP") SERVICE("idle", INGRESS_IP("192.168.1.241"), ""),

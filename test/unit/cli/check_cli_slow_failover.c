@@ -36,6 +36,7 @@ static const struct {
                 CLI_FORMAT_YAML, true },
         { "", "slowFailover", CLI_FORMAT_YAML, false },
         { SLOW_UNTIL("2", "1800000000"), ANY_NOTE, .is_shown = false },
+        { ALL_PODS("True", "") SPEAKER("n2", ""), ANY_NOTE, .is_shown = false },
         { SLOW("2") ALL_PODS("True", "") COMPONENT_POD("s2", "speaker", "n2", "False", "") REPORT_WITH(
                   "1", "\"ring\":{\"joined\":true,\"members\":[{\"n\":\"n2\",\"s\":\"dead\"}]},"),
                 ANY_NOTE, .is_shown = false },
