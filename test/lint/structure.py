@@ -20,7 +20,7 @@ KUBE = ("common/kube", "common/kube/config")
 COMMON = (*CORE, *KUBE, "common/http", "common/ipam", "common/eligibility", "common/election", "common/bgp", "common/diagnose",
           "common/diagnose/layer2/l2adv.h", "common/diagnose/layer2/spare_pool.h")
 CONTROLLER = ("controller/service", "controller/status", "controller/webhook", "controller/leader", "controller/tasks",
-              "controller/deadnode")
+              "controller/deadnode", "controller/announced")
 L2 = "speaker/layer2"
 BGP = "speaker/bgp"
 MEMBERLIST = (f"{L2}/memberlist", f"{L2}/memberlist/swim", f"{L2}/memberlist/wire")
@@ -61,6 +61,7 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "controller": (*COMMON, *CONTROLLER),
     "controller/main.c": ("cli/cli.h",),
     "controller/service": (*COMMON, "controller/status"),
+    "controller/announced": (*COMMON, "controller/status"),
     "controller/status": COMMON,
     "controller/webhook": (*COMMON, "common/ipam/reclaim/target.h"),
     "controller/leader": COMMON,

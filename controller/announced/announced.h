@@ -10,7 +10,7 @@
  * established session in the IP's family. One protocol for each IP makes the condition True. If the last such speaker
  * may only be restarting, the condition stays as it is for 30 s.
  *
- * The condition of an announced Service is False if the traffic for one of its IPs reaches no Pod; see delivery_watch.h.
+ * The condition of an announced Service is False if the traffic for one of its IPs reaches no Pod; see delivery.h.
  *
  * When no node has announced a Service for 1.5 s, this module lists EndpointSlices to diagnose the cause, so
  * that the condition has a reason within 2 s. If a node is elected and has no known problem, that node gets
@@ -27,8 +27,8 @@
  *
  * The condition of a Service of another loadBalancerClass stays, unless this installation wrote it; see other_class.h.
  *
- * A condition that stays False is also recorded as a Warning event; see announced_event.h. So is a spread
- * group annotation that has no effect; see announced_spread.h. */
+ * A condition that stays False is also recorded as a Warning event; see event.h. So is a spread
+ * group annotation that has no effect; see spread.h. */
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
 #include "controller/status/bgp_cache.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements speaker_health.h with informers for ConfigurationStates and Pods, and a timer that debounces
  * their changes. */
-#include "controller/status/speaker_health.h"
+#include "controller/announced/speaker_health.h"
 
 #include <stdlib.h>
 #include <time.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements endpoint_cache.h. */
-#include "controller/status/endpoint_cache.h"
+/* Implements slices.h. */
+#include "controller/announced/slices.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* announced_spread - tracks the controller's Services that are in a spread group, and decides when one gets a
+/* spread - tracks the controller's Services that are in a spread group, and decides when one gets a
  * Warning event because its annotation has no effect. A Service gets one event per cause and controller start.
  * Pure: no I/O, clock or logging. */
 #include "common/election/spread_group.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* announced_event - decides when a Service whose metallb.io/Announced condition is False gets a Warning
+/* event - decides when a Service whose metallb.io/Announced condition is False gets a Warning
  * event. The event is needed because `kubectl describe service` shows no conditions. Pure: no I/O, clock or
  * logging.
  *

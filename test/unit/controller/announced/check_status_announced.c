@@ -12,7 +12,7 @@
 #include "common/base/json.h"
 #include "common/diagnose/condition.h"
 #include "common/runtime/log.h"
-#include "controller/status/announced_event.h"
+#include "controller/announced/event.h"
 #include "test/lib/clock.h"
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"

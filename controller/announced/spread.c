@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements announced_spread.h. Pure: no I/O, clock or logging. */
-#include "controller/status/announced_spread.h"
+/* Implements spread.h. Pure: no I/O, clock or logging. */
+#include "controller/announced/spread.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements delivery_watch.h. The unit of work is one IP, because the Services that share it affect each other. */
-#include "controller/status/delivery_watch.h"
+/* Implements delivery.h. The unit of work is one IP, because the Services that share it affect each other. */
+#include "controller/announced/delivery.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 #include "common/diagnose/condition.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/timer.h"
-#include "controller/status/endpoint_cache.h"
+#include "controller/announced/slices.h"
 
 #define DEBOUNCE_MS 1000
 #define GRACE_MS    10000

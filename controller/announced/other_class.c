@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements other_class.h. Only a Service whose condition may be out of date has an entry. */
-#include "controller/status/other_class.h"
+#include "controller/announced/other_class.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "controller/status/announced_spread.h"
+#include "controller/announced/spread.h"
 #include "test/lib/unit.h"
 
 static struct buf events;

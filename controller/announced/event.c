@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements announced_event.h. Pure: no I/O, clock or logging. */
-#include "controller/status/announced_event.h"
+/* Implements event.h. Pure: no I/O, clock or logging. */
+#include "controller/announced/event.h"
 
 #include <string.h>
 

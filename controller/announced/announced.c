@@ -6,7 +6,7 @@
  * as needed. One such list and its diagnoses are a "round"; a "resync" is a round that repeats periodically.
  *
  * The "speaker summary" (speaker_health.h) says which speakers are alive and what they observe on the LAN. */
-#include "controller/status/announced.h"
+#include "controller/announced/announced.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -24,11 +24,11 @@
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "controller/status/announced_event.h"
-#include "controller/status/announced_spread.h"
-#include "controller/status/delivery_watch.h"
-#include "controller/status/other_class.h"
-#include "controller/status/speaker_health.h"
+#include "controller/announced/delivery.h"
+#include "controller/announced/event.h"
+#include "controller/announced/other_class.h"
+#include "controller/announced/speaker_health.h"
+#include "controller/announced/spread.h"
 
 /* How long a Service must be unannounced before the cause is diagnosed. */
 #define UNANNOUNCED_GRACE_MS 1500
@@ -930,7 +930,7 @@ static int open_informer(struct announced_status *a)
         return informer_new(&a->inf, a->conf.kube, &conf);
 }
 
-/* ---- callbacks of delivery_watch.h and other_class.h ---- */
+/* ---- callbacks of delivery.h and other_class.h ---- */
 
 static bool are_nodes_known(void *ctx)
 {
