@@ -658,12 +658,12 @@ static void on_bgp_lists_changed(void *ctx)
         on_bgp_config_changed(mgr);
 }
 
-static void on_bgp_status_changed(void *ctx, const char *ns, const char *name)
+static void on_bgp_status_changed(void *ctx, const struct object *old, const struct object *o)
 {
         struct manager *mgr = ctx;
 
         if (!mgr->closer.closing)
-                announced_status_bgp_status_changed(mgr->announced_status, ns, name);
+                announced_status_bgp_status_changed(mgr->announced_status, old, o);
 }
 
 static const struct announced_speakers *get_speaker_reports(void *ctx)

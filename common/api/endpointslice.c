@@ -8,8 +8,6 @@
 #include "common/base/alloc.h"
 #include "common/base/fnv.h"
 
-#define SERVICE_NAME_LABEL "kubernetes.io/service-name"
-
 struct endpointslice_endpoint { /* One endpoint. The node name is borrowed from the JSON tree. */
         const char *node;
         bool usable, ready;
@@ -119,7 +117,7 @@ static void fill_endpointslice(struct object *o, const cJSON *json)
         CLEANUP(freep) struct endpointslice_endpoint *endpoints = NULL;
         size_t n = 0, n_nodes = 0;
 
-        s->service = object_text(o->arena, labels, SERVICE_NAME_LABEL);
+        s->service = object_text(o->arena, labels, ENDPOINTSLICE_SERVICE_LABEL);
         s->is_ipv6 = strcmp(json_str_at(json, "addressType", ""), "IPv6") == 0;
         if (json_arr(json, "endpoints", &list) < 0 || cJSON_GetArraySize(list) == 0)
                 return;
@@ -158,7 +156,7 @@ static void fill_pods(struct object *o, const cJSON *json)
         struct endpointslice_pods *s = (struct endpointslice_pods *)o;
         const cJSON *list = NULL, *item;
 
-        s->service = object_text(o->arena, json_at(json, "metadata.labels"), SERVICE_NAME_LABEL);
+        s->service = object_text(o->arena, json_at(json, "metadata.labels"), ENDPOINTSLICE_SERVICE_LABEL);
         s->address_type = object_text(o->arena, json, "addressType");
         if (json_arr(json, "endpoints", &list) < 0)
                 return;

@@ -7,6 +7,8 @@
  * the API servers), the uid, labels and annotations are dropped. */
 #include "common/api/object.h"
 
+#define ENDPOINTSLICE_SERVICE_LABEL "kubernetes.io/service-name"
+
 struct endpointslice_node {
         const char *node; /* endpoints[].nodeName; "" if absent. */
         /* Number of endpoints that are ready or serving. An absent ready condition counts as true. */

@@ -155,14 +155,14 @@ static void summarize(struct announced_result *ret, struct model *m, const struc
 
 static void attach_bgp_statuses(struct announced_context *a, struct model_service *s)
 {
-        const struct bgpstatus *const *v;
+        const struct object *const *v;
         size_t n;
 
         if (!a->lists.find_bgp_statuses)
                 return;
         v = a->lists.find_bgp_statuses(a->lists.bgp_status_index, &s->object->meta, &n);
         for (size_t i = 0; i < n; i++)
-                model_add_bgp_status(&a->model, s, v[i]);
+                model_add_bgp_status(&a->model, s, bgpstatus_of(v[i]));
 }
 
 int announced_diagnose(struct announced_context *a, const struct service *s, struct announced_result *ret)

@@ -12,7 +12,7 @@
 
 struct delivery_service {
         const struct service *object;
-        const struct endpointslice *const *slices;
+        const struct object *const *slices; /* Its EndpointSlices. */
         size_t n_slices;
 };
 

@@ -10,15 +10,15 @@
 
 static struct delivery_service describe_service(struct model *m, const struct model_service *s)
 {
-        const struct endpointslice **slices;
+        const struct object **slices;
         size_t n = 0;
 
         for (const struct model_endpoints *e = s->endpointslices; e; e = e->next)
                 n++;
-        slices = arena_calloc(m->arena, n, sizeof(const struct endpointslice *));
+        slices = arena_calloc(m->arena, n, sizeof(const struct object *));
         n = 0;
         for (const struct model_endpoints *e = s->endpointslices; e; e = e->next)
-                slices[n++] = e->eps;
+                slices[n++] = &e->eps->meta;
         return (struct delivery_service){ s->object, slices, n };
 }
 

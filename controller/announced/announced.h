@@ -10,22 +10,18 @@
  * established session in the IP's family. One protocol for each IP makes the condition True. If the last such speaker
  * may only be restarting, the condition stays as it is for 30 s.
  *
- * The condition of an announced Service is False if the traffic for one of its IPs reaches no Pod; see delivery.h.
+ * The condition of an announced Service is False if the traffic for one of its IPs reaches no Pod; see delivery.c.
  *
- * When no node has announced a Service for 1.5 s, this module lists EndpointSlices to diagnose the cause, so
+ * When no node has announced a Service for 1.5 s, diagnosis.c loads its EndpointSlices to find the cause, so
  * that the condition has a reason within 2 s. If a node is elected and has no known problem, that node gets
  * 2 s to start announcing, and longer while new ServiceL2Status objects keep arriving.
- *
- * Diagnoses run in rounds; one list request covers all Services of a round. Two timers apply. A rate limit
- * keeps the next round from starting for ten times the duration of the last one (200 ms to 5 s). A periodic
- * resync repeats the round; its interval doubles from 5 s to 5 minutes while the results stay the same.
  *
  * If no speaker has ever reported, but speaker Pods exist or Pods cannot be listed, the speakers get one
  * minute to start. If RBAC forbids listing ServiceL2Status objects or their CRD is not installed, one warning
  * is logged and no Service gets the condition. With --speakers=false no Service gets it either, and nothing is
  * logged or listed.
  *
- * The condition of a Service of another loadBalancerClass stays, unless this installation wrote it; see other_class.h.
+ * The condition of a Service of another loadBalancerClass stays, unless this installation wrote it; see other_class.c.
  *
  * A condition that stays False is also recorded as a Warning event; see event.h. So is a spread
  * group annotation that has no effect; see spread.h. */
@@ -84,5 +80,6 @@ bool announced_status_speakers_pending(const struct announced_status *a);
  * then runs sooner. */
 void announced_status_mark_dirty(struct announced_status *a, bool config_changed);
 /* Call these from the callbacks of struct bgp_cache_conf. */
-void announced_status_bgp_status_changed(struct announced_status *a, const char *ns, const char *name);
+void announced_status_bgp_status_changed(
+        struct announced_status *a, const struct object *old, const struct object *o);
 void announced_status_bgp_lists_changed(struct announced_status *a);

@@ -1,182 +1,235 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements slices.h. */
-#include "controller/announced/slices.h"
-
+/* Watches the EndpointSlices of the Services that need them, and keeps them in the index.
+ *
+ * Most clusters need none, and others only those of a few Services. So the watch is as narrow as one request allows: it selects
+ * the Services by name, and names their namespace if they have only one. It ends with the last need. A watch that is denied
+ * stays open, so that it finds out when the permission has been granted. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/endpointslice.h"
 #include "common/base/alloc.h"
-#include "common/base/tree.h"
-#include "common/runtime/closer.h"
-#include "common/runtime/log.h"
+#include "controller/announced/internal.h"
 
+#define NAMES_MAX    64 /* More names could exceed the 8 KiB that proxies allow for a URL. */
+#define DEBOUNCE_MS  500
 #define RETRY_CAP_MS 60000
 
-struct endpoint_cache_service { /* The slices of one Service. There is at least one, and the first is the key. */
-        struct tree_node node;
-        const struct endpointslice **v;
-        size_t n;
+struct announced_slices_scope { /* What the entries need. */
+        const char *ns; /* NULL if they are in several namespaces. */
+        const char *names[NAMES_MAX];
+        size_t n; /* May exceed NAMES_MAX. */
+        bool has_unwatched;
 };
 
-struct endpoint_cache {
-        struct endpoint_cache_conf conf;
-        struct informer *inf; /* NULL until it is needed. */
-        bool is_denied;
-        struct tree services;
-        struct closer closer;
-};
-
-/* ---- The index ---- */
-
-static int compare_key(const void *key, struct tree_node *n)
+static struct announced_entry *find_entry(const struct announced_status *a, const struct object *slice)
 {
-        const struct endpointslice *x = key, *y = container_of(n, struct endpoint_cache_service, node)->v[0];
-        int c = strcmp(x->meta.ns, y->meta.ns);
-
-        return c != 0 ? c : strcmp(x->service, y->service);
+        return slice ? announced_entry_find(&a->index, slice->ns, endpointslice_of(slice)->service) : NULL;
 }
 
-static int compare_services(struct tree_node *a, struct tree_node *b)
+static struct announced_entry *find_watched(const struct announced_status *a, const struct object *slice)
 {
-        return compare_key(container_of(a, struct endpoint_cache_service, node)->v[0], b);
+        struct announced_entry *entry = find_entry(a, slice);
+
+        return entry && entry->is_watched ? entry : NULL;
 }
 
-static struct endpoint_cache_service *find_service(
-        const struct endpoint_cache *c, const struct endpointslice *key)
+static enum announced_slices_state state_of(const struct announced_slices *s)
 {
-        struct tree_node *n = tree_find(&c->services, key, compare_key);
-
-        return n ? container_of(n, struct endpoint_cache_service, node) : NULL;
-}
-
-static void free_service(struct endpoint_cache_service *s)
-{
-        free(s->v);
-        free(s);
-}
-
-static void add_slice(struct endpoint_cache *c, const struct endpointslice *slice)
-{
-        struct endpoint_cache_service *s = find_service(c, slice);
-
-        if (!s)
-                s = xcalloc(1, sizeof(*s));
-        s->v = xreallocarray(s->v, s->n + 1, sizeof(const struct endpointslice *));
-        s->v[s->n++] = slice;
-        if (s->n == 1) /* Cannot fail: the key is not in the tree. */
-                (void)tree_insert(&c->services, &s->node, compare_services);
-}
-
-static void remove_slice(struct endpoint_cache *c, const struct endpointslice *slice)
-{
-        struct endpoint_cache_service *s = find_service(c, slice);
-        size_t i = 0;
-
-        assert(s);
-        while (i < s->n && s->v[i] != slice)
-                i++;
-        assert(i < s->n);
-        s->v[i] = s->v[--s->n];
-        if (s->n > 0)
-                return;
-        tree_remove(&c->services, &s->node);
-        free_service(s);
-}
-
-const struct endpointslice *const *endpoint_cache_get(
-        const struct endpoint_cache *c, const struct object *service, size_t *ret_n)
-{
-        const struct endpointslice key = { .meta.ns = service->ns, .service = service->name };
-        const struct endpoint_cache_service *s = find_service(c, &key);
-
-        *ret_n = s ? s->n : 0;
-        return s ? s->v : NULL;
+        if (s->is_denied)
+                return ANNOUNCED_SLICES_DENIED;
+        return s->inf && informer_is_synced(s->inf) ? ANNOUNCED_SLICES_READY : ANNOUNCED_SLICES_LOADING;
 }
 
 /* ---- The informer ---- */
 
 static void on_change(void *ctx, const struct object *old, const struct object *o)
 {
-        struct endpoint_cache *c = ctx;
+        struct announced_status *a = ctx;
+        struct announced_entry *from = find_watched(a, old), *to = find_watched(a, o);
 
-        if (c->closer.closing)
-                return;
-        if (o) {
-                add_slice(c, endpointslice_of(o));
-                c->conf.on_service_changed(c->conf.ctx, o->ns, endpointslice_of(o)->service);
+        if (from) {
+                announced_objects_remove(&from->slices, old);
+                a->slices.on_change(a, from);
         }
-        if (old) {
-                remove_slice(c, endpointslice_of(old));
-                c->conf.on_service_changed(c->conf.ctx, old->ns, endpointslice_of(old)->service);
+        if (to) {
+                announced_objects_add(&to->slices, o);
+                a->slices.on_change(a, to);
         }
+}
+
+static void run_update(struct announced_status *a, struct announced_job *job UNUSED)
+{
+        (void)announced_slices_load(a);
 }
 
 static void on_synced(void *ctx)
 {
-        const struct endpoint_cache *c = ctx;
+        struct announced_status *a = ctx;
 
-        if (!c->closer.closing)
-                c->conf.on_state_changed(c->conf.ctx);
+        ANNOUNCED_FOREACH (entry, &a->index)
+                if (entry->slice_users != 0)
+                        a->slices.on_change(a, entry);
+        a->slices.on_loaded(a);
+        announced_schedule(a, &a->slices.update, announced_now(a) + DEBOUNCE_MS, run_update);
 }
 
 static void on_state(void *ctx, bool ok, int code, const char *message)
 {
-        struct endpoint_cache *c = ctx;
+        struct announced_status *a = ctx;
         const bool is_denied = !ok && code == ERR_DENIED;
 
-        if (c->is_denied == is_denied)
+        if (a->slices.is_denied == is_denied)
                 return;
-        c->is_denied = is_denied;
+        a->slices.is_denied = is_denied;
         if (is_denied)
                 log_warn(
-                        "cannot watch EndpointSlices, so the Announced condition cannot report an IP that reaches no Pod; grant list and watch on endpointslices",
+                        "cannot list EndpointSlices, so the Announced condition cannot report missing endpoints; grant list and watch on endpointslices",
                         F_STR("error", message));
-        on_synced(c);
+        on_synced(a);
 }
 
-enum endpoint_cache_state endpoint_cache_open(struct endpoint_cache *c)
+void announced_slices_close(struct announced_status *a)
 {
-        const struct informer_conf conf = { .type = &resource_endpoint_slices,
+        if (!a->slices.inf)
+                return;
+        informer_close(TAKE(a->slices.inf), closer_unref, closer_ref(&a->closer));
+        free(TAKE(a->slices.ns));
+        ANNOUNCED_FOREACH (entry, &a->index) {
+                entry->is_watched = false;
+                announced_objects_clear(&entry->slices);
+        }
+}
+
+static int open_informer(struct announced_status *a, const struct announced_slices_scope *scope)
+{
+        CLEANUP(buf_fini) struct buf selector = BUF_INIT;
+        struct informer_conf conf = { .type = &resource_endpoint_slices,
+                .ns = scope->ns,
                 .decode = endpointslice_decode,
                 .retry_cap_ms = RETRY_CAP_MS,
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 .debounce_denials = true,
-                .ctx = c };
-        const int r = c->inf ? 0 : informer_new(&c->inf, c->conf.kube, &conf);
+                .ctx = a };
+        int r;
 
-        if (r < 0) /* The next call tries again. */
-                return ENDPOINT_CACHE_LOADING;
-        if (c->is_denied)
-                return ENDPOINT_CACHE_DENIED;
-        return informer_is_synced(c->inf) ? ENDPOINT_CACHE_READY : ENDPOINT_CACHE_LOADING;
+        a->slices.is_by_name = scope->n <= NAMES_MAX;
+        if (a->slices.is_by_name) {
+                for (size_t i = 0; i < scope->n; i++)
+                        buf_addf(&selector, "%s%s", i == 0 ? ENDPOINTSLICE_SERVICE_LABEL " in (" : ",",
+                                scope->names[i]);
+                buf_addc(&selector, ')');
+                conf.query = INFORMER_BY_LABELS;
+                conf.query_value = buf_str(&selector);
+        }
+        r = informer_new(&a->slices.inf, a->conf.kube, &conf);
+        if (r == 0)
+                a->slices.ns = scope->ns ? xstrdup(scope->ns) : NULL;
+        return r;
 }
 
-static void destroy(void *object)
-{
-        struct endpoint_cache *c = object;
-        struct tree_node *n;
+/* ---- Following the needs ---- */
 
-        while ((n = tree_pop_any(&c->services)))
-                free_service(container_of(n, struct endpoint_cache_service, node));
-        free(c);
+static bool is_same_namespace(const char *x, const char *y)
+{
+        return x && y && strcmp(x, y) == 0;
 }
 
-struct endpoint_cache *endpoint_cache_new(const struct endpoint_cache_conf *conf)
+static void find_scope(const struct announced_status *a, struct announced_slices_scope *scope)
 {
-        struct endpoint_cache *c = xcalloc(1, sizeof(*c));
-
-        c->conf = *conf;
-        closer_init(&c->closer, destroy, c);
-        return c;
+        ANNOUNCED_FOREACH (entry, &a->index) {
+                if (entry->slice_users == 0)
+                        continue;
+                scope->ns = scope->n == 0 || is_same_namespace(scope->ns, entry->ns) ? entry->ns : NULL;
+                if (scope->n < NAMES_MAX)
+                        scope->names[scope->n] = entry->name;
+                scope->n++;
+                scope->has_unwatched |= !entry->is_watched;
+        }
 }
 
-void endpoint_cache_close(struct endpoint_cache *c, void (*closed)(void *ctx), void *ctx)
+/* A name that is no longer needed costs less than a new list. */
+static bool fits(const struct announced_slices *s, const struct announced_slices_scope *scope)
 {
-        if (!closer_begin(&c->closer, closed, ctx))
+        if (!s->inf)
+                return false;
+        if (s->is_by_name)
+                return !scope->has_unwatched;
+        return scope->n > NAMES_MAX && (!s->ns || is_same_namespace(s->ns, scope->ns));
+}
+
+static bool is_waiting(const struct announced_entry *entry)
+{
+        return entry && entry->slice_users != 0 && !entry->is_watched;
+}
+
+static int add_if_waiting(void *ctx, const struct object *slice)
+{
+        struct announced_entry *entry = find_entry(ctx, slice);
+
+        if (is_waiting(entry))
+                announced_objects_add(&entry->slices, slice);
+        return 0;
+}
+
+static void start_watching(struct announced_status *a)
+{
+        (void)informer_each(a->slices.inf, add_if_waiting, a); /* The callback always returns 0. */
+        ANNOUNCED_FOREACH (entry, &a->index) {
+                if (!is_waiting(entry))
+                        continue;
+                entry->is_watched = true;
+                a->slices.on_change(a, entry);
+        }
+}
+
+static void adapt_watch(struct announced_status *a)
+{
+        struct announced_slices_scope scope = { .n = 0 };
+
+        a->slices.is_outdated = false;
+        find_scope(a, &scope);
+        if (scope.n == 0) {
+                announced_slices_close(a);
                 return;
-        if (c->inf)
-                informer_close(TAKE(c->inf), closer_unref, closer_ref(&c->closer));
-        closer_unref(&c->closer);
+        }
+        if (!fits(&a->slices, &scope)) {
+                announced_slices_close(a);
+                a->slices.is_outdated = open_informer(a, &scope) < 0;
+        }
+        if (a->slices.is_outdated)
+                announced_schedule(a, &a->slices.update, announced_now(a) + DEBOUNCE_MS, run_update);
+        else
+                start_watching(a);
+}
+
+enum announced_slices_state announced_slices_load(struct announced_status *a)
+{
+        /* A list is never abandoned, or steady changes could keep every list from completing. */
+        const bool is_busy = a->slices.inf && state_of(&a->slices) != ANNOUNCED_SLICES_READY;
+        const bool adapts = a->slices.is_outdated && !is_busy;
+
+        if (adapts)
+                adapt_watch(a);
+        return state_of(&a->slices);
+}
+
+void announced_slices_need(
+        struct announced_status *a, struct announced_entry *entry, enum announced_slice_user user, bool needs)
+{
+        if (((entry->slice_users & user) != 0) == needs)
+                return;
+        entry->slice_users ^= (uint8_t)user;
+        a->slices.is_outdated = true;
+        announced_schedule(a, &a->slices.update, announced_now(a) + DEBOUNCE_MS, run_update);
+}
+
+enum announced_slices_state announced_slices_state(
+        const struct announced_status *a, const struct announced_entry *entry)
+{
+        const enum announced_slices_state state = state_of(&a->slices);
+
+        return state == ANNOUNCED_SLICES_READY && !entry->is_watched ? ANNOUNCED_SLICES_LOADING : state;
 }

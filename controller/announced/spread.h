@@ -4,19 +4,20 @@
  * Warning event because its annotation has no effect. A Service gets one event per cause and controller start.
  * Pure: no I/O, clock or logging. */
 #include "common/election/spread_group.h"
+#include "controller/announced/index.h"
 
 #define ANNOUNCED_SPREAD_REASON "SpreadGroupIgnored"
 
-struct announced_spread { /* Zero-initialize, and then set the first three fields. */
+struct announced_spread { /* Zero-initialize, and then set the first four fields. */
+        const struct tree *index;
         const char *lb_class;
         void (*warn)(void *ctx, const struct object *service, const char *message);
         void *ctx;
         struct spread_groups groups;
-        struct tree services; /* The Services with the annotation, by namespace and name. */
 };
 
-/* Records the current version of a Service, and takes a reference to it if it has the annotation. @o is NULL if
- * the Service is deleted or has no IP. */
+/* Records the current version of a Service, and takes a reference to it if it has the annotation. @service is NULL if
+ * it is deleted or has no IP. */
 void announced_spread_update(
-        struct announced_spread *s, const char *ns, const char *name, const struct object *o);
+        struct announced_spread *s, struct announced_entry *entry, const struct service *service);
 void announced_spread_fini(struct announced_spread *s);

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements bgp_cache.h. There can be a status for each pair of a Service and a node, so the index adds only one
- * pointer to each. */
+/* Implements bgp_cache.h. */
 #include "controller/status/bgp_cache.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/alloc.h"
-#include "common/base/tree.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
 
@@ -21,16 +18,9 @@ struct bgp_cache_resource {
         bool is_unavailable;
 };
 
-struct bgp_cache_service { /* The statuses of one Service. There is at least one, and the first is the key. */
-        struct tree_node node;
-        const struct bgpstatus **v;
-        size_t n;
-};
-
 struct bgp_cache {
         struct bgp_cache_conf conf;
         struct bgp_cache_resource resources[STATUSES + 1];
-        struct tree services;
         struct closer closer;
 };
 
@@ -58,127 +48,17 @@ bool bgp_cache_is_loading(const struct bgp_cache *c)
         return is_loading(&c->resources[BGPCONF_ADVS]) || is_loading(&c->resources[STATUSES]);
 }
 
-/* ---- The index of statuses ---- */
-
-static int compare_key(const void *key, struct tree_node *n)
+bool bgp_cache_has_statuses(const struct bgp_cache *c)
 {
-        const struct bgpstatus *x = key, *y = container_of(n, struct bgp_cache_service, node)->v[0];
-        int c = strcmp(x->service_ns, y->service_ns);
-
-        return c != 0 ? c : strcmp(x->service_name, y->service_name);
-}
-
-static int compare_services(struct tree_node *a, struct tree_node *b)
-{
-        return compare_key(container_of(a, struct bgp_cache_service, node)->v[0], b);
-}
-
-static struct bgp_cache_service *find_service(const struct bgp_cache *c, const char *ns, const char *name)
-{
-        const struct bgpstatus key = { .service_ns = ns, .service_name = name };
-        struct tree_node *n = tree_find(&c->services, &key, compare_key);
-
-        return n ? container_of(n, struct bgp_cache_service, node) : NULL;
-}
-
-static void free_service(struct bgp_cache_service *s)
-{
-        free(s->v);
-        free(s);
-}
-
-static void add_status(struct bgp_cache *c, const struct bgpstatus *status)
-{
-        struct bgp_cache_service *s = find_service(c, status->service_ns, status->service_name);
-
-        if (!s)
-                s = xcalloc(1, sizeof(*s));
-        s->v = xreallocarray(s->v, s->n + 1, sizeof(const struct bgpstatus *));
-        s->v[s->n++] = status;
-        if (s->n == 1) /* Cannot fail: the key is not in the tree. */
-                (void)tree_insert(&c->services, &s->node, compare_services);
-}
-
-static void remove_status(struct bgp_cache *c, const struct bgpstatus *status)
-{
-        struct bgp_cache_service *s = find_service(c, status->service_ns, status->service_name);
-        size_t i = 0;
-
-        assert(s);
-        while (i < s->n && s->v[i] != status)
-                i++;
-        assert(i < s->n);
-        s->v[i] = s->v[--s->n];
-        if (s->n > 0)
-                return;
-        tree_remove(&c->services, &s->node);
-        free_service(s);
-}
-
-unsigned bgp_cache_families(const struct bgp_cache *c, const struct announced_speakers *speakers,
-        const char *ns, const char *name, unsigned wanted)
-{
-        const struct bgp_cache_service *s =
-                usable_informer(&c->resources[STATUSES]) ? find_service(c, ns, name) : NULL;
-        unsigned families = 0;
-
-        for (size_t i = 0; s && i < s->n && families != wanted; i++)
-                families |= announced_bgp_families(speakers, s->v[i]) & wanted;
-        return families;
-}
-
-void bgp_cache_each_node(const struct bgp_cache *c, const struct announced_speakers *speakers,
-        const struct object *service, unsigned wanted, void (*fn)(void *ctx, const char *node), void *ctx)
-{
-        const struct bgp_cache_service *s =
-                usable_informer(&c->resources[STATUSES]) ? find_service(c, service->ns, service->name) : NULL;
-
-        for (size_t i = 0; s && i < s->n; i++)
-                if (announced_bgp_families(speakers, s->v[i]) & wanted)
-                        fn(ctx, s->v[i]->node);
-}
-
-static const struct bgpstatus *const *find_statuses(
-        const void *cache, const struct object *service, size_t *ret_n)
-{
-        const struct bgp_cache_service *s = find_service(cache, service->ns, service->name);
-
-        *ret_n = s ? s->n : 0;
-        return s ? s->v : NULL;
-}
-
-void bgp_cache_provide_statuses(const struct bgp_cache *c, struct announced_lists *l)
-{
-        l->find_bgp_statuses = usable_informer(&c->resources[STATUSES]) ? find_statuses : NULL;
-        l->bgp_status_index = c;
-}
-
-/* ---- Informers ---- */
-
-/* A speaker creates the object first, and writes its status in a second request. */
-static const struct bgpstatus *written_status(const struct object *o)
-{
-        return o && bgpstatus_of(o)->node[0] != '\0' ? bgpstatus_of(o) : NULL;
+        return usable_informer(&c->resources[STATUSES]) != NULL;
 }
 
 static void on_status(void *ctx, const struct object *old, const struct object *o)
 {
-        const struct bgp_cache_resource *resource = ctx;
-        struct bgp_cache *c = resource->cache;
-        const struct bgpstatus *removed = written_status(old), *added = written_status(o);
+        const struct bgp_cache *c = ((const struct bgp_cache_resource *)ctx)->cache;
 
-        if (c->closer.closing)
-                return;
-        if (added)
-                add_status(c, added);
-        if (removed)
-                remove_status(c, removed);
-        if (!usable_informer(resource))
-                return;
-        if (added)
-                c->conf.on_status_changed(c->conf.ctx, added->service_ns, added->service_name);
-        if (removed)
-                c->conf.on_status_changed(c->conf.ctx, removed->service_ns, removed->service_name);
+        if (!c->closer.closing)
+                c->conf.on_status_changed(c->conf.ctx, old, o);
 }
 
 static void on_config(void *ctx, const struct object *old, const struct object *o)
@@ -249,22 +129,12 @@ static void open_informer(struct bgp_cache *c, size_t index)
                 log_warn("cannot watch a BGP resource", F_STR("resource", conf.type->plural), F_ERR(r));
 }
 
-static void destroy(void *object)
-{
-        struct bgp_cache *c = object;
-        struct tree_node *n;
-
-        while ((n = tree_pop_any(&c->services)))
-                free_service(container_of(n, struct bgp_cache_service, node));
-        free(c);
-}
-
 struct bgp_cache *bgp_cache_new(const struct bgp_cache_conf *conf)
 {
         struct bgp_cache *c = xcalloc(1, sizeof(*c));
 
         c->conf = *conf;
-        closer_init(&c->closer, destroy, c);
+        closer_init(&c->closer, free, c);
         if (!conf->is_disabled) {
                 open_informer(c, BGPCONF_ADVS);
                 open_informer(c, BGPCONF_PEERS);

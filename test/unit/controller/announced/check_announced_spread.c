@@ -7,6 +7,7 @@
 #include "test/lib/unit.h"
 
 static struct buf events;
+static struct tree entries;
 static struct announced_spread spread;
 
 static void warn(void *ctx, const struct object *o, const char *message)
@@ -28,7 +29,8 @@ static void update(unsigned id, unsigned ip, const char *group, const char *want
                 "\"spec\":{\"type\":\"LoadBalancer\"},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.%u\"}]}}}",
                 name, group ? group : "", ip);
         ck_assert(json_parse(&tree, json, strlen(json)) == 0 && service_decode(&o, tree) == 0);
-        announced_spread_update(&spread, "ns", name, group ? o : NULL);
+        announced_spread_update(
+                &spread, announced_entry_get(&entries, "ns", name), group ? service_of(o) : NULL);
         ck_assert_str_eq(buf_str(&events), want);
         buf_fini(&events);
 }
@@ -36,12 +38,14 @@ static void update(unsigned id, unsigned ip, const char *group, const char *want
 static void start(void)
 {
         events = (struct buf)BUF_INIT;
-        spread = (struct announced_spread){ .lb_class = "", .warn = warn };
+        spread = (struct announced_spread){ .index = &entries, .lb_class = "", .warn = warn };
 }
 
 static void stop(void)
 {
         announced_spread_fini(&spread);
+        while (entries.n > 0)
+                announced_entry_free(&entries, announced_entry_at(entries.root));
 }
 
 #define NAME_63 "a23456789-123456789-123456789-123456789-123456789-123456789-123"
@@ -53,7 +57,7 @@ TEST(invalid_name_is_reported_once)
         update(1, 1, NAME_63, "");
         update(1, 1, NAME_63 "4", "s01: its value is;");
         update(1, 1, "", "");
-        ck_assert_uint_eq(spread.services.n, 0);
+        ck_assert_ptr_null(announced_entry_find(&entries, "ns", "s01")->spread_member);
 }
 
 TEST(seventeenth_member_is_reported)

@@ -351,6 +351,101 @@ TEST(endpointslices_are_not_watched_without_need, .rows = 2)
         controller_fixture_fini(&f);
 }
 
+/* ---- which EndpointSlices are watched ---- */
+
+static char slices_request[8192]; /* The path and the query of the latest one. */
+
+static int note_slices_request(void *ctx UNUSED, const struct fake_cluster_request *req)
+{
+        if (strcmp(req->resource, "endpointslices") == 0)
+                (void)snprintf(slices_request, sizeof(slices_request), "%s", req->target);
+        return FAKE_CLUSTER_NONE;
+}
+
+/* Returns the request with which the controller resumes its watch, or "". */
+static const char *watched_slices(void)
+{
+        fake_run_for(&f.loop, 5000);
+        slices_request[0] = '\0';
+        fake_cluster_set_fault(f.api, note_slices_request, NULL);
+        fake_cluster_close_watches(f.api, false);
+        fake_run_for(&f.loop, 5000);
+        return slices_request;
+}
+
+#define EXPECT_WATCH(text, is_present) \
+        ck_assert_msg((strstr(watched_slices(), text) != NULL) == (is_present), "%s", slices_request)
+
+TEST(only_the_slices_of_a_dual_stack_service_are_watched)
+{
+        start_dual_stack("Cluster");
+        EXPECT_WATCH("/namespaces/d/endpointslices?watch", true);
+        EXPECT_WATCH("labelSelector=kubernetes.io%2Fservice-name%20in%20%28s%29", true);
+        put_service("e", "Cluster", true);
+        put_status("servicel2statuses", "e", "n1");
+        put_slice("e", 4, N1);
+        EXPECT_WATCH("/v1/endpointslices?watch", true);
+        EXPECT_WATCH("labelSelector", true);
+        EXPECT_AFTER(0, "e", "NoEndpointsInFamily");
+        fake_cluster_delete(f.api, "services", "d", "s");
+        fake_cluster_delete(f.api, "services", "e", "s");
+        ck_assert_str_eq(watched_slices(), "");
+        controller_fixture_fini(&f);
+}
+
+static void put_numbered(const char *ns, int i, bool has_ipv6_endpoint)
+{
+        put("services",
+                "{'metadata':{'namespace':'%s','name':'s%d'},'spec':{'type':'LoadBalancer','ipFamilyPolicy':'RequireDualStack',"
+                "'clusterIPs':['10.96.0.1','fd96::1'],'ports':[{'port':80}]}}",
+                ns, i);
+        for (int family = 4; family <= (has_ipv6_endpoint ? 6 : 4); family += 2)
+                put("endpointslices",
+                        "{'metadata':{'namespace':'%s','name':'s%d-%d','labels':{'kubernetes.io/service-name':'s%d'}},"
+                        "'addressType':'IPv%d','endpoints':[" N1 "]}",
+                        ns, i, family, i, family);
+        put("servicel2statuses",
+                "{'metadata':{'namespace':'lb','name':'s%d'},'status':{'node':'n1','serviceName':'s%d','serviceNamespace':'%s'}}",
+                i, i, ns);
+}
+
+static const char *reason_of(const char *ns, const char *name)
+{
+        return condition_field(fake_cluster_get(f.api, "services", ns, name), ANNOUNCED_CONDITION, "reason");
+}
+
+TEST(all_slices_are_watched_only_while_many_services_need_them)
+{
+        enum { NAMES_MAX = 64 };
+        unsigned n_requests;
+
+        setup("l2advertisements");
+        controller_fixture_put_pool(&f, "p", "10.9.0.0/24");
+        controller_fixture_put_pool(&f, "p6", "fd00::/120");
+        for (int i = 0; i <= NAMES_MAX; i++)
+                put_numbered("d", i, true);
+        controller_fixture_start(&f);
+        EXPECT_WATCH("/namespaces/d/endpointslices?watch", true);
+        EXPECT_WATCH("labelSelector", false);
+
+        /* The watch already has the slices of the first Service, but not those of the second. */
+        n_requests = fake_cluster_requests(f.api, "GET", "endpointslices");
+        put_numbered("d", 100, false);
+        fake_run_for(&f.loop, 15000);
+        ck_assert_str_eq(reason_of("d", "s100"), "NoEndpointsInFamily");
+        ck_assert_uint_eq(fake_cluster_requests(f.api, "GET", "endpointslices"), n_requests);
+        put_numbered("e", 101, false);
+        fake_run_for(&f.loop, 15000);
+        ck_assert_str_eq(reason_of("e", "s101"), "NoEndpointsInFamily");
+        ck_assert_str_eq(reason_of("d", "s0"), "Announced");
+
+        fake_cluster_delete(f.api, "services", "d", "s100");
+        fake_cluster_delete(f.api, "services", "e", "s101");
+        fake_cluster_delete(f.api, "services", "d", "s0");
+        EXPECT_WATCH("labelSelector", true);
+        controller_fixture_fini(&f);
+}
+
 /* ---- another class ---- */
 
 /* The controller has announced the Service, and then gets a class. The speakers do not have it yet. */
