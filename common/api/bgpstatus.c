@@ -13,6 +13,7 @@ static void fill(struct object *o, const cJSON *json)
         s->service_name = object_text(o->arena, status, "serviceName");
         s->service_ns = object_text(o->arena, status, "serviceNamespace");
         s->service_uid_hash = status_read_uid_hash(json);
+        s->ips = status_read_ips(json);
         s->peers = str_list_from(o->arena, json_at(status, "peers"));
 }
 

@@ -162,12 +162,24 @@ uint32_t status_hash_uid(const struct object *service)
         return (uint32_t)(fnv_text(FNV_BASIS, service->uid) >> 32) | 1;
 }
 
+static const char *read_annotation(const cJSON *json, const char *key)
+{
+        const char *text = cJSON_GetStringValue(
+                cJSON_GetObjectItemCaseSensitive(json_at(json, "metadata.annotations"), key));
+
+        return text ? text : "";
+}
+
 uint32_t status_read_uid_hash(const cJSON *json)
 {
-        const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
-                json_at(json, "metadata.annotations"), STATUS_SERVICE_UID_HASH));
+        return (uint32_t)strtoull(read_annotation(json, STATUS_SERVICE_UID_HASH), NULL, 16);
+}
 
-        return text ? (uint32_t)strtoull(text, NULL, 16) : 0;
+struct ip_pair status_read_ips(const cJSON *json)
+{
+        const char *text = read_annotation(json, STATUS_ANNOUNCED_IPS);
+
+        return ip_pair_parse(text, strlen(text));
 }
 
 bool status_hash_matches(uint32_t uid_hash, uint32_t service_uid_hash)
@@ -189,6 +201,7 @@ static void fill_l2status(struct object *o, const cJSON *json)
         s->service_name = object_text(o->arena, status, "serviceName");
         s->service_ns = object_text(o->arena, status, "serviceNamespace");
         s->service_uid_hash = status_read_uid_hash(json);
+        s->ips = status_read_ips(json);
         if (s->service_name[0] == '\0') {
                 /* The CRD of MetalLB 0.14 has no status fields for the Service's name and namespace, so read
                  * them from the labels of the ServiceL2Status. */

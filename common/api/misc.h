@@ -3,6 +3,7 @@
 /* misc - decoders for kinds of which only a few fields are needed: Pod, ServiceL2Status, ConfigMap,
  * and metadata-only kinds such as Namespace. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
+#include "common/base/ip_pair.h"
 
 /* The state of a container, as the kubelet reports it. */
 enum pod_container_state {
@@ -53,6 +54,12 @@ uint32_t status_read_uid_hash(const cJSON *json);
 bool status_hash_matches(uint32_t uid_hash, uint32_t service_uid_hash);
 bool status_is_for(uint32_t uid_hash, const struct object *service); /* The same, given the Service. */
 
+/* On the same objects: the Service's IPs that the node announces, as ip_pair_format() writes them. */
+#define STATUS_ANNOUNCED_IPS "metallb.io/announced-ips"
+
+/* Returns the annotation's IPs in @json. MetalLB and versions up to 1.6.0 name none. */
+struct ip_pair status_read_ips(const cJSON *json);
+
 /* A metallb.io/v1beta1 ServiceL2Status, which records the node that announces a Service. */
 struct l2status {
         struct object meta;
@@ -60,6 +67,7 @@ struct l2status {
          * ServiceL2Status. */
         const char *node, *service_name, *service_ns;
         uint32_t service_uid_hash;
+        struct ip_pair ips; /* See status_read_ips(). */
         struct str_list interfaces; /* status.interfaces[].name. An empty list means all interfaces. */
 };
 

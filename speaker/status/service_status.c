@@ -63,6 +63,7 @@ struct service_status_entry { /* The state of one Service. Keep it small: there 
         char **names; /* A single allocation; NULL for an empty list. */
         unsigned n_names;
         uint32_t service_uid_hash;
+        struct ip_pair ips;
         bool announced, queued;
         bool busy; /* A request is in flight. */
         /* The last write was rejected or had no effect. No write is sent until the entry changes or
@@ -85,7 +86,13 @@ struct service_status_stale { /* An object to delete: a duplicate from this node
 };
 TAILQ_HEAD(service_status_stale_list, service_status_stale);
 
-enum service_status_action { ACTION_NONE, ACTION_CREATE, ACTION_SET_OWNER, ACTION_SET_STATUS, ACTION_DELETE };
+enum service_status_action {
+        ACTION_NONE,
+        ACTION_CREATE,
+        ACTION_SET_METADATA,
+        ACTION_SET_STATUS,
+        ACTION_DELETE
+};
 
 struct service_status_writer {
         struct kube *kube;
@@ -144,6 +151,7 @@ static struct status_object_desired desired_of(const struct service_status_entry
                 .service_ns = e->ns,
                 .service_name = service_name(e),
                 .service_uid_hash = e->service_uid_hash,
+                .ips = e->ips,
                 .names = (const char *const *)e->names,
                 .n_names = e->n_names };
 }
@@ -223,6 +231,8 @@ static enum service_status_action repair_action(const struct service_status_entr
 {
         const struct status_object *cached = status_object_of(e->cached);
         const struct service_status_writer *w = e->w;
+        const bool has_other_owner = w->uid && cached->owner_hash != status_object_hash_owner(w->uid);
+        const bool has_other_metadata = has_other_owner || !ip_pair_equal(&cached->ips, &e->ips);
 
         if (is_of_deleted_service(e))
                 return ACTION_DELETE;
@@ -230,8 +240,8 @@ static enum service_status_action repair_action(const struct service_status_entr
         if (cached->has_status &&
                 cached->identity_hash != status_object_hash_identity(w->node, e->ns, service_name(e)))
                 return ACTION_DELETE;
-        if (w->uid && cached->owner_hash != status_object_hash_owner(w->uid))
-                return ACTION_SET_OWNER;
+        if (has_other_metadata)
+                return ACTION_SET_METADATA;
         return has_desired_status(e, cached) ? ACTION_NONE : ACTION_SET_STATUS;
 }
 
@@ -503,8 +513,8 @@ static int start_action(struct service_status_entry *e, enum service_status_acti
         case ACTION_CREATE:
                 status_object_create_body(&body, &desired, w->pod, w->uid);
                 return send_request(w, &e->request, "POST", NULL, NULL, &body, on_created, e);
-        case ACTION_SET_OWNER:
-                status_object_owner_patch(&body, w->pod, w->uid);
+        case ACTION_SET_METADATA:
+                status_object_metadata_patch(&body, &desired, w->pod, w->uid);
                 return send_request(w, &e->request, "PATCH", name, NULL, &body, on_written, e);
         case ACTION_SET_STATUS:
                 e->status_written = true;
@@ -917,12 +927,13 @@ void service_status_set_owner(struct service_status_writer *w, const char *pod, 
         process_queue(w);
 }
 
-void service_status_announce(
-        struct service_status_writer *w, const struct object *service, const char *const *names, size_t n)
+void service_status_announce(struct service_status_writer *w, const struct object *service,
+        const struct ip_pair *ips, const char *const *names, size_t n)
 {
         struct service_status_entry *e = entry_get_or_create(w, service->ns, service->name);
 
         e->service_uid_hash = status_hash_uid(service);
+        e->ips = *ips;
         free(e->names);
         e->names = status_object_copy_names(names, n);
         e->n_names = (unsigned)n;

@@ -50,10 +50,10 @@ void service_status_close(struct service_status_writer *w, void (*closed)(void *
 /* Sets the speaker's Pod as the owner of all new and existing objects. Until this is called, objects are
  * created without an owner. */
 void service_status_set_owner(struct service_status_writer *w, const char *pod, const char *uid);
-/* Declares that this node announces the Service. @names is the list in the status, and must be sorted. Repeating
+/* Declares that this node announces @ips of the Service. @names is the list in the status, and must be sorted. Repeating
  * the call causes no extra write. */
-void service_status_announce(
-        struct service_status_writer *w, const struct object *service, const char *const *names, size_t n);
+void service_status_announce(struct service_status_writer *w, const struct object *service,
+        const struct ip_pair *ips, const char *const *names, size_t n);
 /* Declares that this node no longer announces the Service. */
 void service_status_withdraw(struct service_status_writer *w, const char *ns, const char *name);
 /* False until the initial list has completed or failed permanently. Until then service_status_exists() is not

@@ -62,6 +62,7 @@ static void fill(struct object *o, const cJSON *json)
         s->service_ns = object_text(o->arena, labels, "metallb.io/service-namespace");
         s->service_name = object_text(o->arena, labels, "metallb.io/service-name");
         s->service_uid_hash = status_read_uid_hash(json);
+        s->ips = status_read_ips(json);
         s->has_status = json_str_at(status, "node", NULL) != NULL;
         s->status_names_service = json_str_at(status, "serviceName", NULL) != NULL;
         s->identity_hash = status_object_hash_identity(json_str_at(status, "node", ""),
@@ -101,9 +102,19 @@ int status_object_decode(struct object **ret, const cJSON *json, const struct st
         return r;
 }
 
-static void add_owner_references(struct buf *b, const char *pod, const char *uid)
+/* Appends the members of the metadata that can change. */
+static void add_metadata(
+        struct buf *b, const struct status_object_desired *desired, const char *pod, const char *uid)
 {
-        buf_adds(b, "\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":");
+        char ips[IP_PAIR_TEXT_MAX];
+
+        buf_addf(b,
+                "\"annotations\":{\"" STATUS_SERVICE_UID_HASH "\":\"%08" PRIx32 "\",\"" STATUS_ANNOUNCED_IPS
+                "\":\"%s\"}",
+                desired->service_uid_hash, ip_pair_format(&desired->ips, ips));
+        if (!pod)
+                return;
+        buf_adds(b, ",\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":");
         buf_add_json(b, pod);
         buf_adds(b, ",\"uid\":");
         buf_add_json(b, uid);
@@ -124,19 +135,16 @@ void status_object_create_body(
         buf_add_json(b, label_value(value, desired->service_name));
         buf_adds(b, ",\"metallb.io/service-namespace\":");
         buf_add_json(b, label_value(value, desired->service_ns));
-        buf_addf(b, "},\"annotations\":{\"" STATUS_SERVICE_UID_HASH "\":\"%08" PRIx32 "\"}",
-                desired->service_uid_hash);
-        if (pod) {
-                buf_adds(b, ",");
-                add_owner_references(b, pod, uid);
-        }
+        buf_adds(b, "},");
+        add_metadata(b, desired, pod, uid);
         buf_adds(b, "},\"spec\":{}}");
 }
 
-void status_object_owner_patch(struct buf *b, const char *pod, const char *uid)
+void status_object_metadata_patch(
+        struct buf *b, const struct status_object_desired *desired, const char *pod, const char *uid)
 {
         buf_adds(b, "{\"metadata\":{");
-        add_owner_references(b, pod, uid);
+        add_metadata(b, desired, pod, uid);
         buf_adds(b, "}}");
 }
 

@@ -7,6 +7,7 @@
 #include "common/api/object.h"
 #include "common/api/resource.h"
 #include "common/base/buf.h"
+#include "common/base/ip_pair.h"
 
 /* A kind of status object. The status names the node and the Service, and has one list of names. */
 struct status_object_kind {
@@ -27,6 +28,7 @@ struct status_object { /* A stored object. The label list and the strings of the
         /* Hash of the UID in ownerReferences; 0 unless that list has exactly one entry. */
         uint64_t owner_hash;
         uint32_t service_uid_hash; /* See status_read_uid_hash(). */
+        struct ip_pair ips; /* See status_read_ips(). */
         bool has_status;
         /* The status has serviceName and serviceNamespace. The CRD of MetalLB 0.14 lacks these fields;
          * identity_hash then uses the labels. */
@@ -46,6 +48,7 @@ struct status_object_desired { /* The desired content of an object. All pointers
         const struct status_object_kind *kind;
         const char *node, *service_ns, *service_name;
         uint32_t service_uid_hash;
+        struct ip_pair ips;
         const char *const *names; /* Sorted. */
         size_t n_names;
 };
@@ -58,9 +61,10 @@ uint64_t status_object_hash_owner(const char *uid);
 char **status_object_copy_names(const char *const *names, size_t n) MUST_CHECK;
 
 /* These functions append request bodies: a POST that creates the object (the API server generates the name),
- * a merge patch of its ownerReferences, and a merge patch of its status. If @pod is NULL, the object is
- * created without an owner. */
+ * a merge patch of its annotations and ownerReferences, and a merge patch of its status. If @pod is NULL, no owner is
+ * written. */
 void status_object_create_body(
         struct buf *b, const struct status_object_desired *desired, const char *pod, const char *uid);
-void status_object_owner_patch(struct buf *b, const char *pod, const char *uid);
+void status_object_metadata_patch(
+        struct buf *b, const struct status_object_desired *desired, const char *pod, const char *uid);
 void status_object_status_patch(struct buf *b, const struct status_object_desired *desired);

@@ -142,9 +142,13 @@ void bgp_services_report_peers(struct bgp_services *s, const struct view_service
         const struct bgpconf_node *node, uint64_t peers, bool has_new_ip)
 {
         const char *ns = service->ns, *name = view_service_name(service), *names[BGPCONF_NODE_PEERS_MAX];
+        struct ip_pair ips = { 0 };
         bool needs_event;
         size_t n = 0;
 
+        for (const struct view_claim *claim = service->claims; claim; claim = claim->next)
+                if (claim->routing == VIEW_ROUTED_HERE)
+                        ip_pair_add(&ips, &claim->ip);
         for (size_t i = 0; i < node->n_peers; i++)
                 if (peers & UINT64_C(1) << i)
                         names[n++] = node->peers[i]->active->name;
@@ -158,7 +162,7 @@ void bgp_services_report_peers(struct bgp_services *s, const struct view_service
         if (needs_event)
                 record_assigned(s, ns, name);
         if (n > 0)
-                service_status_announce(s->writer, &service->o->meta, names, n);
+                service_status_announce(s->writer, &service->o->meta, &ips, names, n);
         else
                 service_status_withdraw(s->writer, ns, name);
 }

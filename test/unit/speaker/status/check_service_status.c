@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/misc.h"
 #include "common/base/json.h"
 #include "common/runtime/log.h"
 #include "speaker/layer2/status/l2status.h"
@@ -166,9 +167,11 @@ static const char *label(struct fixture *r, size_t i, const char *key)
         return v ? v : "(none)";
 }
 
+static const struct ip_pair no_ips;
+
 static void announce(struct fixture *r, const char *name, const char *interface)
 {
-        service_status_announce(r->writer, SERVICE(name, 0), &interface, interface ? 1 : 0);
+        service_status_announce(r->writer, SERVICE(name, 0), &no_ips, &interface, interface ? 1 : 0);
 }
 
 static void put_l2status(
@@ -229,6 +232,34 @@ TEST(one_object_for_each_service)
         ck_assert(!service_status_exists(r.writer, SERVICE("web", 0)));
         service_status_withdraw(r.writer, "default", "never");
         expect_writes(&r, "");
+        fixture_fini(&r);
+}
+
+static void announce_ips(struct fixture *r, const char *text, const char *writes)
+{
+        const struct ip_pair ips = ip_pair_parse(text, strlen(text));
+        struct ip_pair stored;
+
+        service_status_announce(r->writer, SERVICE("web", 0), &ips, NULL, 0);
+        expect_writes(r, writes);
+        stored = status_read_ips(fake_kube_at(r->api, L2STATUSES, 0));
+        ck_assert(ip_pair_equal(&stored, &ips));
+}
+
+/* In case 1, a speaker that names no IPs has left the object. */
+TEST(object_names_the_announced_ips, .rows = 2)
+{
+        struct fixture r;
+
+        fixture_init(&r, "n1");
+        if (_i == 1)
+                put_l2status(&r, "l2-a", "n1", "web", STATUS("n1", "web"));
+        fixture_start(&r);
+        service_status_start(r.writer);
+        announce_ips(&r, "fd00::1", _i == 0 ? CREATE : "PATCH servicel2statuses; ");
+        announce_ips(&r, "fd00::1", "");
+        announce_ips(&r, "10.0.0.1,fd00::1", "PATCH servicel2statuses; ");
+        announce_ips(&r, "10.0.0.2", "PATCH servicel2statuses; ");
         fixture_fini(&r);
 }
 
@@ -801,7 +832,7 @@ TEST(object_is_replaced_if_the_service_has_another_uid)
         service_status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert(!service_status_exists(r.writer, &successor));
-        service_status_announce(r.writer, &successor, NULL, 0);
+        service_status_announce(r.writer, &successor, &no_ips, NULL, 0);
         expect_writes(&r, "DELETE servicel2statuses; " CREATE);
         ck_assert(service_status_exists(r.writer, &successor));
         fixture_fini(&r);
@@ -828,7 +859,7 @@ TEST(restart_notifies_only_a_recreated_service, .rows = ARRAY_LEN(restarts))
 
         r.notified[0] = '\0';
         fixture_start(&r);
-        service_status_announce(r.writer, &web, NULL, 0);
+        service_status_announce(r.writer, &web, &no_ips, NULL, 0);
         announce(&r, "legacy", NULL);
         ck_assert(fake_run_until(&r.loop, is_synced, &r));
         ck_assert_str_eq(r.notified, restarts[_i].notified);

@@ -105,7 +105,7 @@ TEST(request_bodies_round_trip)
         static const char long_node[] =
                 "a-node.with-a-name.that-is.longer.than-any-label.may-be.example.com.x";
         const struct status_object_desired a = { &l2status_kind, long_node, "default", "web", 0xf00dcafe,
-                names, 2 };
+                ip_pair_parse("::1", 3), names, 2 };
         CLEANUP(json_deletep) cJSON *body = NULL;
         CLEANUP(object_freep) struct object *o = NULL;
         CLEANUP(buf_fini) struct buf b = BUF_INIT, status = BUF_INIT;
@@ -134,23 +134,26 @@ TEST(request_bodies_round_trip)
         ck_assert_str_eq(s->service_name, "web");
         ck_assert(s->owner_hash == status_object_hash_owner("uid-1"));
         ck_assert_uint_eq(s->service_uid_hash, 0xf00dcafe);
+        ck_assert(!ip_pair_is_empty(&s->ips) && ip_pair_equal(&s->ips, &a.ips));
         ck_assert(s->identity_hash == status_object_hash_identity(long_node, "default", "web"));
         ck_assert(s->names_hash == status_object_hash_names(names, 2));
 }
 
 TEST(no_interfaces_removes_the_list)
 {
+        const struct status_object_desired desired = { &l2status_kind, "n1", "a", "b", 1,
+                ip_pair_parse("::1", 3), NULL, 0 };
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        status_object_status_patch(
-                &b, &(struct status_object_desired){ &l2status_kind, "n1", "a", "b", 1, NULL, 0 });
+        status_object_status_patch(&b, &desired);
         ck_assert_str_eq(buf_str(&b),
                 "{\"status\":{\"node\":\"n1\",\"serviceName\":\"b\",\"serviceNamespace\":\"a\","
                 "\"interfaces\":null}}");
         buf_reset(&b);
-        status_object_owner_patch(&b, "p", "u");
+        status_object_metadata_patch(&b, &desired, "p", "u");
         ck_assert_str_eq(buf_str(&b),
-                "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\","
+                "{\"metadata\":{\"annotations\":{\"metallb.io/service-uid-hash\":\"00000001\",\"metallb.io/announced-ips\":\"::1\"},"
+                "\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\","
                 "\"name\":\"p\",\"uid\":\"u\"}]}}");
 }
 
