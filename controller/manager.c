@@ -684,9 +684,9 @@ static struct patch_announced desired_announced_condition(
         return announced_status_desired(mgr->announced_status, ns, name, s);
 }
 
-static struct patch_announced initial_announced_condition(void *ctx, const struct service *s)
+static struct patch_announced planned_announced_condition(void *ctx, const struct service *s)
 {
-        return announced_status_initial(((struct manager *)ctx)->announced_status, s);
+        return announced_status_planned(((struct manager *)ctx)->announced_status, s);
 }
 
 static bool conflict_evidence(void *ctx, const struct service *s, struct conflict_evidence *ret)
@@ -831,7 +831,7 @@ static int create_components(struct manager *mgr)
                 .before_batch = before_batch,
                 .after_batch = after_batch,
                 .announced_condition = desired_announced_condition,
-                .initial_announced_condition = initial_announced_condition,
+                .planned_announced_condition = planned_announced_condition,
                 .ctx = mgr,
                 .seed = mgr->conf.seed + 1 };
         struct pool_status_conf pools_conf = { .kube = mgr->conf.kube,

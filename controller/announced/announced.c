@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/misc.h"
 #include "common/base/alloc.h"
 #include "common/diagnose/delivery.h"
 #include "controller/announced/internal.h"
@@ -95,6 +96,7 @@ bool announced_status_evidence(
         const struct announced_speakers *summary = announced_summary(a);
         const struct announced_entry *entry = announced_entry_find(&a->index, s->meta.ns, s->meta.name);
         const struct condition *c = condition_get(&s->conditions, ANNOUNCED_CONDITION);
+        const struct ip_pair ips = service_ips(s);
 
         if (!summary)
                 return false;
@@ -104,6 +106,8 @@ bool announced_status_evidence(
         for (size_t i = 0; entry && i < entry->l2_statuses.n; i++) {
                 const int64_t created_s = entry->l2_statuses.v[i]->created_s;
 
+                if (!announced_is_about(&l2status_of(entry->l2_statuses.v[i])->ips, &ips))
+                        continue;
                 ret->announced_s = ret->is_announced ? MIN(ret->announced_s, created_s) : created_s;
                 ret->is_announced = true;
         }
@@ -112,13 +116,14 @@ bool announced_status_evidence(
 
 /* ---- Services ---- */
 
-/* A ServiceBGPStatus lists no addresses. With a single address, the status shows that BGP may announce it. */
-static void update_families(
+/* A ServiceBGPStatus may name no IPs. With a single IP, the status shows that BGP may announce it. */
+static void update_ips(
         const struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
         entry->has_address = s != NULL;
         entry->has_multiple_ips = s && s->n_ingress > 1;
-        entry->families = entry->bgp_allowed = s ? (uint8_t)announced_service_families(s) : 0;
+        entry->ips = s ? service_ips(s) : (struct ip_pair){ 0 };
+        entry->bgp_allowed = s ? (uint8_t)announced_service_families(s) : 0;
         if (entry->has_multiple_ips) {
                 CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
                 struct announced_lists l;
@@ -135,7 +140,7 @@ static void update_entry(struct announced_status *a, struct announced_entry *ent
         announced_spread_update(&a->spread, entry, spread_group_name(s) ? announced_service(a, entry) : NULL);
         /* All Services are planned again when the first speaker summary arrives. */
         announced_delivery_update(a, entry, a->liveness_known ? s : NULL);
-        update_families(a, entry, s);
+        update_ips(a, entry, s);
         announced_rounds_note_service(a, entry, s);
         (void)announced_refresh(a, entry);
 }
@@ -145,12 +150,13 @@ static struct patch_announced desired_without_ip(struct announced_status *a, str
         const struct service *cached = announced_service(a, entry);
         const bool is_of_other_class =
                 cached && cached->is_load_balancer && !service_class_matches(cached, a->conf.lb_class);
-        const enum patch_action action =
+        const enum patch_action of_other_class =
                 announced_other_class_update(a, entry, is_of_other_class ? cached : NULL);
+        const enum patch_action action = is_of_other_class ? of_other_class : PATCH_REMOVE;
 
         announced_event_reset(&a->events, &entry->event);
         announced_release(a, entry);
-        return (struct patch_announced){ .action = is_of_other_class ? action : PATCH_REMOVE };
+        return (struct patch_announced){ .action = action, .record_action = action };
 }
 
 struct patch_announced announced_status_desired(
@@ -208,6 +214,7 @@ static void destroy(void *object)
         struct announced_status *a = object;
 
         announced_spread_fini(&a->spread);
+        buf_fini(&a->last_record);
         while (a->index.n > 0)
                 announced_entry_free(&a->index, announced_entry_at(a->index.root));
         free(a);

@@ -6,6 +6,9 @@
  * speakers write. It also shows whether the speakers' self-tests on the LAN (speaker/layer2/failover/selftest.h)
  * confirm this. The ServiceL2Status objects of a speaker that is not alive (speaker_health.h) are ignored.
  *
+ * A status object counts for the IPs that it names. One that names none, such as MetalLB's, counts for all. The named IPs are
+ * recorded in a second condition; see record.c.
+ *
  * BGP announces an IP if a ServiceBGPStatus (bgp_cache.h) names a peer with which the node's live speaker reports an
  * established session in the IP's family. One protocol for each IP makes the condition True. If the last such speaker
  * may only be restarting, the condition stays as it is for 30 s.
@@ -61,9 +64,9 @@ void announced_status_close(struct announced_status *a, void (*closed)(void *ctx
  * the caller returns to the event loop, whichever comes first. */
 struct patch_announced announced_status_desired(
         struct announced_status *a, const char *ns, const char *name, const struct service *s);
-/* Returns the condition to write together with the first IPs of a Service, or PATCH_KEEP if it is not known
- * yet. @s has the planned IPs. The strings are valid as for announced_status_desired(). */
-struct patch_announced announced_status_initial(struct announced_status *a, const struct service *s);
+/* Returns the condition to write together with new IPs of a Service. @s has the planned IPs. The strings are valid as for
+ * announced_status_desired(). */
+struct patch_announced announced_status_planned(struct announced_status *a, const struct service *s);
 /* Returns the speaker summary: which speakers are alive, their nodes' interfaces and their self-test
  * failures. It is built from those Nodes, speaker Pods and node reports that RBAC allows reading. Returns
  * NULL if no summary is available. */

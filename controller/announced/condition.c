@@ -27,18 +27,17 @@ static bool check_l2_nodes(
         const size_t n = MIN(nodes.n, (size_t)NODES_MAX);
 
         announced_format_nodes(&a->last_condition, nodes.v, n);
-        if (entry->bgp_families != 0)
+        if (entry->bgp.announced != 0)
                 announced_append_message(&a->last_condition, " and " ANNOUNCED_BY_BGP);
         return announced_check_network(&a->last_condition, s, announced_summary(a), nodes.v, n);
 }
 
-/* True if the configuration prevents announcing one of the Service's addresses. A ServiceL2Status lists no
- * addresses, so it also exists when only one of two addresses is announced. */
+/* True if the configuration prevents announcing one of the Service's IPs, in which case a->last_condition says so. */
 static bool is_partly_announced(
         struct announced_status *a, const struct announced_entry *entry, const struct service *s)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
-        struct announced_lists l = { .bgp_families = entry->bgp_families };
+        struct announced_lists l = { .bgp_families = entry->bgp.announced };
 
         announced_collect_config(a, &l, arena);
         speaker_health_collect_informer(&l.nodes, arena, a->conf.nodes(a->conf.ctx));
@@ -74,12 +73,22 @@ static struct patch_announced condition_from_bgp(
 static struct patch_announced condition_from_l2(
         struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
-        bool is_announced;
+        const struct ip *missing = announced_missing_ip(entry);
+        char text[IP_TEXT_MAX];
+        bool has_known_problem;
 
         entry->has_lan_mismatch = check_l2_nodes(a, entry, s);
-        is_announced =
-                !entry->has_lan_mismatch && !(entry->has_multiple_ips && is_partly_announced(a, entry, s));
-        return is_announced ? condition_from_delivery(a, entry) : set_false(&a->last_condition);
+        has_known_problem =
+                entry->has_lan_mismatch || (entry->has_multiple_ips && is_partly_announced(a, entry, s));
+        if (has_known_problem)
+                return set_false(&a->last_condition);
+        if (!missing)
+                return condition_from_delivery(a, entry);
+        a->last_condition.reason = "NotTaken";
+        announced_append_message(&a->last_condition,
+                ", but not %s: no speaker has reported announcing it. `kubectl metallb why` shows the cause",
+                ip_format(missing, text));
+        return set_false(&a->last_condition);
 }
 
 /* A controller that has just started must not replace what its predecessor wrote about BGP. */
@@ -94,6 +103,8 @@ static struct patch_announced desired_condition(
         struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
         const bool is_unknown = a->l2.is_unavailable || (entry->diagnosis && entry->diagnosis->is_unknown);
+        /* A Service whose last IP has just been announced waits for nothing. */
+        const bool is_changing = entry->handover.run && (entry->is_partial || announced_is_true(s));
 
         if (is_unknown)
                 return (struct patch_announced){ .action = PATCH_REMOVE };
@@ -101,7 +112,7 @@ static struct patch_announced desired_condition(
                 return keep;
         if (entry->diagnosis)
                 return set_false(entry->diagnosis);
-        if (entry->handover.run)
+        if (is_changing)
                 return keep;
         if (must_wait_for_bgp(a, s)) {
                 a->waited_for_bgp = true;
@@ -112,12 +123,19 @@ static struct patch_announced desired_condition(
         return announced_by_bgp(entry) ? condition_from_bgp(a, entry) : keep;
 }
 
-struct patch_announced announced_status_initial(struct announced_status *a, const struct service *s)
+struct patch_announced announced_status_planned(struct announced_status *a, const struct service *s)
 {
+        const bool is_outdated = announced_is_outdated(s);
+        const bool is_open = is_outdated || !condition_get(&s->conditions, ANNOUNCED_CONDITION);
         /* Without a list of ServiceL2Status objects, Services get no condition at all. */
-        const bool is_known = a->l2.synced_ms != 0 && announced_is_uncovered(a, s, &a->last_condition);
+        const bool is_known =
+                is_open && a->l2.synced_ms != 0 && announced_is_uncovered(a, s, &a->last_condition);
+        struct patch_announced desired = { .action = is_outdated ? PATCH_REMOVE : PATCH_KEEP };
 
-        return is_known ? set_false(&a->last_condition) : keep;
+        if (is_known)
+                desired = set_false(&a->last_condition);
+        announced_record(a, NULL, s, &desired);
+        return desired;
 }
 
 /* ---- Changes of the speaker summary ---- */
@@ -177,8 +195,12 @@ static void record_due_events(struct announced_status *a, struct announced_job *
 struct patch_announced announced_evaluate(
         struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
-        const struct patch_announced desired = desired_condition(a, entry, s);
+        struct patch_announced desired = desired_condition(a, entry, s);
+        const bool keeps_outdated = desired.action == PATCH_KEEP && announced_is_outdated(s);
 
+        if (keeps_outdated)
+                desired.action = PATCH_REMOVE;
+        announced_record(a, desired.action == PATCH_SET ? entry : NULL, s, &desired);
         announced_event_update(&a->events, &entry->event, s, &desired, announced_now(a), (int64_t)time(NULL));
         announced_schedule(a, &a->events_job, announced_event_deadline(&a->events), record_due_events);
         return desired;

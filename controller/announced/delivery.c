@@ -253,15 +253,12 @@ static void track(struct announced_status *a, struct announced_entry *entry, con
 {
         struct announced_delivery *d = entry->delivery ? entry->delivery : xcalloc(1, sizeof(*d));
         CLEANUP(object_freep) struct object *old = d->service;
-        struct ip ips[2] = { 0 }, ip;
+        const struct ip_pair ips = service_ips(s);
 
         entry->delivery = d;
         d->service = object_ref(&s->meta);
-        for (size_t i = 0; i < s->n_ingress; i++)
-                if (ip_parse(&ip, s->ingress[i].ip) == 0)
-                        ips[ip.family == IP_V6] = ip;
-        for (size_t f = 0; f < ARRAY_LEN(ips); f++)
-                set_claim(a, entry, &d->claims[f], &ips[f]);
+        for (size_t f = 0; f < ARRAY_LEN(ips.v); f++)
+                set_claim(a, entry, &d->claims[f], &ips.v[f]);
         announced_delivery_mark_dirty(a, entry);
 }
 

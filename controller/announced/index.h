@@ -21,6 +21,11 @@ struct announced_objects { /* The objects are borrowed from an informer, and hav
 
 enum announced_slice_user { ANNOUNCED_FOR_DIAGNOSIS = 1, ANNOUNCED_FOR_DELIVERY = 2 };
 
+struct announced_families { /* Sets of ANNOUNCED_FAMILY(), which stand for the Service's IPs. */
+        uint8_t announced; /* By one protocol. */
+        uint8_t named; /* Those of them that a status object names. */
+};
+
 struct announced_entry { /* Keep it small: there may be tens of thousands. */
         struct tree_node node;
         struct announced_objects l2_statuses, bgp_statuses, slices;
@@ -38,13 +43,14 @@ struct announced_entry { /* Keep it small: there may be tens of thousands. */
         struct announced_result *diagnosis; /* The last diagnosis; NULL if there is none yet. */
 
         uint32_t l2_nodes_hash; /* Of the nodes that announce the Service by layer 2; 0 if there are none. */
-        /* Sets of ANNOUNCED_FAMILY(): the families of the Service's IPs, those of them that BGP may announce, and those
-         * that it does announce. */
-        uint8_t families, bgp_allowed, bgp_families;
+        struct ip_pair ips; /* Those of the Service; empty unless has_address is set. */
+        struct announced_families l2, bgp;
+        uint8_t bgp_allowed; /* The families that BGP may announce, according to the advertisements. */
         uint8_t slice_users; /* A set of enum announced_slice_user. */
         bool is_watched : 1; /* The EndpointSlices of the Service arrive in `slices`. */
         bool has_address : 1, has_multiple_ips : 1;
         bool is_unannounced : 1; /* The Service has an address, but neither layer 2 nor BGP announces it. */
+        bool is_partial : 1; /* Layer 2 announces one IP, and no protocol announces the other. */
         bool is_stale : 1; /* The Service has never been diagnosed, or has changed since its last diagnosis. */
         bool is_transient : 1, may_recover : 1; /* From the last diagnosis; see struct announced_result. */
         /* announced_check_network() found a problem on the LAN when the condition was last computed. */

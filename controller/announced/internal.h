@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* The parts of announced.h. Each file calls only those that are listed before it. */
+#include <string.h>
+
 #include "common/kube/permission.h"
 #include "common/runtime/closer.h"
 #include "common/runtime/log.h"
@@ -68,6 +70,7 @@ struct announced_status {
         uint64_t ifaces_hash, bgp_hash; /* Those of the previous speaker summary. */
         bool waited_for_bgp; /* A condition was left as it is because the BGP objects were still loading. */
         struct announced_result last_condition; /* Holds the strings that the public functions return. */
+        struct buf last_record; /* Likewise. */
         bool is_stopped; /* No job runs, and no change is reported. */
         struct closer closer;
 };
@@ -95,6 +98,13 @@ static inline void announced_notify(const struct announced_status *a, const stru
 {
         if (!a->is_stopped)
                 a->conf.on_service_changed(a->conf.ctx, entry->ns, entry->name);
+}
+
+static inline bool announced_is_true(const struct service *s) /* Reads the stored condition. */
+{
+        const struct condition *c = condition_get(&s->conditions, ANNOUNCED_CONDITION);
+
+        return c && strcmp(c->status, "True") == 0;
 }
 
 /* ---- queue.c: the one queue of work that is due later ---- */
@@ -126,9 +136,13 @@ bool announced_update_l2(const struct announced_status *a, struct announced_entr
 bool announced_update_bgp(const struct announced_status *a, struct announced_entry *entry);
 bool announced_by_l2(const struct announced_entry *entry);
 bool announced_by_bgp(const struct announced_entry *entry); /* True if that holds for all IPs. */
-/* Returns those of the families @wanted in which some node announces the Service by BGP. */
-unsigned announced_find_bgp_families(
-        const struct announced_status *a, const struct announced_entry *entry, unsigned wanted);
+/* Returns an IP that no protocol announces, or NULL. */
+const struct ip *announced_missing_ip(const struct announced_entry *entry);
+/* True if a status object that names @ips may be about an IP that the Service has now. */
+bool announced_is_about(const struct ip_pair *ips, const struct ip_pair *of_service);
+/* Finds those of the families @wanted in which some node announces the Service by BGP. @ips are the Service's. */
+struct announced_families announced_find_bgp_families(const struct announced_status *a,
+        const struct announced_entry *entry, const struct ip_pair *ips, unsigned wanted);
 /* Appends the nodes that announce the Service by BGP in @family. @nodes needs room for all its ServiceBGPStatuses. */
 void announced_add_bgp_nodes(const struct announced_status *a, const struct announced_entry *entry,
         enum ip_family family, struct str_list *nodes);
@@ -181,6 +195,14 @@ void announced_refresh_bgp(
         struct announced_status *a, struct announced_entry *entry); /* Also notifies of a change. */
 void announced_release(
         struct announced_status *a, struct announced_entry *entry); /* Frees it if it is unused. */
+
+/* ---- record.c: the record of used IPs ---- */
+
+/* Adds the desired record of @s to @desired. If @entry is not NULL, what it announces now is recorded. */
+void announced_record(struct announced_status *a, const struct announced_entry *entry,
+        const struct service *s, struct patch_announced *desired);
+/* True if the stored condition of @s is True, but was written for other IPs or another Service. */
+bool announced_is_outdated(const struct service *s);
 
 /* ---- other_class.c: the condition of a Service that this installation no longer handles ---- */
 

@@ -58,10 +58,10 @@ static void warn(const struct announced_status *a, const struct service *s)
 static bool may_be_announced(const struct announced_status *a, const struct announced_other_class *c)
 {
         const bool is_known = a->liveness_known && !bgp_cache_is_loading(a->conf.bgp);
+        const struct ip_pair ips = service_ips(service_of(c->service));
 
         return !is_known || announced_by_l2(c->entry) ||
-                announced_find_bgp_families(
-                        a, c->entry, announced_service_families(service_of(c->service))) != 0;
+                announced_find_bgp_families(a, c->entry, &ips, UINT8_MAX).announced != 0;
 }
 
 static void end_wait(struct announced_status *a, struct announced_job *job)

@@ -6,18 +6,36 @@
 #include "common/api/misc.h"
 #include "controller/announced/internal.h"
 
-/* Delay before reporting a second announcing node. Usually this is a handover, and the first node is about to withdraw. */
+/* Delay before reporting a second announcing node, or that only one of two IPs is announced. Usually the first node is about to
+ * withdraw, and the other IP about to follow. */
 #define HANDOVER_GRACE_MS 3000
 #define DENIED_RETRY_MS   (60 * 1000)
 #define UNCONFIRMED_RETRY_MS \
         4000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
 
+static void end_handover(struct announced_status *a, struct announced_job *job)
+{
+        announced_notify(a, container_of(job, struct announced_entry, handover));
+}
+
+static void start_handover(struct announced_status *a, struct announced_entry *entry)
+{
+        announced_schedule(a, &entry->handover, announced_now(a) + HANDOVER_GRACE_MS, end_handover);
+}
+
 bool announced_refresh(struct announced_status *a, struct announced_entry *entry)
 {
         const bool has_changed = announced_update_l2(a, entry);
+        const bool is_partial = announced_by_l2(entry) && announced_missing_ip(entry);
+        const bool becomes_partial = is_partial && !entry->is_partial;
 
         if (has_changed)
                 announced_delivery_mark_dirty(a, entry);
+        if (becomes_partial) {
+                announced_cancel(a, &entry->handover);
+                start_handover(a, entry);
+        }
+        entry->is_partial = is_partial;
         announced_set_unannounced(
                 a, entry, entry->has_address && !announced_by_l2(entry) && !announced_by_bgp(entry));
         return has_changed;
@@ -91,24 +109,13 @@ static struct announced_entry *entry_of_l2_status(struct announced_status *a, co
         return is_written ? announced_entry_get(&a->index, s->service_ns, s->service_name) : NULL;
 }
 
-static void end_handover(struct announced_status *a, struct announced_job *job)
-{
-        announced_notify(a, container_of(job, struct announced_entry, handover));
-}
-
-static void start_handover(struct announced_status *a, struct announced_entry *entry)
-{
-        announced_schedule(a, &entry->handover, announced_now(a) + HANDOVER_GRACE_MS, end_handover);
-}
-
 static void add_l2_status(struct announced_status *a, struct announced_entry *entry, const struct object *o)
 {
         announced_objects_add(&entry->l2_statuses, o);
         a->last_status_ms = announced_now(a);
-        (void)announced_refresh(a, entry);
         if (entry->l2_statuses.n > 1)
                 start_handover(a, entry);
-        else
+        if (announced_refresh(a, entry))
                 announced_notify(a, entry);
 }
 
@@ -133,6 +140,8 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         if (is_update) {
                 announced_objects_remove(&to->l2_statuses, old);
                 announced_objects_add(&to->l2_statuses, o);
+                if (announced_refresh(a, to))
+                        announced_notify(a, to);
                 return;
         }
         if (to) /* This comes first, so that the change does not look like the end of the announcement. */

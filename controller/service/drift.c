@@ -61,6 +61,25 @@ static uint32_t hash_stored_condition(const struct service *service, const char 
         return c ? hash_condition(c->reason, c->message) : hash_condition(NULL, "");
 }
 
+static uint32_t hash_written_condition(const struct service *service, const char *type,
+        enum patch_action action, const char *reason, const char *message)
+{
+        if (action == PATCH_KEEP)
+                return hash_stored_condition(service, type);
+        return action == PATCH_SET ? hash_condition(reason, message) : hash_condition(NULL, "");
+}
+
+/* Hashes the condition Announced and the record of used IPs as they are after @a has been written. */
+static uint32_t hash_announced(const struct service *service, const struct patch_announced *a)
+{
+        const uint32_t parts[] = {
+                hash_written_condition(service, ANNOUNCED_CONDITION, a->action, a->reason, a->message),
+                hash_written_condition(service, USED_IPS_TYPE, a->record_action, USED_IPS_REASON, a->record)
+        };
+
+        return part_hash(fnv_bytes(FNV_BASIS, parts, sizeof(parts)));
+}
+
 static uint32_t hash_stored_part(const struct service *service, enum drift_part part)
 {
         const struct kv_list *annotations = &service->meta.annotations;
@@ -71,7 +90,9 @@ static uint32_t hash_stored_part(const struct service *service, enum drift_part 
                 return hash_annotations(kv_get(annotations, PLAN_POOL_ANNOTATION),
                         kv_get(annotations, PLAN_OLD_POOL_ANNOTATION),
                         kv_get(annotations, REQUEST_RECORD_ANNOTATION));
-        return hash_stored_condition(service, part == DRIFT_ALLOCATED ? PLAN_CONDITION : ANNOUNCED_CONDITION);
+        if (part == DRIFT_ALLOCATED)
+                return hash_stored_condition(service, PLAN_CONDITION);
+        return hash_announced(service, &(struct patch_announced){ .action = PATCH_KEEP });
 }
 
 struct drift_write drift_describe_write(
@@ -89,9 +110,7 @@ struct drift_write drift_describe_write(
         if (p->condition_differs)
                 w.content[DRIFT_ALLOCATED] = c ? hash_condition(c->reason, c->message) : absent;
         if (patch_announced_differs(service, announced))
-                w.content[DRIFT_ANNOUNCED] = announced->action == PATCH_SET
-                        ? hash_condition(announced->reason, announced->message)
-                        : absent;
+                w.content[DRIFT_ANNOUNCED] = hash_announced(service, announced);
         return w;
 }
 

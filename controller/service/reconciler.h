@@ -39,9 +39,9 @@ struct reconciler_conf { /* All pointers are borrowed and must stay valid until 
          * unchanged. */
         struct patch_announced (*announced_condition)(
                 void *ctx, const char *ns, const char *name, const struct service *s);
-        /* Optional. Returns the ANNOUNCED_CONDITION to write together with the first IPs of a Service. @s has
+        /* Optional. Returns the ANNOUNCED_CONDITION to write together with new IPs of a Service. @s has
          * the planned IPs. */
-        struct patch_announced (*initial_announced_condition)(void *ctx, const struct service *s);
+        struct patch_announced (*planned_announced_condition)(void *ctx, const struct service *s);
         void *ctx;
         uint64_t seed;
 };

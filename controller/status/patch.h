@@ -11,6 +11,7 @@
  * Custom resources do not support strategic merge. Their status is updated with a JSON merge patch (RFC
  * 7396), which always replaces a list as a whole. */
 #include "common/api/l2adv.h"
+#include "common/api/used_ips.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/diagnose/condition.h"
@@ -18,11 +19,13 @@
 
 enum patch_action { PATCH_KEEP, PATCH_REMOVE, PATCH_SET };
 
-struct patch_announced { /* The desired ANNOUNCED_CONDITION of a Service. */
+struct patch_announced { /* The desired ANNOUNCED_CONDITION of a Service, and its record of used IPs. */
         enum patch_action action;
         /* The condition's status, reason and message; used only for PATCH_SET. */
         bool is_true;
         const char *reason, *message;
+        enum patch_action record_action;
+        const char *record; /* The message of USED_IPS_TYPE; used only for PATCH_SET. */
 };
 
 bool patch_announced_differs(const struct service *s, const struct patch_announced *announced);

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from typing import Any
 
 import pytest
 
@@ -17,13 +18,18 @@ pytest_plugins = ["test.lab.scenario_checks"]
 SERVICES = "/api/v1/namespaces/default/services"
 DEVICE_DELAY_S = 0.04  # in each direction
 STATE_FILE_S = 2  # a speaker saves its IPs within this time
-CONFIRMED_S = 11  # the condition Announced counts when it has been True for this long
+ABSENCE_S = 12  # version 1.6.0 took a condition that stayed True for 10 s as proof
 FIRST_USE_S = 5  # more than a speaker needs to probe an IP, and to probe it again
 
 
 def announcers(s: Scenario, ip: str) -> set[str]:
     macs = s.lab.client.who_has(ip, 0.2)
     return {node.name for node in s.lab.nodes if node.mac in macs}
+
+
+def condition(s: Scenario, name: str, kind: str = "Announced") -> dict[str, Any]:
+    conditions = s.lab.api.get(f"{SERVICES}/{name}")["status"].get("conditions", [])
+    return next((c for c in conditions if c["type"] == f"metallb.io/{kind}"), {})
 
 
 def add_slow_device(s: Scenario) -> network.Host:
@@ -54,12 +60,33 @@ def cut_power(s: Scenario) -> None:
         s.wait_ready(node)
 
 
-def roll_out_and_replace_pod(s: Scenario) -> None:
+def roll_out(s: Scenario) -> None:
     for node in s.lab.nodes:
         s.lab.speakers[node.name].replace_pod(gap=0.5)
         s.wait_ready(node)
         time.sleep(SETTLE_S)
+
+
+def roll_out_and_replace_pod(s: Scenario) -> None:
+    roll_out(s)
     replace_pod(s)
+
+
+def replace_all_speakers(s: Scenario) -> None:
+    for speaker in s.lab.speakers.values():
+        speaker.begin_replacement()
+    for speaker in s.lab.speakers.values():
+        speaker.start()
+    for node in s.lab.nodes:
+        s.wait_ready(node)
+
+
+def roll_out_without_endpoints(s: Scenario) -> None:
+    remove_endpoints(s)
+    for name in s.services:
+        s.lab.wait_for("the condition is False", lambda name=name: condition(s, name).get("status") == "False")
+    roll_out(s)
+    s.set_endpoints(s.pods)
 
 
 def assert_defended(s: Scenario, device: network.Host, owner: str) -> None:
@@ -74,35 +101,68 @@ def assert_defended(s: Scenario, device: network.Host, owner: str) -> None:
         assert s.lab.client.tcp(s.ips[0], timeout=3)
 
 
-@pytest.mark.parametrize("pause", [replace_pod, cut_power, roll_out_and_replace_pod])
+@pytest.mark.parametrize("pause", [replace_pod, cut_power, roll_out_and_replace_pod, replace_all_speakers, roll_out_without_endpoints])
 def test_used_ip_is_defended_after_a_pause(labs: Labs, pause: Callable[[Scenario], None]) -> None:
     s = labs.scenario()
     s.serve()
+    s.lab.wait_announced()
     device = add_slow_device(s)
     pause(s)
     assert_defended(s, device, s.owner.name)
 
 
-def serve_one_ip(s: Scenario) -> str:
+def serve(s: Scenario, n_ips: int = 1) -> str:
     name = s.reserve()
-    del s.services[name][1]
+    del s.services[name][n_ips:]
     s.create(name)
     s.wait_owner(s.owner)
     s.lab.wait_announced()
-    time.sleep(CONFIRMED_S)
     return name
 
 
-def test_node_that_was_no_candidate_defends_a_used_ip(labs: Labs) -> None:
+@pytest.mark.parametrize("n_ips", [1, 2])
+def test_node_that_was_no_candidate_defends_a_used_ip(labs: Labs, n_ips: int) -> None:
     """With the policy Local, only the node with the Pod exchanges messages about the IP."""
     s = labs.scenario()
     s.use_local_pods(s.owner)
     s.start_speakers()
-    serve_one_ip(s)
+    serve(s, n_ips)
     device = add_slow_device(s)
     remove_endpoints(s)
     s.set_endpoints([s.start_pod(s.standby)])
     assert_defended(s, device, s.standby.name)
+
+
+@pytest.mark.parametrize("n_ips", [1, 2])
+def test_record_costs_a_new_service_no_write(labs: Labs, n_ips: int) -> None:
+    s = labs.scenario()
+    s.start_speakers()
+    time.sleep(SETTLE_S)
+    since = s.lab.audit.mark()
+    name = serve(s, n_ips)
+    time.sleep(FIRST_USE_S)
+    assert condition(s, name, "UsedIPs")["message"].startswith(f"layer2={','.join(s.ips)} uid=")
+    writes = [(e.verb, e.resource) for e in s.lab.audit.writes(since, resource=lambda r: r.startswith(("services/", "servicel2")))]
+    assert sorted(writes) == [("create", "servicel2statuses"), ("patch", "servicel2statuses/status"), *[("patch", "services/status")] * 2]
+
+
+def request_printers_address(s: Scenario, name: str) -> network.Host:
+    s.services = {name: s.services[s.reserve()][:1]}
+    printer = situations.real_host(s)
+    s.lab.api.patch(f"{SERVICES}/{name}", {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": ",".join(s.ips)}}})
+    s.lab.wait_for("the Service has the IP", lambda: s.lab.addresses(name) == s.ips, pause=0.01)
+    return printer
+
+
+def test_condition_is_not_true_until_the_new_ip_is_announced(labs: Labs) -> None:
+    s = labs.scenario()
+    s.start_speakers()
+    name = serve(s)
+    printer = request_printers_address(s, name)
+    assert condition(s, name).get("status") != "True"
+    s.shell(printer.name, "ip addr flush dev eth0")
+    s.lab.wait_announced(30)
+    assert announcers(s, s.ips[0])
 
 
 def new_service(s: Scenario) -> list[str]:
@@ -114,12 +174,29 @@ def new_service(s: Scenario) -> list[str]:
 
 
 def changed_request(s: Scenario) -> list[str]:
-    """The condition Announced is still True when the new IP appears."""
+    """The controller is away once it has written the new IP."""
+    assert s.lab.controller
     s.start_speakers()
-    name = serve_one_ip(s)
-    s.services = {name: s.services[s.reserve()][:1]}
+    request_printers_address(s, serve(s))
+    s.lab.controller.pause()
+    s.undo.callback(s.lab.controller.resume)
+    return s.ips
+
+
+def restored_service(s: Scenario) -> list[str]:
+    """The host stands for the cluster that still serves the original. The speakers see the status before a controller does."""
+    assert s.lab.controller
+    s.start_speakers()
+    name = serve(s, 2)
+    status = s.lab.api.get(f"{SERVICES}/{name}")["status"]
+    s.lab.delete_service(name)
+    for ip in s.ips:
+        s.lab.wait_for(f"no node announces {ip}", lambda ip=ip: not announcers(s, ip))
     situations.real_host(s)
-    s.lab.api.patch(f"{SERVICES}/{name}", {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": ",".join(s.ips)}}})
+    s.lab.controller.pause()
+    s.undo.callback(s.lab.controller.resume)
+    s.lab.service(name, s.pods, annotations={"metallb.io/loadBalancerIPs": ",".join(s.ips)}, ipFamilyPolicy="RequireDualStack")
+    s.lab.api.patch(f"{SERVICES}/{name}/status", {"status": status})
     return s.ips
 
 
@@ -132,13 +209,13 @@ def one_of_two_ips(s: Scenario) -> list[str]:
     return s.ips[:1]
 
 
-@pytest.mark.parametrize("request_ips", [new_service, changed_request, one_of_two_ips])
+@pytest.mark.parametrize("request_ips", [new_service, changed_request, restored_service, one_of_two_ips])
 def test_printer_keeps_its_address(labs: Labs, request_ips: Callable[[Scenario], list[str]]) -> None:
     s = labs.scenario()
     occupied = request_ips(s)
     for ip in occupied:
         s.lab.wait_for(f"a speaker finds the conflict about {ip}", lambda ip=ip: s.events("addressConflict", ip))
-    time.sleep(CONFIRMED_S)
+    time.sleep(ABSENCE_S)
     for pause in (replace_pod, cut_power, roll_out_and_replace_pod):
         outcome = s.measure(lambda pause=pause: pause(s), FIRST_USE_S, connect=False, interval=0.05)
         for ip in occupied:

@@ -245,23 +245,21 @@ static void exec_l2adv(struct view_script *w, const struct tokens *in)
         view_script_put(w, VIEW_SCRIPT_L2ADV, buf_str(&b));
 }
 
-static void add_announced(struct buf *b, const struct tokens *in)
+static void add_record(struct buf *b, const struct tokens *in)
 {
-        static const struct {
-                const char *token, *status, *message;
-        } conditions[] = { { "by-node", "True", "announced by node \\\"n2\\\"" },
-                { "by-bgp", "True", "announced by BGP" },
-                { "by-nobody", "False", "no L2Advertisement selects the pool \\\"p\\\"" } };
+        for (size_t i = 3; i < in->n; i++) {
+                const bool is_list =
+                        strncmp(in->v[i], "layer2=", 7) == 0 || strncmp(in->v[i], "bgp=", 4) == 0;
 
-        for (size_t i = 0; i < ARRAY_LEN(conditions); i++)
-                if (has_token(in, conditions[i].token))
+                if (is_list)
                         buf_addf(b,
-                                ",\"conditions\":[{\"type\":\"metallb.io/Announced\",\"status\":\"%s\",\"message\":\"%s\"}]",
-                                conditions[i].status, conditions[i].message);
+                                ",\"conditions\":[{\"type\":\"metallb.io/UsedIPs\",\"message\":\"%s uid=%s\"}]",
+                                in->v[i], has_token(in, "restored") ? "old" : "");
+        }
 }
 
 /* Syntax: svc NAME IPS|- [local] [affinity] [share] [from=POOL] [class=X] [type=X] [port=N] [l:KEY=VALUE]
- * [by-node|by-bgp|by-nobody], of which the last give the condition Announced. */
+ * [layer2=IPS|bgp=IPS] [restored], of which the last give the record of used IPs. A Service has no UID. */
 static void exec_service(struct view_script *w, const struct tokens *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -302,7 +300,7 @@ static void exec_service(struct view_script *w, const struct tokens *in)
                 p += len + (p[len] == ',');
         }
         buf_adds(&b, "]}");
-        add_announced(&b, in);
+        add_record(&b, in);
         buf_adds(&b, "}}");
         view_script_put(w, VIEW_SCRIPT_SERVICE, buf_str(&b));
 }

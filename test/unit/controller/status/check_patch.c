@@ -102,15 +102,15 @@ static const struct {
         bool with_plan; /* The same patch also changes the IPAllocated condition. */
         const char *want; /* The expected conditions array; NULL if the patch must have none. */
 } announced_cases[] = {
-        { { PATCH_KEEP, false, "", "" }, "True", false, NULL },
-        { { PATCH_REMOVE, false, "", "" }, NULL, false, NULL },
-        { { PATCH_REMOVE, false, "", "" }, "True", false,
+        { { PATCH_KEEP, false, "", "", PATCH_KEEP, NULL }, "True", false, NULL },
+        { { PATCH_REMOVE, false, "", "", PATCH_KEEP, NULL }, NULL, false, NULL },
+        { { PATCH_REMOVE, false, "", "", PATCH_KEEP, NULL }, "True", false,
                 "[{\"$patch\":\"delete\",\"type\":\"metallb.io/Announced\"}]" },
-        { { PATCH_SET, true, "R", "m" }, "True", false, NULL },
-        { { PATCH_SET, true, "R", "other" }, "True", false,
+        { { PATCH_SET, true, "R", "m", PATCH_KEEP, NULL }, "True", false, NULL },
+        { { PATCH_SET, true, "R", "other", PATCH_KEEP, NULL }, "True", false,
                 "[{\"type\":\"metallb.io/Announced\",\"status\":\"True\",\"reason\":\"R\",\"message\":\"other\","
                 "\"lastTransitionTime\":\"2001-09-09T01:46:40Z\"}]" },
-        { { PATCH_SET, false, "R", "m" }, "True", true,
+        { { PATCH_SET, false, "R", "m", PATCH_KEEP, NULL }, "True", true,
                 "[{\"$patch\":\"delete\",\"type\":\"metallb.io/IPAllocated\"},{\"type\":\"metallb.io/Announced\","
                 "\"status\":\"False\",\"reason\":\"R\",\"message\":\"m\",\"lastTransitionTime\":"
                 "\"2025-11-22T01:46:40Z\"}]" },
@@ -140,7 +140,8 @@ TEST(builds_announced_condition_patches, .rows = ARRAY_LEN(announced_cases))
                 .assigned = { a4, a6 }, .available = { v4, v6 }, .reserved = { w4, w6 } \
         }
 
-static const struct patch_condition valid_conditions[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
+static const struct patch_condition valid_conditions[] = { { PATCH_CONDITION_VALID, true, "Valid", "",
+                                                                   PATCH_KEEP, NULL },
         { PATCH_CONDITION_ADVERTISED, false, "NotAdvertised", "by nobody" } };
 static const struct patch_condition invalid_conditions[] = { { PATCH_CONDITION_VALID, false, "Overlap",
         "overlaps" } };
@@ -239,7 +240,8 @@ TEST(builds_advertisement_patches)
                                                       1000000000 },
                 { PATCH_CONDITION_VALID, "False", "InvalidSpec", "x", 6, 1000000000 },
                 { "other/Writer", "Unknown", "X", "kept", 4, 1000000000 } };
-        static const struct patch_condition want[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
+        static const struct patch_condition want[] = { { PATCH_CONDITION_VALID, true, "Valid", "", PATCH_KEEP,
+                                                               NULL },
                 { PATCH_CONDITION_EFFECTIVE, true, "Effective", "new \"words\"" } };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct l2adv l = { .meta = { .resource_version = "9", .generation = 7 },

@@ -8,8 +8,6 @@
 #define POD_HERE  "slice a a n1=ready"
 #define POD_THERE "slice a a n2=ready"
 #define NO_POD    "slice a a"
-#define SETTLES   "wait 10000"
-#define NEARLY    "wait 9000"
 
 static struct view_script w;
 
@@ -55,13 +53,15 @@ static const struct {
         { "announced by a peer", { SERVICE, POD_HERE, "lose " VIP " n2", NO_POD }, true },
         { "no known owner", { SERVICE, POD_HERE, "lose " VIP, NO_POD }, false },
         { "given to a new Service", { SERVICE, POD_HERE, "lose " VIP " n2", "svc- a", SERVICE }, false },
-        { "the condition has settled", { SERVICE " by-node", POD_THERE, SETTLES, NO_POD }, true },
-        { "an update does not delay that", { SERVICE " by-node", NEARLY, POD_THERE, NEARLY, NO_POD }, true },
-        { "the condition was about another IP",
-                { SERVICE " by-node", POD_THERE, NEARLY, SERVICE " by-nobody", SETTLES }, false },
-        { "the condition is False", { SERVICE " by-nobody", POD_THERE, SETTLES }, false },
-        { "only BGP", { SERVICE " by-bgp", POD_THERE, SETTLES }, false },
-        { "two IPs", { "svc a " VIP ",fd00::1 local by-node", POD_THERE, SETTLES }, false },
+        { "recorded", { SERVICE " layer2=" VIP }, true },
+        { "recorded later", { SERVICE, POD_THERE, SERVICE " layer2=" VIP, NO_POD }, true },
+        { "recorded for a sharer", { SERVICE, "svc b " VIP " layer2=" VIP }, true },
+        { "another IP is recorded", { SERVICE " layer2=192.168.1.201" }, false },
+        { "only BGP", { SERVICE " bgp=" VIP }, false },
+        { "restored with its status", { SERVICE " layer2=" VIP " restored" }, false },
+        { "both IPs", { "svc a fd00::1," VIP " local layer2=" VIP ",fd00::1" }, true },
+        { "only the first IP", { "svc a fd00::1," VIP " local layer2=fd00::1" }, false },
+        { "only the second IP", { "svc a " VIP ",fd00::1 local layer2=fd00::1" }, false },
 };
 
 TEST(vip_is_used_once_a_speaker_has_announced_it, .rows = ARRAY_LEN(histories))
