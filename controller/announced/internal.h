@@ -203,6 +203,8 @@ void announced_record(struct announced_status *a, const struct announced_entry *
         const struct service *s, struct patch_announced *desired);
 /* True if the stored condition of @s is True, but was written for other IPs or another Service. */
 bool announced_is_outdated(const struct service *s);
+/* True if this installation has written the stored condition of @s. */
+bool announced_is_own(const struct announced_status *a, const struct service *s);
 
 /* ---- other_class.c: the condition of a Service that this installation no longer handles ---- */
 

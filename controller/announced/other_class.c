@@ -2,10 +2,9 @@
 /* Removes the Announced condition that this installation wrote before its --lb-class changed, and records one Warning on the
  * Service.
  *
- * A condition does not name its writer. It counts as this installation's if the Service's pool annotation names one of its
- * pools, and that pool contains the IP. It stays while a speaker still announces the Service. Another installation may
- * have an identical pool, and then restores its condition. So the Warning follows only if the condition stays away, and a
- * process removes it only once. */
+ * The record of used IPs names the installation that has written the condition. The condition stays while a speaker still
+ * announces the Service. Another installation may be about to take the Service over, so the Warning follows only if the
+ * condition stays away. */
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
@@ -18,7 +17,6 @@ enum other_class_step {
         OTHER_CLASS_ANNOUNCED, /* A speaker may still announce the Service. The job is queued. */
         OTHER_CLASS_REMOVING,
         OTHER_CLASS_REMOVED, /* The Warning is due soon. The job is queued. */
-        OTHER_CLASS_DONE,
 };
 
 struct announced_other_class {
@@ -32,12 +30,19 @@ static void end_wait(struct announced_status *a, struct announced_job *job);
 
 static void set_step(struct announced_status *a, struct announced_other_class *c, enum other_class_step step)
 {
-        const bool must_wait = step == OTHER_CLASS_ANNOUNCED || step == OTHER_CLASS_REMOVED;
-
         c->step = step;
         announced_cancel(a, &c->job);
-        if (must_wait)
+        if (step != OTHER_CLASS_REMOVING)
                 announced_schedule(a, &c->job, announced_now(a) + WAIT_MS, end_wait);
+}
+
+static void end(struct announced_status *a, struct announced_entry *entry)
+{
+        if (!entry->other_class)
+                return;
+        announced_cancel(a, &entry->other_class->job);
+        (void)object_free(entry->other_class->service);
+        free(TAKE(entry->other_class));
 }
 
 static void warn(const struct announced_status *a, const struct service *s)
@@ -67,86 +72,47 @@ static bool may_be_announced(const struct announced_status *a, const struct anno
 static void end_wait(struct announced_status *a, struct announced_job *job)
 {
         struct announced_other_class *c = container_of(job, struct announced_other_class, job);
+        struct announced_entry *entry = c->entry;
 
         if (c->step == OTHER_CLASS_REMOVED) {
                 warn(a, service_of(c->service));
-                set_step(a, c, OTHER_CLASS_DONE);
+                end(a, entry);
+                announced_release(a, entry);
         } else if (may_be_announced(a, c)) {
                 set_step(a, c, OTHER_CLASS_ANNOUNCED);
         } else {
                 set_step(a, c, OTHER_CLASS_REMOVING);
-                announced_notify(a, c->entry);
+                announced_notify(a, entry);
         }
 }
 
-static const struct condition *condition_of(const struct object *service)
+static void follow(struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
-        return condition_get(&service_of(service)->conditions, ANNOUNCED_CONDITION);
-}
-
-static bool has_ip_from_own_pool(const struct announced_status *a, const struct service *s)
-{
-        const char *name = kv_get(&s->meta.annotations, PLAN_POOL_ANNOTATION);
-        const struct object *pool = name ? informer_get(a->conf.pools, a->conf.ns, name) : NULL;
-        struct ip ip;
-
-        if (!pool)
-                return false;
-        if (s->n_ingress == 0)
-                return false;
-        return ip_parse(&ip, s->ingress[0].ip) == 0 && announced_pool_has(pool_of(pool), &ip);
-}
-
-/* True if the condition has been written since the version @old, which only another controller can have done. */
-static bool was_rewritten(const struct object *old, const struct object *o)
-{
-        const struct condition *before = condition_of(old), *after = condition_of(o);
-
-        if (!after)
-                return false;
-        return !before || before->last_transition_s != after->last_transition_s;
-}
-
-static void begin(struct announced_status *a, struct announced_entry *entry, const struct service *s)
-{
-        entry->other_class = xcalloc(1, sizeof(*entry->other_class));
-        entry->other_class->entry = entry;
-        entry->other_class->service = object_ref(&s->meta);
-        set_step(a, entry->other_class, OTHER_CLASS_ANNOUNCED);
-}
-
-static void end(struct announced_status *a, struct announced_entry *entry)
-{
-        if (!entry->other_class)
-                return;
-        announced_cancel(a, &entry->other_class->job);
+        if (!entry->other_class) {
+                entry->other_class = xcalloc(1, sizeof(*entry->other_class));
+                entry->other_class->entry = entry;
+                set_step(a, entry->other_class, OTHER_CLASS_ANNOUNCED);
+        }
         (void)object_free(entry->other_class->service);
-        free(TAKE(entry->other_class));
-}
-
-static void follow(struct announced_status *a, struct announced_other_class *c, const struct service *s)
-{
-        CLEANUP(object_freep) struct object *old = c->service;
-        const bool is_removed = c->step == OTHER_CLASS_REMOVING && !condition_of(&s->meta);
-
-        c->service = object_ref(&s->meta);
-        if (was_rewritten(old, c->service))
-                set_step(a, c, OTHER_CLASS_DONE);
-        else if (is_removed)
-                set_step(a, c, OTHER_CLASS_REMOVED);
+        entry->other_class->service = object_ref(&s->meta);
 }
 
 enum patch_action announced_other_class_update(
         struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
-        const bool has_own_ip = s && has_ip_from_own_pool(a, s);
+        const bool has_ip = s && s->n_ingress > 0;
+        const bool has_condition = has_ip && condition_get(&s->conditions, ANNOUNCED_CONDITION);
+        const bool is_own = has_condition && announced_is_own(a, s);
+        const bool is_removed = has_ip && !has_condition && entry->other_class &&
+                entry->other_class->step != OTHER_CLASS_ANNOUNCED;
 
-        if (!has_own_ip)
+        if (is_own) {
+                follow(a, entry, s);
+                return entry->other_class->step == OTHER_CLASS_REMOVING ? PATCH_REMOVE : PATCH_KEEP;
+        }
+        if (!is_removed)
                 end(a, entry);
-        else if (entry->other_class)
-                follow(a, entry->other_class, s);
-        else if (condition_of(&s->meta))
-                begin(a, entry, s);
-        return entry->other_class && entry->other_class->step == OTHER_CLASS_REMOVING ? PATCH_REMOVE
-                                                                                      : PATCH_KEEP;
+        else if (entry->other_class->step == OTHER_CLASS_REMOVING)
+                set_step(a, entry->other_class, OTHER_CLASS_REMOVED);
+        return PATCH_KEEP;
 }

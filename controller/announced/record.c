@@ -9,14 +9,13 @@ static const char *stored_message(const struct service *s)
 {
         const struct condition *c = condition_get(&s->conditions, USED_IPS_TYPE);
 
-        return c ? c->message : NULL;
+        return c ? c->message : "";
 }
 
 /* Returns the stored record without the IPs that @s no longer has. */
 static struct used_ips read_record(const struct service *s)
 {
-        const char *message = stored_message(s);
-        struct used_ips record = used_ips_parse(message ? message : "", s->meta.uid);
+        struct used_ips record = used_ips_parse(stored_message(s), s->meta.uid);
         const struct ip_pair ips = service_ips(s);
 
         record.layer2 = ip_pair_intersect(&record.layer2, &ips);
@@ -49,11 +48,16 @@ void announced_record(struct announced_status *a, const struct announced_entry *
 
 bool announced_is_outdated(const struct service *s)
 {
-        const bool is_recorded = announced_is_true(s) && stored_message(s);
+        const bool is_recorded = announced_is_true(s) && *stored_message(s) != '\0';
         const struct ip_pair ips = service_ips(s);
         struct used_ips record = read_record(s);
 
         for (size_t f = 0; f < ARRAY_LEN(ips.v); f++)
                 ip_pair_add(&record.layer2, &record.bgp.v[f]);
         return is_recorded && !ip_pair_equal(&record.layer2, &ips);
+}
+
+bool announced_is_own(const struct announced_status *a, const struct service *s)
+{
+        return read_record(s).is_valid && used_ips_is_written_by(stored_message(s), a->conf.ns);
 }

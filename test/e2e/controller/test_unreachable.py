@@ -128,7 +128,8 @@ def test_anycast_address_is_assigned_only_on_request(lab: Lab) -> None:
     assert lab.wait_address("pending") == "fd00:10:4::"
 
 
-def test_new_class_removes_the_condition(lab: Lab, pool: str) -> None:
+def test_new_class_removes_the_condition(lab: Lab, pool: str, block: str) -> None:
+    """Another installation has a pool of the same name and range."""
     lab.service("web", lab.web)
     lab.wait_announced()
     ip = lab.wait_address("web")
@@ -136,7 +137,7 @@ def test_new_class_removes_the_condition(lab: Lab, pool: str) -> None:
               "lastTransitionTime": "2020-01-01T00:00:00Z"}
     lab.service("theirs", lab.web, loadBalancerClass="example.com/theirs")
     lab.api.patch(f"{path('theirs')}/status", {"metadata": {"annotations": {"metallb.io/ip-allocated-from-pool": pool}},
-                                               "status": {"loadBalancer": {"ingress": [{"ip": "10.4.15.1"}]}, "conditions": [theirs]}})
+                                               "status": {"loadBalancer": {"ingress": [{"ip": block.split("-")[1]}]}, "conditions": [theirs]}})
     for program in lab.programs():
         program.restart(args=[*program.extra_args, "--lb-class=example.com/new"])
     assert '"example.com/new"' in wait_warning(lab, "web", "ClassNotHandled")

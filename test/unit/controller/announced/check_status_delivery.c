@@ -453,7 +453,10 @@ static void start_with_class(const char *advertisements, const char *statuses)
 {
         setup(advertisements);
         put_service("d", "Cluster", false);
-        put_status(statuses, "d", "n1");
+        put(statuses,
+                "{'metadata':{'namespace':'lb','name':'d-n1','annotations':{'" STATUS_ANNOUNCED_IPS
+                "':'10.9.0.1'}},"
+                "'status':{'node':'n1','serviceName':'s','serviceNamespace':'d','peers':['r']}}");
         controller_fixture_start(&f);
         EXPECT_AFTER(5, "d", "Announced");
         f.lb_class = "new";
@@ -494,21 +497,34 @@ TEST(condition_stays_while_the_statuses_are_loading, .rows = 2)
         controller_fixture_fini(&f);
 }
 
-static void put_other_class(const char *pool, const char *ip, int year)
+/* Stores a Service of another class with an IP of the pool "p". If @writer is NULL, it has no record. */
+static void put_other_class(const char *writer, const char *uid)
 {
+        char record[256] = "";
+
         put("services",
-                "{'metadata':{'namespace':'d','name':'s','annotations':{'metallb.io/ip-allocated-from-pool':'%s'}},'spec':{'type':"
+                "{'metadata':{'namespace':'d','name':'s'},'spec':{'type':'LoadBalancer','loadBalancerClass':'other'}}");
+        if (writer)
+                (void)snprintf(record, sizeof(record),
+                        ",{'type':'metallb.io/UsedIPs','message':'layer2=10.9.0.1 uid=%s installation=%s'}",
+                        uid ? uid
+                            : json_str_at(fake_cluster_get(f.api, "services", "d", "s"), "metadata.uid", ""),
+                        writer);
+        put("services",
+                "{'metadata':{'namespace':'d','name':'s','annotations':{'metallb.io/ip-allocated-from-pool':'p'}},'spec':{'type':"
                 "'LoadBalancer','loadBalancerClass':'other','clusterIPs':['10.96.0.1']},'status':{'loadBalancer':{'ingress':[{'ip':"
-                "'%s'}]},'conditions':[{'type':'metallb.io/Announced','status':'True','reason':'Announced','message':'theirs',"
-                "'lastTransitionTime':'%d-01-01T00:00:00Z'}]}}",
-                pool, ip, year);
+                "'10.9.0.1'}]},'conditions':[{'type':'metallb.io/Announced','status':'True','reason':'Announced','message':'theirs'}%s]}}",
+                record);
 }
 
-/* The pool's name is the same, but not its range (case 0), or the other way round (case 1). */
-TEST(condition_of_another_installation_stays, .rows = 2)
+/* The other installation has a pool of the same name and range. It runs this version (case 0) or an older one (case 1), or
+ * the Service has been restored from another cluster (case 2). */
+TEST(condition_of_another_installation_stays, .rows = 3)
 {
+        static const char *const writers[] = { "theirs", NULL, "lb" };
+
         setup("l2advertisements");
-        put_other_class(_i == 0 ? "p" : "theirs", _i == 0 ? "10.8.0.1" : "10.9.0.1", 2020);
+        put_other_class(writers[_i], _i == 2 ? "old" : NULL);
         controller_fixture_start(&f);
         EXPECT_AFTER(120, "d", "Announced");
         ck_assert_uint_eq(writes(), 0);
@@ -521,17 +537,16 @@ static bool has_written(void *ctx UNUSED)
         return writes() > 0;
 }
 
-/* Another installation has an identical pool. It restores its condition before the controller has seen the removal
- * (case 0), or afterwards (case 1). */
+/* Another installation takes the Service over before the controller has seen the removal (case 0), or afterwards (case 1). */
 TEST(condition_that_comes_back_stays, .rows = 2)
 {
         setup("l2advertisements");
-        put_other_class("p", "10.9.0.1", 2020);
+        put_other_class("lb", NULL);
         controller_fixture_start(&f);
         ck_assert(fake_run_until(&f.loop, has_written, NULL));
         if (_i == 1)
                 EXPECT_AFTER(2, "d", "");
-        put_other_class("p", "10.9.0.1", 2021);
+        put_other_class("theirs", NULL);
         EXPECT_AFTER(120, "d", "Announced");
         ck_assert_uint_eq(writes(), 1);
         ck_assert_uint_eq(warnings.n, 0);
@@ -542,7 +557,7 @@ TEST(condition_that_comes_back_stays, .rows = 2)
 TEST(deleted_service_gets_no_warning, .rows = 2)
 {
         setup("l2advertisements");
-        put_other_class("p", "10.9.0.1", 2020);
+        put_other_class("lb", NULL);
         controller_fixture_start(&f);
         EXPECT_AFTER(_i == 0 ? 2 : 7, "d", _i == 0 ? "Announced" : "");
         fake_cluster_delete(f.api, "services", "d", "s");
