@@ -18,11 +18,14 @@ static bool is_ready(const cJSON *endpoint) /* An absent condition counts as rea
         return !cJSON_IsFalse(json_at(endpoint, "conditions.ready"));
 }
 
-/* An endpoint is usable if it is ready, or if it is still serving while
- * it terminates. See EndpointConditions in the Kubernetes API. */
+/* An endpoint is usable if kube-proxy may send it traffic: it is ready, or it still serves while it terminates. An absent
+ * `serving` counts as true. See EndpointConditions in the Kubernetes API. */
 static bool is_usable(const cJSON *endpoint)
 {
-        return is_ready(endpoint) || cJSON_IsTrue(json_at(endpoint, "conditions.serving"));
+        const bool is_draining = cJSON_IsTrue(json_at(endpoint, "conditions.terminating")) &&
+                !cJSON_IsFalse(json_at(endpoint, "conditions.serving"));
+
+        return is_ready(endpoint) || is_draining;
 }
 
 static int compare_by_node(const void *a, const void *b)

@@ -11,7 +11,7 @@
 
 struct endpointslice_node {
         const char *node; /* endpoints[].nodeName; "" if absent. */
-        /* Number of endpoints that are ready or serving. An absent ready condition counts as true. */
+        /* Number of endpoints that are ready, or that serve while they terminate. An absent ready condition counts as true. */
         uint32_t usable;
         /* These counts saturate. The API server allows 1,000 endpoints in an EndpointSlice. */
         uint16_t ready, not_usable;

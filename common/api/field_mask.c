@@ -127,7 +127,7 @@ static const struct json_mask service_fields[] = {
 static const struct json_mask endpoint_fields[] = {
         FIELD("nodeName"),
         { "addresses", .max_items = 1 },
-        { "conditions", MEMBERS(FIELD("ready"), FIELD("serving")) },
+        { "conditions", MEMBERS(FIELD("ready"), FIELD("serving"), FIELD("terminating")) },
         { "targetRef", MEMBERS(FIELD("kind"), FIELD("namespace"), FIELD("name"), FIELD("uid")) },
         { "hints", all_members, .max_members = 1 },
         FIELD(NULL),

@@ -16,7 +16,7 @@
 enum announce_reason eligibility_addresses(
         const struct service *s, const char *lb_class, struct ip *ips, size_t *ret_n) MUST_CHECK;
 
-/* Counts the usable (ready or serving) endpoints of @eps on @node, or anywhere if @node is NULL. */
+/* Counts the usable endpoints (see endpointslice.h) of @eps on @node, or anywhere if @node is NULL. */
 size_t eligibility_count_endpoints(const struct endpointslice *eps, const char *node);
 
 /* Checks a Node's conditions and labels, which apply to every IP. Returns the status that disqualifies the node,

@@ -123,7 +123,8 @@ static void draft_slice(struct walk *w, struct draft *d, unsigned i, bool is_mis
         buf_addf(&d->metadata, "'labels':{'kubernetes.io/service-name':'s%u'},", i);
         buf_addf(&d->rest, "'endpoints':[{'nodeName':'%s',", PICK(w, "n1", "n1", "n2"));
         buf_addf(&d->rest, "'conditions':{%s}}],",
-                PICK(w, "", "'ready':true", "'ready':false,'serving':true", "'ready':false"));
+                PICK(w, "", "'ready':true", "'ready':false,'serving':true,'terminating':true",
+                        "'ready':false"));
 }
 
 static const struct {

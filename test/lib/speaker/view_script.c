@@ -319,8 +319,10 @@ static void exec_endpointslice(struct view_script *w, const struct tokens *in)
                 const char *eq = strchr(in->v[i], '=');
                 bool ready = strcmp(eq, "=ready") == 0, serving = strcmp(eq, "=serving") == 0;
 
-                buf_addf(&b, "%s{\"addresses\":[\"10.1.1.1\"],\"conditions\":{\"ready\":%s,\"serving\":%s}",
-                        i > 3 ? "," : "", ready ? "true" : "false", serving || ready ? "true" : "false");
+                buf_addf(&b,
+                        "%s{\"addresses\":[\"10.1.1.1\"],\"conditions\":{\"ready\":%s,\"serving\":%s,\"terminating\":%s}",
+                        i > 3 ? "," : "", ready ? "true" : "false", serving || ready ? "true" : "false",
+                        serving ? "true" : "false");
                 if (in->v[i][0] != '?')
                         buf_addf(&b, ",\"nodeName\":\"%.*s\"", (int)(eq - in->v[i]), in->v[i]);
                 buf_adds(&b, "}");

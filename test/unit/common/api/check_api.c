@@ -39,12 +39,12 @@ static const char endpointslice_json[] =
         "{\"metadata\":{\"name\":\"web-x7\",\"namespace\":\"shop\",\"uid\":\"u\",\"resourceVersion\":\"9\",\"labels\":{"
         "\"kubernetes.io/service-name\":\"web\",\"other\":\"x\"}},\"addressType\":\"IPv4\",\"endpoints\":["
         "{\"addresses\":[\"10.0.0.1\"],\"conditions\":{\"ready\":true,\"serving\":true},\"nodeName\":\"n2\"},"
-        "{\"addresses\":[\"10.0.0.2\"],\"conditions\":{\"ready\":false,\"serving\":true},\"nodeName\":\"n1\"},"
+        "{\"addresses\":[\"10.0.0.2\"],\"conditions\":{\"ready\":false,\"serving\":true,\"terminating\":true},\"nodeName\":\"n1\"},"
         "{\"addresses\":[\"10.0.0.3\"],\"conditions\":{\"ready\":false,\"serving\":false},\"nodeName\":\"n2\"},"
         "{\"addresses\":[\"10.0.0.4\"],\"conditions\":{\"ready\":null,\"serving\":false},\"nodeName\":\"n2\"},"
         "{\"addresses\":[\"10.0.0.5\"],\"conditions\":{\"ready\":false},\"nodeName\":\"n3\"},"
         "{\"addresses\":[\"10.0.0.6\"]},"
-        "{\"addresses\":[\"10.0.0.7\"],\"conditions\":{\"ready\":false,\"serving\":null,\"terminating\":true},"
+        "{\"addresses\":[\"10.0.0.7\"],\"conditions\":{\"ready\":false,\"serving\":null,\"terminating\":null},"
         "\"nodeName\":null}],\"ports\":[{\"port\":80}]}";
 
 static const char node_json[] =
@@ -436,7 +436,10 @@ static const struct {
         { "{\"ready\":true,\"serving\":false}", true }, { "{\"ready\":null,\"serving\":false}", true },
         { "{\"serving\":false}", true }, { "{\"ready\":false}", false },
         { "{\"ready\":false,\"serving\":null}", false }, { "{\"ready\":false,\"serving\":false}", false },
-        { "{\"ready\":false,\"serving\":true}", true },
+        { "{\"ready\":false,\"serving\":true}", false },
+        { "{\"ready\":false,\"serving\":true,\"terminating\":false}", false },
+        { "{\"ready\":false,\"terminating\":true}", true },
+        { "{\"ready\":false,\"serving\":false,\"terminating\":true}", false },
         { "{\"ready\":false,\"serving\":true,\"terminating\":true}", true },
         { "{\"ready\":\"false\"}", true }, /* A value of the wrong type is treated as absent. */
 };

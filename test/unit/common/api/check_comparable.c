@@ -143,7 +143,7 @@ static const struct {
         { A("") "," B(""), 80, false, false },
         { A(",'nodeName':'n1'"), 80, false, false },
         { A(",'targetRef':{'uid':'u'}"), 80, false, false },
-        { A(",'conditions':{'ready':false,'serving':true}"), 80, false, false },
+        { A(",'conditions':{'ready':false,'serving':true,'terminating':true}"), 80, false, false },
 };
 
 TEST(digest_follows_the_usable_endpoints, .rows = ARRAY_LEN(slices))

@@ -177,7 +177,7 @@ TEST(failing_watch_recomputes_nothing)
         EXPECT_ROUTES("");
 }
 
-#define TERMINATING "{'nodeName':'n1','conditions':{'ready':false,'serving':true}}"
+#define TERMINATING "{'nodeName':'n1','conditions':{'ready':false,'serving':true,'terminating':true}}"
 
 TEST(weight_is_the_number_of_ready_local_endpoints, .rows = 2)
 {
