@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/service.h"
 #include "common/base/alloc.h"
 #include "common/base/fnv.h"
 
@@ -149,6 +150,30 @@ int endpointslice_decode(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = {
                 .size = sizeof(struct endpointslice), .minimal_metadata = true, .fill = fill_endpointslice
+        };
+
+        return object_build(ret, &kind, json);
+}
+
+static void fill_with_ports(struct object *o, const cJSON *json)
+{
+        const cJSON *list = json_at(json, "ports"), *item;
+        const size_t n = (size_t)cJSON_GetArraySize(list);
+        struct endpointslice_ports *ports;
+
+        fill_endpointslice(o, json);
+        if (n == 0)
+                return;
+        ports = arena_calloc(o->arena, 1, sizeof(*ports) + n * sizeof(*ports->name_hashes));
+        cJSON_ArrayForEach (item, list)
+                ports->name_hashes[ports->n++] = service_hash_port_name(item);
+        ((struct endpointslice *)o)->ports = ports;
+}
+
+int endpointslice_decode_with_ports(struct object **ret, const cJSON *json)
+{
+        static const struct object_kind kind = {
+                .size = sizeof(struct endpointslice), .minimal_metadata = true, .fill = fill_with_ports
         };
 
         return object_build(ret, &kind, json);

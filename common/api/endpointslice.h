@@ -25,6 +25,11 @@ struct endpointslice_api_servers {
         uint16_t port;
 };
 
+struct endpointslice_ports {
+        size_t n;
+        uint32_t name_hashes[]; /* See service_hash_port_name(). */
+};
+
 struct endpointslice {
         struct object meta;
         const char *service; /* Value of the label kubernetes.io/service-name; "" if absent. */
@@ -38,9 +43,13 @@ struct endpointslice {
         /* Set only for default/kubernetes, and only if that EndpointSlice has an endpoint and a port.
          * Otherwise NULL. */
         const struct endpointslice_api_servers *api_servers;
+        const struct endpointslice_ports
+                *ports; /* NULL unless endpointslice_decode_with_ports() has found some. */
 };
 
 int endpointslice_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+int endpointslice_decode_with_ports(
+        struct object **ret, const cJSON *json) MUST_CHECK; /* For the plugin's diagnosis. */
 static inline const struct endpointslice *endpointslice_of(const struct object *o)
 {
         return (const struct endpointslice *)o;

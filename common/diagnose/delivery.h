@@ -30,5 +30,10 @@ bool delivery_may_fail(const struct service *s, bool shares_ip);
  * is no problem. Otherwise returns the reason for the condition, and appends the problem and the fix to @message. */
 const char *delivery_check(const struct delivery_address *a, const struct delivery_service *s,
         const struct str_list *l2_nodes, struct buf *message);
+/* Checks what can go wrong with any Service, but is not worth a watch of all EndpointSlices: it has endpoints, but none in the
+ * family of @ip, or none for one of its ports. Returns the reason and appends to @message as delivery_check() does. The slices
+ * must have their ports. */
+const char *delivery_check_endpoints(
+        const struct ip *ip, const struct delivery_service *s, struct buf *message);
 /* True if delivery_check() can return @reason. */
 bool delivery_has_reason(const char *reason);

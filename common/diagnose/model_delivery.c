@@ -52,25 +52,36 @@ static struct delivery_address *describe_address(struct model *m, const struct m
         return a;
 }
 
+static const char *check_nodes(
+        struct diagnose_context *ctx, const struct diagnose_address_result *a, struct buf *message)
+{
+        struct model_address *address = a->claim->address;
+        const struct delivery_service *s;
+
+        if (!delivery_may_fail(ctx->service, address->claims->next != NULL))
+                return NULL;
+        if (!address->delivery)
+                address->delivery = describe_address(ctx->model, address);
+        for (s = address->delivery->services; s->object != ctx->service;)
+                s++;
+        return delivery_check(address->delivery, s, &a->announcers.by[ANNOUNCEMENT_LAYER2], message);
+}
+
 void model_diagnose_delivery(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         CLEANUP(buf_fini) struct buf message = BUF_INIT;
-        struct model_address *address = a->claim->address;
         struct model *m = ctx->model;
-        const struct delivery_service *s;
+        struct delivery_service s;
         const char *reason;
 
         if (m->skips_delivery)
                 return;
         if (!announcement_first_node(&a->announcers))
                 return;
-        if (!delivery_may_fail(ctx->service, address->claims->next != NULL))
-                return;
-        if (!address->delivery)
-                address->delivery = describe_address(m, address);
-        for (s = address->delivery->services; s->object != ctx->service;)
-                s++;
-        reason = delivery_check(address->delivery, s, &a->announcers.by[ANNOUNCEMENT_LAYER2], &message);
+        s = describe_service(m, a->claim->service);
+        reason = check_nodes(ctx, a, &message);
+        if (!reason)
+                reason = delivery_check_endpoints(&a->claim->ip, &s, &message);
         if (!reason)
                 return;
         ctx->reason = reason;

@@ -39,7 +39,7 @@ static int decode_service(struct object **ret, const cJSON *json)
 
 const struct snapshot_type snapshot_types[SNAP_KINDS] = {
         [SNAP_SERVICE] = { &resource_services, decode_service, false },
-        [SNAP_ENDPOINTSLICE] = { &resource_endpoint_slices, endpointslice_decode, false },
+        [SNAP_ENDPOINTSLICE] = { &resource_endpoint_slices, endpointslice_decode_with_ports, false },
         [SNAP_NODE] = { &resource_nodes, node_decode, false },
         [SNAP_NAMESPACE] = { &resource_namespaces, metadata_decode, false },
         [SNAP_POOL] = { &resource_pools, pool_decode, true },

@@ -150,7 +150,7 @@ static const struct {
         { 's', service_decode, walk_service },
         { 'b', service_decode_brief, walk_service },
         { 'B', service_decode_announced, walk_service },
-        { 'e', endpointslice_decode, walk_endpointslice },
+        { 'e', endpointslice_decode_with_ports, walk_endpointslice },
         { 'e', endpointslice_pods_decode, walk_endpointslice_pods },
         { 'n', node_decode, walk_node },
         { 'p', pool_decode, walk_pool },

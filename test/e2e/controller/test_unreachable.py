@@ -78,6 +78,30 @@ def test_missing_family_is_named(lab: Lab, pool: str) -> None:
     assert announced(lab, "healthy")["status"] == "True" and not warnings(lab, "healthy")
 
 
+def test_why_checks_the_endpoints_of_a_single_stack_service(lab: Lab, pool: str) -> None:
+    """The slices are as Kubernetes writes them for a targetPort that the Pods lack, and as a user may."""
+    lab.service("port", lab.web, ports=[{"port": 80, "targetPort": "missing"}])
+    lab.api.patch("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/port-v4", {"ports": None})
+    lab.service("family", [])
+    lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", lab.endpoint_slice_object("family", lab.web, family=6))
+    lab.wait_announced()
+    assert "on port 80/TCP: no ready Pod has a container port with the name in targetPort" in why(lab, "port")
+    assert "the Service has no ready IPv4 endpoint" in why(lab, "family")
+
+
+def test_unrelated_slices_are_not_cached(lab: Lab, pool: str) -> None:
+    assert lab.controller
+    lab.controller.restart(args=[*lab.controller.extra_args, "--metrics-plain-http"])
+    lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
+    lab.pool("six", RANGE6)
+    for i in range(20):
+        lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", lab.endpoint_slice_object(f"other{i}", lab.web))
+    lab.service("web", lab.web, **DUAL)
+    set_endpoints(lab, "web", 6, [])
+    wait_reason(lab, "web", "NoEndpointsInFamily")
+    assert lab.metrics(lab.controller)['metallb_k8s_informer_objects{resource="endpointslices"}'] == 2
+
+
 def test_local_services_with_pods_on_different_nodes_keep_their_ip(lab: Lab, pool: str) -> None:
     lab.api.create("/api/v1/namespaces", {"metadata": {"name": "other"}})
     ports = {"default": 80, "other": 81}

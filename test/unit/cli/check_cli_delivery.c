@@ -42,6 +42,15 @@
         ": that node announces the shared IP for Service blog/web, but has no ready endpoint of this Service, whose " \
         "externalTrafficPolicy is Local. Run the Pods of both on the same nodes, or give each Service its own IP"
 
+#define SINGLE(ports)                        ENDPOINTSLICE("") WEB("shop", "Cluster", "10.96.0.5", ports, "{ip: 192.168.1.240}")
+#define WITH_PORTS(family, endpoints, ports) SLICE("shop", family, endpoints) "ports: [" ports "]\n"
+#define TWO_PORTS                            "80, name: a, targetPort: a}, {port: 443, name: b, targetPort: tls"
+#define NO_PORT(port, cause)                 "traffic for 192.168.1.240 reaches no Pod on port " port "/TCP: " cause
+#define BAD_TARGET \
+        "no ready Pod has a container port with the name in targetPort. Correct targetPort, or give a port of the Pods that name"
+#define BAD_NAME \
+        "no EndpointSlice with a ready endpoint has a port of the same name. Give both ports the same name"
+
 static const struct {
         const char *name, *objects, *problem; /* The problem is "" if there is none. */
 } cases[] = {
@@ -67,6 +76,24 @@ static const struct {
         { "shared by BGP on different nodes", ONLY_BGP SHARED(N1, "Local", N2), OTHER_SERVICE("n2") },
         { "shared by BGP with the policy Cluster", ONLY_BGP SHARED(N1, "Cluster", N1), OTHER_SERVICE("n2") },
         { "the other node has no session", ONLY_BGP SHARED(N1, "Local", N2) SPEAKER("n2", DOWN), "" },
+        { "an IPv4 Service with IPv6 endpoints", SINGLE("80") SLICE("shop", "6", N1),
+                "traffic for 192.168.1.240 reaches no Pod: the Service has no ready IPv4 endpoint. Give its Pods IPv4 addresses, "
+                "or correct the addressType of its EndpointSlices" },
+        { "the Pods have both ports",
+                SINGLE(TWO_PORTS) WITH_PORTS("4", N1, "{name: b, port: 1}, {name: a, port: 2}"), "" },
+        { "the Pods lack the only port", SINGLE("80, targetPort: http") SLICE("shop", "4", N1),
+                NO_PORT("80", BAD_TARGET) },
+        { "the Pods lack the second port", SINGLE(TWO_PORTS) WITH_PORTS("4", N1, "{name: a, port: 1}"),
+                NO_PORT("443", BAD_TARGET) },
+        { "only a Pod that is not ready has the port",
+                SINGLE("80, targetPort: http") ENDPOINTSLICE(N1) WITH_PORTS("4", NOT_READY, "{port: 1}"),
+                NO_PORT("80", BAD_TARGET) },
+        { "only the other family has the port",
+                SINGLE("80, targetPort: http") ENDPOINTSLICE(N1) WITH_PORTS("6", N1, "{port: 1}"),
+                NO_PORT("80", BAD_TARGET) },
+        { "no Pod is ready", SINGLE("80, targetPort: http") SLICE("shop", "4", NOT_READY), "" },
+        { "a hand-written slice has another name for the port",
+                SINGLE("80") WITH_PORTS("4", N1, "{name: http, port: 80}"), NO_PORT("80", BAD_NAME) },
 };
 
 static const char *find_problem(struct model *m)
