@@ -10,6 +10,7 @@
 #include "common/diagnose/cool_down.h"
 #include "common/diagnose/describe.h"
 #include "common/diagnose/namespace.h"
+#include "common/ipam/conditions/condition_ips.h"
 
 static const char *describe_rejection(struct diagnose_context *ctx, const struct ipam_rejection *f)
 {
@@ -93,11 +94,6 @@ static const char *fix_rejections(struct model *m, const struct ipam_rejection_l
         return ipam_rejection_fix(l);
 }
 
-static bool names_cool_down(const char *text)
-{
-        return text && strstr(text, "--reuse-delay");
-}
-
 /* Describes the cool-down that leaves the pool of the planned IP without a free one, or returns NULL. */
 static const char *describe_cool_down(struct diagnose_context *ctx)
 {
@@ -114,15 +110,15 @@ static const char *describe_cool_down(struct diagnose_context *ctx)
 static const char *describe_controller_reason(struct diagnose_context *ctx)
 {
         const char *reason = controller_reason_find(ctx->model, ctx->result->service);
-        const char *cool_down = names_cool_down(reason) ? NULL : describe_cool_down(ctx);
-        const bool has_both = reason && cool_down;
-        const char *text = reason ? reason : cool_down;
+        const bool is_named = reason && condition_ips_names_cool_down(reason);
+        const char *cool_down = is_named ? NULL : describe_cool_down(ctx);
+        const bool waits_for_cool_down = is_named || cool_down;
 
-        if (has_both)
-                text = bounded_printf(ctx->model->arena, "%s; %s", reason, cool_down);
-        if (names_cool_down(text))
+        if (waits_for_cool_down)
                 ctx->fix = IPAM_REUSE_DELAY_FIX;
-        return text;
+        if (!reason)
+                return cool_down;
+        return cool_down ? bounded_printf(ctx->model->arena, "%s; %s", reason, cool_down) : reason;
 }
 
 /* Describes why the model's allocator has no IP for the Service, or that it has one. */

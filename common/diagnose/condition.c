@@ -4,8 +4,6 @@
 #include "common/diagnose/condition.h"
 
 #include <errno.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -100,31 +98,6 @@ unsigned announced_service_families(const struct service *s)
 }
 
 /* ---- Condition messages ---- */
-
-void announced_append_message(struct announced_result *result, const char *fmt, ...)
-{
-        size_t n = strlen(result->message);
-        va_list ap;
-
-        va_start(ap, fmt);
-        /* Truncation is acceptable in a human-readable message. */
-        (void)vsnprintf(result->message + n, sizeof(result->message) - n, fmt, ap);
-        va_end(ap);
-        for (char *c = result->message + n; *c; c++)
-                if (*c < ' ' || *c > '~')
-                        *c = '?';
-}
-
-void announced_format_nodes(struct announced_result *ret, const char *const *nodes, size_t n)
-{
-        *ret = (struct announced_result){ .reason = "Announced" };
-        announced_append_message(ret, ANNOUNCED_NODES_PREFIX "%s", n > 1 ? "the nodes " : "node ");
-        for (size_t i = 0; i < n; i++) {
-                if (i > 0)
-                        announced_append_message(ret, i + 1 < n ? ", " : " and ");
-                announced_append_message(ret, "\"%s\"", nodes[i]);
-        }
-}
 
 static const struct diagnose_finding *deciding_finding(const struct diagnose_result *diagnosis)
 {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/api/event.h"
+#include "common/ipam/conditions/condition_ips.h"
 
 static bool may_have_ready_controller(const struct snapshot *s)
 {
@@ -27,7 +28,7 @@ static bool is_false(const struct condition *c)
 /* Returns the reason why the Service does not have the IPs that the model has found for it, or NULL. */
 static const char *reason_against_ips(const struct model_service *s, const struct condition *c)
 {
-        const bool reports_lack = is_false(c) || (c && strstr(c->message, "without the second family"));
+        const bool reports_lack = is_false(c) || (c && condition_ips_lacks_family(c->message));
 
         if (is_status_refused(s, c))
                 return s->refused_event->message;

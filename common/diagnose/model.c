@@ -132,22 +132,15 @@ static void index_bgp_statuses(struct model *m)
         }
 }
 
-/* Parses node names from a condition or event message: the first run of quoted names, separated by commas or
- * by "and". Parsing stops there, because later text may quote a pool name. */
+/* The event nodeAssigned quotes its node as the condition does. */
 static void parse_l2_announcers(struct model *m, struct model_service *s, const char *text)
 {
-        const char *end;
+        size_t len = 0;
 
-        for (text = strchr(text, '"'); text && *text == '"'; text = end + 1 + strspn(end + 1, ", and")) {
-                const char *node;
-
-                end = strchr(++text, '"');
-                if (!end)
-                        return; /* The closing quote is missing, so the message was truncated. */
-                node = bounded_printf(m->arena, "%.*s", (int)(end - text), text);
-                if (!announcement_add_node(&s->announcers, m->arena, ANNOUNCEMENT_LAYER2, node))
+        for (const char *node = NULL; (node = announced_next_node(text, node, &len));)
+                if (!announcement_add_node(&s->announcers, m->arena, ANNOUNCEMENT_LAYER2,
+                            bounded_printf(m->arena, "%.*s", (int)len, node)))
                         return;
-        }
 }
 
 static void keep_latest(const struct event **latest, const struct event *e)
@@ -174,7 +167,7 @@ static void find_assigned_events(struct model *m)
 
 static void read_announced_condition(struct model *m, struct model_service *s, const struct condition *c)
 {
-        bool lists_nodes = strncmp(c->message, ANNOUNCED_NODES_PREFIX, strlen(ANNOUNCED_NODES_PREFIX)) == 0;
+        bool lists_nodes = announced_names_announcers(c->message);
         bool has_network_problem = strcmp(c->reason, ANNOUNCED_REASON_NO_REPLY) == 0 ||
                 strcmp(c->reason, ANNOUNCED_REASON_OTHER_REPLY) == 0;
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/ipam/conditions/condition_ips.h"
 #include "common/ipam/internal.h"
 
 /* Size of the buffer for one item of a message, which is the text of one rejection. The longest item fits,
@@ -144,14 +145,12 @@ static void add_address_reason(struct message_item *item, const struct ipam_reje
                         append(item, ", the nearest is pool \"%.253s\"", r->pool);
                 break;
         case IPAM_BUGGY_IP: append(item, "is excluded by avoidBuggyIPs of pool \"%.253s\"", r->pool); break;
-        case IPAM_NODE_IP: append(item, "belongs to a node"); break;
+        case IPAM_NODE_IP: append(item, CONDITION_IPS_OF_NODE); break;
         case IPAM_ANYCAST:
                 append(item, "is the Subnet-Router anycast address, which is assigned only on request");
                 break;
         case IPAM_RESERVED_BY_POOL: append(item, "is reserved in pool \"%.253s\"", r->pool); break;
-        case IPAM_IN_REUSE_DELAY:
-                append(item, "was released recently and is in its cool-down (--reuse-delay)");
-                break;
+        case IPAM_IN_REUSE_DELAY: append(item, CONDITION_IPS_IN_COOL_DOWN); break;
         case IPAM_SET_ASIDE:
                 append(item, "is set aside, because another host (MAC %s) uses it", r->other);
                 break;

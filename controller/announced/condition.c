@@ -28,7 +28,7 @@ static bool check_l2_nodes(
 
         announced_format_nodes(&a->last_condition, nodes.v, n);
         if (entry->bgp.announced != 0)
-                announced_append_message(&a->last_condition, " and " ANNOUNCED_BY_BGP);
+                announced_append_bgp(&a->last_condition);
         return announced_check_network(&a->last_condition, s, announced_summary(a), nodes.v, n);
 }
 
@@ -66,7 +66,7 @@ static struct patch_announced condition_from_bgp(
         struct announced_status *a, const struct announced_entry *entry)
 {
         a->last_condition.message[0] = '\0';
-        announced_append_message(&a->last_condition, "announced " ANNOUNCED_BY_BGP);
+        announced_append_bgp(&a->last_condition);
         return condition_from_delivery(a, entry);
 }
 
@@ -96,7 +96,7 @@ static bool must_wait_for_bgp(const struct announced_status *a, const struct ser
 {
         const struct condition *c = condition_get(&s->conditions, ANNOUNCED_CONDITION);
 
-        return c && bgp_cache_is_loading(a->conf.bgp) && strstr(c->message, ANNOUNCED_BY_BGP);
+        return c && bgp_cache_is_loading(a->conf.bgp) && announced_names_bgp(c->message);
 }
 
 static struct patch_announced desired_condition(

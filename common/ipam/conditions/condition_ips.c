@@ -51,7 +51,7 @@ struct condition_ips condition_ips_parse(const char *message)
 
 struct condition_ips condition_ips_parse_assigned(const char *message)
 {
-        static const char *const starts[] = { "Assigned IP [", "keeps IP [" };
+        static const char *const starts[] = { CONDITION_IPS_ASSIGNED "[", CONDITION_IPS_KEPT "[" };
         struct condition_ips l = { .n = 0 };
 
         for (size_t i = 0; i < ARRAY_LEN(starts); i++)
@@ -71,11 +71,21 @@ bool condition_ips_has(const struct condition_ips *l, const struct ip *ip)
 bool condition_ips_refused_node_ip(const char *message, const struct ip *ip)
 {
         /* In these two messages, the Service requested no IP and the node's IP is only a hint. */
-        bool is_hint = strstr(message, "no available IPs") || strstr(message, "without the second family");
+        bool is_hint = strstr(message, CONDITION_IPS_NONE_AVAILABLE) || condition_ips_lacks_family(message);
         char text[IP_TEXT_MAX], refusal[IP_TEXT_MAX + 32];
 
         if (is_hint)
                 return false;
-        (void)snprintf(refusal, sizeof(refusal), " %s belongs to a node", ip_format(ip, text));
+        (void)snprintf(refusal, sizeof(refusal), " %s " CONDITION_IPS_OF_NODE, ip_format(ip, text));
         return strstr(message, refusal) || strstr(message, refusal + 1) == message;
+}
+
+bool condition_ips_lacks_family(const char *message)
+{
+        return strstr(message, CONDITION_IPS_ONE_FAMILY) != NULL;
+}
+
+bool condition_ips_names_cool_down(const char *message)
+{
+        return strstr(message, CONDITION_IPS_IN_COOL_DOWN) != NULL;
 }

@@ -61,4 +61,16 @@ TEST(recognizes_a_refused_node_ip, .rows = ARRAY_LEN(refusals))
         ck_assert_int_eq(condition_ips_refused_node_ip(refusals[_i].message, &ip), refusals[_i].want);
 }
 
+/* The words are spelled out, because earlier versions have stored them. */
+TEST(recognizes_a_missing_family_and_a_cool_down)
+{
+        static const char plain[] = "Assigned IP [\"fd00::1\"] from pool \"a\"";
+        static const char both[] =
+                "Assigned IP [\"fd00::1\"] from pool \"a\", without the second family: 10.0.0.5 was released "
+                "recently and is in its cool-down (--reuse-delay)";
+
+        ck_assert(!condition_ips_lacks_family(plain) && !condition_ips_names_cool_down(plain));
+        ck_assert(condition_ips_lacks_family(both) && condition_ips_names_cool_down(both));
+}
+
 UNIT_MAIN();
