@@ -92,7 +92,7 @@ static const struct {
         const char *help;
 } flags[] = {
         { F_NAMESPACE, 'n', "namespace", "NS", FOR_ALL,
-                "why, status, pools, reclaim: namespace of the Services. Other commands: where to look for MetalLB first" },
+                "why, status, reclaim: namespace of the Services. pools: show which pools it may use. Other commands: where to look for MetalLB first" },
         { F_ALL_NAMESPACES, 'A', "all-namespaces", NULL, FOR_ALL,
                 "Search all namespaces. This is the default, except for `why NAME` and `reclaim`" },
         { F_FILE, 'f', "filename", "FILE", FOR_SNAPSHOT_COMMANDS,
