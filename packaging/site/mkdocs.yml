@@ -40,6 +40,7 @@ nav:
       - CONTRIBUTING.md
       - ARCHITECTURE.md
       - docs/development/failover-protocol.md
+      - docs/development/compatibility.md
       - docs/development/building.md
       - docs/development/testing.md
       - docs/development/releasing.md
