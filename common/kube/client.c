@@ -63,6 +63,8 @@ struct kube {
         uv_timer_t dispatch_timer, timeout_timer;
         /* Time of the last byte received, or of the first request after an idle period. */
         uint64_t last_activity_ms;
+        /* The loop's time during the current slice of stream data, and the real time at which that slice began. */
+        uint64_t slice_loop_ms, slice_start_ns;
         uint64_t probe_sent_ms; /* Time at which the last liveness probe was sent. */
         uint64_t grace_start_ms; /* Start of the most recent LIVENESS_GRACE_MS period. */
         /* The liveness probe, from its start until its on_done call; otherwise NULL. */
@@ -128,11 +130,29 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *ctx)
         return kube_request_receive_header(r, bytes, size * n);
 }
 
+/* The loop's time stands still until the loop runs again, which starts a new slice. */
+static bool is_slice_over(struct kube *k)
+{
+        const uint64_t now_ns = uv_hrtime();
+
+        if (k->slice_loop_ms != uv_now(k->loop)) {
+                k->slice_loop_ms = uv_now(k->loop);
+                k->slice_start_ns = now_ns;
+        }
+        return now_ns - k->slice_start_ns > k->limits.stream_slice_ms * UINT64_C(1000000);
+}
+
 static size_t on_body(char *bytes, size_t size, size_t n, void *ctx)
 {
         struct kube_request *r = ctx;
+        const bool must_pause = r->call.stream && r->k->limits.stream_slice_ms > 0 && is_slice_over(r->k);
 
         kube_note_activity(r->k, true);
+        if (must_pause) {
+                r->is_paused = true;
+                timer_soon(&r->k->dispatch_timer, on_dispatch);
+                return CURL_WRITEFUNC_PAUSE;
+        }
         return kube_request_receive_body(r, bytes, size * n);
 }
 
@@ -272,6 +292,18 @@ static void start_request(struct kube_request *r)
         if (TAILQ_EMPTY(&k->running))
                 k->last_activity_ms = now; /* The client was idle, so measure silence from now. */
         set_state(r, KUBE_REQUEST_RUNNING);
+}
+
+/* curl delivers the data that it has held back at once, and leaves it to the caller to end the transfer if that fails. */
+static void resume(struct kube_request *r)
+{
+        int code;
+
+        r->is_paused = false;
+        if (curl_easy_pause(r->easy, CURLPAUSE_CONT) == CURLE_OK)
+                return;
+        code = r->abort_code != 0 ? r->abort_code : -EIO;
+        fail_request(r, r->cancelled ? -ECANCELED : code, err_name(code));
 }
 
 static void start_waiting(struct kube *k)
@@ -533,6 +565,8 @@ static void on_dispatch(uv_timer_t *t)
                 next = TAILQ_NEXT(r, link);
                 if (r->cancelled)
                         fail_request(r, -ECANCELED, "cancelled");
+                else if (r->is_paused)
+                        resume(r);
         }
         for (unsigned i = 0; i < DISPATCH_BATCH && (r = TAILQ_FIRST(&k->ended)); i++)
                 complete_request(r);

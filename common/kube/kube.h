@@ -37,6 +37,9 @@ struct kube_limits { /* A field that is 0 takes the default shown in brackets. *
         /* Time without a byte from the server before a liveness probe is sent [5000]. If the same time passes
          * again without a byte, the connection is considered dead. */
         unsigned silence_ms;
+        /* Streams are read for at most this long at a time, and then the event loop runs [no limit]. libcurl would otherwise
+         * read for as long as data arrives, which takes seconds for a large list on a slow CPU. */
+        unsigned stream_slice_ms;
         size_t max_response; /* Maximum size in bytes of a response body that is not streamed [1 MiB]. */
 };
 
