@@ -14,6 +14,7 @@ from test.cluster.cluster import Cluster
 SECONDS = float(os.environ.get("SOAK_S", "3600"))
 SEED = int(os.environ.get("SOAK_SEED", "0")) or random.randrange(1 << 32)
 TENTH_MINUTE = 600.0
+PAUSED_MS = 6000  # A node that has returned from a link cut counts as paused, and gets 5 s before its next takeover.
 
 
 def bench() -> Iterator[Row]:
@@ -30,7 +31,7 @@ def bench() -> Iterator[Row]:
               f"{max(now.resident for now in result.late.values())} KiB at most")
     yield Row(f"{what}: growth in file descriptors",
               max(now.descriptors - result.early[pod].descriptors for pod, now in result.late.items()), MEASURED.descriptors)
-    yield Row(f"{what}: longest time without a reply", result.worst("longest_silence_ms"), MEASURED.silent_ms, " ms")
+    yield Row(f"{what}: longest time without a reply", result.worst("longest_silence_ms"), PAUSED_MS, " ms")
     yield Row(f"{what}: longest time without a BGP route", result.unrouted_ms, MEASURED.silent_ms, " ms")
     yield Row(f"{what}: longest split brain", result.worst("longest_double_ms"), MEASURED.double_ms, " ms")
     yield Row(f"{what}: API writes for each operation", sum(result.written.values()) / max(result.calm_count, 1), MEASURED.writes)

@@ -222,7 +222,10 @@ def fail_and_return(lab: Lab, ips: list[str], primary: Node, fault: Callable[[La
     """Injects the fault, then undoes it and waits for the failback. Returns one Observation for each phase.
 
     Flushes conntrack first: a former owner never sees the end of a moved connection and tracks it for days, and over many rounds the same
-    source port recurs."""
+    source port recurs.
+
+    A node that returns from a short partition counts as paused, and would fail over more slowly in the next round. Its speaker is therefore
+    replaced at the end."""
     for node in lab.nodes:
         node.exec("conntrack", "-F")
     restore: Restore = lab.wait_api
@@ -240,4 +243,12 @@ def fail_and_return(lab: Lab, ips: list[str], primary: Node, fault: Callable[[La
             wait_owner(lab, ip, primary)
         traffic.wait_reset()
 
-    return observe(lab, ips, fail), observe(lab, ips, come_back)
+    observations = observe(lab, ips, fail), observe(lab, ips, come_back)
+    if fault is split:
+        speaker = lab.speakers[primary.name]
+        speaker.replace_pod(gap=0)
+        lab.wait_for(f"{speaker.name} is ready", lambda: lab.program_ready(speaker), 30)
+        wait_members(lab)
+        for ip in ips:
+            lab.wait_for(f"{speaker.name} announces {ip}", lambda ip=ip: speaker.lines(event="serviceAnnounced", ips=lambda v: ip in v), 60)
+    return observations
