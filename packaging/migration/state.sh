@@ -11,7 +11,10 @@
 #   orphaned     the DaemonSet of FRR-K8s, after it was deleted without its Pods
 # The ConfigMap $SAVED has the manifest of MetalLB, and stays until MetalLB runs again.
 # The ConfigMap $BEFORE has the lines of read_services for the IPs that were announced before the first change. They are compressed, so
-# that about 40,000 fit. Version 1.3.0 did not write it.
+# that about 40,000 fit. An older migration may lack it.
+#
+# While the command runs, a ClusterRole lets it read the metrics of the speakers. Under a GitOps tool, it leaves the DaemonSet to that
+# tool, except for the few seconds in which it returns a failed node to MetalLB.
 PROGRESS=metallb-migration
 BEFORE=metallb-migration-services
 SAVED=metallb-migration-backup

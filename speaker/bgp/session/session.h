@@ -10,7 +10,7 @@
  * - Connect: open a connection.
  * - Otherwise: whenever the previous output has left, send the next.
  *
- * No event of the router or of BFD shortens a pause between attempts, and at most 30 connections open in a minute. */
+ * No event of the router or of BFD shortens a pause between attempts, and at most 29 connections open in a minute. */
 #include "speaker/bgp/session/failure.h"
 
 #define BGP_SESSION_NEVER UINT64_MAX
