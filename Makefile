@@ -178,7 +178,7 @@ fuzz: ## fuzz every target for FUZZ_SECONDS each (default 60); findings go to bu
 replay: $(FUZZERS) ## run the fuzz corpora through their targets (not with VARIANT=fuzz)
 	$(Q)for f in $(FUZZERS); do echo "  $${f##*/}"; $$f test/corpus/$${f##*/fuzz_} || exit 1; done
 sim: $(SIM) ## build the memberlist and failover simulator; run it as build/sim --rounds 100
-bench: deps-all ## run the benchmarks of docs/figures.md; PART=soak runs one, and COMPARE=1 compares with the previous release
+bench: deps-all ## run the benchmarks; PART=soak runs one, and COMPARE=1 compares with the previous release
 	$(Q)$(MAKE) -s all labtools
 	$(Q)$(PY) -m test.bench$(if $(filter 1,$(COMPARE)),.against_release) $(PART)
 deps: ## install the packages and build the tools that make test needs

@@ -43,6 +43,7 @@ nav:
       - docs/development/compatibility.md
       - docs/development/building.md
       - docs/development/testing.md
+      - docs/development/benchmarks.md
       - docs/development/releasing.md
       - SECURITY.md
 

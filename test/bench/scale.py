@@ -80,6 +80,8 @@ def bench() -> Iterator[Row]:
     with single_announcer_lab(*RANGES) as lab:
         first = add_steadily(lab, 1000, "a", 1000)
         yield Row("memory of a speaker that announces 1,000 Services", memory(lab), None, " MiB")
+        assert lab.controller
+        yield Row("memory of the controller with 1,000 announced Services", lab.controller.memory_kib() / 1024, None, " MiB")
         yield from load(lab, "requests")
         announce_from_all_nodes(lab, True)
         wait_speakers_idle(lab)
@@ -99,7 +101,6 @@ def bench() -> Iterator[Row]:
         for program in first:
             yield cost_growth(program, first[program], last[program], 1000, 10000)
         yield Row("memory of a speaker that announces 10,000 Services", memory(lab), None, " MiB")
-        assert lab.controller
         yield Row("memory of the controller with 10,000 announced Services", lab.controller.memory_kib() / 1024, None, " MiB")
         yield from scrape.rows(lab, 10000)
         announce_from_all_nodes(lab, True)
