@@ -487,7 +487,13 @@ TEST(slow_stream_lets_the_loop_run, .rows = 3)
         ck_assert_int_eq(uv_check_init(&w.loop, &s.iteration), 0);
         ck_assert_int_eq(uv_check_start(&s.iteration, on_iteration), 0);
         ck_assert_int_eq(kube_send(w.k, &s.result.req,
-                                 &(struct kube_call){ .method = "GET", .path = "/s", .stream = true, .on_data = read_slowly, .on_done = on_done, .ctx = &s }), 0);
+                                 &(struct kube_call){ .method = "GET",
+                                         .path = "/s",
+                                         .stream = true,
+                                         .on_data = read_slowly,
+                                         .on_done = on_done,
+                                         .ctx = &s }),
+                0);
         ck_assert(fake_run_until(&w.loop, has_pending, &w));
         fake_begin(w.pending[0], 200, "");
         ck_assert(fake_run_until(&w.loop, has_opened, &s.result));
