@@ -26,7 +26,7 @@ struct endpointslice_api_servers {
 };
 
 struct endpointslice_ports {
-        size_t n;
+        uint32_t n;
         uint32_t name_hashes[]; /* See service_hash_port_name(). */
 };
 
