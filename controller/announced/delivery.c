@@ -252,11 +252,12 @@ static void set_claim(struct announced_status *a, struct announced_entry *entry,
 static void track(struct announced_status *a, struct announced_entry *entry, const struct service *s)
 {
         struct announced_delivery *d = entry->delivery ? entry->delivery : xcalloc(1, sizeof(*d));
-        CLEANUP(object_freep) struct object *old = d->service;
+        struct object *old = d->service;
         const struct ip_pair ips = service_ips(s);
 
         entry->delivery = d;
         d->service = object_ref(&s->meta);
+        (void)object_free(old);
         for (size_t f = 0; f < ARRAY_LEN(ips.v); f++)
                 set_claim(a, entry, &d->claims[f], &ips.v[f]);
         announced_delivery_mark_dirty(a, entry);
