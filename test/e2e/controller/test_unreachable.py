@@ -161,7 +161,8 @@ def test_new_class_removes_the_condition(lab: Lab, pool: str, block: str) -> Non
               "lastTransitionTime": "2020-01-01T00:00:00Z"}
     lab.service("theirs", lab.web, loadBalancerClass="example.com/theirs")
     lab.api.patch(f"{path('theirs')}/status", {"metadata": {"annotations": {"metallb.io/ip-allocated-from-pool": pool}},
-                                               "status": {"loadBalancer": {"ingress": [{"ip": block.split("-")[1]}]}, "conditions": [theirs]}})
+                                               "status": {"loadBalancer": {"ingress": [{"ip": block.split("-")[1]}]},
+                                                          "conditions": [theirs]}})
     for program in lab.programs():
         program.restart(args=[*program.extra_args, "--lb-class=example.com/new"])
     assert '"example.com/new"' in wait_warning(lab, "web", "ClassNotHandled")

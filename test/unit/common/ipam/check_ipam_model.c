@@ -1005,7 +1005,7 @@ static bool is_tie(const struct run *r, const struct model_svc *s, int ip, int o
         const int pool = model_pool_of(&r->m, ip), other_pool = model_pool_of(&r->m, other);
         const bool v6 = ip >= MODEL_V6, is_single_stack = s->families <= MODEL_6;
 
-        if (s->key != 0 || pool == MODEL_NONE)
+        if (s->key != 0 || pool == MODEL_NONE || other_pool == MODEL_NONE)
                 return false;
         return pool == other_pool ||
                 (is_single_stack && model_rank(&r->m, pool, v6) == model_rank(&r->m, other_pool, v6));

@@ -140,8 +140,7 @@ TEST(builds_announced_condition_patches, .rows = ARRAY_LEN(announced_cases))
                 .assigned = { a4, a6 }, .available = { v4, v6 }, .reserved = { w4, w6 } \
         }
 
-static const struct patch_condition valid_conditions[] = { { PATCH_CONDITION_VALID, true, "Valid", "",
-                                                                   PATCH_KEEP, NULL },
+static const struct patch_condition valid_conditions[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
         { PATCH_CONDITION_ADVERTISED, false, "NotAdvertised", "by nobody" } };
 static const struct patch_condition invalid_conditions[] = { { PATCH_CONDITION_VALID, false, "Overlap",
         "overlaps" } };
@@ -240,8 +239,7 @@ TEST(builds_advertisement_patches)
                                                       1000000000 },
                 { PATCH_CONDITION_VALID, "False", "InvalidSpec", "x", 6, 1000000000 },
                 { "other/Writer", "Unknown", "X", "kept", 4, 1000000000 } };
-        static const struct patch_condition want[] = { { PATCH_CONDITION_VALID, true, "Valid", "", PATCH_KEEP,
-                                                               NULL },
+        static const struct patch_condition want[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
                 { PATCH_CONDITION_EFFECTIVE, true, "Effective", "new \"words\"" } };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct l2adv l = { .meta = { .resource_version = "9", .generation = 7 },
