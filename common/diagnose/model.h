@@ -8,7 +8,6 @@
  * code (common/ipam) as the controller. ERR_TOO_BIG means that the model's arena is full (bounded.h). */
 #include "common/api/bgpstatus.h"
 #include "common/api/misc.h"
-#include "common/api/nodereport.h"
 #include "common/api/service.h"
 #include "common/base/table.h"
 #include "common/bgp/decide.h"
@@ -19,6 +18,7 @@
 #include "common/election/claim.h"
 #include "common/election/spread.h"
 #include "common/ipam/plan.h"
+#include "common/report/nodereport.h"
 
 struct model_claim { /* One IP of one Service. */
         struct ip ip;

@@ -4,8 +4,8 @@
  * webhook and the plugin both report them as warnings. Pure: no I/O, clock or logging.
  *
  * Each message starts with the entry of spec.addresses, does not name the pool, and ends without a period. */
-#include "common/api/nodereport.h"
 #include "common/api/pool.h"
+#include "common/report/nodereport.h"
 
 #define POOL_LINT_TEXT_MAX 448
 /* With more distinct subnets than this, the nodes' subnets count as unknown. */

@@ -13,7 +13,7 @@
 #include <sys/queue.h>
 
 #include "common/base/buf.h"
-#include "common/base/proxy.h"
+#include "common/kube/config/proxy.h"
 #include "common/kube/creds.h"
 #include "common/kube/kube.h"
 

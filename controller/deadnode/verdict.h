@@ -5,8 +5,8 @@
  *
  * No timestamp of another machine is used. A report and a renewal of the node's Lease are ordered by their etcd
  * revisions. A report keeps the revision at which it was first seen, so rewriting it does not make it newer. */
-#include "common/api/nodereport.h"
 #include "common/base/table.h"
+#include "common/report/nodereport.h"
 
 #define DEAD_NODES_MAX   4096 /* Reports of further nodes are ignored. */
 #define DEAD_REPORTS_MAX 8 /* Further reports of one node are ignored. */

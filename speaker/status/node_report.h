@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* node_report - writes the report that this node publishes about itself (common/api/nodereport.h).
+/* node_report - writes the report that this node publishes about itself (common/report/nodereport.h).
  *
  * Each announcer sets its own fields of the report, and then schedules a write. The encoded report is passed to a
  * callback if it has changed: two seconds after the change, and at least two seconds after the previous report. */
 #include <uv.h>
 
-#include "common/api/nodereport.h"
+#include "common/report/nodereport.h"
 
 struct node_reporter;
 

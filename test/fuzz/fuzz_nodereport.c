@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/api/nodereport.h"
+#include "common/report/nodereport.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -15,7 +15,7 @@ INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 TYPE_DEFINITION = re.compile(r"\b(?:struct|union|enum) (\w+) \{|\b(?:TAILQ|STAILQ|LIST|SLIST)_HEAD\((\w+),")
 TOP_COMMENT = re.compile(r"/\* SPDX.*\n(#pragma once\n)?/\* ")
 
-CORE = ("common/runtime", "common/api")
+CORE = ("common/runtime", "common/api", "common/report")
 KUBE = ("common/kube", "common/kube/config")
 COMMON = (*CORE, *KUBE, "common/http", "common/ipam", "common/eligibility", "common/election", "common/bgp", "common/diagnose",
           "common/diagnose/layer2/l2adv.h", "common/diagnose/layer2/spare_pool.h")
@@ -38,6 +38,7 @@ MAY_INCLUDE: dict[str, tuple[str, ...]] = {
     "common/base": (),
     "common/runtime": (),
     "common/api": (),
+    "common/report": ("common/api",),
     "common/kube": (*CORE, "common/kube/config"),
     "common/kube/config": CORE,
     "common/http": (*CORE, *KUBE),

@@ -2,7 +2,7 @@
 #pragma once
 /* peers - keeps a session for each BGPPeer that selects this node, and reports on it. The BGP thread runs only
  * while there is a session. */
-#include "common/api/nodereport_bgp.h"
+#include "common/report/nodereport_bgp.h"
 #include "speaker/bgp/control/peer_settings.h"
 #include "speaker/bgp/control/prefixes.h"
 #include "speaker/bgp/control/readiness.h"

@@ -2,7 +2,7 @@
 #pragma once
 /* rollout - decides whether a speaker that lacks routes pauses the rolling update that has started it, by staying
  * unready. Otherwise the update would take the routes of one node after the other. Pure: no I/O, clock or logging. */
-#include "common/api/nodereport_bgp.h"
+#include "common/report/nodereport_bgp.h"
 
 struct bgp_rollout_reports { /* An entry is NULL if that speaker writes no report, as MetalLB's do not. */
         const struct nodereport_bgp **v;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* peer_state - what is known about one BGPPeer that selects this node. Pure: no I/O, clock or logging. */
-#include "common/api/nodereport_bgp.h"
 #include "common/bgp/config.h"
+#include "common/report/nodereport_bgp.h"
 #include "speaker/bgp/shared/status.h"
 
 struct bgp_peer_state {

@@ -3,7 +3,7 @@
 /* report_pace - decides when BGP's part of the node report is published. Each report is a write to the API server
  * from every node, so a change of the prefix counts alone waits until they have settled. Pure: no I/O, clock or
  * logging. */
-#include "common/api/nodereport_bgp.h"
+#include "common/report/nodereport_bgp.h"
 
 #define BGP_REPORT_SETTLE_MS    3000
 #define BGP_REPORT_MAX_DELAY_MS 60000 /* For counts that never settle. */

@@ -7,9 +7,9 @@
  * answered is not reported, because a firewall is the more likely cause. */
 #include <uv.h>
 
-#include "common/api/nodereport.h"
 #include "common/election/members.h"
 #include "common/kube/informer.h"
+#include "common/report/nodereport.h"
 
 struct node_watch;
 

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/api/nodereport.h"
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/mac.h"
+#include "common/report/nodereport.h"
 #include "common/runtime/log.h"
 
 #define PENDING_MOVES_MAX 16384 /* Further moves are counted in the metric, but get no event. */

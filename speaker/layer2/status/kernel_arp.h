@@ -2,7 +2,7 @@
 #pragma once
 /* kernel_arp - checks whether this node's kernel replies to ARP for addresses that this node does not
  * announce. strictarp.h explains how that happens. */
-#include "common/api/nodereport.h"
+#include "common/report/nodereport.h"
 #include "speaker/layer2/status/strictarp.h"
 
 /* Adds to @found each of the @n IPv4 addresses in @ips for which the kernel would reply on one of @links, unless it

@@ -4,7 +4,7 @@
  * activity is a check of the kernel's ARP behavior and of memberlist's address twice a minute. */
 #include <uv.h>
 
-#include "common/api/nodereport.h"
+#include "common/report/nodereport.h"
 #include "speaker/layer2/dataplane/thread.h"
 #include "speaker/status/node_report.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/api/nodereport.h"
+#include "common/report/nodereport.h"
 
 bool strictarp_is_off(unsigned all, unsigned per_iface)
 {

@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/api/nodereport.h"
+#include "common/report/nodereport.h"
 #include "common/runtime/log.h"
 #include "speaker/layer2/status/bind_address.h"
 #include "speaker/layer2/status/l2report.h"

@@ -31,10 +31,10 @@
  * Every reader accepts any version from 1 upwards and skips unknown keys, so a new version may only add keys.
  *
  * Only a speaker with --report-dead-nodes writes "watched". */
-#include "common/api/nodereport_bgp.h"
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 #include "common/base/ip.h"
+#include "common/report/nodereport_bgp.h"
 
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
 #define NODEREPORT_FORMAT     7 /* The "v" that the encoder writes. */

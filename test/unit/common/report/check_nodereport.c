@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/api/nodereport.h"
 #include "common/base/json.h"
+#include "common/report/nodereport.h"
 #include "test/lib/unit.h"
 
 /* A report with every key of format 1, without its opening "v". */

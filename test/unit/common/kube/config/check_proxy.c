@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/proxy.h"
+#include "common/kube/config/proxy.h"
 #include "test/lib/unit.h"
 
 #define ENV(text) ((char[]){ text })

@@ -2,7 +2,7 @@
 /* Tests the BGP sessions in a node report, including what is left out when they do not fit. */
 #include <string.h>
 
-#include "common/api/nodereport.h"
+#include "common/report/nodereport.h"
 #include "test/lib/unit.h"
 
 static struct nodereport round_trip(struct arena *a, struct nodereport *r)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes and decodes node reports. The encoder appends each list entry and then removes it again if too
  * little space remains for the end of the report. Pure: no I/O, clock or logging. */
-#include "common/api/nodereport.h"
+#include "common/report/nodereport.h"
 
 #include <stdio.h>
 #include <stdlib.h>

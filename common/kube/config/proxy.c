@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements proxy.h. Pure: no I/O, clock or logging. */
-#include "common/base/proxy.h"
+#include "common/kube/config/proxy.h"
 
 #include <errno.h>
 #include <stdio.h>

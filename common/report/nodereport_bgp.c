@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements nodereport_bgp.h. Pure: no I/O, clock or logging. */
-#include "common/api/nodereport_bgp.h"
+#include "common/report/nodereport_bgp.h"
 
 #include <stdlib.h>
 #include <string.h>
