@@ -19,6 +19,7 @@ FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
 # Flags of cosign, etcdutl, helm, krew, kubectl and the kubelet.
 FOREIGN_FLAGS = {"archive", "bump-revision", "force-conflicts", "help", "insecure-ignore-tlog", "manifest", "mark-compacted",
                  "node-labels", "reuse-values", "server-side", "set", "tail", "take-ownership"}
+FLUX_OBJECT = re.compile(r"^apiVersion: \S+fluxcd\.io/", re.M)  # the lab lacks Flux's CRDs
 HERE_DOC = re.compile(r"^kubectl apply -f - <<EOF(?: &&)?\n(.*?)^EOF$", re.M | re.S)
 
 
@@ -29,7 +30,7 @@ def objects() -> Iterator[tuple[str, str]]:
         found = [body for kind, body in FENCE.findall(text) if kind == "yaml"] + HERE_DOC.findall(text)
         for n, body in enumerate(found, 1):
             if re.search(r"^apiVersion: (metallb\.io/|v1$)", body, re.M):
-                yield f"{path.name}-{n}", "---\n".join(o for o in body.split("---\n") if "fluxcd.io" not in o)  # the lab lacks Flux's CRDs
+                yield f"{path.name}-{n}", "---\n".join(o for o in body.split("---\n") if not FLUX_OBJECT.search(o))
 
 
 EXAMPLES = dict(objects())
