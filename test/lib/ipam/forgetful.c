@@ -113,9 +113,6 @@ static struct forgetful_choice read_choice(const struct ipam *m, const char *key
                 c.ranks[v6] = model_rank(model, model_pool_of(model, c.ips[v6]), v6);
                 c.n_shared += ipam_other_owner(m, &owned.ips[i], key) != NULL;
         }
-        /* A pair counts as node IPs if either is one. */
-        if (MIN(c.ranks[0], c.ranks[1]) != MODEL_NONE && strcmp(owned.pools[0], owned.pools[1]) == 0)
-                c.ranks[0] = c.ranks[1] = MAX(c.ranks[0], c.ranks[1]);
         return c;
 }
 
