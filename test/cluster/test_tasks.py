@@ -66,7 +66,8 @@ def assert_handed_over(impact: TrafficImpact) -> None:
 
 def test_every_task_is_typed() -> None:
     sources = "".join(path.read_text() for path in (ROOT / "test/cluster").glob("test_*.py"))
-    assert set(re.findall(r'Reader\(\w+, "(\S+)", "([^"]+)"', sources)) == TASKS
+    also_typed_elsewhere = {("upgrade.md", "With Helm and published images")}  # by test/chart/test_install.py, so it is no task
+    assert set(re.findall(r'Reader\(\w+, "(\S+)", "([^"]+)"', sources)) == TASKS | also_typed_elsewhere
 
 
 @pytest.fixture

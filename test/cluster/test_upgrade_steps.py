@@ -77,6 +77,7 @@ def test_from_1_6_0(release: Path, cluster: Cluster, routers: list[Router]) -> N
         reader.type("helm rollback")
         wait_rollout(cluster)
     assert cluster.addresses("web") == [ip]
+    steps.leave_to("e2e/controller/test_former_ips.py::test_a_service_that_returns_follows_its_priority_and_its_sharing_key", "break ties")
     steps.leave_to("e2e/docs/test_docs_gitops.py::test_flux_never_prunes_the_namespace", "With Flux")
     steps.leave_to("e2e/docs/test_docs_restore.py::test_services_without_a_record_get_their_ips_back", "copy them again")
     steps.leave_to("chart/test_programs.py::test_texts_that_both_refuse", "`--tls-cipher-suites`")
