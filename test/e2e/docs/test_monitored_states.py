@@ -201,7 +201,7 @@ def test_occupied_ip_that_is_announced_anyway_fails_the_self_test(m: Monitor) ->
     printer = m.connect_printer(FIRST)
     m.advertise(f"{FIRST}/28")
     m.lab.service("web", m.lab.web)
-    m.assert_alerts("AddressAnsweredWrong")
+    m.assert_alerts("AddressAnsweredWrong", "AddressConflict")  # the printer's own ARP frames claim the announced IP
     replies = set(m.lab.client.who_has(FIRST))
     assert m.lab.addresses("web") == [FIRST] and printer.mac in replies and len(replies) == 2
 
