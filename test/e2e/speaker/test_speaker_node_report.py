@@ -71,7 +71,7 @@ def test_members_and_links_are_reported(lab: Lab) -> None:
                     and "eth0" in links and links["eth0"].get("up") and links["eth0"]["mac"] == node.mac
                     or NotYet(got))
         lab.wait_for(f"{node.name} reports", complete, 60, pause=0.5)
-        assert report(lab, node.name)["v"] == 6 and not {"anysubnet", "fwdcheck"} & set(report(lab, node.name))
+        assert report(lab, node.name)["v"] == 7 and not {"anysubnet", "fwdcheck"} & set(report(lab, node.name))
     speaker = lab.speakers["node2"]
     speaker.kill()
     lab.wait_for("node1 reports a dead member", lambda: [m["s"] for m in report(lab, "node1")["ring"]["members"]
