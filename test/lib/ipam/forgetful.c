@@ -110,7 +110,10 @@ static struct forgetful_choice read_choice(const struct ipam *m, const char *key
                 if (has(kept, n_kept, &owned.ips[i]))
                         continue;
                 c.ips[v6] = model_ip_number(ip_format(&owned.ips[i], text));
-                c.ranks[v6] = model_rank(model, model_pool_of(model, c.ips[v6]), v6);
+                const int pool =
+                        model_pool_of(model, c.ips[v6]); /* A scripted test leaves the model empty. */
+
+                c.ranks[v6] = pool == MODEL_NONE ? MODEL_NONE : model_rank(model, pool, v6);
                 c.n_shared += ipam_other_owner(m, &owned.ips[i], key) != NULL;
         }
         return c;
