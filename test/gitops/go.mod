@@ -1,6 +1,6 @@
 module metallb-c/test/gitops
 
-go 1.26.1
+go 1.27
 
 require (
 	github.com/argoproj/argo-cd/gitops-engine v0.0.0-20260914071520-c9c369efcc5b

@@ -1,6 +1,6 @@
 module metallb-c/test/tools
 
-go 1.24.0
+go 1.27
 
 tool (
 	helm.sh/helm/v3/cmd/helm

@@ -1,6 +1,6 @@
 module metallb-c/test/interop/peer
 
-go 1.24.0
+go 1.27
 
 require github.com/hashicorp/memberlist v0.5.1
 

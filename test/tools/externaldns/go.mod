@@ -1,6 +1,6 @@
 module metallb-c/test/tools/externaldns
 
-go 1.24.2
+go 1.27
 
 replace vbom.ml/util => github.com/fvbommel/util v0.0.3
 

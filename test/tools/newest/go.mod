@@ -1,6 +1,6 @@
 module metallb-c/test/tools/newest
 
-go 1.26.0
+go 1.27
 
 tool (
 	k8s.io/kubernetes/cmd/kube-apiserver
