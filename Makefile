@@ -6,7 +6,9 @@
 
 VARIANT ?= release
 BUILD   ?= build
-CC      := $(if $(filter fuzz,$(VARIANT)),$(or $(shell command -v clang-14),clang),$(if $(filter default undefined,$(origin CC)),gcc,$(CC)))
+# test/deps puts clang and Python there, and gcc if this machine's is too old.
+export PATH := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/metallb-c-lab/bin:$(PATH)
+CC      := $(if $(filter fuzz,$(VARIANT)),clang,$(if $(filter default undefined,$(origin CC)),gcc,$(CC)))
 CCACHE  := $(shell command -v ccache 2>/dev/null)
 PROGS   := controller speaker
 APPS   := $(PROGS) cli
@@ -45,31 +47,24 @@ TIME64  := $(if $(ARM32),-D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64)
 STRICT  := $(if $(filter 1,$(WERROR)),-Werror)
 WARN    := -Wall -Wextra -Wshadow -Wpointer-arith -Wcast-qual -Wstrict-prototypes -Wmissing-prototypes \
            -Wwrite-strings -Wvla -Wformat=2 -Wundef -Wimplicit-fallthrough -Wnull-dereference \
-           $(if $(CLANG),-Wno-gnu-zero-variadic-macro-arguments,-Wjump-misses-init -Wlogical-op -Wduplicated-cond)
-# Level 3 needs gcc 12 or clang 9, and glibc warns if the compiler lacks it. Some compilers predefine another level.
-FORTIFY := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=
-FORTIFY := $(FORTIFY)$(shell $(CC) -O2 -Werror $(FORTIFY)3 -include features.h -E -x c /dev/null >/dev/null 2>&1 && echo 3 || echo 2)
+           $(if $(CLANG),,-Wjump-misses-init -Wlogical-op -Wduplicated-cond)
+# Some compilers predefine another level.
+FORTIFY := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3
 OPT_release := -O2 -g $(FORTIFY) -fstack-protector-strong -fstack-clash-protection
 # For test/codehash.py: optimized code that does not depend on file names, line numbers or assertions.
 OPT_compare := -O2 -DNDEBUG -D__FILE__=0 -D__LINE__=0 -Wno-builtin-macro-redefined -w
 OPT_debug   := -Og -g3
-# Under ASan, fill uninitialized variables with a pattern. They are often zero by chance, which hides bugs. gcc 11 (Ubuntu 22.04)
-# lacks the option. gcc 12.2 and 13.3 miscompile it: after an array of structs, they clear padding at wrong offsets. In the probe that
-# zeroes the member b, so the optimizer removes the call. The probe is only compiled, so it also works with a cross compiler.
-UNSET_PROBE := struct s { long long head; struct { char a, b; long long n; } v[8]; char c; long long tail; }; void intact(void); \
-	void probe(struct s *from) { struct { struct s s; } copy = { *from }; if (copy.s.v[0].b) intact(); }
-UNSET   := -ftrivial-auto-var-init=pattern
-UNSET   := $(if $(filter asan,$(VARIANT)),$(shell echo '$(UNSET_PROBE)' | $(CC) -O2 $(UNSET) -x c -S -o - - 2>/dev/null | \
-	grep -q intact && echo $(UNSET)))
-OPT_asan    := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer $(UNSET)
+# Under ASan, fill uninitialized variables with a pattern. They are often zero by chance, which hides bugs.
+OPT_asan    := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -ftrivial-auto-var-init=pattern
 OPT_tsan    := -O1 -g -fsanitize=thread
 OPT_cov     := -O0 -g --coverage
 OPT_fuzz    := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all
 ifeq ($(OPT_$(VARIANT)),)
 $(error VARIANT is one of release debug asan tsan cov fuzz compare, not "$(VARIANT)")
 endif
+STANDARD := -std=gnu23
 # Keep the checkout's path out of the objects, so that ccache hits in every clone.
-CCALL   := -std=gnu17 -D_GNU_SOURCE $(TIME64) -I. $(PKGCF) $(OPT_$(VARIANT)) $(WARN) -fPIE -DVERSION='"$(VERSION)"' \
+CCALL   := $(STANDARD) -D_GNU_SOURCE $(TIME64) -I. $(PKGCF) $(OPT_$(VARIANT)) $(WARN) -fPIE -DVERSION='"$(VERSION)"' \
            '-ffile-prefix-map=$(CURDIR)=.' $(CFLAGS)
 LDALL   := $(OPT_$(VARIANT)) $(if $(STATIC),-static$(if $(ARM32),,-pie),-pie) -Wl,-z,relro,-z,now $(LDFLAGS)
 # The gate links some 200 test programs with sanitizers. gold does that three times as fast as the default linker. With clang's ASan
@@ -100,13 +95,12 @@ WRAP    := -Wl,--wrap=EVP_PKEY_Q_keygen,--wrap=_mark_point
 # clangd finds this file in build/. Only the default build writes it, so that the editor's flags do not change with each test run.
 COMPILE_COMMANDS := $(if $(STATIC)$(filter-out $(BUILD),$(BIN)),,$(BUILD)/compile_commands.json)
 
-PYTHON  := /usr/bin/python3
 # The Python interpreter for the tests, created by test/deps.
 PY      = $(shell test/deps --python)
 # Runs all steps of a target in one shell, so that sudo asks for a password only once, and before the first step.
 WITH_PRIVILEGES := test/privileged --parent sh -ec
 QUIET_MAKE = $(MAKE) -s -j$$(nproc)
-# The sanitizers of clang 14 and gcc 12 can crash at startup if the kernel randomizes addresses with more than 28 bits.
+# The sanitizers' libraries of gcc 12 and older can crash at startup if the kernel randomizes addresses with more than 28 bits.
 RUN_TESTS = setarch --addr-no-randomize $(PY) -m test.run
 
 # `make install` copies the plugin to $(DESTDIR)$(PREFIX)/bin.
@@ -116,7 +110,7 @@ MAN1    = $(DESTDIR)$(PREFIX)/share/man/man1
 .PHONY: all plugin install uninstall deploy migrate migrate-back cluster-images load-images unload-images \
 	demo images images-multiarch chart dist publish github-release test test-all unit e2e \
 	replay fuzzers labtools sim fuzz bench lint format manifests docs site scan picture deps deps-all list-parts check-deps check-prefix \
-	check-tag help clean FORCE
+	check-compiler check-tag help clean FORCE
 .SECONDARY:
 all: $(BINS) $(COMPILE_COMMANDS) ## build the controller, the speaker and the kubectl plugin in build/
 
@@ -160,7 +154,7 @@ demo: ## show IP assignment, failover and BGP on a local three-node cluster; KEE
 	$(Q)$(WITH_PRIVILEGES) 'test/deps --demo --packages; $(QUIET_MAKE) check-deps; test/deps --demo; \
 		echo "Building the programs (about 1 min the first time). The demo then takes about 1 min."; \
 		$(QUIET_MAKE) all $(BIN)/lab/probe >/dev/null; \
-		exec $(PYTHON) -m test.lab.demo $(if $(KEEP),--keep)'
+		exec python3 -m test.lab.demo $(if $(KEEP),--keep)'
 test: ## run the tests that every change must pass: lint, unit tests under sanitizers, fuzz corpora, end-to-end tests
 	$(Q)$(WITH_PRIVILEGES) 'test/deps --packages; $(QUIET_MAKE) check-deps; test/deps; exec $(RUN_TESTS)'
 test-all: ## run all tests, which takes hours; PART=failover runs one part (docs/development/testing.md lists them)
@@ -244,6 +238,13 @@ check-deps:
 	done; \
 	[ -z "$$old" ] || { echo "The build needs at least$${old#,}. Use Debian 12, Ubuntu 22.04 or later." \
 		'make images and make deploy work anyway, because they compile in a container.' >&2; exit 1; }
+# This is apart from check-deps, which make demo and make test call before they download a compiler.
+check-compiler: check-deps
+	@$(CC) $(STANDARD) -E -x c /dev/null >/dev/null 2>&1 || { printf '%s\n' \
+		'The code is C23, which $(firstword $(CC)) lacks. Install gcc 14 or later, or clang 22 or later, and add its name to each make command:' \
+		'  Debian 12:     sudo apt-get install clang-22, and CC=clang-22' \
+		'  Ubuntu 24.04:  sudo apt-get install gcc-14, and CC=gcc-14' \
+		'make images and make deploy work anyway, because they compile in a container.' >&2; exit 1; }
 
 define archive
 $(O)/$(1).a: $(filter $(O)/$(1)/%,$(LIBOBJ) $(FIXTURES))
@@ -279,7 +280,7 @@ $(LABTOOLS): $(BIN)/lab/%: $(O)/test/lab/%.o
 	$(Q)$(CC) $(LDALL) -o $@ $^ $(LIBS)
 $(CLUSTER): $(BIN)/cluster/%: test/cluster/%.c # static, for an image without libraries
 	$(LINK)
-	$(Q)$(CC) $(STRICT) -std=gnu17 -D_GNU_SOURCE -O2 $(WARN) -static -o $@ $< $(KEEP_WARNINGS)
+	$(Q)$(CC) $(STRICT) $(STANDARD) -D_GNU_SOURCE -O2 $(WARN) -static -o $@ $< $(KEEP_WARNINGS)
 $(INTEROP): $(BIN)/interop/%: $(O)/test/interop/%.o $(O)/speaker.a $(O)/common.a
 	$(LINK)
 	$(Q)$(CC) $(LDALL) -o $@ $^ $(LIBS)
@@ -299,7 +300,7 @@ $(basename $(wildcard $(CLUSTER:%=%.warnings)) $(shell find $(O) -name '*.warnin
 endif
 
 # Record the compiler command line, so that changing it rebuilds everything. It is recorded with -Werror, for clang-tidy.
-$(O)/flags: FORCE | $(if $(STATIC),,check-deps)
+$(O)/flags: FORCE | $(if $(STATIC),,check-compiler)
 	@mkdir -p $(@D); line='$(subst ','\'',$(CC) -Werror $(CCALL))'; echo "$$line" | cmp -s - $@ || echo "$$line" >$@
 
 json_text = sed 's/["\\]/\\&/g'

@@ -52,8 +52,8 @@ GATE: dict[str, Part] = {
 }
 LONG: dict[str, Part] = {
     "release": lambda: stages.unit_stage("release", judge_speed=True),
-    "clang": lambda: stages.unit_stage("release", stages.CLANG),
-    "clang-asan": lambda: stages.unit_stage("asan", stages.CLANG, judge_speed=True),
+    "clang": lambda: stages.unit_stage("release", "clang"),
+    "clang-asan": lambda: stages.unit_stage("asan", "clang", judge_speed=True),
     "tsan": lambda: stages.unit_stage("tsan"),
     "model": stages.model_stage,
     "sim": lambda: stages.sim_stage(1000, 20000),

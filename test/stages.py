@@ -21,7 +21,6 @@ from test.platforms import platforms
 
 ROOT = lint.ROOT
 PASS, FAIL, SKIP, LATE = "passed", "failed", "skipped", "late"
-CLANG = lint.tool("clang-14", "clang") or "clang"
 MAKE_LOCK = threading.Lock()  # concurrent parts share build/
 # These need a cluster of their own, because reflectors back off for up to a minute after them.
 ALONE = [ROOT / "test/cluster/test_soak.py"]
@@ -158,7 +157,7 @@ def model_stage() -> Iterator[Result]:
 
 def corpus_stage() -> Iterator[Result]:
     """Replays the corpora under clang's sanitizers, which `make fuzz` uses too. gcc's miss some of its findings, such as NULL + 0."""
-    built = make("VARIANT=asan", f"CC={CLANG}", "fuzzers")
+    built = make("VARIANT=asan", "CC=clang", "fuzzers")
     if built.returncode != 0:
         yield Result("build of fuzz targets", FAIL, built.stderr[-3000:])
         return

@@ -18,6 +18,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6 # reads .python-version
       - id: list
         run: make list-parts >>"$GITHUB_OUTPUT"
   part:
@@ -36,7 +37,7 @@ jobs:
       - uses: actions/cache/restore@v5
         with:
           path: ~/.cache/metallb-c-lab
-          key: tools-${{ hashFiles('test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
+          key: tools-${{ hashFiles('.python-version', 'test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
           restore-keys: tools-
       # Kubelets and containerd need root.
       - run: sudo make test-all PART="$PART" CI=true WERROR=1 DEBIAN_MIRROR="$DEBIAN_MIRROR" XDG_CACHE_HOME="$HOME/.cache"

@@ -22,6 +22,7 @@ jobs:
         with:
           fetch-depth: 0 # includes the tags, which make compares with the file VERSION
           persist-credentials: false
+      - uses: actions/setup-python@v6 # reads .python-version
       - uses: sigstore/cosign-installer@v3
         with:
           cosign-release: v2.6.0

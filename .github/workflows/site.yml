@@ -20,6 +20,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6 # reads .python-version
       - id: pages
         if: github.event_name == 'push' && vars.PUBLISH_SITE == 'true'
         uses: actions/configure-pages@v6

@@ -20,6 +20,6 @@ jobs:
       - uses: actions/cache@v5
         with:
           path: ~/.cache/metallb-c-lab
-          key: tools-${{ hashFiles('test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
+          key: tools-${{ hashFiles('.python-version', 'test/deps', 'test/tools/conda.sha256', 'test/requirements.txt', 'test/**/go.sum', 'packaging/minimal-libs') }}
           restore-keys: tools-
       - run: make test WERROR=1

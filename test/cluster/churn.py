@@ -7,6 +7,7 @@ A soak has a disruptive phase, in which the programs also restart, and a calm ph
 compared."""
 from __future__ import annotations
 
+import sys
 import collections
 import json
 import random
@@ -287,7 +288,7 @@ def prepare(cluster: Cluster) -> None:
 def serve_from_outside(cluster: Cluster) -> list[str]:
     """Creates a Service whose server is on the control plane's host, so that no churn stops it. Returns its IPs."""
     host = cluster.cp
-    cluster.process("server", ["python3", "-S", str(ROOT / "test/lab/podserver.py"), "server", "8080", host.ip, host.ip6],
+    cluster.process("server", [sys.executable, "-S", str(ROOT / "test/lab/podserver.py"), "server", "8080", host.ip, host.ip6],
                     netns=host.name).start()
     cluster.api.create(SERVICES_PATH, cluster.service_object("outside", ipFamilyPolicy="RequireDualStack"))
     for family, ip in ((4, host.ip), (6, host.ip6)):

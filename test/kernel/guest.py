@@ -10,6 +10,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import threading
 from typing import Any
 
@@ -43,7 +44,7 @@ echo {bin}/modprobe >/proc/sys/kernel/modprobe
 modprobe -a {modules}
 ip addr add {ip}/30 dev {device}
 ip link set {device} up
-exec python3 -S {agent} {ip} {port}
+exec {python} -S {agent} {ip} {port}
 """
 
 
@@ -100,7 +101,7 @@ class Guest:
         self._write_script("bin/modprobe", f'#!/bin/sh\nexec {self._find("modprobe")} -d {uml} "$@"\n')
         self._write_script("init", INIT.format(
             path=self._path, dir=sandbox.dir, bin=self._bin, modules=" ".join(MODULES.split()), device=f"vec{len(taps)}", ip=AGENT_IP,
-            port=AGENT_PORT, agent=ROOT / "test/kernel/agent.py"))
+            port=AGENT_PORT, python=sys.executable, agent=ROOT / "test/kernel/agent.py"))
         sandbox.run(["ip", "-batch", "-"], netns=network.SWITCH,
                     input=f"tuntap add agent mode tap\naddr add {AGENT_PEER_IP}/30 dev agent\nlink set agent up\n")
         # The guest has one CPU. Each of its system calls switches between two host processes, which is faster on a single core.

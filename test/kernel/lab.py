@@ -2,6 +2,7 @@
 """A Lab whose three nodes run in the guest. One guest serves all tests: prepare() connects the nodes anew for each network."""
 from __future__ import annotations
 
+import sys
 import http.client
 import ipaddress
 import itertools
@@ -126,7 +127,7 @@ class KernelLab(Lab):
         node = self.third
         ip, ip6 = node.host.pod_ip(10), node.host.pod_ip6(10)
         self.guest.shell(batch(f"ip -n {node.name}", [f"addr add {ip}/32 dev lo", f"addr add {ip6}/128 dev lo nodad"]))
-        server = self.process("pod-web", ["python3", "-S", str(ROOT / "test/lab/podserver.py"), "web", str(POD_PORT), ip, ip6],
+        server = self.process("pod-web", [sys.executable, "-S", str(ROOT / "test/lab/podserver.py"), "web", str(POD_PORT), ip, ip6],
                               netns=node.name)
         server.start()
         self.web = [Pod("web", node, POD_PORT, server, ip, ip6)]

@@ -10,6 +10,7 @@ This file holds both the proxy (`python3 -m test.lab.faultproxy`, run in the con
 They exchange single JSON lines over a Unix socket."""
 from __future__ import annotations
 
+import sys
 import argparse
 import asyncio
 import contextlib
@@ -40,7 +41,7 @@ class FaultProxy:
         self.http, self.raw = (lab.cp.ip, HTTP_PORT), (lab.cp.ip, RAW_PORT)
         self._path = str(lab.dir / "faultproxy")
         self.process = lab.process("faultproxy", [
-            "python3", "-m", "test.lab.faultproxy", "--pki", str(lab.dir / "pki"), "--control", self._path,
+            sys.executable, "-m", "test.lab.faultproxy", "--pki", str(lab.dir / "pki"), "--control", self._path,
             "--server", "6443"], netns=lab.cp.name)
         self.process.start()
         lab.wait_for("the fault proxy listens", lambda: Path(self._path).exists(), 10)

@@ -87,7 +87,7 @@ def clean_up(run_dir: Path) -> None:
 def main() -> None:
     run_dir, hostname = Path(sys.argv[1]), sys.argv[2]
     os.setresuid(0, 0, os.getuid())  # mount(8) wants root, and the saved ID lets the user end a kept lab
-    linux.unshare(linux.CLONE_NEWPID | linux.CLONE_NEWNS | linux.CLONE_NEWNET | linux.CLONE_NEWUTS | linux.CLONE_NEWIPC)
+    os.unshare(os.CLONE_NEWPID | os.CLONE_NEWNS | os.CLONE_NEWNET | os.CLONE_NEWUTS | os.CLONE_NEWIPC)
     pid = os.fork()
     if pid:
         os.write(1, b"%d\n" % pid)

@@ -5,6 +5,7 @@ A lab is isolated from the host and leaves nothing behind (see sandbox.py). Ever
 shows the log tails."""
 from __future__ import annotations
 
+import sys
 import functools
 import ipaddress
 import itertools
@@ -188,7 +189,7 @@ class Lab:
   a shell on a node   {self.dir}/on node1          (or one of: {hosts})
   logs                {self.dir}/logs/
                       (this cluster has no kubelets, so `kubectl logs` does not work)
-  delete the cluster  python3 -m test.lab.demo --end {self.run_id}
+  delete the cluster  {sys.executable} -m test.lab.demo --end {self.run_id}
 """
 
     # ---- setting up ----
@@ -449,7 +450,7 @@ class Lab:
             n.exec("ip", "addr", "add", f"{ip}/32", "dev", "lo")
             n.exec("ip", "-6", "addr", "add", f"{ip6}/128", "dev", "lo", "nodad")
         server = str(ROOT / "test/lab/podserver.py")
-        process = self.process(f"pod-{name}", ["python3", "-S", server, name, str(port), ip, ip6], netns=netns)
+        process = self.process(f"pod-{name}", [sys.executable, "-S", server, name, str(port), ip, ip6], netns=netns)
         process.start()
         self.wait_for(f"pod {name} listens", lambda: f"{ip}:{port}" in self.sandbox.run(["ss", "-Hltn"], netns=netns).stdout)
         self.pods.append(Pod(name, n, port, process, ip, ip6))

@@ -3,6 +3,7 @@
 change is undone when the scenario ends."""
 from __future__ import annotations
 
+import sys
 import ipaddress
 import select
 import socket
@@ -66,7 +67,7 @@ def insert_relay(s: Scenario, node: Node | network.Host, drop_probes: bool = Fal
     s.shell(network.SWITCH, f"ip link add {port}-a type veth peer name {port}-b; ip link set {port}-a up; "
             f"ip link set {port}-b master br0 up; ip link set {port} nomaster",
             undo=f"ip link delete {port}-a; ip link set {port} master br0")
-    relay = s.lab.sandbox.popen(["python3", "-S", "-m", "test.lab.relay", port, f"{port}-a", *["drop-probes"] * drop_probes],
+    relay = s.lab.sandbox.popen([sys.executable, "-S", "-m", "test.lab.relay", port, f"{port}-a", *["drop-probes"] * drop_probes],
                                 netns=network.SWITCH, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     s.undo.callback(relay.communicate)
     assert relay.stdout and relay.stdout.readline() == "ready\n", "the relay did not start"

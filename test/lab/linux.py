@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""System calls that Python 3.11 lacks (os.setns and os.unshare came with 3.12), and helpers for /proc and cgroups."""
+"""System calls that Python lacks, and helpers for /proc and cgroups."""
 from __future__ import annotations
 
 import contextlib
@@ -9,29 +9,9 @@ import socket
 import time
 from pathlib import Path
 
-CLONE_NEWNS = 0x00020000
-CLONE_NEWUTS = 0x04000000
-CLONE_NEWIPC = 0x08000000
-CLONE_NEWPID = 0x20000000
-CLONE_NEWNET = 0x40000000
 SO_RCVBUFFORCE = 33
 
 _libc = ctypes.CDLL(None, use_errno=True)
-
-
-def _check(result: int, what: str) -> None:
-    if result != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"{what}: {os.strerror(number)}")
-
-
-def setns(fd: int, kind: int) -> None:
-    """Move the calling thread into the namespace behind fd (for CLONE_NEWPID: its future children)."""
-    _check(_libc.setns(fd, kind), "setns")
-
-
-def unshare(kinds: int) -> None:
-    _check(_libc.unshare(kinds), "unshare")
 
 
 def copy_fd(pid: int, fd: int) -> int:
@@ -40,7 +20,8 @@ def copy_fd(pid: int, fd: int) -> int:
     try:
         got = _libc.syscall(438, handle, fd, 0)
         if got < 0:
-            _check(got, "pidfd_getfd")
+            number = ctypes.get_errno()
+            raise OSError(number, f"pidfd_getfd: {os.strerror(number)}")
         return int(got)
     finally:
         os.close(handle)

@@ -127,7 +127,7 @@ class Sandbox:
 
     def _spawner(self) -> None:
         fd = os.open(f"/proc/{self.init_pid}/ns/pid", os.O_RDONLY)
-        linux.setns(fd, linux.CLONE_NEWPID)  # applies to this thread's future children
+        os.setns(fd, os.CLONE_NEWPID)  # applies to this thread's future children
         os.close(fd)
         while (item := self._work.get()) is not None:
             work, future = item
@@ -175,11 +175,11 @@ class Sandbox:
     def in_netns(self, netns: str) -> Iterator[None]:
         """Switches this thread to the network namespace. Sockets opened in the block stay in that namespace afterwards."""
         with open("/proc/thread-self/ns/net", "rb") as original, open(f"/proc/{self.init_pid}/root/run/netns/{netns}", "rb") as target:
-            linux.setns(target.fileno(), linux.CLONE_NEWNET)
+            os.setns(target.fileno(), os.CLONE_NEWNET)
             try:
                 yield
             finally:
-                linux.setns(original.fileno(), linux.CLONE_NEWNET)
+                os.setns(original.fileno(), os.CLONE_NEWNET)
 
     # ---- teardown ----
 

@@ -2,9 +2,9 @@
 """Static checks. Each check returns one line per finding. `make lint` prints the findings; `make test` counts each check as a test."""
 
 from test.lint import awk, c_rules, calls, decisions, kubectl, markdown, structure, tools
-from test.lint.files import ROOT, tool
+from test.lint.files import ROOT
 
-__all__ = ["CHECKS", "UNPINNED", "ROOT", "tool"]
+__all__ = ["CHECKS", "UNPINNED", "ROOT"]
 
 CHECKS = [
     tools.check_format,

@@ -12,7 +12,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from test.lab.lab import tools_dir
 from test.lint.files import ROOT, rel, scripts, sources, tool
 from test.lint.structure import INCLUDE
 
@@ -22,16 +21,11 @@ TIDY_CACHE_DAYS = 30
 FINDING = re.compile(r": (warning|error): ")
 
 
-def linter(name: str) -> str | None:
-    """Returns version 14 of the program, from the system or from test/deps."""
-    return tool(f"{name}-14") or tool(*(str(tools_dir() / "linters/bin" / file) for file in (f"{name}-14", name)))
-
-
 def clang_format(*options: str) -> list[str]:
     """Runs clang-format on all C files, and returns the places of its errors."""
-    fmt = linter("clang-format")
+    fmt = tool("clang-format")
     if not fmt:
-        return ["clang-format 14 is missing; install it with make deps"]
+        return ["clang-format is missing; install it with make deps"]
     r = subprocess.run([fmt, *options, *map(str, sources(".c", ".h"))], capture_output=True, text=True)
     places = sorted({ln.split(": error")[0] for ln in r.stderr.split("\n") if ": error" in ln})
     return places if places or r.returncode == 0 else [f"{fmt} failed: {r.stderr[-500:]}"]
@@ -72,8 +66,7 @@ def check_gcc() -> list[str]:
 
 
 def check_clang() -> list[str]:
-    cc = tool("clang-14", "clang")
-    return build(cc) if cc else ["clang is missing"]
+    return build("clang")
 
 
 def with_headers(name: str, seen: dict[str, bytes]) -> dict[str, bytes]:
@@ -87,7 +80,7 @@ def with_headers(name: str, seen: dict[str, bytes]) -> dict[str, bytes]:
 
 def check_tidy() -> list[str]:
     """Runs clang-tidy with the flags of check_clang(). Skips files that passed before and have not changed."""
-    tidy, flags = linter("clang-tidy"), ROOT / "build/obj/release-clang/flags"
+    tidy, flags = tool("clang-tidy"), ROOT / "build/obj/release-clang/flags"
     if not tidy or not flags.exists():
         return [f"{'flags' if tidy else 'clang-tidy'} missing"]
     options = [o for o in shlex.split(flags.read_text())[1:] if not o.startswith("-ffile-prefix-map=")]

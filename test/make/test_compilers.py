@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds and tests with the oldest and the newest compilers, libraries and Pythons. No warning is allowed. glibc, cJSON, uthash and
-check are always this machine's."""
+"""Builds and tests with the oldest and the newest compilers and libraries, and with the Python that test/deps downloads. No warning is
+allowed. glibc, cJSON, uthash and check are always this machine's."""
 from __future__ import annotations
 
 import os
@@ -16,9 +16,9 @@ import pytest
 from test import stages
 from test.lab.lab import tools_dir
 from test.lint.files import ROOT, rel, sources
-from test.make.test_makefile import VERSION, asan_flags, make, output
+from test.make.test_makefile import VERSION, copies_a_struct_intact, make, output
 
-# Ubuntu 24.04 builds these options into its gcc 13.
+# Ubuntu 24.04 builds these options into its gcc.
 UBUNTU_DEFAULTS = "-D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -Wformat -Wformat-security"
 # conda-forge builds libcurl only with OpenSSL 3. Its symbols have versions, so both libraries can be loaded.
 TWO_OPENSSLS = re.compile(r".* may conflict with lib(ssl|crypto)\.so\.4\n")
@@ -26,12 +26,9 @@ TWO_OPENSSLS = re.compile(r".* may conflict with lib(ssl|crypto)\.so\.4\n")
 
 def compiler(name: str) -> str:
     """Returns the command line with which a compiler from conda-forge uses this machine's C library."""
-    tree, host = tools_dir() / name, output("gcc", "-print-multiarch").strip()
+    tree = tools_dir() / name
     assert tree.exists(), f"{tree} is missing: run `test/deps --compilers`"
-    if name.endswith("clang"):
-        return f"{next(tree.glob('bin/clang-[0-9]*'))} --no-default-config --target={host} --sysroot=/"
-    runtime = Path(output("gcc", "-print-libgcc-file-name").strip()).parent
-    return f"{next(tree.glob('bin/*-gnu-gcc'))} --sysroot=/ -idirafter /usr/include/{host} -B/usr/lib/{host} -L{runtime}"
+    return output("test/tools/compiler-command", tree).strip()
 
 
 def system(name: str) -> Path:
@@ -96,30 +93,44 @@ def test_the_demo_runs_with_the_oldest_versions(tmp_path_factory: pytest.TempPat
         for path in tree.glob("lib/*.so*"):
             shutil.copy(path, libraries, follow_symlinks=False)
         r = make_with("oldest/gcc", built, "demo", f"BIN={built}/demo", f"LDFLAGS=-L{libraries} -Wl,-rpath,{libraries}",
-                      f"PYTHON={tree}/bin/python3", LAB_BUILD=f"{built}/demo", LAB_ETCD=f"{tree}/bin/etcd")
+                      LAB_BUILD=f"{built}/demo", LAB_ETCD=f"{tree}/bin/etcd")
     assert r.returncode == 0 and "Both connections survived" in r.stdout, r.stdout[-3000:] + r.stderr[-3000:]
 
 
-@pytest.mark.parametrize("name", ["oldest/python", "newest/python"])
-def test_the_pinned_packages_install_and_all_tests_load(name: str, tmp_path: Path) -> None:
-    python = tmp_path / "bin/python3"
-    for argv in ([system(name) / "bin/python3", "-m", "venv", tmp_path], [python, "-m", "pip", "install", "-r", "test/requirements.txt"],
-                 [python, "-m", "pytest", "-q", "--collect-only", "test"], [python, "-m", "pytest", "-q", "test/make/test_awk.py"],
-                 [python, "-m", "test.lint", "complexity", "nested_conditionals", "python", "python_types"]):
-        r = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True)
+def run_in_new_venv(tree: str, directory: Path, *commands: list[str]) -> None:
+    """Runs the Python of the virtual environment with each list of arguments."""
+    output(tools_dir() / tree / "bin/python3", "-m", "venv", directory)
+    for arguments in commands:
+        r = subprocess.run([directory / "bin/python3", *arguments], cwd=ROOT, capture_output=True, text=True)
         assert r.returncode == 0, r.stdout[-3000:] + r.stderr[-3000:]
+
+
+def test_the_downloaded_python_installs_the_pinned_packages_and_loads_all_tests(tmp_path: Path) -> None:
+    run_in_new_venv("newest/python", tmp_path, ["-m", "pip", "install", "-r", "test/requirements.txt"],
+                    ["-m", "pytest", "-q", "--collect-only", "test"], ["-m", "pytest", "-q", "test/make/test_awk.py"],
+                    ["-m", "test.lint", "complexity", "nested_conditionals", "python", "python_types"])
+
+
+def test_the_oldest_python_downloads_a_package(tmp_path: Path) -> None:
+    run_in_new_venv("oldest/system", tmp_path / "venv", ["-m", "pip", "install", "-c", "test/requirements.txt", "py-rattler"],
+                    ["test/tools/conda-fetch", "libexpat=2.8.5", str(tmp_path / "unpacked")])
+    assert (tmp_path / "unpacked/lib/libexpat.so.1").exists()
 
 
 @pytest.mark.parametrize("variant", ["asan", "tsan"])
 def test_the_sanitized_tests_compile_with_the_defaults_of_ubuntu(variant: str, tmp_path: Path) -> None:
-    """Nothing is linked, because this gcc comes without the sanitizers' libraries."""
     objects = [f"{tmp_path}/obj/{variant}/{rel(p.with_suffix('.o'))}" for p in sources(".c")]
-    r = make("-s", "-k", f"-j{os.cpu_count()}", f"CC={compiler('ubuntu/gcc')} {UBUNTU_DEFAULTS}", f"VARIANT={variant}", f"BUILD={tmp_path}",
+    r = make("-s", "-k", f"-j{os.cpu_count()}", f"CC={compiler('oldest/gcc')} {UBUNTU_DEFAULTS}", f"VARIANT={variant}", f"BUILD={tmp_path}",
              "WERROR=1", "CFLAGS=-g0", *objects)
     assert r.returncode == 0 and r.stderr == "", r.stderr
 
 
-@pytest.mark.parametrize("name,expected", [("oldest/gcc", False), ("ubuntu/gcc", False), ("newest/gcc", True)])
-def test_only_a_correct_gcc_fills_uninitialized_variables_under_asan(name: str, expected: bool, tmp_path: Path) -> None:
-    """gcc 11 lacks the option, and gcc 13.3 miscompiles it."""
-    assert ("-ftrivial-auto-var-init=pattern" in asan_flags(compiler(name), tmp_path)) == expected
+@pytest.mark.parametrize("name", ["oldest/gcc", "newest/gcc"])
+def test_the_asan_build_copies_a_struct_intact(name: str, tmp_path: Path) -> None:
+    assert copies_a_struct_intact(compiler(name), tmp_path)
+
+
+@pytest.mark.parametrize("variant", ["asan", "tsan"])
+def test_the_downloaded_gcc_works_with_the_sanitizers_of_this_machine(variant: str, tmp_path: Path) -> None:
+    r = make("-s", f"-j{os.cpu_count()}", f"CC={compiler('newest/gcc')}", f"VARIANT={variant}", f"BUILD={tmp_path}", "unit", "T=check_base")
+    assert r.returncode == 0, r.stdout[-3000:] + r.stderr[-3000:]

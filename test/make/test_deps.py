@@ -11,6 +11,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 import tarfile
 import threading
 from collections.abc import Iterator
@@ -65,6 +66,13 @@ class Setup:
         assert deps.returncode == 0, output
         return output
 
+    def missing_with(self, program: Path, script: str) -> list[str]:
+        """Returns what a machine with an empty cache lacks, if the program is this script."""
+        program.write_text(f"#!/bin/sh\n{script}\n")
+        program.chmod(0o755)
+        env = self.env | {"XDG_CACHE_HOME": str(program.parent)}
+        return subprocess.run([self.checkout / "test/deps", "--check"], env=env, capture_output=True, text=True).stderr.split()
+
 
 @pytest.fixture
 def channel(tmp_path: Path) -> Iterator[str]:
@@ -81,7 +89,7 @@ def setup(tmp_path: Path, channel: str) -> Setup:
     checkout, tools = tmp_path / "checkout", tmp_path / "cache/metallb-c-lab" / tools_dir().name
     for name in ("packaging", "test/tools", "test/gitops", "test/interop/peer"):
         shutil.copytree(ROOT / name, checkout / name)
-    for name in ("test/deps", "test/requirements.txt"):
+    for name in ("test/deps", "test/requirements.txt", ".python-version"):
         shutil.copy(ROOT / name, checkout / name)
     tools.mkdir(parents=True)
     for path in (*tools_dir().parent.glob("python-*"), *tools_dir().parent.glob("lean-*")):
@@ -89,6 +97,7 @@ def setup(tmp_path: Path, channel: str) -> Setup:
     for path in tools_dir().iterdir():
         if path.stem != "kubectl":
             (tools / path.name).symlink_to(path)
+    shutil.copytree(tools_dir().parent / "bin", tools.parent / "bin")
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin/go").write_text(GO)
     (tmp_path / "bin/go").chmod(0o755)
@@ -150,6 +159,17 @@ def test_a_terminated_run_ends_the_compiler(setup: Setup, tmp_path: Path) -> Non
     deps.send_signal(signal.SIGTERM)
     deps.wait()
     wait_until(lambda: linux.start_time(pid) is None, "the compiler has ended", 10)
+
+
+@pytest.mark.parametrize("program,tree", [("gcc", "newest/gcc"), (f"python{sys.version_info.major}.{sys.version_info.minor}", "newest/python")])
+@pytest.mark.parametrize("script,is_downloaded", [("exit 127", True), ("echo 99", False)])
+def test_only_a_missing_gcc_or_python_is_downloaded(setup: Setup, tmp_path: Path, program: str, tree: str, script: str,
+                                                    is_downloaded: bool) -> None:
+    assert (tree in setup.missing_with(tmp_path / "bin" / program, script)) == is_downloaded
+
+
+def test_an_old_gcc_is_replaced(setup: Setup, tmp_path: Path) -> None:
+    assert "newest/gcc" in setup.missing_with(tmp_path / "bin/gcc", "echo 15.3.0")
 
 
 def test_every_package_has_exactly_one_checksum() -> None:

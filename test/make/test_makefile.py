@@ -64,8 +64,16 @@ def test_old_libraries_are_named_with_their_documented_minimum(tmp_path: Path) -
 
 
 def test_a_missing_compiler_is_named(tmp_path: Path) -> None:
-    r = make(f"BUILD={tmp_path}/out", PATH=path_without_toolchain(tmp_path))
+    r = make(f"BUILD={tmp_path}/out", PATH=path_without_toolchain(tmp_path), XDG_CACHE_HOME=str(tmp_path))
     assert r.returncode != 0 and r.stderr.startswith("Missing build dependencies: gcc pkg-config. "), r.stderr
+
+
+def test_a_compiler_without_c23_is_named_before_anything_is_compiled(tmp_path: Path) -> None:
+    (tmp_path / "old-gcc").write_text('#!/bin/sh\ncase "$*" in *-std=gnu23*) exit 1 ;; esac\nexec gcc "$@"\n')
+    (tmp_path / "old-gcc").chmod(0o755)
+    r = make("-j2", f"BUILD={tmp_path}/out", f"CC={tmp_path}/old-gcc")
+    assert r.returncode != 0 and r.stdout == "" and r.stderr.startswith(f"The code is C23, which {tmp_path}/old-gcc lacks. "), r.stderr
+    assert make("check-deps", f"CC={tmp_path}/old-gcc").returncode == 0, "make test must get as far as the download of gcc"
 
 
 def test_a_missing_header_is_named(tmp_path: Path) -> None:
@@ -129,16 +137,18 @@ def asan_flags(cc: str, directory: Path) -> list[str]:
     return (directory / "flags").read_text().split()
 
 
-def test_the_asan_build_copies_a_struct_intact(tmp_path: Path) -> None:
-    """gcc 12.2 zeroes a part of the copy if it fills uninitialized variables with a pattern."""
-    (tmp_path / "copy.c").write_text(COPIES_A_STRUCT)
-    options = [flag for flag in asan_flags("gcc", tmp_path) if flag.startswith(("-O", "-ftrivial"))]
-    output("gcc", *options, "-o", tmp_path / "copy", tmp_path / "copy.c")
-    assert subprocess.run([tmp_path / "copy"]).returncode == 0
+def copies_a_struct_intact(cc: str, directory: Path) -> bool:
+    """Some versions of gcc zero a part of the copy if they fill uninitialized variables with a pattern."""
+    (directory / "copy.c").write_text(COPIES_A_STRUCT)
+    options = [flag for flag in asan_flags(cc, directory) if flag.startswith(("-O", "-ftrivial"))]
+    assert "-ftrivial-auto-var-init=pattern" in options
+    output(*cc.split(), *options, "-o", directory / "copy", directory / "copy.c")
+    return subprocess.run([directory / "copy"]).returncode == 0
 
 
-def test_a_correct_compiler_fills_uninitialized_variables_under_asan(tmp_path: Path) -> None:
-    assert "-ftrivial-auto-var-init=pattern" in asan_flags(shutil.which("clang-14") or "clang", tmp_path)
+@pytest.mark.parametrize("cc", ["gcc", "clang"])
+def test_the_asan_build_fills_uninitialized_variables_and_copies_a_struct_intact(cc: str, tmp_path: Path) -> None:
+    assert copies_a_struct_intact(cc, tmp_path)
 
 
 @pytest.mark.parametrize("target,expected", [("test", ""), ("test WERROR=1", "1"), ("test-all", ""), ("lint", "1"), ("bench", "")])
@@ -263,11 +273,12 @@ def test_the_demo_sets_up_only_what_it_uses(tmp_path: Path) -> None:
     def missing(*mode: str) -> set[str]:
         r = subprocess.run([ROOT / "test/deps", *mode, "--check"], env=os.environ | {"XDG_CACHE_HOME": str(tmp_path)},
                            capture_output=True, text=True)
-        may_be_installed = {"etcd-server", "promtool|prometheus", "linters", *AWKS}
+        may_be_installed = {"etcd-server", "promtool|prometheus", "newest/gcc", "gcc", "newest/python", *AWKS}
         return set(r.stderr.removeprefix("deps: missing:").split()) - may_be_installed
 
-    assert missing("--demo") == {"kube-apiserver", "kubectl", "kube-proxy", "bird"}
-    assert missing() == missing("--demo") | {"helm", "memberlist-peer", "argodiff", "libcurl", "libpcap", "python"}
+    assert missing("--demo") == {"kube-apiserver", "kubectl", "kube-proxy", "bird", "python3"}
+    assert missing() == missing("--demo") | {"helm", "memberlist-peer", "argodiff", "libcurl", "libpcap", "python",
+                                             "clang", "clang-format", "clang-tidy"}
 
 
 def test_every_part_is_documented() -> None:

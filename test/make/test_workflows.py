@@ -18,7 +18,8 @@ WORKFLOWS = [ROOT / f".github/workflows/{name}.yml" for name in ("test", "nightl
 MAKE_CALL = re.compile(r'(?:sudo )?make (?P<target>[a-z-]+)(?: [A-Z_]+=[\w"$./]+)*(?: >>"\$GITHUB_OUTPUT")?')
 # The oldest major version of each action that does not need Node 20, which GitHub has retired.
 OLDEST_ACTIONS = {"actions/checkout": 5, "actions/cache": 5, "actions/cache/restore": 5, "actions/configure-pages": 6,
-                  "actions/upload-pages-artifact": 5, "actions/deploy-pages": 5, "docker/login-action": 4, "sigstore/cosign-installer": 3}
+                  "actions/upload-pages-artifact": 5, "actions/deploy-pages": 5, "docker/login-action": 4, "sigstore/cosign-installer": 3,
+                  "actions/setup-python": 6}
 
 
 def test_actionlint_accepts_the_workflows() -> None:

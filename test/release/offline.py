@@ -41,7 +41,7 @@ esac
 def copy_checkout(checkout: Path) -> None:
     for name in ("packaging", "charts", "manifests", "docs", "test/tools"):
         shutil.copytree(ROOT / name, checkout / name)
-    for name in ("Makefile", "VERSION", "LICENSE", ".dockerignore", "test/deps", "test/requirements.txt"):
+    for name in ("Makefile", "VERSION", "LICENSE", ".dockerignore", ".python-version", "test/deps", "test/requirements.txt"):
         shutil.copy(ROOT / name, checkout / name)
     for name in ("Dockerfile.controller", "Dockerfile.speaker"):
         text = (ROOT / name).read_text()

@@ -11,8 +11,8 @@ from test.lab.sandbox import PREFIX, ROOT, runs_dir
 
 
 def demo(*args: str) -> subprocess.CompletedProcess[str]:
-    """Uses the system's Python, as `make demo` does, so the demo cannot depend on a package of test/requirements.txt."""
-    return subprocess.run(["/usr/bin/python3", "-m", "test.lab.demo", *args], cwd=ROOT, capture_output=True, text=True,
+    """Uses the Python of `make demo`, so the demo cannot depend on a package of test/requirements.txt."""
+    return subprocess.run(["python3", "-m", "test.lab.demo", *args], cwd=ROOT, capture_output=True, text=True,
                           timeout=300, stdin=subprocess.DEVNULL)
 
 
