@@ -49,10 +49,7 @@ struct cli_table {
         size_t n; /* Number of rows. */
 };
 
-#define CLI_TABLE_INIT(output) \
-        { \
-                .out = (output) \
-        }
+#define CLI_TABLE_INIT(output) { .out = (output) }
 
 void cli_table_add_row(struct cli_table *table); /* Starts a new row. */
 void cli_table_add_cell(struct cli_table *table, enum cli_color color, const char *fmt, ...)

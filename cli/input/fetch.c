@@ -645,7 +645,7 @@ static int round_probes(struct fetch_state *f)
  * round or after an error. */
 static void advance(struct fetch_state *f)
 {
-        static int (*const rounds[])(struct fetch_state * f) = { round_preferred_namespace, round_lists,
+        static int (*const rounds[])(struct fetch_state *f) = { round_preferred_namespace, round_lists,
                 round_other_services, round_pods_and_endpoints, round_bgp_statuses, round_bgp_extras,
                 round_status_managers, round_probes };
         int r = 0;

@@ -18,7 +18,7 @@
 #define GROUP          "metallb.io/"
 #define FIELD_PATH_MAX 160
 #define KEY_MAX        320 /* Above the longest valid key: a prefix of 253 bytes, a slash and 63 bytes. */
-#define LABEL_RULE     "at most 63 letters, digits, \"-\", \"_\" and \".\", with a letter or digit at both ends"
+#define LABEL_RULE "at most 63 letters, digits, \"-\", \"_\" and \".\", with a letter or digit at both ends"
 
 /* ---- Suggestions for typos ---- */
 

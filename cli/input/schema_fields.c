@@ -2,10 +2,7 @@
 /* Implements schema_fields.h. */
 #include "cli/input/schema_fields.h"
 
-#define END \
-        { \
-                .name = NULL \
-        }
+#define END { .name = NULL }
 #define TOP_LEVEL_FIELDS(...) \
         { .name = "apiVersion" }, { .name = "kind" }, { .name = "status", .type = ANY }, \
                 { .name = "metadata", .type = OBJECT, .required = true, .children = schema_metadata }, \

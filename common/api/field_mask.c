@@ -16,23 +16,17 @@
                         .key = NULL \
                 } \
         }
-#define FIELD(name) \
-        { \
-                .key = (name) \
-        }
+#define FIELD(name) { .key = (name) }
 #define BASIC_METADATA \
         FIELD("name"), FIELD("namespace"), FIELD("uid"), FIELD("resourceVersion"), FIELD("generation"), \
                 FIELD("creationTimestamp"), FIELD("deletionTimestamp")
 
 #define ENDPOINTS_MAX 1000 /* The API server's limit for an EndpointSlice. */
 /* The API server allows 256 KiB of annotations, and JSON takes up to six bytes for one. */
-#define ANNOTATION_MAX (6 << 18)
-#define WHOLE_ANNOTATION(name) \
-        { \
-                .key = (name), .max_text = ANNOTATION_MAX \
-        }
-#define MANAGERS_MAX 64
-#define MESSAGE_MAX  32768 /* The API server's limit for a condition's message. */
+#define ANNOTATION_MAX         (6 << 18)
+#define WHOLE_ANNOTATION(name) { .key = (name), .max_text = ANNOTATION_MAX }
+#define MANAGERS_MAX           64
+#define MESSAGE_MAX            32768 /* The API server's limit for a condition's message. */
 
 static const struct json_mask all_members[] = { FIELD("*"), FIELD(NULL) };
 

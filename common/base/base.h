@@ -19,7 +19,7 @@
 #define MAX(a, b) ((a) > (b) ? (a) : (b))
 #endif
 
-#define container_of(p, T, m) ((T *)(void *)((char *)(p)-offsetof(T, m)))
+#define container_of(p, T, m) ((T *)(void *)((char *)(p) - offsetof(T, m)))
 
 /* Returns the pointer @p and sets @p to NULL. This transfers ownership: the CLEANUP handler of @p then does
  * nothing. */

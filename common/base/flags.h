@@ -39,26 +39,16 @@ struct flag_def {
 
 /* Yields the offset of member @m in @T. Fails to compile unless the member has type @type. */
 #define FLAG_OFFSET_(T, m, type) \
-        (offsetof(T, m) + 0 * sizeof(char[_Generic(((T *)0)->m, type : 1, default : -1)]))
+        (offsetof(T, m) + 0 * sizeof(char[_Generic(((T *)0)->m, type: 1, default: -1)]))
 
 #define FLAG_STRING(name, T, m, initial, env, help) \
-        { \
-                (name), FLAG_TYPE_STRING, false, FLAG_OFFSET_(T, m, const char *), (initial), (env), 0, 0, \
-                        (help) \
-        }
+        { (name), FLAG_TYPE_STRING, false, FLAG_OFFSET_(T, m, const char *), (initial), (env), 0, 0, (help) }
 #define FLAG_BOOL(name, T, m, initial, env, help) \
-        { \
-                (name), FLAG_TYPE_BOOL, false, FLAG_OFFSET_(T, m, bool), (initial), (env), 0, 0, (help) \
-        }
+        { (name), FLAG_TYPE_BOOL, false, FLAG_OFFSET_(T, m, bool), (initial), (env), 0, 0, (help) }
 #define FLAG_INT(name, T, m, initial, env, min, max, help) \
-        { \
-                (name), FLAG_TYPE_INT, false, FLAG_OFFSET_(T, m, int), (initial), (env), (min), (max), \
-                        (help) \
-        }
+        { (name), FLAG_TYPE_INT, false, FLAG_OFFSET_(T, m, int), (initial), (env), (min), (max), (help) }
 #define FLAG_IGNORED(name, is_bool) \
-        { \
-                (name), (is_bool) ? FLAG_TYPE_BOOL : FLAG_TYPE_STRING, true, 0, NULL, NULL, 0, 0, NULL \
-        }
+        { (name), (is_bool) ? FLAG_TYPE_BOOL : FLAG_TYPE_STRING, true, 0, NULL, NULL, 0, 0, NULL }
 
 #define FLAGS_MAX 64 /* Maximum number of flags in one table. */
 

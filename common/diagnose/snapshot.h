@@ -90,10 +90,7 @@ struct snapshot {
         size_t n_other_kinds; /* Number of objects that were skipped because their kind is not used. */
 };
 
-#define SNAPSHOT_INIT \
-        { \
-                .lb_class = "" \
-        }
+#define SNAPSHOT_INIT { .lb_class = "" }
 
 /* Frees all lists and resets the counters, but keeps the namespace, flags and time. Idempotent. */
 void snapshot_fini(struct snapshot *s);

@@ -37,7 +37,7 @@ bool fitness_is_pod_device(const char *name)
                 "kube-bridge", /* kube-router */
                 "antrea-gw", /* Antrea */
                 "ovn-k8s-mp", "ovn0", /* OVN-Kubernetes and Kube-OVN */
-                "genev_sys_", "vxlan_sys_", "ovs-system", /* Open vSwitch, for Antrea and OVN */
+                "genev_sys_", "vxlan_sys_", "ovs-system" /* Open vSwitch, for Antrea and OVN */
         };
 
         for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)

@@ -51,7 +51,8 @@ struct announced_entry { /* Keep it small: there may be tens of thousands. */
         bool has_address : 1, has_multiple_ips : 1;
         bool is_unannounced : 1; /* The Service has an address, but neither layer 2 nor BGP announces it. */
         bool is_partial : 1; /* Layer 2 announces one IP, and no protocol announces the other. */
-        bool is_stale : 1; /* The Service has never been diagnosed, or has changed since its last diagnosis. */
+        /* The Service has never been diagnosed, or has changed since its last diagnosis. */
+        bool is_stale : 1;
         bool is_transient : 1, may_recover : 1; /* From the last diagnosis; see struct announced_result. */
         /* announced_check_network() found a problem on the LAN when the condition was last computed. */
         bool has_lan_mismatch : 1;

@@ -10,7 +10,7 @@
 #define LARGE_WRITES_MAX    2
 #define LARGE_WRITE_WAIT_MS 250
 #define RECORD_INTERVAL_MS  20
-#define FIND_CLIENT         "Find the client with kubectl get service --show-managed-fields -o yaml, and stop it"
+#define FIND_CLIENT "Find the client with kubectl get service --show-managed-fields -o yaml, and stop it"
 
 /* Returns the message about @conflict, allocated in @a. */
 static const char *describe_conflict(struct arena *a, const struct reconciler_item *item,

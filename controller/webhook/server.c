@@ -29,7 +29,7 @@
 #include "controller/webhook/convert.h"
 
 #define CONNECTIONS_MAX 64
-#define BODIES_MAX      ((size_t)6 << 20) /* Total size of all requests being read and responses being sent. */
+#define BODIES_MAX ((size_t)6 << 20) /* Total size of all requests being read and responses being sent. */
 /* Maximum number of waiting requests. Further requests are validated against the cached data only. */
 #define WAITING_MAX 16
 /* A larger request never waits, because it would tie up too much memory. */

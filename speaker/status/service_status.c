@@ -46,7 +46,7 @@
 /* Minimum time between two sweeps of all Services while new Services keep arriving, because such a list is
  * expensive. */
 #define FULL_SWEEP_INTERVAL_MS 30000
-#define EXPECT_DELETED         1 /* Value of service_status_entry.expected while waiting to observe a deletion. */
+#define EXPECT_DELETED 1 /* Value of service_status_entry.expected while waiting to observe a deletion. */
 
 struct service_status_entry { /* The state of one Service. Keep it small: there may be thousands. */
         struct tree_node node; /* Ordered by namespace and name. */

@@ -124,7 +124,7 @@ struct sim_failover_member { /* One speaker process. */
                 unsigned rounds;
                 bool unannounced; /* The node has accepted a handover that counts as reported, and has announced nothing yet. */
                 enum failover_state traced; /* The state that was last printed. */
-        } * vips; /* One for each VIP of the cluster. */
+        } *vips; /* One for each VIP of the cluster. */
         uint64_t announce_ms; /* The earliest `due_ms`. */
         uint64_t witness_query_ms; /* Earliest time of the next ARP request to a witness. */
         unsigned neighbor; /* The last node that was asked to be a witness. */
@@ -181,9 +181,7 @@ struct sim_failover {
 };
 
 #define SIM_FAILOVER_DEFAULTS \
-        { \
-                .failover_ms = FAILOVER_TIME_MS, .restart_grace_ms = 60000, .failback_ms = 30000 \
-        }
+        { .failover_ms = FAILOVER_TIME_MS, .restart_grace_ms = 60000, .failback_ms = 30000 }
 
 /* ---- failover.c ---- */
 

@@ -151,7 +151,8 @@ uint32_t host_addresses_router_id(const struct host_addresses *a, const struct r
 {
         const struct ip of_interface = host_addresses_next_hop(a, q->ifindex, IP_V4);
         const uint32_t choices[] = {
-                q->like_frr ? frr_router_id(a, q->vrf_ifindex) : 0, router_id_of(&q->local),
+                q->like_frr ? frr_router_id(a, q->vrf_ifindex) : 0,
+                router_id_of(&q->local),
                 router_id_of(&of_interface),
                 bswap_32(
                         crc32_of(q->node_name, strlen(q->node_name))), /* MetalLB sends the low byte first. */

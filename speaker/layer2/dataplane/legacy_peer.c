@@ -51,7 +51,7 @@ uint64_t legacy_peer_learn_macs(const struct swim *s, struct failover *failover)
                         v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
         if (all.n > 0 && neigh_read(on_neighbour, &all) == 0)
                 for (size_t i = 0; i < all.n; i++) {
-                        failover_add_peer_macs(failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n);
+                        failover_add_peer_macs(failover, v[i].name, (const uint8_t (*)[6])v[i].macs, v[i].n);
                         again = v[i].n == 0 ? NEIGH_SOON_MS : again;
                 }
         return all.n == 0 ? 0 : again;

@@ -15,8 +15,8 @@
 #include "speaker/layer2/memberlist/transport_internal.h"
 
 #define DATAGRAM_MAX 65536
-#define BATCH        8 /* Datagrams per recvmmsg(2) call. Buffer pages that are never touched use no memory. */
-#define RCVBUF       (2 << 20)
+#define BATCH  8 /* Datagrams per recvmmsg(2) call. Buffer pages that are never touched use no memory. */
+#define RCVBUF (2 << 20)
 
 struct udp_receive_ctx {
         struct memberlist *ml;

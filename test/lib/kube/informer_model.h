@@ -150,7 +150,7 @@ static inline UNUSED void flush_watches(struct model *m)
 
 static inline UNUSED void change_object(struct model *m, int name, bool delete)
 {
-        if (delete &&m->current_rv[name] == 0)
+        if (delete && m->current_rv[name] == 0)
                 return;
         ck_assert_uint_lt(m->n_log, LOG);
         m->rv++;

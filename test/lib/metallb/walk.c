@@ -14,8 +14,8 @@
 #define N_SERVICES 4
 
 #define MATCH(field, key, value) "'" field "Selectors':[{'matchLabels':{'" key "':'" value "'}}],"
-#define BAD_SELECTOR(field)      "'" field "Selectors':[{'matchExpressions':[{'key':'zone','operator':'In'}]}],"
-#define PICK(w, ...)             pick(w, (const char *const[]){ __VA_ARGS__, NULL })
+#define BAD_SELECTOR(field) "'" field "Selectors':[{'matchExpressions':[{'key':'zone','operator':'In'}]}],"
+#define PICK(w, ...)        pick(w, (const char *const[]){ __VA_ARGS__, NULL })
 
 struct draft { /* The members of an object's parts, each followed by a comma. */
         struct buf metadata, spec, rest;
@@ -177,7 +177,7 @@ static void put(struct walk *w, enum reference_kind kind, unsigned i, const char
         w->on_change(reference_store_put(&w->store, kind, object), is_mistake);
 }
 
-static void delete (struct walk *w, enum reference_kind kind, const char *name)
+static void delete(struct walk *w, enum reference_kind kind, const char *name)
 {
         w->on_change(reference_store_delete(&w->store, kind, name), false);
 }
@@ -205,10 +205,10 @@ static void rename_object(struct walk *w, enum reference_kind kind, unsigned i, 
         const bool deletes_first = kind != REFERENCE_POOLS && draw(w, 2) == 0;
 
         if (deletes_first)
-                delete (w, kind, names.current);
+                delete(w, kind, names.current);
         put(w, kind, i, names.other, is_mistake);
         if (!deletes_first)
-                delete (w, kind, names.current);
+                delete(w, kind, names.current);
 }
 
 void walk_populate(struct walk *w)
@@ -242,7 +242,7 @@ void walk_step(struct walk *w)
         const bool adds_twin = exists && action == 2 && kind == REFERENCE_PEERS;
 
         if (deletes)
-                delete (w, kind, names.current);
+                delete(w, kind, names.current);
         else if (renames)
                 rename_object(w, kind, i, is_mistake);
         else

@@ -48,9 +48,9 @@
         "FAIL      IP conflicts        192.168.1.240 of Service shop/web: another host (MAC 02:00:00:00:00:99)"
 #define MARKING_CONTROLLER(value) COMPONENT_POD("c2", "controller", "n2", "True", "--mark-dead-pods" value)
 #define WATCHES(node)             "\"watched\":[{\"n\":\"" node "\"}],"
-#define DEAD_NODES_OFF_ROW        "note      dead nodes          their Pods get new connections for about 50 s. Set"
-#define NOT_COMPARABLE_ROW        "note      forwarding          no Service can show that a node does not forward."
-#define FORWARDING_OK_ROW         "ok        forwarding          no speaker reports a failed forwarding check\n"
+#define DEAD_NODES_OFF_ROW "note      dead nodes          their Pods get new connections for about 50 s. Set"
+#define NOT_COMPARABLE_ROW "note      forwarding          no Service can show that a node does not forward."
+#define FORWARDING_OK_ROW  "ok        forwarding          no speaker reports a failed forwarding check\n"
 
 #define METALLB_POD \
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: old, namespace: metallb-system, labels: {component: speaker}}\n" \
@@ -245,7 +245,7 @@ static const struct {
         "labels: {kubernetes.io/service-name: w}}\nendpoints: [{nodeName: n1}]\n" \
         "---\napiVersion: admissionregistration.k8s.io/v1\nkind: ValidatingWebhookConfiguration\nmetadata: {name: hook}\n" \
         "webhooks: [{clientConfig: {service: {namespace: metallb-system, name: w}, caBundle: '" ca "'}}]\n"
-#define DENIED                      "admission webhook \"ipaddresspoolvalidationwebhook.metallb.io\" denied the request: no range"
+#define DENIED "admission webhook \"ipaddresspoolvalidationwebhook.metallb.io\" denied the request: no range"
 #define FAILED_CALL(webhook, cause) "failed calling webhook \"" webhook "\": failed to call webhook: " cause
 #define OWN_WEBHOOK                 "ipaddresspoolvalidationwebhook.metallb.io"
 #define OPEN_THE_PORT               ". Let the API server reach the controller's port 9443\n"

@@ -42,10 +42,10 @@
         ": that node announces the shared IP for Service blog/web, but has no ready endpoint of this Service, whose " \
         "externalTrafficPolicy is Local. Run the Pods of both on the same nodes, or give each Service its own IP"
 
-#define SINGLE(ports)                        ENDPOINTSLICE("") WEB("shop", "Cluster", "10.96.0.5", ports, "{ip: 192.168.1.240}")
+#define SINGLE(ports) ENDPOINTSLICE("") WEB("shop", "Cluster", "10.96.0.5", ports, "{ip: 192.168.1.240}")
 #define WITH_PORTS(family, endpoints, ports) SLICE("shop", family, endpoints) "ports: [" ports "]\n"
-#define TWO_PORTS                            "80, name: a, targetPort: a}, {port: 443, name: b, targetPort: tls"
-#define NO_PORT(port, cause)                 "traffic for 192.168.1.240 reaches no Pod on port " port "/TCP: " cause
+#define TWO_PORTS            "80, name: a, targetPort: a}, {port: 443, name: b, targetPort: tls"
+#define NO_PORT(port, cause) "traffic for 192.168.1.240 reaches no Pod on port " port "/TCP: " cause
 #define BAD_TARGET \
         "no ready Pod has a container port with the name in targetPort. Correct targetPort, or give a port of the Pods that name"
 #define BAD_NAME \

@@ -79,7 +79,8 @@ static const struct {
         size_t padding;
         int want;
 } object_sizes[] = {
-        { "Node", SNAPSHOT_OBJECT_MAX - 100, 0 }, { "Node", SNAPSHOT_OBJECT_MAX, ERR_TOO_BIG },
+        { "Node", SNAPSHOT_OBJECT_MAX - 100, 0 },
+        { "Node", SNAPSHOT_OBJECT_MAX, ERR_TOO_BIG },
         { "Secret", SNAPSHOT_OBJECT_MAX, 0 }, /* It is not decoded. */
 };
 

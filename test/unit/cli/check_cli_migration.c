@@ -194,7 +194,8 @@ static const struct {
         const char *text;
 } permissions[] = {
         { RUNS(V16, ""), true, false, CHECK_WARN, "have lost their permissions" },
-        { RUNS(V16, ""), true, true, CHECK_OK, "" }, { RUNS(V16, ""), false, false, CHECK_OK, "" },
+        { RUNS(V16, ""), true, true, CHECK_OK, "" },
+        { RUNS(V16, ""), false, false, CHECK_OK, "" },
         { RUNS(OWN, ""), true, true, CHECK_NOTE, "its permissions can be removed" },
         { RUNS(OWN, ""), true, true, CHECK_NOTE, "`flux reconcile helmrelease NAME -n NAMESPACE --force`" },
         { RUNS(OWN, ""), true, true, CHECK_NOTE, "remove it and any key that is then empty" },

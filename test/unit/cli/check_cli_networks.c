@@ -16,7 +16,7 @@
         REPORT_WITH(n, \
                 "\"ring\":{\"joined\":true," keys "\"alive\":1,\"dead\":1,\"members\":[{\"n\":\"n" n \
                 "\",\"s\":\"alive\"},{\"n\":\"n" other "\",\"s\":\"dead\"}]},")
-#define NEW_ADDRESS    ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "\"unbound\":\"192.168.1.2\",")
+#define NEW_ADDRESS ALL_PODS("True", "") ALONE("1", "2", "") ALONE("2", "1", "\"unbound\":\"192.168.1.2\",")
 #define ADDRESS_ADVICE "Node n2 no longer has its speaker's bind address 192.168.1.2. Delete that speaker Pod"
 #define N2_HAS(ip)     NODE(META("n2") "status: {addresses: [{type: InternalIP, address: " ip "}]}\n")
 #define EXCLUDED_N2_HAS(ip) \

@@ -2,19 +2,16 @@
 /* Tests how `kubectl metallb plan` applies Namespaces, and how it names the Services and Nodes that it ignores. */
 #include "test/unit/cli/output.h"
 
-#define LAN(allocation) POOL_FOR("lan", "192.168.1.240/31", allocation)
-#define OPEN            POOL("open", "addresses: [192.168.1.250/31]")
-#define SHOP            NAMESPACE("shop", "team: a")
-#define NAMESPACES      NAMESPACE("other", "team: a") SHOP NAMESPACE("z", "team: z")
-#define CLUSTER         NAMESPACES LAN(SELECTING("team: a")) OPEN
-#define RELABELED       NAMESPACE("shop", "team: b")
-#define RENUMBERED      "shop/web   renumbered   192.168.1.240 (lan) -> 192.168.1.250 (open)\n"
-#define NO_CHANGE       "no Service would change\n"
-#define NAME_LABEL      "kubernetes.io/metadata.name: shop"
-#define PLAN(current, files, ...) \
-        { \
-                OUTPUT_PLAN, current, .argument = files, __VA_ARGS__ \
-        }
+#define LAN(allocation)           POOL_FOR("lan", "192.168.1.240/31", allocation)
+#define OPEN                      POOL("open", "addresses: [192.168.1.250/31]")
+#define SHOP                      NAMESPACE("shop", "team: a")
+#define NAMESPACES                NAMESPACE("other", "team: a") SHOP NAMESPACE("z", "team: z")
+#define CLUSTER                   NAMESPACES LAN(SELECTING("team: a")) OPEN
+#define RELABELED                 NAMESPACE("shop", "team: b")
+#define RENUMBERED                "shop/web   renumbered   192.168.1.240 (lan) -> 192.168.1.250 (open)\n"
+#define NO_CHANGE                 "no Service would change\n"
+#define NAME_LABEL                "kubernetes.io/metadata.name: shop"
+#define PLAN(current, files, ...) { OUTPUT_PLAN, current, .argument = files, __VA_ARGS__ }
 
 static void deny_namespaces(struct snapshot *s)
 {

@@ -6,15 +6,9 @@
 #define TEAM(allocation) POOL_FOR("team", "192.168.1.250/32", allocation)
 #define ON_REQUEST(allocation) \
         POOL("team", "addresses: [192.168.1.250/32], autoAssign: false, serviceAllocation: {" allocation "}")
-#define BY_APP "serviceSelectors: [{matchLabels: {app: x}}]"
-#define WIDE(objects, ...) \
-        { \
-                OUTPUT_POOLS, objects, .format = CLI_FORMAT_WIDE, __VA_ARGS__ \
-        }
-#define FOR_SHOP(objects, ...) \
-        { \
-                OUTPUT_POOLS, objects, .argument = "shop", __VA_ARGS__ \
-        }
+#define BY_APP                 "serviceSelectors: [{matchLabels: {app: x}}]"
+#define WIDE(objects, ...)     { OUTPUT_POOLS, objects, .format = CLI_FORMAT_WIDE, __VA_ARGS__ }
+#define FOR_SHOP(objects, ...) { OUTPUT_POOLS, objects, .argument = "shop", __VA_ARGS__ }
 /* The end of the row of the pool "team", which has no Services. */
 #define ROW(cells) " 0          ad              " cells "\n"
 

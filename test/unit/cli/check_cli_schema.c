@@ -18,10 +18,10 @@
         "spec: {" spec "}\n"
 #define METADATA(more) \
         "apiVersion: metallb.io/v1beta1\nkind: L2Advertisement\nmetadata: {name: a, " more "}\n"
-#define TOO_FAR          ": it is indented too far. Put spec at the level of metadata, and its fields below spec"
-#define LABEL_RULE       "at most 63 letters, digits, \"-\", \"_\" and \".\", with a letter or digit at both ends"
-#define INVALID_KEY      ": after an optional DNS prefix, the key must have " LABEL_RULE
-#define OWNER            "apiVersion: v1, kind: K, name: b"
+#define TOO_FAR     ": it is indented too far. Put spec at the level of metadata, and its fields below spec"
+#define LABEL_RULE  "at most 63 letters, digits, \"-\", \"_\" and \".\", with a letter or digit at both ends"
+#define INVALID_KEY ": after an optional DNS prefix, the key must have " LABEL_RULE
+#define OWNER       "apiVersion: v1, kind: K, name: b"
 #define PEER_OF(version) "apiVersion: " version "\nkind: BGPPeer\nmetadata: {name: a}\nspec: {asNumber: 1}\n"
 #define NEEDS_V1BETA2    "its apiVersion must be metallb.io/v1beta2"
 #define NAMESPACE(more)  "apiVersion: v1\nkind: Namespace\nmetadata: {name: a, " more "}\n"

@@ -16,8 +16,8 @@
 #define WAITING(n)        STATES(n, "\"spread\":\"waiting\",")
 #define ALL_ON            ON("1") ON("2")
 #define NEW(n, keys)      STATES(n, "\"spread\":\"on\",\"speakernodes\":true," keys)
-#define ALONE(n)          REPORT_WITH(n, "\"spread\":\"on\",\"speakernodes\":true,\"ring\":{\"joined\":true},")
-#define ALL_NEW           NEW("1", "") NEW("2", "")
+#define ALONE(n) REPORT_WITH(n, "\"spread\":\"on\",\"speakernodes\":true,\"ring\":{\"joined\":true},")
+#define ALL_NEW  NEW("1", "") NEW("2", "")
 /* A third Node, which the hash prefers for the IP of db. */
 #define THIRD NODE(META("n3"))
 #define SEES_N3(state) \

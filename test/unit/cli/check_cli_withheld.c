@@ -27,14 +27,11 @@
                       "Z'\n"
 #define REFUSED(second) EVENT("e", "StatusRefused", "a policy denies it", second)
 #define RELEASED        "192.168.1.241 was released recently and is in its cool-down (--reuse-delay)"
-#define WAIT            ". Wait for the cool-down to end, or shorten it with the Helm value controller.reuseDelay\n"
-#define ONE_COOLS       "1 released IP is in its cool-down (--reuse-delay=5m)"
-#define WANTS_241       ", loadBalancerIP: 192.168.1.241"
-#define DUAL            ", clusterIPs: [10.96.0.5, 'fd00::5'], ipFamilyPolicy: PreferDualStack"
-#define WHY(name, objects, ...) \
-        { \
-                OUTPUT_WHY, objects, .argument = name, __VA_ARGS__ \
-        }
+#define WAIT      ". Wait for the cool-down to end, or shorten it with the Helm value controller.reuseDelay\n"
+#define ONE_COOLS "1 released IP is in its cool-down (--reuse-delay=5m)"
+#define WANTS_241 ", loadBalancerIP: 192.168.1.241"
+#define DUAL      ", clusterIPs: [10.96.0.5, 'fd00::5'], ipFamilyPolicy: PreferDualStack"
+#define WHY(name, objects, ...) { OUTPUT_WHY, objects, .argument = name, __VA_ARGS__ }
 
 static void fetch_one_service(struct snapshot *s)
 {

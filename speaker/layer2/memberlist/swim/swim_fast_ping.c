@@ -23,7 +23,7 @@
 #define HEAL_GLOBAL_INTERVAL_MS     100 /* minimum time between push/pulls with any dead targets */
 #define IN_FLIGHT_MAX               4096
 #define RTT_SHIFT                   3
-#define RTT_DECREASE_DIVISOR        8 /* A shorter round-trip sample moves the estimate by 1/8 of the difference. */
+#define RTT_DECREASE_DIVISOR 8 /* A shorter round-trip sample moves the estimate by 1/8 of the difference. */
 /* A longer sample moves the estimate by only 1/64, because a stall is more common than a lasting rise in
  * latency. */
 #define RTT_INCREASE_DIVISOR 64

@@ -13,7 +13,7 @@
 #define DEAD_INTERVAL_MIN_MS 200 /* minimum time between two pings to a dead target */
 #define QUICK_RETRIES        3 /* After a miss, pings use QUICK_RETRY_MS until this many were missed. */
 /* The interval of those quick retries, as a fraction of the ack timeout. */
-#define QUICK_RETRY_MS(ms) ((ms)*3 / 4)
+#define QUICK_RETRY_MS(ms) ((ms) * 3 / 4)
 
 bool swim_target_is_dead(const struct swim_fast_ping_target *target)
 {

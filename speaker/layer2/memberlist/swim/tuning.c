@@ -104,10 +104,7 @@ static const struct tuning_key {
         size_t offset; /* Offset in struct tuning. SIZE_MAX: the value is validated but not used. */
         uint32_t min, max;
 } keys[] = {
-#define K(name, kind, member, ...) \
-        { \
-                name, kind, offsetof(struct tuning, member), __VA_ARGS__ \
-        }
+#define K(name, kind, member, ...) { name, kind, offsetof(struct tuning, member), __VA_ARGS__ }
         K("TCPTimeout", VALUE_DURATION, tcp_timeout, 1, DAY_MS),
         K("IndirectChecks", VALUE_COUNT, indirect_checks, 0, 100),
         K("RetransmitMult", VALUE_COUNT, retransmit_mult, 1, 100),

@@ -8,10 +8,7 @@
 #include "speaker/layer2/memberlist/wire/msgpack.h"
 
 /* Field tables for decoding. All of these message types decode into struct memberlist_msg. */
-#define F(field, kind, member) \
-        { \
-                field, kind, offsetof(struct memberlist_msg, member) \
-        }
+#define F(field, kind, member) { field, kind, offsetof(struct memberlist_msg, member) }
 static const struct memberlist_field ping_fields[] = {
         F("SeqNo", MEMBERLIST_FIELD_U32, seq),
         F("Node", MEMBERLIST_FIELD_BYTES, node),

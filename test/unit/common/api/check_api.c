@@ -432,10 +432,16 @@ static const struct {
         const char *conditions;
         bool usable;
 } usability[] = {
-        { "{}", true }, { "null", true }, { "5", true }, { "{\"ready\":true}", true },
-        { "{\"ready\":true,\"serving\":false}", true }, { "{\"ready\":null,\"serving\":false}", true },
-        { "{\"serving\":false}", true }, { "{\"ready\":false}", false },
-        { "{\"ready\":false,\"serving\":null}", false }, { "{\"ready\":false,\"serving\":false}", false },
+        { "{}", true },
+        { "null", true },
+        { "5", true },
+        { "{\"ready\":true}", true },
+        { "{\"ready\":true,\"serving\":false}", true },
+        { "{\"ready\":null,\"serving\":false}", true },
+        { "{\"serving\":false}", true },
+        { "{\"ready\":false}", false },
+        { "{\"ready\":false,\"serving\":null}", false },
+        { "{\"ready\":false,\"serving\":false}", false },
         { "{\"ready\":false,\"serving\":true}", false },
         { "{\"ready\":false,\"serving\":true,\"terminating\":false}", false },
         { "{\"ready\":false,\"terminating\":true}", true },

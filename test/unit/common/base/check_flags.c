@@ -87,7 +87,7 @@ static const struct {
 
 static int parse(struct flags_result *result, struct options *o, const char *const args[8], struct err *e)
 {
-        char *argv[10] = { (char *)(uintptr_t) "prog" };
+        char *argv[10] = { (char *)(uintptr_t)"prog" };
         int argc = 1;
 
         for (; argc < 9 && args[argc - 1]; argc++)

@@ -64,8 +64,8 @@ static void fixture_fini(struct fixture *s)
 #define NONE             "'ipAddressPoolSelectors':[{'matchLabels':{'tier':'none'}}]"
 #define RACK1            "'nodeSelectors':[{'matchLabels':{'rack':'1'}}]"
 #define NO_MATCHING_NODE "'nodeSelectors':[{'matchLabels':{'rack':'9'}}]"
-#define BAD_SELECTOR     "'nodeSelectors':[{'matchExpressions':[{'key':'a','operator':'Near','values':['b']}]}"
-#define INVALID          "'interfaces':5"
+#define BAD_SELECTOR "'nodeSelectors':[{'matchExpressions':[{'key':'a','operator':'Near','values':['b']}]}"
+#define INVALID      "'interfaces':5"
 
 enum { NO_POOLS = 1, NO_NODES = 2, NODES_UNKNOWN = 4 };
 
@@ -225,7 +225,7 @@ TEST(unmatched_selectors_are_not_errors, .rows = ARRAY_LEN(unmatched_cases))
 {
         const char *names[] = { unmatched_cases[_i].namespaces[0], unmatched_cases[_i].namespaces[1] };
         const struct diagnose_l2adv_unmatched unmatched = { .namespaces = { names,
-                                                                    (size_t) !!names[0] + !!names[1] },
+                                                                    (size_t)!!names[0] + !!names[1] },
                 .ns_selectors = unmatched_cases[_i].ns_selectors,
                 .service_selectors = unmatched_cases[_i].service_selectors };
         struct diagnose_l2adv_result v = unmatched_cases[_i].before;

@@ -8,34 +8,13 @@
 #define N_MAX    5
 #define NO_OWNER SIZE_MAX
 
-#define NODE(f) \
-        { \
-                .fitness = FITNESS_##f, .member = true, .reachable = true \
-        }
-#define HELD(f) \
-        { \
-                .fitness = FITNESS_##f, .held = true, .member = true, .reachable = true \
-        }
-#define SILENT \
-        { \
-                .member = true \
-        } /* Memberlist has not yet noticed that the speaker is gone. */
-#define NON_MEMBER \
-        { \
-                .reachable = true \
-        }
-#define LEGACY \
-        { \
-                .member = true, .reachable = true, .legacy = true \
-        }
-#define SILENT_LEGACY \
-        { \
-                .member = true, .legacy = true \
-        }
-#define NON_MEMBER_LEGACY \
-        { \
-                .reachable = true, .legacy = true \
-        }
+#define NODE(f)           { .fitness = FITNESS_##f, .member = true, .reachable = true }
+#define HELD(f)           { .fitness = FITNESS_##f, .held = true, .member = true, .reachable = true }
+#define SILENT            { .member = true } /* Memberlist has not yet noticed that the speaker is gone. */
+#define NON_MEMBER        { .reachable = true }
+#define LEGACY            { .member = true, .reachable = true, .legacy = true }
+#define SILENT_LEGACY     { .member = true, .legacy = true }
+#define NON_MEMBER_LEGACY { .reachable = true, .legacy = true }
 
 static const struct {
         const char *name;

@@ -68,7 +68,7 @@ TEST(fills_a_slash_16_pool)
 {
         enum { N = 65536 };
         struct ipam_fixture *w = calloc(1, sizeof(*w));
-        char(*keys)[32] = calloc(N, sizeof(*keys));
+        char (*keys)[32] = calloc(N, sizeof(*keys));
         struct ipam_pool_info info;
         struct request q;
         double start;
@@ -287,7 +287,7 @@ TEST(release_checks_few_of_many_distinct_queues)
         ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0-10.0.19.255"));
         for (size_t i = 0; i < 3 * GROUP_SIZE; i++)
                 MUST(allocate_by_group(w->m, i) ==
-                        (i < GROUP_SIZE                      ? 0
+                        (i < GROUP_SIZE ? 0
                                         : i < 2 * GROUP_SIZE ? ERR_CONFLICT
                                                              : ERR_FULL));
         for (size_t i = 0; i < FREED; i++) {

@@ -23,10 +23,24 @@
 static const struct {
         const char *text, *want; /* A `want` of NULL means that ERR_MALFORMED is expected. */
 } base64[] = {
-        { "", "" }, { "Zg==", "f" }, { "Zm8=", "fo" }, { "Zm9v", "foo" }, { "Zm9vYg==", "foob" },
-        { "Zm9vYmE=", "fooba" }, { "Zm9vYmFy", "foobar" }, { " Zm9v\r\n\tYmFy\n", "foobar" },
-        { "+/+/", "\xfb\xff\xbf" }, { "Zg", NULL }, { "Zg=", NULL }, { "Zg===", NULL }, { "Z===", NULL },
-        { "====", NULL }, { "Zg==Zg==", NULL }, { "Z=g=", NULL }, { "Zm9*", NULL }, { "-_-_", NULL },
+        { "", "" },
+        { "Zg==", "f" },
+        { "Zm8=", "fo" },
+        { "Zm9v", "foo" },
+        { "Zm9vYg==", "foob" },
+        { "Zm9vYmE=", "fooba" },
+        { "Zm9vYmFy", "foobar" },
+        { " Zm9v\r\n\tYmFy\n", "foobar" },
+        { "+/+/", "\xfb\xff\xbf" },
+        { "Zg", NULL },
+        { "Zg=", NULL },
+        { "Zg===", NULL },
+        { "Z===", NULL },
+        { "====", NULL },
+        { "Zg==Zg==", NULL },
+        { "Z=g=", NULL },
+        { "Zm9*", NULL },
+        { "-_-_", NULL },
         { "Zm8AYmFy", NULL }, /* Decodes to a string with an embedded NUL. */
 };
 
@@ -314,9 +328,12 @@ static const struct {
         const char *home_config, *env_file, *context, *pod_ns; /* Each may be NULL. */
         const char *server, *ns; /* `server` is NULL if loading must fail. */
 } in_pod[] = {
-        { NULL, NULL, NULL, NULL, POD_SERVER, "tools" }, { NULL, NULL, NULL, "env", POD_SERVER, "env" },
-        { NULL, NULL, "a", NULL, NULL, NULL }, { CLUSTERS, NULL, NULL, NULL, POD_SERVER, "tools" },
-        { OK, NULL, NULL, "env", "https://10.0.0.1:6443", "shop" }, { OK, NULL, "b", NULL, NULL, NULL },
+        { NULL, NULL, NULL, NULL, POD_SERVER, "tools" },
+        { NULL, NULL, NULL, "env", POD_SERVER, "env" },
+        { NULL, NULL, "a", NULL, NULL, NULL },
+        { CLUSTERS, NULL, NULL, NULL, POD_SERVER, "tools" },
+        { OK, NULL, NULL, "env", "https://10.0.0.1:6443", "shop" },
+        { OK, NULL, "b", NULL, NULL, NULL },
         { OK, "missing", NULL, NULL, POD_SERVER, "tools" },
         { NO_NAMESPACE, NULL, NULL, NULL, "https://h", "tools" },
         { NO_NAMESPACE, NULL, "a", "env", "https://h", "env" },

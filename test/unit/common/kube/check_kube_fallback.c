@@ -67,9 +67,13 @@ static const struct {
         const char *outcomes;
 } fallback_cases[] = {
         /* A proxy that the user configured is never bypassed. */
-        { true, "", "1", "+++" }, { false, "", "1", "--" }, { true, "", "", "--" },
+        { true, "", "1", "+++" },
+        { false, "", "1", "--" },
+        { true, "", "", "--" },
         /* The last server removed itself from the Service when it stopped, so the previous list is kept. */
-        { true, "1", "", "++" }, { true, "1", "2", "---" }, { true, "", "231", "--++" },
+        { true, "1", "", "++" },
+        { true, "1", "2", "---" },
+        { true, "", "231", "--++" },
         { true, "", "222222221", "----------" }, /* Addresses beyond KUBE_FALLBACK_MAX are dropped. */
 };
 

@@ -239,7 +239,9 @@ static const struct {
         size_t n, n_dead, listed;
         bool truncated;
 } size_cases[] = {
-        { 64, 3, 64, false }, { 65, 3, 3, false }, { 1000, 2, 2, false },
+        { 64, 3, 64, false },
+        { 65, 3, 3, false },
+        { 1000, 2, 2, false },
         { 1000, 1000, 0, true }, /* As many members as fit are listed. */
 };
 

@@ -63,7 +63,7 @@ static unsigned writes(const struct controller_fixture *s)
 
 #define EXPECT_AFTER(s, seconds, reason) \
         do { \
-                fake_run_for(&(s)->loop, (seconds)*1000); \
+                fake_run_for(&(s)->loop, (seconds) * 1000); \
                 ck_assert_msg(strcmp(announced(s, "reason"), reason) == 0, "%s: %s", announced(s, "reason"), \
                         announced(s, "message")); \
         } while (0)

@@ -112,7 +112,7 @@ static unsigned writes(void)
 
 #define EXPECT_AFTER(seconds, ns, reason) \
         do { \
-                fake_run_for(&f.loop, (seconds)*1000); \
+                fake_run_for(&f.loop, (seconds) * 1000); \
                 ck_assert_msg(strcmp(announced(ns, "reason"), reason) == 0, "%s: %s", \
                         announced(ns, "reason"), announced(ns, "message")); \
         } while (0)

@@ -319,7 +319,7 @@ TEST(spreads_many_groups_over_sockets, .rows = ARRAY_LEN(many_groups_cases))
         const unsigned n = many_groups_cases[_i].n, none = 0, one = 1;
         unsigned files;
         const char **texts = calloc(n + 1, sizeof(char *));
-        char(*text)[24] = calloc(n, sizeof(*text)), last[24];
+        char (*text)[24] = calloc(n, sizeof(*text)), last[24];
         struct dataplane_fixture b;
         int b0;
 

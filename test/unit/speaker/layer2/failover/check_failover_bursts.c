@@ -676,7 +676,7 @@ TEST(verdict_decides_a_failback_only_if_it_is_recent_and_was_made_for_one, .rows
         if (_i == 1 || _i == 2)
                 scope()->verdict_ms = t.now_ms - (_i == 1 ? 10 : M_MS);
         EXPECT_EQ(failover_forwarding_compare(t.fo, vip(), peer(0), t.now_ms),
-                _i == 1           ? VERDICT_PASSED
+                _i == 1 ? VERDICT_PASSED
                         : _i == 3 ? VERDICT_NO_FORWARDING
                                   : VERDICT_NONE);
         forget();

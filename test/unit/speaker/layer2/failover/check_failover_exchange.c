@@ -639,7 +639,7 @@ TEST(proxy_names_the_owner_with_its_proof, .rows = 3)
         EXPECT_EQ(t.seen.message[2].n_owners, 1);
         EXPECT_EQ(t.seen.message[2].owners[0].entries, 3);
         EXPECT_EQ(t.seen.message[2].owners[0].flags,
-                _i == 0           ? 0
+                _i == 0 ? 0
                         : _i == 1 ? OWNERSHIP_OWNER_ANNOUNCED
                                   : OWNERSHIP_OWNER_RESTARTED);
 }

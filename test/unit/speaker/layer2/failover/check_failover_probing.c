@@ -122,7 +122,7 @@ TEST(vip_that_its_owner_has_dropped_is_taken_only_by_a_node_that_is_up_to_date, 
         t.hosts[0].says.fitness = _i == 2 ? FITNESS_INELIGIBLE : FITNESS_UNKNOWN_VIP;
         say(0, OWNERSHIP_STANDBY, 3, 0);
         EXPECT_NEAR(run_until(FAILOVER_PROBING, M_MS),
-                _i == 0           ? FAILOVER_API_DELAY_MS
+                _i == 0 ? FAILOVER_API_DELAY_MS
                         : _i == 1 ? M_MS
                                   : 0,
                 5);
@@ -254,7 +254,7 @@ TEST(probe_of_a_host_with_a_lower_mac_address_starts_the_probes_anew_once, .rows
         }
 
         failover_on_probe(t.fo, 0,
-                _i == 1           ? t.hosts[FOREIGN].mac
+                _i == 1 ? t.hosts[FOREIGN].mac
                         : _i == 3 ? t.hosts[0].mac
                                   : lower,
                 t.now_ms);
@@ -369,7 +369,7 @@ TEST(mute_owner_that_still_answers_is_reported_after_a_while, .rows = 4)
         EXPECT_EQ(t.seen.n_events, 1);
         EXPECT_EQ(t.seen.event.type, _i == 3 ? FAILOVER_EVENT_CONFLICT : FAILOVER_EVENT_BLOCKED);
         EXPECT_EQ(t.seen.event.cause,
-                _i == 3              ? FAILOVER_CAUSE_FOREIGN_HOST
+                _i == 3 ? FAILOVER_CAUSE_FOREIGN_HOST
                         : seems_down ? FAILOVER_CAUSE_OWNER_DIED
                                      : FAILOVER_CAUSE_PEER_CONFLICT);
         EXPECT_EQ(node_number(blocked().node), _i == 3 ? -1 : 0);

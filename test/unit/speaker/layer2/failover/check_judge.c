@@ -3,11 +3,8 @@
 #include "speaker/layer2/failover/judge.h"
 #include "test/lib/unit.h"
 
-#define NOW 100000
-#define STEADY \
-        { \
-                NOW - 400, NOW - 200 \
-        }
+#define NOW    100000
+#define STEADY { NOW - 400, NOW - 200 }
 
 static struct failover_timing ms;
 
@@ -112,10 +109,7 @@ TEST(restart_proof, .rows = ARRAY_LEN(restarts))
 }
 
 #define ON_LAN .used_to_ping = true, .answers_pings = true
-#define MOST \
-        { \
-                16, 9, true \
-        }
+#define MOST   { 16, 9, true }
 
 static const struct {
         const char *name;

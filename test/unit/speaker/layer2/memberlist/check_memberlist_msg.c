@@ -9,15 +9,12 @@
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 
-#define B(text) \
-        { \
-                (const uint8_t *)(text), sizeof(text) - 1 \
-        }
-#define IP1   B("\x0a\x00\x00\x01")
-#define VSN   B("\x01\x05\x02\x00\x00\x00")
-#define M40   "mmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmm"
-#define FD00  B("\xfd\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01")
-#define V4IN6 B("\0\0\0\0\0\0\0\0\0\0\xff\xff\x0a\0\0\x01")
+#define B(text) { (const uint8_t *)(text), sizeof(text) - 1 }
+#define IP1     B("\x0a\x00\x00\x01")
+#define VSN     B("\x01\x05\x02\x00\x00\x00")
+#define M40     "mmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmmm"
+#define FD00    B("\xfd\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01")
+#define V4IN6   B("\0\0\0\0\0\0\0\0\0\0\xff\xff\x0a\0\0\x01")
 
 static const struct {
         const char *name;

@@ -14,7 +14,7 @@ static const uint8_t request[60] = {
         0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0, 7, 0x08, 0x06, /* Ethernet header */
         0, 1, 8, 0, 6, 4, 0, 1, /* hardware type, protocol type, address lengths, opcode */
         2, 0, 0, 0, 0, 7, 192, 168, 1, 7, /* sender MAC and IP */
-        0, 0, 0, 0, 0, 0, 192, 168, 1, 200, /* target MAC and IP */
+        0, 0, 0, 0, 0, 0, 192, 168, 1, 200 /* target MAC and IP */
 };
 
 static struct ip v4(uint8_t a, uint8_t b, uint8_t c, uint8_t d)

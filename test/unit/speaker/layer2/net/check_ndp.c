@@ -17,7 +17,7 @@ static const uint8_t solicit[] = {
         0xff, 0x02, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, 0, 0, 1, /* offset 38: destination */
         135, 0, 0, 0, 0, 0, 0, 0, /* offset 54: type, code, checksum (set later), reserved */
         0x20, 0x01, 0x0d, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, /* offset 62: target */
-        1, 1, 2, 0, 0, 0, 0, 7, /* offset 78: source link-layer address option */
+        1, 1, 2, 0, 0, 0, 0, 7 /* offset 78: source link-layer address option */
 };
 #define ROOM (sizeof(solicit) + 256)
 

@@ -102,7 +102,8 @@ static const struct {
 } own_nodes[] = {
         { "node n1 unavailable", true, true },
         { "node n1 l:node.kubernetes.io/exclude-from-external-load-balancers=", true, true },
-        { "node- n1", true, true }, { "node n2 unavailable", true, false },
+        { "node- n1", true, true },
+        { "node n2 unavailable", true, false },
         { "node n1 unavailable", false, false }, /* Without memberlist there are no peers to inform. */
 };
 

@@ -136,14 +136,8 @@ static unsigned owner(unsigned n, bool v6)
 
 /* For each of these IPs, the hash orders the nodes n1, n2, n3. */
 enum { A = 3, B = 5, C = 11 };
-#define MEMBER(id, ip) \
-        { \
-                id, id, "g", .ip4 = (ip) \
-        }
-#define THREE \
-        { \
-                MEMBER(1, A), MEMBER(2, B), MEMBER(3, C) \
-        }
+#define MEMBER(id, ip) { id, id, "g", .ip4 = (ip) }
+#define THREE          { MEMBER(1, A), MEMBER(2, B), MEMBER(3, C) }
 
 static const struct {
         const char *name;
