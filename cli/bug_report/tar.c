@@ -9,7 +9,7 @@ struct tar_header {
                 magic[6], version[2], user[32], group[32], major[8], minor[8], prefix[TAR_DIR_MAX],
                 unused[12];
 };
-_Static_assert(sizeof(struct tar_header) == TAR_BLOCK, "a header is one block");
+static_assert(sizeof(struct tar_header) == TAR_BLOCK, "a header is one block");
 
 static const char zeros[TAR_BLOCK];
 

@@ -44,7 +44,7 @@ static bool is_range_from_v4_to_v6(const char *text)
         char first[IP_TEXT_MAX], last[IP_TEXT_MAX], rest;
         struct ip a, b;
 
-        _Static_assert(IP_TEXT_MAX > 45, "the field widths below must fit");
+        static_assert(IP_TEXT_MAX > 45, "the field widths below must fit");
         if (sscanf(text, " %45[0-9.] - %45s %c", first, last, &rest) != 2)
                 return false;
         return ip_parse(&a, first) == 0 && ip_parse(&b, last) == 0 && b.family == IP_V6;

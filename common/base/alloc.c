@@ -3,6 +3,7 @@
 #include "common/base/alloc.h"
 
 #include <cjson/cJSON.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +27,7 @@ void alloc_set_guard(void (*guard)(size_t size))
         allocation_guard = guard;
 }
 
-void alloc_failed(void)
+[[noreturn]] void alloc_failed(void)
 {
         if (report_failure)
                 report_failure(MESSAGE);
@@ -40,7 +41,7 @@ static size_t guarded(size_t n, size_t size)
 {
         size_t bytes;
 
-        if (__builtin_mul_overflow(n, size, &bytes))
+        if (ckd_mul(&bytes, n, size))
                 alloc_failed();
         if (allocation_guard)
                 allocation_guard(bytes);

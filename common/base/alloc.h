@@ -15,7 +15,7 @@ void alloc_init(void (*report)(const char *message));
 /* Sets a function that is told the size of each allocation beforehand, and may end the process. */
 void alloc_set_guard(void (*guard)(size_t size));
 /* Reports the failure and exits. For allocations that a library makes. */
-NORETURN void alloc_failed(void);
+[[noreturn]] void alloc_failed(void);
 
 void *xmalloc(size_t size) ALLOCATES;
 void *xcalloc(size_t n, size_t size) ALLOCATES;

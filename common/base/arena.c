@@ -9,7 +9,7 @@
 
 #include "common/base/alloc.h"
 
-#define ALIGN     _Alignof(max_align_t)
+#define ALIGN     alignof(max_align_t)
 #define BLOCK_MIN 512
 /* New blocks grow up to this size. A larger allocation gets a block of its own size. */
 #define BLOCK_MAX 65536
@@ -21,7 +21,7 @@ struct arena_block {
         struct arena_block *next;
         uint32_t start_offset; /* Offset of data[0]. */
         uint32_t total; /* Size in bytes of the arena up to and including this block. */
-        _Alignas(max_align_t) char data[];
+        alignas(max_align_t) char data[];
 };
 
 /* Ten thousand arenas can exist at once, so this header is kept small: 16 bytes on 64-bit machines. */
@@ -30,7 +30,7 @@ struct arena {
         struct arena_block *blocks;
         uint32_t used; /* Offset of the next free byte. */
         uint32_t end; /* Offset at which the current block ends. */
-        _Alignas(max_align_t) char data[]; /* The first block. */
+        alignas(max_align_t) char data[]; /* The first block. */
 };
 
 struct arena *arena_new(size_t first_size)

@@ -3,14 +3,12 @@
 /* base - macros that every file uses: ownership helpers, compiler attributes and sizes. Pure: nothing here
  * allocates memory or keeps state. */
 #include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #define CLEANUP(fn)       __attribute__((cleanup(fn)))
 #define MUST_CHECK        __attribute__((warn_unused_result))
 #define PRINTF_LIKE(f, a) __attribute__((format(printf, f, a)))
-#define NORETURN          __attribute__((noreturn))
 #define UNUSED            __attribute__((unused))
 #define ARRAY_LEN(a)      (sizeof(a) / sizeof((a)[0]))
 #ifndef MIN /* <uv.h> includes <sys/param.h>, which also defines MIN and MAX. */
@@ -25,7 +23,7 @@
  * nothing. */
 #define TAKE(p) \
         __extension__({ \
-                __typeof__(p) *src_ = &(p), tmp_ = *src_; \
+                typeof(p) *src_ = &(p), tmp_ = *src_; \
                 *src_ = NULL; \
                 tmp_; \
         })

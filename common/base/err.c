@@ -107,7 +107,7 @@ int err_wrap(struct err *e, int code, const char *fmt, ...)
 
 const char *err_name(int code)
 {
-        static _Thread_local char text[96];
+        static thread_local char text[96];
 
         for (size_t i = 0; i < ARRAY_LEN(code_names); i++)
                 if (code_names[i].code == code)

@@ -143,7 +143,7 @@ struct informer {
 };
 
 /* All informers of this thread. A restore that one of them detects affects every informer of its client. */
-static _Thread_local LIST_HEAD(, informer) all_informers;
+static thread_local LIST_HEAD(, informer) all_informers;
 
 static void start_request(struct informer *inf);
 static void on_timer(uv_timer_t *t);

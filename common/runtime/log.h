@@ -55,15 +55,15 @@ void log_fatal(const char *message);
 #define log_at(level, msg, ...) \
         do { \
                 if (log_enabled(level)) { \
-                        const struct log_field fields_[] = { { .key = NULL }, ##__VA_ARGS__ }; \
+                        const struct log_field fields_[] = { { .key = NULL }, __VA_ARGS__ }; \
                         log_write(level, __FILE__, __LINE__, "" msg, fields_ + 1, ARRAY_LEN(fields_) - 1); \
                 } \
         } while (0)
 
-#define log_debug(msg, ...) log_at(LOG_DEBUG, msg, ##__VA_ARGS__)
-#define log_info(msg, ...)  log_at(LOG_INFO, msg, ##__VA_ARGS__)
-#define log_warn(msg, ...)  log_at(LOG_WARN, msg, ##__VA_ARGS__)
-#define log_error(msg, ...) log_at(LOG_ERROR, msg, ##__VA_ARGS__)
+#define log_debug(...) log_at(LOG_DEBUG, __VA_ARGS__)
+#define log_info(...)  log_at(LOG_INFO, __VA_ARGS__)
+#define log_warn(...)  log_at(LOG_WARN, __VA_ARGS__)
+#define log_error(...) log_at(LOG_ERROR, __VA_ARGS__)
 
 /* Rate limiter for log lines that would otherwise repeat. Zero-initialize the state and use it from one
  * thread only. log_limit_ok() returns true at most once per @period_ms. On true, *@ret_suppressed (optional)

@@ -31,7 +31,6 @@
 #include <net/if.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -362,7 +361,7 @@ static bool receive_frame(uint64_t until, const struct target *only)
         uint64_t now = now_ns();
         struct timespec wait = { 0 };
         uint8_t f[2048];
-        _Alignas(struct cmsghdr) char room[128];
+        alignas(struct cmsghdr) char room[128];
         struct iovec io = { f, sizeof(f) };
         struct msghdr m = { .msg_name = &from,
                 .msg_namelen = sizeof(from),

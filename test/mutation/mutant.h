@@ -2,7 +2,6 @@
 #pragma once
 /* mutant - forces one condition of the instrumented code, and records the values that all conditions take.
  * Mutant 2 * n + v inverts condition n whenever its value is v. */
-#include <stdbool.h>
 
 #define MUTANTS_MAX 65536
 

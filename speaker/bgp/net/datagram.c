@@ -91,7 +91,7 @@ static void read_ancillary(struct datagram *d, const struct cmsghdr *c)
 
 int datagram_receive(int fd, struct datagram *ret)
 {
-        _Alignas(struct cmsghdr) char
+        alignas(struct cmsghdr) char
                 ancillary[CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in_pktinfo))];
         union socket_address from = { 0 };
         struct iovec payload = { ret->bytes, sizeof(ret->bytes) };

@@ -14,7 +14,7 @@
 #define N_BY_RANK  (CANDIDATE_LIST_MAX / 2)
 #define N_BY_REACH (CANDIDATE_LIST_MAX - N_BY_RANK)
 
-_Static_assert(CANDIDATE_LIST_MAX <= ELECT_CANDIDATES_MAX, "the election must fill a candidate list");
+static_assert(CANDIDATE_LIST_MAX <= ELECT_CANDIDATES_MAX, "the election must fill a candidate list");
 
 struct ifset *l2view_interfaces_of(struct l2view *v, const struct elect_input *in, size_t node)
 {

@@ -5,7 +5,6 @@
  * checks whether that result is allowed.
  *
  * Addresses are encoded as numbers: IPv4 10.0.A.B is A * 256 + B, and IPv6 fd00::X is MODEL_V6 + X. */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,8 +11,8 @@
 
 const char *swim_fixture_name(unsigned k)
 {
-        static _Thread_local char names[16][16];
-        static _Thread_local unsigned next;
+        static thread_local char names[16][16];
+        static thread_local unsigned next;
         char *name = names[next++ % ARRAY_LEN(names)];
 
         (void)snprintf(name, sizeof(names[0]), "n%u", k);
@@ -180,8 +180,8 @@ void swim_fixture_deliver(struct swim_fixture *b, unsigned from, const struct me
 struct memberlist_msg swim_fixture_alive_msg(unsigned k, uint32_t incarnation)
 {
         static const uint8_t vsn[] = { 1, 5, 2, 0, 0, 0 };
-        static _Thread_local struct swim_addr at[16];
-        static _Thread_local unsigned next;
+        static thread_local struct swim_addr at[16];
+        static thread_local unsigned next;
         struct swim_addr *a = &at[next++ % ARRAY_LEN(at)];
 
         *a = swim_fixture_addr(k);

@@ -57,7 +57,7 @@ struct run {
         size_t n_assigned, n_moved, n_returned, n_chosen_by_memory;
 };
 
-static void NORETURN PRINTF_LIKE(2, 3) fail_run(struct run *r, const char *fmt, ...)
+[[noreturn]] static void PRINTF_LIKE(2, 3) fail_run(struct run *r, const char *fmt, ...)
 {
         va_list ap;
 

@@ -249,7 +249,7 @@ int install_allocation_hooks(void (*on_malloc)(const volatile void *p, size_t si
         void (*on_free)(const volatile void *p)) __asm__("__sanitizer_install_malloc_and_free_hooks")
         __attribute__((weak));
 
-static _Thread_local unsigned n_allocations;
+static thread_local unsigned n_allocations;
 
 static void count_allocation(const volatile void *p UNUSED, size_t size UNUSED)
 {

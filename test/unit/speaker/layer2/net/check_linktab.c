@@ -18,7 +18,7 @@
 
 /* A buffer for building messages in the kernel's layout. */
 struct nl_builder {
-        _Alignas(4) uint8_t b[4096];
+        alignas(4) uint8_t b[4096];
         size_t len, message, nest;
 };
 

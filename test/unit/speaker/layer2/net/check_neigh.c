@@ -13,7 +13,7 @@
 static const uint8_t mac[6] = { 2, 0, 0, 0, 0, 7 };
 
 static struct message {
-        _Alignas(struct nlmsghdr) uint8_t bytes[512];
+        alignas(struct nlmsghdr) uint8_t bytes[512];
         size_t n;
 } message;
 
